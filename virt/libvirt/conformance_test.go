@@ -44,9 +44,6 @@ func newRig(t *testing.T, d *daemon, uri string) *rig {
 		r.chroot = filepath.Dir(filepath.Dir(filepath.Dir(d.socket))) // above run/libvirt
 		r.config.ebtables = d.ebtables
 	}
-	if d == strict.daemon { // its first guest takes 40 s on an idle machine, and beside all other tests one call takes more than a driver's minute
-		r.config.CallTimeout = patience
-	}
 	if uri != DefaultURI {
 		r.config.Disks = plainDisks{}
 	}

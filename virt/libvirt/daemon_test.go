@@ -37,6 +37,9 @@ type daemon struct {
 // rootScript prepares the namespaces and runs libvirtd. $1 is a directory of ours, $2 the host's name. The shell stays as process 1
 // of its namespace: libvirtd would not reap the orphans of a daemonized QEMU there, and wait for them for ever. A
 // libvirtd that ends is started again.
+//
+// Without udev, /dev/kvm is root's alone. libvirt then finds KVM when it probes QEMU, and not when it asks whether QEMU's user may have it, takes what it
+// knows of QEMU for outdated, and probes again, for each device of each domain. So a QEMU that is not root is shown no KVM; no test uses it.
 const rootScript = `set -e
 mount --make-rprivate /
 mount -t proc proc /proc
@@ -47,6 +50,10 @@ for d in run/libvirt var/lib/libvirt var/log/libvirt var/cache/libvirt; do
 done
 mkdir -p "$1/etc/libvirt"
 mount --bind "$1/etc/libvirt" /etc/libvirt
+if [ -e /dev/kvm ] && ! grep -q '^user = "root"' /etc/libvirt/qemu.conf; then
+  install -m 0 /dev/null "$1/no-kvm"
+  mount --bind "$1/no-kvm" /dev/kvm
+fi
 ip link set lo up
 ip link add br0 type bridge
 ip link set br0 up
