@@ -59,7 +59,7 @@ func (s *imageStore) Import(ctx context.Context, r io.Reader, size, limit int64,
 }
 
 func blobOf(r chunk.Result) image.Blob {
-	return image.Blob{Root: r.Root, Size: r.Manifest.Size, MD5: r.MD5, SHA256: r.SHA256, SHA512: r.SHA512}
+	return image.Blob{Root: r.Root, Size: r.Manifest.Size, MD5: r.MD5, SHA512: r.SHA512}
 }
 
 // Open implements image.Store. What is not here is not brought here: it passes through.

@@ -54,7 +54,7 @@ func (m *memory) Import(ctx context.Context, r io.Reader, size, limit int64, che
 		return Blob{}, err
 	}
 	one, two, five := md5.Sum(data), sha256.Sum256(data), sha512.Sum512(data)
-	blob := Blob{Root: two, Size: int64(len(data)), MD5: hex.EncodeToString(one[:]), SHA256: hex.EncodeToString(two[:]), SHA512: hex.EncodeToString(five[:])}
+	blob := Blob{Root: two, Size: int64(len(data)), MD5: hex.EncodeToString(one[:]), SHA512: hex.EncodeToString(five[:])}
 	if err := check(bytes.NewReader(data), blob); err != nil {
 		return Blob{}, err
 	}

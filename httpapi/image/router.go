@@ -26,8 +26,7 @@ const MaxBytes = 1 << 40
 type Blob struct {
 	Root   cluster.Hash // of the manifest
 	Size   int64        // bytes
-	MD5    string       // of all the bytes, in hexadecimal, as are the others
-	SHA256 string
+	MD5    string       // of all the bytes, in hexadecimal, as is the next
 	SHA512 string
 }
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -63,13 +62,14 @@ func (s *server) takeIn(ctx context.Context, u *uploadClaim, body *incoming) (*c
 	ctx, stop := u.keepAlive(ctx)
 	defer stop()
 	data := &cluster.ImageData{}
-	blob, err := s.Store.Import(ctx, body, body.size, s.MaxBytes, func(b io.ReaderAt, blob Blob) error {
+	said := announcedOf(u.image, body.md5)
+	blob, err := s.Store.Import(ctx, said.watch(body), body.size, s.MaxBytes, func(b io.ReaderAt, blob Blob) error {
 		virtual, err := inspect(u.image.Format.Disk, b, blob.Size)
 		if err != nil {
 			return err
 		}
 		data.VirtualSize = virtual
-		return compare(u.image, body.md5, blob)
+		return said.compare(blob)
 	})
 	if body.broken {
 		err = errCutOff
@@ -137,29 +137,6 @@ func inspect(claimed string, b io.ReaderAt, size int64) (virtual int64, err erro
 		return 0, nil
 	}
 	return info.VirtualSize, nil
-}
-
-// The properties in which openstacksdk tells what it is about to upload; empty when it did not look.
-const (
-	ownMD5    = "owner_specified.openstack.md5"
-	ownSHA256 = "owner_specified.openstack.sha256"
-)
-
-// compare refuses bytes that are not those that the client said it would send. A snapshot's record has such properties
-// from the image that it was made from, which say nothing about its own bytes.
-func compare(i *cluster.Image, contentMD5 string, blob Blob) error {
-	md5, sha256 := i.Properties[ownMD5], i.Properties[ownSHA256]
-	if i.Properties["base_image_ref"] != "" {
-		md5, sha256 = "", ""
-	}
-	for _, sum := range []struct{ name, said, is string }{
-		{"Content-MD5", contentMD5, blob.MD5}, {ownMD5, md5, blob.MD5}, {ownSHA256, sha256, blob.SHA256},
-	} {
-		if len(sum.said) == len(sum.is) && !strings.EqualFold(sum.said, sum.is) {
-			return cluster.Errorf(cluster.Invalid, "The image was corrupted on its way: its checksum is %s, and %s says %s.", sum.is, sum.name, clip(sum.said))
-		}
-	}
-	return nil
 }
 
 // uploadError gives a failed upload Glance's status.

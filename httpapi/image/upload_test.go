@@ -2,8 +2,10 @@ package image
 
 import (
 	"crypto/md5"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -49,6 +51,12 @@ func TestUpload_BytesComeBackWithTheirSums(t *testing.T) {
 	if i := c.image(id); len(i.Data.Nodes) != 1 || i.Properties[uploadTag] != "" {
 		t.Errorf("record: %+v", i)
 	}
+}
+
+// openstacksdk tells the sums of what it is about to upload. Bytes that have them are taken.
+func TestUpload_WithTheSumsThatWereAnnounced(t *testing.T) {
+	newCloud(t).active("demo", fmt.Sprintf(`{"disk_format":"raw","container_format":"bare",%q:"%x",%q:"%X"}`,
+		ownMD5, md5.Sum([]byte("data")), ownSHA256, sha256.Sum256([]byte("data"))), "data")
 }
 
 // header is a qcow2 header (version 2) whose backing file name has n bytes.

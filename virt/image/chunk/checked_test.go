@@ -2,7 +2,7 @@ package chunk
 
 import (
 	"bytes"
-	"crypto/sha256"
+	"crypto/sha512"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -26,8 +26,8 @@ func TestImportChecked_RefusedLeavesNothing(t *testing.T) {
 		if err != nil || !bytes.Equal(got, data) {
 			t.Errorf("the check saw %d bytes, %v", len(got), err)
 		}
-		if sum := sha256.Sum256(data); came.SHA256 != hex.EncodeToString(sum[:]) {
-			t.Errorf("the check was told of the sum %s", came.SHA256)
+		if sum := sha512.Sum512(data); came.SHA512 != hex.EncodeToString(sum[:]) {
+			t.Errorf("the check was told of the sum %s", came.SHA512)
 		}
 		return refusal
 	})

@@ -142,17 +142,17 @@ func (s *Store) Complete(root cluster.Hash) bool {
 // Put stores a chunk, or a manifest, that has the given hash. Storing what is here already is not an error,
 // and mends it if it had rotted.
 func (s *Store) Put(h cluster.Hash, data []byte) error {
+	if sha256.Sum256(data) != h {
+		return fmt.Errorf("store chunk %s: %w", h, ErrCorrupt)
+	}
 	if err := s.put(nil, h, data); err != nil {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(s.path(h)))
 }
 
-// put does what Put does, but for the sync of the directory, under a hold, which may be nil.
+// put stores bytes whose hash the caller has taken, under a hold, which may be nil. The directory is the caller's to sync.
 func (s *Store) put(by *hold, h cluster.Hash, data []byte) error {
-	if sha256.Sum256(data) != h {
-		return fmt.Errorf("store chunk %s: %w", h, ErrCorrupt)
-	}
 	if s.claim(by, h) {
 		if _, err := s.Get(h); err == nil {
 			return nil

@@ -111,8 +111,8 @@ func TestImport_ComesOutAsItWentIn(t *testing.T) {
 		if got := load(t, s, r.Root); !bytes.Equal(got, data) {
 			t.Errorf("%d bytes came out as %d others", n, len(got))
 		}
-		m, sum, sum512 := md5.Sum(data), sha256.Sum256(data), sha512.Sum512(data)
-		if r.MD5 != hex.EncodeToString(m[:]) || r.SHA256 != hex.EncodeToString(sum[:]) || r.SHA512 != hex.EncodeToString(sum512[:]) {
+		m, sum512 := md5.Sum(data), sha512.Sum512(data)
+		if r.MD5 != hex.EncodeToString(m[:]) || r.SHA512 != hex.EncodeToString(sum512[:]) {
 			t.Errorf("%d bytes: wrong sums %+v", n, r)
 		}
 		if !s.Complete(r.Root) || r.Manifest.Size != int64(n) {

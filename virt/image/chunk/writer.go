@@ -31,9 +31,8 @@ var errClosed = errors.New("the writer is closed")
 type Result struct {
 	Root     cluster.Hash
 	Manifest Manifest
-	MD5      string // of the whole image, in hexadecimal, as are the others
-	SHA256   string
-	SHA512   string
+	MD5      string // of the whole image, in hexadecimal: Glance's checksum
+	SHA512   string // likewise: its os_hash_value
 }
 
 // Writer stores an image from its bytes in order. One of Commit and Abort must end it.
@@ -43,7 +42,7 @@ type Writer struct {
 	max    int64
 	buffer []byte // the beginning of the next chunk
 	m      Manifest
-	sums   [3]hash.Hash    // MD5, SHA-256, SHA-512 of the whole
+	sums   [2]hash.Hash    // MD5 and SHA-512 of the whole
 	dirs   map[string]bool // directories that got a new name and are not synced
 	err    error           // the first that happened; every later call returns it
 }
@@ -55,7 +54,7 @@ func (s *Store) NewWriter(max int64) *Writer {
 	}
 	return &Writer{
 		s: s, hold: newHold(), max: max,
-		sums: [3]hash.Hash{md5.New(), sha256.New(), sha512.New()},
+		sums: [2]hash.Hash{md5.New(), sha512.New()},
 		dirs: make(map[string]bool),
 	}
 }
@@ -135,7 +134,7 @@ func (w *Writer) Commit() (Result, error) {
 // result is the image that the chunks so far make.
 func (w *Writer) result() Result {
 	sum := func(i int) string { return hex.EncodeToString(w.sums[i].Sum(nil)) }
-	return Result{Root: w.m.Root(), Manifest: w.m, MD5: sum(0), SHA256: sum(1), SHA512: sum(2)}
+	return Result{Root: w.m.Root(), Manifest: w.m, MD5: sum(0), SHA512: sum(1)}
 }
 
 func (w *Writer) syncDirs() error {
