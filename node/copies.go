@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -44,32 +45,48 @@ func (c *copies) Replicate(ctx context.Context, root cluster.Hash) ([]cluster.No
 		have = nil // it has the blob for as long as it takes others to fetch it
 	}
 	hints := c.hints()
-	unable := 0
-	for _, id := range c.candidates(view, hints, have) {
-		if len(have) == wanted(view) {
-			break
+	all := c.candidates(view, hints, have)
+	next := slices.DeleteFunc(slices.Clone(all), func(id cluster.NodeID) bool { return hints[id].Silent })
+	unable := len(all) - len(next)
+	for len(have) < wanted(view) && len(next) > 0 {
+		n := min(wanted(view)-len(have), len(next))
+		took, excused := c.spread(ctx, root, append(slices.Clone(have), c.self), next[:n])
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
 		}
-		if hints[id].Silent {
-			unable++
-			continue
-		}
-		if err := c.pull(ctx, id, root, append(slices.Clone(have), c.self)); err != nil {
-			c.log.Warn("copy a blob", "root", root, "to", id, "err", err)
-			if ctx.Err() != nil {
-				return nil, ctx.Err()
-			}
-			if cluster.CodeOf(err) == cluster.NoRoom || !c.answers(ctx, id, hostPatience) { // gossip may not know yet
-				unable++
-			}
-			continue
-		}
-		have = append(have, id)
+		have, unable, next = append(have, took...), unable+excused, next[n:]
 	}
 	if len(have) < max(1, wanted(view)-unable, min(wanted(view), fewestCopies)) {
 		return nil, cluster.Errorf(cluster.Unavailable, "the image could be copied to %d of %d nodes only", len(have), wanted(view))
 	}
 	slices.Sort(have)
 	return have, nil
+}
+
+// spread has nodes fetch a blob, all at once. It gives those that have it then, and how many of the others are full or do not answer.
+func (c *copies) spread(ctx context.Context, root cluster.Hash, from, to []cluster.NodeID) (took []cluster.NodeID, unable int) {
+	var (
+		all sync.WaitGroup
+		mu  sync.Mutex
+	)
+	for _, id := range to {
+		all.Go(func() {
+			err := c.pull(ctx, id, root, from)
+			if err != nil {
+				c.log.Warn("copy a blob", "root", root, "to", id, "err", err)
+			}
+			excused := err != nil && (cluster.CodeOf(err) == cluster.NoRoom || !c.answers(ctx, id, hostPatience)) // gossip may not know yet
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				took = append(took, id)
+			} else if excused {
+				unable++
+			}
+		})
+	}
+	all.Wait()
+	return took, unable
 }
 
 // wanted is how many nodes an image needs in a cluster.

@@ -141,6 +141,17 @@ func TestReplicate_AFullNodeIsMadeUpForLater(t *testing.T) {
 	}
 }
 
+// Each copy takes a minute. Both are made in the same one.
+func TestReplicate_CopiesAreMadeAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := trioOf(t, nil, func(cluster.NodeID) error { time.Sleep(time.Minute); return nil })
+		began := time.Now()
+		if have, err := c.Replicate(t.Context(), cluster.Hash{1}); len(have) != 3 || time.Since(began) != time.Minute {
+			t.Errorf("%d copies after %s: %v", len(have), time.Since(began), err)
+		}
+	})
+}
+
 // An image is on two of three nodes. For an hour, the third says that its disk is full, and is left alone. In the next it says so no more, and has no
 // room for the image all the same: it is asked ever more seldom. When it has room, it gets the image.
 func TestCopies_ANodeWithoutRoomIsNotPressed(t *testing.T) {
