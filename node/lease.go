@@ -81,6 +81,9 @@ func (a *agreement) beginTerm(ctx context.Context) (end func()) {
 		if err == nil && res.Err != nil {
 			return res.Err
 		}
+		if lose, ok := op.(*cluster.LoseNode); ok && err == nil {
+			a.mourn(lose.Node)
+		}
 		return err
 	}
 	for ctx.Err() == nil {
@@ -97,6 +100,13 @@ func (a *agreement) beginTerm(ctx context.Context) (end func()) {
 		}
 	}
 	return func() {}
+}
+
+// mourn says in the leader's log what it has decided: the node's own log cannot before it is back.
+func (a *agreement) mourn(id cluster.NodeID) {
+	if n, ok := a.raft.View().Node(id); ok {
+		a.log.Warn("took a node for dead: it has not renewed its lease", "silent", n.Name)
+	}
 }
 
 // grantLeases grants leases for as long as a term of leadership lasts.
