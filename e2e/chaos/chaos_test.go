@@ -21,7 +21,8 @@ var (
 	driver   = flag.String("driver", simulated, `of the hypervisors, "sim" or "libvirt"`)
 	clients  = flag.Int("clients", 8, "how many clients work at the same time")
 	long     = flag.Bool("long", false, "harms may last for two minutes")
-	only     = flag.String("only", "", "the only harm that is done, as nemesis.log names it")
+	only     = flag.String("only", "", "the only harms that are done, in turn: their names, with commas between them")
+	last     = flag.Duration("last", 0, "every harm lasts so long, and they come one at a time")
 	keep     = flag.Bool("keep", false, "keep the history and the nemesis's log of a run that went well, too")
 )
 
@@ -38,9 +39,11 @@ func TestMain(m *testing.M) {
 
 // Five hosts are hurt in all ways that the dice choose, while clients use them. Then they have a minute, and everything is as it was promised.
 func TestChaos(t *testing.T) {
-	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, long: *long, only: *only}
-	if p.only != "" && !slices.Contains(harmNames(p.driver), p.only) {
-		t.Fatalf("there is no harm %q: there are %q", p.only, harmNames(p.driver))
+	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, long: *long, only: *only, last: *last}
+	for _, name := range p.chosen() {
+		if !slices.Contains(harmNames(p.driver), name) {
+			t.Fatalf("there is no harm %q: there are %q", name, harmNames(p.driver))
+		}
 	}
 	if p.seed == 0 {
 		p.seed = uint64(time.Now().UnixNano())

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,43 +15,65 @@ import (
 
 // silences are what is known of nodes that were not heard for a while.
 type silences struct {
-	back   []comeback
+	deaths []death
 	stalls []*wound // of the machine that all nodes are on
 }
 
-// comeback is that a node which was taken for dead said that it is back.
-type comeback struct {
-	node string
-	at   time.Time
+// death is that a node was taken for dead.
+type death struct {
+	node  string
+	at    time.Time // when that was said
+	judge string    // the leader that said so; "": it did not live to, and the node itself said that it is back
 }
 
-const (
-	comebackWords = "this node was taken for dead and is back" // as node/lease logs it
-	listenEvery   = 500 * time.Millisecond
+// What the daemons log: the leader in node/lease.go, and the node in package node/lease.
+var verdictWords = regexp.MustCompile(`took a node for dead.* silent=(\S+)`)
 
-	// comebackLimit is how long after the end of a harm a node may say so: it was silent for as long as a lease allows, and its daemon had to begin.
+const comebackWords = "this node was taken for dead and is back"
+
+const (
+	listenEvery = 500 * time.Millisecond
+
+	// comebackLimit is how long after the end of a harm either may be said: the node was silent for as long as a lease allows, and its daemon had to begin.
 	comebackLimit = leaseDead + 8*time.Second
 )
 
-// listen reads what the daemons say until ctx ends, and notes who comes back. The times in their logs are of no use: their clocks may be turned.
+// listen reads what the daemons say until ctx ends, and notes who is taken for dead. The times in their logs are of no use: their clocks may be turned.
 func (t *town) listen(ctx context.Context) {
 	heard := make([]int64, len(t.peers))
+	judged := map[string]bool{} // and not back yet
 	for more := true; more; {
 		more = pause(ctx, listenEvery)
+		var back []string
 		for i, p := range t.peers {
 			words, err := p.said(heard[i])
 			if err != nil {
 				t.fault("%v", err)
 			}
 			heard[i] += int64(len(words))
-			for range strings.Count(words, comebackWords) {
-				t.said.say("%s was taken for dead, and is back", p.Name())
-				t.mu.Lock()
-				t.unheard.back = append(t.unheard.back, comeback{p.Name(), time.Now()})
-				t.mu.Unlock()
+			for _, verdict := range verdictWords.FindAllStringSubmatch(words, -1) {
+				t.said.say("%s took %s for dead", p.Name(), verdict[1])
+				t.died(verdict[1], p.Name())
+				judged[verdict[1]] = true
+			}
+			if strings.Contains(words, comebackWords) {
+				back = append(back, p.Name())
 			}
 		}
+		for _, name := range back {
+			t.said.say("%s was taken for dead, and is back", name)
+			if !judged[name] {
+				t.died(name, "")
+			}
+			delete(judged, name)
+		}
 	}
+}
+
+func (t *town) died(node, judge string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unheard.deaths = append(t.unheard.deaths, death{node, time.Now(), judge})
 }
 
 // A machine that has left this process waiting for longestGap has left the nodes waiting as well. Nobody has done that, and it silences them all the same.
@@ -79,7 +102,7 @@ func stall(from, to time.Time) *wound {
 	if to.Sub(from) <= longestGap {
 		return nil
 	}
-	return &wound{what: "the machine stands still", wires: true, from: from, to: to}
+	return &wound{what: "the machine stands still", all: true, from: from, to: to}
 }
 
 // said gives the whole lines of the daemon's log from an offset on.
@@ -93,15 +116,15 @@ func (p *peer) said(from int64) (string, error) {
 	return string(text[:strings.LastIndexByte(string(text), '\n')+1]), err
 }
 
-// causeless lists the nodes that were taken for dead though nothing was done to them before, nor to the network between all, that a node does not bear.
-func causeless(back []comeback, done []*wound) (faults []string) {
-	for _, c := range back {
+// causeless lists the nodes that were taken for dead though nothing was done to them before that a node does not bear, and nothing parted them from the leader that did so.
+func causeless(deaths []death, done []*wound) (faults []string) {
+	for _, c := range deaths {
 		excuse := func(w *wound) bool {
-			at := w.wires || slices.ContainsFunc(w.peers, func(p *peer) bool { return p.Name() == c.node })
+			at := w.all || w.rift.parts(c.node, c.judge) || slices.ContainsFunc(w.peers, func(p *peer) bool { return p.Name() == c.node })
 			return at && !w.mild && w.from.Before(c.at) && (w.to.IsZero() || c.at.Sub(w.to) < comebackLimit)
 		}
 		if !slices.ContainsFunc(done, excuse) {
-			faults = append(faults, fmt.Sprintf("%s was taken for dead without a reason: nemesis.log says when it was back", c.node))
+			faults = append(faults, fmt.Sprintf("%s was taken for dead without a reason (by %q): nemesis.log says when", c.node, c.judge))
 		}
 	}
 	return faults

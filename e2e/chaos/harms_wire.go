@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,72 +14,91 @@ import (
 // flapEvery is how long a flapping network is in each state.
 const flapEvery = 700 * time.Millisecond
 
+// rift is a harm of the network: no host of one side can talk with any of the other.
+type rift struct {
+	what  string
+	sides [2][]*lab.Host
+}
+
+// parts tells whether two nodes cannot talk for it; when the other is not known (""), whether there is any with which the one cannot.
+func (r *rift) parts(one, other string) bool {
+	on := func(side int, name string) bool {
+		return name == "" || slices.Contains(namesOf(r.sides[side]), name)
+	}
+	return r != nil && (on(0, one) && on(1, other) || on(1, one) && on(0, other))
+}
+
+func namesOf(hosts []*lab.Host) (names []string) {
+	for _, h := range hosts {
+		names = append(names, h.Name)
+	}
+	return names
+}
+
 // onWires does something to the network between the hosts, unless it is hurt already.
-func onWires(do func(context.Context, *nemesis, choice) (string, error)) func(context.Context, *nemesis, choice) (*wound, error) {
+func onWires(do func(context.Context, *nemesis, choice) (*rift, error)) func(context.Context, *nemesis, choice) (*wound, error) {
 	return func(ctx context.Context, n *nemesis, c choice) (*wound, error) {
 		if !n.wired() {
 			return nil, nil
 		}
-		what, err := do(ctx, n, c)
-		return &wound{what: what, wires: true, mend: n.Lab.Heal}, err
+		r, err := do(ctx, n, c)
+		return &wound{what: fmt.Sprintf("%s: %s from %s", r.what, namesOf(r.sides[0]), namesOf(r.sides[1])), rift: r, mend: n.Lab.Heal}, err
 	}
 }
 
-// group gives hosts, and their names.
-func (n *nemesis) group(numbers ...int) (hosts []*lab.Host, names string) {
-	var all []string
-	for _, i := range numbers {
-		hosts, all = append(hosts, n.peers[i].Host), append(all, n.peers[i].Name())
+// between is a rift between the nodes with those numbers.
+func (n *nemesis) between(what string, left, right []int) *rift {
+	r := &rift{what: what}
+	for side, numbers := range [][]int{left, right} {
+		for _, i := range numbers {
+			r.sides[side] = append(r.sides[side], n.peers[i].Host)
+		}
 	}
-	return hosts, strings.Join(all, ",")
+	return r
 }
 
-func halves(ctx context.Context, n *nemesis, c choice) (string, error) {
+// part lets nothing pass a rift.
+func (n *nemesis) part(ctx context.Context, r *rift) (*rift, error) {
+	return r, n.Lab.Partition(ctx, r.sides[0], r.sides[1])
+}
+
+func halves(ctx context.Context, n *nemesis, c choice) (*rift, error) {
 	half := len(c.order) / 2
-	a, left := n.group(c.order[:half]...)
-	b, right := n.group(c.order[half:]...)
-	return fmt.Sprintf("part %s from %s", left, right), n.Lab.Partition(ctx, a, b)
+	return n.part(ctx, n.between("part", c.order[:half], c.order[half:]))
 }
 
-func lonely(ctx context.Context, n *nemesis, c choice) (string, error) {
-	a, left := n.group(c.order[:1]...)
-	b, _ := n.group(c.order[1:]...)
-	return "cut off " + left, n.Lab.Partition(ctx, a, b)
+func lonely(ctx context.Context, n *nemesis, c choice) (*rift, error) {
+	return n.part(ctx, n.between("cut off", c.order[:1], c.order[1:]))
 }
 
 // bridged parts all but one, which reaches everybody.
-func bridged(ctx context.Context, n *nemesis, c choice) (string, error) {
+func bridged(ctx context.Context, n *nemesis, c choice) (*rift, error) {
 	half := len(c.order) / 2
-	a, left := n.group(c.order[:half]...)
-	b, right := n.group(c.order[half : len(c.order)-1]...)
-	_, last := n.group(c.order[len(c.order)-1])
-	return fmt.Sprintf("part %s from %s, and not %s", left, right, last), n.Lab.Partition(ctx, a, b)
+	return n.part(ctx, n.between("part but for a bridge", c.order[:half], c.order[half:len(c.order)-1]))
 }
 
 // deaf lets nothing reach one node from the others, or nothing from it reach them.
-func deaf(ctx context.Context, n *nemesis, c choice) (string, error) {
-	one := n.peers[c.victim]
-	inward := c.dice%2 == 0
+func deaf(ctx context.Context, n *nemesis, c choice) (*rift, error) {
+	from, to := []int{c.victim}, slices.DeleteFunc(slices.Clone(c.order), func(i int) bool { return i == c.victim })
+	if c.dice%2 == 0 {
+		from, to = to, from
+	}
+	r := n.between("nothing reaches", to, from)
 	var errs []error
-	for _, other := range n.peers {
-		switch {
-		case other == one:
-		case inward:
-			errs = append(errs, n.Lab.Drop(ctx, other.Host, one.Host))
-		default:
-			errs = append(errs, n.Lab.Drop(ctx, one.Host, other.Host))
+	for _, hearer := range r.sides[0] {
+		for _, speaker := range r.sides[1] {
+			errs = append(errs, n.Lab.Drop(ctx, speaker, hearer))
 		}
 	}
-	return fmt.Sprintf("one way with %s, it hears: %t", one.Name(), !inward), errors.Join(errs...)
+	return r, errors.Join(errs...)
 }
 
 // flapping cuts one node off and back again, for as long as the harm lasts.
-func flapping(ctx context.Context, n *nemesis, c choice) (string, error) {
-	a, left := n.group(c.order[:1]...)
-	b, _ := n.group(c.order[1:]...)
+func flapping(ctx context.Context, n *nemesis, c choice) (*rift, error) {
+	r := n.between("flap", c.order[:1], c.order[1:])
 	n.side.Go(func() {
 		for until := time.Now().Add(c.last - 2*flapEvery); time.Now().Before(until); {
-			if err := n.Lab.Partition(ctx, a, b); err != nil {
+			if _, err := n.part(ctx, r); err != nil {
 				n.fault("flap: %v", err)
 			}
 			pause(ctx, flapEvery)
@@ -88,7 +108,7 @@ func flapping(ctx context.Context, n *nemesis, c choice) (string, error) {
 			pause(ctx, flapEvery)
 		}
 	})
-	return "flap " + left, nil
+	return r, nil
 }
 
 // atHost runs a command on a host, and another one to undo it.

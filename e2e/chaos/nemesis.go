@@ -36,9 +36,11 @@ const laterPause = time.Second
 
 // wound is a harm that was done and has to be mended.
 type wound struct {
+	harm  string // its kind
 	what  string
 	peers []*peer // that nothing else is done to meanwhile
-	wires bool    // it is of the network between all
+	rift  *rift   // of the network between the hosts; nil: it is not of that
+	all   bool    // it is not the nemesis's, and no node is spared
 	due   time.Time
 	again bool // it was tried to mend it, and it was not over yet
 	mend  func(context.Context) error
@@ -54,7 +56,7 @@ func newNemesis(t *town, p plan) *nemesis {
 // run hurts until ctx ends, and then mends all. What it starts lives as long as all.
 func (n *nemesis) run(ctx, all context.Context) {
 	names := harmNames(n.plan.driver)
-	c := n.plan.draw(n.dice, names)
+	c := n.plan.draw(n.dice, names, 0)
 	next := time.Now().Add(c.after)
 	for {
 		slices.SortStableFunc(n.agenda, func(a, b *wound) int { return a.due.Compare(b.due) })
@@ -67,7 +69,7 @@ func (n *nemesis) run(ctx, all context.Context) {
 		}
 		if at.Equal(next) {
 			n.hurt(all, c)
-			c = n.plan.draw(n.dice, names)
+			c = n.plan.draw(n.dice, names, len(n.done))
 			next = time.Now().Add(c.after)
 			continue
 		}
@@ -112,9 +114,18 @@ func (n *nemesis) hurt(ctx context.Context, c choice) {
 	default:
 		n.counts[c.harm]++
 		n.said.say("%s, for %s", w.what, c.last)
-		w.due, w.from, w.mild = time.Now().Add(c.last), began, harms[i].mild
+		w.harm, w.due, w.from, w.mild = c.harm, time.Now().Add(c.last), began, harms[i].mild
 		n.agenda, n.done = append(n.agenda, w), append(n.done, w)
 	}
+}
+
+// longest tells of each kind of harm how long the longest one lasted.
+func (n *nemesis) longest() map[string]time.Duration {
+	most := map[string]time.Duration{}
+	for _, w := range n.done {
+		most[w.harm] = max(most[w.harm], w.to.Sub(w.from).Round(time.Second))
+	}
+	return most
 }
 
 // beside does something beside the nemesis, and gives how it is mended: by waiting for it.
@@ -145,7 +156,7 @@ func (n *nemesis) free(peers ...*peer) bool {
 
 // wired tells whether the network is whole.
 func (n *nemesis) wired() bool {
-	return !slices.ContainsFunc(n.agenda, func(w *wound) bool { return w.wires })
+	return !slices.ContainsFunc(n.agenda, func(w *wound) bool { return w.rift != nil })
 }
 
 // victim is the node that the dice chose; nil: something is done to it already.

@@ -3,6 +3,7 @@ package chaos
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 )
 
@@ -16,14 +17,15 @@ type plan struct {
 	driver   string
 	duration time.Duration // of the harms
 	clients  int
-	long     bool   // harms may last for minutes
-	only     string // name of the only harm; "": all
+	long     bool          // harms may last for minutes
+	only     string        // names of the only harms, with commas between them, which are done in turn; "": all
+	last     time.Duration // of every harm, and then no two are at the same time; 0: the dice say
 }
 
 // again is how to play it again.
 func (p plan) again() string {
-	return fmt.Sprintf("make chaos SEED=%d DURATION=%s CHAOS='-nodes %d -driver %s -clients %d -long=%t -only \"%s\"'",
-		p.seed, p.duration, p.nodes, p.driver, p.clients, p.long, p.only)
+	return fmt.Sprintf("make chaos SEED=%d DURATION=%s CHAOS='-nodes %d -driver %s -clients %d -long=%t -last %s -only \"%s\"'",
+		p.seed, p.duration, p.nodes, p.driver, p.clients, p.long, p.last, p.only)
 }
 
 // choice is one harm as the dice have it.
@@ -38,6 +40,8 @@ type choice struct {
 
 const (
 	leastPeace, mostPeace = 500 * time.Millisecond, 6 * time.Second
+
+	recovery = 10 * time.Second // more, between harms that come one at a time
 )
 
 // lasting are how long harms last: one of the first ones, or, if they may be long, of all.
@@ -46,8 +50,13 @@ var lasting = []time.Duration{500 * time.Millisecond, 2 * time.Second, 5 * time.
 // shortOnes are how many of lasting are short.
 const shortOnes = 5
 
-// draw gives the next harm. It looks at nothing but the dice.
-func (p plan) draw(dice *rand.Rand, names []string) choice {
+// chosen are the only harms; nil: all.
+func (p plan) chosen() []string {
+	return strings.FieldsFunc(p.only, func(r rune) bool { return r == ',' })
+}
+
+// draw gives the next harm after so many were done. It looks at nothing else but the dice.
+func (p plan) draw(dice *rand.Rand, names []string, done int) choice {
 	long := shortOnes
 	if p.long && dice.IntN(4) == 0 {
 		long = len(lasting)
@@ -56,8 +65,14 @@ func (p plan) draw(dice *rand.Rand, names []string) choice {
 		harm: names[dice.IntN(len(names))], after: leastPeace + time.Duration(dice.Int64N(int64(mostPeace-leastPeace))),
 		victim: dice.IntN(p.nodes), order: dice.Perm(p.nodes), last: lasting[dice.IntN(long)], dice: dice.Uint64(),
 	}
-	if p.only != "" {
-		c.harm = p.only
+	if only := p.chosen(); len(only) > 0 {
+		c.harm = only[done%len(only)]
+	}
+	if p.last > 0 {
+		c.last = p.last
+		if done > 0 {
+			c.after += p.last + recovery
+		}
 	}
 	return c
 }

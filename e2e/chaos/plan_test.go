@@ -14,7 +14,7 @@ func TestDraw_TheSameSeedGivesTheSameHarms(t *testing.T) {
 	a, b := rand.New(rand.NewPCG(p.seed, 1)), rand.New(rand.NewPCG(p.seed, 1))
 	met, longest := map[string]bool{}, time.Duration(0)
 	for range 1000 {
-		c, again := p.draw(a, names), p.draw(b, names)
+		c, again := p.draw(a, names, 0), p.draw(b, names, 0)
 		if c.harm != again.harm || c.after != again.after || c.victim != again.victim || c.last != again.last || c.dice != again.dice || !slices.Equal(c.order, again.order) {
 			t.Fatalf("%+v, and again %+v", c, again)
 		}
@@ -26,8 +26,19 @@ func TestDraw_TheSameSeedGivesTheSameHarms(t *testing.T) {
 	}
 	p.long, p.only = false, names[0]
 	for range 100 {
-		if c := p.draw(a, names); c.harm != p.only || c.last >= 30*time.Second {
+		if c := p.draw(a, names, 0); c.harm != p.only || c.last >= 30*time.Second {
 			t.Errorf("only %s, and short: %+v", p.only, c)
+		}
+	}
+}
+
+// Harms of a given length come in turn, and each is mended before the next.
+func TestDraw_LongHarmsComeOneAtATime(t *testing.T) {
+	p := plan{nodes: 5, only: "stop,flap", last: 2 * time.Minute}
+	dice := rand.New(rand.NewPCG(1, 1))
+	for done, want := range []string{"stop", "flap", "stop"} {
+		if c := p.draw(dice, harmNames(simulated), done); c.harm != want || c.last != p.last || (c.after > p.last) != (done > 0) {
+			t.Errorf("after %d: %+v", done, c)
 		}
 	}
 }

@@ -20,6 +20,7 @@ type report struct {
 	faults  []string
 	settled time.Duration
 	harms   map[string]int
+	longest map[string]time.Duration // of each kind of harm
 	deeds   map[string]int
 	told    string // by guests that count
 }
@@ -51,7 +52,7 @@ func play(ctx context.Context, p plan, binary, dir string) (r report, err error)
 		t.keepStates()
 		return r, err
 	}
-	r.harms = n.counts
+	r.harms, r.longest = n.counts, n.longest()
 	r.settled, r.faults = t.settle(ctx)
 	t.said.say("sound again after %s: %t", r.settled, len(r.faults) == 0)
 	for i, f := range r.faults {
@@ -86,7 +87,7 @@ func play(ctx context.Context, p plan, binary, dir string) (r report, err error)
 	if !t.sim {
 		r.faults = append(r.faults, t.intruded(&n.byHand)...)
 	}
-	r.faults = slices.Concat(r.faults, t.chronicle.Twice(), t.told.faults(), t.found(), causeless(t.unheard.back, append(n.done, t.unheard.stalls...)))
+	r.faults = slices.Concat(r.faults, t.chronicle.Twice(), t.told.faults(), t.found(), causeless(t.unheard.deaths, append(n.done, t.unheard.stalls...)))
 	return r, nil
 }
 
@@ -146,5 +147,5 @@ func (t *town) keepStates() {
 
 // write tells what came of it.
 func (r report) write(out io.Writer) {
-	fmt.Fprintf(out, "harms: %v\ndeeds: %v\nsound %s after the last harm\n%s", r.harms, r.deeds, r.settled.Round(time.Second/10), r.told)
+	fmt.Fprintf(out, "harms: %v\nthe longest: %v\ndeeds: %v\nsound %s after the last harm\n%s", r.harms, r.longest, r.deeds, r.settled.Round(time.Second/10), r.told)
 }
