@@ -60,6 +60,7 @@ test: deps build ## run every check and test: static analysis, race detector, fu
 .PHONY: test-operations
 test-operations: deps build ## tell the stories of operations alone, whole: each of them on real guests that count (root; STORY=regex, PLACES=regex)
 	@KILONOVA_TEST_OPERATIONS=1 KILONOVA_BIN=$(CURDIR)/bin/kilonova $(PLAIN) test -trimpath -count=1 -parallel 1 -timeout 0 ./e2e -run '$(or $(STORY),Test(Operations|Moves|Upgrade))' -v -args -places '$(PLACES)'
+	@KILONOVA_TEST_OPERATIONS=1 $(PLAIN) test -trimpath -count=1 -timeout 0 ./virt/libvirt -run '$(or $(STORY),LibvirtDiesWhile)'
 
 .PHONY: test-machine
 test-machine: deps deb ## install the package on a whole Debian 12 with systemd and AppArmor, and use guests there: an hour without KVM (root)

@@ -115,7 +115,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err != nil {
 		return err
 	}
-	return d.attach(ctx, id, f, string(text), f.flags(live, defined))
+	return d.attach(ctx, f, plug{l.alias, l.path}, string(text), f.flags(live, defined))
 }
 
 // bus gives the bus of the disk that the domain boots from.
@@ -129,34 +129,34 @@ func (f fitting) bus() string {
 func ptr[T any](v T) *T { return &v }
 
 // attach gives a domain a device.
-func (d *Driver) attach(ctx context.Context, id cluster.InstanceID, f fitting, text string, flags rpc.DomainDeviceModifyFlags) error {
+func (d *Driver) attach(ctx context.Context, f fitting, what plug, text string, flags rpc.DomainDeviceModifyFlags) error {
 	if flags == 0 {
 		return nil
 	}
+	id := instanceID(f.dom.UUID)
 	defer d.views.forget(id)
-	return d.pastChains(ctx, func() error {
+	do := func() error {
 		return tell(ctx, d.rpc, "attach device", func(l *rpc.Libvirt) error {
 			return l.DomainAttachDeviceFlags(f.dom, text, uint32(flags))
 		})
-	})
+	}
+	if flags&rpc.DomainDeviceModifyLive == 0 {
+		return do()
+	}
+	if err := d.clearRemains(ctx, id, f.dom); err != nil {
+		return err
+	}
+	return d.plugIn(id, what, func() error { return d.pastChains(ctx, do) })
 }
 
 // needSCSI makes sure that the domain has a SCSI controller: the one that libvirt would add by itself is of a kind
 // that few guests know.
 func (d *Driver) needSCSI(ctx context.Context, f fitting) error {
-	has := func(v domainView) bool {
-		for _, c := range v.Controllers {
-			if c.Type == "scsi" {
-				return true
-			}
-		}
-		return false
-	}
 	text, err := xml.Marshal(&libvirtxml.DomainController{Type: "scsi", Index: new(uint), Model: "virtio-scsi"})
 	if err != nil {
 		return err
 	}
-	return d.attach(ctx, instanceID(f.dom.UUID), f, string(text), f.flags(has(f.live), has(f.defined)))
+	return d.attach(ctx, f, plug{alias: scsiAlias}, string(text), f.flags(f.live.hasSCSI(), f.defined.hasSCSI()))
 }
 
 // ResizeDisk grows a disk's file and tells a running guest.
@@ -245,7 +245,7 @@ func (d *Driver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 	if err != nil {
 		return err
 	}
-	if err := d.attach(ctx, id, f, string(text), f.flags(live, defined)); err != nil {
+	if err := d.attach(ctx, f, plug{alias: c.Alias.Name}, string(text), f.flags(live, defined)); err != nil {
 		return err
 	}
 	var wanted nicView

@@ -257,8 +257,8 @@ func TestQEMU_SavedGuestGoesOnWithItsEncryptedVolume(t *testing.T) {
 	}
 }
 
-// A guest with an operating system that knows hot-plugging lets go of what it is told to, and the definition forgets it.
-func TestQEMU_LinuxLetsGoOfDisksAndCards(t *testing.T) {
+// newLinux starts a guest with an operating system that knows hot-plugging.
+func newLinux(t *testing.T) *bench {
 	needQEMU(t)
 	small, err := guest.BuildSmall(t.Context(), lab.CacheDir(), nil)
 	if err != nil {
@@ -270,6 +270,12 @@ func TestQEMU_LinuxLetsGoOfDisksAndCards(t *testing.T) {
 		g.Kernel = virt.Kernel{Path: small.Kernel, Ramdisk: small.Ramdisk, Cmdline: guest.CommandLine}
 	})
 	b.must("start", b.driver.Start(b.ctx, b.id))
+	return b
+}
+
+// Such a guest lets go of what it is told to, and the definition forgets it.
+func TestQEMU_LinuxLetsGoOfDisksAndCards(t *testing.T) {
+	b := newLinux(t)
 	// Sent while the guest's kernel is still starting: the request has to be repeated, or it is lost.
 	volume := virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: b.volume("raw"), Format: "raw"}
 	scsi := virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: b.volume("qcow2"), Format: "qcow2", Bus: "scsi"}

@@ -343,16 +343,6 @@ func (d *Driver) dropTarget(ctx context.Context, dom rpc.Domain, disk virt.DiskI
 }
 
 func (d *Driver) hasNode(ctx context.Context, dom rpc.Domain, name string) (bool, error) {
-	var nodes []struct {
-		Name string `json:"node-name"`
-	}
-	if err := d.qmp(ctx, dom, "query-named-block-nodes", map[string]any{"flat": true}, &nodes); err != nil {
-		return false, err
-	}
-	for _, n := range nodes {
-		if n.Name == name {
-			return true, nil
-		}
-	}
-	return false, nil
+	nodes, err := d.namedNodes(ctx, dom)
+	return slices.ContainsFunc(nodes, func(n blockNode) bool { return n.Name == name }), err
 }

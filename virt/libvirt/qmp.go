@@ -30,6 +30,17 @@ func (d *Driver) qmp(ctx context.Context, dom rpc.Domain, command string, argume
 	return nil
 }
 
+// blockNode is a layer of a disk in QEMU.
+type blockNode struct {
+	Name string `json:"node-name"`
+	File string `json:"file"`
+}
+
+func (d *Driver) namedNodes(ctx context.Context, dom rpc.Domain) (nodes []blockNode, err error) {
+	err = d.qmp(ctx, dom, "query-named-block-nodes", map[string]any{"flat": true}, &nodes)
+	return nodes, err
+}
+
 // readQMP reads QEMU's answer to a command.
 func readQMP(text string, out any) error {
 	var answer struct {

@@ -29,6 +29,7 @@ const (
 	serialFile    = "serial.sock"
 	tornFile      = "torn"      // see Driver.tear
 	frozenFile    = "frozen"    // the guest's file systems are frozen, or may be
+	pluggingFile  = "plugging"  // see Driver.plugIn
 	capturePrefix = "capture."  // and a number: the copies that QEMU is making of disks
 	removedPrefix = ".removed-" // a directory whose deletion has begun
 )
@@ -89,6 +90,7 @@ func (p place) console() string   { return filepath.Join(p.dir, consoleFile) }
 func (p place) nvram() string     { return filepath.Join(p.dir, nvramFile) }
 func (p place) torn() string      { return filepath.Join(p.dir, tornFile) }
 func (p place) frozen() string    { return filepath.Join(p.dir, frozenFile) }
+func (p place) plugging() string  { return filepath.Join(p.dir, pluggingFile) }
 
 func (p place) capture(n int) string { return filepath.Join(p.dir, capturePrefix+strconv.Itoa(n)) }
 

@@ -133,6 +133,8 @@ const (
 	volumePrefix = "ua-vol-"
 	configAlias  = "ua-config"
 	nicPrefix    = "ua-nic-"
+
+	scsiAlias = "scsi0" // libvirt's own for the first SCSI controller
 )
 
 // diskAlias names a disk's device.
@@ -163,6 +165,15 @@ func (v domainView) disk(id virt.DiskID) (diskView, bool) {
 		}
 	}
 	return diskView{}, false
+}
+
+func (v domainView) hasSCSI() bool {
+	for _, c := range v.Controllers {
+		if c.Type == "scsi" {
+			return true
+		}
+	}
+	return false
 }
 
 // nic finds one of the domain's cards.
