@@ -47,12 +47,20 @@ func (t *tables) leavesFiles(in *Instance, r *Replica) bool {
 	if in.Op == nil || in.Op.Kind != OpEvacuate {
 		return false
 	}
+	return t.onlyOn(in.Op.Move.From, in, r) != nil
+}
+
+// LeftBehind gives a volume without which an instance would be if it were evacuated: its node alone has the file. nil: there is none.
+func (v *View) LeftBehind(in *Instance) *Volume { return v.t.onlyOn(in.Node, in, in.CurrentReplica()) }
+
+// onlyOn finds a volume of an instance whose file is on a node, and not in the replica, if there is one.
+func (t *tables) onlyOn(node NodeID, in *Instance, r *Replica) *Volume {
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
-		if _, copied := r.Copy(v.ID); !copied && !v.Shared() && v.File.Node == in.Op.Move.From {
-			return true
+		if _, copied := r.Copy(v.ID); !copied && !v.Shared() && v.File.Node == node {
+			return v
 		}
 	}
-	return false
+	return nil
 }
 
 // comingTo is the room that those of an instance's volumes take on a node which have to be brought there. What the replica there has does not.

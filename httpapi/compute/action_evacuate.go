@@ -73,6 +73,10 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		case up:
 			return bad("Compute service of %s is still in use.", from.Name)
 		}
+		if v := c.view.LeftBehind(in); v != nil && in.Op == nil { // one that is on the move may have it at the other end, too
+			return cluster.Errorf(cluster.Conflict, "Cannot 'evacuate' instance %s: its volume %s is on the disk of %s alone. The instance goes on when that host is back.",
+				in.ID, v.ID, from.Name)
+		}
 	}
 	if c.v >= evacuateStopped && !c.view.AllKnow(cluster.StoppedCommands) {
 		return bad("Starting with microversion 2.95, evacuate API will stop instance on destination. Not all nodes can do that before the cluster is upgraded.")

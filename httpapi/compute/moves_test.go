@@ -193,6 +193,20 @@ func TestEvacuate_OnlyFromANodeThatIsDown(t *testing.T) {
 	}
 }
 
+// A server's volume is on the disk of its dead host. No other could run it, so the operator is told at once, and the server is left as it is.
+func TestEvacuate_NotWithoutALocalVolume(t *testing.T) {
+	l := newLab(t)
+	l.addNode("node-2", "127.0.0.2")
+	id, v := l.server("demo", "s", nil), l.volume("demo", "local", nil)
+	l.do("demo", "2.89", "POST", "/servers/"+string(id)+"/os-volume_attachments", object{"volumeAttachment": object{"volumeId": v}}).want(200)
+	l.settle()
+	l.Must(&cluster.SetNodeService{ID: l.Node.ID, Service: cluster.ServiceState{ForcedDown: true}})
+	l.act("admin", "2.92", id, object{"evacuate": object{}}).fails(409, "volume "+string(v)+" is on the disk of node-1 alone")
+	if in := l.instance(id); in.Op != nil || in.Status.VM != cluster.VMActive {
+		t.Errorf("%+v, %+v", in.Status, in.Op)
+	}
+}
+
 // From 2.95 on an evacuated server is off at its destination. A node of a former build could not leave it so.
 func TestEvacuate_StopsFrom295On(t *testing.T) {
 	l := newLab(t)
