@@ -212,10 +212,10 @@ func elsewhere(in *cluster.Instance, err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case in.Node == "" || cluster.CodeOf(err) == cluster.NotFound:
+		return cluster.Errorf(cluster.Conflict, "Instance %s is not ready", in.ID)
 	case !errors.As(err, &refusal):
 		return cluster.Errorf(cluster.Unavailable, "The node of instance %s does not answer.", in.ID)
-	case refusal.Code == cluster.NotFound:
-		return cluster.Errorf(cluster.Conflict, "Instance %s is not ready", in.ID)
 	}
 	return err
 }

@@ -156,3 +156,12 @@ func TestNoVNC_IsServedOnlyWhereItIs(t *testing.T) {
 		t.Error("it is not served")
 	}
 }
+
+// An instance that no node has, shelved and then reset to error say, is not ready: to ask again would not help.
+func TestElsewhere_NoNodeIsNoSilentNode(t *testing.T) {
+	for node, want := range map[cluster.NodeID]cluster.Code{"": cluster.Conflict, "n2": cluster.Unavailable} {
+		if err := elsewhere(&cluster.Instance{Node: node}, io.EOF); cluster.CodeOf(err) != want {
+			t.Errorf("on %q: %v", node, err)
+		}
+	}
+}
