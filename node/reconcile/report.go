@@ -37,6 +37,9 @@ func (l *Loop) tell(in *cluster.Instance, d virt.Domain, m *memory) {
 	if d.Stamp.Epoch != in.Epoch || !on(d) && (resume || l.fenced(in)) {
 		return
 	}
+	if d.Power == virt.PowerPaused && in.Wanted == cluster.WantOn && in.Op != nil && in.Op.Step == cluster.StepMigrating {
+		return // it is being handed over, and the state would go on saying "paused" when it runs at its destination
+	}
 	r := cluster.InstanceReport{ID: in.ID, Generation: d.Stamp.Generation, Epoch: d.Stamp.Epoch, Power: powerOf(d), Boot: m.boot}
 	if r.Boot == 0 {
 		r.Boot = in.Status.Boot
