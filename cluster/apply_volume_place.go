@@ -90,6 +90,9 @@ func (s *State) mayMove(v *Volume, to NodeID) *Error {
 	return nil
 }
 
+// TakenForDead tells whether a node has lost its lease, was given up by an operator, or is gone.
+func (v *View) TakenForDead(id NodeID) bool { return v.t.isDead(id) }
+
 // isDead tells whether a node is taken for dead, so that nothing can be brought from it.
 func (t *tables) isDead(id NodeID) bool {
 	n, ok := t.nodes.Get(id)

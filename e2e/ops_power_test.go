@@ -20,6 +20,9 @@ func TestOperations_Power(t *testing.T) {
 	s.run("it is paused and goes on", func(s *stage) { l.on(s).pause() })
 	s.run("its state is set by hand, and it does not notice", func(s *stage) { l.on(s).resetState() })
 	s.run("it is suspended and goes on, also after a power cut", func(s *stage) { l.on(s).suspend() })
+	if wholeProgramme() {
+		s.run("it does not hear its power button, and is rebooted and stopped all the same", func(s *stage) { l.on(s).deaf() })
+	}
 }
 
 // The guest is asked to power off, and does; later it finds all on its disk.
@@ -46,6 +49,25 @@ func (l *life) reboot() {
 	}
 	l.does("ACTIVE", "reboot", "--hard", l.ID)
 	l.beginsAnew(softly)
+}
+
+// A guest that has no driver for its power button has its minute, and then its power is cut.
+func (l *life) deaf() {
+	for _, c := range []struct{ command, status string }{{"reboot", "ACTIVE"}, {"stop", "SHUTOFF"}} {
+		l.order("cd /sys/bus/acpi/drivers/button && for b in *:*; do echo $b > unbind; done")
+		before, began := l.told(), time.Now()
+		l.does(c.status, c.command, l.ID)
+		if took := time.Since(began); took < time.Minute {
+			l.t.Errorf("%s: the guest was given %s", c.command, took)
+		}
+		if c.status == "SHUTOFF" {
+			l.does("ACTIVE", "start", l.ID)
+		}
+		now := l.beginsAnew(before)
+		if text, err := l.console(l.via, l.ID); err != nil || poweredOffBefore(text, now.Last().ID) {
+			l.t.Errorf("%s: the guest heard the button: %v", c.command, err)
+		}
+	}
 }
 
 // A paused guest stands still, and goes on where it stood.

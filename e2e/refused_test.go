@@ -215,7 +215,7 @@ func (c *crowd) console() {
 	}
 }
 
-// death lets the destination of a live migration die when the guest's memory is about to come. The guest stays.
+// death lets the destination of a live migration die when the guest's memory is about to come, and stay dead. The guest stays.
 func (c *crowd) death() {
 	victim := c.node(c.fill[2].Host)
 	c.must(c.Do(c.ctx, c.Nodes[0], cloud.Request{Method: http.MethodDelete, Path: "/compute/v2.1/servers/" + c.fill[2].ID}, nil, http.StatusNoContent))
@@ -232,22 +232,15 @@ func (c *crowd) death() {
 	r.Header = map[string]string{"OpenStack-API-Version": "compute 2.30"}
 	c.must(c.Do(c.ctx, via, r, nil, http.StatusAccepted))
 	c.dies(victim)
-	c.eventually("the guest runs where it did", refusedLimit, func() error {
+	c.eventually("the guest runs where it did, and the migration is over", refusedLimit, func() error {
 		now, err := c.show(via, c.guest.ID)
-		if err == nil && (now.Status != "ACTIVE" && now.Status != "MIGRATING" || now.Host != c.guest.Host) {
+		if err == nil && (now.Status != "ACTIVE" || now.TaskState != "" || now.Host != c.guest.Host) {
 			err = fmt.Errorf("it is %s (%s) on %s", now.Status, now.TaskState, now.Host)
 		}
 		return err
 	})
 	victim.Env = nil
 	c.must(victim.Start(c.ctx))
-	c.eventually("the migration is settled", refusedLimit, func() error {
-		now, err := c.show(via, c.guest.ID)
-		if err == nil && (now.Status != "ACTIVE" || now.TaskState != "") {
-			err = fmt.Errorf("it is %s (%s) on %s", now.Status, now.TaskState, now.Host)
-		}
-		return err
-	})
 }
 
 func (c *crowd) gone() {

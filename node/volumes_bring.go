@@ -58,6 +58,9 @@ func (v *volumes) bring(ctx context.Context, view *cluster.View, what errand) er
 	if err == nil {
 		err = v.Take(ctx, vol, func() {})
 	}
+	if unsure(err) && view.TakenForDead(vol.File.Node) && !needed(vol) {
+		return v.report(ctx, what.failed("The node that has the volume does not answer any more."))
+	}
 	if err == nil {
 		err = failpoint.Hit(ctx, volumePoint(what.kind, "after"))
 	}
@@ -66,6 +69,11 @@ func (v *volumes) bring(ctx context.Context, view *cluster.View, what errand) er
 	}
 	v.log.Info(string(what.kind), "volume", vol.ID, "gib", vol.SizeGiB, "from", vol.File.Node)
 	return v.report(ctx, cluster.ReportVolumes{Volumes: []cluster.VolumeReport{{ID: vol.ID, Generation: vol.Generation, Came: vol.File.Next.Place}}})
+}
+
+// needed tells whether an instance cannot do without a volume, which is worth waiting for then, however long.
+func needed(vol *cluster.Volume) bool {
+	return slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool { return a.Boot || a.State != cluster.Attaching })
 }
 
 // double makes the copy of a volume that has its file on another node, or makes it as large as that.

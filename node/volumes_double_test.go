@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -81,6 +82,31 @@ func TestVolumes_SecondCopiesHoldUpNobody(t *testing.T) {
 		h.give(v, reader)
 		h.until("a volume comes to its server", func(*cluster.View) bool { return source.wasAsked(v, h.place(v).Next.Place) })
 	}
+}
+
+// deadNode answers nothing.
+type deadNode struct{ slowNode }
+
+// Disks implements operate.DiskSources.
+func (*deadNode) Disks(context.Context, cluster.NodeID, peer.Move) ([]peer.Disk, error) {
+	return nil, cluster.Errorf(cluster.Unavailable, "connection refused")
+}
+
+// A volume is attached to a server here, and the node that has its file dies. Once that is taken for dead the attachment has failed, and says why.
+func TestVolumes_OfADeadNodeAreNotWaitedFor(t *testing.T) {
+	h := newVolumeHost(t)
+	h.stop()
+	h.sources = &deadNode{}
+	home := h.enrol("home", "127.0.0.2")
+	v, server := h.alone(home, h.asked(home)), h.asked(h.Node.ID)
+	h.run()
+	h.until("the server runs", func(view *cluster.View) bool { in, _ := view.Instance(server); return in.Status.VM == cluster.VMActive })
+	h.give(v, server)
+	h.Must(&cluster.LoseNode{Node: home, By: cluster.By{User: "u"}})
+	h.until("the volume is free again", func(view *cluster.View) bool {
+		vol, _ := view.Volume(v)
+		return vol.Status == cluster.VolumeAvailable && vol.File.Next.Node == "" && strings.Contains(vol.Fault, "does not answer")
+	})
 }
 
 // The copy of a volume came, and its node died before it said so. The volume is larger by now. The copy is made as large before it is called whole.

@@ -191,19 +191,22 @@ func (l *Leader) giveUpBuild(ctx context.Context, view *cluster.View, in *cluste
 	})
 }
 
-// forget ends what users wait for on a node which does not answer: deletions are finished, and after backWithin new instances are put in error. The room stays taken until it does.
+// forget ends what users wait for on a node which does not answer: deletions are finished, and after backWithin, or an operator's word, new instances are put in error.
+// The room stays taken until it does.
 func (l *Leader) forget(ctx context.Context, view *cluster.View) {
 	for id, h := range l.Hints() {
 		if !h.Silent || h.SilentFor < forgetAfter {
 			continue
 		}
+		n, ok := view.Node(id)
+		givenUp := ok && n.Dead()
 		for in := range view.InstancesOn(id) {
 			if in.Wanted == cluster.WantDeleted {
 				l.patiently(ctx, "finish the deletion on a silent node of instance "+string(in.ID), func() error {
 					return l.propose(ctx, &cluster.ForgetInstance{ID: in.ID})
 				})
 			}
-			if h.SilentFor >= backWithin && view.Abandoned(in) {
+			if (h.SilentFor >= backWithin || givenUp) && view.Abandoned(in) {
 				l.patiently(ctx, "give up instance "+string(in.ID), func() error {
 					return l.propose(ctx, &cluster.PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch})
 				})

@@ -193,11 +193,25 @@ func TestLead_WhatADeadHostWasToBuildIsInError(t *testing.T) {
 			}
 		}
 		silent(backWithin, cluster.VMBuilding) // gossip alone is not believed
-		b.apply(&cluster.LoseNode{Node: host})
+		b.apply(&cluster.BeginTerm{Term: "t", Leader: host})
+		b.apply(&cluster.LoseNode{Node: host, Term: "t"})
 		silent(time.Minute, cluster.VMBuilding)
 		silent(backWithin, cluster.VMError)
 		b.tell(in, cluster.InstanceReport{Power: cluster.PowerRunning}) // it was only cut off, and had started the guest
 		silent(0, cluster.VMActive)
+	})
+}
+
+// The same, and an operator says that the host is down: nobody waits for it to boot.
+func TestLead_WhatAHostThatIsGivenUpWasToBuildIsInError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, id := justPlaced(t)
+		in, _ := b.View().Instance(id)
+		b.apply(&cluster.SetNodeService{ID: in.Node, Service: cluster.ServiceState{ForcedDown: true}})
+		b.lead(time.Second, map[cluster.NodeID]placement.Hint{in.Node: {Silent: true, SilentFor: forgetAfter}})
+		if in, _ = b.View().Instance(id); in.Status.VM != cluster.VMError {
+			t.Errorf("%+v", in.Status)
+		}
 	})
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/kilonova/kilonova/placement"
 )
 
-// copyGivenUp is how long the destination of a move may be silent before the instance goes back to what it was. Nothing
-// runs at the destination yet, so going back is safe.
+// copyGivenUp is how long the destination of a move may be silent before the instance goes back to what it was, unless it is taken for dead
+// before. Nothing runs at the destination yet, so going back is safe.
 const copyGivenUp = time.Minute
 
 // awaitGivenUp is how long a node that an operator says is down has to be silent before nothing waits for it any more, and awaitEvery how
@@ -37,7 +37,7 @@ func (l *Leader) moves(ctx context.Context, view *cluster.View) {
 				l.placeMove(ctx, in)
 			}
 		case cluster.StepCopying:
-			l.giveUpCopy(ctx, in)
+			l.giveUpCopy(ctx, view, in)
 		case cluster.StepWaiting:
 			l.confirm(ctx, in)
 		}
@@ -78,9 +78,9 @@ func hopeless(err error, forced bool) bool {
 }
 
 // giveUpCopy ends a move whose destination is gone before it has anything that runs.
-func (l *Leader) giveUpCopy(ctx context.Context, in *cluster.Instance) {
+func (l *Leader) giveUpCopy(ctx context.Context, view *cluster.View, in *cluster.Instance) {
 	h := l.Hints()[in.Op.Move.To]
-	if !h.Silent || h.SilentFor < copyGivenUp {
+	if !h.Silent || h.SilentFor < copyGivenUp && !view.TakenForDead(in.Op.Move.To) {
 		return
 	}
 	l.patiently(ctx, "end the move to a silent node of instance "+string(in.ID), func() error {

@@ -113,6 +113,21 @@ func TestLead_GivesUpACopyToASilentNode(t *testing.T) {
 	})
 }
 
+// The guest is off while its disks are copied. It waits no longer than until the destination is taken for dead.
+func TestLead_GivesUpACopyToADeadNodeAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, true)
+		b.resize(t)
+		b.leadMoves(time.Second, Lifecycle{}, nil)
+		b.report(cluster.PowerShutdown)
+		b.apply(&cluster.LoseNode{Node: otherNode})
+		b.leadMoves(time.Second, Lifecycle{}, map[cluster.NodeID]placement.Hint{otherNode: {Silent: true, SilentFor: time.Second}})
+		if in := b.mover(); in.Op != nil || in.Status.Task != cluster.TaskPoweringOn {
+			t.Fatalf("%+v, %+v", in.Status, in.Op)
+		}
+	})
+}
+
 // A resize that nobody confirms is confirmed after the window, and never without one.
 func TestLead_ConfirmsAfterTheWindow(t *testing.T) {
 	for _, window := range []time.Duration{0, time.Minute} {

@@ -108,10 +108,12 @@ func (w *work) progressed() {
 	w.moved = time.Now()
 }
 
+// stuck tells whether it is no use to try again: nothing has gone on for long, or the node that a guest was to migrate to is taken for dead.
 func (w *work) stuck() bool {
+	view, _ := w.Cluster.Latest()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return time.Since(w.moved) > patience
+	return time.Since(w.moved) > patience || w.key.step == cluster.StepMigrating && view.TakenForDead(w.in.Op.Move.To)
 }
 
 // run does the step until it is done, or cannot be, and tells the state. It leaves nothing running.
