@@ -26,6 +26,17 @@ func (m *machine) sweepHastily(d *daemon) {
 	}
 }
 
+// skipsEpoch is a planted bug: a node has a domain of an instance that is committed to it, and does not ask of which epoch. Its loops are those that ship, and do
+// ask. So what they do about the answer, which is to remove the domain and its disks and to build anew, is left undone.
+func (d *driver) skipsEpoch(id cluster.InstanceID) bool {
+	if d.w.cfg.Bug != BugSkipEpoch {
+		return false
+	}
+	in, ok := d.w.ledger.latest().Instance(id)
+	h, _ := d.Look(id)
+	return ok && in.Node == d.machine.id && in.Wanted != cluster.WantDeleted && h.Defined && h.Domain.Stamp.Epoch < in.Epoch
+}
+
 // evacuateHastily is a planted bug: what gossip calls silent is started on the next machine.
 func (w *World) evacuateHastily(ctx context.Context, view *cluster.View) {
 	if w.cfg.Bug != BugHastyEvacuation {

@@ -18,6 +18,7 @@ func TestBugs_EachIsFoundByItsCheck(t *testing.T) {
 		{BugHastyDetach, CheckWriters, 10},
 		{BugStaleRead, CheckOrder, 3},
 		{BugSkipConfirm, CheckStart, 30},
+		{BugSkipEpoch, CheckStart, 10},
 		{BugAckFirst, CheckCreates, 10},
 		{BugRetryAnew, CheckCreates, 40},
 		{BugAckDeleteFirst, CheckDeletes, 10},

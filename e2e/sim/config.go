@@ -100,6 +100,7 @@ type Bug string
 const (
 	BugNone             Bug = ""
 	BugSkipConfirm      Bug = "a node starts what its own old picture says, without asking the cluster"
+	BugSkipEpoch        Bug = "a node takes a domain of an earlier epoch for that of the committed one"
 	BugApplyOrder       Bug = "a replica applies the commands of an entry in an order of its own"
 	BugDeleteOnAbsence  Bug = "a node removes what its picture does not name"
 	BugAckFirst         Bug = "the leader acknowledges before it has committed"

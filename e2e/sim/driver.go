@@ -160,6 +160,9 @@ func (d *driver) Host(ctx context.Context) (host virt.Host, err error) {
 
 // Build implements virt.Driver.
 func (d *driver) Build(ctx context.Context, g virt.Guest) error {
+	if d.skipsEpoch(g.Stamp.Instance) {
+		return nil
+	}
 	return d.call(ctx, sim.OpBuild, g.Stamp.Instance, func(ctx context.Context) error { return d.Driver.Build(ctx, g) })
 }
 
@@ -208,6 +211,9 @@ func (d *driver) stop(ctx context.Context, id cluster.InstanceID, how virt.StopM
 
 // Remove implements virt.Driver.
 func (d *driver) Remove(ctx context.Context, id cluster.InstanceID) error {
+	if d.skipsEpoch(id) {
+		return nil
+	}
 	asked := time.Now()
 	return d.call(ctx, sim.OpRemove, id, func(ctx context.Context) error {
 		was, _ := d.Look(id)
@@ -221,7 +227,7 @@ func (d *driver) Remove(ctx context.Context, id cluster.InstanceID) error {
 
 // RemoveDisks implements virt.Driver.
 func (d *driver) RemoveDisks(ctx context.Context, id cluster.InstanceID, through, keep uint64) error {
-	if d.w.cfg.Bug == BugLeakedDisks {
+	if d.w.cfg.Bug == BugLeakedDisks || d.skipsEpoch(id) {
 		return nil
 	}
 	return d.call(ctx, sim.OpRemoveDisks, id, func(ctx context.Context) error {
