@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/tidwall/btree"
+import (
+	"strings"
+
+	"github.com/tidwall/btree"
+)
 
 // tables is everything that is replicated, and the indexes made from it. Values are never changed once they are
 // in a table: a change clones, then sets. Copying tables is cheap: the trees share their nodes until written.
@@ -153,20 +157,7 @@ func sortable(n uint64) string {
 }
 
 // key joins the parts of a composite key.
-func key(parts ...string) string {
-	n := len(parts)
-	for _, p := range parts {
-		n += len(p)
-	}
-	b := make([]byte, 0, n)
-	for i, p := range parts {
-		if i > 0 {
-			b = append(b, sep...)
-		}
-		b = append(b, p...)
-	}
-	return string(b)
-}
+func key(parts ...string) string { return strings.Join(parts, sep) }
 
 // copy returns tables that share everything with t until either is written to.
 func (t *tables) copy() tables {

@@ -216,8 +216,11 @@ func prefixed[V any](m *btree.Map[string, V], prefix string) iter.Seq[V] {
 func resolved[K interface{ ~string }, V any](index *btree.Map[string, K], m *btree.Map[K, V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		index.Ascend(prefix, func(k string, id K) bool {
+			if !strings.HasPrefix(k, prefix) {
+				return false
+			}
 			x, ok := m.Get(id)
-			return strings.HasPrefix(k, prefix) && (!ok || yield(x))
+			return !ok || yield(x)
 		})
 	}
 }
