@@ -24,6 +24,9 @@ func (l *Leader) retireCopies(ctx context.Context, view *cluster.View) {
 		return
 	}
 	l.rid = time.Now()
+	if view == l.allStay && len(l.retired) == 0 {
+		return
+	}
 	drained := map[cluster.NodeID]bool{}
 	for n := range view.Nodes() {
 		if n.Service.Draining {
@@ -36,17 +39,22 @@ func (l *Leader) retireCopies(ctx context.Context, view *cluster.View) {
 			delete(l.retired, id)
 		}
 	}
+	stay := view
 	for in := range view.Instances() {
 		if len(l.retired) >= copiesAtOnce || ctx.Err() != nil {
 			return
 		}
-		if in.Replica == nil || !view.MayMoveReplica(in) || l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
+		if in.Replica == nil || !view.MayMoveReplica(in) {
 			continue
 		}
 		if anyhow := drained[in.Replica.Node] || view.ReplicaMisses(in) != ""; anyhow || view.ReplicaStrays(in, in.Replica.Node) != "" {
-			l.retireCopy(ctx, view, in, anyhow)
+			stay = nil
+			if !l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
+				l.retireCopy(ctx, view, in, anyhow)
+			}
 		}
 	}
+	l.allStay = stay
 }
 
 // retireCopy gives a copy up if there is a place for the next one: anyhow, or only if the instance's server group would let it go on there.

@@ -1,6 +1,8 @@
 package lead
 
 import (
+	"context"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +83,28 @@ func TestDrain_TheCopyOfWhatIsDownStays(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A copy stays on a drained node while the host of its server is silent. That host is heard again, of which the state knows nothing: the copy leaves.
+func TestDrain_TheCopyLeavesWhenItsHostIsHeardAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, true)
+		id := copied(t, b)
+		b.leadMoves(3*time.Second, Lifecycle{}, nil)
+		b.replicaIs(id, cluster.ReplicaCurrent)
+		b.enrolThird()
+		b.setDraining(otherNode, true)
+		heard := time.Now().Add(10 * time.Second)
+		told := func() map[cluster.NodeID]placement.Hint {
+			return map[cluster.NodeID]placement.Hint{soleNode: {Silent: time.Now().Before(heard), SilentFor: time.Second}}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		New(Config{Cluster: b, Chooser: NewChooser(1, b.View, told, nil), Hints: told, Log: slog.New(slog.DiscardHandler)}).Run(ctx)
+		if in, _ := b.View().Instance(id); in.Replica.Node != thirdNode {
+			t.Errorf("the copy is %+v", in.Replica)
+		}
+	})
 }
 
 // While a node does not know how copies leave, none does.

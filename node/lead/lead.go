@@ -66,6 +66,8 @@ type Leader struct {
 	// Views in which nothing was to be done: as long as there is no newer one, nobody has to look at all instances again.
 	allPlaced *cluster.View // no instance waits for a node
 	allCopied *cluster.View // no replica is missing, or one too many
+	allStay   *cluster.View // no replica is to be made anew
+	allSingle *cluster.View // no volume asks for a copy
 }
 
 // New makes the leader of one term.
@@ -74,6 +76,8 @@ func New(c Config) *Leader { return &Leader{Config: c} }
 // Run is one term. It returns when ctx ends, and all that it began has ended.
 func (l *Leader) Run(ctx context.Context) {
 	l.Log.Info("leading the cluster")
+	timer := time.NewTimer(leadEvery)
+	defer timer.Stop()
 	for {
 		view, changed := l.Cluster.Latest()
 		l.Chooser.hint()
@@ -92,18 +96,25 @@ func (l *Leader) Run(ctx context.Context) {
 		l.drain(ctx, view)
 		l.reclaim(ctx, view)
 		l.refused.tidy()
-		if !pause(ctx, leadPause) {
+		if !rest(ctx, timer, changed) {
 			break
 		}
-		timer := time.NewTimer(leadEvery)
-		select {
-		case <-changed:
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
 	}
 	l.Log.Info("no longer leading the cluster")
+}
+
+// rest waits for leadPause, and then for a change or for leadEvery. It wakes up once if nothing changes, and returns false when ctx ends first.
+func rest(ctx context.Context, timer *time.Timer, changed <-chan struct{}) bool {
+	began := time.Now()
+	timer.Reset(leadPause + leadEvery)
+	select {
+	case <-changed:
+		return pause(ctx, leadPause-time.Since(began)) && ctx.Err() == nil
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // patiently does something unless it failed a short while ago: what is refused would be refused again, and every attempt

@@ -273,6 +273,21 @@ func TestLead_ForcedOntoANodeThatTakesNoneEndsInError(t *testing.T) {
 	})
 }
 
+// A leader looks again as soon as something changes, but not before its pause is over; and after a while when nothing does.
+func TestRest_EndsWithAChangeButNotBeforeThePause(t *testing.T) {
+	for _, c := range []struct{ change, want time.Duration }{
+		{0, leadPause}, {leadPause / 2, leadPause}, {leadEvery / 2, leadEvery / 2}, {time.Hour, leadPause + leadEvery},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, changed := time.Now(), make(chan struct{})
+			defer time.AfterFunc(c.change, func() { close(changed) }).Stop()
+			if !rest(t.Context(), time.NewTimer(0), changed) || time.Since(began) != c.want {
+				t.Errorf("a change after %v: it rested for %v, want %v", c.change, time.Since(began), c.want)
+			}
+		})
+	}
+}
+
 // A leader looks again and again, also while nothing changes.
 func BenchmarkLead_IdlePassAmong10000Instances(b *testing.B) {
 	s, c := reserving(b, 1000, 0)
@@ -283,7 +298,9 @@ func BenchmarkLead_IdlePassAmong10000Instances(b *testing.B) {
 	l := New(Config{Chooser: c, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {
 		l.placeWaiting(b.Context(), view)
-		l.mirrored = time.Time{} // a second has passed
+		l.mirrored, l.rid, l.doubled = time.Time{}, time.Time{}, time.Time{} // a second has passed
 		l.replicas(b.Context(), view)
+		l.retireCopies(b.Context(), view)
+		l.copyVolumes(b.Context(), view)
 	}
 }

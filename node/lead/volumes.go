@@ -52,13 +52,16 @@ func (l *Leader) drainVolumes(ctx context.Context, view *cluster.View, node clus
 // copyVolumes finds places for the copies of volumes that ask for one and that no guest writes to, also for those that are to leave a drained node: a few at a time from each node. It looks at
 // every volume, so not at each change.
 func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
-	if time.Since(l.doubled) < replicasEvery || !view.AllKnow(cluster.CatchUpCommands) {
+	if view == l.allSingle || time.Since(l.doubled) < replicasEvery || !view.AllKnow(cluster.CatchUpCommands) {
 		return
 	}
-	l.doubled = time.Now()
+	l.doubled, l.allSingle = time.Now(), view
 	now := cluster.At(l.doubled)
 	under := map[cluster.NodeID]int{}
 	for v := range view.Volumes() {
+		if v.WantsCopy() {
+			l.allSingle = nil // whether it gets one is a matter of time, too
+		}
 		if view.VolumeCopyComes(v) {
 			under[v.File.Node]++
 		}
