@@ -280,6 +280,8 @@ func (h *Holder) comeBack(ctx context.Context) error {
 
 // fence ends the guarded instances whenever there is no lease.
 func (h *Holder) fence(ctx context.Context) {
+	timer := time.NewTimer(fenceAtMost)
+	defer timer.Stop()
 	for {
 		left := h.Left()
 		if left <= 0 {
@@ -287,7 +289,10 @@ func (h *Holder) fence(ctx context.Context) {
 				h.Log.Warn("end what is guarded: the lease is over", "err", err)
 			}
 		}
-		if !pause(ctx, min(max(left, fenceEvery), fenceAtMost)) {
+		timer.Reset(min(max(left, fenceEvery), fenceAtMost))
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
 			return
 		}
 	}

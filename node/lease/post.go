@@ -56,7 +56,9 @@ func (h *Holder) tell(g *cluster.Grant, until time.Duration) error {
 	h.until, h.grant, h.fresh = until, grant, h.fresh || g != nil
 	h.posted, h.shut, h.ordered = ids, barred, orders
 	h.mu.Unlock()
-	h.wake()
+	if len(orders) > 0 { // what is barred is among them
+		h.wake()
+	}
 	if !n.watches() || h.Watch == nil {
 		return nil
 	}
