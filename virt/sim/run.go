@@ -72,6 +72,7 @@ func (d *Driver) drop(id cluster.InstanceID) error {
 }
 
 func (d *Driver) changed(id cluster.InstanceID) error {
+	d.listing = nil
 	d.hint(id)
 	if d.cfg.Changed != nil {
 		d.cfg.Changed()

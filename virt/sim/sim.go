@@ -76,8 +76,9 @@ type Driver struct {
 
 	mu      sync.Mutex // guards what follows
 	records map[cluster.InstanceID]record
-	next    time.Time // nothing is due before; zero: nothing is due at all
-	journal *journal  // nil: in memory only
+	listing []virt.Domain // of records; nil: they have changed since it was made
+	next    time.Time     // nothing is due before; zero: nothing is due at all
+	journal *journal      // nil: in memory only
 	faults  map[Op]*Fault
 	dice    *rand.Rand
 	down    bool
@@ -175,15 +176,23 @@ func (d *Driver) Host(ctx context.Context) (virt.Host, error) {
 // Domains lists the defined domains, sorted by ID.
 func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	return act(ctx, d, OpDomains, func() ([]virt.Domain, error) {
-		all := make([]virt.Domain, 0, len(d.records))
-		for id, r := range d.records {
-			if r.Defined {
-				all = append(all, r.domain(id))
-			}
+		if d.listing == nil {
+			d.listing = d.list()
 		}
-		slices.SortFunc(all, func(a, b virt.Domain) int { return strings.Compare(string(a.ID), string(b.ID)) })
-		return all, nil
+		return slices.Clone(d.listing), nil
 	})
+}
+
+// list describes all domains, by ID. The lock is held.
+func (d *Driver) list() []virt.Domain {
+	all := make([]virt.Domain, 0, len(d.records))
+	for id, r := range d.records {
+		if r.Defined {
+			all = append(all, r.domain(id))
+		}
+	}
+	slices.SortFunc(all, func(a, b virt.Domain) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return all
 }
 
 // Build records the domain and its disks.
