@@ -132,6 +132,9 @@ func unavailable(op sim.Op) error {
 
 // Domains implements virt.Driver.
 func (d *driver) Domains(ctx context.Context) (found []virt.Domain, err error) {
+	if d.w.idle.Load() {
+		return d.Driver.Domains(ctx) // as call would, without making ready for a late answer
+	}
 	answer := make(chan []virt.Domain, 1)
 	err = d.call(ctx, sim.OpDomains, "", func(ctx context.Context) error {
 		domains, err := d.Driver.Domains(ctx)
@@ -146,6 +149,9 @@ func (d *driver) Domains(ctx context.Context) (found []virt.Domain, err error) {
 
 // Host implements virt.Driver.
 func (d *driver) Host(ctx context.Context) (host virt.Host, err error) {
+	if d.w.idle.Load() {
+		return d.Driver.Host(ctx) // see Domains
+	}
 	answer := make(chan virt.Host, 1)
 	err = d.call(ctx, sim.OpHost, "", func(ctx context.Context) error {
 		h, err := d.Driver.Host(ctx)

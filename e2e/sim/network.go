@@ -83,7 +83,8 @@ const (
 
 // gossip is what the leader's neighbours say of everybody: late, and at times frozen.
 type gossip struct {
-	w *World
+	w    *World
+	stir chan struct{} // filled when it freezes
 
 	mu     sync.Mutex
 	heard  map[cluster.NodeID]time.Time
@@ -92,35 +93,49 @@ type gossip struct {
 }
 
 func newGossip(w *World) *gossip {
-	return &gossip{w: w, heard: map[cluster.NodeID]time.Time{}, said: map[cluster.NodeID]placement.Hint{}}
+	return &gossip{w: w, stir: make(chan struct{}, 1), heard: map[cluster.NodeID]time.Time{}, said: map[cluster.NodeID]placement.Hint{}}
 }
 
 func (g *gossip) freeze(on bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.frozen = on
+	fill(g.stir)
 }
 
+// run listens once in gossipEvery. When everybody is heard, that stays so until something changes, and what would have been heard until then is made up for.
 func (g *gossip) run(ctx context.Context) {
-	for pause(ctx, gossipEvery) {
+	for last := time.Now(); pause(ctx, gossipEvery-time.Since(last)); {
+		last = time.Now()
 		g.w.ledger.mu.Lock()
-		leader := g.w.ledger.leader
+		leader, changed := g.w.ledger.leader, g.w.ledger.changed
 		g.w.ledger.mu.Unlock()
-		if leader != nil {
-			g.listen(leader.machine, time.Now())
+		if leader == nil || !g.listen(leader.machine, last) {
+			continue
 		}
+		select {
+		case <-changed:
+		case <-g.stir:
+		case <-ctx.Done():
+		}
+		last = last.Add(time.Since(last).Truncate(gossipEvery))
+		g.heardAll(last)
 	}
 }
 
-func (g *gossip) listen(at *machine, now time.Time) {
+// listen takes down whom a machine hears, and tells whether that is everybody.
+func (g *gossip) listen(at *machine, now time.Time) (all bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.frozen {
-		return
+		return false
 	}
-	said := make(map[cluster.NodeID]placement.Hint, len(g.w.machines))
+	all = true
+	said := map[cluster.NodeID]placement.Hint{}
 	for _, m := range g.w.machines {
-		if _, known := g.heard[m.id]; !known || m.running() != nil && g.w.net.reaches(at, m) {
+		answers := m.running() != nil && g.w.net.reaches(at, m)
+		all = all && answers
+		if _, known := g.heard[m.id]; !known || answers {
 			g.heard[m.id] = now
 		}
 		if silent := now.Sub(g.heard[m.id]); silent > silentAfter {
@@ -128,6 +143,15 @@ func (g *gossip) listen(at *machine, now time.Time) {
 		}
 	}
 	g.said = said
+	return all
+}
+
+func (g *gossip) heardAll(at time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id := range g.heard {
+		g.heard[id] = at
+	}
 }
 
 // hints is what gossip says now. Nobody changes it.

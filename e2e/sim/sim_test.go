@@ -90,6 +90,9 @@ const fixedSeeds, shortSeeds = 6, 2
 // shortCalm is how much calm time these have, besides their faults.
 const shortCalm = time.Hour
 
+// smallGarbage is how much garbage a small cluster may make, in per cent of the 20 MB or so that it keeps.
+const smallGarbage = 1000
+
 // config is the run of a seed.
 func config(t *testing.T, seed uint64) Config {
 	t.Helper()
@@ -98,6 +101,7 @@ func config(t *testing.T, seed uint64) Config {
 
 // Whatever happens to a small cluster, it keeps its promises, and comes to rest when it is left alone.
 func TestSim(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(smallGarbage))
 	if *worker {
 		work(t)
 		return
