@@ -257,6 +257,23 @@ func TestQEMU_SavedGuestGoesOnWithItsEncryptedVolume(t *testing.T) {
 	}
 }
 
+// A guest does not let go of a volume, which its definition has lost by then, and its memory is saved. It will go on with the volume, so it is listed with it.
+func TestQEMU_ASavedGuestHasTheVolumeThatItKept(t *testing.T) {
+	b := newBench(t, nil)
+	d := virt.Disk{ID: "55555555-0000-4000-8000-000000000005", Path: b.volume("raw"), Format: "raw"}
+	b.must("attach", b.driver.AttachDisk(b.ctx, b.id, d))
+	b.start()
+	b.keeps(2*time.Second, func(ctx context.Context) error { return b.driver.DetachDisk(ctx, b.id, d.ID) })
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	if s := b.seen(); !s.Saved || s.Disks != string(d.ID) {
+		t.Errorf("saved, it is %+v", s)
+	}
+	b.must("start", b.driver.Start(b.ctx, b.id))
+	if s := b.seen(); s.Disks != string(d.ID) {
+		t.Errorf("going on, it is %+v", s)
+	}
+}
+
 // newLinux starts a guest with an operating system that knows hot-plugging.
 func newLinux(t *testing.T) *bench {
 	needQEMU(t)

@@ -48,6 +48,11 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 		dom.Stamp = v.stamp(dom.ID)
 		dom.Saved = saved[r.Dom.UUID] && dom.Power == virt.PowerOff && !d.cutShort(r.Dom)
 		v.fill(&dom)
+		if dom.Saved {
+			if err := d.fillSaved(ctx, r.Dom, &dom); err != nil && !errors.Is(err, virt.ErrNotFound) {
+				return nil, err
+			}
+		}
 		dom.Torn = torn(state, reason) || d.tornHere(dom)
 		if dom.Power == virt.PowerOff {
 			lacks, err := d.lacks(ctx, v, &known)

@@ -58,6 +58,24 @@ func (d *Driver) cutShort(dom rpc.Domain) bool {
 	return string(head) == cutShortMagic || bytes.Count(head, []byte{0}) == len(head) // a file system may have its size, and nothing of it
 }
 
+// fillSaved lists the devices that a domain's memory was saved with, and that it goes on with. Its definition may have lost one that the guest did not let go of.
+func (d *Driver) fillSaved(ctx context.Context, dom rpc.Domain, into *virt.Domain) error {
+	text, err := ask(ctx, d.rpc, "read saved definition of domain "+dom.Name, func(l *rpc.Libvirt) (string, error) {
+		return l.DomainManagedSaveGetXMLDesc(dom, 0)
+	})
+	var v domainView
+	switch {
+	case err == nil:
+		v, err = parseView(text)
+	case !errors.Is(err, virt.ErrUnavailable): // it has gone on meanwhile, or libvirt cannot restore it either
+		v, err = d.look(ctx, dom, 0)
+	}
+	if err == nil {
+		v.fill(into)
+	}
+	return err
+}
+
 // hasSaved tells whether there is a file for the domain's memory.
 func (d *Driver) hasSaved(ctx context.Context, dom rpc.Domain) (bool, error) {
 	has, err := ask(ctx, d.rpc, "ask for saved memory", func(l *rpc.Libvirt) (int32, error) {
