@@ -124,7 +124,7 @@ func unfinished(v *cluster.View) []string {
 		}
 	}
 	for vol := range v.Volumes() {
-		if vol.Status != cluster.VolumeInUse && !lies(vol) && !placeless(v, vol) && !stalled(v, vol) {
+		if vol.Status != cluster.VolumeInUse && !lies(vol) && !placeless(v, vol) {
 			add("volume %s is %s", vol.ID, vol.Status)
 		}
 	}
@@ -135,9 +135,6 @@ func unfinished(v *cluster.View) []string {
 	}
 	actions := func(in *cluster.Instance) {
 		for a := range v.Actions(in.ID) {
-			if vol, ok := v.Volume(a.Volume); ok && stalled(v, vol) {
-				continue
-			}
 			for _, e := range a.Events {
 				if e.Finished == 0 || e.Result == "" {
 					add("the event %s of the action %s of %s is not finished", e.Name, a.Kind, in.ID)
@@ -159,15 +156,6 @@ func placeless(v *cluster.View, vol *cluster.Volume) bool {
 	return vol.File.SizeGiB == 0 && slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool {
 		in, ok := v.Instance(a.Instance)
 		return ok && in.Node == "" && in.Status.VM == cluster.VMError
-	})
-}
-
-// stalled tells whether a spare was being attached or detached when its instance fell into error. The node leaves such a domain as it is, so the volume, and the action that asked,
-// wait for the instance's user, too.
-func stalled(v *cluster.View, vol *cluster.Volume) bool {
-	return slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool {
-		in, ok := v.Instance(a.Instance)
-		return ok && !a.Boot && a.State != cluster.Attached && in.Status.VM == cluster.VMError
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,15 +16,13 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.confirm(ctx); err != nil {
 		return err
 	}
-	domains, err := j.loop.Driver.Domains(ctx)
+	have, exists, err := j.look(ctx)
 	if err != nil {
 		return err
 	}
-	at := slices.IndexFunc(domains, func(d virt.Domain) bool { return d.ID == a.ID })
-	if at < 0 {
+	if !exists {
 		return errNotOurs // it went away; the next pass sees it
 	}
-	have := domains[at]
 	if have.Power == virt.PowerRunning || have.Power == virt.PowerPaused {
 		g, err := j.guest()
 		if err != nil {

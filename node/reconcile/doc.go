@@ -6,7 +6,8 @@
 //
 // What it promises: nothing is started but what a linearizable read, made after the decision to start, still commits to this
 // node in this epoch, so a node that is cut off or behind starts nothing. What it finds and cannot explain it leaves
-// alone and names in Quarantined. What happened is reported to the state until the state has it.
+// alone and names in Quarantined. What happened is reported to the state until the state has it. The domain of an instance
+// in error is left as it is but for its volumes: none waits for it, nor for one whose memory is saved.
 //
 // What it relies on: a Cluster that tells and changes the state, a virt.Driver, and Images that puts base images on
 // this node's disk.

@@ -19,6 +19,7 @@ type job struct {
 	seen    virt.Domain // before anything is done
 	actions []virt.Action
 	prepare bool // fetch its images
+	tend    bool // see to its volumes, and to nothing else
 }
 
 // errNotOurs ends a job quietly: what it was about changed meanwhile, and the next pass decides anew.
@@ -52,6 +53,13 @@ func (j *job) run(ctx context.Context) outcome {
 	o := outcome{id: j.id, in: j.in}
 	if j.prepare {
 		o.failed, o.err = virt.ActionBuild, j.fetch(ctx)
+		return o
+	}
+	if j.tend {
+		if err := j.tendVolumes(ctx); err != nil && !errors.Is(err, errNotOurs) && ctx.Err() == nil {
+			j.loop.Log.Warn("attach or detach volumes", "instance", j.id, "err", err)
+		}
+		o.tended = true
 		return o
 	}
 	for _, a := range j.actions {

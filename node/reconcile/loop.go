@@ -153,6 +153,7 @@ type memory struct {
 	asked    time.Time // when the guest was asked to shut down
 	unheard  time.Time // since when it cannot be asked, although the hypervisor answers
 	revived  time.Time // when it was let run again, after its disk had failed
+	tended   time.Time // when its volumes were seen to last, while its domain was left alone
 	forgot   uint64    // the generation whose guest was to go on from its memory, and was booted because that was gone
 	reported reported
 	since    int // the first listing that says something about it: see handed

@@ -21,6 +21,7 @@ type outcome struct {
 	forgot  bool // it was started from nothing, and was to go on from its memory
 	asked   bool // the guest was asked to shut down
 	unheard bool // it could not be asked
+	tended  bool // its volumes were seen to, which says nothing of the instance
 	gone    *virt.Stamp
 	failed  virt.ActionKind
 	err     error
@@ -31,7 +32,9 @@ func (l *Loop) finish(o outcome) {
 	m := l.remember(o.id)
 	m.busy, m.fetching = false, nil
 	l.touch(o.id)
-	if o.err == nil {
+	if o.tended {
+		m.tended = time.Now()
+	} else if o.err == nil {
 		m.attempts, m.refusals = 0, 0
 	}
 	l.dirty[o.id] = struct{}{}

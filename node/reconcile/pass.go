@@ -45,6 +45,11 @@ func (l *Loop) pass(ctx context.Context, view *cluster.View) time.Duration {
 			}
 			continue
 		}
+		if started, waits := l.tend(ctx, view, id, m, now); started {
+			continue
+		} else if waits { // a file that is ready does not change the instance
+			l.alarms[id], wake = now.Add(tendPause), min(wake, tendPause)
+		}
 		m.missing = false
 		d, exists := l.observed[id]
 		if exists {

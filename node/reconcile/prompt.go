@@ -32,7 +32,18 @@ func cardsMove(view *cluster.View, in *cluster.Instance) bool {
 	return true
 }
 
-// prompt leaves of an instance's actions those that its user waits for. The pass after them finds the others again. A card that was to come or go before the guest is halted does so
+// volumesFirst tells whether a guest is to get or to lose a volume that it could not after an action. One that is being copied keeps nobody from halting.
+func volumesFirst(view *cluster.View, in *cluster.Instance, before virt.ActionKind) (first bool) {
+	for v, a := range view.VolumesOf(in.ID) {
+		if a.State != cluster.Attached && view.VolumeCopied(v.ID) {
+			return false
+		}
+		first = first || before == virt.ActionSave && a.State != cluster.Attached || before == virt.ActionPause && a.State == cluster.Detaching
+	}
+	return first
+}
+
+// prompt leaves of an instance's actions those that its user waits for. The pass after them finds the others again. A card or a volume that was to come or go before the guest is halted does so
 // first: a guest that stands still lets go of none, and one whose memory is saved gets none.
 func prompt(view *cluster.View, in *cluster.Instance, actions []virt.Action) []virt.Action {
 	if len(actions) != 2 || actions[1].Kind != virt.ActionRefresh || in == nil {
@@ -40,10 +51,10 @@ func prompt(view *cluster.View, in *cluster.Instance, actions []virt.Action) []v
 	}
 	halts := actions[0].Kind == virt.ActionPause || actions[0].Kind == virt.ActionSave
 	switch {
+	case halts && cardsMove(view, in), volumesFirst(view, in, actions[0].Kind):
+		return []virt.Action{actions[1], actions[0]}
 	case awaited(view, in):
 		return actions[:1]
-	case halts && cardsMove(view, in):
-		return []virt.Action{actions[1], actions[0]}
 	}
 	return actions
 }

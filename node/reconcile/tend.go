@@ -1,0 +1,176 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// tendPause is how long after one try, or look, the volumes of a domain that is left alone are seen to again.
+const tendPause = time.Second
+
+// errSaved is why a volume neither comes nor goes: memory has to be restored with the disks that it was saved with.
+var errSaved = errors.New("the server is suspended, and has to go on with the volumes that it had")
+
+// leftAlone tells whether an instance's domain gets no other devices until its user does something: the instance is in error, or its memory is saved. Its volumes must
+// not wait for that. d is zero where there is no domain.
+func leftAlone(in *cluster.Instance, d virt.Domain) bool {
+	if _, hold := in.Desired(); hold || in.Op != nil || in.Status.Task != cluster.TaskNone || in.Wanted == cluster.WantDeleted {
+		return false
+	}
+	return in.Status.VM == cluster.VMError || d.Saved && in.Wanted == cluster.WantSaved
+}
+
+// errand is a volume that an instance is to get, or to lose.
+type errand struct {
+	volume cluster.VolumeID
+	comes  bool
+}
+
+// errands lists those about which something can be done or said now, and tells whether there are any at all. The others wait for their files.
+func errands(view *cluster.View, in *cluster.Instance, saved bool) (due []errand, some bool) {
+	for v, a := range view.VolumesOf(in.ID) {
+		if a.State == cluster.Attached {
+			continue
+		}
+		some = true
+		comes := a.State == cluster.Attaching
+		usable := v.File.SizeGiB > 0 && v.File.Old == 0 && (v.Shared() || v.File.Node == in.Node)
+		if saved || !view.VolumeCopied(v.ID) && (usable || !comes) {
+			due = append(due, errand{v.ID, comes})
+		}
+	}
+	return due, some
+}
+
+// tend has a worker see to the volumes of a domain that is left alone, and tells whether one does, or whether they wait for a later look. It is the instance's only worker,
+// so no guest gets a volume while the state is told that it has none.
+func (l *Loop) tend(ctx context.Context, view *cluster.View, id cluster.InstanceID, m *memory, now time.Time) (started, waits bool) {
+	in, ok := view.Instance(id)
+	d, exists := l.observed[id]
+	if !ok || in.Node != l.Node || l.Volumes == nil || !leftAlone(in, d) || exists && !built(d, stamp(in, view)) {
+		return false, false
+	}
+	due, some := errands(view, in, d.Saved)
+	if len(due) == 0 || now.Before(m.tended.Add(tendPause)) {
+		return false, some
+	}
+	l.start(ctx, job{loop: l, in: in, view: view, tend: true})
+	return true, false
+}
+
+// built tells whether a domain was built for this life of an instance.
+func built(d virt.Domain, s virt.Stamp) bool {
+	return d.Stamp.Cluster == s.Cluster && d.Stamp.Epoch == s.Epoch && d.Stamp.Generation <= s.Generation
+}
+
+// tendVolumes gives a domain the volumes that it is to get, takes those that it is to lose, and tells the state what came of it. Nothing else of the domain changes: with its old
+// stamp it is brought up to date before it is started anew, and its instance stays in error.
+func (j *job) tendVolumes(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	if err := j.confirm(bounded); err != nil {
+		return err
+	}
+	view, _ := j.loop.Cluster.Latest()
+	if in, ok := view.Instance(j.id); !ok || in.Generation != j.in.Generation {
+		return errNotOurs
+	}
+	d, exists, err := j.look(ctx)
+	if err != nil {
+		return err
+	}
+	if !leftAlone(j.in, d) || exists && !built(d, stamp(j.in, view)) {
+		return errNotOurs
+	}
+	due, _ := errands(view, j.in, d.Saved)
+	for _, e := range due {
+		r := cluster.AttachmentReport{Volume: e.volume, Instance: j.id, Epoch: j.in.Epoch, Attached: e.comes, Detached: !e.comes}
+		if exists { // else it is built as the state has it
+			if r, err = j.runErrand(bounded, view, d, e); err != nil {
+				return err
+			}
+		}
+		id := fmt.Sprintf("tend-%s-%s-%d", j.id, e.volume, view.Index())
+		if err := j.insist(ctx, cluster.RequestID(id), r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runErrand tries to change a domain, and says what it has then. What the hypervisor did not answer may yet be done: that is an error, and nothing is said of it.
+func (j *job) runErrand(ctx context.Context, view *cluster.View, d virt.Domain, e errand) (cluster.AttachmentReport, error) {
+	r := cluster.AttachmentReport{Volume: e.volume, Instance: j.id, Epoch: j.in.Epoch}
+	var refused error
+	switch {
+	case d.Saved:
+		refused = errSaved
+	case e.comes:
+		refused = j.attach(ctx, view, virt.DiskID(e.volume))
+	default:
+		refused = j.loop.Driver.DetachDisk(ctx, j.id, virt.DiskID(e.volume))
+	}
+	if errors.Is(refused, virt.ErrUnavailable) || cluster.CodeOf(refused) == cluster.Unavailable || errors.Is(ctx.Err(), context.Canceled) {
+		return r, errors.Join(refused, ctx.Err())
+	}
+	d, _, err := j.look(context.WithoutCancel(ctx)) // waiting for the guest may have used the time up
+	if err != nil {
+		return r, err
+	}
+	switch _, has := split(d.Disks)[string(e.volume)]; {
+	case has == e.comes:
+		r.Attached, r.Detached = has, !has
+	case refused != nil:
+		r.Error = clip(refused.Error())
+	default:
+		return r, fmt.Errorf("volume %s is not where the hypervisor put it", e.volume)
+	}
+	return r, nil
+}
+
+// attach gives the domain one of its instance's volumes.
+func (j *job) attach(ctx context.Context, view *cluster.View, id virt.DiskID) error {
+	disks, err := j.loop.Volumes.Disks(view, j.in, j.loop.Node)
+	if err != nil {
+		return err
+	}
+	at := slices.IndexFunc(disks, func(d virt.Disk) bool { return d.ID == id })
+	if at < 0 {
+		return cluster.Errorf(cluster.Unavailable, "volume %s is not ready on this node yet", id)
+	}
+	return j.loop.Driver.AttachDisk(ctx, j.id, disks[at])
+}
+
+// insist tells the state of a volume until it answers. A word that was given up for lost could free the volume after the guest has got it after all.
+func (j *job) insist(ctx context.Context, id cluster.RequestID, r cluster.AttachmentReport) error {
+	for {
+		op := &cluster.ReportVolumes{Node: j.loop.Node, Attachments: []cluster.AttachmentReport{r}}
+		_, err := j.loop.Cluster.Propose(ctx, cluster.Command{ID: id, Time: cluster.At(time.Now()), Op: op})
+		if cluster.CodeOf(err) != cluster.Unavailable {
+			return err
+		}
+		select {
+		case <-time.After(retryAfter):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// look asks the hypervisor for the instance's domain.
+func (j *job) look(ctx context.Context) (d virt.Domain, exists bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	domains, err := j.loop.Driver.Domains(ctx)
+	at := slices.IndexFunc(domains, func(d virt.Domain) bool { return d.ID == j.id })
+	if err != nil || at < 0 {
+		return d, false, err
+	}
+	return domains[at], true, nil
+}
