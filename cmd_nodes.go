@@ -87,16 +87,25 @@ func newTokenCommand() *cobra.Command {
 			if err := l.call(cmd.Context(), http.MethodGet, "/tokens", nil, &res); err != nil {
 				return err
 			}
-			return table(cmd.OutOrStdout(), "ID\tUSES LEFT\tEXPIRES", func(w io.Writer) {
-				for _, t := range res.Tokens {
-					fmt.Fprintf(w, "%s\t%d\t%s\n", t.ID, t.Uses, t.Expires.Format(time.RFC3339))
-				}
-			})
+			return tokenTable(cmd.OutOrStdout(), res.Tokens, time.Now())
 		}),
 		localCommand("delete ID", "Withdraw a join token", cobra.ExactArgs(1), func(cmd *cobra.Command, l *local, args []string) error {
 			return l.call(cmd.Context(), http.MethodDelete, "/tokens/"+url.PathEscape(args[0]), nil, nil)
 		}))
 	return cmd
+}
+
+// tokenTable prints join tokens. The cluster keeps one for a while after its time: that is marked.
+func tokenTable(to io.Writer, tokens []clusterapi.Token, now time.Time) error {
+	return table(to, "ID\tUSES LEFT\tEXPIRES", func(w io.Writer) {
+		for _, t := range tokens {
+			expires := t.Expires.Format(time.RFC3339)
+			if t.Expires.Unix() > 0 && !now.Before(t.Expires) { // one without a time lasts
+				expires += " (expired)"
+			}
+			fmt.Fprintf(w, "%s\t%d\t%s\n", t.ID, t.Uses, expires)
+		}
+	})
 }
 
 func newTokenCreateCommand() *cobra.Command {
