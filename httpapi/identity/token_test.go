@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -193,6 +194,18 @@ func TestToken_ExpiresAfterItsLifetime(t *testing.T) {
 	if _, err := a.tokens.Verify(a.Local(), token, time.Now().Add(identity.DefaultLifetime+time.Second)); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("after: %v", err)
 	}
+}
+
+// TestToken_ThatHasExpiredIsAnswered401: a client goes on with a token that has worked, and that the node remembers, past its time.
+func TestToken_ThatHasExpiredIsAnswered401(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAPI(t)
+		token := a.demo()
+		time.Sleep(identity.DefaultLifetime - time.Minute)
+		a.want(http.StatusOK, "GET", "/v3/auth/projects", token, "")
+		time.Sleep(time.Minute + time.Second)
+		a.want(http.StatusUnauthorized, "GET", "/v3/auth/projects", token, "")
+	})
 }
 
 // TestToken_IsGoodAlthoughTheNodesClockIsBehind: the password was set on a node whose clock is ahead. A login on this
