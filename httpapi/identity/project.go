@@ -239,6 +239,13 @@ func (s *server) createProject(w http.ResponseWriter, r *http.Request) error {
 	if err := req.Project.apply(&p); err != nil {
 		return err
 	}
+	view, err := rest.View(r, s.backend)
+	if err != nil {
+		return err
+	}
+	if err := checkProjectName(r, view, &p); err != nil {
+		return err
+	}
 	res, err := rest.Change(r, s.backend, &cluster.PutProject{Project: p})
 	if err != nil {
 		return err
@@ -301,7 +308,7 @@ func (s *server) changeProject(r *http.Request, id cluster.ProjectID, unlocks bo
 		if err := change(&changed); err != nil {
 			return nil, err
 		}
-		return &cluster.PutProject{Project: changed}, nil
+		return &cluster.PutProject{Project: changed}, checkProjectName(r, view, &changed)
 	})
 	return err
 }

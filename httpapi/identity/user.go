@@ -206,6 +206,9 @@ func (s *server) createUser(w http.ResponseWriter, r *http.Request) error {
 	if err := in.apply(&u, hash, now(view)); err != nil {
 		return err
 	}
+	if err := checkUserName(r, view, &u); err != nil {
+		return err
+	}
 	res, err := rest.Change(r, s.backend, &cluster.PutUser{User: u})
 	if err != nil {
 		return err
@@ -238,7 +241,7 @@ func (s *server) updateUser(w http.ResponseWriter, r *http.Request) error {
 		if err := in.apply(&changed, hash, now(view)); err != nil {
 			return nil, err
 		}
-		return &cluster.PutUser{User: changed}, nil
+		return &cluster.PutUser{User: changed}, checkUserName(r, view, &changed)
 	})
 	if err != nil {
 		return err
