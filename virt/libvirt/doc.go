@@ -15,7 +15,7 @@
 //     interrupted Import or Receive left, which no domain uses. Only RemoveDisks deletes one, and none in use.
 //   - A copy, a save or a migration that goes on in libvirt after this daemon ended is found: a copy is broken off by
 //     the next Capture, a migration is waited for by the next Migrate.
-//   - What a libvirtd that died has half attached is taken out of QEMU before the next device comes, and before the next stamp.
+//   - What a libvirtd that died has half attached is taken out of QEMU before the next device comes or goes, and before the next stamp.
 //   - Passphrases are in libvirtd's and QEMU's memory alone. When libvirtd has lost one, its domain that is off is
 //     reported with generation 0, so that it is built anew before it is started.
 //   - Nothing that a user can type becomes a path or an XML element: paths come from validated UUIDs.

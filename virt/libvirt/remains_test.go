@@ -43,7 +43,7 @@ func (b *bench) opened(path string) int {
 	return len(slices.DeleteFunc(nodes, func(n blockNode) bool { return n.File != path || !strings.HasSuffix(n.Name, "-storage") }))
 }
 
-// libvirtd dies after each of the steps by which it attaches a volume. If the volume is wanted no more, the stamp that tells of that comes when QEMU has closed
+// libvirtd dies after each of the steps by which it attaches a volume. If the volume is wanted no more, neither a stamp nor a detachment succeeds before QEMU has closed
 // it. If it is, the next attempt succeeds.
 func TestQEMU_WhatIsHalfAttachedIsTakenOut(t *testing.T) {
 	b := newBench(t, nil)
@@ -56,9 +56,13 @@ func TestQEMU_WhatIsHalfAttachedIsTakenOut(t *testing.T) {
 	for steps := range 5 {
 		d := scsi()
 		b.halfAttach(d, steps)
-		b.must("stamp", b.driver.Stamp(b.ctx, b.guest.Stamp))
+		if steps%2 == 0 {
+			b.must("stamp", b.driver.Stamp(b.ctx, b.guest.Stamp))
+		} else {
+			b.must("detach", b.driver.DetachDisk(b.ctx, b.id, d.ID))
+		}
 		if b.opened(d.Path) != 0 {
-			t.Errorf("after %d steps and a stamp QEMU has the volume open", steps)
+			t.Errorf("after %d steps QEMU has the volume open", steps)
 		}
 		b.halfAttach(d, steps)
 		b.must("attach again", b.driver.AttachDisk(b.ctx, b.id, d))

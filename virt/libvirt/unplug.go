@@ -124,6 +124,9 @@ func (d *Driver) detach(ctx context.Context, id cluster.InstanceID, find func(do
 	if err != nil {
 		return err
 	}
+	if err := d.clearRemains(ctx, id, f.dom); err != nil { // it may be just that one
+		return err
+	}
 	defer d.views.forget(id)
 	if alias, there := find(f.defined); there && alias != "" { // versions before 0.2 gave none
 		if err := d.takeDevice(ctx, f.dom, alias, rpc.DomainDeviceModifyConfig); err != nil {
