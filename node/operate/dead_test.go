@@ -197,6 +197,42 @@ func TestMigrate_BothEndsDie(t *testing.T) {
 	}
 }
 
+// A guest stands still while it is handed over. Its server is not called paused for that, which would outlast the migration.
+func TestMigrate_TheStandstillIsNotReported(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.fly("it is handed over")
+		if here, said := w.power(n1), w.instance().Status.Power; here != virt.PowerPaused || said != cluster.PowerRunning {
+			t.Errorf("the guest is %v, and its power state %v", here, said)
+		}
+	})
+}
+
+// The destination dies before the guest has left. The migration is over soon after that node is taken for dead, and the guest has not noticed.
+func TestMigrate_EndsWhenItsDestinationIsTakenForDead(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.fly("the destination prepares")
+		w.hosts[n2].die()
+		w.must(&cluster.LoseNode{Node: n2})
+		w.settle(patience / 3)
+		w.expect("the destination is dead", n1, cluster.VMActive, virt.PowerRunning)
+		w.hosts[n2].start() // for the end of the test
+	})
+}
+
+// An operator says that the destination is down, where the guest runs by now, and it is out of reach for a while. The word and so short a silence do not bring the guest back.
+func TestMigrate_AWordAndAShortSilenceUndoNothing(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.fly("it goes on there")
+		w.setCut(true)
+		w.must(&cluster.SetNodeService{ID: n2, Service: cluster.ServiceState{ForcedDown: true}})
+		w.hosts[n1].sim.SetFault(sim.OpAbortMigrate, sim.Fault{})
+		w.settle(patience / 2)
+		w.setCut(false)
+		w.settle(time.Minute)
+		w.alive(n2, virt.PowerRunning)
+	})
+}
+
 // Nobody has said that the destination is down. A guest that has left waits there until the two reach each other again, and then goes on.
 func TestMigrate_WithoutAWordItWaitsForTheDestination(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {

@@ -131,7 +131,7 @@ func (w *work) land(ctx context.Context, in *cluster.Instance) (virt.Landing, er
 			said = note
 			w.progressed()
 			w.note(ctx, note, nil)
-		} else if w.stuck() {
+		} else if w.futile() {
 			return l, err
 		}
 		select {

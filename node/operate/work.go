@@ -108,12 +108,17 @@ func (w *work) progressed() {
 	w.moved = time.Now()
 }
 
-// stuck tells whether it is no use to try again: nothing has gone on for long, or the node that a guest was to migrate to is taken for dead.
 func (w *work) stuck() bool {
-	view, _ := w.Cluster.Latest()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return time.Since(w.moved) > patience || w.key.step == cluster.StepMigrating && view.TakenForDead(w.in.Op.Move.To)
+	return time.Since(w.moved) > patience
+}
+
+// futile tells whether it is no use to try again what has changed nothing: it is stuck, or the node that a guest was to migrate to is taken for dead. It says nothing
+// of a guest that may have left: that runs on a node which has lost its lease, too.
+func (w *work) futile() bool {
+	view, _ := w.Cluster.Latest()
+	return w.stuck() || w.key.step == cluster.StepMigrating && view.TakenForDead(w.latest().Op.Move.To)
 }
 
 // run does the step until it is done, or cannot be, and tells the state. It leaves nothing running.
@@ -155,7 +160,7 @@ func (w *work) persist(ctx context.Context) error {
 			if refusals++; refusals == maxRefusals {
 				return err
 			}
-		case w.stuck():
+		case w.futile():
 			return err
 		}
 		if time.Since(before) > retryAtMost {
