@@ -58,7 +58,7 @@ func (v *volumes) bring(ctx context.Context, view *cluster.View, what errand) er
 	if err == nil {
 		err = v.Take(ctx, vol, func() {})
 	}
-	if unsure(err) && view.TakenForDead(vol.File.Node) && !needed(vol) {
+	if unsure(err) && view.TakenForDead(vol.File.Node) && !needed(view, vol) {
 		return v.report(ctx, what.failed("The node that has the volume does not answer any more."))
 	}
 	if err == nil {
@@ -72,8 +72,12 @@ func (v *volumes) bring(ctx context.Context, view *cluster.View, what errand) er
 }
 
 // needed tells whether an instance cannot do without a volume, which is worth waiting for then, however long.
-func needed(vol *cluster.Volume) bool {
-	return slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool { return a.Boot || a.State != cluster.Attaching })
+// The state takes no such volume back, so to say that it does not come would change nothing.
+func needed(view *cluster.View, vol *cluster.Volume) bool {
+	return slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool {
+		in, ok := view.Instance(a.Instance)
+		return !ok || in.Status.VM == cluster.VMBuilding || a.Boot || a.State != cluster.Attaching
+	})
 }
 
 // double makes the copy of a volume that has its file on another node, or makes it as large as that.

@@ -109,6 +109,23 @@ func TestVolumes_OfADeadNodeAreNotWaitedFor(t *testing.T) {
 	})
 }
 
+// The same while the server is being built, which cannot do without the volume. It waits, and nothing is said again and again.
+func TestVolumes_ThatAreNeededAreWaitedForQuietly(t *testing.T) {
+	h := newVolumeHost(t)
+	h.stop()
+	h.sources = &deadNode{}
+	home := h.enrol("home", "127.0.0.2")
+	v := h.alone(home, h.asked(home))
+	h.give(v, h.asked(h.Node.ID))
+	h.Must(&cluster.LoseNode{Node: home, By: cluster.By{User: "u"}})
+	before := h.Local().Index()
+	h.run()
+	time.Sleep(time.Second)
+	if entries := h.Local().Index() - before; entries > 5 || h.place(v).Next.Node == "" {
+		t.Errorf("%d entries in a second, and the file is %+v", entries, h.place(v))
+	}
+}
+
 // The copy of a volume came, and its node died before it said so. The volume is larger by now. The copy is made as large before it is called whole.
 func TestVolumes_ACopyIsAsLargeAsItIsSaidToBe(t *testing.T) {
 	h := newVolumeHost(t)

@@ -210,7 +210,7 @@ func (l *Leader) forget(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		n, ok := view.Node(id)
-		givenUp := ok && n.Dead()
+		givenUp := ok && n.Dead() && n.Lost != nil // what can be started elsewhere is on its way by then
 		for in := range view.InstancesOn(id) {
 			if in.Wanted == cluster.WantDeleted {
 				l.patiently(ctx, "finish the deletion on a silent node of instance "+string(in.ID), func() error {

@@ -207,7 +207,7 @@ func TestLead_WhatAHostThatIsGivenUpWasToBuildIsInError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, id := justPlaced(t)
 		in, _ := b.View().Instance(id)
-		b.apply(&cluster.SetNodeService{ID: in.Node, Service: cluster.ServiceState{ForcedDown: true}})
+		b.apply(&cluster.LoseNode{Node: in.Node})
 		b.lead(time.Second, map[cluster.NodeID]placement.Hint{in.Node: {Silent: true, SilentFor: forgetAfter}})
 		if in, _ = b.View().Instance(id); in.Status.VM != cluster.VMError {
 			t.Errorf("%+v", in.Status)
