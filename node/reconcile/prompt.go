@@ -32,10 +32,10 @@ func cardsMove(view *cluster.View, in *cluster.Instance) bool {
 	return true
 }
 
-// volumesFirst tells whether a guest is to get or to lose a volume that it could not after an action. One that is being copied keeps nobody from halting.
+// volumesFirst tells whether a guest is to get or to lose a volume that it could not after an action. One that is being filled or copied keeps nobody from halting.
 func volumesFirst(view *cluster.View, in *cluster.Instance, before virt.ActionKind) (first bool) {
 	for v, a := range view.VolumesOf(in.ID) {
-		if a.State != cluster.Attached && view.VolumeCopied(v.ID) {
+		if a.State != cluster.Attached && (view.VolumeCopied(v.ID) || v.File.SizeGiB == 0 && v.Source != nil) {
 			return false
 		}
 		first = first || before == virt.ActionSave && a.State != cluster.Attached || before == virt.ActionPause && a.State == cluster.Detaching
