@@ -46,6 +46,15 @@ func (d *Driver) fitForGood(ctx context.Context, id cluster.InstanceID) (fitting
 	return f, err
 }
 
+// fitCleared is fitForGood for a device that comes or goes, of which something may be in QEMU that libvirt does not know.
+func (d *Driver) fitCleared(ctx context.Context, id cluster.InstanceID) (fitting, error) {
+	f, err := d.fitForGood(ctx, id)
+	if err == nil {
+		err = d.clearRemains(ctx, id, f.dom)
+	}
+	return f, err
+}
+
 // flags says where a device has to be changed, given where it is as it should be. 0: nowhere.
 func (f fitting) flags(liveDone, definedDone bool) rpc.DomainDeviceModifyFlags {
 	var flags rpc.DomainDeviceModifyFlags
@@ -84,7 +93,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if disk.Make.SizeMiB > 0 {
 		return errors.New("a disk that Build makes cannot be attached")
 	}
-	f, err := d.fitForGood(ctx, id)
+	f, err := d.fitCleared(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -142,9 +151,6 @@ func (d *Driver) attach(ctx context.Context, f fitting, what plug, text string, 
 	}
 	if flags&rpc.DomainDeviceModifyLive == 0 {
 		return do()
-	}
-	if err := d.clearRemains(ctx, id, f.dom); err != nil {
-		return err
 	}
 	return d.plugIn(id, what, func() error { return d.pastChains(ctx, do) })
 }
@@ -219,7 +225,7 @@ func (d *Driver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 		return err
 	}
 	defer done()
-	f, err := d.fitForGood(ctx, id)
+	f, err := d.fitCleared(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -120,11 +120,8 @@ func (d *Driver) takeDevice(ctx context.Context, dom rpc.Domain, alias string, w
 // detach takes away the device that find names in a view, first from the definition, and then, with its consent, from
 // the guest.
 func (d *Driver) detach(ctx context.Context, id cluster.InstanceID, find func(domainView) (alias string, there bool)) error {
-	f, err := d.fitForGood(ctx, id)
+	f, err := d.fitCleared(ctx, id)
 	if err != nil {
-		return err
-	}
-	if err := d.clearRemains(ctx, id, f.dom); err != nil { // it may be just that one
 		return err
 	}
 	defer d.views.forget(id)
