@@ -18,8 +18,9 @@ import (
 
 // Commits whose nodes know less than those of today: the third command set, before keys could be rotated and disks have replicas, and the eighth.
 const (
+	firstSet  = "a7f665311ad386d1521396adfdee966b3fca2dbb" // is not run: who has it has the whole history
 	thirdSet  = "c5e8d417f2baf708258d1fd0e06e755ad9fc762a"
-	eighthSet = "7cda667b71895fb3cdfbee8a7cb3ada76fa147bd"
+	eighthSet = "95d0b0eac750220639399bce64a13611e8fd70ab"
 )
 
 // Three nodes run a former build of Kilonova, and guests. One after the other gets today's. The guests run on in their processes, whoever is asked in between
@@ -196,6 +197,9 @@ func buildFormer(t *testing.T, commit string) string {
 		return exec.CommandContext(t.Context(), "git", append([]string{"-C", root}, args...)...)
 	}
 	if err := git("cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		if git("cat-file", "-e", firstSet+"^{commit}").Run() == nil {
+			t.Fatalf("the history is here, and has no commit %s: name one that is in it", commit)
+		}
 		t.Skipf("this copy of the repository has no commit %s: fetch the whole history", commit)
 	}
 	binary := filepath.Join(lab.CacheDir(), "former-"+commit[:12])
