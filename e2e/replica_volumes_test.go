@@ -51,9 +51,15 @@ func (p *pairOfLives) begin(s *stage) {
 	for _, l := range []*life{p.own, p.volumed} {
 		l.mirrored("")
 	}
-	s.eventually("their node guards both", activeLimit, func() error {
+	p.guardedOn(s, home)
+}
+
+// guardedOn waits until a node guards those of the two that it has. It says so a moment after their copies are current.
+func (p *pairOfLives) guardedOn(s *stage, home *cloud.Node) {
+	here := slices.DeleteFunc([]*life{p.own, p.volumed}, func(l *life) bool { return l.on(s).refresh().Host != home.Name() })
+	s.eventually("their node guards them", activeLimit, func() error {
 		said, err := home.Kilonova(s.ctx, "node", "show", home.Name())
-		if err == nil && !strings.Contains(said, `"guarded": 2`) {
+		if err == nil && !strings.Contains(said, fmt.Sprintf(`"guarded": %d`, len(here))) {
 			err = fmt.Errorf("node show says %s", said)
 		}
 		return err
@@ -128,6 +134,7 @@ func (p *pairOfLives) loseItsHost(s *stage) {
 		return nil
 	})
 	l.mirrored("")
+	p.guardedOn(s, dead)
 	before, began := l.told(), time.Now()
 	s.must(dead.Host.PowerCut())
 	l.comesUpElsewhere(dead, copiedDead, began)
