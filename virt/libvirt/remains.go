@@ -90,8 +90,7 @@ func (d *Driver) pullOut(ctx context.Context, dom rpc.Domain, what plug) error {
 	if live, err := d.look(ctx, dom, 0); err != nil || live.has(what.alias) {
 		return err
 	}
-	plugged := slices.Contains(devices, what.alias)
-	if plugged {
+	if slices.Contains(devices, what.alias) {
 		d.log.Warn("a guest has a device that libvirt does not know: it is taken out", "domain", dom.Name, "device", what.alias)
 		if err := d.pullDevice(ctx, dom, what.alias); err != nil {
 			return err
@@ -102,7 +101,7 @@ func (d *Driver) pullOut(ctx context.Context, dom rpc.Domain, what plug) error {
 	} else {
 		err = d.closeTap(ctx, dom, what.alias)
 	}
-	if err != nil || !plugged {
+	if err != nil { // QEMU lets go of a file a moment after its device is gone; the next attempt finds no device, and has to rest all the same
 		return err
 	}
 	select {

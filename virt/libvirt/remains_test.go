@@ -35,6 +35,16 @@ func (b *bench) halfAttach(d virt.Disk, steps int) {
 	}), virt.ErrUnavailable)
 }
 
+// insist tries again what the driver could not do yet, as a node does.
+func (b *bench) insist(act string, do func() error) {
+	b.Helper()
+	err := do()
+	for ; errors.Is(err, virt.ErrUnavailable) && b.ctx.Err() == nil; err = do() {
+		time.Sleep(detachPoll)
+	}
+	b.must(act, err)
+}
+
 // opened counts how often the guest's QEMU has a file open.
 func (b *bench) opened(path string) int {
 	b.Helper()
@@ -57,15 +67,15 @@ func TestQEMU_WhatIsHalfAttachedIsTakenOut(t *testing.T) {
 		d := scsi()
 		b.halfAttach(d, steps)
 		if steps%2 == 0 {
-			b.must("stamp", b.driver.Stamp(b.ctx, b.guest.Stamp))
+			b.insist("stamp", func() error { return b.driver.Stamp(b.ctx, b.guest.Stamp) })
 		} else {
-			b.must("detach", b.driver.DetachDisk(b.ctx, b.id, d.ID))
+			b.insist("detach", func() error { return b.driver.DetachDisk(b.ctx, b.id, d.ID) })
 		}
 		if b.opened(d.Path) != 0 {
 			t.Errorf("after %d steps QEMU has the volume open", steps)
 		}
 		b.halfAttach(d, steps)
-		b.must("attach again", b.driver.AttachDisk(b.ctx, b.id, d))
+		b.insist("attach again", func() error { return b.driver.AttachDisk(b.ctx, b.id, d) })
 		if n := b.opened(d.Path); n != 1 {
 			t.Errorf("after %d steps and another attempt QEMU has the volume open %d times", steps, n)
 		}
@@ -97,12 +107,10 @@ func TestQEMU_LibvirtDiesWhileItAttaches(t *testing.T) {
 		b.awaitPlugging()
 		time.Sleep(time.Duration(round*round) * time.Millisecond / 4)
 		d.restart(t)
-		err := <-answer
-		for errors.Is(err, virt.ErrUnavailable) && b.ctx.Err() == nil {
-			time.Sleep(detachPoll)
-			err = attach()
+		if err := <-answer; !errors.Is(err, virt.ErrUnavailable) {
+			b.must("attach", err)
 		}
-		b.must("attach in the end", err)
+		b.insist("attach in the end", attach)
 		if seen := b.seen(); round%2 == 0 && b.opened(volume.Path) != 1 || (seen.Disks == "") == (seen.NICs == "") {
 			t.Fatalf("round %d: %+v, and QEMU has the volume open %d times", round, seen, b.opened(volume.Path))
 		}
