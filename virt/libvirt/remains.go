@@ -101,10 +101,10 @@ func (d *Driver) pullOut(ctx context.Context, dom rpc.Domain, what plug) error {
 	} else {
 		err = d.closeTap(ctx, dom, what.alias)
 	}
-	if err != nil { // QEMU lets go of a file a moment after its device is gone; the next attempt finds no device, and has to rest all the same
-		return err
+	if err != nil {
+		return err // QEMU lets go of a file a moment after its device is gone, so this may take another attempt
 	}
-	select {
+	select { // also when no device was found: the attempt before may have taken it out
 	case <-time.After(remainsRest):
 		return nil
 	case <-ctx.Done():
