@@ -88,6 +88,7 @@ func TestVolumeActions_EndWhenTheGuestHasDoneIt(t *testing.T) {
 		t.Errorf("while the guest has the one and has not got the other:\n%swant\n%s", got, want)
 	}
 	w.guestSays("new", "a", func(r *AttachmentReport) { r.Error = "no slot" })
+	w.guestSays("new", "a", func(r *AttachmentReport) { r.Detached = true })
 	w.guestSays("old", "a", func(r *AttachmentReport) { r.Detached = true })
 	if got, want := w.actions("a"), before+"detach_volume: compute_detach_volume=Success\nattach_volume: compute_attach_volume=Error\n"+
 		"reboot: compute_reboot_instance=Success\n"; got != want {

@@ -22,6 +22,8 @@ func (s *State) attachVolume(o *AttachVolume) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s is being deleted", old.ID)
 	case old.Op != nil && old.Op.Step != StepWaiting: // it may be about to leave the node that the volume would come to
 		return nil, Errorf(Conflict, "Instance %s is in another operation", old.ID)
+	case old.Node == "" && old.Status.VM != VMOffloaded && !old.WaitsForNode() && s.t.allKnow(HandoverCommands): // nobody would give it the volume
+		return nil, Errorf(Conflict, "Instance %s is not ready", old.ID)
 	}
 	in := old.Clone()
 	a := o.Attachment
@@ -90,7 +92,7 @@ func (s *State) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume, *Err
 	}
 	c := v.Clone()
 	a.Instance, a.Number, a.Device = in.ID, s.t.meta.AttachmentCount+1, device
-	a.State, a.At = Attaching, s.t.meta.Time
+	a.State, a.At, a.Refused = Attaching, s.t.meta.Time, ""
 	c.Attachments = append(c.Attachments, a)
 	c.Generation++
 	c.Status = c.flow()

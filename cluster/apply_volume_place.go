@@ -272,8 +272,8 @@ func (s *State) volumeKept(old *Volume, node NodeID, r *VolumeReport) {
 	s.saveVolume(v)
 	for _, a := range v.Attachments {
 		in, ok := s.t.instances.Get(a.Instance)
-		if ok && a.State == Attaching && !a.Boot && in.Status.VM != VMBuilding {
-			s.attachmentSaid(in.Node, &AttachmentReport{Volume: v.ID, Instance: in.ID, Epoch: in.Epoch, Error: why})
+		if now, there := s.t.volumes.Get(v.ID); ok && there && a.State == Attaching && a.optional(in) { // its node has never had the file
+			s.failAttachment(now, in, why)
 		}
 	}
 }

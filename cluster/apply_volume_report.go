@@ -124,56 +124,6 @@ func (s *State) snapshotSaid(node NodeID, r *SnapshotReport) {
 	s.settleImage(n.For)
 }
 
-// attachmentSaid takes in what the node of an instance says about one of its volumes.
-func (s *State) attachmentSaid(node NodeID, r *AttachmentReport) {
-	v, ok := s.t.volumes.Get(r.Volume)
-	if !ok {
-		return
-	}
-	a, ok := v.AttachmentTo(r.Instance)
-	in, there := s.t.instances.Get(r.Instance)
-	if !ok || !there || in.Node != node || in.Epoch != r.Epoch {
-		return
-	}
-	switch {
-	case a.State == Attaching && r.Attached:
-		s.setAttachment(v, in, Attached, "")
-		s.endVolumeAction(in, v.ID, resultSuccess, "")
-	case a.State == Attaching && r.Error != "" && !a.Boot && in.Status.VM != VMBuilding:
-		c := s.unbindVolume(v, in.ID).Clone()
-		c.Fault = clip(r.Error, maxText)
-		s.saveVolume(c)
-		s.changeDomain(in)
-		s.endVolumeAction(in, v.ID, resultError, clip(r.Error, maxText))
-	case a.State == Detaching && r.Detached:
-		s.unbindVolume(v, in.ID)
-		s.endVolumeAction(in, v.ID, resultSuccess, "")
-	case a.State == Detaching && r.Error != "":
-		s.setAttachment(v, in, Attached, clip(r.Error, maxText))
-		s.changeDomain(in)
-		s.endVolumeAction(in, v.ID, resultError, clip(r.Error, maxText))
-	}
-}
-
-// builtWith has a new instance, whose domain is there, have the volumes that it was made with: the domain was not defined without them.
-// Those whose file could not be made, or is old, are the exception, and their node says so.
-func (s *State) builtWith(in *Instance) {
-	for _, v := range s.volumesOf(in.ID) {
-		if a, _ := v.AttachmentTo(in.ID); a.State == Attaching && a.At == in.Times.Created && v.File.SizeGiB > 0 && v.File.Old == 0 {
-			s.setAttachment(v, in, Attached, "")
-		}
-	}
-}
-
-func (s *State) setAttachment(v *Volume, in *Instance, to AttachmentState, fault string) {
-	c := v.Clone()
-	a, _ := c.AttachmentTo(in.ID)
-	a.State, a.At = to, s.t.meta.Time
-	c.Fault = fault
-	c.proceed()
-	s.saveVolume(c)
-}
-
 // changeDomain has an instance's node look at its domain again: it is wanted otherwise than a moment ago.
 func (s *State) changeDomain(in *Instance) {
 	c := in.Clone()

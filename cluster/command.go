@@ -183,7 +183,7 @@ const (
 // CommandVersion is the newest version of the command set that this build knows. Nodes say theirs in their
 // Node record; a kind is used only when every node knows it. Raise it whenever a Kind or a field with meaning
 // is added.
-const CommandVersion uint32 = 9
+const CommandVersion uint32 = 10
 
 // StrictCommands is the version of the command set with which Apply does some things that earlier builds forgot. As long as one of those takes part nobody does
 // them, or the replicas would part.

@@ -158,7 +158,10 @@ type SnapshotReport struct {
 	Error      string     `json:"error,omitempty"`
 }
 
-// AttachmentReport is what the node of an instance says about one of its volumes.
+// HandoverCommands is the version of the command set with which no word of a node frees a volume that a guest may have, however late it is committed.
+const HandoverCommands uint32 = 10
+
+// AttachmentReport is what the node of an instance says about one of its volumes. View.ReportOn begins one.
 type AttachmentReport struct {
 	Volume   VolumeID   `json:"volume"`
 	Instance InstanceID `json:"instance"`
@@ -166,6 +169,18 @@ type AttachmentReport struct {
 	Attached bool       `json:"attached,omitempty"` // the guest has it
 	Detached bool       `json:"detached,omitempty"` // the guest does not have it
 	Error    string     `json:"error,omitempty"`    // it could not be attached, or the guest does not let go of it
+
+	// Generation is the volume's, in the view that the node acted on. The report is ignored when that is over. 0: of a build before HandoverCommands.
+	Generation uint64 `json:"generation,omitempty"`
+}
+
+// ReportOn begins a report about a volume of an instance, by one who acts on this view.
+func (v *View) ReportOn(id VolumeID, in *Instance) AttachmentReport {
+	r := AttachmentReport{Volume: id, Instance: in.ID, Epoch: in.Epoch}
+	if vol, ok := v.Volume(id); ok && v.AllKnow(HandoverCommands) {
+		r.Generation = vol.Generation
+	}
+	return r
 }
 
 // NewVolume is a disk of a new instance in CreateInstances: an existing volume, or a new one.

@@ -27,6 +27,9 @@ func (c *verifier) volumes() {
 				c.fail("volume %s is attached to instance %s twice", v.ID, a.Instance)
 			}
 			seen[a.Instance] = true
+			if a.Refused != "" && a.State != Detaching {
+				c.fail("volume %s was refused by instance %s, and is %s", v.ID, a.Instance, a.State)
+			}
 			if !live && !c.buried(a.Instance) {
 				c.fail("volume %s is attached to instance %s, which is not there", v.ID, a.Instance)
 			}

@@ -138,6 +138,18 @@ type Attachment struct {
 	CDROM               bool            `json:"cdrom,omitempty"` // it is a CD-ROM to the guest, which cannot write to it
 	State               AttachmentState `json:"state"`
 	At                  Time            `json:"at"`
+
+	// Refused is why the guest did not take the volume. It is Detaching then, until its node has seen that: whoever said so may have been followed by one who tried
+	// again. See HandoverCommands.
+	Refused string `json:"refused,omitempty"`
+}
+
+// Shown is the attachment's state as its user is told: one that was refused has never been anything but attaching.
+func (a *Attachment) Shown() AttachmentState {
+	if a.Refused != "" {
+		return Attaching
+	}
+	return a.State
 }
 
 // AttachmentState is how far an attachment has come.
@@ -173,7 +185,7 @@ func (v *Volume) Clone() *Volume {
 // flow is the status that follows from what a volume has and does, when no operator and no fault says otherwise.
 func (v *Volume) flow() VolumeStatus {
 	state := func(s AttachmentState) bool {
-		return slices.ContainsFunc(v.Attachments, func(a Attachment) bool { return a.State == s })
+		return slices.ContainsFunc(v.Attachments, func(a Attachment) bool { return a.Shown() == s })
 	}
 	switch {
 	case v.File.Old != 0: // whatever becomes of it: that is for an administrator

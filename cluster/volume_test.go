@@ -43,7 +43,7 @@ func attach(volume, instance string) *AttachVolume {
 func (w *town) guestSays(volume, instance string, change func(*AttachmentReport)) {
 	w.t.Helper()
 	in := w.instance(instance)
-	r := AttachmentReport{Volume: VolumeID(volume), Instance: in.ID, Epoch: in.Epoch}
+	r := w.s.View().ReportOn(VolumeID(volume), in)
 	change(&r)
 	w.do(&ReportVolumes{Node: in.Node, Attachments: []AttachmentReport{r}})
 }

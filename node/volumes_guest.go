@@ -226,7 +226,7 @@ func attachments(view *cluster.View, in *cluster.Instance, d virt.Domain, exists
 		has[id] = true
 	}
 	for v, a := range view.VolumesOf(in.ID) {
-		r := cluster.AttachmentReport{Volume: v.ID, Instance: in.ID, Epoch: in.Epoch}
+		r := view.ReportOn(v.ID, in)
 		switch {
 		case a.State == cluster.Attaching && hopeless(v, a):
 			r.Error = "The volume could not be made: " + v.Fault

@@ -31,8 +31,10 @@ func (v *volumes) guestFitted(view *cluster.View, in *cluster.Instance, id clust
 	if !ok || has && a.State != cluster.Attaching || !has && a.State != cluster.Detaching {
 		return // nobody waits for it
 	}
+	r := view.ReportOn(id, in)
+	r.Attached, r.Detached = has, !has
 	v.handed.mu.Lock()
-	v.handed.all = append(v.handed.all, handover{*a, cluster.AttachmentReport{Volume: id, Instance: in.ID, Epoch: in.Epoch, Attached: has, Detached: !has}})
+	v.handed.all = append(v.handed.all, handover{*a, r})
 	v.handed.mu.Unlock()
 	select {
 	case v.handed.stir <- struct{}{}:

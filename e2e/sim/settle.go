@@ -124,7 +124,7 @@ func unfinished(v *cluster.View) []string {
 		}
 	}
 	for vol := range v.Volumes() {
-		if vol.Status != cluster.VolumeInUse && !lies(vol) && !placeless(v, vol) {
+		if vol.Status != cluster.VolumeInUse && !lies(vol) {
 			add("volume %s is %s", vol.ID, vol.Status)
 		}
 	}
@@ -149,14 +149,6 @@ func unfinished(v *cluster.View) []string {
 		actions(in)
 	}
 	return left
-}
-
-// placeless tells whether a volume is to be that of an instance for which there was no node, and waits for its user with it.
-func placeless(v *cluster.View, vol *cluster.Volume) bool {
-	return vol.File.SizeGiB == 0 && slices.ContainsFunc(vol.Attachments, func(a cluster.Attachment) bool {
-		in, ok := v.Instance(a.Instance)
-		return ok && in.Node == "" && in.Status.VM == cluster.VMError
-	})
 }
 
 // decide ends the moves that wait for their users, one way or the other.

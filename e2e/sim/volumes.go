@@ -86,11 +86,18 @@ func (d *daemon) plugged(view *cluster.View) (all []cluster.AttachmentReport) {
 			h, _ := d.machine.driver.Look(in.ID)
 			has := slices.Contains(volumesOf(h), string(v.ID))
 			if s := h.Domain.Stamp; h.Defined && s.Epoch == in.Epoch && s.Generation >= in.Generation && has == (a.State == cluster.Attaching) {
-				all = append(all, cluster.AttachmentReport{Volume: v.ID, Instance: in.ID, Epoch: in.Epoch, Attached: has, Detached: !has})
+				all = append(all, handedOver(view, v.ID, in, has))
 			}
 		}
 	}
 	return all
+}
+
+// handedOver is the report that a guest has a volume, or is without it.
+func handedOver(view *cluster.View, id cluster.VolumeID, in *cluster.Instance, has bool) cluster.AttachmentReport {
+	r := view.ReportOn(id, in)
+	r.Attached, r.Detached = has, !has
+	return r
 }
 
 // handed is what the reconciler said of guests that have got a volume or let go of one, and the state has not been told.
@@ -115,7 +122,7 @@ func (h *handed) fitted(view *cluster.View, in *cluster.Instance, id cluster.Vol
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.all = append(h.all, fitting{*a, cluster.AttachmentReport{Volume: id, Instance: in.ID, Epoch: in.Epoch, Attached: has, Detached: !has}})
+	h.all = append(h.all, fitting{*a, handedOver(view, id, in, has)})
 	fill(h.stir)
 }
 

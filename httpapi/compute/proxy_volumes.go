@@ -25,7 +25,7 @@ func (c *call) writeOldVolume(j *writer, v *cluster.Volume) {
 		j.null()
 	}
 	j.key("metadata").texts(v.Metadata).key("attachments").open('[').open('{') // an empty object where there is none
-	if len(v.Attachments) > 0 && v.Attachments[0].State != cluster.Attaching {
+	if len(v.Attachments) > 0 && v.Attachments[0].Shown() != cluster.Attaching {
 		a := &v.Attachments[0]
 		j.field("id", string(v.ID)).field("volumeId", string(v.ID)).field("serverId", string(a.Instance)).field("device", a.Device)
 	}

@@ -17,7 +17,7 @@ func (c *call) since(v version) error {
 	return nil
 }
 
-func attachStatus(a *cluster.Attachment) string { return string(a.State) }
+func attachStatus(a *cluster.Attachment) string { return string(a.Shown()) }
 
 func (c *call) renderAttachment(v *cluster.Volume, a *cluster.Attachment, detailed bool) map[string]any {
 	out := map[string]any{"id": a.ID, "status": attachStatus(a), "instance": a.Instance, "volume_id": v.ID}

@@ -91,7 +91,7 @@ func (c *call) attachments(v *cluster.Volume) []any {
 	all := []any{}
 	for i := range v.Attachments {
 		a := &v.Attachments[i]
-		if a.State == cluster.Attaching {
+		if a.Shown() == cluster.Attaching {
 			continue
 		}
 		host := ""

@@ -172,8 +172,9 @@ func (r *refusal) Unwrap() error { return r.err }
 
 // refused is the refusal of a volume.
 func (j *job) refused(volume virt.DiskID, err error) error {
-	return &refusal{&cluster.ReportVolumes{Node: j.loop.Node, Attachments: []cluster.AttachmentReport{{
-		Volume: cluster.VolumeID(volume), Instance: j.id, Epoch: j.in.Epoch, Error: clip(err.Error())}}}, err}
+	r := j.view.ReportOn(cluster.VolumeID(volume), j.in)
+	r.Error = clip(err.Error())
+	return &refusal{&cluster.ReportVolumes{Node: j.loop.Node, Attachments: []cluster.AttachmentReport{r}}, err}
 }
 
 // undo tells the state that a device was refused: a volume goes back to where it was, a new card is taken away, and the instance is none the worse for it.

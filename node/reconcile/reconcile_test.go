@@ -39,7 +39,8 @@ type cloud struct {
 	changed  chan struct{}
 	noQuorum bool
 	reports  int
-	asked    func() // is called once, when somebody reads next
+	asked    func()                // is called once, when somebody reads next
+	swallows func(cluster.Op) bool // says what is lost on its way; nil: nothing
 
 	properties map[string]string // of the image that instances are made of
 }
@@ -94,7 +95,7 @@ func (c *cloud) Read(context.Context) (*cluster.View, error) {
 func (c *cloud) Propose(_ context.Context, cmd cluster.Command) (cluster.Result, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.noQuorum {
+	if c.noQuorum || c.swallows != nil && c.swallows(cmd.Op) {
 		return cluster.Result{}, cluster.Errorf(cluster.Unavailable, "no quorum")
 	}
 	c.index++

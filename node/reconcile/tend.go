@@ -90,7 +90,8 @@ func (j *job) tendVolumes(ctx context.Context) error {
 	}
 	due, _ := errands(view, j.in, d.Saved)
 	for _, e := range due {
-		r := cluster.AttachmentReport{Volume: e.volume, Instance: j.id, Epoch: j.in.Epoch, Attached: e.comes, Detached: !e.comes}
+		r := view.ReportOn(e.volume, j.in)
+		r.Attached, r.Detached = e.comes, !e.comes
 		if exists { // else it is built as the state has it
 			if r, err = j.runErrand(bounded, view, d, e); err != nil {
 				return err
@@ -106,7 +107,7 @@ func (j *job) tendVolumes(ctx context.Context) error {
 
 // runErrand tries to change a domain, and says what it has then. What the hypervisor did not answer may yet be done: that is an error, and nothing is said of it.
 func (j *job) runErrand(ctx context.Context, view *cluster.View, d virt.Domain, e errand) (cluster.AttachmentReport, error) {
-	r := cluster.AttachmentReport{Volume: e.volume, Instance: j.id, Epoch: j.in.Epoch}
+	r := view.ReportOn(e.volume, j.in)
 	var refused error
 	switch {
 	case d.Saved:
@@ -147,7 +148,7 @@ func (j *job) attach(ctx context.Context, view *cluster.View, id virt.DiskID) er
 	return j.loop.Driver.AttachDisk(ctx, j.id, disks[at])
 }
 
-// insist tells the state of a volume until it answers. A word that was given up for lost could free the volume after the guest has got it after all.
+// insist tells the state of a volume until it answers. Before cluster.HandoverCommands a word that was given up for lost could free the volume after the guest has got it after all.
 func (j *job) insist(ctx context.Context, id cluster.RequestID, r cluster.AttachmentReport) error {
 	for {
 		op := &cluster.ReportVolumes{Node: j.loop.Node, Attachments: []cluster.AttachmentReport{r}}

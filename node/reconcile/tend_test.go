@@ -135,7 +135,7 @@ func (d *detour) Propose(ctx context.Context, c cluster.Command) (cluster.Result
 	return cluster.Result{}, cluster.Errorf(cluster.Unavailable, "the outcome is unknown")
 }
 
-// A node says that a suspended guest cannot get its volume, and hears no answer. The server is resumed, and then the word arrives and frees the volume. The guest must
+// A node says that a suspended guest cannot get its volume, and hears no answer. The server is resumed, and then the word arrives and takes the volume back. The guest must
 // not have got it meanwhile.
 func TestTend_ALateWordFreesNoVolumeThatAGuestHas(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
@@ -163,7 +163,7 @@ func TestTend_ALateWordFreesNoVolumeThatAGuestHas(t *testing.T) {
 		}
 		way.closed.Store(false)
 		w.settle(10 * time.Second)
-		w.volumeIs("resumed", cluster.VolumeAvailable, "")
+		w.volumeIs("resumed", cluster.VolumeAttaching, "") // until those who watch the guests have seen that
 		w.expects("resumed", cluster.VMActive, virt.PowerRunning)
 	})
 }

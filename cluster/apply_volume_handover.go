@@ -1,0 +1,97 @@
+package cluster
+
+// attachmentSaid takes in what the node of an instance says about one of its volumes.
+//
+// A report may be committed long after it was made: its daemon has died, or has given it up for lost, and has tried again since. So a volume is freed by one word alone, that
+// the guest does not have it, from a node that knew that it shall not. Nothing that such a node does afterwards gives it to the guest.
+func (s *State) attachmentSaid(node NodeID, r *AttachmentReport) {
+	v, ok := s.t.volumes.Get(r.Volume)
+	if !ok || r.Generation != 0 && r.Generation != v.Generation {
+		return
+	}
+	a, ok := v.AttachmentTo(r.Instance)
+	in, there := s.t.instances.Get(r.Instance)
+	if !ok || !there || in.Node != node || in.Epoch != r.Epoch {
+		return
+	}
+	why := clip(r.Error, maxText)
+	switch {
+	case a.State == Attaching && r.Attached:
+		s.setAttachment(v, in, Attached, "")
+		s.endVolumeAction(in, v.ID, resultSuccess, "")
+	case a.State == Attaching && why != "" && a.optional(in) && s.t.allKnow(HandoverCommands):
+		s.withdraw(v, in, why)
+	case a.State == Attaching && why != "" && a.optional(in):
+		s.failAttachment(v, in, why)
+	case a.State == Detaching && r.Detached && a.Refused != "":
+		s.failAttachment(v, in, a.Refused)
+	case a.State == Detaching && r.Detached:
+		s.unbindVolume(v, in.ID)
+		s.endVolumeAction(in, v.ID, resultSuccess, "")
+	case a.State == Detaching && why != "" && a.Refused != "": // it has the volume after all, which is what was asked for
+		s.setAttachment(v, in, Attached, "")
+		s.changeDomain(in)
+		s.endVolumeAction(in, v.ID, resultSuccess, "")
+	case a.State == Detaching && why != "":
+		s.setAttachment(v, in, Attached, why)
+		s.changeDomain(in)
+		s.endVolumeAction(in, v.ID, resultError, why)
+	}
+}
+
+// optional tells whether an instance does well without the volume.
+func (a *Attachment) optional(in *Instance) bool { return !a.Boot && in.Status.VM != VMBuilding }
+
+// withdraw has an instance's node see that its guest is without a volume that it did not take.
+func (s *State) withdraw(v *Volume, in *Instance, why string) {
+	c := v.Clone()
+	a, _ := c.AttachmentTo(in.ID)
+	a.State, a.Refused = Detaching, why
+	c.Generation++
+	s.saveVolume(c)
+	s.changeDomain(in)
+}
+
+// failAttachment ends an attachment that has not come about. The caller knows that the guest does not have the volume, and will not get it.
+func (s *State) failAttachment(v *Volume, in *Instance, why string) {
+	c := s.unbindVolume(v, in.ID).Clone()
+	c.Fault = why
+	s.saveVolume(c)
+	s.changeDomain(in)
+	s.endVolumeAction(in, v.ID, resultError, why)
+}
+
+// builtWith has a new instance, whose domain is there, have the volumes that it was made with: the domain was not defined without them.
+// Those whose file could not be made, or is old, are the exception, and their node says so.
+func (s *State) builtWith(in *Instance) {
+	for _, v := range s.volumesOf(in.ID) {
+		if a, _ := v.AttachmentTo(in.ID); a.State == Attaching && a.At == in.Times.Created && v.File.SizeGiB > 0 && v.File.Old == 0 {
+			s.setAttachment(v, in, Attached, "")
+		}
+	}
+}
+
+// leftWith settles the volumes of an instance that is in error without a node, so that no node will ever speak of them. It has those that it was made with, until it is
+// deleted; those that were still to come or to go are free.
+func (s *State) leftWith(in *Instance) {
+	for _, v := range s.volumesOf(in.ID) {
+		switch a, _ := v.AttachmentTo(in.ID); {
+		case a.State == Detaching && s.t.allKnow(CatchUpCommands):
+			s.unbindVolume(v, in.ID)
+		case a.State != Attaching || !s.t.allKnow(HandoverCommands):
+		case a.At == in.Times.Created:
+			s.setAttachment(v, in, Attached, v.Fault)
+		default:
+			s.unbindVolume(v, in.ID)
+		}
+	}
+}
+
+func (s *State) setAttachment(v *Volume, in *Instance, to AttachmentState, fault string) {
+	c := v.Clone()
+	a, _ := c.AttachmentTo(in.ID)
+	a.State, a.At, a.Refused = to, s.t.meta.Time, ""
+	c.Fault = fault
+	c.proceed()
+	s.saveVolume(c)
+}

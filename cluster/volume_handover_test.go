@@ -1,0 +1,113 @@
+package cluster
+
+import "testing"
+
+// offered has a running instance "a" that is to get the volume "v", and gives what its node says when the guest does not take it.
+func offered(t *testing.T) (*town, *ReportVolumes) {
+	w := newTown(t)
+	w.active("a")
+	w.active("b")
+	w.do(someVolume("v"))
+	w.do(attach("v", "a"))
+	w.made("v")
+	r := w.s.View().ReportOn("v", w.instance("a"))
+	r.Error = "no slot"
+	return w, &ReportVolumes{Node: first, Attachments: []AttachmentReport{r}}
+}
+
+// ended is the outcome of the last action of an instance; "": it goes on.
+func (w *town) ended(id InstanceID) (result string) {
+	for a := range w.s.View().Actions(id) {
+		result = a.Events[len(a.Events)-1].Result
+	}
+	return result
+}
+
+// A node says that a guest did not take a volume. By the time that this is committed it may have tried again, and with success. Nobody else gets the volume until the node,
+// which knows by then, says that the guest is without it.
+func TestAttachment_ThatWasRefusedFreesTheVolumeWhenItsNodeKnows(t *testing.T) {
+	w, refusal := offered(t)
+	before := w.instance("a").Generation
+	w.do(refusal)
+	w.status("v", VolumeAttaching)
+	w.refuse(attach("v", "b"), Invalid, "must be 'available'")
+	if w.instance("a").Generation == before || w.ended("a") != "" {
+		t.Errorf("its node is not asked to look again, or the action has ended: %q", w.ended("a"))
+	}
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Attached = true }) // of the second attempt
+	w.status("v", VolumeAttaching)
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true })
+	if v := w.status("v", VolumeAvailable); v.Fault != "no slot" || w.ended("a") != resultError {
+		t.Errorf("the volume says %q, and the action %q", v.Fault, w.ended("a"))
+	}
+}
+
+// The second attempt went well, and the guest does not let go of the volume again. It has what was asked for.
+func TestAttachment_ThatWasRefusedStaysWithAGuestThatKeepsIt(t *testing.T) {
+	w, refusal := offered(t)
+	w.do(refusal)
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Error = "it is mounted" })
+	if v := w.status("v", VolumeInUse); v.Fault != "" || w.ended("a") != resultSuccess {
+		t.Errorf("the volume says %q, and the action %q", v.Fault, w.ended("a"))
+	}
+}
+
+// That a guest has let go of a volume is committed twice, the second time when it has got the volume again, and is to let go of it once more.
+func TestAttachment_IsNotEndedByWhatWasSaidOfAnEarlierOne(t *testing.T) {
+	w, refusal := offered(t)
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Attached = true })
+	w.do(&DetachVolume{Volume: "v", Instance: "a"})
+	r := w.s.View().ReportOn("v", w.instance("a"))
+	r.Detached = true
+	late := &ReportVolumes{Node: first, Attachments: []AttachmentReport{r}}
+	w.do(late)
+	w.do(attach("v", "a"))
+	w.do(refusal)
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Attached = true })
+	w.status("v", VolumeInUse)
+	w.do(&DetachVolume{Volume: "v", Instance: "a"})
+	w.do(late)
+	w.status("v", VolumeDetaching)
+}
+
+// As long as a node of an earlier build takes part, all do as that does, and nobody says what it could not read.
+func TestAttachment_ThatWasRefusedEndsAtOnceAmongEarlierBuilds(t *testing.T) {
+	w, _ := offered(t)
+	w.knows(first, HandoverCommands-1)
+	w.guestSays("v", "a", func(r *AttachmentReport) {
+		if r.Error = "no slot"; r.Generation != 0 {
+			t.Errorf("the report has the generation %d", r.Generation)
+		}
+	})
+	w.status("v", VolumeAvailable)
+}
+
+// No node is found for a server with two volumes, at once or later. They are its own until it is deleted, and nothing is under way. It gets no other.
+func TestAttachment_ToAnInstanceThatFoundNoNodeIsSettled(t *testing.T) {
+	for name, why := range map[string]*Explanation{"at once": {}, "later": nil} {
+		t.Run(name, func(t *testing.T) {
+			w := newTown(t)
+			w.do(someVolume("kept"))
+			w.do(someVolume("other"))
+			o := create("a", "")
+			o.Items[0].Explanation = why
+			o.Items[0].Volumes = []NewVolume{
+				{Existing: "kept", Attachment: Attachment{ID: "a1"}},
+				{New: &someVolume("new").Volume, Attachment: Attachment{ID: "a2", DeleteOnTermination: true}},
+			}
+			w.do(o)
+			if why == nil {
+				w.status("kept", VolumeAttaching)
+				w.do(w.place("a", ""))
+			}
+			w.status("kept", VolumeInUse)
+			w.status("new", VolumeInUse)
+			w.refuse(attach("other", "a"), Conflict, "not ready")
+			w.do(&DeleteInstance{ID: "a"})
+			w.status("kept", VolumeAvailable)
+			if _, there := w.s.View().Volume("new"); there {
+				t.Error("the volume that was to go with the server is there")
+			}
+		})
+	}
+}
