@@ -1,5 +1,11 @@
 package cluster
 
+// GroupDrainCommands is the version of the command set in which a drain takes the members of an affinity group to another node, one after the other.
+const GroupDrainCommands uint32 = 10
+
+// Drained tells whether the instance is being moved because its node is emptied.
+func (i *Instance) Drained() bool { return i.Op != nil && i.Op.Move != nil && i.Op.Move.Drain }
+
 // WayOut says how the instance can be taken off its node without its users' help: by which kind of move, or, with an empty
 // kind, why it cannot be right now.
 func (i *Instance) WayOut() (kind OperationKind, why string) {

@@ -22,7 +22,7 @@ type ServerGroup struct {
 // GroupPolicy is what a server group wishes.
 type GroupPolicy string
 
-// The policies. The hard ones are never broken by a new placement: Apply refuses it. The soft ones only count in the choice.
+// The policies. The hard ones are never broken by a new placement: Apply refuses it. An affinity group is apart only while it leaves a node that is dead or drained. The soft ones only count in the choice.
 const (
 	Affinity         GroupPolicy = "affinity"      // all members on one node
 	AntiAffinity     GroupPolicy = "anti-affinity" // at most MaxPerHost members on each node
@@ -62,7 +62,7 @@ type Members struct {
 	Home   []NodeID
 	Moving bool
 
-	Following Resources // what the others take that are about to be started elsewhere, too: the first to go chooses a node for all
+	Following Resources // what the others take that are about to be started elsewhere, or drained, too: the first to go chooses a node for all
 	Copies    []NodeID  // that have replicas of others: those may be theirs next. Of an affinity group only where somebody will go on
 }
 
@@ -87,7 +87,7 @@ func (t *tables) membersOf(id GroupID, asks *Instance) Members {
 			m.At[node]++
 		}
 		binds, follows := t.holds(in, asks)
-		if in.copyCounts() && !t.isDead(in.Replica.Node) && (!together || follows && in.CurrentReplica() != nil) {
+		if in.copyCounts() && !t.isDead(in.Replica.Node) && (!together || follows && !asks.Drained() && in.CurrentReplica() != nil) {
 			m.Copies = append(m.Copies, in.Replica.Node)
 		}
 		switch {
@@ -105,6 +105,7 @@ func (t *tables) membersOf(id GroupID, asks *Instance) Members {
 }
 
 // holds tells whether a member holds another one where it is itself, and whether it will follow it else. What died with its node holds nobody who leaves that, and what was deleted there nobody at all.
+// On a node that is drained only a member that cannot leave holds the others.
 func (t *tables) holds(in, asks *Instance) (binds, follows bool) {
 	switch {
 	case !t.allKnow(RecordCommands): // earlier builds had a group wait for its dead node
@@ -115,6 +116,9 @@ func (t *tables) holds(in, asks *Instance) (binds, follows bool) {
 		return !t.isDead(in.Node), false
 	case asks.displaced() && (in.Node == asks.Node || t.isDead(in.Node)):
 		return false, t.restartable(in)
+	case asks.Drained() && in.Node == asks.Node && t.allKnow(GroupDrainCommands):
+		way, _ := in.WayOut()
+		return way == "", way != ""
 	}
 	return true, false
 }

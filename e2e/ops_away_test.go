@@ -19,6 +19,7 @@ func TestOperations_Away(t *testing.T) {
 	small := buildSmall(t)
 	s := newStage(t, cloud.Options{Nodes: 3})
 	s.furnishOps(small)
+	s.run("servers that belong together leave a drained host together", (*stage).drainGroup)
 	l := s.begin("moved", s.Nodes[1])
 	s.run("it grows, and sees its larger disk", func(s *stage) { l.on(s).grow(l) })
 	s.run("groups keep apart and together", (*stage).groups)
@@ -49,6 +50,24 @@ func (l *life) elsewhereNothing() {
 			l.eventually("nothing is left on "+n.Name(), actLimit, func() error { return l.noGuests(n) })
 		}
 	}
+}
+
+// drainGroup empties the host of an affinity group.
+func (s *stage) drainGroup() {
+	ids := s.together(2, map[string]any{"group": s.group("affinity")})
+	from := s.settled(ids[0]).Host
+	for _, id := range ids {
+		s.settled(id)
+		s.waitConsole(s.Nodes[0], id, `READY uuid=`+id, bootLimit)
+	}
+	if said := s.kilonova(s.other(from), "node", "drain", from); !strings.Contains(said, from+" is empty") {
+		s.t.Errorf("node drain says %q", said)
+	}
+	if a, b := s.settled(ids[0]), s.settled(ids[1]); a.Status != "ACTIVE" || b.Status != "ACTIVE" || a.Host != b.Host || a.Host == from {
+		s.t.Errorf("%s was drained, and they are on %s (%s) and %s (%s)", from, a.Host, a.Status, b.Host, b.Status)
+	}
+	s.kilonova(s.other(from), "node", "undrain", from)
+	s.remove(s.Nodes[0], ids...)
 }
 
 // Three servers that exclude each other, asked for at once through three nodes, are on three nodes, and a fourth finds none; two

@@ -13,7 +13,8 @@ import (
 //
 // The host that the instance was made for counts no more, as in Nova; its zone does. What the instance has on its node
 // stays taken there, so the room for a move to the same node is looked for beside it. One that has a current replica goes to
-// that, also when its node takes no new instances, unless another host is named.
+// that, also when its node takes no new instances, unless another host is named. The first of an affinity group to leave a drained node asks for the room
+// of all: better that none goes than that they part.
 func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, exclude []cluster.NodeID, host string, forced bool) Request {
 	moved := *in
 	if flavor != nil {
@@ -29,6 +30,9 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 	r := withoutVolumes(v, &moved)
 	if r.GoesOn = goesOn; goesOn && r.wishes != nil && r.wishes.group != nil {
 		r.wishes.group.members.Copies = nil // wherever the others' are, it can go nowhere else
+	}
+	if w := r.wishes; in.Drained() && w != nil && w.group != nil && w.group.of.Policy == cluster.Affinity && len(w.group.members.Home) == 0 {
+		r.Resources, w.group.members.Following = r.Resources.Add(w.group.members.Following), cluster.Resources{}
 	}
 	r = r.withVolumes(v, needs)
 	if o := r.Otherwise; o != nil && in.Node != "" && slices.Contains(exclude, in.Node) { // it leaves its volumes' node, and takes them along

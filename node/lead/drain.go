@@ -48,7 +48,16 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 
 func (l *Leader) drainNode(ctx context.Context, view *cluster.View, node cluster.NodeID) {
 	moving := 0
+	onTheMove := map[cluster.GroupID]bool{} // of an affinity group one goes at a time, and the next where that has arrived
+	goes := func(in *cluster.Instance) {
+		if g, ok := view.GroupOf(in); ok && g.Policy == cluster.Affinity {
+			onTheMove[g.ID] = true
+		}
+	}
 	for in := range view.UnderWay() {
+		if in.OnItsWay() {
+			goes(in)
+		}
 		if in.Op.Move != nil && in.Op.Move.From == node && !in.Leftover(node) {
 			moving++
 		}
@@ -58,10 +67,11 @@ func (l *Leader) drainNode(ctx context.Context, view *cluster.View, node cluster
 			return
 		}
 		kind, _ := in.WayOut()
-		if kind == "" || !l.tries(in.ID) {
+		if kind == "" || onTheMove[in.Spec.Scheduling.Group] || !l.tries(in.ID) {
 			continue
 		}
 		moving++
+		goes(in)
 		l.patiently(ctx, "take instance "+string(in.ID)+" off a drained node", func() error {
 			return l.propose(ctx, &cluster.BeginMove{ID: in.ID, Operation: cluster.OperationID(uuid.NewString()), What: kind, Drain: true,
 				By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
