@@ -130,9 +130,6 @@ func (s *State) strand(in *Instance) {
 		in.Status.VM, in.Wanted, in.Mode.Host = VMOffloaded, WantOff, ""
 	}
 	s.endActions(in, resultError, noValidHost)
-	if in.Status.VM == VMError && s.t.allKnow(HandoverCommands) {
-		s.leftWith(in)
-	}
 }
 
 // accepts tells why a node does not take an instance of that size; nil: it does.

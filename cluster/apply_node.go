@@ -245,5 +245,9 @@ func (s *State) lose(in *Instance, n *Node, copies bool) {
 	c.Status = Status{VM: VMError, Fault: &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}}
 	s.endActions(c, resultError, why)
 	s.saveInstance(c)
-	s.leftWith(c)
+	for _, v := range s.volumesOf(c.ID) {
+		if a, _ := v.AttachmentTo(c.ID); a.State == Detaching && s.t.allKnow(CatchUpCommands) { // no node will say that it is off
+			s.unbindVolume(v, c.ID)
+		}
+	}
 }

@@ -96,7 +96,9 @@ func lifeOfVolume(sc *scene, p *play) error {
 		return err
 	}
 	picture := "/image/v2/images/" + image.Upload.ID
-	return p.run(errand{"delete the image", remove(picture), nil, func() error { return p.isGone(picture) }},
+	return p.run(errand{"delete the image", remove(picture), nil, func() error {
+		return errors.Join(p.isGone(picture), p.luggageIs("available", 0)) // as in Cinder, it is "uploading" a little longer than its image is "saving"
+	}},
 		errand{"delete it", remove(volume), nil, func() error { return p.isGone(volume) }})
 }
 
