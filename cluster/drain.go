@@ -6,6 +6,11 @@ const GroupDrainCommands uint32 = 10
 // Drained tells whether the instance is being moved because its node is emptied.
 func (i *Instance) Drained() bool { return i.Op != nil && i.Op.Move != nil && i.Op.Move.Drain }
 
+func (t *tables) isDrained(id NodeID) bool {
+	n, ok := t.nodes.Get(id)
+	return ok && n.Service.Draining
+}
+
 // WayOut says how the instance can be taken off its node without its users' help: by which kind of move, or, with an empty
 // kind, why it cannot be right now.
 func (i *Instance) WayOut() (kind OperationKind, why string) {

@@ -97,6 +97,10 @@ func (t *tables) membersOf(id GroupID, asks *Instance) Members {
 			m.Home = append(m.Home, at...)
 		case follows:
 			m.Following = m.Following.Add(in.Resources())
+			if asks.Drained() { // its volumes go along
+				n := t.volumeNeeds(in.ID, nil)
+				m.Following.DiskGiB += n.DiskGiB + n.ComeGiB
+			}
 		}
 	}
 	slices.Sort(m.Home)
@@ -116,9 +120,10 @@ func (t *tables) holds(in, asks *Instance) (binds, follows bool) {
 		return !t.isDead(in.Node), false
 	case asks.displaced() && (in.Node == asks.Node || t.isDead(in.Node)):
 		return false, t.restartable(in)
-	case asks.Drained() && in.Node == asks.Node && t.allKnow(GroupDrainCommands):
+	case asks.Drained() && t.isDrained(in.Node) && t.allKnow(GroupDrainCommands):
 		way, _ := in.WayOut()
-		return way == "", way != ""
+		stays := way == "" || t.volumeNeeds(in.ID, nil).Bound
+		return stays, !stays
 	}
 	return true, false
 }

@@ -2,6 +2,7 @@ package lead
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -35,7 +36,8 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 	l.drained = now
 	for n := range view.Nodes() {
 		if n.Service.Draining && !l.Hints()[n.ID].Silent {
-			l.drainNode(ctx, view, n.ID)
+			latest, _ := l.Cluster.Latest() // with what has begun to leave other nodes
+			l.drainNode(ctx, latest, n.ID)
 			l.drainVolumes(ctx, view, n.ID)
 		}
 	}
@@ -46,37 +48,68 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 	}
 }
 
+// drainNode begins the moves that are due. Affinity groups go first, member by member, and nothing else leaves meanwhile: it might take the room that the first has found for all.
 func (l *Leader) drainNode(ctx context.Context, view *cluster.View, node cluster.NodeID) {
 	moving := 0
-	onTheMove := map[cluster.GroupID]bool{} // of an affinity group one goes at a time, and the next where that has arrived
-	goes := func(in *cluster.Instance) {
-		if g, ok := view.GroupOf(in); ok && g.Policy == cluster.Affinity {
-			onTheMove[g.ID] = true
-		}
-	}
 	for in := range view.UnderWay() {
-		if in.OnItsWay() {
-			goes(in)
-		}
 		if in.Op.Move != nil && in.Op.Move.From == node && !in.Leftover(node) {
 			moving++
 		}
+	}
+	members, busy := affinityOn(view, node)
+	if busy || moving < drainAtOnce && slices.ContainsFunc(members, func(in *cluster.Instance) bool { return l.send(ctx, in) }) {
+		return
 	}
 	for in := range view.InstancesOn(node) {
 		if moving >= drainAtOnce || ctx.Err() != nil {
 			return
 		}
-		kind, _ := in.WayOut()
-		if kind == "" || onTheMove[in.Spec.Scheduling.Group] || !l.tries(in.ID) {
+		if l.send(ctx, in) {
+			moving++
+		}
+	}
+}
+
+// affinityOn lists the members of affinity groups that are on a node, first those whose group has others elsewhere, and tells whether one of these groups has a member on its way.
+// One that waits for room after its node's death is not: it follows wherever the others go.
+func affinityOn(view *cluster.View, node cluster.NodeID) (members []*cluster.Instance, busy bool) {
+	var whole []*cluster.Instance
+	seen := map[cluster.GroupID]bool{}
+	for in := range view.InstancesOn(node) {
+		g, ok := view.GroupOf(in)
+		if !ok || g.Policy != cluster.Affinity || seen[g.ID] {
 			continue
 		}
-		moving++
-		goes(in)
-		l.patiently(ctx, "take instance "+string(in.ID)+" off a drained node", func() error {
-			return l.propose(ctx, &cluster.BeginMove{ID: in.ID, Operation: cluster.OperationID(uuid.NewString()), What: kind, Drain: true,
-				By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
-		})
+		seen[g.ID] = true
+		var here []*cluster.Instance
+		apart := false
+		for m := range view.GroupMembers(g.ID) {
+			busy = busy || m.Drained() || m.OnItsWay() && m.Op.Step != cluster.StepPlacing
+			apart = apart || m.Node != node && m.Node != ""
+			if m.Node == node {
+				here = append(here, m)
+			}
+		}
+		if apart {
+			members = append(members, here...)
+		} else {
+			whole = append(whole, here...)
+		}
 	}
+	return append(members, whole...), busy
+}
+
+// send begins to move an instance off its node, if it can leave and its turn has come, and tells whether it has.
+func (l *Leader) send(ctx context.Context, in *cluster.Instance) bool {
+	kind, _ := in.WayOut()
+	if kind == "" || !l.tries(in.ID) {
+		return false
+	}
+	l.patiently(ctx, "take instance "+string(in.ID)+" off a drained node", func() error {
+		return l.propose(ctx, &cluster.BeginMove{ID: in.ID, Operation: cluster.OperationID(uuid.NewString()), What: kind, Drain: true,
+			By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
+	})
+	return true
 }
 
 // tries tells whether an instance may be moved now, and then counts that as done: one that is still there later has come back, because

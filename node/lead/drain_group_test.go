@@ -10,6 +10,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+const lastOfClan cluster.InstanceID = "33333332-3333-4333-8333-333333333333"
+
 // clan has three instances of 1 GiB that belong together, off, on the sole node, which is drained; and other nodes with so much memory.
 func clan(t *testing.T, memoryMiB ...int64) *book {
 	b := newBook(t)
@@ -42,7 +44,7 @@ func clan(t *testing.T, memoryMiB ...int64) *book {
 
 // drains lets the leader do what it will, carries out its moves, and names the nodes of all instances afterwards.
 func (b *book) drains(t *testing.T) string {
-	for range 6 {
+	for range 12 {
 		b.leadMoves(5*time.Second, Lifecycle{}, nil)
 		moving := 0
 		for in := range b.View().UnderWay() {
@@ -64,6 +66,33 @@ func (b *book) drains(t *testing.T) string {
 	return strings.Join(on, " ")
 }
 
+// stranger puts a fourth instance of that size beside the clan, which is in no group.
+func (b *book) stranger() {
+	const id = "23333330-3333-4333-8333-333333333333"
+	b.setDraining(soleNode, false)
+	b.apply(&cluster.CreateInstances{Request: "req-5", Project: "p1", User: "u1",
+		Items: []cluster.NewInstance{{ID: id, Name: "x", Hostname: "x", Node: soleNode, Explanation: &cluster.Explanation{Node: soleNode}}},
+		Spec:  cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "small", VCPUs: 1, MemoryMiB: 1024, DiskGiB: 1}}})
+	in, _ := b.View().Instance(id)
+	b.tell(in, cluster.InstanceReport{Power: cluster.PowerRunning})
+	b.apply(&cluster.SetPower{ID: id, Request: "req-6", Wanted: cluster.WantOff})
+	in, _ = b.View().Instance(id)
+	b.tell(in, cluster.InstanceReport{Power: cluster.PowerShutdown})
+	b.setDraining(soleNode, true)
+}
+
+// burden gives the last of the clan a volume for which the second node has no room.
+func (b *book) burden() {
+	b.setDraining(soleNode, false)
+	b.apply(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v", Project: "p1", User: "u1", Name: "v", SizeGiB: 10, Type: cluster.DefaultVolumeType}})
+	b.apply(&cluster.AttachVolume{Volume: "v", Attachment: cluster.Attachment{ID: "a", Instance: lastOfClan}})
+	in, _ := b.View().Instance(lastOfClan)
+	b.apply(&cluster.ReportVolumes{Node: soleNode, Volumes: []cluster.VolumeReport{{ID: "v", SizeGiB: 10}},
+		Attachments: []cluster.AttachmentReport{{Volume: "v", Instance: in.ID, Epoch: in.Epoch, Attached: true}}})
+	b.shrink(otherNode, 8)
+	b.setDraining(soleNode, true)
+}
+
 // The node of servers that belong together is drained. They go to one node that has room for all, although another is the emptier once the first is there. Where no node
 // has room for all, or one of them cannot leave, or a node takes part that would not let them, they all stay.
 func TestDrain_MovesAnAffinityGroupAsAWhole(t *testing.T) {
@@ -72,10 +101,16 @@ func TestDrain_MovesAnAffinityGroupAsAWhole(t *testing.T) {
 		before    func(*book)
 		want      string
 	}{
-		"there is room":         {memoryMiB: []int64{2900, 3100}, want: "n3 n3 n3"},
-		"there is room for two": {memoryMiB: []int64{2900, 2900}, want: "n1 n1 n1"},
+		"there is room":                  {memoryMiB: []int64{2900, 3100}, want: "n3 n3 n3"},
+		"there is room for two":          {memoryMiB: []int64{2900, 2900}, want: "n1 n1 n1"},
+		"another server wants that room": {memoryMiB: []int64{3100}, want: "n1 n2 n2 n2", before: (*book).stranger},
+		"a volume has no room":           {memoryMiB: []int64{8192}, want: "n1 n1 n1", before: (*book).burden},
+		"where the first went is drained, too": {memoryMiB: []int64{8192, 4096}, want: "n3 n3 n3", before: func(b *book) {
+			b.leadMoves(5*time.Second, Lifecycle{}, nil)
+			b.setDraining(otherNode, true)
+		}},
 		"one is in error": {memoryMiB: []int64{8192}, want: "n1 n1 n1", before: func(b *book) {
-			b.apply(&cluster.ResetInstance{ID: "33333332-3333-4333-8333-333333333333", State: cluster.VMError})
+			b.apply(&cluster.ResetInstance{ID: lastOfClan, State: cluster.VMError})
 		}},
 		"a node is of an earlier build": {memoryMiB: []int64{8192}, want: "n1 n1 n1", before: func(b *book) {
 			n, _ := b.View().Node(otherNode)
@@ -96,4 +131,15 @@ func TestDrain_MovesAnAffinityGroupAsAWhole(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A member that would fit by itself does not leave. Who drains its node is told that room was wanted for all.
+func TestDrain_SaysThatAGroupFindsNoRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := clan(t, 2900)
+		b.drains(t)
+		if why := b.View().CameBack(lastOfClan); !strings.Contains(why, "For all of its affinity group") {
+			t.Errorf("the reason is %q", why)
+		}
+	})
 }

@@ -161,6 +161,9 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 			decisions = stay
 		}
 	}
+	if e := &decisions[0].Explanation; decisions[0].Node == "" && in.Drained() && requests[0].Resources.MemoryMiB > in.Resources().MemoryMiB && len(e.Reasons) > 0 {
+		e.Reasons[0] = "For all of its affinity group: " + e.Reasons[0]
+	}
 	if in.Op.Kind == cluster.OpResize && !requests[0].Resources.Fits(in.Spec.Resources()) {
 		c.withinReserve(view, requests, decisions, in.HA()) // what only changes its place may use the reserve
 	}
