@@ -88,6 +88,7 @@ func (s *State) build(in *Instance, o *CreateInstances, item *NewInstance) {
 		s.begin(in, actionCreate, by, "")
 	}
 	s.putInstance(in)
+	s.leftWith(in)
 }
 
 // admits tells why an instance that has no node may not have this one; nil: it may. What its leader chose by may have changed since.

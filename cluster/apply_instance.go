@@ -12,6 +12,7 @@ func (s *State) saveInstance(in *Instance) {
 	s.abandonCards(in)
 	s.putInstance(in)
 	s.followedBy(in)
+	s.leftWith(in)
 }
 
 func missingInstance(id InstanceID) *Error {

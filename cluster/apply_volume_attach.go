@@ -22,7 +22,7 @@ func (s *State) attachVolume(o *AttachVolume) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s is being deleted", old.ID)
 	case old.Op != nil && old.Op.Step != StepWaiting: // it may be about to leave the node that the volume would come to
 		return nil, Errorf(Conflict, "Instance %s is in another operation", old.ID)
-	case old.Node == "" && old.Status.VM != VMOffloaded && !old.WaitsForNode() && s.t.allKnow(HandoverCommands): // nobody would give it the volume
+	case old.nodeless() && old.Status.VM != VMOffloaded && s.t.allKnow(HandoverCommands): // nobody would give it the volume
 		return nil, Errorf(Conflict, "Instance %s is not ready", old.ID)
 	}
 	in := old.Clone()
@@ -191,7 +191,7 @@ func (s *State) detachVolume(o *DetachVolume) ([]string, *Error) {
 	if !ok {
 		return nil, Errorf(NotFound, "Instance %s is not attached to volume %s", o.Instance, o.Volume)
 	}
-	if a.State == Detaching {
+	if a.Shown() == Detaching {
 		return []string{string(v.ID)}, nil
 	}
 	old, ok := s.t.instances.Get(o.Instance)
@@ -215,7 +215,7 @@ func (s *State) detachVolume(o *DetachVolume) ([]string, *Error) {
 	} else {
 		c := v.Clone()
 		mine, _ := c.AttachmentTo(in.ID)
-		mine.State = Detaching
+		mine.State, mine.Refused = Detaching, ""
 		c.Generation++
 		c.Status = c.flow()
 		s.saveVolume(c)

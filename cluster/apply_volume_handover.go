@@ -1,5 +1,7 @@
 package cluster
 
+import "cmp"
+
 // attachmentSaid takes in what the node of an instance says about one of its volumes.
 //
 // A report may be committed long after it was made: its daemon has died, or has given it up for lost, and has tried again since. So a volume is freed by one word alone, that
@@ -28,6 +30,7 @@ func (s *State) attachmentSaid(node NodeID, r *AttachmentReport) {
 	case a.State == Detaching && r.Detached:
 		s.unbindVolume(v, in.ID)
 		s.endVolumeAction(in, v.ID, resultSuccess, "")
+	case a.Refused != "" && r.Generation == 0: // the same refusal once more, from before the upgrade
 	case a.State == Detaching && why != "" && a.Refused != "": // it has the volume after all, which is what was asked for
 		s.setAttachment(v, in, Attached, "")
 		s.changeDomain(in)
@@ -71,18 +74,29 @@ func (s *State) builtWith(in *Instance) {
 	}
 }
 
-// leftWith settles the volumes of an instance that is in error without a node, so that no node will ever speak of them. It has those that it was made with, until it is
-// deleted; those that were still to come or to go are free.
+// nodeless tells whether an instance has no node, and none is looked for: it is offloaded, or in error.
+func (i *Instance) nodeless() bool {
+	return i.Node == "" && i.Op == nil && i.Wanted != WantDeleted && !i.WaitsForNode()
+}
+
+// leftWith settles the volumes of a nodeless instance, of which no node will speak. It is called whenever an instance is stored. One that is offloaded is put together with what
+// it was to get when it comes back; one in error has what it was made with, until it is deleted. The other volumes are free.
 func (s *State) leftWith(in *Instance) {
+	if !in.nodeless() {
+		return
+	}
 	for _, v := range s.volumesOf(in.ID) {
 		switch a, _ := v.AttachmentTo(in.ID); {
-		case a.State == Detaching && s.t.allKnow(CatchUpCommands):
-			s.unbindVolume(v, in.ID)
-		case a.State != Attaching || !s.t.allKnow(HandoverCommands):
-		case a.At == in.Times.Created:
+		case a.State == Attached || !s.t.allKnow(HandoverCommands):
+		case a.State == Attaching && (in.Status.VM == VMOffloaded || a.At == in.Times.Created):
 			s.setAttachment(v, in, Attached, v.Fault)
+			s.endVolumeAction(in, v.ID, resultSuccess, "")
+		case a.Shown() == Attaching:
+			s.unbindVolume(v, in.ID)
+			s.endVolumeAction(in, v.ID, resultError, cmp.Or(a.Refused, "The instance has no host."))
 		default:
 			s.unbindVolume(v, in.ID)
+			s.endVolumeAction(in, v.ID, resultSuccess, "")
 		}
 	}
 }

@@ -210,7 +210,7 @@ func (s *State) takeAlong(in *Instance) {
 func (s *State) loseTaken(in *Instance, why string) {
 	for _, old := range s.volumesOf(in.ID) {
 		a, _ := old.AttachmentTo(in.ID)
-		if old.Shared() || old.File.Node != in.Node || len(old.Attachments) > 1 || a.State == Attaching { // what it was still to get was there before
+		if old.Shared() || old.File.Node != in.Node || len(old.Attachments) > 1 || a.Shown() == Attaching { // what it was still to get was there before
 			continue
 		}
 		v := old.Clone()

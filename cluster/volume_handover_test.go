@@ -111,3 +111,49 @@ func TestAttachment_ToAnInstanceThatFoundNoNodeIsSettled(t *testing.T) {
 		})
 	}
 }
+
+// The user takes a volume back that was refused, as far as he knows while it is being attached. From then on it is a detachment, and fails like one.
+func TestAttachment_ThatWasRefusedIsDetachedLikeAny(t *testing.T) {
+	w, refusal := offered(t)
+	w.do(refusal)
+	w.do(&DetachVolume{Volume: "v", Instance: "a"})
+	w.status("v", VolumeDetaching)
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Error = "it is mounted" })
+	if v := w.status("v", VolumeInUse); v.Fault != "it is mounted" || w.ended("a") != resultError {
+		t.Errorf("the volume says %q, and the action %q", v.Fault, w.ended("a"))
+	}
+}
+
+// A refusal from before the upgrade is committed twice after it. The second does not say that the guest keeps the volume.
+func TestAttachment_ThatWasRefusedTwiceIsNotAttached(t *testing.T) {
+	w, refusal := offered(t)
+	refusal.Attachments[0].Generation = 0
+	w.do(refusal)
+	w.do(refusal)
+	w.status("v", VolumeAttaching)
+}
+
+// A server is offloaded while one volume comes, one was refused and one goes. Its node will say nothing more of them, and they do not wait for that.
+func TestAttachment_IsSettledWhenItsInstanceIsOffloaded(t *testing.T) {
+	w := newTown(t)
+	w.bootedFrom("a")
+	for _, id := range []string{"comes", "refused", "goes"} {
+		w.do(someVolume(id))
+		w.do(attach(id, "a"))
+		w.made(id)
+	}
+	w.guestSays("refused", "a", func(r *AttachmentReport) { r.Error = "no slot" })
+	w.guestSays("goes", "a", func(r *AttachmentReport) { r.Attached = true })
+	w.do(&DetachVolume{Volume: "goes", Instance: "a"})
+	w.do(&BeginCapture{ID: "a", Operation: "op", What: OpShelve})
+	w.says("a", PowerShutdown)
+	w.is("shelved", "a", "", VMOffloaded, TaskNone, "")
+	w.status("comes", VolumeInUse)
+	w.status("refused", VolumeAvailable)
+	w.status("goes", VolumeAvailable)
+	for a := range w.s.View().Actions("a") {
+		if a.open() {
+			t.Errorf("the action %s of volume %q goes on", a.Kind, a.Volume)
+		}
+	}
+}
