@@ -293,14 +293,16 @@ func (d *Driver) Protected(ctx context.Context) ([]cluster.PortID, error) {
 	return ports, err
 }
 
+// maxFilters is how many names of filters libvirt's protocol has room for (REMOTE_NWFILTER_LIST_MAX).
+const maxFilters = 16384
+
+// portFilters asks for names alone. virConnectListAllNWFilters holds the locks of all filters at once, in no order, and a guest that starts takes those of its own
+// one after the other: between them libvirtd 9.0 stands still until it is killed (virNWFilterObjListCollect).
 func (d *Driver) portFilters(ctx context.Context) ([]cluster.PortID, error) {
 	if d.cfg.mock() {
 		return nil, nil
 	}
-	all, err := ask(ctx, d.rpc, "list network filters", func(l *rpc.Libvirt) ([]rpc.Nwfilter, error) {
-		all, _, err := l.ConnectListAllNwfilters(1, 0)
-		return all, err
-	})
+	names, err := ask(ctx, d.rpc, "list network filters", func(l *rpc.Libvirt) ([]string, error) { return l.ConnectListNwfilters(maxFilters) })
 	if hasCode(err, rpc.ErrNoSupport) {
 		return nil, nil // cards without port security need no filters
 	}
@@ -308,8 +310,8 @@ func (d *Driver) portFilters(ctx context.Context) ([]cluster.PortID, error) {
 		return nil, err
 	}
 	var ports []cluster.PortID
-	for _, f := range all {
-		if port, ours := strings.CutPrefix(f.Name, portFilterPrefix); ours {
+	for _, name := range names {
+		if port, ours := strings.CutPrefix(name, portFilterPrefix); ours {
 			ports = append(ports, cluster.PortID(port))
 		}
 	}

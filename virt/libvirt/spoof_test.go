@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -104,6 +105,37 @@ func TestFilter_WithoutItLiesArrive(t *testing.T) {
 			t.Errorf("%s: does not arrive on an unfiltered wire", f.what)
 		}
 	}
+}
+
+// Filters are listed all the time while others are put into force, as when guests start. libvirtd goes on answering.
+func TestFilter_IsListedWhileItIsPutIntoForce(t *testing.T) {
+	d := needQEMU(t)
+	w, r := newWire(t, d), newRig(t, d, DefaultURI)
+	ctx, cancel := context.WithCancel(t.Context())
+	var listers sync.WaitGroup
+	defer listers.Wait()
+	defer cancel()
+	for range 3 {
+		listers.Go(func() {
+			for ctx.Err() == nil && !t.Failed() {
+				bounded, done := context.WithTimeout(ctx, patience)
+				if _, err := r.Driver.(*Driver).Protected(bounded); err != nil && ctx.Err() == nil {
+					t.Error(err)
+				}
+				done()
+			}
+		})
+	}
+	var binders sync.WaitGroup
+	for _, port := range []string{w.port, "kng1", "knp0", "knp1"} { // one is let in at the very moment at which the one before lets the listers go on
+		binders.Go(func() {
+			other := wire{daemon: d, port: port}
+			for i := 0; i < 2 && !t.Failed(); i++ {
+				t.Run(port, func(t *testing.T) { other.bind(t, virt.NIC{MAC: ownMAC, Addresses: []string{ownIP}}, filterBoth) })
+			}
+		})
+	}
+	binders.Wait()
 }
 
 // wire is a bridge with two devices on it, and packet sockets at their far ends.
