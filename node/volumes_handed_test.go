@@ -38,7 +38,8 @@ func TestHandovers_SayNothingOfAnotherAttachment(t *testing.T) {
 	if got := h.vols.handed.take(view); len(got) > 0 {
 		t.Errorf("a volume that is to go is said to have come: %+v", got)
 	}
-	gone := cluster.AttachmentReport{Volume: v, Instance: id, Epoch: in.Epoch, Detached: true}
+	gone := view.ReportOn(v, in)
+	gone.Detached = true
 	h.vols.guestFitted(view, in, v, false)
 	if got := h.vols.handed.take(view); len(got) != 1 || got[0] != gone {
 		t.Errorf("a volume that went: %+v", got)
