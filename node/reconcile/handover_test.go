@@ -33,42 +33,22 @@ func TestLoop_ALateRefusalFreesNoVolumeThatTheGuestHas(t *testing.T) {
 			h, _ := w.sim.Look(one)
 			return h.Domain.Disks != ""
 		}
-		w.restart(&balky{Driver: w.sim}, attached{}, "boot-1", "boot-1")
-		w.create(one, here)
-		w.settle(5 * time.Second)
-		w.must(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v", Project: "p1", User: "u1", Name: "v", SizeGiB: 1, Type: cluster.DefaultVolumeType}})
-		late := w.holdUp(cluster.KindReportVolumes)
-		w.must(&cluster.AttachVolume{Volume: "v", Attachment: cluster.Attachment{ID: "a", Instance: one}})
+		w.offered()
+		w.made()
+		way := w.detoured(&balky{Driver: w.sim})
 		w.settle(time.Minute)
 		if !has() {
 			t.Fatal("the node has not tried again")
 		}
 		w.stop()
-		w.must(<-late)
+		w.must((<-way.held).Op)
 		view, _ := w.Latest()
 		if v, _ := view.Volume("v"); len(v.Attachments) == 0 {
 			t.Fatalf("the guest has the volume, which is %s", v.Status)
 		}
-		w.restart(w.sim, attached{}, "boot-1", "boot-1")
-		w.settle(time.Minute)
+		w.works(time.Minute)
 		if has() {
 			t.Error("the guest keeps a volume that is being taken back")
 		}
 	})
-}
-
-// holdUp has the next command of a kind get no answer, and gives it to the caller instead of the state.
-func (c *cloud) holdUp(k cluster.Kind) <-chan cluster.Op {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	held := make(chan cluster.Op, 1)
-	c.swallows = func(op cluster.Op) bool {
-		if op.Kind() != k {
-			return false
-		}
-		c.swallows = nil
-		held <- op
-		return true
-	}
-	return held
 }

@@ -39,8 +39,7 @@ type cloud struct {
 	changed  chan struct{}
 	noQuorum bool
 	reports  int
-	asked    func()                // is called once, when somebody reads next
-	swallows func(cluster.Op) bool // says what is lost on its way; nil: nothing
+	asked    func() // is called once, when somebody reads next
 
 	properties map[string]string // of the image that instances are made of
 }
@@ -95,7 +94,7 @@ func (c *cloud) Read(context.Context) (*cluster.View, error) {
 func (c *cloud) Propose(_ context.Context, cmd cluster.Command) (cluster.Result, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.noQuorum || c.swallows != nil && c.swallows(cmd.Op) {
+	if c.noQuorum {
 		return cluster.Result{}, cluster.Errorf(cluster.Unavailable, "no quorum")
 	}
 	c.index++

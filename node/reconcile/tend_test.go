@@ -135,6 +135,18 @@ func (d *detour) Propose(ctx context.Context, c cluster.Command) (cluster.Result
 	return cluster.Result{}, cluster.Errorf(cluster.Unavailable, "the outcome is unknown")
 }
 
+// detoured runs a daemon whose way to the cluster is a detour, closed.
+func (w *world) detoured(driver virt.Driver) *detour {
+	way := &detour{cloud: w.cloud, held: make(chan cluster.Command, 1)}
+	way.closed.Store(true)
+	loop := New(Config{Node: here, Cluster: way, Driver: driver, Images: w.images, Volumes: attached{}, Log: slog.New(slog.DiscardHandler)})
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() { defer close(done); loop.Run(ctx) }()
+	w.stop = func() { cancel(); <-done }
+	return way
+}
+
 // A node says that a suspended guest cannot get its volume, and hears no answer. The server is resumed, and then the word arrives and takes the volume back. The guest must
 // not have got it meanwhile.
 func TestTend_ALateWordFreesNoVolumeThatAGuestHas(t *testing.T) {
@@ -145,13 +157,7 @@ func TestTend_ALateWordFreesNoVolumeThatAGuestHas(t *testing.T) {
 		}
 		w.made()
 		w.must(&cluster.SetPower{ID: one, Action: "suspend"})
-		way := &detour{cloud: w.cloud, held: make(chan cluster.Command, 1)}
-		way.closed.Store(true)
-		loop := New(Config{Node: here, Cluster: way, Driver: w.sim, Images: w.images, Volumes: attached{}, Log: slog.New(slog.DiscardHandler)})
-		ctx, cancel := context.WithCancel(context.Background())
-		done := make(chan struct{})
-		go func() { defer close(done); loop.Run(ctx) }()
-		w.stop = func() { cancel(); <-done }
+		way := w.detoured(w.sim)
 		w.settle(10 * time.Second)
 		w.must(&cluster.SetPower{ID: one, Action: "resume"})
 		w.settle(30*time.Second + time.Millisecond)
