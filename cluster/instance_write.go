@@ -14,6 +14,7 @@ func (s *State) putInstance(in *Instance) {
 		s.t.byNode.Delete(nodeKey(old.Node, old.ID))
 		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
 	}
+	s.portsMoved(old, in)
 	s.underWay(old, in)
 	s.listProtected(old, in)
 	s.account(old, in)

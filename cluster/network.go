@@ -2,8 +2,8 @@ package cluster
 
 import "slices"
 
-// Network is a layer 2 segment: on each node, the Linux bridge that the node's configuration names for the
-// network's Physical label.
+// Network is a layer 2 segment. A private network is a VXLAN between the nodes. A provider network
+// is the Linux bridge that each node's configuration names for the Physical label, or a VLAN on it.
 type Network struct {
 	ID           NetworkID `json:"id"`
 	Revision     uint64    `json:"revision"`
@@ -19,6 +19,12 @@ type Network struct {
 	Tags         []string  `json:"tags,omitempty"`
 	Created      Time      `json:"created"`
 	Updated      Time      `json:"updated"`
+
+	// These need NetworkingCommands.
+	Type      NetworkType `json:"type,omitempty"`
+	Segment   uint32      `json:"segment,omitempty"` // the VNI or the VLAN ID
+	DNSDomain string      `json:"dns_domain,omitempty"`
+	Default   bool        `json:"default,omitempty"` // the external network of automatically allocated topologies
 }
 
 // Subnet is a range of addresses on a network.
@@ -34,10 +40,14 @@ type Subnet struct {
 	Pools       []AddressPool `json:"pools"`             // what may be given out, in order
 	DNS         []string      `json:"dns,omitempty"`
 	Routes      []Route       `json:"routes,omitempty"`
-	DHCP        bool          `json:"dhcp"` // enable_dhcp as the user set it; guests learn addresses from the config drive
+	DHCP        bool          `json:"dhcp"` // enable_dhcp
 	Tags        []string      `json:"tags,omitempty"`
 	Created     Time          `json:"created"`
 	Updated     Time          `json:"updated"`
+
+	// These need NetworkingCommands.
+	AddressMode IPv6Mode `json:"address_mode,omitempty"`
+	RAMode      IPv6Mode `json:"ra_mode,omitempty"`
 }
 
 // AddressPool is an inclusive range of addresses.
@@ -89,6 +99,15 @@ type Port struct {
 	AddressPairs []AddressPair `json:"address_pairs,omitempty"` // only when all nodes have AddressPairCommands
 
 	Binding PortBinding `json:"binding,omitzero"` // only when all nodes have RequestFieldCommands
+
+	// These need NetworkingCommands.
+	DHCPOptions []DHCPOption `json:"dhcp_options,omitempty"`
+	DNSName     string       `json:"dns_name,omitempty"`
+
+	// Switched says that the port's guest is attached to the network's own switch, which filters
+	// with nftables and serves DHCP and metadata. Otherwise it is attached directly to the provider
+	// bridge and filtered by libvirt. Apply decides this when an instance gets the port.
+	Switched bool `json:"switched,omitempty"`
 }
 
 // PortBinding is what an administrator has set of a port's binding.
@@ -104,6 +123,7 @@ func (p *Port) Clone() *Port {
 	c.Tags = slices.Clone(p.Tags)
 	c.Groups = slices.Clone(p.Groups)
 	c.AddressPairs = slices.Clone(p.AddressPairs)
+	c.DHCPOptions = slices.Clone(p.DHCPOptions)
 	return &c
 }
 

@@ -24,6 +24,7 @@ type networkTables struct {
 	portOfDevice btree.Map[string, PortID] // device, port
 	addresses    btree.Map[string, PortID] // subnet, address in 16-byte form
 	macs         btree.Map[string, PortID] // physical network, MAC
+	vnis         btree.Map[string, string] // VNI -> the ID of its network or router
 }
 
 func (networkTables) commands() []commandDef {
@@ -48,5 +49,6 @@ func (networkTables) tables() []tableDef {
 		derived("ports of devices", func(t *tables) *btree.Map[string, PortID] { return &t.portOfDevice }),
 		derived("addresses", func(t *tables) *btree.Map[string, PortID] { return &t.addresses }),
 		derived("MACs", func(t *tables) *btree.Map[string, PortID] { return &t.macs }),
+		derived("VNIs", func(t *tables) *btree.Map[string, string] { return &t.vnis }),
 	}
 }

@@ -36,6 +36,8 @@ type SecurityGroupRule struct {
 	RemotePrefix string              `json:"remote_prefix,omitempty"`
 	RemoteGroup  SecurityGroupID     `json:"remote_group,omitempty"`
 	Created      Time                `json:"created"`
+
+	RemoteAddressGroup AddressGroupID `json:"remote_address_group,omitempty"` // needs NetworkingCommands
 }
 
 // Direction is where traffic goes, as the guest sees it.

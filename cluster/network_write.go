@@ -5,10 +5,18 @@ func (s *State) putNetwork(n *Network) {
 		s.use(old.Project, Usage{Networks: -1})
 	}
 	s.use(n.Project, Usage{Networks: 1})
+	if n.Type == NetworkVXLAN {
+		s.t.vnis.Set(sortable(uint64(n.Segment)), string(n.ID))
+	}
+	s.segmentChanged(n.ID)
 }
 
 func (s *State) dropNetwork(n *Network) {
 	s.t.networks.Delete(n.ID)
+	if n.Type == NetworkVXLAN {
+		s.t.vnis.Delete(sortable(uint64(n.Segment)))
+	}
+	s.segmentChanged(n.ID)
 	s.use(n.Project, Usage{Networks: -1})
 }
 
@@ -19,6 +27,7 @@ func (s *State) putSubnet(n *Subnet) {
 	s.t.subnets.Set(n.ID, n)
 	s.t.subnetOf.Set(key(string(n.Network), string(n.ID)), n.ID)
 	s.use(n.Project, Usage{Subnets: 1})
+	s.segmentChanged(n.Network)
 }
 
 func (s *State) dropSubnet(n *Subnet) {
@@ -26,6 +35,7 @@ func (s *State) dropSubnet(n *Subnet) {
 	s.t.subnetOf.Delete(key(string(n.Network), string(n.ID)))
 	s.use(n.Project, Usage{Subnets: -1})
 	delete(s.pools, n.ID)
+	s.segmentChanged(n.Network)
 }
 
 // putPort stores a port. Whoever replaces one gives the same network and project.
@@ -47,6 +57,7 @@ func (s *State) putPort(p *Port) {
 		s.membersChanged(g)
 	}
 	s.use(p.Project, Usage{Ports: 1})
+	s.portChanged(p)
 }
 
 func (s *State) dropPort(p *Port) {
@@ -65,4 +76,5 @@ func (s *State) dropPort(p *Port) {
 		s.membersChanged(g)
 	}
 	s.use(p.Project, Usage{Ports: -1})
+	s.portChanged(p)
 }

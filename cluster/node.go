@@ -114,6 +114,7 @@ type HostFacts struct {
 	Watchdog    bool   `json:"watchdog,omitempty"`    // hardware restarts the host when its kernel hangs
 
 	Platform HostPlatform `json:"platform,omitzero"` // see GuestCPUCommands
+	Network  HostNetwork  `json:"network,omitzero"`  // see NetworkingCommands
 }
 
 // Traits of nodes whose hypervisor gives its guests' processes more rights than they need, or starts them unasked.
@@ -141,6 +142,8 @@ func (n *Node) Clone() *Node {
 	c.Bridges, c.Open = maps.Clone(n.Bridges), slices.Clone(n.Open)
 	c.Host.Traits = append([]string(nil), n.Host.Traits...)
 	c.Host.Quarantine = append([]string(nil), n.Host.Quarantine...)
+	c.Host.Network.DeadUplinks = slices.Clone(n.Host.Network.DeadUplinks)
+	c.Host.Network.Problems = slices.Clone(n.Host.Network.Problems)
 	if n.Lost != nil {
 		lost := *n.Lost
 		c.Lost = &lost

@@ -34,6 +34,7 @@ type nodeTables struct {
 	nodeByName    btree.Map[string, NodeID]
 	nodeByAddress btree.Map[string, NodeID]
 	legacyNodes   btree.Map[NodeID, bool]    // those before PlainMessageCommands; see chooseWording
+	olderNodes    btree.Map[NodeID, bool]    // those before CommandVersion
 	removed       btree.Map[NodeID, removal] // node IDs that may never come back
 	joinTokens    btree.Map[TokenID, *JoinToken]
 	rotations     btree.Map[Keyset, *Rotation]
@@ -74,6 +75,7 @@ func (nodeTables) tables() []tableDef {
 		single(50, func(t *tables) *Settings { return t.settings }, func(s *State, x *Settings) { s.t.settings = x }),
 		stored(51, func(t *tables) *btree.Map[Keyset, *Rotation] { return &t.rotations }, (*State).putRotation),
 		derived("nodes with legacy wording", func(t *tables) *btree.Map[NodeID, bool] { return &t.legacyNodes }),
+		derived("nodes with an older command set", func(t *tables) *btree.Map[NodeID, bool] { return &t.olderNodes }),
 		derived("nodes by name", func(t *tables) *btree.Map[string, NodeID] { return &t.nodeByName }),
 		derived("nodes by address", func(t *tables) *btree.Map[string, NodeID] { return &t.nodeByAddress }),
 	}

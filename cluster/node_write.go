@@ -13,12 +13,18 @@ func (s *State) putNode(n *Node) {
 	} else {
 		s.t.legacyNodes.Delete(n.ID)
 	}
+	if n.Commands < CommandVersion {
+		s.t.olderNodes.Set(n.ID, true)
+	} else {
+		s.t.olderNodes.Delete(n.ID)
+	}
 }
 
 func (s *State) dropNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	s.t.nodes.Delete(n.ID)
 	s.t.legacyNodes.Delete(n.ID)
+	s.t.olderNodes.Delete(n.ID)
 	reindex(&s.t.nodeByName, n.Name, "", n.ID)
 	reindex(&s.t.nodeByAddress, n.Address, "", n.ID)
 }

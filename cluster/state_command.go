@@ -46,6 +46,8 @@ type Op interface {
 //	230-239  metadata definitions
 //	240-249  domains and user groups
 //	290-319  the service catalog, trusts, user credentials and access rules
+//	320-339  routers and floating IPs
+//	340-349  load balancers
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

@@ -49,6 +49,8 @@ func (s *State) forgetFeed() {
 	s.t.feed = feed[InstanceID]{since: s.t.meta.Index}
 	s.t.nodeFeed = feed[NodeID]{since: s.t.meta.Index}
 	s.t.securityFeed = feed[SecurityGroupID]{since: s.t.meta.Index}
+	s.t.networkFeed = feed[NetworkID]{since: s.t.meta.Index}
+	s.t.routerFeed = feed[RouterID]{since: s.t.meta.Index}
 }
 
 // InstancesChanged yields the instances whose record or tombstone was written after the view at index since, so that who has looked at

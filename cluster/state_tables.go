@@ -20,6 +20,8 @@ type tables struct {
 	feed         feed[InstanceID] // the feeds are part of no comparison
 	nodeFeed     feed[NodeID]
 	securityFeed feed[SecurityGroupID]
+	networkFeed  feed[NetworkID]
+	routerFeed   feed[RouterID]
 
 	nodeTables
 	identityTables
@@ -31,6 +33,10 @@ type tables struct {
 	metadefTables
 	networkTables
 	securityTables
+	addressGroupTables
+	routerTables
+	floatingIPTables
+	loadBalancerTables
 	instanceTables
 	consoleTables
 	groupTables
@@ -65,6 +71,7 @@ type meta struct {
 	Recovered *Recovery    `json:"recovered,omitempty"` // it lost its quorum, and goes on
 
 	SharedDir string `json:"shared_dir,omitempty"` // see RecordSharedDir
+	VNI       uint32 `json:"vni,omitempty"`        // the last one that nextVNI returned
 }
 
 const sep = "\x00"

@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 11
+const CommandVersion uint32 = 12
 
 // Version 3 added leases and automatic failover.
 const (
@@ -171,12 +171,19 @@ const (
 	VolumeRetypeCommands uint32 = 11
 )
 
+// Version 12 added private networks, routers, floating IPs and load balancers.
+const (
+	// NetworkingCommands gates every network resource and attribute beyond flat networks and
+	// security groups.
+	NetworkingCommands uint32 = 12
+)
+
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
 // it reads a command that it does not know, so newer commands must wait until this is true.
 func (v *View) AllKnow(version uint32) bool { return v.t.allKnow(version) }
 
 func (t *tables) allKnow(version uint32) bool {
-	if version <= PlainMessageCommands && t.legacyNodes.Len() == 0 {
+	if version <= PlainMessageCommands && t.legacyNodes.Len() == 0 || version <= CommandVersion && t.olderNodes.Len() == 0 {
 		return true // without a look at each node
 	}
 	for n := range values(&t.nodes) {

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/tidwall/btree"
+)
+
+// RouterID identifies a router.
+type RouterID string
+
+// The device owners of the ports that the network service creates for its own resources.
+const (
+	OwnerRouterInterface = "network:router_interface"
+	OwnerRouterGateway   = "network:router_gateway"
+	OwnerFloatingIP      = "network:floatingip"
+	OwnerLoadBalancer    = "Octavia"
+)
+
+// Router connects subnets with each other and with an external network. Every node that has a guest
+// on one of its private networks routes for that guest. Node does the work that needs a single
+// place: source NAT, port forwarding and routing to provider networks.
+type Router struct {
+	ID          RouterID  `json:"id"`
+	Revision    uint64    `json:"revision"`
+	Project     ProjectID `json:"project"`
+	Name        string    `json:"name,omitempty"`
+	Description string    `json:"description,omitempty"`
+	Down        bool      `json:"down,omitempty"` // admin_state_up is false: it forwards nothing
+	Tags        []string  `json:"tags,omitempty"`
+	Created     Time      `json:"created"`
+	Updated     Time      `json:"updated"`
+
+	Interfaces []RouterInterface `json:"interfaces,omitempty"`
+	Gateway    RouterGateway     `json:"gateway,omitzero"`
+	Routes     []Route           `json:"routes,omitempty"`
+
+	TransitVNI uint32 `json:"transit_vni"`     // of the tunnel from the other nodes to Node
+	Node       NodeID `json:"node,omitempty"`  // the gateway node; empty while no node is suitable
+	Epoch      uint64 `json:"epoch,omitempty"` // the log index at which Node was chosen
+}
+
+// RouterInterface is a port of a router on an internal network.
+type RouterInterface struct {
+	Port    PortID    `json:"port"`
+	Network NetworkID `json:"network"`
+}
+
+// RouterGateway is the port of a router on an external network. The zero value means none.
+type RouterGateway struct {
+	Port    PortID    `json:"port,omitempty"`
+	Network NetworkID `json:"network,omitempty"`
+	SNAT    bool      `json:"snat,omitempty"`
+}
+
+// Clone returns a copy that may be changed.
+func (r *Router) Clone() *Router {
+	c := *r
+	c.Tags, c.Interfaces, c.Routes = slices.Clone(r.Tags), slices.Clone(r.Interfaces), slices.Clone(r.Routes)
+	return &c
+}
+
+// routerTables holds routers.
+type routerTables struct {
+	routers        btree.Map[RouterID, *Router]
+	routersOn      btree.Map[string, RouterID] // internal network, router
+	routersThrough btree.Map[string, RouterID] // external network, router
+}
+
+func (routerTables) commands() []commandDef { return nil }
+
+func (routerTables) tables() []tableDef {
+	return []tableDef{
+		stored(110, func(t *tables) *btree.Map[RouterID, *Router] { return &t.routers }, (*State).putRouter),
+		derived("routers of internal networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersOn }),
+		derived("routers of external networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersThrough }),
+	}
+}
+
+func (s *State) putRouter(r *Router) {
+	if old, ok := s.t.routers.Get(r.ID); ok {
+		s.dropRouter(old)
+	}
+	s.t.routers.Set(r.ID, r)
+	s.t.vnis.Set(sortable(uint64(r.TransitVNI)), string(r.ID))
+	for _, i := range r.Interfaces {
+		s.t.routersOn.Set(key(string(i.Network), string(r.ID)), r.ID)
+	}
+	if r.Gateway.Network != "" {
+		s.t.routersThrough.Set(key(string(r.Gateway.Network), string(r.ID)), r.ID)
+	}
+	s.routerChanged(r)
+}
+
+func (s *State) dropRouter(r *Router) {
+	s.t.routers.Delete(r.ID)
+	s.t.vnis.Delete(sortable(uint64(r.TransitVNI)))
+	for _, i := range r.Interfaces {
+		s.t.routersOn.Delete(key(string(i.Network), string(r.ID)))
+	}
+	s.t.routersThrough.Delete(key(string(r.Gateway.Network), string(r.ID)))
+	s.routerChanged(r)
+}
+
+// Router finds a router by ID.
+func (v *View) Router(id RouterID) (*Router, bool) { return v.t.routers.Get(id) }
+
+// Routers yields every router, by ID.
+func (v *View) Routers() iter.Seq[*Router] { return values(&v.t.routers) }
+
+// RoutersOn yields the routers that have an interface on a network, by ID.
+func (v *View) RoutersOn(id NetworkID) iter.Seq[*Router] {
+	return resolved(&v.t.routersOn, &v.t.routers, string(id)+sep)
+}
+
+// RoutersThrough yields the routers that have their gateway on an external network, by ID.
+func (v *View) RoutersThrough(id NetworkID) iter.Seq[*Router] {
+	return resolved(&v.t.routersThrough, &v.t.routers, string(id)+sep)
+}

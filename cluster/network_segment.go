@@ -1,0 +1,67 @@
+package cluster
+
+// NetworkType says how the frames of a network travel between nodes.
+type NetworkType string
+
+// The network types. A flat network has the empty type, as every network had before there were
+// others.
+const (
+	NetworkFlat  NetworkType = ""
+	NetworkVLAN  NetworkType = "vlan"
+	NetworkVXLAN NetworkType = "vxlan"
+)
+
+// IPv6Mode says how the guests of an IPv6 subnet configure their addresses.
+type IPv6Mode string
+
+// The IPv6 modes, in Neutron's spelling.
+const (
+	SLAAC           IPv6Mode = "slaac"
+	DHCPv6Stateless IPv6Mode = "dhcpv6-stateless"
+	DHCPv6Stateful  IPv6Mode = "dhcpv6-stateful"
+)
+
+// DHCPOption is one of a port's extra DHCP options, as its user wrote it.
+type DHCPOption struct {
+	Name      string `json:"name"`
+	Value     string `json:"value"`
+	IPVersion int    `json:"ip_version"`
+}
+
+// HostNetwork is what a node reports about its part in the cluster's networks. See
+// NetworkingCommands.
+type HostNetwork struct {
+	Ready bool `json:"ready,omitempty"` // it can run private networks, routers and load balancers
+	MTU   int  `json:"mtu,omitempty"`   // of the interface that carries its tunnels
+
+	// DeadUplinks are the external networks whose upstream router does not answer this node.
+	DeadUplinks []NetworkID `json:"dead_uplinks,omitempty"`
+
+	Problems []string `json:"problems,omitempty"` // sentences for operators
+}
+
+// Reaches reports whether the node can attach ports to a network.
+func (n *Node) Reaches(network *Network) bool {
+	if network.Type == NetworkVXLAN {
+		return n.Host.Network.Ready
+	}
+	_, ok := n.Bridges[network.Physical]
+	return ok && (network.Type == NetworkFlat || n.Host.Network.Ready)
+}
+
+// The VXLAN network identifiers that Apply assigns.
+const (
+	FirstVNI = 1
+	LastVNI  = 1<<24 - 1
+)
+
+// nextVNI returns an identifier that no network or router has. It continues after the last one
+// that it returned, so an identifier is not reused while a slow node still has its former owner.
+func (s *State) nextVNI() uint32 {
+	for {
+		s.t.meta.VNI = s.t.meta.VNI%LastVNI + FirstVNI
+		if _, taken := s.t.vnis.Get(sortable(uint64(s.t.meta.VNI))); !taken {
+			return s.t.meta.VNI
+		}
+	}
+}
