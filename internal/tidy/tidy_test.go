@@ -115,6 +115,7 @@ var layers = map[string][]string{
 	"scripts":                {},
 	"internal/abandon":       {},
 	"internal/backoff":       {},
+	"internal/dhcpoption":    {},
 	"internal/hostnet":       {},
 	"internal/loopback":      {},
 	"internal/testenv":       {"internal/loopback"},
@@ -126,7 +127,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/lab", "e2e/guest", "httpapi/identity", "internal/testenv", "internal/loopback"}
