@@ -26,6 +26,9 @@ func (s *State) saveProject(o *PutProject) ([]string, *Error) {
 	}
 	p.Revision = s.t.meta.Index
 	s.putProject(&p)
+	if !exists {
+		s.closeDefaultGroup(p.ID)
+	}
 	return []string{string(p.ID)}, nil
 }
 

@@ -216,6 +216,7 @@ func (s *State) attach(in *Instance, np *NewPort, undo *undoPorts) *Error {
 	}
 	p := np.New.Clone()
 	p.Project, p.Device, p.DeviceOwner, p.DeviceTag, p.AutoDelete = in.Project, string(in.ID), owner, np.Tag, true
+	p.Switched = s.t.allKnow(NetworkingCommands)
 	u, _ := s.t.usage.Get(p.Project)
 	switch {
 	case s.exceeds(p.Project, QuotaPorts, u.Ports, 1):

@@ -9,6 +9,9 @@ import (
 func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	n := o.Network
 	old, exists := lookup(&s.t.networks, n.ID)
+	if !s.t.allKnow(NetworkingCommands) { // earlier builds do not read these fields
+		n.Type, n.Segment, n.DNSDomain, n.Default = old.Type, old.Segment, old.DNSDomain, old.Default
+	}
 	if err := firstOf(s.t.checkNetwork(&n), revised("Network", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
@@ -28,6 +31,12 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 		if err := firstOf(s.checkProjectIs(n.Project), s.checkNetworkQuota(n.Project, QuotaNetworks, u.Networks)); err != nil {
 			return nil, err
 		}
+	}
+	if err := s.t.checkSegment(&n, old); err != nil {
+		return nil, err
+	}
+	if n.Type == NetworkVXLAN && n.Segment == 0 {
+		n.Segment = s.nextVNI()
 	}
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putNetwork(&n)
@@ -136,14 +145,18 @@ func (s *State) checkNewSubnet(n *Subnet) *Error {
 // sharesAddresses tells whether a new subnet, which checkSubnet accepted, has addresses of another on the same wire:
 // of its network, or of another project's network on the same provider network. Such networks are one segment, where
 // whoever may choose a range could otherwise take the gateway's address, or that of somebody else's guest. What a
-// project does to itself is its own affair.
+// project does to itself is its own affair. A private network or a VLAN is a segment of its own.
 func (t *tables) sharesAddresses(n *Subnet) bool {
 	cidr := netip.MustParsePrefix(n.CIDR)
 	home, ok := t.networks.Get(n.Network)
 	if !ok {
 		return false
 	}
-	for other := range values(&t.subnets) {
+	others := values(&t.subnets)
+	if home.Type != NetworkFlat {
+		others = resolved(&t.subnetOf, &t.subnets, string(home.ID)+sep)
+	}
+	for other := range others {
 		if !netip.MustParsePrefix(other.CIDR).Overlaps(cidr) {
 			continue
 		}
@@ -151,7 +164,7 @@ func (t *tables) sharesAddresses(n *Subnet) bool {
 			return true
 		}
 		there, ok := t.networks.Get(other.Network)
-		if ok && there.Physical == home.Physical && there.Project != home.Project {
+		if ok && there.Type == NetworkFlat && there.Physical == home.Physical && there.Project != home.Project {
 			return true
 		}
 	}

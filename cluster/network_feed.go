@@ -44,9 +44,11 @@ func (s *State) floatingIPChanged(f *FloatingIP) {
 	}
 }
 
-// portsMoved records the networks of an instance whose ports are on other nodes than before.
+// portsMoved records the networks of an instance whose ports are on other nodes than before, or
+// have another DNS name.
 func (s *State) portsMoved(old, in *Instance) {
-	if old != nil && old.Node == in.Node && old.LiveDestination() == in.LiveDestination() {
+	if old != nil && old.Node == in.Node && old.LiveDestination() == in.LiveDestination() &&
+		old.Spec.Hostname == in.Spec.Hostname {
 		return
 	}
 	for _, id := range in.Ports {

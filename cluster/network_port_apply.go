@@ -8,6 +8,7 @@ func (s *State) savePort(o *PutPort) ([]string, *Error) {
 		p.AddressPairs = nil // earlier builds do not read them
 	}
 	old, exists := lookup(&s.t.ports, p.ID)
+	p.Switched = old.Switched
 	if err := firstOf(checkPortWith(&p, s.t.allKnow(RequestFieldCommands)), revised("Port", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
@@ -55,12 +56,13 @@ func (s *State) makePort(p *Port, bare bool) *Error {
 }
 
 // macKey is what only one port has: its MAC on its physical network. Networks that are on the same one are on the same bridges,
-// where two cards of one MAC take each other's frames.
+// where two cards of one MAC take each other's frames. A private network or a VLAN is a segment of its own.
 func (t *tables) macKey(p *Port) string {
-	if n, ok := t.networks.Get(p.Network); ok {
-		return key(n.Physical, p.MAC)
+	n, _ := lookup(&t.networks, p.Network)
+	if n.Type != NetworkFlat {
+		return key("", string(n.ID), p.MAC)
 	}
-	return key("", p.MAC)
+	return key(n.Physical, p.MAC)
 }
 
 func (s *State) checkMACFree(p *Port) *Error {
@@ -149,7 +151,7 @@ func (s *State) bindPort(np *NewPort, in *Instance, owner string) (*Port, *Error
 	}
 	p := old.Clone()
 	p.Device, p.DeviceOwner, p.DeviceTag = string(in.ID), owner, np.Tag
-	p.Binding.Host = ""
+	p.Binding.Host, p.Switched = "", s.t.allKnow(NetworkingCommands)
 	p.Revision, p.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putPort(p)
 	return old, nil
@@ -167,7 +169,7 @@ func (s *State) releasePorts(in *Instance) {
 			continue
 		}
 		c := p.Clone()
-		c.Device, c.DeviceOwner, c.DeviceTag = "", "", ""
+		c.Device, c.DeviceOwner, c.DeviceTag, c.Switched = "", "", "", false
 		c.Revision, c.Updated = s.t.meta.Index, s.t.meta.Time
 		s.putPort(c)
 	}

@@ -128,6 +128,9 @@ func (s *State) deleteSecurityGroup(o *DeleteSecurityGroup) ([]string, *Error) {
 		}
 	}
 	s.dropSecurityGroup(g)
+	if g.ID == DefaultSecurityGroupID(g.Project) {
+		s.closeDefaultGroup(g.Project)
+	}
 	return []string{string(o.ID)}, nil
 }
 

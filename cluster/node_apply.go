@@ -35,6 +35,9 @@ func (s *State) initCluster(o *InitCluster) ([]string, *Error) {
 	}
 	project.Revision, user.Revision = index, index
 	s.putProject(&project)
+	if o.NeutronDefaults {
+		s.startWithNeutronDefaults(project.ID)
+	}
 	s.putUser(&user)
 	role := o.Roles[admin].ID
 	s.putAssignment(Assignment{User: user.ID, Project: project.ID, Role: role})

@@ -84,6 +84,10 @@ type Settings struct {
 	// Pack has new instances go to the fullest node that has room, and not to the emptiest. All nodes have Version9Commands.
 	Pack bool `json:"pack,omitempty"`
 
+	// NeutronDefaults makes networks without provider attributes private, and has new default
+	// security groups admit only their members. It needs NetworkingCommands.
+	NeutronDefaults bool `json:"neutron_defaults,omitempty"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be in force; 0: there are none.
 	Former time.Duration `json:"former,omitempty"`
 }

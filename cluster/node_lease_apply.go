@@ -122,6 +122,7 @@ func (s *State) saveSettings(o *PutSettings) ([]string, *Error) {
 			return nil, err
 		}
 		next = o.Settings
+		next.NeutronDefaults = next.NeutronDefaults && s.t.allKnow(NetworkingCommands)
 		if next.Former = present.Former; present.Lease != next.Lease {
 			next.Former = max(present.Former, present.Lease.Dead)
 		}

@@ -8,6 +8,8 @@ type InitCluster struct {
 	Roles     []Role    `json:"roles"`
 	Project   Project   `json:"project"`
 	Admin     User      `json:"admin"`
+
+	NeutronDefaults bool `json:"neutron_defaults,omitempty"` // see Settings
 }
 
 // PutAuthority replaces the authority's keys (rotation). Stale when Authority.Revision is not the present one.

@@ -92,6 +92,9 @@ func (s *State) admit(admin *User, project *Project) {
 		p.Disabled = false
 	}
 	p.Revision = s.t.meta.Index
+	if _, exists := s.t.projects.Get(p.ID); !exists {
+		s.closeDefaultGroup(p.ID)
+	}
 	s.putProject(&p)
 	if id, ok := s.t.userByName.Get(admin.Name); ok {
 		before, _ = s.t.users.Get(id)

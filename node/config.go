@@ -38,6 +38,9 @@ type Networks struct {
 	Open       []string          // the labels among them that members may make networks on; others are the administrators'
 	ImportFrom []netip.Prefix    // where images may be imported from, beside the public internet
 
+	// NeutronDefaults is the first value of cluster.Settings.NeutronDefaults. Only Init reads it.
+	NeutronDefaults bool
+
 	// ConsoleOrigins are the sites, such as a dashboard, whose pages may open consoles. An entry may
 	// hold several, separated by commas. See consoleproxy.ParseOrigin.
 	ConsoleOrigins []string

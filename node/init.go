@@ -91,6 +91,7 @@ type founder struct {
 	node      cluster.Node
 	password  string // of the administrator
 	now       time.Time
+	neutron   bool // the cluster starts with Neutron's defaults
 }
 
 // founding makes the replicated state of a first node, and gives the keys of its gossip.
@@ -120,7 +121,7 @@ func found(dir *dataDir, cfg *Config, establish founding, now time.Time) error {
 		return err
 	}
 	raft := raftfsm.Config{ID: nodeID, Addr: cfg.at(PeerPort), Dir: dir.file(raftDir), Log: cfg.Log}
-	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now})
+	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, cfg.NeutronDefaults})
 	if err != nil {
 		return err
 	}
@@ -157,6 +158,7 @@ func firstCommand(f founder) (cluster.Command, error) {
 	}
 	return cluster.Command{Time: at, Op: &cluster.InitCluster{
 		Authority: secrets, Node: f.node, Roles: founders.Roles, Project: founders.Project, Admin: founders.Admin,
+		NeutronDefaults: f.neutron,
 	}}, nil
 }
 

@@ -12,12 +12,16 @@ import (
 // defaultZone is the availability zone of nodes that name none, as in Nova.
 const defaultZone = "nova"
 
+// switchLabel is among the labels of a node that can run private and VLAN networks, and of a request
+// that has a port on one. No provider network can have this name.
+const switchLabel = "\x00switch"
+
 // facts is what is the same for every node of a class.
 type facts struct {
 	zone   string
 	host   cluster.HostFacts // Ready, Trouble and Quarantine are not looked at
 	traits []string          // sorted
-	labels []string          // provider networks that have a bridge; sorted
+	labels []string          // provider networks that have a bridge, and switchLabel; sorted
 
 	aggregated aggregated
 }
@@ -32,6 +36,9 @@ func factsOf(n *cluster.Node, more *aggregated) *facts {
 	slices.Sort(f.traits)
 	for label := range n.Bridges {
 		f.labels = append(f.labels, label)
+	}
+	if n.Host.Network.Ready {
+		f.labels = append(f.labels, switchLabel)
 	}
 	slices.Sort(f.labels)
 	return f

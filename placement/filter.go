@@ -193,7 +193,11 @@ func Unsuited(n *cluster.Node, properties map[string]string) string {
 
 func whyNetworks(r *Request, s subject) string {
 	for _, l := range r.needs.labels {
-		if !has(s.facts.labels, l) {
+		switch {
+		case has(s.facts.labels, l):
+		case l == switchLabel:
+			return "cannot run private or VLAN networks"
+		default:
 			return "no bridge " + l
 		}
 	}

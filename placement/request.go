@@ -144,11 +144,16 @@ func (r Request) Avoiding(nodes ...cluster.NodeID) Request {
 	return r
 }
 
+// labelsOf returns the labels that a node has exactly if cluster.Node.Reaches holds for each network.
 func labelsOf(v *cluster.View, networks []cluster.NetworkID) []string {
 	var labels []string
 	for _, id := range networks {
-		if n, ok := v.Network(id); ok && n.Physical != "" {
+		n, ok := v.Network(id)
+		if ok && n.Physical != "" {
 			labels = append(labels, n.Physical)
+		}
+		if ok && n.Type != cluster.NetworkFlat {
+			labels = append(labels, switchLabel)
 		}
 	}
 	return labels

@@ -21,7 +21,19 @@ type Settings struct {
 	Reserve  *int   `json:"reserve_nodes,omitempty"` // for whose loss room is kept
 
 	Placement string `json:"placement,omitempty"` // Spread or Pack
+
+	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
 }
+
+// The values of Settings.NetworkDefaults.
+const (
+	// FlatDefaults makes a network without provider attributes flat where that is possible, and has
+	// new default security groups admit everything.
+	FlatDefaults = "flat"
+
+	// NeutronDefaults makes such a network private, and has those groups admit only their members.
+	NeutronDefaults = "neutron"
+)
 
 // Where new instances go, among the nodes that have room.
 const (
@@ -44,7 +56,10 @@ func (s *server) showSettings(r *http.Request) (any, error) {
 func renderSettings(s cluster.Settings) Settings {
 	out := Settings{
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
-		Reserve: &s.ReserveNodes, Placement: Spread,
+		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults,
+	}
+	if s.NeutronDefaults {
+		out.NetworkDefaults = NeutronDefaults
 	}
 	if s.Pack {
 		out.Placement = Pack
@@ -70,6 +85,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil && next.Pack && !v.AllKnow(cluster.ReplicaCatchUpCommands) {
 			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support pack placement: upgrade it first")
+		}
+		if err == nil && next.NeutronDefaults && !v.AllKnow(cluster.NetworkingCommands) {
+			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support private networks: upgrade it first")
 		}
 		changed = next
 		return &cluster.PutSettings{Settings: next}, err
@@ -107,6 +125,13 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	}
 	if s.Reserve != nil {
 		next.ReserveNodes = *s.Reserve
+	}
+	switch s.NetworkDefaults {
+	case "":
+	case FlatDefaults, NeutronDefaults:
+		next.NeutronDefaults = s.NetworkDefaults == NeutronDefaults
+	default:
+		return next, cluster.Errorf(cluster.Invalid, "network_defaults is %q: want %s or %s", s.NetworkDefaults, FlatDefaults, NeutronDefaults)
 	}
 	switch s.Placement {
 	case "":

@@ -45,6 +45,13 @@ func TestSettings_AreShownAndChanged(t *testing.T) {
 	if a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"placement":"spread"}}`, &got); got.Settings.Placement != clusterapi.Spread || a.Local().Settings().Pack {
 		t.Errorf("spreading again: %+v", got.Settings)
 	}
+	for _, defaults := range []string{clusterapi.NeutronDefaults, clusterapi.FlatDefaults} {
+		a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"network_defaults":"`+defaults+`"}}`, nil)
+		if a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"restarts":3}}`, &got); got.Settings.NetworkDefaults != defaults {
+			t.Errorf("the network defaults are %q, want %q", got.Settings.NetworkDefaults, defaults)
+		}
+	}
+	a.refused(http.StatusBadRequest, "badRequest", "want flat or neutron", "PUT", "/settings", `{"settings":{"network_defaults":"x"}}`)
 	var check clusterapi.Check
 	if a.want(http.StatusOK, "GET", "/check", "", &check); check.Reserve.Nodes != 2 || check.Reserve.Kept {
 		t.Errorf("the check says %+v", check.Reserve)

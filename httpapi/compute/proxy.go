@@ -26,7 +26,7 @@ var proxyRoutes = []route{
 // networks yields those that servers of the caller can be connected to, and for administrators all.
 func (c *call) networks(yield func(*cluster.Network) bool) {
 	for n := range c.View.Networks() {
-		if (c.Caller.Sees(n.Project) || n.Shared || n.External) && !yield(n) {
+		if (c.Caller.Sees(n.Project) || c.sharedWithCaller(n) || c.View.IsExternalFor(c.Caller.ProjectID(), n)) && !yield(n) {
 			return
 		}
 	}

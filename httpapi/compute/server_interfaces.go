@@ -85,7 +85,7 @@ func (c *call) reaches(in *cluster.Instance, port *cluster.NewPort) error {
 	if !there || !ok || !c.first() {
 		return nil
 	}
-	if _, ok := on.Bridges[n.Physical]; !ok {
+	if !on.Reaches(n) {
 		return bad("Binding failed: network %s is not available on the host of server %s.", n.ID, in.ID)
 	}
 	return nil
@@ -113,7 +113,7 @@ func (c *call) portToAttach(in *cluster.Instance, body *interfaceBody) (cluster.
 	default:
 		id, _ := rest.CanonicalUUID(a.Network)
 		n, ok := c.View.Network(cluster.NetworkID(id))
-		if !ok || !n.Shared && !c.Caller.Sees(n.Project) {
+		if !ok || !c.sharedWithCaller(n) && !c.Caller.Sees(n.Project) {
 			return cluster.NewPort{}, notFound("Network %s could not be found.", a.Network)
 		}
 		request := nicRequest{Network: a.Network}

@@ -74,7 +74,7 @@ func (o *order) tag(tag string) error {
 func (o *order) onlyNetwork(must bool) error {
 	var only *cluster.Network
 	for n := range o.View.Networks() {
-		usable := (n.Project == o.Caller.ProjectID() || n.Shared) && (!n.External || n.Shared || o.Caller.Admin())
+		usable := o.sharedWithCaller(n) || n.Project == o.Caller.ProjectID() && (!n.External || o.Caller.Admin())
 		if !usable || must && !o.hasSubnet(n) {
 			continue
 		}
@@ -90,6 +90,10 @@ func (o *order) onlyNetwork(must bool) error {
 		return bad("Unable to automatically allocate a network for project %s", o.Caller.ProjectID())
 	}
 	return nil
+}
+
+func (c *call) sharedWithCaller(n *cluster.Network) bool {
+	return c.View.IsSharedWith(c.Caller.ProjectID(), n)
 }
 
 func (o *order) hasSubnet(n *cluster.Network) bool {
@@ -111,7 +115,7 @@ func (o *order) addNIC(n nicRequest) error {
 	}
 	id, _ := rest.CanonicalUUID(n.Network)
 	network, ok := o.View.Network(cluster.NetworkID(id))
-	if !ok || !network.Shared && !o.Caller.Sees(network.Project) {
+	if !ok || !o.sharedWithCaller(network) && !o.Caller.Sees(network.Project) {
 		return bad("Network %s could not be found.", n.Network)
 	}
 	if err := o.inside(network.ID); err != nil {
@@ -122,7 +126,7 @@ func (o *order) addNIC(n nicRequest) error {
 
 // inside refuses to put a server on an external network, unless that is shared. Only administrators may, also with a port that is there.
 func (o *order) inside(id cluster.NetworkID) error {
-	if n, ok := o.View.Network(id); ok && n.External && !n.Shared && !o.Caller.Admin() {
+	if n, ok := o.View.Network(id); ok && n.External && !o.sharedWithCaller(n) && !o.Caller.Admin() {
 		return cluster.Errorf(cluster.Forbidden, "It is not allowed to create an interface on external network %s", id)
 	}
 	return nil

@@ -26,7 +26,7 @@ func TestNetwork_BadInput(t *testing.T) {
 		{"HTTPBadRequest", `{"network":{"admin_state_up":null}}`}, {"HTTPBadRequest", `{"network":{"admin_state_up":[]}}`},
 		{"HTTPBadRequest", `{"network":{"mtu":67}}`}, {"HTTPBadRequest", `{"network":{"mtu":65536}}`}, {"HTTPBadRequest", `{"network":{"mtu":-1}}`},
 		{"HTTPBadRequest", `{"network":{"mtu":"big"}}`}, {"HTTPBadRequest", `{"network":{"mtu":1e99}}`}, {"HTTPBadRequest", `{"network":{"shared":"x"}}`},
-		{"InvalidInput", `{"network":{"provider:network_type":"vxlan"}}`}, {"InvalidInput", `{"network":{"provider:segmentation_id":7}}`},
+		{"InvalidInput", `{"network":{"provider:network_type":"gre"}}`}, {"InvalidInput", `{"network":{"provider:segmentation_id":7}}`},
 		{"InvalidInput", `{"network":{"provider:physical_network":"nope"}}`}, {"InvalidInput", `{"network":{"is_default":true}}`},
 		{"InvalidInput", `{"network":{"availability_zone_hints":["a"]}}`}, {"HTTPBadRequest", `{"network":` + strings.Repeat("[", 10000)},
 		{"HTTPBadRequest", `{"network":` + strings.Repeat(`{"a":`, 10000) + `1` + strings.Repeat("}", 10001)},
@@ -138,14 +138,14 @@ func TestNetwork_PhysicalNetworkIsChosenWhenThereIsOne(t *testing.T) {
 		t.Errorf("physical network %s", got)
 	}
 	bridges(map[string]string{"lan": "br0", "wan": "br1"})
-	if m := a.refused(400, "InvalidInput", "POST", "/v2.0/networks", "admin", `{"network":{"name":"c"}}`); !strings.Contains(m, "[lan wan]") {
+	if m := a.refused(400, "InvalidInput", "POST", "/v2.0/networks", "admin", `{"network":{"provider:network_type":"flat"}}`); !strings.Contains(m, "[lan wan]") {
 		t.Error(m)
 	}
 	if got := physical(`"provider:physical_network":"wan"`); got != "wan" {
 		t.Errorf("physical network %s", got)
 	}
 	bridges(nil)
-	if m := a.refused(400, "InvalidInput", "POST", "/v2.0/networks", "admin", `{"network":{"name":"d"}}`); !strings.Contains(m, "--bridge") {
+	if m := a.refused(400, "InvalidInput", "POST", "/v2.0/networks", "admin", `{"network":{"provider:network_type":"flat"}}`); !strings.Contains(m, "--bridge") {
 		t.Errorf("the message does not say what to do: %s", m)
 	}
 }
@@ -167,7 +167,7 @@ func TestNetwork_OneSegmentIsTheNetworkItself(t *testing.T) {
 	}{
 		{400, "admin", "SegmentsSetInConjunctionWithProviders", `"provider:network_type":"flat","segments":[` + segment + `]`},
 		{400, "admin", "InvalidInput", `"segments":[` + segment + `,` + segment + `]`},
-		{400, "admin", "InvalidInput", `"segments":[{"provider:network_type":"vlan","provider:segmentation_id":7}]`},
+		{400, "admin", "InvalidInput", `"segments":[{"provider:network_type":"vlan","provider:segmentation_id":7000}]`},
 		{400, "admin", "HTTPBadRequest", `"segments":[{"name":"x"}]`},
 		{400, "admin", "HTTPBadRequest", `"segments":"x"`},
 		{403, "demo", "PolicyNotAuthorized", `"segments":[` + segment + `]`},
@@ -177,7 +177,7 @@ func TestNetwork_OneSegmentIsTheNetworkItself(t *testing.T) {
 	a.network("admin", `"segments":[]`)
 }
 
-// TestNetwork_MembersNeedAnOpenOne: an operator offers bridges of the company's own networks. Members make networks on none of them,
+// TestNetwork_MembersNeedAnOpenOne: an operator offers bridges of the company's own networks. Members get private networks at first,
 // then on the one that every node has opened, and the administrator gives them one on the other.
 func TestNetwork_MembersNeedAnOpenOne(t *testing.T) {
 	a := newAPI(t)
@@ -191,15 +191,14 @@ func TestNetwork_MembersNeedAnOpenOne(t *testing.T) {
 		next.Bridges, next.Open = map[string]string{"lan": "br0", "office": "br1"}, open
 		a.Must(&cluster.UpdateNode{Node: *next})
 	}
-	refused := func() {
+	private := func() {
 		t.Helper()
-		if m := a.refused(403, "PolicyNotAuthorized", "POST", "/v2.0/networks", "demo", `{"network":{"name":"a"}}`); m !=
-			"(rule:create_network and rule:create_network:provider:physical_network) is disallowed by policy" {
-			t.Error(m)
+		if got := a.segmentOf(a.network("demo", `"name":"a"`)); !strings.HasPrefix(got, "vxlan <nil>") {
+			t.Errorf("the member's network is %s", got)
 		}
 	}
 	offer(a.Node.ID)
-	refused()
+	private()
 	offer(a.Node.ID, "lan")
 	id := a.network("demo", `"name":"a"`)
 	if got := str(t, a.want(200, "GET", "/v2.0/networks/"+id, "admin", ""), "network/provider:physical_network"); got != "lan" {
@@ -207,9 +206,10 @@ func TestNetwork_MembersNeedAnOpenOne(t *testing.T) {
 	}
 	a.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "t", Hash: cluster.Hash{1}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
 	second := cluster.Node{ID: "n2", Name: "node-2", Address: "192.0.2.22", Zone: "nova", Voter: cluster.VoterAuto, Capacity: a.Node.Capacity}
+	second.Commands = cluster.CommandVersion
 	a.Must(&cluster.EnrolNode{Token: "t", Secret: cluster.Hash{1}, Node: second})
 	offer("n2", "office")
-	refused() // one node has opened the one, and another the other
+	private() // one node has opened the one, and another the other
 	a.network("admin", fmt.Sprintf(`"name":"theirs","provider:physical_network":"office","project_id":%q`, a.Projs["demo"]))
 }
 

@@ -44,7 +44,7 @@ func (s *server) networkRoutes(r chi.Router) {
 		}
 		return n.Tags, nil
 	}, func(r *http.Request, c *rest.Caller, change func([]string) []string) error {
-		_, err := s.changeNetwork(r, c, func(n *cluster.Network) error { n.Tags = change(n.Tags); return nil })
+		_, err := s.changeNetwork(r, c, func(_ *cluster.View, n *cluster.Network) error { n.Tags = change(n.Tags); return nil })
 		return err
 	})
 }
@@ -76,13 +76,6 @@ type networkBody struct {
 	*providerBody
 }
 
-// providerBody is what only administrators see of a network.
-type providerBody struct {
-	Type         string `json:"provider:network_type"`
-	Physical     string `json:"provider:physical_network"`
-	Segmentation *int   `json:"provider:segmentation_id"`
-}
-
 func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
 	b := networkBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, AdminStateUp: !n.Down, MTU: n.MTU, Status: "ACTIVE",
@@ -102,15 +95,13 @@ func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
 		"description": one(n.Description), "port_security_enabled": flag(n.PortSecurity), "mtu": one(strconv.Itoa(n.MTU)),
 	}
 	if c.Admin() { // others must not find it out by filters either
-		b.providerBody = &providerBody{Type: "flat", Physical: n.Physical}
-		values["provider:network_type"], values["provider:physical_network"] = one("flat"), one(n.Physical)
-		values["provider:segmentation_id"] = nil // a flat network has none
+		b.providerBody = providerOf(n, values)
 	}
 	return item{id: string(n.ID), body: b, tags: n.Tags, values: values}
 }
 
-func seesNetwork(c *rest.Caller, n *cluster.Network) bool {
-	return c.Sees(n.Project) || n.Shared || n.External
+func seesNetwork(v *cluster.View, c *rest.Caller, n *cluster.Network) bool {
+	return c.Sees(n.Project) || v.IsSharedWith(c.ProjectID(), n) || v.IsExternalFor(c.ProjectID(), n)
 }
 
 func (s *server) listNetworks(r *http.Request) (any, error) {
@@ -120,7 +111,7 @@ func (s *server) listNetworks(r *http.Request) (any, error) {
 	}
 	var items []item
 	for n := range v.Networks() {
-		if seesNetwork(c, n) {
+		if seesNetwork(v, c, n) {
 			items = append(items, networkItem(v, n, c))
 		}
 	}
@@ -141,7 +132,7 @@ func (s *server) showNetwork(r *http.Request) (any, error) {
 
 func findNetwork(v *cluster.View, c *rest.Caller, id string) (*cluster.Network, error) {
 	n, ok := v.Network(cluster.NetworkID(id))
-	if !ok || !seesNetwork(c, n) {
+	if !ok || !seesNetwork(v, c, n) {
 		return nil, missing("Network", id)
 	}
 	return n, nil
@@ -158,20 +149,17 @@ func (s *server) createNetworks(r *http.Request) (any, error) {
 	}
 	var puts []cluster.Op
 	for _, a := range all {
-		n := cluster.Network{ID: cluster.NetworkID(rest.NewUUID()), MTU: defaultMTU, PortSecurity: true}
+		n := cluster.Network{ID: cluster.NetworkID(rest.NewUUID()), PortSecurity: true}
 		if n.Project, err = a.owner(c, "network"); err != nil {
 			return nil, err
 		}
-		if err := applyNetwork(a, c, &n, "create_network"); err != nil {
-			return nil, err
-		}
-		if n.Physical, err = physical(v, c, n.Physical); err != nil {
+		if err := applyNetwork(v, c, a, &n, "create_network"); err != nil {
 			return nil, err
 		}
 		puts = append(puts, &cluster.PutNetwork{Network: n})
 	}
 	return s.create(r, creation{
-		name: "network", many: many, puts: puts,
+		name: "network", many: many, puts: puts, fail: networkRefusal,
 		undo: func(id string) cluster.Op { return &cluster.DeleteNetwork{ID: cluster.NetworkID(id)} },
 		show: func(id string) (any, error) { return s.networkNow(r, c, id) },
 	})
@@ -191,7 +179,7 @@ func (s *server) networkNow(r *http.Request, c *rest.Caller, id string) (any, er
 }
 
 // applyNetwork reads the attributes of a request into a network.
-func applyNetwork(a attributes, c *rest.Caller, n *cluster.Network, rule string) error {
+func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Network, rule string) error {
 	if err := a.onlySegment(); err != nil {
 		return err
 	}
@@ -199,29 +187,30 @@ func applyNetwork(a attributes, c *rest.Caller, n *cluster.Network, rule string)
 	if err != nil {
 		return err
 	}
-	up, kind, segment, byDefault := !n.Down, "flat", 0, false
+	up, byDefault := !n.Down, false
 	var hints []string
 	for _, err := range []error{
-		a.notEmpty("provider:network_type", "provider:physical_network"),
 		a.text("name", &n.Name, maxName), a.text("description", &n.Description, maxDescription),
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
-		a.text("provider:network_type", &kind, maxName), a.text("provider:physical_network", &n.Physical, maxName),
-		readNumber(a, "provider:segmentation_id", &segment), a.boolean("is_default", &byDefault), read(a, "availability_zone_hints", &hints),
+		a.boolean("is_default", &byDefault), read(a, "availability_zone_hints", &hints),
 	} {
 		if err != nil {
 			return err
 		}
 	}
 	n.Down = !up
+	if n.Revision == 0 {
+		err = chooseSegment(v, c, a, n)
+	} else {
+		err = keepSegment(a, n)
+	}
 	if n.MTU == 0 {
-		n.MTU = defaultMTU
+		n.MTU = defaultMTUOf(v, n)
 	}
 	switch {
-	case kind != "flat" && kind != "":
-		return invalid("network_type value '%s' not supported: only flat networks are supported", kind)
-	case segment != 0:
-		return invalid("segmentation_id specified for flat network")
+	case err != nil:
+		return err
 	case byDefault, len(hints) > 0:
 		return invalid("is_default and availability_zone_hints are not supported")
 	case n.MTU < minMTU || n.MTU > maxMTU:
@@ -242,11 +231,13 @@ func (s *server) updateNetwork(r *http.Request) (any, error) {
 	if err := a.readOnly("tenant_id", "project_id", "availability_zone_hints"); err != nil {
 		return nil, err
 	}
-	return s.changeNetwork(r, c, func(n *cluster.Network) error { return applyNetwork(a, c, n, "update_network") })
+	return s.changeNetwork(r, c, func(v *cluster.View, n *cluster.Network) error {
+		return applyNetwork(v, c, a, n, "update_network")
+	})
 }
 
 // changeNetwork changes the network of the path, and replies with it.
-func (s *server) changeNetwork(r *http.Request, c *rest.Caller, change func(*cluster.Network) error) (any, error) {
+func (s *server) changeNetwork(r *http.Request, c *rest.Caller, change func(*cluster.View, *cluster.Network) error) (any, error) {
 	res, err := rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
 		n, err := ownNetwork(v, c, chi.URLParam(r, "id"))
 		if err != nil {
@@ -256,16 +247,13 @@ func (s *server) changeNetwork(r *http.Request, c *rest.Caller, change func(*clu
 			return nil, err
 		}
 		next := n.Clone()
-		if err := change(next); err != nil {
+		if err := change(v, next); err != nil {
 			return nil, err
-		}
-		if next.Physical != n.Physical {
-			return nil, invalid("plugin does not support updating provider attributes")
 		}
 		return &cluster.PutNetwork{Network: *next}, nil
 	})
 	if err != nil {
-		return nil, typed(err, map[cluster.Code]string{cluster.Conflict: "InvalidSharedSetting"})
+		return nil, networkRefusal(err)
 	}
 	body, err := s.networkNow(r, c, res.IDs[0])
 	return map[string]any{"network": body}, err

@@ -18,7 +18,7 @@ func physical(v *cluster.View, c *rest.Caller, label string) (string, error) {
 	case label != "" && slices.Contains(labels, label):
 		return label, nil
 	case label != "":
-		return "", invalid("physical_network '%s' unknown for flat provider network; the nodes have %v", label, labels)
+		return "", invalid("physical_network '%s' unknown for provider network; the nodes have %v", label, labels)
 	case len(labels) == 0:
 		return "", invalid("no node has a provider network: start one with --bridge NETWORK=BRIDGE")
 	case !c.Admin() && len(open) == 0:

@@ -38,7 +38,7 @@ func bindingOf(v *cluster.View, p *cluster.Port) *bindingBody {
 func hasNetwork(v *cluster.View, host string, id cluster.NetworkID) bool {
 	node, isNode := v.NodeNamed(host)
 	n, isNetwork := v.Network(id)
-	return isNode && isNetwork && node.Bridges[n.Physical] != ""
+	return isNode && isNetwork && node.Reaches(n)
 }
 
 // applyBinding reads the binding attributes of a request into a port.

@@ -158,6 +158,9 @@ func newPort(v *cluster.View, c *rest.Caller, a attributes) (cluster.Port, error
 	if err != nil {
 		return p, err
 	}
+	if !c.Admin() && !v.MayUseNetwork(p.Project, n) { // it is visible only because it is external
+		return p, denied("create_port")
+	}
 	p.Network, p.PortSecurity, p.MAC = n.ID, n.PortSecurity, NewMAC()
 	if err := a.adminOnly(c, "create_port", "mac_address"); err != nil && !c.Sees(n.Project) {
 		return p, err

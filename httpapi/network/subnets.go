@@ -93,7 +93,7 @@ func subnetItem(n *cluster.Subnet) item {
 
 func seesSubnet(v *cluster.View, c *rest.Caller, n *cluster.Subnet) bool {
 	network, ok := v.Network(n.Network)
-	return c.Sees(n.Project) || ok && seesNetwork(c, network)
+	return c.Sees(n.Project) || ok && seesNetwork(v, c, network)
 }
 
 func findSubnet(v *cluster.View, c *rest.Caller, id string) (*cluster.Subnet, error) {

@@ -23,12 +23,26 @@ func newClusterCommand() *cobra.Command {
 	return cmd
 }
 
+const networkDefaultsUsage = "flat networks and open default security groups (flat), or private networks and " +
+	"default groups that admit only their members (neutron)"
+
+// neutronDefaults reads the flag --network-defaults of "node init".
+func neutronDefaults(value, backup string) (bool, error) {
+	switch {
+	case value != clusterapi.FlatDefaults && value != clusterapi.NeutronDefaults:
+		return false, fmt.Errorf("--network-defaults is %q: want flat or neutron", value)
+	case value == clusterapi.NeutronDefaults && backup != "":
+		return false, errors.New("--network-defaults cannot be used with --restore: the backup has the cluster's settings")
+	}
+	return value == clusterapi.NeutronDefaults, nil
+}
+
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement string
+	var stop, kill, dead, placement, networks string
 	var restarts, reserve int
 	cmd := localCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
-		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement}
+		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks}
 		if cmd.Flags().Changed("restarts") {
 			want.Restarts = &restarts
 		}
@@ -57,6 +71,9 @@ func newSettingsCommand() *cobra.Command {
 				fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
 			}
 			fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
+			if s.NetworkDefaults != "" {
+				fmt.Fprintf(w, "network-defaults\t%s\t%s\n", s.NetworkDefaults, networkDefaultsUsage)
+			}
 		})
 	})
 	cmd.Long = `Shows the cluster-wide settings, or changes those given as flags.
@@ -79,6 +96,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&kill, "lease-kill", "", "maximum time that a node takes to stop its HA-protected servers")
 	cmd.Flags().StringVar(&dead, "lease-dead", "", "time without a lease renewal after which a node is declared dead")
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
+	cmd.Flags().StringVar(&networks, "network-defaults", "", networkDefaultsUsage)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	return cmd

@@ -25,7 +25,7 @@ func newNodeCommand() *cobra.Command {
 func newInitCommand() *cobra.Command {
 	var s settings
 	var enrolOnly bool
-	var backup string
+	var backup, networks string
 	cmd := &cobra.Command{
 		Use:   "init --bind ADDRESS",
 		Short: "Create a cluster with this host as its first node, and run the node",
@@ -45,6 +45,9 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 			flags := given(cmd.Flags())
 			cfg, err := s.config(cmd)
 			if err != nil {
+				return err
+			}
+			if cfg.NeutronDefaults, err = neutronDefaults(networks, backup); err != nil {
 				return err
 			}
 			var clouds string
@@ -68,6 +71,7 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 	}
 	s.addFlags(cmd)
 	cmd.Flags().BoolVar(&enrolOnly, "enrol-only", false, "set up the node but do not run it, so that systemd can")
+	cmd.Flags().StringVar(&networks, "network-defaults", "flat", networkDefaultsUsage)
 	cmd.Flags().StringVar(&backup, "restore", "", "create the cluster from this backup file")
 	return cmd
 }

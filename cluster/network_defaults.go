@@ -1,0 +1,29 @@
+package cluster
+
+// closeDefaultGroup stores a new default security group for a project if the cluster has Neutron's
+// defaults. The group lets everything out, and admits only its own members. A default group that is
+// not stored admits everything, so a change of the setting never changes an existing group.
+func (s *State) closeDefaultGroup(p ProjectID) {
+	if !s.t.chosen().NeutronDefaults || !s.t.allKnow(NetworkingCommands) {
+		return
+	}
+	g, rules := DefaultSecurityGroup(p)
+	g.Revision, g.Created, g.Updated = s.t.meta.Index, s.t.meta.Time, s.t.meta.Time
+	s.putSecurityGroup(g)
+	for _, r := range rules {
+		if r.Direction == Ingress {
+			r.RemoteGroup = g.ID
+		}
+		r.Created = s.t.meta.Time
+		s.putSecurityRule(r)
+	}
+}
+
+// startWithNeutronDefaults gives a new cluster Neutron's defaults, also for its first project.
+func (s *State) startWithNeutronDefaults(first ProjectID) {
+	if !s.t.allKnow(NetworkingCommands) {
+		return
+	}
+	s.t.settings = &Settings{Revision: s.t.meta.Index, Lease: DefaultLease(), NeutronDefaults: true}
+	s.closeDefaultGroup(first)
+}

@@ -1,0 +1,131 @@
+package network
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// flatType is Neutron's name for cluster.NetworkFlat.
+const flatType = "flat"
+
+// segment is what the provider attributes of a request say. A zero field was not given.
+type segment struct {
+	kind     string
+	physical string
+	id       int64
+}
+
+func readSegment(a attributes) (segment, error) {
+	var s segment
+	err := cmp.Or(
+		a.notEmpty("provider:network_type", "provider:physical_network"),
+		a.text("provider:network_type", &s.kind, maxName),
+		a.text("provider:physical_network", &s.physical, maxName),
+		readNumber(a, "provider:segmentation_id", &s.id),
+	)
+	return s, err
+}
+
+// chooseSegment sets the type, physical network and segment of a new network.
+//
+// A request without provider attributes makes a flat network if the cluster's defaults are flat and
+// it is clear which physical network the caller may use. Otherwise it makes a private network.
+func chooseSegment(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Network) error {
+	s, err := readSegment(a)
+	if err != nil {
+		return err
+	}
+	if s == (segment{}) {
+		if _, err := physical(v, c, ""); err != nil || v.Settings().NeutronDefaults {
+			s.kind = string(cluster.NetworkVXLAN)
+		}
+	}
+	switch s.kind {
+	case "", flatType:
+		if s.id != 0 {
+			return invalid("segmentation_id specified for flat network")
+		}
+		n.Physical, err = physical(v, c, s.physical)
+		return err
+	case string(cluster.NetworkVLAN):
+		if s.id < 1 || s.id > cluster.MaxVLAN {
+			return invalid("a VLAN network needs a segmentation_id from 1 through %d", cluster.MaxVLAN)
+		}
+		if n.Physical, err = physical(v, c, s.physical); err != nil {
+			return err
+		}
+		n.Type, n.Segment = cluster.NetworkVLAN, uint32(s.id)
+		return requireNetworking(v, "VLAN networks")
+	case string(cluster.NetworkVXLAN):
+		if s.id < 0 || s.id > cluster.LastVNI {
+			return invalid("segmentation_id out of range (%d through %d)", cluster.FirstVNI, cluster.LastVNI)
+		}
+		n.Type, n.Physical, n.Segment = cluster.NetworkVXLAN, s.physical, uint32(s.id)
+		return requireNetworking(v, "Private networks")
+	}
+	return invalid("network_type value '%s' not supported: the types are flat, vlan and vxlan", s.kind)
+}
+
+// keepSegment refuses an update whose provider attributes differ from the network's.
+func keepSegment(a attributes, n *cluster.Network) error {
+	s, err := readSegment(a)
+	if err != nil {
+		return err
+	}
+	if s.kind != "" && s.kind != typeName(n) || s.id != 0 && s.id != int64(n.Segment) ||
+		a.has("provider:physical_network") && s.physical != n.Physical {
+		return invalid("plugin does not support updating provider attributes")
+	}
+	return nil
+}
+
+func typeName(n *cluster.Network) string { return cmp.Or(string(n.Type), flatType) }
+
+// providerBody is what only administrators see of a network.
+type providerBody struct {
+	Type         string  `json:"provider:network_type"`
+	Physical     *string `json:"provider:physical_network"`
+	Segmentation *uint32 `json:"provider:segmentation_id"`
+}
+
+// providerOf returns the provider attributes of a network, and adds them to the values of filters.
+func providerOf(n *cluster.Network, values map[string][]string) *providerBody {
+	b := &providerBody{Type: typeName(n), Physical: rest.OrNull(n.Physical)}
+	values["provider:network_type"], values["provider:physical_network"] = one(b.Type), one(n.Physical)
+	values["provider:segmentation_id"] = nil
+	if n.Type != cluster.NetworkFlat {
+		b.Segmentation = &n.Segment
+		values["provider:segmentation_id"] = one(strconv.FormatUint(uint64(n.Segment), 10))
+	}
+	return b
+}
+
+// defaultMTUOf returns the MTU of a network whose request names none.
+func defaultMTUOf(v *cluster.View, n *cluster.Network) int {
+	if n.Type == cluster.NetworkVXLAN {
+		return v.PrivateMTU()
+	}
+	return defaultMTU
+}
+
+// requireNetworking refuses a feature of cluster.NetworkingCommands while older nodes remain.
+func requireNetworking(v *cluster.View, feature string) error {
+	if v.AllKnow(cluster.NetworkingCommands) {
+		return nil
+	}
+	return typed(cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature),
+		map[cluster.Code]string{cluster.Conflict: "HTTPConflict"})
+}
+
+// networkWords are Neutron's names for the refusals of networks.
+var networkWords = []wording{
+	{"The VLAN ", "VlanIdInUse"},
+	{"The tunnel ID ", "TunnelIdInUse"},
+	{"Invalid input for operation", "InvalidInput"},
+	{"Unable to reconfigure sharing", "InvalidSharedSetting"},
+}
+
+func networkRefusal(err error) error { return worded(err, networkWords) }
