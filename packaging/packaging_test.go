@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,7 +37,7 @@ func TestBuildDeb_HoldsWhatANodeNeeds(t *testing.T) {
 		t.Errorf("version is %q", v)
 	}
 	depends := run(t, "dpkg-deb", "--field", deb, "Depends")
-	for _, want := range []string{"qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "ovmf", "swtpm,", "swtpm-tools"} {
+	for _, want := range []string{"qemu-system-x86", "qemu-utils", "libvirt-daemon-system", "ovmf", "swtpm,", "swtpm-tools", "nftables"} {
 		if !strings.Contains(depends, want) {
 			t.Errorf("the package does not depend on %s", want)
 		}
@@ -211,6 +212,17 @@ func TestUnit_LeavesGuestsAlone(t *testing.T) {
 		if !strings.Contains(string(unit), want) {
 			t.Errorf("the unit lacks %q", want)
 		}
+	}
+}
+
+// Networks and routers are namespaces that live by their mounts in /run/netns. With a mount or
+// network namespace of the service's own, they would end at each restart of the daemon.
+func TestUnit_SharesTheNamespacesOfTheHost(t *testing.T) {
+	// systemd.exec(5) lists the settings that give a service such a namespace.
+	isolating := regexp.MustCompile(`(?m)^\s*(Private\w+|Protect\w+|ProcSubset|Mount\w+|\w+Paths|Root(Directory|Image)|` +
+		`TemporaryFileSystem|Extension\w+|NetworkNamespacePath|LogNamespace|DynamicUser|RestrictNamespaces)\s*=`)
+	for _, setting := range isolating.FindAllString(read(t, "kilonova.service"), -1) {
+		t.Errorf("the unit has %s, which keeps the daemon from sharing namespaces with the host", setting)
 	}
 }
 
