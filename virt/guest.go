@@ -106,7 +106,7 @@ type Kernel struct {
 	Cmdline string // os_command_line
 }
 
-// NIC is a guest's network card on a Linux bridge of this node.
+// NIC is a guest's network interface, on a Linux bridge of this node or on a tap device.
 type NIC struct {
 	Port      cluster.PortID
 	MAC       string
@@ -116,6 +116,12 @@ type NIC struct {
 	Spoofing  bool     // true: port security is off, nothing is filtered
 	Down      bool     // it has no link: nothing passes it
 	In, Out   cluster.Rate
+
+	// Tap names a tap device that the caller creates before the guest needs it. The caller also
+	// filters and limits its traffic, so the driver ignores Addresses, Spoofing, Firewall, In and Out.
+	// The device has several queues exactly if the NIC has. If Bridge is set too, a guest that was
+	// started on that bridge stays there, with its filter, until its domain is built again.
+	Tap string
 
 	Model      string // "": as the guest's properties say, or that of its other NICs
 	Queues     int    // pairs of queues of a virtio NIC; 0: one

@@ -157,6 +157,10 @@ type Landing struct {
 	Kernel  string            `json:"kernel,omitempty"`  // path there of the kernel that the guest boots; "": none
 	Ramdisk string            `json:"ramdisk,omitempty"` // path there of its ramdisk; "": none
 
+	// Interfaces has each NIC's definition there, by MAC, in the format of the hypervisor. It lets a
+	// NIC move from a bridge to a tap device or back.
+	Interfaces map[string]string `json:"interfaces,omitempty"`
+
 	// Holds says that the guest is to stand still there until Unpause lets it go on. Nodes of older builds do not know that.
 	Holds bool `json:"holds,omitempty"`
 
@@ -172,6 +176,10 @@ type MigrateOptions struct {
 	PostCopy     bool          // when forced, go on at the destination before all memory is there (see ForceMigrate); with Landing.Holds only, and a wish as well
 	MaxDowntime  time.Duration // 0: the hypervisor's default
 	MiBPerSecond int64         // bandwidth; 0: no bound
+
+	// BeforePostCopy, if set, is called when the guest has stopped here for good and is about to
+	// resume at the destination in post-copy. The guest is paused until it returns.
+	BeforePostCopy func()
 }
 
 // MaxSocketPath is how many bytes the path of a UNIX socket may have: the room in sockaddr_un, see unix(7).

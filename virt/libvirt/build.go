@@ -78,7 +78,7 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err := errors.Join(firmware.apply(), d.keepSecrets(ctx, g.Disks)); err != nil {
 		return err
 	}
-	if p.filtered && len(g.NICs) > 0 {
+	if p.filtered && slices.ContainsFunc(g.NICs, bridged) {
 		if err := d.defineFilters(ctx); err != nil {
 			return err
 		}

@@ -132,7 +132,10 @@ func checkNIC(n virt.NIC) error {
 	if mac[0]&1 != 0 {
 		return fmt.Errorf("MAC %s is a multicast address", n.MAC)
 	}
-	if !bridgePattern.MatchString(n.Bridge) {
+	if n.Tap != "" && !bridgePattern.MatchString(n.Tap) {
+		return fmt.Errorf("tap device %q is not a valid interface name", n.Tap)
+	}
+	if (n.Tap == "" || n.Bridge != "") && !bridgePattern.MatchString(n.Bridge) {
 		return fmt.Errorf("bridge %q is not a valid interface name", n.Bridge)
 	}
 	if n.MTU != 0 && (n.MTU < minMTU || n.MTU > maxMTU) {

@@ -126,7 +126,9 @@ func card(n virt.NIC, h hardware, p platform) (libvirtxml.DomainInterface, error
 	if n.MTU > 0 {
 		i.MTU = &libvirtxml.DomainInterfaceMTU{Size: uint(n.MTU)}
 	}
-	if p.filtered && !n.Spoofing {
+	if n.Tap != "" {
+		useTap(&i, n.Tap)
+	} else if p.filtered && !n.Spoofing {
 		if i.FilterRef, err = nwfilter.Ref(n); err != nil {
 			return i, err
 		}

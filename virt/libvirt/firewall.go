@@ -74,6 +74,9 @@ func walled(n virt.NIC) bool { return n.Firewall.Own() && !n.Spoofing }
 
 // secure gives a card the latest firewall that this driver knows of its port, and sees to it that libvirtd has the filter that it will refer to.
 func (d *Driver) secure(ctx context.Context, n virt.NIC) (virt.NIC, error) {
+	if !bridged(n) {
+		return n, nil
+	}
 	d.firewalls.mu.Lock()
 	defer d.firewalls.mu.Unlock()
 	w, known := d.firewalls.known[n.Port]
@@ -172,6 +175,9 @@ func (d *Driver) protect(ctx context.Context, id cluster.InstanceID, n virt.NIC)
 		return err
 	}
 	defer done()
+	if n, err = d.currentAttachment(ctx, id, n); err != nil || !bridged(n) {
+		return err
+	}
 	if n, err = d.secure(ctx, n); err != nil {
 		return err
 	}
@@ -179,7 +185,7 @@ func (d *Driver) protect(ctx context.Context, id cluster.InstanceID, n virt.NIC)
 	if errors.Is(err, virt.ErrNotFound) {
 		return nil // the filter is ready for it
 	}
-	if err != nil {
+	if err != nil || !bridged(f.live.asAttached(n)) {
 		return err
 	}
 	c, err := card(n, hardware{vifModel: f.model()}, p)

@@ -245,7 +245,14 @@ func (d *Driver) capacity(ctx context.Context, dom rpc.Domain, device string) (u
 
 // AttachNIC adds a card to a domain and its definition, or changes the one with that MAC.
 func (d *Driver) AttachNIC(ctx context.Context, id cluster.InstanceID, n virt.NIC) error {
-	if err := d.attachNIC(ctx, id, n); err != nil {
+	err := d.attachNIC(ctx, id, n)
+	if errors.Is(err, errDisconnectedNIC) {
+		d.log.Warn("NIC is not connected to the tap device of its port, replacing the NIC", "instance", id, "port", n.Port)
+		if err = d.DetachNIC(ctx, id, n.MAC); err == nil {
+			err = d.attachNIC(ctx, id, n)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("attach NIC %s to %s: %w", n.MAC, id, err)
 	}
 	return nil
@@ -268,7 +275,10 @@ func (d *Driver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 	if err != nil {
 		return err
 	}
-	if p.filtered {
+	if f.disconnected(n) {
+		return errDisconnectedNIC
+	}
+	if n = f.live.asAttached(n); p.filtered && bridged(n) {
 		if err := d.defineFilters(ctx); err != nil {
 			return err
 		}

@@ -63,7 +63,7 @@ func (d *Driver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
-		done <- d.send(ctx, migrationRequest{dom, id, l, params, flags}, w.forceRequest)
+		done <- d.send(ctx, migrationRequest{dom, id, l, params, flags, o.BeforePostCopy}, w.forceRequest)
 		stop()
 	}()
 	w.follow(watching)
@@ -80,6 +80,8 @@ type migrationRequest struct {
 	to     virt.Landing
 	params []rpc.TypedParam
 	flags  rpc.DomainMigrateFlags
+
+	beforePostCopy func() // may be nil
 }
 
 // send sends the guest: step by step where it may go on there before all of its memory is there, and else by libvirt alone.

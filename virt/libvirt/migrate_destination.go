@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -89,6 +90,9 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if err := d.expectCards(ctx, &g, p, &l); err != nil {
 		return l, err
 	}
+	if l.Interfaces, err = interfaceDefinitions(g.NICs, h, p); err != nil {
+		return l, err
+	}
 	if err := at.make(g.DiskEpoch); err != nil {
 		return l, err
 	}
@@ -110,7 +114,7 @@ func (d *Driver) expectCards(ctx context.Context, g *virt.Guest, p platform, l *
 	for _, n := range g.NICs {
 		l.Bridges[n.MAC] = n.Bridge
 	}
-	if !p.filtered || len(g.NICs) == 0 {
+	if !p.filtered || !slices.ContainsFunc(g.NICs, bridged) {
 		return nil
 	}
 	if err := errors.Join(d.defineFilters(ctx), d.secureAll(ctx, g)); err != nil {
@@ -118,7 +122,7 @@ func (d *Driver) expectCards(ctx context.Context, g *virt.Guest, p platform, l *
 	}
 	var devices []string
 	for _, n := range g.NICs {
-		if n.Spoofing {
+		if n.Spoofing || !bridged(n) {
 			continue
 		}
 		ref, err := nwfilter.Ref(n)
@@ -247,6 +251,9 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
 }
 
 func landCard(c *libvirtxml.DomainInterface, l virt.Landing) error {
+	if landed, err := landTap(c, l); landed || err != nil {
+		return err
+	}
 	if c.MAC == nil || c.Source == nil || c.Source.Bridge == nil {
 		return errors.New("the domain has a NIC that Kilonova does not manage")
 	}

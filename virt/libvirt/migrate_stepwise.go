@@ -90,6 +90,9 @@ func (d *Driver) migrateStepwise(ctx context.Context, f migrationRequest) error 
 	hold := rpc.MigratePaused
 	if w.split(ctx) {
 		hold = 0
+		if w.beforePostCopy != nil {
+			w.beforePostCopy()
+		}
 	}
 	cookie, err = w.finish(far, cookie, hold, false)
 	return errors.Join(err, w.confirm(ctx, cookie, err != nil))

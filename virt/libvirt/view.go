@@ -68,6 +68,7 @@ type encryption struct {
 }
 
 type nicView struct {
+	Type  string `xml:"type,attr"`
 	Model struct {
 		Type string `xml:"type,attr"`
 	} `xml:"model"`

@@ -62,7 +62,7 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 func (d *Driver) landing(g virt.Guest, s storage) virt.Landing {
 	dir := filepath.Join(d.cfg.Sockets, "instances", filepath.Base(string(g.Stamp.Instance)))
 	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Bridges: map[string]string{}, Filters: map[string]string{},
-		Console: filepath.Join(dir, "console.log")}
+		Interfaces: map[string]string{}, Console: filepath.Join(dir, "console.log")}
 	if len(g.ConfigDrive) > 0 {
 		l.Config = filepath.Join(dir, "config.iso")
 	}
@@ -75,7 +75,7 @@ func (d *Driver) landing(g virt.Guest, s storage) virt.Landing {
 		l.Disks[v.ID] = v.Path
 	}
 	for _, n := range g.NICs {
-		l.Bridges[n.MAC] = n.Bridge
+		l.Bridges[n.MAC], l.Interfaces[n.MAC] = n.Bridge, n.Tap
 		if text, err := json.Marshal(n.Firewall); err == nil { // plain data
 			l.Filters[n.MAC] = string(text)
 		}
@@ -322,7 +322,7 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 		r.NICs, r.Platform = slices.Clone(from.NICs), from.Platform
 		for i := range r.NICs {
 			n := &r.NICs[i]
-			n.Bridge = l.Bridges[n.MAC]
+			n.Bridge, n.Tap = l.Bridges[n.MAC], l.Interfaces[n.MAC]
 			if err := landFirewall(n, l.Filters[n.MAC]); err != nil {
 				return struct{}{}, err
 			}

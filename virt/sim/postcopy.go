@@ -41,6 +41,9 @@ func (f *migrationSender) split() error {
 	if err != nil {
 		return err
 	}
+	if f.options.BeforePostCopy != nil {
+		f.options.BeforePostCopy()
+	}
 	return f.daemon.out.Encode(message{Call: callFinish, Record: &r, Disks: f.options.CopyDisks, Half: r.lastBoot()})
 }
 

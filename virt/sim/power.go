@@ -68,7 +68,7 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 
 func (d *Driver) missingBridge(cards []nic) string {
 	for _, n := range cards {
-		if d.cfg.Host.Bridges != nil && !d.cfg.Host.Bridges[n.Bridge] {
+		if n.Tap == "" && d.cfg.Host.Bridges != nil && !d.cfg.Host.Bridges[n.Bridge] {
 			return n.Bridge
 		}
 	}

@@ -85,6 +85,7 @@ func (r *record) synced(disk virt.DiskID) bool {
 type nic struct {
 	MAC       string           `json:"mac"`
 	Bridge    string           `json:"bridge"`
+	Tap       string           `json:"tap,omitempty"`
 	Addresses []string         `json:"addresses,omitempty"`
 	Port      cluster.PortID   `json:"port,omitempty"`
 	Firewall  cluster.Firewall `json:"firewall,omitzero"`
@@ -164,7 +165,7 @@ func (r *record) define(g virt.Guest) error {
 const agentProperty = "hw_qemu_guest_agent"
 
 func card(n virt.NIC) nic {
-	return nic{MAC: n.MAC, Bridge: n.Bridge, Addresses: n.Addresses, Port: n.Port, Firewall: n.Firewall}
+	return nic{MAC: n.MAC, Bridge: n.Bridge, Tap: n.Tap, Addresses: n.Addresses, Port: n.Port, Firewall: n.Firewall}
 }
 
 // powerOn boots the guest.
