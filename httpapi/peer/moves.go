@@ -104,6 +104,8 @@ func (s *server) moveRoutes(r chi.Router) {
 	r.Post(move+"/landing", s.land)
 	r.Post(move+"/arrival", s.arrival)
 	r.Post(move+"/resume", s.resume)
+	r.Post(move+"/connections", s.connections)
+	r.Post(move+"/switchover", s.switchOver)
 	r.Get(move+"/streams/{which}", s.stream101)
 }
 

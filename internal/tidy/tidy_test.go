@@ -107,7 +107,7 @@ var layers = map[string][]string{
 	"node/lead":              {"cluster", "placement"},
 	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint"},
 	"node/mirror":            {"cluster", "virt", "httpapi/peer", "node/reconcile"},
-	"node/reconcile":         {"cluster", "virt", "node/failpoint"},
+	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv"},

@@ -4,7 +4,7 @@
 // Package reconcile applies the rules of a guest's ports when it builds the guest and when those
 // ports change. The rules and members of a security group can also change without any change to the
 // affected instances, even while they are stopped or moving to this node. This package applies
-// those changes.
+// those changes. It is concerned only with NICs that are attached directly to a provider bridge.
 //
 // # Guarantees
 //

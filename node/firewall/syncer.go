@@ -64,6 +64,11 @@ func (k *Syncer) BeforeStart(ctx context.Context, in *cluster.Instance) error {
 
 func (k *Syncer) protect(ctx context.Context, id cluster.InstanceID, nics []virt.NIC) error {
 	for _, n := range nics {
+		// The switch filters a NIC on a tap device. On a flat network the guest may have started on
+		// the bridge before this node had a switch, and only the driver can tell.
+		if n.Bridge == "" {
+			continue
+		}
 		if err := k.Driver.Protect(ctx, id, n); err != nil {
 			return err
 		}

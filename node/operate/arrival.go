@@ -79,7 +79,9 @@ func (l *Loop) greet(ctx context.Context, view *cluster.View) {
 	over := l.arrivals.look(time.Now(), l.Node, view, func() ([]virt.Domain, error) {
 		bounded, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		return l.Driver.Domains(bounded)
+		all, err := l.Driver.Domains(bounded)
+		l.switchToArrivals(ctx, view, all)
+		return all, err
 	})
 	for _, op := range over {
 		l.Log.Info("migrated guest is running here without confirmation from its source, completing the migration", "instance", op.ID)

@@ -44,6 +44,7 @@ type Destination struct {
 	volumes reconcile.Volumes
 	files   Files
 	orders  Orders
+	network Network
 	sockets Sockets
 	log     *slog.Logger
 	busy
@@ -75,6 +76,7 @@ type DestinationConfig struct {
 	Volumes reconcile.Volumes // nil: there are none
 	Files   Files             // nil: as well
 	Orders  Orders            // nil: the hypervisor never does anything late
+	Network Network           // nil: this node has no switch
 	Sockets Sockets
 	Log     *slog.Logger
 }
@@ -90,7 +92,7 @@ func NewDestination(c DestinationConfig) *Destination {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Destination{
 		node: c.Node, cluster: c.Cluster, driver: c.Driver, images: c.Images, volumes: c.Volumes, files: c.Files, orders: c.Orders, sockets: c.Sockets, log: c.Log,
-		ctx: ctx, cancel: cancel,
+		network: c.Network, ctx: ctx, cancel: cancel,
 		preparing: map[cluster.OperationID]*preparation{}, streams: map[cluster.OperationID]*connSet{},
 	}
 }
@@ -247,6 +249,11 @@ func (d *Destination) receive(ctx context.Context, m peer.Move, source cluster.N
 	defer cancel()
 	if d.driver.Sockets().Dir == "" {
 		return nil, fmt.Errorf("prepare for live migration: %w", virt.ErrUnsupported)
+	}
+	if d.network != nil && reconcile.UsesSwitch(in, view, d.node) {
+		if err := d.network.Ready(ctx, in.ID); err != nil {
+			return nil, fmt.Errorf("prepare the instance's ports: %w", err)
+		}
 	}
 	l, err := d.driver.Receive(ctx, g)
 	if err != nil {

@@ -67,6 +67,7 @@ type Config struct {
 
 	Landings Landings
 	Arrivals Arrivals
+	Network  Network // nil: this node has no switch
 	Sockets  Sockets
 	Options  virt.MigrateOptions // of all live migrations; which disks are copied is found out
 

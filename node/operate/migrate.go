@@ -163,6 +163,8 @@ func (w *work) fly(ctx context.Context, in *cluster.Instance, l virt.Landing) er
 	done := make(chan error, 1)
 	going, cancel := context.WithCancel(context.WithoutCancel(ctx)) // on ctx's end it is aborted, which takes its time
 	defer cancel()
+	defer w.followConnections(ctx, in)()
+	options.BeforePostCopy = func() { w.switchOver(going, in) }
 	f := &migrationAttempt{work: w, began: time.Now(), cancelStart: cancel}
 	go func() { done <- w.Driver.Migrate(going, in.ID, l, options, f.progress) }()
 	tick := time.NewTicker(tellEvery)
@@ -244,6 +246,7 @@ func (w *work) conclude(ctx context.Context, in *cluster.Instance, err error) er
 	case v == arrived && there.Landed:
 		return w.resume(ctx, in)
 	case v == arrived:
+		w.guestAt(ctx, in, in.Op.Move.To)
 		return nil
 	case v == halved && !dead:
 		w.log.Warn("migration failed during post-copy, restarting the guest")
@@ -258,6 +261,7 @@ func (w *work) conclude(ctx context.Context, in *cluster.Instance, err error) er
 	if here.defined && !here.up() && there.Landed && in.Wanted == cluster.WantOn { // its hypervisor had ended it here, and died before it was forgotten
 		return staleSourceError{error: permanentError{failed}}
 	}
+	w.guestAt(ctx, in, w.Node)
 	if here.power == virt.PowerPaused && in.Wanted == cluster.WantOn { // it was handed over, and nobody took it
 		if dead && w.sharesVolumes(in) {
 			return staleSourceError{error: permanentError{failed}}

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -22,6 +23,10 @@ const (
 func (w *work) resume(ctx context.Context, in *cluster.Instance) error {
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	var handover sync.WaitGroup
+	defer handover.Wait()
+	handover.Go(func() { w.guestAt(ctx, in, in.Op.Move.To) })
+	handover.Go(func() { w.sendConnections(ctx, in) })
 	for {
 		once, stop := context.WithTimeout(bounded, resumeTimeout)
 		err := w.Landings.Resume(once, in.Op.Move.To, inName(in))
@@ -47,12 +52,11 @@ func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 	if err := failpoint.Hit(within(ctx, m.Instance), PointLandResume); err != nil {
 		return refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
 	}
-	view, _ := d.cluster.Latest()
-	in, ok := view.Instance(m.Instance)
-	if !ok || !migrates(in, m.Operation, m.Asker, d.node) {
-		return cluster.Errorf(cluster.Stale, "instance %s is not migrating from node %s to node %s in operation %s, according to the destination",
-			m.Instance, m.Asker, d.node, m.Operation)
+	view, in, err := d.expected(m)
+	if err != nil {
+		return err
 	}
+	d.guestHere(ctx, view, in)
 	if in.Wanted != cluster.WantOn {
 		return nil
 	}
@@ -62,6 +66,17 @@ func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 	return nil
 }
 
+// expected is like allowed, but it uses this node's own view and so needs no quorum.
+func (d *Destination) expected(m peer.Move) (*cluster.View, *cluster.Instance, error) {
+	view, _ := d.cluster.Latest()
+	in, ok := view.Instance(m.Instance)
+	if !ok || !migrates(in, m.Operation, m.Asker, d.node) {
+		return nil, nil, cluster.Errorf(cluster.Stale, "instance %s is not migrating from node %s to node %s in operation %s, according to the destination",
+			m.Instance, m.Asker, d.node, m.Operation)
+	}
+	return view, in, nil
+}
+
 // survive decides about a guest that has landed here and stands still, because its source died before it let it go on. It may have gone on
 // at its source before that. Whoever has all its disks here is as it was when it landed, and goes on. What has shared volumes may have
 // written to them since: its memory does not fit them any more, and it is started anew, from what its own disks were when it landed.
@@ -69,6 +84,7 @@ func (w *work) survive(ctx context.Context, in *cluster.Instance) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if !w.sharesVolumes(in) {
+		w.guestAt(ctx, in, w.Node)
 		if err := w.Driver.Unpause(ctx, in.ID); err != nil {
 			return undecided{fmt.Errorf("resume the guest after its source node died: %w", err)}
 		}

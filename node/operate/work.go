@@ -68,6 +68,8 @@ type work struct {
 	cancel context.CancelFunc
 	waits  atomic.Bool // for nothing but another node's answer, for ever if that is dead: meanwhile it holds up no other
 
+	warnedOfConnections atomic.Bool // a failure to copy tracked connections was logged
+
 	mu    sync.Mutex
 	in    *cluster.Instance // the newest that the loop saw at this step
 	poke  chan struct{}     // holds one: in is newer

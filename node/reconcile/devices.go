@@ -164,7 +164,13 @@ func (j *job) cards(ctx context.Context, g virt.Guest, had map[string]struct{}) 
 	for _, n := range g.NICs {
 		_, there := had[n.MAC]
 		delete(had, n.MAC)
-		err := driver.AttachNIC(ctx, id, n)
+		var err error
+		if !there && n.Tap != "" {
+			err = j.awaitNetwork(ctx)
+		}
+		if err == nil {
+			err = driver.AttachNIC(ctx, id, n)
+		}
 		if err != nil {
 			err = fmt.Errorf("attach NIC %s: %w", n.MAC, err)
 		}

@@ -150,13 +150,10 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 	if !ok {
 		return virt.NIC{}, configdrive.NIC{}, cluster.Errorf(cluster.NotFound, "network %s of port %s no longer exists", port.Network, id)
 	}
-	bridge, ok := node.Bridges[network.Physical]
-	if !ok {
-		return virt.NIC{}, configdrive.NIC{}, cluster.Errorf(cluster.NoRoom,
-			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", node.Name, network.Physical, network.Physical)
+	nic := virt.NIC{Port: id, MAC: port.MAC, MTU: network.MTU, Spoofing: !port.PortSecurity, Down: port.Down}
+	if err := connect(&nic, port, network, view, node); err != nil {
+		return virt.NIC{}, configdrive.NIC{}, err
 	}
-	nic := virt.NIC{Port: id, MAC: port.MAC, Bridge: bridge, MTU: network.MTU, Spoofing: !port.PortSecurity, Down: port.Down,
-		Firewall: view.Firewall(port)}
 	card := configdrive.NIC{PortID: string(id), NetworkID: string(network.ID), MAC: port.MAC, MTU: network.MTU, Tag: port.DeviceTag}
 	for _, ip := range port.FixedIPs {
 		nic.Addresses = append(nic.Addresses, ip.Address)

@@ -21,8 +21,18 @@ func shapeNIC(nic *virt.NIC, spec *cluster.Spec) {
 	if h.Firmware != "" {
 		nic.Model = spec.Boot.Properties["hw_vif_model"]
 	}
-	if h.Multiqueue {
-		nic.Queues = int(spec.Flavor.VCPUs)
+	if queues := NICQueues(spec); queues > 1 {
+		nic.Queues = queues
 	}
 	nic.PackedRing = h.PackedRing
+}
+
+// NICQueues returns how many pairs of queues each NIC of an instance has, which is at least one. The
+// hypervisor can open a NIC's tap device only if the device is multi-queue exactly when this is
+// more than one. A resize or a rebuild can change the number.
+func NICQueues(spec *cluster.Spec) int {
+	if model := spec.Boot.Properties["hw_vif_model"]; model != "" && model != "virtio" || !spec.Hardware().Multiqueue {
+		return 1
+	}
+	return max(1, int(spec.Flavor.VCPUs))
 }

@@ -148,6 +148,9 @@ func (j *job) switchOn(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.volumes(ctx, j.seen); err != nil {
 		return err
 	}
+	if err := j.awaitNetwork(ctx); err != nil {
+		return err
+	}
 	start := func(ctx context.Context) error { return j.loop.Driver.Start(ctx, a.ID) }
 	if r := j.loop.Replicas; r != nil {
 		withCopy, err := r.BeforeStart(ctx, j.in)

@@ -89,6 +89,7 @@ type Firewall interface {
 // Config is what a Loop is made of.
 type Config struct {
 	Firewall    Firewall // nil: what the instance was built with holds
+	Network     Network  // nil: nobody waits for tap devices
 	Replicas    Replicas // nil: there are none
 	Lease       Lease    // nil: nothing needs one
 	Node        cluster.NodeID

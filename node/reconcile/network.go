@@ -1,0 +1,59 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// Network builds the host's side of the ports that are attached to a network's switch.
+type Network interface {
+	// Ready returns when the tap devices, rules and services of the instance's ports exist on this
+	// node, as the latest view describes them.
+	Ready(ctx context.Context, id cluster.InstanceID) error
+}
+
+// UsesSwitch reports whether any port of an instance is attached to a network's switch on a node.
+func UsesSwitch(in *cluster.Instance, view *cluster.View, on cluster.NodeID) bool {
+	node, ok := view.Node(on)
+	return ok && slices.ContainsFunc(in.Ports, func(id cluster.PortID) bool {
+		port, ok := view.Port(id)
+		if !ok {
+			return false
+		}
+		network, ok := view.Network(port.Network)
+		return ok && node.Switches(port, network)
+	})
+}
+
+// connect gives a NIC its tap device or its bridge. A switched port of a flat network gets both,
+// because its guest may have started on the bridge before the node had a switch.
+func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *cluster.View, node *cluster.Node) error {
+	bridge, ok := node.Bridges[network.Physical]
+	if !ok && network.Type != cluster.NetworkVXLAN {
+		return cluster.Errorf(cluster.NoRoom,
+			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", node.Name, network.Physical, network.Physical)
+	}
+	if node.Switches(port, network) {
+		nic.Tap = spec.TapName(string(port.ID))
+	}
+	if network.Type == cluster.NetworkFlat {
+		nic.Bridge, nic.Firewall = bridge, view.Firewall(port)
+	}
+	return nil
+}
+
+// awaitNetwork returns when the hypervisor can open the tap devices of the instance's ports.
+func (j *job) awaitNetwork(ctx context.Context) error {
+	if j.loop.Network == nil || !UsesSwitch(j.in, j.view, j.loop.Node) {
+		return nil
+	}
+	if err := j.loop.Network.Ready(ctx, j.id); err != nil {
+		return fmt.Errorf("prepare the ports of instance %s: %w", j.id, err)
+	}
+	return nil
+}
