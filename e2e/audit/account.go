@@ -43,6 +43,8 @@ type Account struct {
 	Images     []Image
 	Volumes    []Volume
 	Snapshots  []Snapshot
+	Ports      []Port
+	Networking map[string][]string         // by host: see NetworkObjects
 	Hosts      map[string]map[string]*Held // by host and server
 	Left       map[string][]string         // by host: files of volumes and of captures
 }
@@ -151,6 +153,7 @@ func (a *Account) Violations() []string {
 		}
 	}
 	all = append(all, a.volumeViolations(known)...)
+	all = append(all, a.networkViolations(known)...)
 	return append(all, a.nodeViolations()...)
 }
 

@@ -15,6 +15,7 @@ func Ask(ctx context.Context, get func(ctx context.Context, path string, into an
 	var images struct{ Images []Image }
 	var volumes struct{ Volumes []Volume }
 	var snapshots struct{ Snapshots []Snapshot }
+	var ports struct{ Ports []Port }
 	var nodes struct{ Nodes []Machine }
 	var messages struct {
 		Messages []struct {
@@ -31,6 +32,7 @@ func Ask(ctx context.Context, get func(ctx context.Context, path string, into an
 		"/volume/v3/" + project + "/volumes/detail?limit=1000":                      &volumes,
 		"/volume/v3/" + project + "/messages?limit=1000":                            &messages,
 		"/cluster/v1/nodes": &nodes,
+		"/network/v2.0/ports?fields=id&fields=network_id&fields=device_id": &ports,
 	} {
 		if err := get(ctx, path, into); err != nil {
 			return nil, err
@@ -47,7 +49,7 @@ func Ask(ctx context.Context, get func(ctx context.Context, path string, into an
 		}
 	}
 	a := &Account{Servers: servers.Servers, Machines: nodes.Nodes, Migrations: migrations.Migrations, Images: images.Images,
-		Volumes: volumes.Volumes, Snapshots: snapshots.Snapshots, Left: map[string][]string{}}
+		Volumes: volumes.Volumes, Snapshots: snapshots.Snapshots, Ports: ports.Ports, Left: map[string][]string{}}
 	return a, a.askCopies(ctx, get)
 }
 

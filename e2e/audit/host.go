@@ -46,6 +46,12 @@ func (a *Account) Look(ctx context.Context, name string, h Host) error {
 		a.Hosts = map[string]map[string]*Held{}
 	}
 	a.Hosts[name] = held
+	if a.Networking == nil {
+		a.Networking = map[string][]string{}
+	}
+	if a.Networking[name], err = NetworkObjects(h); err != nil {
+		return fmt.Errorf("look at %s: %w", name, err)
+	}
 	a.Left[name] = append(Files(dir, "volumes"), Files(dir, "captures")...)
 	for id := range held {
 		half, err := filepath.Glob(filepath.Join(dir, "instances", id, "capture.*"))

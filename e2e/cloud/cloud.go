@@ -31,6 +31,7 @@ type Options struct {
 	Driver  string   // of the hypervisors, "libvirt" or "sim"; "": libvirt. Hosts of a simulated one have no libvirtd
 	Flags   []string // more flags for "node init", "join" and "run"
 	DiskMiB int      // size of each host's disk; 0: the lab's default
+	Outside bool     // the lab has an upstream router and a DNS server; see lab.Outside
 
 	// Env, if set, gives more of the environment ("K=V") of a node's daemon.
 	Env func(node string) []string
@@ -108,6 +109,11 @@ func (c *Cloud) makeHosts(ctx context.Context) error {
 		return err
 	}
 	c.Lab = l
+	if c.opts.Outside {
+		if _, err := l.StartOutside(); err != nil {
+			return err
+		}
+	}
 	for range c.opts.Nodes {
 		if _, err := c.AddNode(ctx); err != nil {
 			return err

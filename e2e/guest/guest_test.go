@@ -157,6 +157,10 @@ func powerButton(t *testing.T, monitor string) {
 
 // configDrive makes an ISO image as OpenStack lays it out.
 func configDrive(t *testing.T) string {
+	return configDriveWith(t, "#!/bin/sh\necho hello from user data\nexit 3\n")
+}
+
+func configDriveWith(t *testing.T, userData string) string {
 	t.Helper()
 	dir := t.TempDir()
 	latest := filepath.Join(dir, "content", "openstack", "latest")
@@ -169,7 +173,7 @@ func configDrive(t *testing.T) string {
 		"network_data.json": `{"links": [{"id": "tap0", "type": "bridge", "vif_id": "p0", "mtu": 1400, "ethernet_mac_address": "fa:16:3e:00:00:05"}],
 			"networks": [{"id": "network0", "type": "ipv4", "link": "tap0", "ip_address": "10.78.0.15",
 			"netmask": "255.255.255.0", "routes": [{"network": "0.0.0.0", "netmask": "0.0.0.0", "gateway": "10.78.0.1"}]}]}`,
-		"user_data": "#!/bin/sh\necho hello from user data\nexit 3\n",
+		"user_data": userData,
 	} {
 		if err := os.WriteFile(filepath.Join(latest, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)

@@ -11,8 +11,14 @@ import (
 	"strings"
 )
 
+// ramdiskFile is a file in a ramdisk. All are executable.
+type ramdiskFile struct {
+	path    string
+	content []byte
+}
+
 // writeRamdisk writes the small guest's whole system: a compressed cpio archive, the kernel's initramfs format.
-func writeRamdisk(ctx context.Context, k kernel, target string) (err error) {
+func writeRamdisk(ctx context.Context, k kernel, files []ramdiskFile, target string) (err error) {
 	root, err := os.MkdirTemp(filepath.Dir(target), "ramdisk-")
 	if err != nil {
 		return err
@@ -20,6 +26,12 @@ func writeRamdisk(ctx context.Context, k kernel, target string) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(root)) }()
 	if err := fillRamdisk(ctx, k, root); err != nil {
 		return fmt.Errorf("fill ramdisk: %w", err)
+	}
+	for _, f := range files {
+		path := filepath.Join(root, f.path)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, f.content, 0o755)); err != nil {
+			return fmt.Errorf("fill ramdisk: %w", err)
+		}
 	}
 	if err := buildHeart(ctx, filepath.Join(root, "init")); err != nil {
 		return fmt.Errorf("fill ramdisk: %w", err)

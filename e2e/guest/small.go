@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // RootLabel is the label of the small guest's file system; the guest finds it by that on any disk.
@@ -42,6 +43,11 @@ type Small struct {
 // BuildSmall returns the small guest from the cache directory, and builds it first when its inputs changed. It
 // takes a few seconds then, and says what it does through progress, which may be nil.
 func BuildSmall(ctx context.Context, cacheDir string, progress func(string)) (Small, error) {
+	return buildVariant(ctx, cacheDir, "small", nil, progress)
+}
+
+// buildVariant builds the small guest with more files in its ramdisk.
+func buildVariant(ctx context.Context, cacheDir, kind string, more []ramdiskFile, progress func(string)) (Small, error) {
 	k, err := findKernel(kernelRoots(cacheDir)...)
 	if err != nil {
 		return Small{}, fmt.Errorf("build small guest: %w", err)
@@ -51,11 +57,15 @@ func BuildSmall(ctx context.Context, cacheDir string, progress func(string)) (Sm
 		return Small{}, fmt.Errorf("build small guest: %w", err)
 	}
 	inputs = append(inputs, []byte(CommandLine), fmt.Append(nil, smallBootMiB, smallRootMiB))
-	dir, err := cached(ctx, cacheDir, "small", inputs, func(ctx context.Context, dir string) error {
+	files := slices.Concat(dhcpFiles, more)
+	for _, f := range files {
+		inputs = append(inputs, []byte(f.path), f.content)
+	}
+	dir, err := cached(ctx, cacheDir, kind, inputs, func(ctx context.Context, dir string) error {
 		if progress != nil {
-			progress("building the small guest from Linux " + k.release + " and busybox")
+			progress("building the " + kind + " guest from Linux " + k.release + " and busybox")
 		}
-		return buildSmall(ctx, k, dir)
+		return buildSmall(ctx, k, files, dir)
 	})
 	if err != nil {
 		return Small{}, fmt.Errorf("build small guest: %w", err)
@@ -73,12 +83,12 @@ func smallIn(dir string) Small {
 	}
 }
 
-func buildSmall(ctx context.Context, k kernel, dir string) error {
+func buildSmall(ctx context.Context, k kernel, files []ramdiskFile, dir string) error {
 	s := smallIn(dir)
 	if err := copyFile(k.image, s.Kernel); err != nil {
 		return err
 	}
-	if err := writeRamdisk(ctx, k, s.Ramdisk); err != nil {
+	if err := writeRamdisk(ctx, k, files, s.Ramdisk); err != nil {
 		return err
 	}
 	empty := filepath.Join(dir, "root")

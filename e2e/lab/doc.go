@@ -6,7 +6,7 @@
 // (eth0), and a Linux bridge (br0) whose uplink (eth1) is on the lab's guest network. All bridges
 // and links are in one more network namespace, the fabric, which has one link to the machine for
 // each network. The machine is 10.77.<lab>.1 and 10.78.<lab>.1, and the hosts start at
-// 10.77.<lab>.11.
+// 10.77.<lab>.11. The optional Outside is .2 on both networks.
 //
 // Guarantees:
 //
@@ -16,6 +16,8 @@
 //     and exit, and Sweep removes the files that are left.
 //   - Roughen makes a link delay, reorder and duplicate frames according to a seed, until Smooth is
 //     called. ShiftClock changes the wall clock of one process only.
+//   - Nothing leaves the lab. The machine receives only ARP and packets for its own address on each
+//     network, and no DNS. Hosts have no default route, and no DNS server but that of the Outside.
 //   - Labs never collide. Each allocates an index with a file lock, and derives its names and
 //     addresses from it.
 //

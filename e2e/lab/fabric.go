@@ -64,6 +64,10 @@ func newFabric(c *claim) (*fabric, error) {
 		return nil, fmt.Errorf("start fabric: %w", err)
 	}
 	f := &fabric{index: c.index, ns: ns, cuts: map[cut]bool{}, relays: map[int]*relay{}}
+	if err := f.loadRules(context.Background(), renderBoundary(c.index)); err != nil {
+		_ = f.close()
+		return nil, fmt.Errorf("isolate the lab: %w", err)
+	}
 	for _, n := range []network{management, guests} {
 		if err := f.addNetwork(n); err != nil {
 			_ = f.close()
@@ -163,15 +167,35 @@ func (f *fabric) setCuts(ctx context.Context, change func(map[cut]bool)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(f.cuts)
+	return f.loadRules(ctx, renderCuts(f.cuts))
+}
+
+// renderBoundary returns an nft script that keeps the lab's traffic in the lab. The machine gets
+// only ARP, and IPv4 for its own address on that network, so it can forward nothing even if it is a
+// guest's gateway. It gets no DNS, because it may run a resolver on all its addresses.
+func renderBoundary(index int) string {
+	var rules strings.Builder
+	for _, n := range []network{management, guests} {
+		fmt.Fprintf(&rules, `
+		oifname %[1]q ether type arp accept
+		oifname %[1]q meta l4proto { tcp, udp } th dport 53 drop
+		oifname %[1]q ip daddr %[2]s accept
+		oifname %[1]q drop`, "machine-"+n.bridge, n.address(index, 1).IP)
+	}
+	return "table bridge boundary {\n\tchain out {\n\t\ttype filter hook postrouting priority 0;" + rules.String() + "\n\t}\n}\n"
+}
+
+// loadRules runs an nft script in the fabric.
+func (f *fabric) loadRules(ctx context.Context, script string) error {
 	cmd := exec.CommandContext(ctx, "nft", "-f", "-")
-	cmd.Stdin = strings.NewReader(renderCuts(f.cuts))
+	cmd.Stdin = strings.NewReader(script)
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := f.ns.do(cmd.Start); err != nil {
 		return fmt.Errorf("start nft: %w", err)
 	}
 	if err := cmd.Wait(); err != nil {
-		return fmt.Errorf("set cuts: %w: %s", err, strings.TrimSpace(out.String()))
+		return fmt.Errorf("load rules: %w: %s", err, strings.TrimSpace(out.String()))
 	}
 	return nil
 }

@@ -10,6 +10,13 @@ hostname "$2"
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir -p /run/libvirt /run/lock
 
+# The host knows only the lab's DNS server, if there is one. The file may be a link into /run.
+if [ -L /etc/resolv.conf ] && [ ! -e /etc/resolv.conf ]; then
+	target=$(readlink -m /etc/resolv.conf)
+	case $target in /run/*) mkdir -p "${target%/*}" && : >"$target" ;; esac
+fi
+[ ! -e /etc/resolv.conf ] || mount --bind "$1/../resolv.conf" /etc/resolv.conf
+
 for dir in etc/libvirt var/lib/libvirt var/cache/libvirt var/log/libvirt; do
 	mount --bind "$1/root/$dir" "/$dir"
 done

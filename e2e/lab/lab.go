@@ -18,9 +18,10 @@ type Lab struct {
 	claim  *claim
 	fabric *fabric
 
-	mu     sync.Mutex
-	hosts  []*Host
-	closed bool
+	mu      sync.Mutex
+	hosts   []*Host
+	outside *Outside
+	closed  bool
 }
 
 // New makes an empty lab. It first removes what a killed lab left behind. The caller must Close it.
@@ -35,7 +36,11 @@ func New() (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Join(c.dir(), dataName), 0o755); err != nil {
+	err = os.MkdirAll(filepath.Join(c.dir(), dataName), 0o755)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(c.dir(), resolvConf), nil, 0o644)
+	}
+	if err != nil {
 		_ = c.release()
 		return nil, fmt.Errorf("make lab: %w", err)
 	}
@@ -114,12 +119,15 @@ func (l *Lab) Close() error {
 		return nil
 	}
 	l.closed = true
-	hosts := l.hosts
+	hosts, outside := l.hosts, l.outside
 	l.mu.Unlock()
 
 	var errs []error
 	for _, h := range hosts {
 		errs = append(errs, h.PowerCut())
+	}
+	if outside != nil {
+		errs = append(errs, outside.close())
 	}
 	errs = append(errs, l.fabric.close(), l.claim.clean(), l.claim.release())
 	if err := errors.Join(errs...); err != nil {

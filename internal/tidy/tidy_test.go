@@ -184,7 +184,7 @@ var owners = map[string][]string{
 	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
-	"github.com/miekg/dns":                {"internal/hostnet"},
+	"github.com/miekg/dns":                {"internal/hostnet", "e2e/lab"},
 	"github.com/klauspost/compress":       {"virt/image"},
 	"github.com/mikelolasagasti/xz":       {"virt/image"},
 	"github.com/anishathalye/porcupine":   {"e2e/audit"},

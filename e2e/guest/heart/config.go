@@ -18,6 +18,7 @@ type identity struct {
 	Name     string
 	Hostname string
 	Meta     map[string]string // what the user gave the server
+	Keys     map[string]string `json:"public_keys"`
 
 	network  network
 	userData []byte
@@ -31,6 +32,7 @@ type network struct {
 	}
 	Networks []struct {
 		Link    string
+		Type    string
 		Address string `json:"ip_address"` // with its prefix, or with a mask beside it
 		Netmask string
 		Routes  []struct{ Gateway string }
@@ -92,12 +94,19 @@ func (h *heart) configure(n network) []string {
 				ip("link", "set", nic, "mtu", fmt.Sprint(l.MTU))
 			}
 			ip("link", "set", nic, "up")
-			if to.Address == "" {
+			if to.Type == "ipv4_dhcp" {
+				given = append(given, h.lease(nic)...)
+			}
+			if to.Address == "" || to.Type != "ipv4" && to.Type != "ipv6" {
 				continue
 			}
 			address, _, whole := strings.Cut(to.Address, "/")
 			if !whole {
-				bits, _ := net.IPMask(net.ParseIP(to.Netmask).To4()).Size()
+				mask := net.ParseIP(to.Netmask)
+				if to.Type == "ipv4" {
+					mask = mask.To4()
+				}
+				bits, _ := net.IPMask(mask).Size()
 				to.Address = fmt.Sprintf("%s/%d", address, bits)
 			}
 			ip("addr", "add", to.Address, "dev", nic)

@@ -80,10 +80,13 @@ func (h *heart) begin() {
 	disks := h.findDisks()
 	quieten() // before anything is said that somebody waits for
 	me := h.readConfig(disks[configLabel])
+	ips := h.configure(me.network)
+	if _, err := os.Stat(sshServer); err == nil {
+		ips = h.joinCloud(&me, ips)
+	}
 	if how := me.Meta[volumesKey]; how != "" {
 		h.tallies, h.rests = map[string]*tally{}, restsOf(how)
 	}
-	ips := h.configure(me.network)
 	h.openDisks(disks[rootLabel])
 	h.userData(me.userData)
 	go h.listen()

@@ -83,11 +83,16 @@ const (
 // administrator's quota.
 func (s *Cluster) CreateGuestResources(small guest.Small) {
 	s.T.Helper()
-	via := s.Nodes[0]
+	s.createImageAndFlavors(small)
 	cidr, machine := s.Lab.GuestNetwork()
 	subnet := strings.TrimSuffix(cidr, "0/24")
+	s.newNetwork(s.Nodes[0], Object{"cidr": cidr, "gateway_ip": machine, "allocation_pools": []Object{{"start": subnet + "10", "end": subnet + "250"}}})
+}
+
+func (s *Cluster) createImageAndFlavors(small guest.Small) {
+	s.T.Helper()
+	via := s.Nodes[0]
 	s.uploadFile(via, GuestImage, "qcow2", small.DiskQcow2)
-	s.newNetwork(via, Object{"cidr": cidr, "gateway_ip": machine, "allocation_pools": []Object{{"start": subnet + "10", "end": subnet + "250"}}})
 	for name, size := range map[string][2]int{SmallFlavor: {128, 1}, LargeFlavor: {160, 2}} {
 		s.Must(s.Do(s.Ctx, via, cloud.Request{Method: http.MethodPost, Path: "/compute/v2.1/flavors", Body: map[string]any{
 			"flavor": map[string]any{"name": name, "ram": size[0], "vcpus": 1, "disk": size[1]},
