@@ -1,0 +1,59 @@
+package fence
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// wire sends frames in a network's namespace. It receives none. The zero value is closed.
+type wire struct {
+	socket int
+	isOpen bool
+}
+
+// open opens the socket if necessary, and returns the present indexes of the uplink and the bridge.
+func (w *wire) open(ns *netns.Namespace) (uplink, bridge int, err error) {
+	if !w.isOpen {
+		err := ns.Do(func() (err error) {
+			w.socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+			return err
+		})
+		if err != nil {
+			return 0, 0, fmt.Errorf("open packet socket: %w", err)
+		}
+		w.isOpen = true
+		// The claims of all ports may wait in the queue of a NIC at once. The default holds some 200.
+		_ = unix.SetsockoptInt(w.socket, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 4<<20)
+	}
+	link, err := ns.LinkByName(spec.UplinkLink)
+	if err != nil {
+		return 0, 0, fmt.Errorf("find uplink: %w", err)
+	}
+	return link.Attrs().Index, link.Attrs().MasterIndex, nil
+}
+
+// send sends frames on a link. A link that is down or drops a frame is no error, because claims are
+// repeated.
+func (w *wire) send(link int, frames [][]byte) error {
+	for _, f := range frames {
+		to := &unix.SockaddrLinklayer{Ifindex: link, Protocol: binary.NativeEndian.Uint16(f[12:])}
+		switch err := unix.Sendto(w.socket, f, 0, to); err {
+		case nil, unix.ENETDOWN, unix.ENOBUFS, unix.EAGAIN:
+		default:
+			return fmt.Errorf("send claim or announcement: %w", err)
+		}
+	}
+	return nil
+}
+
+func (w *wire) close() {
+	if w.isOpen {
+		unix.Close(w.socket)
+		w.isOpen = false
+	}
+}
