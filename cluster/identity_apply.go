@@ -64,7 +64,7 @@ func (s *State) checkProjectEmpty(id ProjectID) *Error {
 		n    int64
 		what string
 	}{{u.Instances, "instances"}, {u.Ports, "ports"}, {u.Subnets, "subnets"}, {u.Networks, "networks"}, {u.Images, "images"},
-		{u.Volumes, "volumes"}, {u.Snapshots, "volume snapshots"}} {
+		{u.Volumes, "volumes"}, {u.Snapshots, "volume snapshots"}, {u.Routers, "routers"}, {u.FloatingIPs, "floating IPs"}} {
 		if of.n > 0 {
 			owns = append(owns, fmt.Sprintf("%s: %d", of.what, of.n))
 		}

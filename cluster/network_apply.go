@@ -32,7 +32,7 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 			return nil, err
 		}
 	}
-	if err := s.t.checkSegment(&n, old); err != nil {
+	if err := firstOf(s.t.checkSegment(&n, old), s.checkStaysExternal(old, &n)); err != nil {
 		return nil, err
 	}
 	if n.Type == NetworkVXLAN && n.Segment == 0 {
@@ -67,6 +67,7 @@ func (s *State) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 	if !ok {
 		return nil, missing("Network", string(o.ID))
 	}
+	s.dropIdleFloatingIPs(o.ID)
 	if ports := s.portsOn(o.ID); ports != nil {
 		return nil, Errorf(Conflict, "Unable to complete operation on network %s. There are one or more ports still in use on the network, "+
 			"id for these ports is: %s.", o.ID, strings.Join(ports[:min(len(ports), maxReasons)], ","))
@@ -111,7 +112,7 @@ func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	if err := firstOf(s.t.checkSubnet(&n), revised("Subnet", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
-	if err := s.checkGateway(&n); err != nil {
+	if err := firstOf(s.checkGateway(&n), s.checkGatewayNotRouted(old, &n)); err != nil {
 		return nil, err
 	}
 	if exists {
@@ -123,6 +124,9 @@ func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	}
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putSubnet(&n)
+	if !exists {
+		s.extendGateways(&n)
+	}
 	s.touchNetwork(n.Network)
 	return []string{string(n.ID)}, nil
 }

@@ -74,7 +74,14 @@ type floatingIPTables struct {
 	floatingIPsTo  btree.Map[string, FloatingIPID] // target port, floating IP
 }
 
-func (floatingIPTables) commands() []commandDef { return nil }
+func (floatingIPTables) commands() []commandDef {
+	return []commandDef{
+		op(KindPutFloatingIP, "PutFloatingIP", transactional((*State).saveFloatingIP)),
+		op(KindDeleteFloatingIP, "DeleteFloatingIP", (*State).deleteFloatingIP),
+		op(KindPutPortForwarding, "PutPortForwarding", (*State).savePortForwarding),
+		op(KindDeletePortForwarding, "DeletePortForwarding", (*State).deletePortForwarding),
+	}
+}
 
 func (floatingIPTables) tables() []tableDef {
 	return []tableDef{
@@ -95,6 +102,7 @@ func (s *State) putFloatingIP(f *FloatingIP) {
 	for _, target := range f.targets() {
 		s.t.floatingIPsTo.Set(key(string(target), string(f.ID)), f.ID)
 	}
+	s.use(f.Project, Usage{FloatingIPs: 1})
 	s.floatingIPChanged(f)
 }
 
@@ -104,6 +112,7 @@ func (s *State) dropFloatingIP(f *FloatingIP) {
 	for _, target := range f.targets() {
 		s.t.floatingIPsTo.Delete(key(string(target), string(f.ID)))
 	}
+	s.use(f.Project, Usage{FloatingIPs: -1})
 	s.floatingIPChanged(f)
 }
 

@@ -17,10 +17,13 @@ func (s *State) savePort(o *PutPort) ([]string, *Error) {
 			"Port %s can be attached to instance %s only through the compute service", p.ID, p.Device)
 	}
 	var err *Error
-	if exists {
-		err = s.replacePort(old, &p)
-	} else {
+	switch {
+	case !exists:
 		err = s.makePort(&p, o.Bare)
+	case s.t.isServicePort(old):
+		err = s.replaceServicePort(old, &p)
+	default:
+		err = s.replacePort(old, &p)
 	}
 	if err != nil {
 		return nil, err
@@ -109,6 +112,9 @@ func (s *State) deletePort(o *DeletePort) ([]string, *Error) {
 	p, ok := s.t.ports.Get(o.ID)
 	if !ok {
 		return nil, missing("Port", string(o.ID))
+	}
+	if err := s.checkNotServicePort(p); err != nil {
+		return nil, err
 	}
 	s.dropPort(p)
 	if in, bound := s.t.instances.Get(InstanceID(p.Device)); bound {

@@ -66,15 +66,28 @@ type routerTables struct {
 	routers        btree.Map[RouterID, *Router]
 	routersOn      btree.Map[string, RouterID] // internal network, router
 	routersThrough btree.Map[string, RouterID] // external network, router
+	routersAt      btree.Map[string, RouterID] // gateway node, router
+	routerCounts   btree.Map[NodeID, int]      // of each gateway node
 }
 
-func (routerTables) commands() []commandDef { return nil }
+func (routerTables) commands() []commandDef {
+	return []commandDef{
+		op(KindPutRouter, "PutRouter", transactional((*State).saveRouter)),
+		op(KindDeleteRouter, "DeleteRouter", (*State).deleteRouter),
+		op(KindAddRouterInterface, "AddRouterInterface", transactional((*State).addRouterInterface)),
+		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional((*State).removeRouterInterface)),
+		op(KindChangeRoutes, "ChangeRoutes", (*State).changeRoutes),
+		op(KindMoveRouters, "MoveRouters", (*State).moveRouters),
+	}
+}
 
 func (routerTables) tables() []tableDef {
 	return []tableDef{
 		stored(110, func(t *tables) *btree.Map[RouterID, *Router] { return &t.routers }, (*State).putRouter),
 		derived("routers of internal networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersOn }),
 		derived("routers of external networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersThrough }),
+		derived("routers of nodes", func(t *tables) *btree.Map[string, RouterID] { return &t.routersAt }),
+		derived("router counts of nodes", func(t *tables) *btree.Map[NodeID, int] { return &t.routerCounts }),
 	}
 }
 
@@ -90,6 +103,9 @@ func (s *State) putRouter(r *Router) {
 	if r.Gateway.Network != "" {
 		s.t.routersThrough.Set(key(string(r.Gateway.Network), string(r.ID)), r.ID)
 	}
+	s.t.routersAt.Set(key(string(r.Node), string(r.ID)), r.ID)
+	s.countRouter(r.Node, 1)
+	s.use(r.Project, Usage{Routers: 1})
 	s.routerChanged(r)
 }
 
@@ -100,6 +116,9 @@ func (s *State) dropRouter(r *Router) {
 		s.t.routersOn.Delete(key(string(i.Network), string(r.ID)))
 	}
 	s.t.routersThrough.Delete(key(string(r.Gateway.Network), string(r.ID)))
+	s.t.routersAt.Delete(key(string(r.Node), string(r.ID)))
+	s.countRouter(r.Node, -1)
+	s.use(r.Project, Usage{Routers: -1})
 	s.routerChanged(r)
 }
 

@@ -62,6 +62,7 @@ func (s *State) putPort(p *Port) {
 
 func (s *State) dropPort(p *Port) {
 	s.t.ports.Delete(p.ID)
+	s.noteDroppedPort(p.ID)
 	s.t.portOf.Delete(key(string(p.Network), string(p.ID)))
 	if p.Device != "" {
 		s.t.portOfDevice.Delete(key(p.Device, string(p.ID)))

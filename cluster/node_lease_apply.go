@@ -35,6 +35,7 @@ func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
 	s.touchCopies(n.ID)
+	s.moveRoutersOff(n.ID)
 	ids := []string{string(n.ID)}
 	for _, in := range s.t.restartableOn(o.Node) { // which may be more, when it is confirmed; see doubted
 		s.restart(in, o)

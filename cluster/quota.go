@@ -29,7 +29,6 @@ const (
 	QuotaSecurityGroup     QuotaName = "security_group"      // how many there may be
 	QuotaSecurityGroupRule QuotaName = "security_group_rule" // of all of them together
 
-	// These are kept for the network service, which shows them, and limit nothing: there are none.
 	QuotaSubnetPools  QuotaName = "subnetpool"
 	QuotaRouters      QuotaName = "router"
 	QuotaFloatingIP   QuotaName = "floatingip" // the network service's; QuotaFloatingIPs is the compute service's
@@ -71,10 +70,10 @@ var DefaultQuota = map[QuotaName]int64{
 	QuotaPorts:              500,
 	QuotaSecurityGroup:      10,
 	QuotaSecurityGroupRule:  100,
-	QuotaSubnetPools:        0,
-	QuotaRouters:            0,
-	QuotaFloatingIP:         0,
-	QuotaRBACPolicies:       0,
+	QuotaSubnetPools:        Unlimited,
+	QuotaRouters:            10,
+	QuotaFloatingIP:         50,
+	QuotaRBACPolicies:       10,
 	QuotaVolumes:            10,
 	QuotaSnapshots:          10,
 	QuotaGigabytes:          1000,
@@ -104,6 +103,9 @@ type Usage struct {
 	Volumes   int64 `json:"volumes,omitempty"`
 	Snapshots int64 `json:"snapshots,omitempty"` // of volumes
 	GiB       int64 `json:"gib,omitempty"`       // of volumes and their snapshots
+
+	Routers     int64 `json:"routers,omitempty"`
+	FloatingIPs int64 `json:"floating_ips,omitempty"`
 }
 
 // Limit is what a project may use of something: what was set for it, or the default.

@@ -116,6 +116,8 @@ func (s *State) use(p ProjectID, more Usage) {
 	u.Volumes += more.Volumes
 	u.Snapshots += more.Snapshots
 	u.GiB += more.GiB
+	u.Routers += more.Routers
+	u.FloatingIPs += more.FloatingIPs
 	if u == (Usage{}) {
 		s.t.usage.Delete(p)
 		return

@@ -13,6 +13,9 @@ type State struct {
 
 	// copied are the volumes with a copy that the present command had to do with; see settleCopies.
 	copied []VolumeID
+
+	// droppedTargets are ports that the present command replaced or deleted; see settleFloatingIPs.
+	droppedTargets []PortID
 }
 
 // NewState returns the state before the first command.

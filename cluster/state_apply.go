@@ -41,6 +41,7 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 	if !known {
 		return Result{}, fmt.Errorf("%w: %T", ErrUnknownCommand, c.Op)
 	}
+	s.settleFloatingIPs()
 	if refusal != nil {
 		ids = nil
 	} else {

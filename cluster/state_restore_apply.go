@@ -60,6 +60,7 @@ func (s *State) leaveFormerNodes() {
 		s.removeVolumesFrom(n)
 		s.dropNode(n)
 		s.putRemoval(removal{Node: n.ID, At: s.t.meta.Time})
+		s.moveRoutersOff(n.ID)
 	}
 }
 

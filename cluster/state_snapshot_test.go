@@ -61,6 +61,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(rule("members", "web", func(r *SecurityGroupRule) { r.RemoteGroup = "web" }))
 	w.do(grouped("served", "web"))
 	w.together()
+	w.fillRouterTables()
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

@@ -30,6 +30,7 @@ func (v *View) Verify() error {
 	c.identities()
 	c.instances()
 	c.ports()
+	c.routers()
 	c.securityGroups()
 	c.groups()
 	c.volumes()

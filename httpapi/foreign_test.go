@@ -116,6 +116,11 @@ func (e *estate) furnish() {
 	gift := e.mine(at+"/os-volume-transfer", fmt.Sprintf(`{"transfer":{"volume_id":%q}}`, e.volume("gift")))
 	e.Must(&cluster.AttachVolume{Volume: cluster.VolumeID(e.volume("data")), Attachment: cluster.Attachment{ID: cluster.AttachmentID(data), Instance: in.ID}})
 	e.Must(&cluster.PutMetadefs{Metadefs: cluster.Metadefs{Name: "words", Owner: demo}})
+	e.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "public", Project: e.Projs["admin"], Physical: "wan", External: true}})
+	e.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "public", Project: e.Projs["admin"], Network: "public", CIDR: "203.0.113.0/24",
+		Pools: []cluster.AddressPool{{Start: "203.0.113.2", End: "203.0.113.9"}}}})
+	router := e.mine("/network/v2.0/routers", `{"router":{}}`)
+	floating := e.mine("/network/v2.0/floatingips", `{"floatingip":{"floating_network_id":"public"}}`)
 	closed, rules := cluster.DefaultSecurityGroup(demo)
 	e.things = map[string][]string{
 		"/compute/servers/{server}": {vm}, "/compute/os-volumes_boot/{server}": {vm}, "/compute/os-server-groups/{group}": {group}, "/compute/images/{image}": {string(img)},
@@ -126,6 +131,7 @@ func (e *estate) furnish() {
 		"/compute/os-security-groups/{group}": {string(closed.ID)}, "/compute/os-security-group-rules/{rule}": {string(rules[0].ID)},
 		"/network/security-groups/{id}": {string(closed.ID)}, "/network/security-group-rules/{id}": {string(rules[0].ID)},
 		"/volume/os-volume-transfer/{id}": {gift}, "/volume/volume-transfers/{id}": {gift}, "/volume/attachments/{id}": {data}, "/image/metadefs/namespaces/{namespace}": {"words"},
+		"/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
 }
@@ -210,6 +216,9 @@ var bodies = []struct {
 	{"PUT /networks/{id}", []string{`{"network":{"name":"x"}}`}},
 	{"PUT /subnets/{id}", []string{`{"subnet":{"name":"x"}}`}},
 	{"PUT /ports/{id}", []string{`{"port":{"name":"x"}}`}},
+	{"PUT /routers/{id}", []string{`{"router":{"name":"x"}}`}},
+	{"PUT /floatingips/{id}", []string{`{"floatingip":{"port_id":null}}`}},
+	{"PUT /port_forwardings/{forwarding}", []string{`{"port_forwarding":{"external_port":1}}`}},
 	{"PUT /security-groups/{id}", []string{`{"security_group":{"name":"x"}}`}},
 	{"PUT /os-security-groups/{group}", []string{`{"security_group":{"name":"x","description":"x"}}`}},
 	{"PUT /file", []string{"bytes"}},

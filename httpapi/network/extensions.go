@@ -53,17 +53,19 @@ var extensions = []extension{
 	{"Tag support for resources with standard attribute", "standard-attr-tag", "Tags of networks, subnets, ports and security groups.", "2017-01-01T00:00:00-00:00", []string{}},
 }
 
+var allExtensions = slices.Concat(extensions, l3Extensions)
+
 func (s *server) listExtensions(*http.Request) (any, error) {
-	return map[string]any{"extensions": extensions}, nil
+	return map[string]any{"extensions": allExtensions}, nil
 }
 
 func (s *server) showExtension(r *http.Request) (any, error) {
 	alias := chi.URLParam(r, "alias")
-	i := slices.IndexFunc(extensions, func(e extension) bool { return e.Alias == alias })
+	i := slices.IndexFunc(allExtensions, func(e extension) bool { return e.Alias == alias })
 	if i < 0 {
 		return nil, cluster.Errorf(cluster.NotFound, "Extension with alias %s does not exist", clip(alias))
 	}
-	return map[string]any{"extension": extensions[i]}, nil
+	return map[string]any{"extension": allExtensions[i]}, nil
 }
 
 type agent struct {

@@ -30,7 +30,7 @@ func TestExtensions_AgreeWithWhatIsServed(t *testing.T) {
 		"availability_zone":                {"GET /availability_zones", "", "nova"},
 		"availability_zone_filter":         {"GET /availability_zones?resource=router", "", "availability_zones:[]"},
 		"binding":                          {"PUT " + port, `{"port":{"binding:host_id":"node-1"}}`, "binding:host_id:node-1"},
-		"empty-string-filtering":           {"GET /networks?name=", "", "networks:[]"},
+		"empty-string-filtering":           {"GET /security-groups?name=", "", "security_groups:[]"},
 		"external-net":                     {"PUT " + net, `{"network":{"router:external":"yes"}}`, "router:external:true"},
 		"ip-substring-filtering":           {"GET /ports?fixed_ips=ip_address_substr=.0.", "", "10.0.0.2"},
 		"net-mtu":                          {"GET " + net, "", "mtu:1"},
@@ -48,18 +48,21 @@ func TestExtensions_AgreeWithWhatIsServed(t *testing.T) {
 		"security-group":                   {"GET /security-groups", "", "name:web"},
 		"security-groups-normalized-cidr":  {"GET /security-group-rules", "", "normalized_cidr:"},
 		"security-groups-shared-filtering": {"GET /security-groups?shared=true", "", "security_groups:[]"},
-		"sorting":                          {"GET /networks?sort_key=name&sort_dir=desc&fields=name", "", "[map[name:second] map[name:lan]]"},
+		"sorting":                          {"GET /networks?sort_key=name&sort_dir=desc&fields=name&name=lan&name=second", "", "[map[name:second] map[name:lan]]"},
 		"standard-attr-description":        {"PUT " + net, `{"network":{"description":"d"}}`, "description:d"},
 		"standard-attr-revisions":          {"GET /networks?revision_number=1", "", "networks:[]"},
 		"standard-attr-tag":                {"PUT " + net + "/tags", `{"tags":["` + strings.Repeat("t", 255) + `"]}`, "ttt"},
 		"standard-attr-timestamp":          {"GET /networks?changed_since=2200-01-01T00:00:00Z", "", "networks:[]"},
 		"stateful-security-group":          {"PUT /security-groups/" + group, `{"security_group":{"stateful":false}}`, "stateful:false"},
 	}
+	for alias, p := range l3Proofs(a) {
+		proofs[alias] = proof{p[0], p[1], p[2]}
+	}
 	announced := a.want(200, "GET", "/v2.0/extensions", "demo", "")["extensions"].([]any)
 	if len(announced) != len(proofs) {
 		t.Errorf("%d extensions are announced, and %d are served", len(announced), len(proofs))
 	}
-	covered := []string{"", "extensions", "networks", "subnets", "ports", "routers", "floatingips"} // the last two are empty lists
+	covered := []string{"", "extensions", "networks", "subnets", "ports"}
 	for _, e := range announced {
 		alias := e.(map[string]any)["alias"].(string)
 		p, ok := proofs[alias]

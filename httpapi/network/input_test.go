@@ -245,22 +245,12 @@ func TestDelete_InUse(t *testing.T) {
 func TestPaths_UnknownOnes(t *testing.T) {
 	a := newAPI(t)
 	for _, x := range []struct{ method, path string }{
-		{"POST", "/v2.0/routers"}, {"GET", "/v2.0/floatingips/x"}, {"GET", "/v3"}, {"PATCH", "/v2.0/networks"}, {"GET", "/v2.0/networks/a/b"},
-		{"GET", "/v2.0/extensions/router"},
+		{"POST", "/v2.0/trunks"}, {"GET", "/v2.0/trunks/x"}, {"GET", "/v3"}, {"PATCH", "/v2.0/networks"}, {"GET", "/v2.0/networks/a/b"},
+		{"GET", "/v2.0/extensions/trunk"},
 	} {
 		a.refused(404, "HTTPNotFound", x.method, x.path, "admin", "")
 	}
 	a.want(200, "GET", "/v2.0/extensions/provider", "admin", "")
-}
-
-// Who clears a project away asks for its floating addresses first and its routers last. There are none of either.
-func TestAbsent_ListsAreEmpty(t *testing.T) {
-	a := newAPI(t)
-	for _, name := range []string{"floatingips", "routers"} {
-		if all, ok := a.want(200, "GET", "/v2.0/"+name+"?project_id=x", "demo", "")[name].([]any); !ok || len(all) != 0 {
-			t.Errorf("%s: %v", name, all)
-		}
-	}
 }
 
 // TestAgents_SayWhetherANodeIsAlive looks at the node as Neutron's clients see it, up and down.

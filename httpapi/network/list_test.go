@@ -181,7 +181,7 @@ func TestQuota_LimitsHold(t *testing.T) {
 		a.refused(400, "HTTPBadRequest", "PUT", path, "admin", bad)
 	}
 	got := a.want(200, "PUT", path, "admin", `{"quota":{"network":1,"subnet":1,"port":1,"router":5,"floatingip":7}}`)["quota"].(map[string]any) // as GET shows them
-	if got["network"] != 1.0 || got["port"] != 1.0 || got["router"] != 5.0 || got["floatingip"] != 7.0 || got["subnetpool"] != 0.0 {
+	if got["network"] != 1.0 || got["port"] != 1.0 || got["router"] != 5.0 || got["floatingip"] != 7.0 || got["subnetpool"] != -1.0 {
 		t.Errorf("quota %v", got)
 	}
 	if n := len(a.want(200, "GET", "/v2.0/quotas", "admin", "")["quotas"].([]any)); n != 1 {

@@ -128,4 +128,4 @@ var networkWords = []wording{
 	{"Unable to reconfigure sharing", "InvalidSharedSetting"},
 }
 
-func networkRefusal(err error) error { return worded(err, networkWords) }
+func networkRefusal(err error) error { return worded(l3Refusal(err), networkWords) }

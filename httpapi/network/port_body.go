@@ -72,7 +72,7 @@ func portItem(v *cluster.View, p *cluster.Port, c *rest.Caller) item {
 func binding(v *cluster.View, p *cluster.Port) (host string, active bool) {
 	in, ok := v.Instance(cluster.InstanceID(p.Device))
 	if !ok {
-		return "", false
+		return routerBinding(v, p)
 	}
 	if n, ok := v.Node(in.Node); ok {
 		host = n.Name

@@ -27,7 +27,7 @@ const macConflict = "The mac address"
 
 // portRefusal gives a refusal the name that Neutron has for it.
 func portRefusal(err error) error {
-	for _, names := range [][]wording{groupWords, portWords} {
+	for _, names := range [][]wording{groupWords, portWords, l3Words} {
 		if named := worded(err, names); named != err {
 			return named
 		}
@@ -318,11 +318,11 @@ func (s *server) changePort(r *http.Request, c *rest.Caller, change func(*cluste
 }
 
 func (s *server) deletePort(r *http.Request) (any, error) {
-	return nil, typed(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
+	return nil, typed(l3Refusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
 		p, err := findPort(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return removal{}, err
 		}
 		return removal{cluster.ResourcePort, string(p.ID), p.Revision, &cluster.DeletePort{ID: p.ID}}, nil
-	}), map[cluster.Code]string{cluster.Conflict: "PortInUse"})
+	})), map[cluster.Code]string{cluster.Conflict: "PortInUse"})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// quotaNames are the limits of this service. Those in the second line are of what there is none of: they are kept, and limit nothing.
+// quotaNames are the limits of this service.
 var quotaNames = []cluster.QuotaName{cluster.QuotaNetworks, cluster.QuotaSubnets, cluster.QuotaPorts, cluster.QuotaSecurityGroup, cluster.QuotaSecurityGroupRule,
 	cluster.QuotaSubnetPools, cluster.QuotaRouters, cluster.QuotaFloatingIP, cluster.QuotaRBACPolicies}
 
@@ -54,7 +54,8 @@ func used(v *cluster.View, p cluster.ProjectID, name cluster.QuotaName) int64 {
 	u := v.Usage(p)
 	groups, rules := v.SecurityGroupCount(p)
 	return map[cluster.QuotaName]int64{cluster.QuotaNetworks: u.Networks, cluster.QuotaSubnets: u.Subnets, cluster.QuotaPorts: u.Ports,
-		cluster.QuotaSecurityGroup: groups, cluster.QuotaSecurityGroupRule: rules}[name]
+		cluster.QuotaSecurityGroup: groups, cluster.QuotaSecurityGroupRule: rules,
+		cluster.QuotaRouters: u.Routers, cluster.QuotaFloatingIP: u.FloatingIPs}[name]
 }
 
 func (s *server) listQuotas(r *http.Request) (any, error) {

@@ -44,6 +44,7 @@ func Router(c Config) http.Handler {
 		s.portRoutes(r)
 		s.quotaRoutes(r)
 		s.groupRoutes(r)
+		s.l3Routes(r)
 		r.Get("/extensions", handle(http.StatusOK, s.listExtensions))
 		r.Get("/extensions/{alias}", handle(http.StatusOK, s.showExtension))
 		r.Get("/agents", handle(http.StatusOK, s.listAgents))
@@ -51,9 +52,6 @@ func Router(c Config) http.Handler {
 		r.Put("/agents/{id}", handle(http.StatusOK, s.changeAgent))
 		r.Delete("/agents/{id}", handle(http.StatusNoContent, s.changeAgent))
 		r.Get("/availability_zones", handle(http.StatusOK, s.listZones))
-		for _, absent := range []string{"routers", "floatingips"} { // whoever clears a project away asks for them, and stops at a 404
-			r.Get("/"+absent, handle(http.StatusOK, func(r *http.Request) (any, error) { return s.listNone(r, absent) }))
-		}
 	})
 	return r
 }
@@ -84,17 +82,9 @@ func (s *server) versions(w http.ResponseWriter, r *http.Request) {
 	}}})
 }
 
-// listNone is the list of what there is none of.
-func (s *server) listNone(r *http.Request, name string) (any, error) {
-	if _, _, err := s.reader(r); err != nil {
-		return nil, err
-	}
-	return list(r, name, nil)
-}
-
 func (s *server) resources(w http.ResponseWriter, r *http.Request) {
 	var list []any
-	for _, name := range []string{"network", "subnet", "port", "security-group", "security-group-rule"} {
+	for _, name := range []string{"network", "subnet", "port", "security-group", "security-group-rule", "router", "floatingip"} {
 		list = append(list, map[string]any{
 			"name": name, "collection": name + "s",
 			"links": []rest.Link{{Rel: "self", Href: rest.BaseURL(r) + Path + "/v2.0/" + name + "s"}},

@@ -160,7 +160,7 @@ func (s *server) createSubnets(r *http.Request) (any, error) {
 
 // subnetRefusal gives Neutron's names. What conflicts is a pool with another, or a range with another that came between.
 func subnetRefusal(err error) error {
-	return typed(err, map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
+	return typed(l3Refusal(err), map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
 }
 
 func (s *server) subnetNow(r *http.Request, c *rest.Caller, id string) (any, error) {

@@ -52,6 +52,7 @@ type Config struct {
 type Leader struct {
 	Config
 	retries   retryTracker
+	gateways  gatewayPlanner
 	reclaimed time.Time // when reclaim looked last
 	drained   time.Time // when drain did
 	mirrored  time.Time // when replicas did
@@ -86,6 +87,7 @@ func (l *Leader) Run(ctx context.Context) {
 		for _, duty := range l.Duties {
 			duty(ctx, view, func(what string, do func() error) { l.attempt(ctx, newTask(what), do) })
 		}
+		l.moveRouters(ctx, view)
 		l.withdrawUnclaimed(ctx, view)
 		l.placeWaiting(ctx, view)
 		l.restarts(ctx, view)

@@ -1,0 +1,28 @@
+package cluster
+
+// atomically runs a change of several records. If the change is refused, the state is as it was
+// before. Calls may be nested.
+func (s *State) atomically(change func() *Error) *Error {
+	saved := s.t
+	for _, freeze := range schema.freeze {
+		freeze(&s.t)
+	}
+	err := change()
+	if err != nil {
+		s.t = saved
+		clear(s.pools) // their marks may have passed addresses that are free again
+	}
+	return err
+}
+
+// transactional makes an apply function that may refuse after it has changed the state into one
+// that then changes nothing.
+func transactional[O Op](apply func(*State, O) ([]string, *Error)) func(*State, O) ([]string, *Error) {
+	return func(s *State, o O) (ids []string, err *Error) {
+		err = s.atomically(func() *Error {
+			ids, err = apply(s, o)
+			return err
+		})
+		return ids, err
+	}
+}
