@@ -196,6 +196,7 @@ type host struct {
 	boots int         // how often it was switched on again
 	known int         // boots, when its daemon last ran
 
+	network       Network       // from its daemon's next start on
 	timeoutPerGiB time.Duration // of live migrations, from its daemon's next start on
 
 	source      *Source
@@ -208,7 +209,8 @@ type world struct {
 	*cloud
 	hosts map[cluster.NodeID]*host
 	mu    sync.Mutex
-	cut   bool // between n1 and n2
+	cut   bool              // between n1 and n2
+	ports []cluster.NewPort // of the instance that create makes
 }
 
 // in runs a story in virtual time.
@@ -249,10 +251,12 @@ func (h *host) start() {
 		log = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", h.id[len(h.id)-1:])
 	}
 	h.source = NewSource(h.id, h, h.sim, nil, log)
-	h.destination = NewDestination(DestinationConfig{Node: h.id, Cluster: h, Driver: h.sim, Images: shelf{}, Orders: h, Sockets: h.net, Log: log})
+	h.destination = NewDestination(DestinationConfig{Node: h.id, Cluster: h, Driver: h.sim, Images: shelf{}, Orders: h, Sockets: h.net, Log: log,
+		Network: h.network})
 	loop := New(Config{Node: h.id, Cluster: h, Driver: h.sim, Images: shelf{}, Sources: wire{h.world, h.id}, Store: h.vault, Scratch: h.dir, Log: log,
-		Landings: wire{h.world, h.id}, Arrivals: h.destination, Sockets: h.net, Options: virt.MigrateOptions{PostCopy: true}, TimeoutPerGiB: h.timeoutPerGiB})
-	rec := reconcile.New(reconcile.Config{Node: h.id, Cluster: h, Driver: h.sim, Images: shelf{}, Log: log, Starts: 2,
+		Landings: wire{h.world, h.id}, Arrivals: h.destination, Sockets: h.net, Options: virt.MigrateOptions{PostCopy: true}, TimeoutPerGiB: h.timeoutPerGiB,
+		Network: h.network})
+	rec := reconcile.New(reconcile.Config{Node: h.id, Cluster: h, Driver: h.sim, Images: shelf{}, Log: log, Starts: 2, Network: h.network,
 		Incarnation: strconv.Itoa(h.boots), LastKnown: strconv.Itoa(h.known), Busy: func(id cluster.InstanceID) bool { return loop.Busy(id) || h.destination.Busy(id) }})
 	h.known = h.boots
 	var wg sync.WaitGroup
@@ -278,7 +282,7 @@ func (w *world) create() {
 	w.t.Helper()
 	w.must(&cluster.CreateInstances{
 		Request: "req-1", Project: "p1", User: "u1", Spec: cluster.Spec{Image: tiny, Flavor: small},
-		Items: []cluster.NewInstance{{ID: one, Name: "web", Hostname: "web", Node: n1, Explanation: &cluster.Explanation{Node: n1}}},
+		Items: []cluster.NewInstance{{ID: one, Name: "web", Hostname: "web", Ports: w.ports, Node: n1, Explanation: &cluster.Explanation{Node: n1}}},
 	})
 	w.settle(5 * time.Second)
 	if err := w.hosts[n1].sim.GuestWrite(one, "written on n1"); err != nil {
