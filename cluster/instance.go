@@ -99,6 +99,7 @@ type Spec struct {
 	Boot        BootSource        `json:"boot"`
 	Reservation string            `json:"reservation,omitempty"` // names what was made together: r-xxxxxxxx
 	Files       []InjectedFile    `json:"files,omitempty"`       // only when all nodes have InjectedFileCommands
+	NoDrive     bool              `json:"no_drive,omitempty"`    // see HasConfigDrive; needs NetworkingCommands
 }
 
 // InjectedFile is a file that the guest is asked to write to its own disk.
@@ -113,7 +114,7 @@ type BootSource struct {
 	Ramdisk    ImageID           `json:"ramdisk,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // image properties
 	MinDiskGiB int64             `json:"min_disk_gib,omitempty"`
-	ConfigDrv  bool              `json:"config_drive,omitempty"` // asked for; a drive is always given
+	ConfigDrv  bool              `json:"config_drive,omitempty"` // asked for; see Spec.HasConfigDrive
 	Firmware   Firmware          `json:"firmware,omitempty"`     // see FirmwareCommands
 	Volume     bool              `json:"volume,omitempty"`       // it boots from a volume and has no root disk of its own
 

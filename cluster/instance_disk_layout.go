@@ -199,7 +199,9 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 			volume(a, 0)
 		}
 	}
-	local(ConfigDriveID, GuestDisk{Bus: l.ConfigBus, CDROM: true})
+	if in.Spec.HasConfigDrive() {
+		local(ConfigDriveID, GuestDisk{Bus: l.ConfigBus, CDROM: true})
+	}
 	if r := in.Mode.Rescue; r != nil {
 		local(RescueDiskID, GuestDisk{Bus: r.Bus, CDROM: r.Device == "cdrom" && r.Bus != BusVirtio, BootOrder: 1})
 		if last := len(disks) - 1; r.Device == "" { // It comes first, and shifts the others.

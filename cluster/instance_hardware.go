@@ -90,6 +90,12 @@ func (r *hardwareReader) limit(property, spec string) int64 {
 	return cmp.Or(image, flavor)
 }
 
+// HasConfigDrive reports whether the guest gets a config drive. It does unless its request declined
+// one and its image does not demand one.
+func (s *Spec) HasConfigDrive() bool {
+	return !s.NoDrive || ParseWord(s.Boot.Properties["img_config_drive"]) == "mandatory"
+}
+
 func numberIfAny(values map[string]string, name string) (n int64) {
 	if text, ok := values[name]; ok {
 		n, _ = ParseNumber(text)

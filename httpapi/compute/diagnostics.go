@@ -103,7 +103,7 @@ func (c *call) writeDiagnostics(j *writer, in *cluster.Instance, d *cluster.Diag
 		hypervisor = "kvm"
 	}
 	j.open('{').field("state", d.State).field("driver", "libvirt").field("hypervisor", hypervisor).field("hypervisor_os", "linux")
-	j.fieldNum("uptime", int64(d.Uptime/time.Second)).fieldTruth("config_drive", true)
+	j.fieldNum("uptime", int64(d.Uptime/time.Second)).fieldTruth("config_drive", in.Spec.HasConfigDrive())
 	j.fieldNum("num_cpus", int64(len(d.CPUs))).fieldNum("num_nics", int64(len(d.NICs))).fieldNum("num_disks", int64(len(d.Disks)))
 	j.key("disk_details").open('[')
 	for _, k := range d.Disks {

@@ -56,7 +56,7 @@ func (c *call) createServer() error {
 	}
 	o := &order{call: c, body: &body, want: &body.Server}
 	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule,
-		o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups} {
+		o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (o *order) describe() error {
 	if o.Version < ownDescriptions {
 		o.spec.Description = w.Name
 	}
-	o.spec.Boot.ConfigDrv = bool(w.ConfigDrive)
+	o.spec.Boot.ConfigDrv = w.ConfigDrive != nil && bool(*w.ConfigDrive)
 	if w.AdminPass != nil {
 		o.spec.AdminPass = *w.AdminPass
 	} else {

@@ -60,7 +60,7 @@ type createHow struct {
 	Min         *osapi.OptionalInt `json:"min_count"`
 	Max         *osapi.OptionalInt `json:"max_count"`
 	Reservation osapi.FlexBool     `json:"return_reservation_id"`
-	ConfigDrive osapi.FlexBool     `json:"config_drive"`
+	ConfigDrive *osapi.FlexBool    `json:"config_drive"`
 	DiskConfig  string             `json:"OS-DCF:diskConfig"`
 	AccessIPv4  string             `json:"accessIPv4"`
 	AccessIPv6  string             `json:"accessIPv6"`

@@ -44,6 +44,9 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 	if g.NICs, cards, err = networkCards(in, view, node); err != nil {
 		return g, err
 	}
+	if !in.Spec.HasConfigDrive() {
+		return g, nil
+	}
 	about := metadata(in, view.ZoneOf(node), cards)
 	about.Disks, about.BlockDevices = describeDisks(g.Layout, in, view)
 	if about.RandomSeed, err = randomSeed(in, view.Authority()); err != nil {
@@ -158,6 +161,7 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 	for _, ip := range port.FixedIPs {
 		nic.Addresses = append(nic.Addresses, ip.Address)
 		if a, ok := address(ip, view); ok {
+			a.Method = addressMethod(ip, network, view, card.Addresses)
 			card.Addresses = append(card.Addresses, a)
 		}
 	}

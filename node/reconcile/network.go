@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/configdrive"
 )
 
 // Network builds the host's side of the ports that are attached to a network's switch.
@@ -56,4 +58,22 @@ func (j *job) awaitNetwork(ctx context.Context) error {
 		return fmt.Errorf("prepare the ports of instance %s: %w", j.id, err)
 	}
 	return nil
+}
+
+// addressMethod returns the configdrive.Address.Method of a port's address, given those before it.
+// Addresses on a flat network are static, because its guests may run on a node without a switch.
+func addressMethod(ip cluster.FixedIP, network *cluster.Network, view *cluster.View, before []configdrive.Address) string {
+	subnet, ok := view.Subnet(ip.Subnet)
+	if !ok || !subnet.DHCP || network.Type == cluster.NetworkFlat {
+		return ""
+	}
+	method := "dhcp"
+	if strings.Contains(subnet.CIDR, ":") {
+		method = string(subnet.RAMode) // without router advertisements a guest configures nothing
+	}
+	leased := method == "dhcp" || method == string(cluster.DHCPv6Stateful)
+	if leased && slices.ContainsFunc(before, func(a configdrive.Address) bool { return a.Method == method }) {
+		return "" // a client takes one lease for each NIC
+	}
+	return method
 }

@@ -61,6 +61,10 @@ type Address struct {
 	Gateway string // "": no default route
 	DNS     []string
 	Routes  []Route
+
+	// Method says how the guest obtains the address and the settings: "dhcp", "slaac",
+	// "dhcpv6-stateless" or "dhcpv6-stateful". With "" it configures them statically.
+	Method string
 }
 
 // Route leads to a network through a gateway.

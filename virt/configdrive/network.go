@@ -88,6 +88,13 @@ func subnetData(a Address) (subnet, error) {
 	if p.Addr().Is6() {
 		s.Type, anywhere = "ipv6", netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 	}
+	if a.Method != "" {
+		s.Type += "_" + a.Method
+	}
+	if a.Method == "dhcp" { // As in Nova, the DHCP server says the rest.
+		s.Address, s.Netmask = "", ""
+		return s, nil
+	}
 	if a.Gateway != "" {
 		s.Routes = append(s.Routes, route{Network: anywhere.Addr().String(), Netmask: netmask(anywhere), Gateway: a.Gateway})
 	}

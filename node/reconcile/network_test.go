@@ -1,0 +1,57 @@
+package reconcile
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// A port of a private network has a tap device and no bridge, and its guest is told to use DHCP.
+// A second address, which DHCP cannot give it, is static.
+func TestGuest_OnAPrivateNetworkUsesATapAndDHCP(t *testing.T) {
+	c := newCloud(t)
+	c.must(&cluster.PutNetwork{Network: cluster.Network{ID: "net", Project: "p1", Type: cluster.NetworkVXLAN, MTU: 1450}})
+	c.must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "sub", Project: "p1", Network: "net", CIDR: "10.0.0.0/24", DHCP: true,
+		Pools: []cluster.AddressPool{{Start: "10.0.0.2", End: "10.0.0.9"}}}})
+	c.must(&cluster.PutPort{Port: cluster.Port{ID: "port", Project: "p1", Network: "net", MAC: "fa:00:00:00:00:01",
+		FixedIPs: []cluster.FixedIP{{Subnet: "sub", Address: "10.0.0.2"}, {Subnet: "sub", Address: "10.0.0.3"}}}})
+	c.create(one, here)
+	in := c.instance(one).Clone()
+	in.Ports = []cluster.PortID{"port"}
+	view, _ := c.Latest()
+	g, err := Guest(in, view, here, named{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := g.NICs[0]; n.Tap != spec.TapName("port") || n.Bridge != "" || n.MTU != 1450 || !UsesSwitch(in, view, here) {
+		t.Errorf("its NIC is %+v", n)
+	}
+	told := string(g.ConfigDrive["openstack/latest/network_data.json"])
+	if strings.Count(told, `"ipv4_dhcp"`) != 1 || strings.Contains(told, "10.0.0.2") || !strings.Contains(told, "10.0.0.3") {
+		t.Errorf("the guest is told %s", told)
+	}
+	in.Spec.NoDrive = true
+	if g, err := Guest(in, view, here, named{}); err != nil || g.ConfigDrive != nil {
+		t.Errorf("a guest that declined its config drive has %d files, %v", len(g.ConfigDrive), err)
+	}
+}
+
+// Only virtio NICs have several queues, and only with several vCPUs.
+func TestNICQueues_FollowTheModelAndTheFlavor(t *testing.T) {
+	for _, c := range []struct {
+		model, multiqueue string
+		vcpus             int64
+		want              int
+	}{{"", "true", 4, 4}, {"virtio", "true", 1, 1}, {"e1000", "true", 4, 1}, {"", "false", 4, 1}} {
+		s := cluster.Spec{Flavor: cluster.Flavor{VCPUs: c.vcpus}, Boot: cluster.BootSource{Firmware: cluster.FirmwareBIOS,
+			Properties: map[string]string{"hw_vif_multiqueue_enabled": c.multiqueue}}}
+		if c.model != "" {
+			s.Boot.Properties["hw_vif_model"] = c.model
+		}
+		if got := NICQueues(&s); got != c.want {
+			t.Errorf("%+v has %d queues", c, got)
+		}
+	}
+}
