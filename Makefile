@@ -84,6 +84,10 @@ test-operations: deps build ## run every operation on real guests, with the slow
 	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -args -places '$(PLACES)'
 	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt $(if $(STORY),./e2e/guests ./e2e/ha ./e2e/clients ./e2e/smoke/...) -run '$(STORY)'
 
+.PHONY: test-networks
+test-networks: deps build ## run real guests on private networks, behind routers and floating IPs (root; STORY=regex)
+	@$(LONG) -parallel 1 ./e2e/networks -run '$(STORY)'
+
 .PHONY: test-storage
 test-storage: build ## install Ceph, and run real guests on shared volumes in CephFS (root)
 	@GO='$(GO)' scripts/deps ceph
