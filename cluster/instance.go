@@ -34,6 +34,8 @@ type Instance struct {
 	Replica     *Replica      `json:"replica,omitempty"` // the copy of its disks on another node; nil: none
 
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
+
+	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 }
 
 // Epochs are the epochs of an instance besides its present one.

@@ -241,6 +241,7 @@ func (s *State) bury(in *Instance) {
 	c.Revision, c.Times.Updated, c.Times.Terminated = s.t.meta.Index, now, now
 	c.Deleted, c.Ports, c.Op, c.Mode, c.Replica = true, nil, nil, Mode{}, nil
 	c.Spec.UserData, c.Spec.Files, c.Spec.PublicKey, c.Spec.AdminPass = nil, nil, "", ""
+	c.GuestPassword = ""
 	c.Status = Status{VM: VMDeleted, Fault: in.Status.Fault}
 	s.putDeleted(c)
 }

@@ -48,6 +48,7 @@ func (s *State) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	through := max(in.Epoch, in.Epochs.Given)
 	in.Epoch, in.Epochs.Disk = in.newEpoch(), 0
 	s.protectNext(in, old)
+	in.GuestPassword = ""
 	in.Mode.Rescue = nil // there is nothing to be mended any more
 	in.Generation++
 	in.Status.Task, in.Status.Note, in.Status.Fault = TaskRebuilding, "", nil

@@ -25,6 +25,7 @@ const (
 	KindAttachPort       Kind = 61
 	KindDetachPort       Kind = 62
 	KindStopAwaiting     Kind = 63
+	KindSetGuestPassword Kind = 64
 	KindRecordAction     Kind = 132
 	KindPlaceReplica     Kind = 170
 	KindReportReplica    Kind = 171
@@ -77,6 +78,7 @@ func (instanceTables) commands() []commandDef {
 		op(KindAttachPort, "AttachPort", (*State).attachPort),
 		op(KindDetachPort, "DetachPort", (*State).detachPort),
 		op(KindStopAwaiting, "StopAwaiting", (*State).stopAwaiting),
+		op(KindSetGuestPassword, "SetGuestPassword", (*State).setGuestPassword),
 		op(KindSaveFirmwareState, "SaveFirmwareState", (*State).saveFirmwareState),
 		op(KindRecordAction, "RecordAction", (*State).recordAction),
 		op(KindPlaceReplica, "PlaceReplica", (*State).placeReplica),
