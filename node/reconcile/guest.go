@@ -47,9 +47,8 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 	if !in.Spec.HasConfigDrive() {
 		return g, nil
 	}
-	about := metadata(in, view.ZoneOf(node), cards)
-	about.Disks, about.BlockDevices = describeDisks(g.Layout, in, view)
-	if about.RandomSeed, err = randomSeed(in, view.Authority()); err != nil {
+	about, err := describe(in, view, node, cards)
+	if err != nil {
 		return g, err
 	}
 	g.ConfigDrive, err = configdrive.Files(about)
@@ -162,6 +161,9 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 		nic.Addresses = append(nic.Addresses, ip.Address)
 		if a, ok := address(ip, view); ok {
 			a.Method = addressMethod(ip, network, view, card.Addresses)
+			if node.Switches(port, network) {
+				addServices(&a, ip, view)
+			}
 			card.Addresses = append(card.Addresses, a)
 		}
 	}

@@ -58,7 +58,7 @@ func Files(m Meta) (map[string][]byte, error) {
 		out["openstack"+contentPath(i)] = f.Content
 	}
 	for _, v := range []string{"2009-04-04", latest} {
-		out["ec2/"+v+"/meta-data.json"] = encode(ec2Data(m))
+		out["ec2/"+v+"/meta-data.json"] = encode(EC2(m))
 		if m.UserData != nil {
 			out["ec2/"+v+"/user-data"] = m.UserData
 		}
@@ -150,8 +150,8 @@ func personality(files []File) []map[string]string {
 // contentPath names the i-th injected file. The guest's own path never becomes a name on the drive.
 func contentPath(i int) string { return fmt.Sprintf("/content/%04d", i) }
 
-// ec2Data gives the EC2 view of the metadata that old images read.
-func ec2Data(m Meta) map[string]any {
+// EC2 returns the EC2 view of the metadata, which old images read, as a tree that the caller owns.
+func EC2(m Meta) map[string]any {
 	d := map[string]any{
 		"ami-launch-index": m.LaunchIndex,
 		"hostname":         m.Hostname,

@@ -65,6 +65,10 @@ type Address struct {
 	// Method says how the guest obtains the address and the settings: "dhcp", "slaac",
 	// "dhcpv6-stateless" or "dhcpv6-stateful". With "" it configures them statically.
 	Method string
+
+	// OnLink are IPv4 addresses outside the subnet that the guest reaches without a router. If several
+	// addresses name the same one, only the first gets a route to it.
+	OnLink []string
 }
 
 // Route leads to a network through a gateway.

@@ -50,7 +50,7 @@ func DeviceName(port string) string { return "tap" + port[:min(len(port), device
 
 func networkData(nics []NIC) (network, error) {
 	n := network{Links: []link{}, Networks: []subnet{}, Services: []service{}}
-	told := map[string]bool{}
+	told, routed := map[string]bool{}, map[string]bool{}
 	for _, nic := range nics {
 		l := link{ID: DeviceName(nic.PortID), VIF: nic.PortID, Type: "bridge", MAC: nic.MAC}
 		if nic.MTU > 0 {
@@ -63,6 +63,12 @@ func networkData(nics []NIC) (network, error) {
 				return network{}, fmt.Errorf("port %s: %w", nic.PortID, err)
 			}
 			s.ID, s.Link, s.NetworkID = fmt.Sprintf("network%d", len(n.Networks)), l.ID, nic.NetworkID
+			for _, host := range a.OnLink {
+				if !routed[host] {
+					routed[host] = true
+					s.Routes = append(s.Routes, route{Network: host, Netmask: "255.255.255.255", Gateway: "0.0.0.0"})
+				}
+			}
 			n.Networks = append(n.Networks, s)
 			for _, d := range s.Services {
 				if !told[d.Address] {
