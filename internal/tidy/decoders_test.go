@@ -22,6 +22,8 @@ var decoders = map[string]string{
 	"httpapi/identity.projectInput.UnmarshalJSON": "FuzzInputs",
 	"httpapi/identity.userInput.UnmarshalJSON":    "FuzzInputs",
 	"virt/sim.decodeQCOW2":                        "FuzzDecodeQCOW2",
+	"internal/hostnet/services.parseFrame":        "FuzzFrame",
+	"internal/hostnet/services.parseQuery":        "FuzzQuery",
 	"internal/cli.parsePrefixes":                  "the operator's own settings", "internal/cli.parseBridges": "the operator's own settings", "internal/cli.parseTraits": "the operator's own settings",
 	"cluster.Hash.UnmarshalBinary": "FuzzDecodeEntry", "cluster.parsePools": "addresses that Apply has checked",
 	"cluster.DecodeCommand": "FuzzDecodeEntry", "cluster.DecodeEntry": "FuzzDecodeEntry", "cluster.DecodeResult": "FuzzDecodeResult",
