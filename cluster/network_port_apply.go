@@ -16,6 +16,9 @@ func (s *State) savePort(o *PutPort) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Port %s can be attached to instance %s only through the compute service", p.ID, p.Device)
 	}
+	if err := s.checkBalancerPort(old, &p); err != nil {
+		return nil, err
+	}
 	var err *Error
 	switch {
 	case !exists:
@@ -113,7 +116,7 @@ func (s *State) deletePort(o *DeletePort) ([]string, *Error) {
 	if !ok {
 		return nil, missing("Port", string(o.ID))
 	}
-	if err := s.checkNotServicePort(p); err != nil {
+	if err := firstOf(s.checkNotServicePort(p), s.checkBalancerPort(p, nil)); err != nil {
 		return nil, err
 	}
 	s.dropPort(p)

@@ -224,6 +224,7 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 	s.dropNode(n)
 	s.putRemoval(removal{Node: o.ID, At: s.t.meta.Time})
 	s.moveRoutersOff(o.ID)
+	s.moveBalancersOff(o.ID)
 	s.turnAll()
 	return []string{string(o.ID)}, nil
 }

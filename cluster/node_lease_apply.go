@@ -36,6 +36,7 @@ func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
 	s.putNode(n)
 	s.touchCopies(n.ID)
 	s.moveRoutersOff(n.ID)
+	s.moveBalancersOff(n.ID)
 	ids := []string{string(n.ID)}
 	for _, in := range s.t.restartableOn(o.Node) { // which may be more, when it is confirmed; see doubted
 		s.restart(in, o)

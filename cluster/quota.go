@@ -72,6 +72,7 @@ var DefaultQuota = map[QuotaName]int64{
 	QuotaSecurityGroupRule:  100,
 	QuotaSubnetPools:        Unlimited,
 	QuotaRouters:            10,
+	QuotaLoadBalancers:      50,
 	QuotaFloatingIP:         50,
 	QuotaRBACPolicies:       10,
 	QuotaVolumes:            10,

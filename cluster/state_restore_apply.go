@@ -61,6 +61,7 @@ func (s *State) leaveFormerNodes() {
 		s.dropNode(n)
 		s.putRemoval(removal{Node: n.ID, At: s.t.meta.Time})
 		s.moveRoutersOff(n.ID)
+		s.moveBalancersOff(n.ID)
 	}
 }
 

@@ -88,6 +88,7 @@ func (l *Leader) Run(ctx context.Context) {
 			duty(ctx, view, func(what string, do func() error) { l.attempt(ctx, newTask(what), do) })
 		}
 		l.moveRouters(ctx, view)
+		l.moveBalancers(ctx, view)
 		l.withdrawUnclaimed(ctx, view)
 		l.placeWaiting(ctx, view)
 		l.restarts(ctx, view)
