@@ -44,10 +44,13 @@ func newEstate(t *testing.T) *estate {
 			Go: func(do func(context.Context)) { do(t.Context()) }}),
 		"/network": network.Router(network.Config{Backend: c, Verifier: c}),
 		"/volume":  volume.Router(volume.Config{Backend: c, Verifier: c, Node: c.Node.ID}),
+
+		"/load-balancer": httpapi.LoadBalancerRouter(c, c),
 	}
 	e.handler = httpapi.New(httpapi.Config{Compute: e.routers["/compute"], Image: e.routers["/image"], Network: e.routers["/network"],
-		Volume: e.routers["/volume"], Log: quiet()})
+		Volume: e.routers["/volume"], LoadBalancer: e.routers["/load-balancer"], Log: quiet()})
 	e.furnish()
+	e.furnishLoadBalancer()
 	return e
 }
 
@@ -287,6 +290,8 @@ func (p probe) address(id, project string) string {
 		return "/compute/v2.1" + tail
 	case "/image":
 		return "/image/v2" + tail
+	case "/load-balancer":
+		return "/load-balancer/v2" + tail
 	case "/network":
 		return "/network/v2.0" + tail
 	}

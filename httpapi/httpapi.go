@@ -19,6 +19,8 @@ type Config struct {
 	Cluster  http.Handler // our own, under /cluster
 	Console  http.Handler // websockets and their page, under /console
 
+	LoadBalancer http.Handler // Octavia v2, under /load-balancer
+
 	Metrics http.Handler // /metrics
 	Health  http.Handler // /readyz and /healthz: can the cluster be used through this node? nil: always
 
@@ -45,6 +47,7 @@ func (c Config) mounts() []mount {
 		{"/image", c.Image, service("image", rest.GlanceErrors), "/v2"},
 		{"/network", c.Network, service("network", rest.NeutronErrors), "/v2.0"},
 		{"/volume", c.Volume, service("volume", rest.NovaErrors), "/v3"},
+		{"/load-balancer", c.LoadBalancer, service("load-balancer", rest.OctaviaErrors), "/v2"},
 		{"/cluster", c.Cluster, service("cluster", rest.KeystoneErrors), "/v1"},
 	}
 	served := all[:0]

@@ -145,6 +145,8 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Metrics: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
 		Health:  health{n.state},
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(),
+
+		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens),
 	})
 }
 

@@ -32,7 +32,21 @@ func DefaultCatalog() []Service {
 		{Type: "network", Name: "neutron", Path: "/network"},
 		{Type: "volumev3", Name: "cinderv3", Path: "/volume/v3", PerProject: true},
 		{Type: "block-storage", Name: "cinder", Path: "/volume/v3", PerProject: true},
+		{Type: loadBalancerType, Name: "octavia", Path: "/load-balancer"},
 	}
+}
+
+const loadBalancerType = "load-balancer"
+
+// builtIn returns the built-in services. An administrator may have registered a load balancer
+// service before there was a built-in one, and clients would take the first, so that one replaces it.
+func (s *server) builtIn(view *cluster.View) []Service {
+	for registered := range view.Services() {
+		if registered.Type == loadBalancerType && !registered.Disabled {
+			return slices.DeleteFunc(slices.Clone(s.catalog), func(svc Service) bool { return svc.Type == loadBalancerType })
+		}
+	}
+	return s.catalog
 }
 
 // interfaces are the ways to reach a service; here they are all the same.
@@ -63,7 +77,7 @@ func (s *server) builtInEndpoint(id string) bool {
 // allServices returns the built-in services, and then the registered ones.
 func (s *server) allServices(view *cluster.View) []*cluster.Service {
 	var all []*cluster.Service
-	for _, svc := range s.catalog {
+	for _, svc := range s.builtIn(view) {
 		all = append(all, &cluster.Service{ID: svc.id(), Type: svc.Type, Name: svc.Name})
 	}
 	return slices.AppendSeq(all, view.Services())
@@ -73,7 +87,7 @@ func (s *server) allServices(view *cluster.View) []*cluster.Service {
 // registered ones.
 func (s *server) allEndpoints(r *http.Request, view *cluster.View) []*cluster.Endpoint {
 	var all []*cluster.Endpoint
-	for _, svc := range s.catalog {
+	for _, svc := range s.builtIn(view) {
 		id, url := svc.id(), rest.BaseURL(r)+svc.Path
 		if svc.PerProject {
 			url += "/%(project_id)s"

@@ -102,12 +102,12 @@ func TestEndpointFilters_NarrowOneProjectsCatalog(t *testing.T) {
 		t.Errorf("the catalog is %s", got)
 	}
 	a.grant("PUT", group+"/projects/"+project)
-	if got, all := a.urls(demo), a.urls(admin); len(got) != 7 || len(got["compute"]) != 1 || len(all["compute"]) != 3 {
+	if got, all := a.urls(demo), a.urls(admin); len(got) != 8 || len(got["compute"]) != 1 || len(all["compute"]) != 3 {
 		t.Errorf("the catalogs are %v and %v", got, all)
 	}
 	for path, want := range map[string]int{
-		group + "/endpoints": 6, group + "/projects": 1, "OS-EP-FILTER/endpoints/" + dns + "/projects": 1,
-		"OS-EP-FILTER/projects/" + project + "/endpoints": 7, "OS-EP-FILTER/projects/" + project + "/endpoint_groups": 1,
+		group + "/endpoints": 7, group + "/projects": 1, "OS-EP-FILTER/endpoints/" + dns + "/projects": 1,
+		"OS-EP-FILTER/projects/" + project + "/endpoints": 8, "OS-EP-FILTER/projects/" + project + "/endpoint_groups": 1,
 	} {
 		if got := a.list("/v3/"+path, path[strings.LastIndex(path, "/")+1:], admin); len(got) != want {
 			t.Errorf("%s has %d items, want %d", path, len(got), want)
@@ -191,5 +191,20 @@ func TestCatalogAndDelegation_WaitForOlderNodes(t *testing.T) {
 	}
 	if asked := a.Applied()[before:]; len(asked) > 0 {
 		t.Errorf("%T was proposed", asked[0])
+	}
+}
+
+// A cloud that has registered another load balancer service continues to use it.
+func TestCatalog_PrefersARegisteredLoadBalancerService(t *testing.T) {
+	a := newAPI(t)
+	if got := a.urls(a.demo())["load-balancer"]; len(got) != 3 || got[0] != "http://node-1:8774/load-balancer" {
+		t.Errorf("the built-in endpoints are %v", got)
+	}
+	a.make("endpoint", `"service_id":"`+a.make("service", `"type":"load-balancer"`)+`","interface":"public","url":"http://octavia"`)
+	if got := a.list("/v3/services?type=load-balancer", "services", a.admin()); len(got) != 1 {
+		t.Errorf("the services are %v", got)
+	}
+	if got := fmt.Sprint(a.urls(a.demo())["load-balancer"]); got != "[http://octavia]" {
+		t.Errorf("the endpoints are %s", got)
 	}
 }

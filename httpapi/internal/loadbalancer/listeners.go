@@ -1,0 +1,111 @@
+package loadbalancer
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// Octavia's defaults.
+const (
+	defaultDataTimeoutMillis    = 50_000
+	defaultConnectTimeoutMillis = 5000
+)
+
+var protocols = []string{cluster.BalanceTCP, cluster.BalanceUDP}
+
+var listeners = &kind{
+	title: "Listener", name: "listener",
+	has:    func(_ *call, b *cluster.LoadBalancer, id string) bool { return second(b.Listener(id)) },
+	render: func(t tree, id string) object { return t.listener(first(t.Listener(id))) },
+	all:    func(_ *call, t tree) []object { return renderAll(t.Listeners, t.listener) },
+}
+
+func (t tree) listener(l cluster.BalancerListener) object {
+	return t.common(l.ID, l.BalancerAttributes, t.listenerStatus(l), object{
+		"description": l.Description, "loadbalancers": []object{{"id": t.ID}}, "default_pool_id": orNull(l.Pool),
+		"protocol": l.Protocol, "protocol_port": l.Port, "connection_limit": l.ConnectionLimit, "allowed_cidrs": l.Allowed,
+		"timeout_client_data": l.ClientTimeoutMillis, "timeout_member_data": l.MemberTimeoutMillis,
+		"timeout_member_connect": l.ConnectTimeoutMillis, "timeout_tcp_inspect": 0,
+		"l7policies": []object{}, "insert_headers": object{}, "sni_container_refs": []object{},
+		"default_tls_container_ref": nil, "client_ca_tls_container_ref": nil, "client_crl_container_ref": nil,
+		"client_authentication": "NONE", "tls_ciphers": nil, "tls_versions": nil, "alpn_protocols": nil,
+	})
+}
+
+// readListener reads the attributes that an update can change.
+func readListener(in *input, l *cluster.BalancerListener) {
+	in.common(&l.BalancerAttributes)
+	read(in, "description", &l.Description)
+	read(in, "default_pool_id", &l.Pool)
+	in.number("connection_limit", &l.ConnectionLimit, -1)
+	in.number("timeout_client_data", &l.ClientTimeoutMillis, defaultDataTimeoutMillis)
+	in.number("timeout_member_data", &l.MemberTimeoutMillis, defaultDataTimeoutMillis)
+	in.number("timeout_member_connect", &l.ConnectTimeoutMillis, defaultConnectTimeoutMillis)
+	if read(in, "allowed_cidrs", &l.Allowed) {
+		for i, text := range l.Allowed {
+			p, err := netip.ParsePrefix(text)
+			if a, notAddress := netip.ParseAddr(text); notAddress == nil {
+				p = netip.PrefixFrom(a, a.BitLen())
+			} else if err != nil {
+				in.reject("allowed_cidrs", []byte(text), "Value should be IPv4 or IPv6 CIDR format.")
+			}
+			l.Allowed[i] = p.Masked().String()
+		}
+	}
+	in.refuse("timeout_tcp_inspect", "insert_headers", "l7policies", "default_tls_container_ref", "sni_container_refs",
+		"client_ca_tls_container_ref", "client_crl_container_ref", "client_authentication", "tls_ciphers", "tls_versions",
+		"alpn_protocols", "hsts_max_age", "hsts_include_subdomains", "hsts_preload")
+}
+
+// addListener reads a new listener of b, with its default pool if that is nested, into put.
+func (c *call) addListener(in *input, b *cluster.LoadBalancer, put *cluster.BalancerParts) {
+	l := cluster.BalancerListener{
+		BalancerPart: in.newPart(), ConnectionLimit: -1, ConnectTimeoutMillis: defaultConnectTimeoutMillis,
+		ClientTimeoutMillis: defaultDataTimeoutMillis, MemberTimeoutMillis: defaultDataTimeoutMillis,
+	}
+	in.require("protocol", "protocol_port")
+	in.choice("protocol", &l.Protocol, protocols, "HTTP", "HTTPS", "TERMINATED_HTTPS", "SCTP", "PROMETHEUS")
+	in.number("protocol_port", &l.Port, 0)
+	readListener(in, &l)
+	in.child("default_pool", func(in *input) {
+		if l.Pool != "" {
+			in.fail(invalid("A listener has either default_pool or default_pool_id."))
+		}
+		if in.has("protocol") || in.has("lb_algorithm") {
+			l.Pool = c.addPool(in, b, put)
+			return
+		}
+		// A pool that has only a name refers to one that the request defines elsewhere.
+		var name string
+		read(in, "name", &name)
+		if i := slices.IndexFunc(put.Pools, func(p cluster.BalancerPool) bool { return p.Name == name }); i >= 0 {
+			l.Pool = put.Pools[i].ID
+		} else {
+			in.fail(cluster.Errorf(cluster.Invalid, "Missing details for Pool object: %.64s", name))
+		}
+	})
+	put.Listeners = append(put.Listeners, l)
+}
+
+func createListener(c *call) (object, error) {
+	return listeners.create(c, func(in *input, put *cluster.BalancerParts) (*cluster.LoadBalancer, error) {
+		var id string
+		in.require("loadbalancer_id")
+		read(in, "loadbalancer_id", &id)
+		b, err := balancers.find(c, id)
+		if err == nil {
+			c.addListener(in, b, put)
+		}
+		return b, err
+	})
+}
+
+func updateListener(c *call) (object, error) {
+	return listeners.update(c, func(in *input, b *cluster.LoadBalancer, op *cluster.ChangeLoadBalancer) {
+		l, _ := b.Listener(c.param("id"))
+		readListener(in, &l)
+		op.Put.Listeners = append(op.Put.Listeners, l)
+	})
+}

@@ -1,0 +1,143 @@
+package loadbalancer
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+var members = &kind{
+	title: "Member", name: "member",
+	has: func(c *call, b *cluster.LoadBalancer, id string) bool {
+		m, ok := b.Member(id)
+		return ok && m.Pool == c.param("pool")
+	},
+	render: func(t tree, id string) object { return t.member(first(t.Member(id))) },
+	all: func(c *call, t tree) []object {
+		return renderAll(slices.Collect(t.MembersOf(c.param("pool"))), t.member)
+	},
+}
+
+func (t tree) member(m cluster.BalancerMember) object {
+	return t.common(m.ID, m.BalancerAttributes, t.memberStatus(m), object{
+		"address": m.Address, "protocol_port": m.Port, "subnet_id": orNull(m.Subnet), "weight": m.Weight, "backup": m.Backup,
+		"monitor_address": orNull(m.MonitorAddress), "monitor_port": orNull(m.MonitorPort),
+	})
+}
+
+// readMember reads the attributes that an update can change.
+func readMember(in *input, m *cluster.BalancerMember) {
+	in.common(&m.BalancerAttributes)
+	in.number("weight", &m.Weight, 1)
+	read(in, "backup", &m.Backup)
+	in.address("monitor_address", &m.MonitorAddress)
+	in.number("monitor_port", &m.MonitorPort, 0)
+}
+
+func (c *call) newMember(in *input, b *cluster.LoadBalancer, pool string) cluster.BalancerMember {
+	m := cluster.BalancerMember{BalancerPart: in.newPart(), Pool: pool, Weight: 1}
+	in.require("address", "protocol_port")
+	in.address("address", &m.Address)
+	in.number("protocol_port", &m.Port, 0)
+	in.refuse("request_sriov")
+	readMember(in, &m)
+	if read(in, "subnet_id", &m.Subnet); m.Subnet != "" {
+		in.fail(c.checkMemberSubnet(b, m.Subnet))
+	}
+	return m
+}
+
+// checkMemberSubnet refuses a subnet that the load balancer cannot reach. Octavia would give it a
+// port there, but here it has only the port of its virtual IP. The refusal is a conflict, which
+// Terraform retries while it is still creating the router's interfaces.
+func (c *call) checkMemberSubnet(b *cluster.LoadBalancer, id cluster.SubnetID) error {
+	s, ok := c.usableSubnet(id)
+	if id == b.Subnet {
+		return nil
+	} else if !ok {
+		return missingReference("Subnet", id)
+	}
+	if n, _ := c.view.Network(s.Network); n.ID == b.Network || n.Type != cluster.NetworkVXLAN {
+		return nil // routers outside the cluster may lead to a provider network
+	}
+	for r := range c.view.RoutersOn(s.Network) {
+		if slices.ContainsFunc(r.Interfaces, func(i cluster.RouterInterface) bool { return i.Network == b.Network }) {
+			return nil
+		}
+	}
+	return cluster.Errorf(cluster.Conflict, "No router has interfaces on both subnet %s and the subnet of the virtual IP. "+
+		"Add them, or omit subnet_id if the member is reachable in another way.", id)
+}
+
+func createMember(c *call) (object, error) {
+	if _, err := pools.find(c, c.param("pool")); err != nil {
+		return nil, err
+	}
+	return members.create(c, func(in *input, put *cluster.BalancerParts) (*cluster.LoadBalancer, error) {
+		b, err := pools.find(c, c.param("pool"))
+		if err == nil {
+			put.Members = append(put.Members, c.newMember(in, b, c.param("pool")))
+		}
+		return b, err
+	})
+}
+
+func updateMember(c *call) (object, error) {
+	return members.update(c, func(in *input, b *cluster.LoadBalancer, op *cluster.ChangeLoadBalancer) {
+		m, _ := b.Member(c.param("id"))
+		readMember(in, &m)
+		op.Put.Members = append(op.Put.Members, m)
+	})
+}
+
+// replaceMembers serves the batch update. A member whose address and port are in the list keeps its
+// ID, its health and its connections.
+func replaceMembers(c *call) (object, error) {
+	pool := c.param("pool")
+	if _, err := pools.find(c, pool); err != nil {
+		return nil, err
+	}
+	additive, err := c.flag("additive_only")
+	if err != nil {
+		return nil, err
+	}
+	list, err := body[[]attributes](c, "members")
+	if err != nil {
+		return nil, err
+	}
+	if len(list) > cluster.MaxPoolMembers {
+		return nil, invalid("A pool has at most %d members.", cluster.MaxPoolMembers)
+	}
+	_, err = c.change(func() (cluster.Op, error) {
+		b, err := pools.find(c, pool)
+		if err != nil {
+			return nil, err
+		}
+		op := &cluster.ChangeLoadBalancer{ID: b.ID, Revision: b.Revision}
+		unlisted := slices.Collect(b.MembersOf(pool))
+		for _, a := range list {
+			in := newInput(a)
+			m := c.newMember(in, b, pool)
+			if err := in.done(); err != nil {
+				return nil, err
+			}
+			var old cluster.BalancerMember
+			if i := slices.IndexFunc(unlisted, func(o cluster.BalancerMember) bool { return o.Address == m.Address && o.Port == m.Port }); i >= 0 {
+				old = unlisted[i]
+				unlisted = slices.Delete(unlisted, i, i+1)
+				m.ID, m.Revision, m.Created, m.Updated = old.ID, old.Revision, old.Created, old.Updated
+			}
+			if !reflect.DeepEqual(m, old) {
+				op.Put.Members = append(op.Put.Members, m)
+			}
+		}
+		for _, m := range unlisted {
+			if !additive {
+				op.Remove = append(op.Remove, m.ID)
+			}
+		}
+		return op, nil
+	})
+	return nil, err
+}
