@@ -29,6 +29,7 @@ var decoders = map[string]string{
 	"cluster.DecodeCommand": "FuzzDecodeEntry", "cluster.DecodeEntry": "FuzzDecodeEntry", "cluster.DecodeResult": "FuzzDecodeResult",
 	"cluster.decode": "FuzzDecodeEntry", "cluster.decodeRecord": "FuzzReadState",
 	"raftfsm.decodeFrame":                              "FuzzDecodeFrame",
+	"internal/hostnet/vswitch.decodeConnections":       "FuzzDecodeConnections",
 	"gossip.decodeAdvert":                              "FuzzDecodeAdvert",
 	"httpapi/compute.decodeAction":                     "FuzzAction",
 	"httpapi/compute.parseTime":                        "FuzzParseTime",

@@ -182,6 +182,7 @@ var owners = map[string][]string{
 	"github.com/coder/websocket":          {"httpapi/consoleproxy", "internal/cli", "e2e"},            // the proxy, and our own clients of it
 	"github.com/gophercloud/gophercloud":  {"internal/cli", "internal/cloudconfig", "httpapi", "e2e"}, // a client: ours, and the tests'
 	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
+	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
 	"github.com/miekg/dns":                {"internal/hostnet", "e2e/lab"},

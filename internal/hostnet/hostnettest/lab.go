@@ -130,6 +130,11 @@ func (l *Lab) AddHost() *Host {
 	l.connect("provider", fmt.Sprint("x", n), ns, "eth1")
 	Must(l.t, ns.LinkSetMaster(Link(l.t, ns, "eth1"), l.addBridge(ns, ProviderBridge)))
 	Must(l.t, ns.LinkSetUp(Link(l.t, ns, "eth1")))
+	for _, name := range []string{"outside", fmt.Sprint("u", n), fmt.Sprint("x", n)} {
+		Link(l.t, l.Wire, name) // as in Configure
+	}
+	Link(l.t, ns, "eth1")
+	Link(l.t, ns, ProviderBridge)
 	Must(l.t, ns.Do(func() (err error) {
 		h.Dir, err = netns.OpenDir(filepath.Join(l.path, fmt.Sprint("host", n)))
 		return err
@@ -161,6 +166,7 @@ func (h *Host) Guest(port string, addresses ...netip.Prefix) *netns.Namespace {
 	Must(t, h.Dir.Host().LinkSetNsFd(Link(t, h.Dir.Host(), name), int(ns.Fd())))
 	Must(t, ns.LinkSetName(Link(t, ns, name), "eth0"))
 	Configure(t, ns, "eth0", addresses...)
+	Link(t, h.Dir.Host(), spec.TapName(port)) // as in Configure
 	return ns
 }
 

@@ -65,8 +65,8 @@ func (n *network) applyTracking(ctx context.Context, on bool) error {
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
 	info.AddRtAttr(unix.IFLA_INFO_KIND, nl.NonZeroTerminated("bridge"))
 	data := info.AddRtAttr(unix.IFLA_INFO_DATA, nil)
-	data.AddRtAttr(unix.IFLA_BR_NF_CALL_IPTABLES, flag(on))
-	data.AddRtAttr(unix.IFLA_BR_NF_CALL_IP6TABLES, flag(on))
+	data.AddRtAttr(unix.IFLA_BR_NF_CALL_IPTABLES, boolAttr(on))
+	data.AddRtAttr(unix.IFLA_BR_NF_CALL_IP6TABLES, boolAttr(on))
 	data.AddRtAttr(unix.IFLA_BR_FDB_MAX_LEARNED, nl.Uint32Attr(maxLearnedMACs))
 	// Frames for link-local groups skip the prerouting hook, so the bridge must not learn from them.
 	// The attribute is a value and a mask, in which BR_BOOLOPT_NO_LL_LEARN is bit 0.
@@ -118,9 +118,9 @@ func (n *network) attach(link netlink.Link, mode portMode) error {
 	msg.Index = int32(attrs.Index)
 	req.AddData(msg)
 	info := nl.NewRtAttr(unix.IFLA_PROTINFO|unix.NLA_F_NESTED, nil)
-	info.AddRtAttr(unix.IFLA_BRPORT_LEARNING, flag(mode.learning))
-	info.AddRtAttr(unix.IFLA_BRPORT_UNICAST_FLOOD, flag(mode.learning))
-	info.AddRtAttr(unix.IFLA_BRPORT_MODE, flag(mode.hairpin))
+	info.AddRtAttr(unix.IFLA_BRPORT_LEARNING, boolAttr(mode.learning))
+	info.AddRtAttr(unix.IFLA_BRPORT_UNICAST_FLOOD, boolAttr(mode.learning))
+	info.AddRtAttr(unix.IFLA_BRPORT_MODE, boolAttr(mode.hairpin))
 	if mode.flush {
 		info.AddRtAttr(unix.IFLA_BRPORT_FLUSH, nil)
 	}

@@ -56,9 +56,14 @@ func readFDB(ns *netns.Namespace, uplink netlink.Link) (fdb, error) {
 // wantedFDB returns the entries for those links that exist.
 func (n *network) wantedFDB(want *spec.Network) fdb {
 	f := newFDB()
+	// An entry for the zero address would replace the flood list, and one for the bridge's own address
+	// would cut all guests off from its services.
+	free := func(mac spec.MAC) bool {
+		return f.links[mac] == 0 && mac != spec.MAC{} && mac != spec.ServiceMAC && mac[0]&1 == 0
+	}
 	for i := range want.Ports {
 		p := &want.Ports[i]
-		if have := n.ports[p.LinkName()]; have != nil && !p.Standby && f.links[p.MAC] == 0 {
+		if have := n.ports[p.LinkName()]; have != nil && !p.Standby && free(p.MAC) {
 			f.links[p.MAC] = have.link.Attrs().Index
 		}
 	}
@@ -73,7 +78,7 @@ func (n *network) wantedFDB(want *spec.Network) fdb {
 		}
 	}
 	for _, r := range want.Remote {
-		if f.links[r.MAC] == 0 && reachable(r.Host) {
+		if free(r.MAC) && reachable(r.Host) {
 			f.links[r.MAC], f.remote[r.MAC] = n.uplink.Attrs().Index, r.Host
 		}
 	}

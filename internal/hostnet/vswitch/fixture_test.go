@@ -1,10 +1,12 @@
 package vswitch_test
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
@@ -97,6 +99,7 @@ func (n *tenant) device(host *ht.Host, number int, distributed bool) *placedPort
 	ht.Must(n.t, err)
 	p.ns = ns
 	ht.Configure(n.t, ns, spec.PeerName(p.ID), prefixes(number)...)
+	ht.Link(n.t, n.namespace(host), p.LinkName()) // the bridge sees the carrier at once
 	return p
 }
 
@@ -135,4 +138,20 @@ func (n *tenant) namespace(host *ht.Host) *netns.Namespace {
 	ns, err := host.Dir.Get(spec.NetworkPrefix + n.id)
 	ht.Must(n.t, err)
 	return ns
+}
+
+// cancelled returns a context with which nft cannot start.
+func cancelled() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+func eventually(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for end := time.Now().Add(ht.Timeout); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
 }

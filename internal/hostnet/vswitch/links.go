@@ -163,6 +163,13 @@ func setUp(ns *netns.Namespace, link netlink.Link, up bool) error {
 	return nil
 }
 
+// syncCarrier makes the kernel act on a change of a link's carrier, which it otherwise does in the
+// background. Recent kernels do so when the link is read.
+func syncCarrier(ns *netns.Namespace, link netlink.Link) error {
+	_, err := ns.LinkByIndex(link.Attrs().Index)
+	return err
+}
+
 // disableIPv6 keeps the host from giving a link an address and from sending on it.
 func disableIPv6(host *netns.Namespace, link netlink.Link) error {
 	err := host.Sysctl("ipv6/conf/" + link.Attrs().Name + "/disable_ipv6=1")
@@ -172,7 +179,7 @@ func disableIPv6(host *netns.Namespace, link netlink.Link) error {
 	return err
 }
 
-func flag(on bool) []byte {
+func boolAttr(on bool) []byte {
 	if on {
 		return []byte{1}
 	}

@@ -72,7 +72,7 @@ func (n *network) apply(ctx context.Context, want *spec.Network, members []netip
 	if err := n.applyRules(ctx, want, members); err != nil {
 		return err
 	}
-	trackingErr := n.applyTracking(ctx, needsTracking(want))
+	trackingErr := errors.Join(n.applyTracking(ctx, needsTracking(want)), n.deleteStaleConnections(want))
 	uplinkErr := n.applyUplink(want)
 	_, portsErr := n.applyPorts(want)
 	if err := errors.Join(trackingErr, uplinkErr, portsErr, n.applyFDB(want), n.deleteOldPorts(want)); err != nil {

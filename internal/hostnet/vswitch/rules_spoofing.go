@@ -66,7 +66,9 @@ func (r *renderer) antiSpoofing(p *spec.Port) string {
 func securedIPv4(c *chain) {
 	c.add("ip protocol != udp ip protocol != icmp accept")
 	c.add("%s accept", ipv4.laterFragment)
-	c.add("ether type ip udp sport != 67 udp dport != 68 accept")
+	// These are two rules because nft 1.0.6 merges "!=" on adjacent fields into one comparison.
+	c.add("udp sport 67 drop")
+	c.add("udp dport != 68 accept")
 	c.add("icmp type != redirect icmp type != router-advertisement accept")
 	c.add("drop")
 }
@@ -76,7 +78,8 @@ func securedIPv4(c *chain) {
 func (r *renderer) securedIPv6(c *chain) {
 	c.add("meta l4proto != udp meta l4proto != ipv6-icmp accept")
 	c.add("ether type ip6 %s accept", ipv6.laterFragment)
-	c.add("ether type ip6 udp sport != 547 udp dport != 546 accept")
+	c.add("udp sport 547 drop")
+	c.add("udp dport != 546 accept")
 	c.add("icmpv6 type != nd-router-advert icmpv6 type != nd-redirect goto %s", r.routerAnswers())
 	c.add("drop")
 }

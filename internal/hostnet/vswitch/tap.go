@@ -34,7 +34,7 @@ func (n *network) applyGuest(id string, have *port, veth netlink.Link, want port
 	if err := errors.Join(limit(n.ns, have.link, want.in), limit(n.host, veth, want.out)); err != nil {
 		return want, err
 	}
-	return want, errors.Join(setUp(n.host, veth, true), setUp(n.host, tap, true))
+	return want, errors.Join(setUp(n.host, veth, true), setUp(n.host, tap, true), syncCarrier(n.ns, have.link))
 }
 
 func isMultiQueue(tap *netlink.Tuntap) bool { return tap.Flags&netlink.TUNTAP_MULTI_QUEUE != 0 }

@@ -165,7 +165,7 @@ func (n *network) ensureFlat(want *spec.Network) error {
 			return fmt.Errorf("add %s to provider bridge %s: %w", name, bridge.Name, err)
 		}
 	}
-	return setUp(n.host, peer, true)
+	return errors.Join(setUp(n.ns, n.uplink, true), setUp(n.host, peer, true), syncCarrier(n.host, peer), syncCarrier(n.ns, n.uplink))
 }
 
 func (n *network) joinProvider(link netlink.Link, bridge *netlink.Bridge) error {
