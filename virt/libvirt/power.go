@@ -50,6 +50,10 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 		}
 		err := tell(ctx, d.rpc, "create domain", create)
 		if isHeld(err) {
+			// An earlier start may still be at work, for example while swtpm makes its keys.
+			if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
+				return errors.Join(err, lookErr)
+			}
 			if err = d.redefine(ctx, dom); err == nil {
 				err = tell(ctx, d.rpc, "create domain", create)
 			}
