@@ -158,7 +158,8 @@ empty() {
 leftovers() {
 	find $data/instances $data/volumes -mindepth 1
 	find $shared -type f -size +4k
-	pgrep -a 'qemu-system|swtpm'
+	pgrep -a qemu-system
+	pgrep -a swtpm
 }
 
 # denials prints what AppArmor has denied. A journal without any of its messages proves nothing.
