@@ -45,7 +45,7 @@ func (f *migrationAttempt) progress(p cluster.MoveProgress) {
 	}
 }
 
-// tell passes progress on to the user, and gives a migration up that stands still or takes too long.
+// tell passes progress on to the user, and aborts a migration that makes no progress or takes too long.
 func (f *migrationAttempt) tell(ctx context.Context) {
 	f.mu.Lock()
 	p, moved := f.latest, f.moved

@@ -40,7 +40,7 @@ func newShare(dataDir, dir, clusterID string) (*share, error) {
 	return &share{dir: dir, cluster: clusterID, dataDir: dataDir}, nil
 }
 
-// markIfNew marks a directory that nobody had yet. One that this node has seen before is never marked anew: what is missing then is the
+// markIfNew marks a directory that nobody had yet. One that this node has seen before is never marked again: what is missing then is the
 // file system. One of another cluster stays as it is, and is not used.
 func (s *share) markIfNew() error {
 	if s.dir == "" || s.seen() {

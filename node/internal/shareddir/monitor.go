@@ -155,7 +155,7 @@ func (m *Monitor) publish(id string, trouble error) {
 
 // watch runs f, which uses the file system, and publishes that the directory hangs if f takes too
 // long. It goes on waiting then, because another attempt would only block another thread. But once
-// the directory is unmounted or mounted anew, f may never return, and is abandoned.
+// the directory is unmounted or mounted again, f may never return, and is abandoned.
 func (m *Monitor) watch(ctx context.Context, f func() error) error {
 	mounts := m.cfg.Store.ShareMounts()
 	done := make(chan error, 1)
