@@ -1,0 +1,76 @@
+package hostnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// Open opens a directory of namespaces if this machine can run networks in them. Otherwise the
+// error says what it lacks.
+func Open(ctx context.Context, path string) (*netns.Dir, error) {
+	if os.Geteuid() != 0 {
+		return nil, errors.New("the daemon does not run as root")
+	}
+	if _, err := exec.LookPath("nft"); err != nil {
+		return nil, errors.New("the program nft is missing: install the package nftables")
+	}
+	dir, err := netns.OpenDir(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := probe(ctx, dir); err != nil {
+		dir.Close()
+		return nil, err
+	}
+	return dir, nil
+}
+
+// probe builds the kernel objects that every network needs, in a namespace of its own.
+func probe(ctx context.Context, dir *netns.Dir) (err error) {
+	name := fmt.Sprintf("kn-probe-%d", os.Getpid())
+	if err := dir.Remove(name); err != nil {
+		return err
+	}
+	ns, err := dir.Ensure(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Remove(name)) }()
+	links := []netlink.Link{
+		&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "bridge"}},
+		&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "veth"}, PeerName: "peer"},
+		&netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "vxlan"}, VxlanId: 1, Port: spec.TunnelPort},
+	}
+	for _, link := range links {
+		if err := ns.LinkAdd(link); err != nil {
+			return fmt.Errorf("the kernel cannot create a %s device: %w", link.Type(), err)
+		}
+	}
+	_, err = ns.Nft(ctx, "table bridge probe { chain c { type filter hook forward priority 0; }; }")
+	return err
+}
+
+// MTUOf returns the MTU of the interface that has an address. It returns 0 if none has it, or only
+// the loopback interface, which says nothing about the path to other hosts.
+func MTUOf(address netip.Addr) int {
+	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	for _, a := range addresses {
+		if !a.IP.Equal(address.AsSlice()) {
+			continue
+		}
+		if link, err := netlink.LinkByIndex(a.LinkIndex); err == nil && link.Attrs().Flags&net.FlagLoopback == 0 {
+			return link.Attrs().MTU
+		}
+	}
+	return 0
+}

@@ -1,0 +1,17 @@
+// Package hostnet builds a host's networks, routers and load balancers in the Linux kernel.
+//
+// A Host is told what the machine should have, as values of package spec, and drives the packages
+// below this one:
+//
+//   - vswitch builds each network's namespace, with its bridge, uplink, ports and security groups.
+//   - fence announces the external addresses that the host holds, and silences former holders.
+//   - services answers the guests' DHCP, DNS and metadata requests and advertises routers.
+//   - routing builds each router's namespace, with its routes and address translation.
+//   - balancer builds each load balancer's namespace, and checks the health of its members.
+//
+// None of them knows the replicated state. What they build outlives the daemon, and a new daemon
+// adopts it. docs/design/networking.md explains the design.
+//
+// The methods of Host are safe for concurrent use. The tests of the packages below need root, and
+// send packets only between namespaces that they made.
+package hostnet

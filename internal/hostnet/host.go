@@ -1,0 +1,181 @@
+package hostnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kilonova/kilonova/internal/hostnet/fence"
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/routing"
+	"github.com/kilonova/kilonova/internal/hostnet/services"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
+)
+
+// syncTimeout bounds one Sync. What it did not reach counts as failed and is retried.
+const syncTimeout = 5 * time.Minute
+
+// Config is the configuration of a Host.
+type Config struct {
+	Dir        *netns.Dir // the Host closes it
+	Tunnel     netip.Addr // the host's address for VXLAN
+	GuestVeths bool       // guests are namespaces on veths, not virtual machines on taps
+	Log        *slog.Logger
+
+	Metadata   func(port string) http.Handler
+	Names      services.Names
+	Forwarders func() []netip.AddrPort
+
+	// Confirm tells from a current view whether this host holds a port, and that view's index.
+	Confirm func(ctx context.Context, network, port string) (epoch uint64, held bool, err error)
+
+	// UplinksChanged is called when DeadUplinks may have another answer.
+	UplinksChanged func()
+}
+
+// Host is the networking of one machine. Create it with New.
+type Host struct {
+	dir       *netns.Dir
+	switches  *vswitch.Switches
+	routing   *routing.Routers
+	networks  *resources[spec.Network]
+	routers   *resources[spec.Router]
+	balancers *resources[spec.Balancer]
+
+	mu    sync.Mutex // makes a plan and its index one step
+	index uint64
+
+	syncing chan struct{} // holds a value during Sync
+	epoch   atomic.Uint64 // the index of the plan that Sync applies
+}
+
+// New returns a Host. It changes nothing in the kernel until Sync.
+func New(c Config) *Host {
+	h := &Host{dir: c.Dir, syncing: make(chan struct{}, 1)}
+	h.switches = vswitch.New(vswitch.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths})
+	h.routing = routing.New(routing.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, Changed: c.UplinksChanged})
+	h.networks = newResources[spec.Network]("network", spec.NetworkPrefix,
+		h.switches,
+		fence.New(fence.Config{Dir: c.Dir, Log: c.Log, Epoch: h.epoch.Load, Confirm: c.Confirm}),
+		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forwarders: c.Forwarders}),
+	)
+	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
+	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix)
+	return h
+}
+
+// Set records changes of what the host should have, as planned from the view at a log index.
+func (h *Host) Set(changes spec.Changes, index uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.index = index
+	h.networks.set(changes.Networks)
+	h.routers.set(changes.Routers)
+	h.balancers.set(changes.Balancers)
+}
+
+// Sync makes the kernel match all that was set before the call. It fails only if ctx ends while it
+// waits for another Sync. Problems tells which resources could not be built.
+func (h *Host) Sync(ctx context.Context) error {
+	select {
+	case h.syncing <- struct{}{}:
+		defer func() { <-h.syncing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	h.mu.Lock()
+	networks, routers, balancers := h.networks.take(), h.routers.take(), h.balancers.take()
+	h.epoch.Store(h.index)
+	h.mu.Unlock()
+	// The batch holds the changes of other callers too, so one caller must not cancel it.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncTimeout)
+	defer cancel()
+	h.networks.apply(ctx, networks) // first, because the switches create the links of the others
+	h.routers.apply(ctx, routers)
+	h.balancers.apply(ctx, balancers)
+	h.networks.remove(ctx, networks)
+	h.routers.remove(ctx, routers)
+	h.balancers.remove(ctx, balancers)
+	return nil
+}
+
+// Recheck has the next Sync retry what failed, and compare up to count further resources of each
+// kind with the kernel, so that all get their turn.
+func (h *Host) Recheck(count int) {
+	h.networks.recheck(count)
+	h.routers.recheck(count)
+	h.balancers.recheck(count)
+}
+
+// RemoveLeftovers removes what a former daemon built and the plan does not have. Call it only after
+// a whole plan was set, and not concurrently with Set.
+func (h *Host) RemoveLeftovers(ctx context.Context) error {
+	err := errors.Join(scheduleAll(h.dir, h.networks), scheduleAll(h.dir, h.routers), scheduleAll(h.dir, h.balancers), h.Sync(ctx))
+	tokens := map[string]bool{}
+	for _, n := range h.networks.all() {
+		tokens[spec.Token(n.ID)] = true
+		for _, p := range n.Ports {
+			tokens[spec.Token(p.ID)] = true
+		}
+	}
+	return errors.Join(err, h.switches.PruneHostLinks(func(token string) bool { return tokens[token] }))
+}
+
+func scheduleAll[T any](dir *netns.Dir, r *resources[T]) error {
+	ids, err := dir.List(r.prefix)
+	r.schedule(ids...)
+	return err
+}
+
+// Network returns the plan of a network, or nil, and why the last Sync could not build it.
+func (h *Host) Network(id string) (*spec.Network, error) { return h.networks.get(id) }
+
+// Problems describes the resources that the last Sync could not build or remove, in a stable order.
+func (h *Host) Problems() []string {
+	return slices.Concat(describe(h.networks), describe(h.routers), describe(h.balancers))
+}
+
+func describe[T any](r *resources[T]) []string {
+	var problems []string
+	failed := r.failures()
+	for _, id := range slices.Sorted(maps.Keys(failed)) {
+		problems = append(problems, fmt.Sprintf("%s %s could not be set up: %v", r.kind, id, failed[id]))
+	}
+	return problems
+}
+
+// AllowTunnelsFrom makes the host accept VXLAN packets only from the given addresses.
+func (h *Host) AllowTunnelsFrom(ctx context.Context, members []netip.Addr) error {
+	return h.switches.Protect(ctx, members)
+}
+
+// DeadUplinks returns the routers whose gateway port is here and whose upstream router is silent.
+func (h *Host) DeadUplinks() []string { return h.routing.DeadUplinks() }
+
+// Connections exports the tracked connections of some addresses of a network.
+func (h *Host) Connections(network string, addresses []netip.Addr) ([]byte, error) {
+	return h.switches.Connections(network, addresses)
+}
+
+// AddConnections imports what Connections returned on another host.
+func (h *Host) AddConnections(network string, data []byte) error {
+	return h.switches.AddConnections(network, data)
+}
+
+// Close stops the services and probes. The kernel keeps forwarding.
+func (h *Host) Close() {
+	h.syncing <- struct{}{} // waits for a Sync, and admits no other
+	h.balancers.close()
+	h.routers.close()
+	h.networks.close()
+	h.dir.Close()
+}
