@@ -1,0 +1,215 @@
+package network
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+const (
+	// tick is how often the loop retries what failed.
+	tick = 2 * time.Second
+
+	// Every recheckEvery, the loop compares recheckCount resources of each kind with the kernel, and
+	// restores the host's tunnel filter.
+	recheckEvery = 30 * time.Second
+	recheckCount = 10
+)
+
+// Cluster is the replicated state as a Loop uses it.
+type Cluster interface {
+	// Latest returns the newest view and a channel that is closed when there is a newer one.
+	Latest() (*cluster.View, <-chan struct{})
+
+	// Read returns a view that holds everything acknowledged before the call.
+	Read(ctx context.Context) (*cluster.View, error)
+
+	Propose(ctx context.Context, c cluster.Command) (cluster.Result, error)
+}
+
+// Config is the configuration of a Loop.
+type Config struct {
+	Node    cluster.NodeID
+	Cluster Cluster
+	Log     *slog.Logger
+
+	Dir        *netns.Dir // from hostnet.Open; the Loop closes it
+	Tunnel     netip.Addr
+	GuestVeths bool // see hostnet.Config
+	Metadata   func(port string) http.Handler
+	Forwarders func() []netip.AddrPort // the DNS servers that guests' queries are forwarded to
+
+	// Changed is called when Facts may have another answer. It must not block.
+	Changed func()
+}
+
+// Loop keeps the kernel in line with the state. Create it with New.
+type Loop struct {
+	Config
+	host    *hostnet.Host
+	current chan struct{} // closed when the first current view was applied
+
+	mu      sync.Mutex
+	planner *Planner
+
+	filterMu sync.Mutex
+	members  []netip.Addr // that the tunnel filter admits
+	filter   error        // why it could not be set
+
+	problems []string // the last that Run logged
+}
+
+// New returns a Loop.
+func New(c Config) *Loop {
+	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node)}
+	l.host = hostnet.New(hostnet.Config{
+		Dir: c.Dir, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
+		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed,
+	})
+	return l
+}
+
+// Close stops the services for guests. Call it after Run has returned.
+func (l *Loop) Close() { l.host.Close() }
+
+// Run follows the state until ctx ends.
+func (l *Loop) Run(ctx context.Context) {
+	if !l.start(ctx) {
+		return
+	}
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	rechecked := time.Now()
+	for {
+		_, changed := l.Cluster.Latest()
+		if l.sync(ctx) != nil {
+			return
+		}
+		l.report()
+		select {
+		case <-changed:
+		case <-ticker.C:
+			if time.Since(rechecked) < recheckEvery {
+				l.host.Recheck(0)
+				continue
+			}
+			rechecked = time.Now()
+			l.host.Recheck(recheckCount)
+			l.filterTunnels(ctx, true)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// start waits for a current view, applies it, and removes what a former daemon left.
+func (l *Loop) start(ctx context.Context) bool {
+	for {
+		if _, err := l.Cluster.Read(ctx); err == nil {
+			break
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	l.plan()
+	l.filterTunnels(ctx, false)
+	if err := l.host.RemoveLeftovers(ctx); err != nil && ctx.Err() == nil {
+		l.Log.Warn("failed to remove unused network devices, they stay until the next restart", "err", err)
+	}
+	close(l.current)
+	return true
+}
+
+// plan brings the plan up to the latest view.
+func (l *Loop) plan() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	view, _ := l.Cluster.Latest()
+	l.host.Set(l.planner.Update(view), view.Index())
+}
+
+// sync makes the kernel match the latest view.
+func (l *Loop) sync(ctx context.Context) error {
+	l.plan()
+	l.filterTunnels(ctx, false)
+	return l.host.Sync(ctx)
+}
+
+// filterTunnels admits VXLAN packets from the cluster's nodes only. A host that has never had a
+// network of ours gets no filter. Unless restore is set, an unchanged filter is left alone.
+func (l *Loop) filterTunnels(ctx context.Context, restore bool) {
+	l.filterMu.Lock()
+	defer l.filterMu.Unlock()
+	l.mu.Lock()
+	members, used := l.planner.members, len(l.planner.networks) > 0
+	l.mu.Unlock()
+	if !used && l.members == nil || !restore && slices.Equal(members, l.members) {
+		return
+	}
+	l.members, l.filter = members, l.host.AllowTunnelsFrom(context.WithoutCancel(ctx), members)
+}
+
+// report logs new problems and has the node's record updated.
+func (l *Loop) report() {
+	problems := l.allProblems()
+	if slices.Equal(problems, l.problems) {
+		return
+	}
+	for _, problem := range problems {
+		if !slices.Contains(l.problems, problem) {
+			l.Log.Warn("failed to configure networking, will retry", "err", problem)
+		}
+	}
+	l.problems = problems
+	l.Changed()
+}
+
+func (l *Loop) allProblems() []string {
+	problems := l.host.Problems()
+	l.filterMu.Lock()
+	defer l.filterMu.Unlock()
+	if l.filter != nil {
+		problems = append(problems, "the filter for VXLAN packets could not be set up: "+l.filter.Error())
+	}
+	return problems
+}
+
+// Facts returns what the node should report about its networking.
+func (l *Loop) Facts() cluster.HostNetwork {
+	facts := cluster.HostNetwork{Ready: true, MTU: hostnet.MTUOf(l.Tunnel), Problems: l.allProblems()}
+	view, _ := l.Cluster.Latest()
+	for _, id := range l.host.DeadUplinks() {
+		if r, ok := view.Router(cluster.RouterID(id)); ok && r.Gateway.Network != "" {
+			facts.DeadUplinks = append(facts.DeadUplinks, r.Gateway.Network)
+		}
+	}
+	slices.Sort(facts.DeadUplinks)
+	facts.DeadUplinks = slices.Compact(facts.DeadUplinks)
+	return facts
+}
+
+// confirm tells from a current view whether this host holds a port on a provider network.
+func (l *Loop) confirm(ctx context.Context, network, port string) (epoch uint64, held bool, err error) {
+	if _, err := l.Cluster.Read(ctx); err != nil {
+		return 0, false, err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	view, _ := l.Cluster.Latest()
+	l.host.Set(l.planner.Update(view), view.Index())
+	plan := l.planner.networks[cluster.NetworkID(network)]
+	held = plan != nil && slices.ContainsFunc(plan.Ports, func(p spec.Port) bool { return p.ID == port && !p.Standby })
+	return view.Index(), held, nil
+}

@@ -1,0 +1,220 @@
+package network
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// Planner derives what one host should have from successive views. Create it with NewPlanner.
+type Planner struct {
+	self cluster.NodeID
+
+	planned bool
+	index   uint64                    // of the last view
+	nodes   map[cluster.NodeID]string // what plans use of each node; see describeNode
+	members []netip.Addr              // the sorted tunnel addresses of all nodes; replaced, never changed
+
+	handovers map[cluster.InstanceID]handover
+	touched   set[cluster.NetworkID] // to plan again, whatever the feeds say
+
+	networks  map[cluster.NetworkID]*spec.Network
+	groups    map[cluster.NetworkID]set[cluster.SecurityGroupID] // that the networks' rules depend on
+	routers   map[cluster.RouterID]*routerPlan
+	balancers map[cluster.NetworkID]map[string]*spec.Balancer
+}
+
+type set[K comparable] map[K]bool
+
+// NewPlanner returns a Planner for a node.
+func NewPlanner(self cluster.NodeID) *Planner {
+	return &Planner{
+		self: self, nodes: map[cluster.NodeID]string{}, handovers: map[cluster.InstanceID]handover{},
+		touched: set[cluster.NetworkID]{}, networks: map[cluster.NetworkID]*spec.Network{},
+		groups: map[cluster.NetworkID]set[cluster.SecurityGroupID]{}, routers: map[cluster.RouterID]*routerPlan{},
+		balancers: map[cluster.NetworkID]map[string]*spec.Balancer{},
+	}
+}
+
+// Update plans for a view that is not older than the last one, and returns what differs from the
+// last plan. The first call returns everything.
+func (p *Planner) Update(view *cluster.View) spec.Changes {
+	networks, routers := p.changed(view)
+	p.planned, p.index = true, view.Index()
+	changes := spec.Changes{}
+	if len(networks) == 0 && len(routers) == 0 {
+		return changes
+	}
+	p.forgetHandovers(view)
+	t := newTopology(view, p.self, p.handovers)
+	for id := range routers {
+		if r, ok := view.Router(id); ok && t.isPrivate(r.Gateway.Network) {
+			networks[r.Gateway.Network] = true // its ports there are on its gateway node
+		}
+	}
+	for id := range networks {
+		for r := range view.RoutersOn(id) {
+			routers[r.ID] = true
+		}
+	}
+	for id := range routers {
+		p.updateRouter(t, id, networks, &changes)
+	}
+	for id := range networks {
+		p.updateNetwork(t, id, &changes)
+		p.updateBalancers(t, id, &changes)
+	}
+	return changes
+}
+
+// changed returns the networks and routers that may differ from the last view.
+func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[cluster.RouterID]) {
+	networks, routers := p.touched, set[cluster.RouterID]{}
+	p.touched = set[cluster.NetworkID]{}
+	networkIDs, networksKnown := view.NetworksChanged(p.index)
+	routerIDs, routersKnown := view.RoutersChanged(p.index)
+	groupIDs, groupsKnown := view.SecurityGroupsChanged(p.index)
+	if p.nodesChanged(view) || !p.planned || !networksKnown || !routersKnown || !groupsKnown {
+		for n := range view.Networks() {
+			networks[n.ID] = true
+		}
+		for r := range view.Routers() {
+			routers[r.ID] = true
+		}
+		networkIDs, routerIDs, groupIDs = maps.Keys(p.networks), maps.Keys(p.routers), slices.Values([]cluster.SecurityGroupID{})
+	}
+	for id := range networkIDs {
+		networks[id] = true
+	}
+	for id := range routerIDs {
+		routers[id] = true
+	}
+	for group := range groupIDs {
+		for id, needs := range p.groups {
+			if needs[group] {
+				networks[id] = true
+			}
+		}
+	}
+	return networks, routers
+}
+
+// nodesChanged reports whether a node came, went, or changed in a way that plans depend on.
+func (p *Planner) nodesChanged(view *cluster.View) bool {
+	var ids []cluster.NodeID
+	if recent, known := view.NodesChanged(p.index); known && p.planned {
+		ids = slices.Collect(recent)
+	} else {
+		ids = slices.Collect(maps.Keys(p.nodes))
+		for n := range view.Nodes() {
+			ids = append(ids, n.ID)
+		}
+	}
+	changed := false
+	for _, id := range ids {
+		if n, ok := view.Node(id); !ok {
+			changed = changed || p.nodes[id] != ""
+			delete(p.nodes, id)
+		} else if text := describeNode(n); text != p.nodes[id] {
+			changed, p.nodes[id] = true, text
+		}
+	}
+	if changed {
+		p.members = nil
+		for n := range view.Nodes() {
+			p.members = append(p.members, parseAddress(n.Address))
+		}
+		slices.SortFunc(p.members, netip.Addr.Compare)
+	}
+	return changed
+}
+
+func describeNode(n *cluster.Node) string {
+	return fmt.Sprint(n.Address, n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges)
+}
+
+// updateRouter plans one router, and adds the networks that follow from it to networks.
+func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cluster.NetworkID], changes *spec.Changes) {
+	var plan *routerPlan
+	if r, ok := t.view.Router(id); ok {
+		plan = t.planRouter(r)
+		for _, i := range r.Interfaces {
+			networks[i.Network] = true // the hosts of a router have all of its networks
+		}
+	}
+	old := p.routers[id]
+	if reflect.DeepEqual(old, plan) {
+		return
+	}
+	// An external network can have the ports of hundreds of routers, so it is planned again only if
+	// this router's ports there changed.
+	if old == nil || plan == nil || old.external != plan.external || !reflect.DeepEqual(old.externalPorts, plan.externalPorts) {
+		for _, each := range []*routerPlan{old, plan} {
+			if each != nil && len(each.externalPorts) > 0 {
+				networks[each.external] = true
+			}
+		}
+	}
+	if plan == nil {
+		delete(p.routers, id)
+		changes.SetRouter(string(id), nil)
+		return
+	}
+	p.routers[id] = plan
+	changes.SetRouter(string(id), plan.router)
+}
+
+func (p *Planner) updateNetwork(t *topology, id cluster.NetworkID, changes *spec.Changes) {
+	var plan *spec.Network
+	groups := set[cluster.SecurityGroupID]{}
+	if n, ok := t.view.Network(id); ok {
+		ports := t.localPorts(n, groups)
+		for r := range t.view.RoutersThrough(id) {
+			if router := p.routers[r.ID]; router != nil {
+				ports = append(ports, router.externalPorts...)
+			}
+		}
+		slices.SortFunc(ports, func(a, b spec.Port) int { return strings.Compare(a.ID, b.ID) })
+		plan = t.planNetwork(n, ports)
+	}
+	if !reflect.DeepEqual(p.networks[id], plan) {
+		changes.SetNetwork(string(id), plan)
+	}
+	p.networks[id], p.groups[id] = plan, groups
+	if plan == nil {
+		delete(p.networks, id)
+		delete(p.groups, id)
+	}
+}
+
+func (p *Planner) updateBalancers(t *topology, network cluster.NetworkID, changes *spec.Changes) {
+	plans := map[string]*spec.Balancer{}
+	for b := range t.view.LoadBalancersOn(network) {
+		if b.Node != p.self || p.networks[network] == nil {
+			continue
+		}
+		if plan := t.planBalancer(b); plan != nil {
+			plans[plan.ID] = plan
+		}
+	}
+	for id := range p.balancers[network] {
+		if plans[id] == nil {
+			changes.SetBalancer(id, nil)
+		}
+	}
+	for id, plan := range plans {
+		if !reflect.DeepEqual(p.balancers[network][id], plan) {
+			changes.SetBalancer(id, plan)
+		}
+	}
+	p.balancers[network] = plans
+	if len(plans) == 0 {
+		delete(p.balancers, network)
+	}
+}

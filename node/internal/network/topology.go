@@ -1,0 +1,186 @@
+package network
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// topology answers where ports, networks and routers are in one view. It remembers its answers.
+type topology struct {
+	view      *cluster.View
+	self      *cluster.Node
+	handovers map[cluster.InstanceID]handover
+
+	guests  map[cluster.NetworkID][]guestPort // on this host
+	members map[cluster.NetworkID]*members
+	sets    map[setKey]spec.AddressSet
+}
+
+// guestPort is a port and the instance that has it.
+type guestPort struct {
+	port     *cluster.Port
+	instance *cluster.Instance
+}
+
+// location is where a port is. standby is the other end of a live migration.
+type location struct {
+	node, standby cluster.NodeID
+}
+
+func (l location) includes(node cluster.NodeID) bool { return l.node == node || l.standby == node }
+
+// members are the ports of a private network that are in one place, unlike routers' interfaces.
+type members struct {
+	ports   []*cluster.Port
+	at      map[cluster.PortID]location
+	nodes   set[cluster.NodeID]
+	movable set[netip.Addr] // the single addresses in address pairs
+}
+
+func newTopology(view *cluster.View, self cluster.NodeID, handovers map[cluster.InstanceID]handover) *topology {
+	t := &topology{
+		view: view, self: &cluster.Node{ID: self}, handovers: handovers,
+		guests: map[cluster.NetworkID][]guestPort{}, members: map[cluster.NetworkID]*members{},
+		sets: map[setKey]spec.AddressSet{},
+	}
+	if n, ok := view.Node(self); ok {
+		t.self = n
+	}
+	add := func(in *cluster.Instance) {
+		for _, id := range in.Ports {
+			if port, ok := view.Port(id); ok {
+				t.guests[port.Network] = append(t.guests[port.Network], guestPort{port, in})
+			}
+		}
+	}
+	for in := range view.InstancesOn(self) {
+		add(in)
+	}
+	for in := range view.UnderWay() {
+		if in.LiveDestination() == self {
+			add(in)
+		}
+	}
+	return t
+}
+
+func (t *topology) isPrivate(id cluster.NetworkID) bool {
+	n, ok := t.view.Network(id)
+	return ok && n.Type == cluster.NetworkVXLAN
+}
+
+func (t *topology) locate(in *cluster.Instance) location {
+	if h, ok := t.handovers[in.ID]; ok {
+		return location{node: h.to, standby: in.Node}
+	}
+	return location{node: in.Node, standby: in.LiveDestination()}
+}
+
+// membersOf returns the members of a private network.
+func (t *topology) membersOf(id cluster.NetworkID) *members {
+	if m, ok := t.members[id]; ok {
+		return m
+	}
+	m := &members{at: map[cluster.PortID]location{}, nodes: set[cluster.NodeID]{}, movable: set[netip.Addr]{}}
+	t.members[id] = m
+	for b := range t.view.LoadBalancersOn(id) {
+		m.at[b.Port] = location{node: b.Node}
+	}
+	for r := range t.view.RoutersThrough(id) {
+		if r.Down {
+			continue
+		}
+		m.at[r.Gateway.Port] = location{node: r.Node}
+		for f := range t.view.FloatingIPsVia(r.ID) {
+			m.at[f.Port] = location{node: r.Node}
+		}
+	}
+	for port := range t.view.PortsOf(id) {
+		if in, ok := t.view.Instance(cluster.InstanceID(port.Device)); ok && slices.Contains(in.Ports, port.ID) {
+			m.at[port.ID] = t.locate(in)
+		}
+		for _, pair := range port.AddressPairs {
+			if p, err := pair.Prefix(); err == nil && p.IsSingleIP() {
+				m.movable[p.Addr()] = true
+			}
+		}
+		if at := m.at[port.ID]; at.node != "" {
+			m.ports = append(m.ports, port)
+			m.nodes[at.node], m.nodes[at.standby] = true, true
+		}
+	}
+	delete(m.nodes, "")
+	return m
+}
+
+// hasMembersHere reports whether this host has a member of a private network. It does not look at
+// the ports of other hosts, because most networks that change are not on this one.
+func (t *topology) hasMembersHere(id cluster.NetworkID) bool {
+	if len(t.guests[id]) > 0 {
+		return true
+	}
+	for b := range t.view.LoadBalancersOn(id) {
+		if b.Node == t.self.ID {
+			return true
+		}
+	}
+	for r := range t.view.RoutersThrough(id) {
+		if r.Node == t.self.ID && !r.Down {
+			return true
+		}
+	}
+	return false
+}
+
+// runsHere reports whether this host has a router: its gateway node does, and so does every host
+// with a member of one of its private networks.
+func (t *topology) runsHere(r *cluster.Router) bool {
+	if r.Down {
+		return false
+	}
+	if r.Node == t.self.ID {
+		return len(r.Interfaces) > 0 || r.Gateway.Port != ""
+	}
+	return slices.ContainsFunc(r.Interfaces, func(i cluster.RouterInterface) bool {
+		return t.isPrivate(i.Network) && t.hasMembersHere(i.Network)
+	})
+}
+
+// nodesOfRouter returns the nodes that have a router.
+func (t *topology) nodesOfRouter(r *cluster.Router) set[cluster.NodeID] {
+	if r.Down {
+		return nil
+	}
+	nodes := set[cluster.NodeID]{r.Node: true}
+	for _, i := range r.Interfaces {
+		if t.isPrivate(i.Network) {
+			maps.Copy(nodes, t.membersOf(i.Network).nodes)
+		}
+	}
+	return nodes
+}
+
+// tunnelAddress returns the address at which a node takes VXLAN packets, or the invalid address.
+func (t *topology) tunnelAddress(id cluster.NodeID) netip.Addr {
+	n, ok := t.view.Node(id)
+	if !ok {
+		return netip.Addr{}
+	}
+	return parseAddress(n.Address)
+}
+
+// otherHosts returns the sorted tunnel addresses of the nodes other than this one.
+func (t *topology) otherHosts(nodes set[cluster.NodeID]) []netip.Addr {
+	var hosts []netip.Addr
+	for id := range nodes {
+		if a := t.tunnelAddress(id); a.IsValid() && id != t.self.ID {
+			hosts = append(hosts, a)
+		}
+	}
+	slices.SortFunc(hosts, netip.Addr.Compare)
+	return hosts
+}
