@@ -44,6 +44,9 @@ type Networks struct {
 	// ConsoleOrigins are the sites, such as a dashboard, whose pages may open consoles. An entry may
 	// hold several, separated by commas. See consoleproxy.ParseOrigin.
 	ConsoleOrigins []string
+
+	// DNSForwarders answer guests' queries for names outside their network. Empty: the host's own.
+	DNSForwarders []netip.AddrPort
 }
 
 // Config is what an operator sets for a node.
@@ -105,6 +108,9 @@ type SimHost struct {
 
 	CPU         string // the model of its CPU; "": sim's default
 	QEMUVersion string // e.g. 7.2.0; "": sim's default
+
+	// Networks has the node build its networks in the kernel, with a veth in place of each guest.
+	Networks bool
 }
 
 // Ratios say how much of the machine is promised to instances.

@@ -40,6 +40,7 @@ type inventory struct {
 	skew       func() time.Duration // how far this host's clock is ahead of most others'; negative: behind
 	unfed      func() bool          // the hardware watchdog is another program's
 	sharedDir  *shareddir.Monitor
+	networking *networking
 	log        *slog.Logger
 }
 
@@ -96,6 +97,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	if err != nil {
 		n.Host.Ready = false
 		n.Host.Trouble = trouble(err)
+		n.Host.Network = i.networkFacts(view)
 		return n
 	}
 	n.Capacity = i.capacity(host)
@@ -103,6 +105,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	if view.AllKnow(cluster.GuestCPUCommands) {
 		n.Host.Platform = host.Platform
 	}
+	n.Host.Network = i.networkFacts(view)
 	n.Host.Watchdog = hasWatchdog(watchdogs) && !i.unfed()
 	shares, unshared := i.sharedDirFacts(ctx, have)
 	if shares {
@@ -114,6 +117,14 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, wrongClock(i.skew())), maxTrouble) // the worst first
 	n.Open = orNil(i.cfg.Open)
 	return n
+}
+
+// networkFacts returns nothing while a node could not store them.
+func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
+	if !view.AllKnow(cluster.NetworkingCommands) {
+		return cluster.HostNetwork{}
+	}
+	return i.networking.facts()
 }
 
 // badSkews are how far a clock may be off, the worst first, in the words for it. There are few, so that the state does not follow each second of it.

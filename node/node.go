@@ -73,6 +73,7 @@ type host struct {
 	publisher       *images.Publisher
 	lease           *lease.Holder
 	firewall        *firewall.Syncer
+	networking      *networking
 	firmware        *firmware.Syncer
 	loop            *reconcile.Loop
 	operations      operations
@@ -272,12 +273,13 @@ func (n *node) openHost() error {
 		return err
 	}
 	h.replicas = n.openReplicas(h)
+	h.networking = n.openNetworking()
 	h.firewall = firewall.New(firewall.Config{Node: n.id.Node, Cluster: n.state, Driver: h.driver, Log: n.cfg.Log})
 	firmwareFiles, _ := h.driver.(virt.FirmwareFiles)
 	h.firmware = firmware.New(firmware.Config{Node: n.id.Node, Cluster: n.state, Driver: firmwareFiles, Log: n.cfg.Log})
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Log: n.cfg.Log,
-		Firewall: h.firewall, Replicas: h.replicas.gate(), Lease: h.lease, Images: h.images, Volumes: h.volumes,
+		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: h.lease, Images: h.images, Volumes: h.volumes,
 		Busy: h.busy, Starts: max(2, runtime.NumCPU()), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(),
 		Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
@@ -293,7 +295,7 @@ func (n *node) openHost() error {
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
 		shortage:  diskSpace{n.dir.path}.shortage,
 		skew:      n.clocks.Ahead,
-		unfed:     board.Unfed,
+		unfed:     board.Unfed, networking: h.networking,
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil
@@ -353,6 +355,7 @@ func (n *node) run(ctx context.Context) error {
 	defer servers.close()
 	wg.Go(func() { n.host.loop.Run(ctx) })
 	wg.Go(func() { n.host.firewall.Run(ctx) })
+	wg.Go(func() { n.host.networking.run(ctx) })
 	wg.Go(func() { n.host.firmware.Run(ctx) })
 	wg.Go(func() { n.host.operations.loop.Run(ctx) })
 	wg.Go(func() { n.host.replicas.run(ctx) })

@@ -27,6 +27,7 @@ func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-timer.C:
 	case <-i.sharedDir.Changed():
+	case <-i.networking.changed:
 	case <-ctx.Done():
 		return false
 	}

@@ -42,6 +42,7 @@ func (n *node) transferLeadership() {
 func (n *node) close() {
 	if n.host != nil {
 		n.host.operations.close()
+		n.host.networking.close()
 		if n.host.driver != nil {
 			n.host.driver.Close()
 		}

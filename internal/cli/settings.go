@@ -31,6 +31,7 @@ type settings struct {
 	bridges    []string
 	traits     []string
 	importFrom []string
+	forwarders []string
 }
 
 const envPrefix = "KILONOVA_"
@@ -58,6 +59,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&s.traits, "trait", nil, "trait of this host, e.g. CUSTOM_SSD, which flavors request with trait:CUSTOM_SSD=required; may be given more than once")
 	f.StringArrayVar(&s.importFrom, "import-from", nil, "non-public address range that images may be imported from, e.g. 10.0.5.0/24; may be given more than once")
 	f.StringArrayVar(&s.cfg.ConsoleOrigins, "console-origin", nil, "site whose pages may open consoles, e.g. https://horizon.example.com; may be given more than once")
+	f.StringArrayVar(&s.forwarders, "dns-forwarder", nil, "DNS server that answers guests' queries for outside names, as ADDRESS or ADDRESS:PORT; may be given more than once (default: those in /etc/resolv.conf)")
 	h := &s.cfg.Hypervisor
 	f.StringVar(&h.Driver, "driver", h.Driver, "hypervisor driver: libvirt, or sim for a simulated one")
 	f.StringVar(&h.VirtType, "virt-type", h.VirtType, "virtualization type: auto, kvm or qemu; auto uses KVM if a test shows that it works")
@@ -73,6 +75,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&h.Sim.BootDelay, "sim-boot-delay", h.Sim.BootDelay, "boot time of a simulated guest")
 	f.StringVar(&h.Sim.CPU, "sim-cpu", "", "CPU of a simulated host: Nehalem, Westmere, SandyBridge, Haswell, Skylake-Server, Opteron_G3, EPYC or EPYC-Rome (default Haswell)")
 	f.StringVar(&h.Sim.QEMUVersion, "sim-qemu-version", "", "QEMU version of a simulated host, which also decides its machine types (default 9.0.0)")
+	f.BoolVar(&h.Sim.Networks, "sim-networks", false, "build networks and routers in this host's kernel although guests are simulated, with a veth for each port; needs root")
 	live := &s.cfg.Live
 	f.BoolVar(&live.AutoConverge, "live-migration-auto-converge", live.AutoConverge, "throttle a guest that changes its memory faster than a live migration copies it (KVM only)")
 	f.BoolVar(&live.PostCopy, "live-migration-post-copy", false, "use post-copy when a live migration is forced to complete: the guest resumes on the destination before all memory is copied (KVM only)")
@@ -105,6 +108,9 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 		return s.cfg, err
 	}
 	if s.cfg.ImportFrom, err = parsePrefixes(s.importFrom); err != nil {
+		return s.cfg, err
+	}
+	if s.cfg.DNSForwarders, err = parseForwarders(s.forwarders); err != nil {
 		return s.cfg, err
 	}
 	if s.cfg.Hypervisor.Traits, err = parseTraits(s.traits); err != nil {

@@ -22,6 +22,22 @@ func parsePrefixes(texts []string) (all []netip.Prefix, err error) {
 	return all, nil
 }
 
+// parseForwarders reads the addresses of DNS servers, each with an optional port.
+func parseForwarders(texts []string) (all []netip.AddrPort, err error) {
+	const dnsPort = 53
+	for _, text := range texts {
+		server, err := netip.ParseAddrPort(text)
+		if address, aerr := netip.ParseAddr(text); aerr == nil {
+			server, err = netip.AddrPortFrom(address, dnsPort), nil
+		}
+		if err != nil || server.Port() == 0 {
+			return nil, fmt.Errorf("--dns-forwarder %q is not an IP address with an optional port, e.g. 10.0.0.1 or 10.0.0.1:5353", text)
+		}
+		all = append(all, server)
+	}
+	return all, nil
+}
+
 // openBridge is what stands behind a bridge that members may make networks on.
 const openBridge = "open"
 

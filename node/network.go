@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/services"
+	"github.com/kilonova/kilonova/node/internal/metadata"
+	"github.com/kilonova/kilonova/node/internal/network"
+	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/operate"
+)
+
+// resolvConf names the host's DNS servers.
+const resolvConf = "/etc/resolv.conf"
+
+// What a node's record holds of its networking problems.
+const (
+	maxNetworkProblems = 10
+	maxNetworkProblem  = 250 // bytes
+)
+
+// networking is this node's part in private networks, routers and load balancers.
+type networking struct {
+	loop    *network.Loop       // nil if the node builds no networks in the kernel
+	without cluster.HostNetwork // what the node reports if there is no loop
+	changed chan struct{}       // holds one; facts may have another answer
+}
+
+// openNetworking returns a working value on every node. One that cannot build networks says why in
+// its record, and attaches guests directly to provider bridges.
+func (n *node) openNetworking() *networking {
+	w := &networking{changed: make(chan struct{}, 1)}
+	simulated := n.cfg.Hypervisor.Driver == "sim"
+	if n.cfg.Witness || simulated && !n.cfg.Hypervisor.Sim.Networks {
+		w.without.Ready = !n.cfg.Witness
+		return w
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), inventoryTimeout)
+	defer cancel()
+	dir, err := hostnet.Open(ctx, netns.DefaultDir)
+	if err != nil {
+		n.cfg.Log.Warn("failed to set up networking, this node will serve only flat networks without DHCP", "err", err)
+		w.without.Problems = []string{"private networks are not available: " + err.Error()}
+		return w
+	}
+	w.loop = network.New(network.Config{
+		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir, Tunnel: netip.MustParseAddr(n.cfg.Bind),
+		GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders,
+		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
+		Changed: func() {
+			select {
+			case w.changed <- struct{}{}:
+			default:
+			}
+		},
+	})
+	return w
+}
+
+// dnsForwarders returns the servers that answer guests' queries for names outside their network.
+func (c *Config) dnsForwarders() []netip.AddrPort {
+	if len(c.DNSForwarders) > 0 {
+		return c.DNSForwarders
+	}
+	servers, err := services.ReadNameservers(resolvConf)
+	if err != nil {
+		c.Log.Debug("failed to read the host's DNS servers, guests' queries are not forwarded", "err", err)
+	}
+	return servers
+}
+
+// facts returns what the node's record should say.
+func (w *networking) facts() cluster.HostNetwork {
+	facts := w.without
+	if w.loop != nil {
+		facts = w.loop.Facts()
+	}
+	var problems []string
+	for _, problem := range facts.Problems[:min(len(facts.Problems), maxNetworkProblems)] {
+		problems = append(problems, printable.Text(problem, maxNetworkProblem))
+	}
+	facts.Problems = problems
+	return facts
+}
+
+func (w *networking) run(ctx context.Context) {
+	if w.loop != nil {
+		w.loop.Run(ctx)
+	}
+}
+
+func (w *networking) close() {
+	if w != nil && w.loop != nil {
+		w.loop.Close()
+	}
+}
+
+// guests returns what the reconciler and live migrations use, or nil.
+func (w *networking) guests() operate.Network {
+	if w.loop == nil {
+		return nil
+	}
+	return w.loop
+}
