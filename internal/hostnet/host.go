@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kilonova/kilonova/internal/hostnet/balancer"
 	"github.com/kilonova/kilonova/internal/hostnet/fence"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/routing"
@@ -40,6 +41,9 @@ type Config struct {
 
 	// UplinksChanged is called when DeadUplinks may have another answer.
 	UplinksChanged func()
+
+	// ReportHealth receives the failed members of a load balancer. See balancer.Config.Report.
+	ReportHealth func(balancer string, down []string)
 }
 
 // Host is the networking of one machine. Create it with New.
@@ -69,7 +73,9 @@ func New(c Config) *Host {
 		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forwarders: c.Forwarders}),
 	)
 	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
-	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix)
+	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix,
+		balancer.New(balancer.Config{Dir: c.Dir, Log: c.Log, Report: c.ReportHealth}),
+	)
 	return h
 }
 

@@ -56,6 +56,7 @@ type Config struct {
 type Loop struct {
 	Config
 	host    *hostnet.Host
+	health  *memberHealth
 	current chan struct{} // closed when the first current view was applied
 
 	mu      sync.Mutex
@@ -70,10 +71,10 @@ type Loop struct {
 
 // New returns a Loop.
 func New(c Config) *Loop {
-	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node)}
+	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node), health: newMemberHealth(c)}
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
-		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed,
+		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
 	})
 	return l
 }
@@ -86,6 +87,9 @@ func (l *Loop) Run(ctx context.Context) {
 	if !l.start(ctx) {
 		return
 	}
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { l.health.run(ctx) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	rechecked := time.Now()

@@ -1,0 +1,87 @@
+package network
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+const (
+	// healthEvery is how often changes of health are committed. It limits what members that keep
+	// failing and recovering cost the cluster. Forwarding does not wait for the commit.
+	healthEvery = time.Second
+
+	healthTimeout = 10 * time.Second // of one commit
+)
+
+// memberHealth commits what the health checks of this node's load balancers find.
+type memberHealth struct {
+	node    cluster.NodeID
+	cluster Cluster
+	log     *slog.Logger
+
+	mu      sync.Mutex
+	pending map[string][]string // the failed members, by load balancer
+}
+
+func newMemberHealth(c Config) *memberHealth {
+	return &memberHealth{node: c.Node, cluster: c.Cluster, log: c.Log, pending: map[string][]string{}}
+}
+
+// report records the failed members of a load balancer. It does not block.
+func (h *memberHealth) report(balancer string, down []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pending[balancer] = down
+}
+
+// run commits the reports until ctx ends.
+func (h *memberHealth) run(ctx context.Context) {
+	ticker := time.NewTicker(healthEvery)
+	defer ticker.Stop()
+	for warned := false; ; {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		err := h.commit(ctx)
+		if err != nil && !warned && ctx.Err() == nil {
+			h.log.Warn("failed to record the health of load balancer members, will retry", "err", err)
+		}
+		warned = err != nil
+	}
+}
+
+// commit proposes the pending reports that differ from the state. After an error, those that it
+// did not finish stay pending.
+func (h *memberHealth) commit(ctx context.Context) error {
+	h.mu.Lock()
+	reports := maps.Clone(h.pending)
+	h.mu.Unlock()
+	for id, down := range reports {
+		view, _ := h.cluster.Latest()
+		b, ok := view.LoadBalancer(cluster.LoadBalancerID(id))
+		if ok && b.Node == h.node && !slices.Equal(b.Failed, b.Monitored(down)) {
+			limited, cancel := context.WithTimeout(ctx, healthTimeout)
+			_, err := h.cluster.Propose(limited, cluster.Command{
+				Time: cluster.At(time.Now()), Op: &cluster.ReportMemberHealth{ID: b.ID, Node: h.node, Failed: down},
+			})
+			cancel()
+			if err != nil {
+				return err
+			}
+		}
+		h.mu.Lock()
+		if slices.Equal(h.pending[id], down) {
+			delete(h.pending, id)
+		}
+		h.mu.Unlock()
+	}
+	return nil
+}
