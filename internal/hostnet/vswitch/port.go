@@ -117,7 +117,7 @@ func (n *network) ensureVeth(p *spec.Port, want portSettings) (*port, netlink.Li
 	}
 	veth := newVeth(name, want.mtu, peerName, want.peerNS)
 	if p.Device != nil {
-		veth.PeerHardwareAddr = p.MAC[:]
+		veth.Index, veth.PeerHardwareAddr = n.deviceIndex(), p.MAC[:]
 	}
 	if err := addVeth(n.ns, want.peerNS, veth); err != nil {
 		return nil, nil, err
@@ -129,6 +129,17 @@ func (n *network) ensureVeth(p *spec.Port, want portSettings) (*port, netlink.Li
 	veth.ParentIndex = peer.Attrs().Index
 	n.ports[name] = &port{link: veth}
 	return n.ports[name], peer, nil
+}
+
+// deviceIndex returns a free interface index far above those of a device's own namespace. If both
+// ends of a veth had the same index, the bridge could take a second to see the device come up,
+// because the kernel's link watch does not treat such a link as urgent.
+func (n *network) deviceIndex() int {
+	highest := 1 << 20
+	for _, p := range n.ports {
+		highest = max(highest, p.link.Attrs().Index)
+	}
+	return highest + 1
 }
 
 func (n *network) deleteVeth(name string) error {
