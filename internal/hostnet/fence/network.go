@@ -3,6 +3,7 @@ package fence
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -186,10 +187,14 @@ func (n *network) claim(ports []*holding) error {
 	if len(ports) == 0 {
 		return nil
 	}
-	uplink, bridge, err := n.wire.open(n.ns)
-	if err != nil {
+	if err := n.wire.open(n.ns); err != nil {
 		return err
 	}
+	link, err := n.ns.LinkByName(spec.UplinkLink)
+	if err != nil {
+		return fmt.Errorf("find uplink: %w", err)
+	}
+	uplink, bridge := link.Attrs().Index, link.Attrs().MasterIndex
 	// These frames do not pass the bridge, so the table cannot stop them.
 	silenced, err := silencedLinks(n.ns)
 	if err != nil {
@@ -204,7 +209,7 @@ func (n *network) claim(ports []*holding) error {
 			errs = append(errs, n.wire.send(uplink, h.announcements()))
 		}
 		if h.claims == 0 {
-			errs = append(errs, n.wire.send(bridge, h.announcements())) // for this host's other ports
+			errs = append(errs, n.wire.sendLocally(bridge, h.announcements()))
 		}
 		h.claims++
 		if err == nil {

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -16,25 +17,22 @@ type wire struct {
 	isOpen bool
 }
 
-// open opens the socket if necessary, and returns the present indexes of the uplink and the bridge.
-func (w *wire) open(ns *netns.Namespace) (uplink, bridge int, err error) {
-	if !w.isOpen {
-		err := ns.Do(func() (err error) {
-			w.socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-			return err
-		})
-		if err != nil {
-			return 0, 0, fmt.Errorf("open packet socket: %w", err)
-		}
-		w.isOpen = true
-		// The claims of all ports may wait in the queue of a NIC at once. The default holds some 200.
-		_ = unix.SetsockoptInt(w.socket, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 4<<20)
+// open opens the socket if necessary.
+func (w *wire) open(ns *netns.Namespace) error {
+	if w.isOpen {
+		return nil
 	}
-	link, err := ns.LinkByName(spec.UplinkLink)
+	err := ns.Do(func() (err error) {
+		w.socket, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+		return err
+	})
 	if err != nil {
-		return 0, 0, fmt.Errorf("find uplink: %w", err)
+		return fmt.Errorf("open packet socket: %w", err)
 	}
-	return link.Attrs().Index, link.Attrs().MasterIndex, nil
+	w.isOpen = true
+	// The claims of all ports may wait in the queue of a NIC at once. The default holds some 200.
+	_ = unix.SetsockoptInt(w.socket, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 4<<20)
+	return nil
 }
 
 // send sends frames on a link. A link that is down or drops a frame is no error, because claims are
@@ -49,6 +47,12 @@ func (w *wire) send(link int, frames [][]byte) error {
 		}
 	}
 	return nil
+}
+
+// sendLocally sends frames to this host's own ports. Their mark lets them out of the bridge.
+func (w *wire) sendLocally(bridge int, frames [][]byte) error {
+	mark := func(value int) error { return unix.SetsockoptInt(w.socket, unix.SOL_SOCKET, unix.SO_MARK, value) }
+	return errors.Join(mark(spec.MarkAnnounce), w.send(bridge, frames), mark(0))
 }
 
 func (w *wire) close() {

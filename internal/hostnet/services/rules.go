@@ -17,6 +17,8 @@ var sharedRules = strings.NewReplacer(
 	"$ADDRESSES6", fmt.Sprintf("%s-%s", dnsAddress6, spec.MetadataAddress6),
 	"$DNS6", fmt.Sprintf("0x%x", dnsAddress6.AsSlice()),
 	"$METADATA6", fmt.Sprintf("0x%x", spec.MetadataAddress6.AsSlice()),
+	"$ANNOUNCE", fmt.Sprintf("%#x", spec.MarkAnnounce),
+	"$UPLINK", spec.UplinkLink,
 	"$MAC", spec.ServiceMAC.String(),
 ).Replace(`table bridge services {
 	map requests { type ifname : verdict; }
@@ -61,6 +63,7 @@ var sharedRules = strings.NewReplacer(
 	chain output {
 		type filter hook output priority 0
 		oifname . meta mark @marks oifname vmap @replies
+		meta mark $ANNOUNCE oifname != "$UPLINK" accept
 		drop
 	}
 }
