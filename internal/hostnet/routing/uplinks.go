@@ -162,8 +162,8 @@ func (m *uplinkMonitor) count(answers map[*watchedRouter]bool) {
 		}
 	}
 	for _, w := range m.watched {
-		if alive[w.group] && w.group.misses > 0 {
-			w.misses = 0 // the fault was not the router's own
+		if alive[w.group] && w.group.misses > 1 {
+			w.misses = 0 // other routers missed their answers too, so the fault was not its own
 		}
 	}
 	for u, answered := range alive {
