@@ -53,7 +53,7 @@ func (s *State) deleteProject(o *DeleteProject) ([]string, *Error) {
 func (s *State) checkProjectEmpty(id ProjectID) *Error {
 	u, _ := s.t.usage.Get(id)
 	if u == (Usage{}) {
-		return nil
+		return s.t.checkNothingShared(id)
 	}
 	if !s.t.allKnow(Version8Commands) { // refusals are remembered, in everybody's words
 		return Errorf(Conflict, "Project %s still owns %d instances, %d ports, %d subnets, %d networks and %d images",
@@ -85,6 +85,7 @@ func (s *State) removeProjects(all ...*Project) {
 		s.t.quotas.Delete(p.ID)
 		s.dropGroups(p.ID)
 		s.dropSecurityGroups(p.ID)
+		s.dropAddressGroups(p.ID)
 		s.dropProject(p)
 	}
 }

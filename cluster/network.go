@@ -25,6 +25,10 @@ type Network struct {
 	Segment   uint32      `json:"segment,omitempty"` // the VNI or the VLAN ID
 	DNSDomain string      `json:"dns_domain,omitempty"`
 	Default   bool        `json:"default,omitempty"` // the external network of automatically allocated topologies
+	NoDHCP    []NodeID    `json:"no_dhcp,omitempty"` // the nodes on which an administrator has turned its DHCP off
+
+	// ExternalByPolicy limits External to the owner and the targets of RBAC policies. Apply sets it.
+	ExternalByPolicy bool `json:"external_by_policy,omitempty"`
 }
 
 // Subnet is a range of addresses on a network.
@@ -46,8 +50,9 @@ type Subnet struct {
 	Updated     Time          `json:"updated"`
 
 	// These need NetworkingCommands.
-	AddressMode IPv6Mode `json:"address_mode,omitempty"`
-	RAMode      IPv6Mode `json:"ra_mode,omitempty"`
+	AddressMode IPv6Mode     `json:"address_mode,omitempty"`
+	RAMode      IPv6Mode     `json:"ra_mode,omitempty"`
+	Pool        SubnetPoolID `json:"pool,omitempty"` // the subnet pool that CIDR is from
 }
 
 // AddressPool is an inclusive range of addresses.
@@ -130,7 +135,7 @@ func (p *Port) Clone() *Port {
 // Clone returns a copy that may be changed.
 func (n *Network) Clone() *Network {
 	c := *n
-	c.Tags = slices.Clone(n.Tags)
+	c.Tags, c.NoDHCP = slices.Clone(n.Tags), slices.Clone(n.NoDHCP)
 	return &c
 }
 

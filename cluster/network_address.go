@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -127,7 +128,7 @@ func (s *State) addressFreed(ip FixedIP) {
 
 // claimAddresses works out the addresses of a port and takes them, so that the next choice sees them. On
 // refusal nothing is taken. The port is stored by putPort afterwards. With fill, a port that asks for none gets one of
-// each IP version.
+// each IP version, and every port gets its autoconfigured addresses.
 func (s *State) claimAddresses(p *Port, fill bool) *Error {
 	var claimed []FixedIP
 	give := func(n *Subnet, a netip.Addr) {
@@ -136,6 +137,9 @@ func (s *State) claimAddresses(p *Port, fill bool) *Error {
 		claimed = append(claimed, ip)
 	}
 	err := s.chooseAddresses(p, fill, give)
+	if err == nil && fill {
+		err = s.giveAllEUI64(p, give)
+	}
 	if err != nil {
 		for _, ip := range claimed {
 			s.t.addresses.Delete(addressKey(ip.Subnet, ip.Address))
@@ -152,7 +156,7 @@ func (s *State) chooseAddresses(p *Port, fill bool, give func(*Subnet, netip.Add
 	if len(p.FixedIPs) == 0 && fill {
 		return s.chooseForEachVersion(p, give)
 	}
-	if len(p.FixedIPs) > maxFixedIPs {
+	if len(p.FixedIPs) > maxFixedIPs && len(slices.DeleteFunc(slices.Clone(p.FixedIPs), s.isAutoconfigured)) > maxFixedIPs {
 		return Errorf(Invalid, "Exceeded maximum amount of fixed ips per port.")
 	}
 	var open []*Subnet
@@ -160,6 +164,12 @@ func (s *State) chooseAddresses(p *Port, fill bool, give func(*Subnet, netip.Add
 		n, err := s.subnetFor(p.Network, ip)
 		if err != nil {
 			return err
+		}
+		if usesEUI64(p, n) {
+			if err := s.giveEUI64(p, n, ip.Address, give); err != nil {
+				return err
+			}
+			continue
 		}
 		if ip.Address == "" {
 			open = append(open, n)
@@ -189,6 +199,9 @@ func noAddress(id NetworkID) *Error {
 func (s *State) chooseForEachVersion(p *Port, give func(*Subnet, netip.Addr)) *Error {
 	var asked, given [2]bool
 	for _, n := range s.subnetsOf(p.Network) {
+		if n.Autoconfigured() {
+			continue
+		}
 		version := 0
 		if s.poolsOf(n).cidr.Addr().Is6() {
 			version = 1

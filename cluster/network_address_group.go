@@ -18,19 +18,30 @@ type AddressGroup struct {
 	Name        string         `json:"name,omitempty"`
 	Description string         `json:"description,omitempty"`
 	Addresses   []string       `json:"addresses,omitempty"` // prefixes in canonical form
+	Tags        []string       `json:"tags,omitempty"`
+	Created     Time           `json:"created"`
+	Updated     Time           `json:"updated"`
 }
 
 // addressGroupTables holds address groups.
 type addressGroupTables struct {
-	addressGroups btree.Map[AddressGroupID, *AddressGroup]
+	addressGroups      btree.Map[AddressGroupID, *AddressGroup]
+	rulesWithAddresses btree.Map[string, SecurityGroupRuleID] // address group, rule
 }
 
-func (addressGroupTables) commands() []commandDef { return nil }
+func (addressGroupTables) commands() []commandDef {
+	return []commandDef{
+		op(KindPutAddressGroup, "PutAddressGroup", (*State).saveAddressGroup),
+		op(KindDeleteAddressGroup, "DeleteAddressGroup", (*State).deleteAddressGroup),
+	}
+}
 
 func (addressGroupTables) tables() []tableDef {
 	return []tableDef{
 		stored(120, func(t *tables) *btree.Map[AddressGroupID, *AddressGroup] { return &t.addressGroups },
 			(*State).putAddressGroup),
+		derived("rules that name address groups",
+			func(t *tables) *btree.Map[string, SecurityGroupRuleID] { return &t.rulesWithAddresses }),
 	}
 }
 

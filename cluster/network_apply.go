@@ -11,7 +11,9 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	old, exists := lookup(&s.t.networks, n.ID)
 	if !s.t.allKnow(NetworkingCommands) { // earlier builds do not read these fields
 		n.Type, n.Segment, n.DNSDomain, n.Default = old.Type, old.Segment, old.DNSDomain, old.Default
+		n.NoDHCP = old.NoDHCP
 	}
+	n.ExternalByPolicy = old.ExternalByPolicy && n.External
 	if err := firstOf(s.t.checkNetwork(&n), revised("Network", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
@@ -32,7 +34,9 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 			return nil, err
 		}
 	}
-	if err := firstOf(s.t.checkSegment(&n, old), s.checkStaysExternal(old, &n)); err != nil {
+	if err := firstOf(
+		s.t.checkSegment(&n, old), s.checkStaysExternal(old, &n), s.t.checkDefaultNetwork(&n), checkIPv6MTU(&n, s.subnetsOf(n.ID)...),
+	); err != nil {
 		return nil, err
 	}
 	if n.Type == NetworkVXLAN && n.Segment == 0 {
@@ -40,17 +44,23 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	}
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putNetwork(&n)
+	s.followAttributes(&n)
 	return []string{string(n.ID)}, nil
 }
 
-// othersOn tells whether a project has a port or a subnet on another one's network.
+// othersOn tells whether a project has a port or a subnet on another one's network, and would lose access to it
+// if the network were not shared with all.
 func (s *State) othersOn(n *Network) bool {
+	loses := func(project ProjectID) bool {
+		_, named := s.t.grants.Get(key(string(n.ID), string(AccessAsShared), string(project)))
+		return project != n.Project && project != "" && !named
+	}
 	for p := range resolved(&s.t.portOf, &s.t.ports, string(n.ID)+sep) {
-		if p.Project != n.Project {
+		if loses(p.Project) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(s.subnetsOf(n.ID), func(sub *Subnet) bool { return sub.Project != n.Project })
+	return slices.ContainsFunc(s.subnetsOf(n.ID), func(sub *Subnet) bool { return loses(sub.Project) })
 }
 
 // portsOn gives the IDs of the ports of a network.
@@ -76,6 +86,7 @@ func (s *State) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 		s.dropSubnet(sub)
 	}
 	s.dropNetwork(n)
+	s.dropRBACPolicies(string(n.ID))
 	return []string{string(o.ID)}, nil
 }
 
@@ -93,6 +104,8 @@ func (t *tables) checkNetwork(n *Network) *Error {
 		checkText("The network's name", n.Name),
 		checkLines("The network's description", n.Description, maxText),
 		checkText("The physical network", n.Physical),
+		checkDNSName("dns_domain", n.DNSDomain),
+		checkTexts("The nodes without DHCP", n.NoDHCP, maxListed, maxID),
 		checkAmount("mtu", int64(n.MTU), 0, maxMTU),
 		checkNetworkTags("The network's tags", n.Tags, t.allKnow(RequestFieldCommands)),
 	)
@@ -109,10 +122,18 @@ func checkNetworkTags(what string, tags []string, long bool) *Error {
 func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	n := o.Subnet
 	old, exists := lookup(&s.t.subnets, n.ID)
+	if exists || !s.t.allKnow(NetworkingCommands) { // they cannot change, and earlier builds do not read them
+		n.AddressMode, n.RAMode, n.Pool = old.AddressMode, old.RAMode, old.Pool
+	}
+	if !exists && n.Pool != "" && n.CIDR == "" {
+		if err := s.t.allocateSubnet(&n, o.Request); err != nil {
+			return nil, err
+		}
+	}
 	if err := firstOf(s.t.checkSubnet(&n), revised("Subnet", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
-	if err := firstOf(s.checkGateway(&n), s.checkGatewayNotRouted(old, &n)); err != nil {
+	if err := firstOf(s.checkGateway(&n), s.checkGatewayNotRouted(old, &n), checkIPv6Modes(&n)); err != nil {
 		return nil, err
 	}
 	if exists {
@@ -125,6 +146,7 @@ func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putSubnet(&n)
 	if !exists {
+		s.addEUI64(&n)
 		s.extendGateways(&n)
 	}
 	s.touchNetwork(n.Network)
@@ -132,7 +154,8 @@ func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 }
 
 func (s *State) checkNewSubnet(n *Subnet) *Error {
-	if _, ok := s.t.networks.Get(n.Network); !ok {
+	network, ok := s.t.networks.Get(n.Network)
+	if !ok {
 		return missing("Network", string(n.Network))
 	}
 	u, _ := s.t.usage.Get(n.Project)
@@ -143,7 +166,7 @@ func (s *State) checkNewSubnet(n *Subnet) *Error {
 		return Errorf(Conflict, "Invalid input for operation: Requested subnet with cidr: %s for network: %s overlaps with another subnet.",
 			n.CIDR, n.Network)
 	}
-	return nil
+	return firstOf(s.t.checkFromPool(n), checkIPv6MTU(network, n))
 }
 
 // sharesAddresses tells whether a new subnet, which checkSubnet accepted, has addresses of another on the same wire:
@@ -180,6 +203,7 @@ func (s *State) deleteSubnet(o *DeleteSubnet) ([]string, *Error) {
 	if !ok {
 		return nil, missing("Subnet", string(o.ID))
 	}
+	s.removeEUI64(n)
 	for range prefixed(&s.t.addresses, string(o.ID)+sep) {
 		return nil, Errorf(Conflict, "Unable to complete operation on subnet %s: One or more ports have an IP allocation from this subnet.", o.ID)
 	}

@@ -24,3 +24,27 @@ func (v *View) PortName(p *Port) string {
 	label, _, _ := strings.Cut(name, ".")
 	return strings.ToLower(label)
 }
+
+// The limits on DNS names, in characters (RFC 1035, section 2.3.4).
+const (
+	maxDNSLabel = 63
+	maxDNSName  = 253
+)
+
+// checkDNSName accepts an empty name, or labels of lower-case letters, digits and inner hyphens with
+// an optional final dot.
+func checkDNSName(attribute, name string) *Error {
+	if name == "" {
+		return nil
+	}
+	labels := strings.TrimSuffix(name, ".")
+	valid := len(labels) <= maxDNSName
+	for label := range strings.SplitSeq(labels, ".") {
+		valid = valid && label != "" && len(label) <= maxDNSLabel && strings.Trim(label, "-") == label &&
+			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+	}
+	if !valid {
+		return Errorf(Invalid, "Invalid input for %s. Reason: '%.80s' is not a valid DNS name.", attribute, name)
+	}
+	return nil
+}

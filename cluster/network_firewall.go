@@ -62,7 +62,11 @@ func (v *View) Firewall(p *Port) Firewall {
 }
 
 // firewallRules makes of a group's rule one for each range of addresses that it is about.
+// A rule that libvirt cannot match gives none, so its traffic is dropped.
 func (v *View) firewallRules(g *SecurityGroup, r *SecurityGroupRule) []FirewallRule {
+	if r.NeedsSwitch() {
+		return nil
+	}
 	one := FirewallRule{Direction: r.Direction, EtherType: r.EtherType, Min: -1, Max: -1, Stateless: g.Stateless}
 	one.Protocol, _ = r.Number()
 	if r.PortMin != nil {
@@ -71,14 +75,14 @@ func (v *View) firewallRules(g *SecurityGroup, r *SecurityGroupRule) []FirewallR
 	if r.PortMax != nil {
 		one.Max = *r.PortMax
 	}
-	if r.RemoteGroup == "" {
+	if r.RemoteGroup == "" && r.RemoteAddressGroup == "" {
 		if !anywhere(r.RemotePrefix) {
 			one.Remote = netip.MustParsePrefix(r.RemotePrefix).Masked().String()
 		}
 		return []FirewallRule{one}
 	}
 	var rules []FirewallRule
-	for _, p := range merged(v.addressesWith(r.RemoteGroup, r.EtherType)) {
+	for _, p := range v.RemoteAddresses(r) {
 		if one.Remote = p.String(); p.Bits() == 0 {
 			one.Remote = ""
 		}

@@ -14,9 +14,12 @@ type DeleteNetwork struct {
 // another project on the same provider network; Invalid when a pool or the gateway lies outside the range.
 type PutSubnet struct {
 	Subnet Subnet `json:"subnet"`
+
+	// Request applies to a new subnet that has a Pool and no CIDR. It needs NetworkingCommands.
+	Request SubnetRequest `json:"request,omitzero"`
 }
 
-// DeleteSubnet removes a subnet. Conflict while a port has an address on it.
+// DeleteSubnet removes a subnet. Conflict while a port has an address on it, unless that is autoconfigured.
 type DeleteSubnet struct {
 	ID SubnetID `json:"id"`
 }

@@ -7,6 +7,9 @@ func (s *State) savePort(o *PutPort) ([]string, *Error) {
 	if !s.t.allKnow(AddressPairCommands) {
 		p.AddressPairs = nil // earlier builds do not read them
 	}
+	if !s.t.allKnow(NetworkingCommands) {
+		p.DHCPOptions, p.DNSName = nil, ""
+	}
 	old, exists := lookup(&s.t.ports, p.ID)
 	p.Switched = old.Switched
 	if err := firstOf(checkPortWith(&p, s.t.allKnow(RequestFieldCommands)), revised("Port", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
@@ -94,6 +97,7 @@ func (s *State) replacePort(old, p *Port) *Error {
 	if err := firstOf(s.checkMACFree(p), s.checkPortGroups(p)); err != nil {
 		return err
 	}
+	s.keepEUI64(old, p)
 	s.dropPort(old) // its addresses may be asked for again
 	if err := s.claimAddresses(p, false); err != nil {
 		s.putPort(old)
@@ -143,6 +147,8 @@ func checkPortWith(p *Port, relaxed bool) *Error {
 		checkText("The device's owner", p.DeviceOwner),
 		checkNetworkTags("The port's tags", p.Tags, relaxed),
 		checkAddressPairs(p, relaxed),
+		checkDHCPOptions(p.DHCPOptions),
+		checkDNSName("dns_name", p.DNSName),
 		checkText("binding:host_id", p.Binding.Host),
 		checkLines("binding:profile", p.Binding.Profile, maxPropertyLen),
 	)

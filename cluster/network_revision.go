@@ -3,6 +3,9 @@ package cluster
 // NetworkResource names a kind of record of the network service.
 type NetworkResource string
 
+// ResourceAddressGroup is a type of object that an RBAC policy can share.
+const ResourceAddressGroup NetworkResource = "address_group"
+
 // The resources that DeleteAtRevision removes.
 const (
 	ResourceNetwork       NetworkResource = "network"

@@ -110,7 +110,7 @@ func (p *Port) SetSecurityGroups(ids []SecurityGroupID) {
 	}
 }
 
-// protocols are the names that Neutron has for those that can be told apart here, and their numbers (IANA's Protocol Numbers).
+// protocols are the names that Neutron has for those that libvirt's filters can match, and their numbers (IANA's Protocol Numbers).
 var protocols = map[string]int{
 	"icmp": 1, "igmp": 2, "tcp": 6, "udp": 17, "esp": 50, "ah": 51, "ipv6-icmp": 58, "icmpv6": 58, "sctp": 132, "udplite": 136,
 }
@@ -122,19 +122,22 @@ const (
 	protocolICMPv6 = 58
 )
 
-// protocolsWithPorts are TCP, UDP, SCTP and UDP-Lite.
-var protocolsWithPorts = []int{6, 17, 132, 136}
+// protocolsWithPorts are TCP, UDP, DCCP, SCTP and UDP-Lite.
+var protocolsWithPorts = []int{6, 17, protocolDCCP, 132, 136}
 
-// Number gives the number of the rule's protocol; 0: any. ok is false for one that cannot be told apart here.
+// Number gives the number of the rule's protocol; 0: any. ok is false if it is neither a known name nor a number up to 255.
 func (r *SecurityGroupRule) Number() (n int, ok bool) {
 	if r.Protocol == "" {
 		return 0, true
 	}
 	n, ok = protocols[r.Protocol]
 	if !ok {
+		n, ok = switchProtocols[r.Protocol]
+	}
+	if !ok {
 		var err error
 		n, err = strconv.Atoi(r.Protocol)
-		ok = err == nil && slices.Contains(protocolNumbers, n)
+		ok = err == nil && n >= 0 && n <= maxProtocol
 	}
 	if n == protocolICMP && r.EtherType == IPv6 { // as clients of old say it
 		n = protocolICMPv6
@@ -170,7 +173,8 @@ func (r *SecurityGroupRule) sameTraffic() string {
 	if anywhere(remote) {
 		remote = ""
 	}
-	return key(string(r.Direction), string(r.EtherType), strconv.Itoa(n), number(r.PortMin), number(r.PortMax), remote, string(r.RemoteGroup))
+	return key(string(r.Direction), string(r.EtherType), strconv.Itoa(n), number(r.PortMin), number(r.PortMax), remote, string(r.RemoteGroup),
+		string(r.RemoteAddressGroup))
 }
 
 // anywhere tells whether a prefix holds every address.

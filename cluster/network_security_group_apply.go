@@ -3,7 +3,6 @@ package cluster
 import (
 	"net/netip"
 	"slices"
-	"strings"
 )
 
 // hasSecurityGroup tells whether a group is a project's own. Its default group is, whether it is kept or not.
@@ -143,21 +142,26 @@ func (s *State) dropSecurityGroups(p ProjectID) {
 
 func (s *State) createSecurityRule(o *CreateSecurityGroupRule) ([]string, *Error) {
 	r := o.Rule
+	if !s.t.allKnow(NetworkingCommands) {
+		r.RemoteAddressGroup = "" // earlier builds do not read it
+	}
 	if err := firstOf(
 		s.checkProjectIs(o.Project),
 		checkID("Security group rule", r.ID),
 		checkLines("The rule's description", r.Description, maxText),
-		checkTraffic(&r),
+		s.t.checkTraffic(&r),
+		s.t.checkRemoteAddressGroup(o.Project, &r),
 	); err != nil {
 		return nil, err
 	}
 	if _, taken := s.t.securityRules.Get(r.ID); taken {
 		return nil, Errorf(Conflict, "Security group rule %s exists already", r.ID)
 	}
-	for _, id := range []SecurityGroupID{r.Group, r.RemoteGroup} {
-		if (id != "" || id == r.Group) && !s.t.hasSecurityGroup(o.Project, id) {
-			return nil, missingSecurityGroup(id)
-		}
+	if !s.t.hasSecurityGroup(o.Project, r.Group) {
+		return nil, missingSecurityGroup(r.Group)
+	}
+	if r.RemoteGroup != "" && !s.t.mayUseSecurityGroup(o.Project, r.RemoteGroup) {
+		return nil, missingSecurityGroup(r.RemoteGroup)
 	}
 	_, all := s.t.countSecurityGroups(o.Project)
 	if err := s.checkNetworkQuota(o.Project, QuotaSecurityGroupRule, all); err != nil {
@@ -178,17 +182,14 @@ func (s *State) createSecurityRule(o *CreateSecurityGroupRule) ([]string, *Error
 }
 
 // checkTraffic judges what a rule is about, in Neutron's words.
-func checkTraffic(r *SecurityGroupRule) *Error {
+func (t *tables) checkTraffic(r *SecurityGroupRule) *Error {
 	if err := firstOf(oneOf("direction", r.Direction, Ingress, Egress), oneOf("ethertype", r.EtherType, IPv4, IPv6)); err != nil {
 		return err
 	}
-	n, ok := r.Number()
+	n, refusal := t.checkProtocol(r)
 	switch {
-	case !ok:
-		return Errorf(Invalid, "Security group rule protocol %.40s not supported. Only protocol values [%s] and their integer representation are supported.",
-			r.Protocol, strings.Join(protocolNames, ", "))
-	case n == protocolICMPv6 && r.EtherType == IPv4, n == protocolIGMP && r.EtherType == IPv6:
-		return Errorf(Invalid, "Invalid ethertype %s for protocol %s.", r.EtherType, r.Protocol)
+	case refusal != nil:
+		return refusal
 	case r.RemotePrefix != "" && r.RemoteGroup != "":
 		return Errorf(Invalid, "Only remote_ip_prefix or remote_group_id may be provided.")
 	}
@@ -290,7 +291,7 @@ func (s *State) checkPortGroups(p *Port) *Error {
 	}
 	stateless := 0
 	for i, id := range p.Groups {
-		if !s.t.hasSecurityGroup(p.Project, id) || slices.Contains(p.Groups[:i], id) {
+		if !s.t.mayUseSecurityGroup(p.Project, id) || slices.Contains(p.Groups[:i], id) {
 			return missingSecurityGroup(id)
 		}
 		if g, ok := s.t.securityGroups.Get(id); ok && g.Stateless {

@@ -196,7 +196,7 @@ func TestSecurityGroups_Refusals(t *testing.T) {
 		"code without type":     {rule("r", "web", number("icmp", nil, &seven)), Invalid, "ICMP type (port-range-min) is missing"},
 		"type too high":         {rule("r", "web", number("icmp", &many, nil)), Invalid, "Invalid value for ICMP type"},
 		"unknown protocol":      {rule("r", "web", number("carrier pigeon", nil, nil)), Invalid, "not supported"},
-		"protocol not told":     {rule("r", "web", number("47", nil, nil)), Invalid, "not supported"},
+		"protocol too large":    {rule("r", "web", number("256", nil, nil)), Invalid, "not supported"},
 		"ICMPv6 over IPv4":      {rule("r", "web", number("ipv6-icmp", nil, nil)), Invalid, "Invalid ethertype"},
 		"IGMP over IPv6":        {rule("r", "web", func(r *SecurityGroupRule) { number("igmp", nil, nil)(r); r.EtherType = IPv6 }), Invalid, "Invalid ethertype"},
 		"wrong version":         {rule("r", "web", func(r *SecurityGroupRule) { r.RemotePrefix = "::/0" }), Invalid, "Conflicting value ethertype"},

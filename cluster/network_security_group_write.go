@@ -12,6 +12,7 @@ func (s *State) dropSecurityGroup(g *SecurityGroup) {
 		s.dropSecurityRule(r)
 	}
 	s.t.securityGroups.Delete(g.ID)
+	s.dropRBACPolicies(string(g.ID))
 	s.t.groupsOwned.Delete(key(string(g.Project), string(g.ID)))
 	s.t.securityFeed.note(s.t.meta.Index, g.ID)
 }
@@ -23,10 +24,14 @@ func (s *State) putSecurityRule(r *SecurityGroupRule) {
 	if r.RemoteGroup != "" {
 		s.t.rulesNaming.Set(key(string(r.RemoteGroup), string(r.ID)), r.ID)
 	}
+	if r.RemoteAddressGroup != "" {
+		s.t.rulesWithAddresses.Set(key(string(r.RemoteAddressGroup), string(r.ID)), r.ID)
+	}
 }
 
 func (s *State) dropSecurityRule(r *SecurityGroupRule) {
 	s.t.securityRules.Delete(r.ID)
+	s.t.rulesWithAddresses.Delete(key(string(r.RemoteAddressGroup), string(r.ID)))
 	s.t.rulesOf.Delete(key(string(r.Group), string(r.ID)))
 	if r.RemoteGroup != "" {
 		s.t.rulesNaming.Delete(key(string(r.RemoteGroup), string(r.ID)))
@@ -55,13 +60,13 @@ func (c *verifier) securityGroups() {
 			c.fail("rule %s is of security group %s, which is not there", r.ID, r.Group)
 			continue
 		}
-		if r.RemoteGroup != "" && !t.hasSecurityGroup(g.Project, r.RemoteGroup) {
+		if r.RemoteGroup != "" && !t.mayUseSecurityGroup(g.Project, r.RemoteGroup) {
 			c.fail("rule %s names security group %s, which its project does not have", r.ID, r.RemoteGroup)
 		}
 	}
 	for p := range c.v.Ports() {
 		for _, id := range p.Groups {
-			if !t.hasSecurityGroup(p.Project, id) {
+			if !t.mayUseSecurityGroup(p.Project, id) {
 				c.fail("port %s has security group %s, which its project does not have", p.ID, id)
 			}
 		}

@@ -26,6 +26,9 @@ func (s *State) putSubnet(n *Subnet) {
 	}
 	s.t.subnets.Set(n.ID, n)
 	s.t.subnetOf.Set(key(string(n.Network), string(n.ID)), n.ID)
+	if n.Pool != "" {
+		s.t.subnetsFrom.Set(key(string(n.Pool), string(n.ID)), n.ID)
+	}
 	s.use(n.Project, Usage{Subnets: 1})
 	s.segmentChanged(n.Network)
 }
@@ -33,6 +36,7 @@ func (s *State) putSubnet(n *Subnet) {
 func (s *State) dropSubnet(n *Subnet) {
 	s.t.subnets.Delete(n.ID)
 	s.t.subnetOf.Delete(key(string(n.Network), string(n.ID)))
+	s.t.subnetsFrom.Delete(key(string(n.Pool), string(n.ID)))
 	s.use(n.Project, Usage{Subnets: -1})
 	delete(s.pools, n.ID)
 	s.segmentChanged(n.Network)

@@ -34,6 +34,8 @@ type tables struct {
 	networkTables
 	securityTables
 	addressGroupTables
+	rbacTables
+	subnetPoolTables
 	routerTables
 	floatingIPTables
 	loadBalancerTables

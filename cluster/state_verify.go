@@ -32,6 +32,7 @@ func (v *View) Verify() error {
 	c.ports()
 	c.routers()
 	c.securityGroups()
+	c.sharing()
 	c.groups()
 	c.volumes()
 	return errors.Join(c.broken...)

@@ -124,6 +124,11 @@ func (e *estate) furnish() {
 		Pools: []cluster.AddressPool{{Start: "203.0.113.2", End: "203.0.113.9"}}}})
 	router := e.mine("/network/v2.0/routers", `{"router":{}}`)
 	floating := e.mine("/network/v2.0/floatingips", `{"floatingip":{"floating_network_id":"public"}}`)
+	addresses := e.mine("/network/v2.0/address-groups", `{"address_group":{"addresses":["192.0.2.0/24"]}}`)
+	pool := e.mine("/network/v2.0/subnetpools", `{"subnetpool":{"name":"p","prefixes":["10.0.0.0/8"]}}`)
+	scope := e.mine("/network/v2.0/address-scopes", `{"address_scope":{"ip_version":4}}`)
+	policy := e.mine("/network/v2.0/rbac-policies",
+		fmt.Sprintf(`{"rbac_policy":{"object_type":"network","object_id":%q,"action":"access_as_shared","target_tenant":"third"}}`, net))
 	closed, rules := cluster.DefaultSecurityGroup(demo)
 	e.things = map[string][]string{
 		"/compute/servers/{server}": {vm}, "/compute/os-volumes_boot/{server}": {vm}, "/compute/os-server-groups/{group}": {group}, "/compute/images/{image}": {string(img)},
@@ -134,6 +139,8 @@ func (e *estate) furnish() {
 		"/compute/os-security-groups/{group}": {string(closed.ID)}, "/compute/os-security-group-rules/{rule}": {string(rules[0].ID)},
 		"/network/security-groups/{id}": {string(closed.ID)}, "/network/security-group-rules/{id}": {string(rules[0].ID)},
 		"/volume/os-volume-transfer/{id}": {gift}, "/volume/volume-transfers/{id}": {gift}, "/volume/attachments/{id}": {data}, "/image/metadefs/namespaces/{namespace}": {"words"},
+		"/network/address-groups/{id}": {addresses}, "/network/subnetpools/{id}": {pool}, "/network/address-scopes/{id}": {scope},
+		"/network/rbac-policies/{id}": {policy}, "/network/network-ip-availabilities/{id}": {net},
 		"/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
@@ -219,6 +226,12 @@ var bodies = []struct {
 	{"PUT /networks/{id}", []string{`{"network":{"name":"x"}}`}},
 	{"PUT /subnets/{id}", []string{`{"subnet":{"name":"x"}}`}},
 	{"PUT /ports/{id}", []string{`{"port":{"name":"x"}}`}},
+	{"PUT /address-groups/{id}", []string{`{"address_group":{"name":"x"}}`}},
+	{"PUT _addresses", []string{`{"addresses":["192.0.2.0/24"]}`}},
+	{"PUT /subnetpools/{id}", []string{`{"subnetpool":{"name":"x"}}`}},
+	{"PUT _prefixes", []string{`{"prefixes":["10.0.0.0/24"]}`}},
+	{"PUT /address-scopes/{id}", []string{`{"address_scope":{"name":"x"}}`}},
+	{"PUT /rbac-policies/{id}", []string{`{"rbac_policy":{"target_tenant":"x"}}`}},
 	{"PUT /routers/{id}", []string{`{"router":{"name":"x"}}`}},
 	{"PUT /floatingips/{id}", []string{`{"floatingip":{"port_id":null}}`}},
 	{"PUT /port_forwardings/{forwarding}", []string{`{"port_forwarding":{"external_port":1}}`}},

@@ -193,3 +193,39 @@ func TestForInstance_AShelvedOneIsNotHeldToItsFirstHost(t *testing.T) {
 		l.do(&cluster.PlaceInstance{ID: in().ID, Generation: in().Generation, Epoch: in().Epoch}) // nowhere: it stays shelved
 	}
 }
+
+// A server on a private network goes only to a node that can run one, and one on a VLAN also needs
+// the bridge.
+func TestForCreate_PrivateAndVLANNetworksNeedAReadyNode(t *testing.T) {
+	for _, network := range []cluster.Network{{Type: cluster.NetworkVXLAN}, {Type: cluster.NetworkVLAN, Physical: "lan", Segment: 7}} {
+		l := newLedger(t, 3)
+		update := func(i int, change func(*cluster.Node)) {
+			n := ledgerNode(i)
+			n.Commands = cluster.CommandVersion
+			change(&n)
+			l.do(&cluster.UpdateNode{Node: n})
+		}
+		for i := 1; i <= 3; i++ {
+			update(i, func(*cluster.Node) {})
+		}
+		network.ID, network.Project = "own", cluster.ProjectID(short(2))
+		l.do(&cluster.PutNetwork{Network: network})
+		c := l.create(0, 1)
+		c.Items[0].Ports[0].New.Network = network.ID
+		choose := func() cluster.NodeID {
+			v := l.state.View()
+			return NewIndex(v, Options{Seed: 1}).ChooseMany([]Request{ForCreate(v, c, 0)})[0].Node
+		}
+		if got := choose(); got != "" {
+			t.Errorf("%s: placed on %s, which is not ready", network.Type, got)
+		}
+		update(2, func(n *cluster.Node) { n.Host.Network.Ready, n.Bridges = true, nil })
+		if got := choose(); (got != "") != (network.Type == cluster.NetworkVXLAN) {
+			t.Errorf("%s: placed on %q while the only ready node has no bridge", network.Type, got)
+		}
+		update(2, func(n *cluster.Node) { n.Host.Network.Ready = true })
+		if got := choose(); got != cluster.NodeID(uid(2)) {
+			t.Errorf("%s: placed on %q, want the ready node", network.Type, got)
+		}
+	}
+}

@@ -10,8 +10,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
 )
 
-// physicalNetwork is the provider network of every node; there is just one, so that projects can make networks without
-// naming it, as Tempest does.
+// physicalNetwork is the provider network of every node.
 const physicalNetwork = "lan"
 
 // testCluster is the cluster that Tempest tests.
@@ -25,7 +24,7 @@ func newTestCluster(ctx context.Context, binary, dir, loopback string) (*testClu
 		return nil, err
 	}
 	c, err := localcluster.New(localcluster.Options{Binary: binary, Dir: dir, Name: "sim", Loopback: loopback, Flags: []string{
-		"--sim-boot-delay", "50ms", "--bridge", physicalNetwork + "=br0,open", "--shared-dir", shared,
+		"--sim-boot-delay", "50ms", "--bridge", physicalNetwork + "=br0", "--shared-dir", shared,
 		"--import-from", "127.0.0.0/8", "--log-level", "warn",
 	}})
 	if err != nil {

@@ -1,7 +1,7 @@
 // Command tempest runs Tempest, OpenStack's own test suite, against a cluster.
 //
 // It starts three nodes with simulated hypervisors on a free subnet of loopback addresses, creates
-// what Tempest needs (two images, two flavors, a shared network), writes tempest.conf, and runs the
+// what Tempest needs (two images, two flavors, two networks), writes tempest.conf, and runs the
 // tests that a regular expression selects. Each parallel worker uses a different node, of which the
 // first is the leader.
 //
@@ -9,7 +9,7 @@
 // skipped, each with a reason. An unlisted test that fails or is skipped is an error, and so is a
 // listed test that passes.
 //
-// Features that Kilonova lacks (routers, volume backups) are switched off in tempest.conf, as in
+// Features that Kilonova lacks (trunks, volume backups) are switched off in tempest.conf, as in
 // any cloud. Tempest then skips their tests, and expected.txt lists each. The command asks the
 // cloud which features it has, so a new feature is tested at once, and its line in the list becomes
 // an error.

@@ -17,8 +17,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/config/clouds"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
 )
@@ -35,14 +33,15 @@ type resources struct {
 	Region, CACert, Password string
 	Images, Flavors          [2]string
 	Network                  string // a name
+	PublicNetwork            string // an ID
 	Nodes                    int
 	Web                      string   // address of a file that can be an image
 	Extensions               []string // of the network service
 	served                   []string // features
 }
 
-// createResources creates what Tempest expects of a cloud: two images, two flavors and a network
-// that every project sees.
+// createResources creates what Tempest expects of a cloud: two images, two flavors, a network
+// that every project may use and an external network. It gives the cluster Neutron's defaults.
 func createResources(ctx context.Context, t *testCluster) (*resources, error) {
 	caCert := filepath.Join(t.first().Dir, "ca.pem")
 	auth, endpoint, tls, err := clouds.Parse(clouds.WithLocations(t.CloudsFile()), clouds.WithCloudName(cloudName))
@@ -58,12 +57,12 @@ func createResources(ctx context.Context, t *testCluster) (*resources, error) {
 		authURLs = append(authURLs, strings.Replace(auth.IdentityEndpoint, t.first().Addr, p.Addr, 1))
 	}
 	s := &resources{AuthURLs: authURLs, Region: endpoint.Region, CACert: caCert, Password: auth.Password, Network: networkName, Nodes: localcluster.Size}
-	for _, part := range []func(context.Context, *gophercloud.ProviderClient, gophercloud.EndpointOpts) error{s.makeImages, s.makeFlavors, s.makeNetwork, s.findFeatures} {
+	for _, part := range []func(context.Context, *gophercloud.ProviderClient, gophercloud.EndpointOpts) error{s.makeImages, s.makeFlavors, s.makeNetworks, s.findFeatures} {
 		if err := part(ctx, provider, endpoint); err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	return s, useNeutronDefaults(ctx, provider, t.first().URL())
 }
 
 func (s *resources) makeImages(ctx context.Context, p *gophercloud.ProviderClient, e gophercloud.EndpointOpts) error {
@@ -116,22 +115,6 @@ func (s *resources) makeFlavors(ctx context.Context, p *gophercloud.ProviderClie
 			return fmt.Errorf("make a flavor: %w", err)
 		}
 		s.Flavors[i] = f.ID
-	}
-	return nil
-}
-
-func (s *resources) makeNetwork(ctx context.Context, p *gophercloud.ProviderClient, e gophercloud.EndpointOpts) error {
-	c, err := openstack.NewNetworkV2(p, e)
-	if err != nil {
-		return err
-	}
-	shared := true
-	n, err := networks.Create(ctx, c, networks.CreateOpts{Name: s.Network, Shared: &shared}).Extract()
-	if err != nil {
-		return fmt.Errorf("make a network: %w", err)
-	}
-	if _, err := subnets.Create(ctx, c, subnets.CreateOpts{NetworkID: n.ID, IPVersion: gophercloud.IPv4, CIDR: "10.1.0.0/20"}).Extract(); err != nil {
-		return fmt.Errorf("make a subnet: %w", err)
 	}
 	return nil
 }

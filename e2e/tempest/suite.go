@@ -79,9 +79,8 @@ func newSuite(ctx context.Context, dir string, s *resources) (*suite, error) {
 	if err := os.WriteFile(filepath.Join(dir, "sitecustomize.py"), turns, 0o600); err != nil {
 		return nil, err
 	}
-	// A class is run by one worker: what its tests share is made once. So are all tests of networks: each class is a project
-	// that wants the same ranges, and where all networks are on one wire, no project gets the ranges of another.
-	runner := fmt.Sprintf("[DEFAULT]\ntest_path=%s/test_discover\ntop_dir=%s\ngroup_regex=tempest\\.api\\.network\\.|([^\\.]*\\.)*\n",
+	// A class is run by one worker: what its tests share is made once.
+	runner := fmt.Sprintf("[DEFAULT]\ntest_path=%s/test_discover\ntop_dir=%s\ngroup_regex=([^\\.]*\\.)*\n",
 		tests, filepath.Dir(tests))
 	if err := os.WriteFile(filepath.Join(dir, ".stestr.conf"), []byte(runner), 0o600); err != nil {
 		return nil, err

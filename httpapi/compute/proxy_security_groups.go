@@ -49,8 +49,10 @@ func (c *call) writeGroupRule(j *writer, g *cluster.SecurityGroup, r *cluster.Se
 	number("from_port", from)
 	number("to_port", to)
 	j.key("group").open('{')
-	if remote, ok := c.View.SecurityGroupOf(g.Project, r.RemoteGroup); ok {
-		j.field("name", remote.Name).field("tenant_id", string(g.Project)).close('}').key("ip_range").open('{')
+	if remote, ok := c.View.UsableSecurityGroup(g.Project, r.RemoteGroup); ok {
+		j.field("name", remote.Name).field("tenant_id", string(remote.Project)).close('}').key("ip_range").open('{')
+	} else if r.RemoteAddressGroup != "" { // this API cannot show one
+		j.close('}').key("ip_range").open('{')
 	} else {
 		anywhere := "0.0.0.0/0"
 		if r.EtherType == cluster.IPv6 {

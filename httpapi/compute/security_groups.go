@@ -20,7 +20,7 @@ var groupActions = map[string]serverAction{
 
 // securityGroupNamed finds a security group of a project by its ID or its name. missing is the error when there is none.
 func (c *call) securityGroupNamed(p cluster.ProjectID, ref string, missing error) (*cluster.SecurityGroup, error) {
-	if g, ok := c.View.SecurityGroupOf(p, cluster.SecurityGroupID(ref)); ok {
+	if g, ok := c.View.UsableSecurityGroup(p, cluster.SecurityGroupID(ref)); ok {
 		return g, nil
 	}
 	var found *cluster.SecurityGroup
@@ -33,10 +33,17 @@ func (c *call) securityGroupNamed(p cluster.ProjectID, ref string, missing error
 		}
 		found = g
 	}
-	if found == nil {
-		return nil, missing
+	if found != nil {
+		return found, nil
 	}
-	return found, nil
+	shared := slices.DeleteFunc(slices.Collect(c.View.SecurityGroupsSharedWith(p)), func(g *cluster.SecurityGroup) bool { return g.Name != ref })
+	switch len(shared) {
+	case 0:
+		return nil, missing
+	case 1:
+		return shared[0], nil
+	}
+	return nil, conflict("Multiple security groups found matching '%s'. Use an ID to be more specific.", ref)
 }
 
 // securityGroups are the groups of a server's ports, each once.
@@ -49,7 +56,7 @@ func (c *call) securityGroups(in *cluster.Instance) []*cluster.SecurityGroup {
 		}
 		for _, id := range p.SecurityGroups() {
 			known := slices.ContainsFunc(groups, func(g *cluster.SecurityGroup) bool { return g.ID == id })
-			if g, ok := c.View.SecurityGroupOf(p.Project, id); ok && !known {
+			if g, ok := c.View.UsableSecurityGroup(p.Project, id); ok && !known {
 				groups = append(groups, g)
 			}
 		}

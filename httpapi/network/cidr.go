@@ -1,9 +1,11 @@
 package network
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // parseCIDR reads a range. Bits beyond the prefix are dropped, as Neutron does.
@@ -20,38 +22,44 @@ func parseCIDR(cidr string, version int) (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// roomy tells whether a range has an address for a gateway beside others.
-func roomy(p netip.Prefix) bool { return p.Addr().BitLen()-p.Bits() >= 2 }
-
-// defaultPools are all the addresses of a range but the gateway's, and for IPv4 the network's and the broadcast one.
-func defaultPools(p netip.Prefix, gateway string) []cluster.AddressPool {
-	first, last := p.Addr(), lastOf(p)
-	if roomy(p) {
-		first = first.Next()
-		if p.Addr().Is4() {
-			last = last.Prev()
-		}
+// chooseRange reads the range, subnet pool and default gateway of a new subnet. It leaves the CIDR
+// empty if Apply is to choose it from the pool.
+func chooseRange(v *cluster.View, c *rest.Caller, a attributes, put *cluster.PutSubnet) error {
+	var cidr string
+	var version, bits int
+	if err := cmp.Or(a.text("cidr", &cidr, maxName), readNumber(a, "ip_version", &version), readNumber(a, "prefixlen", &bits)); err != nil {
+		return err
 	}
-	gw, err := netip.ParseAddr(gateway)
-	if err != nil || gw.Less(first) || last.Less(gw) {
-		return pool(nil, first, last)
+	pool, err := choosePool(v, c, a, version)
+	if err != nil {
+		return err
 	}
-	return pool(pool(nil, first, gw.Prev()), gw.Next(), last)
+	if pool != nil {
+		put.Subnet.Pool, version = pool.ID, pool.IPVersion()
+	}
+	if pool != nil && cidr == "" {
+		put.Request = cluster.SubnetRequest{Bits: bits, NoGateway: a.null("gateway_ip")}
+		return nil
+	}
+	prefix, err := parseCIDR(cidr, version)
+	if err != nil {
+		return err
+	}
+	if a.has("prefixlen") && !a.null("prefixlen") {
+		return invalid("cidr and prefixlen must not be supplied together")
+	}
+	put.Subnet.CIDR = prefix.String()
+	if !a.has("gateway_ip") {
+		put.Subnet.Gateway = cluster.DefaultGateway(prefix)
+	}
+	return nil
 }
 
-func pool(pools []cluster.AddressPool, first, last netip.Addr) []cluster.AddressPool {
-	if !first.IsValid() || !last.IsValid() || last.Less(first) {
-		return pools
+// applyIPv6Modes reads the modes of a new subnet. Apply checks them.
+func applyIPv6Modes(v *cluster.View, a attributes, n *cluster.Subnet) error {
+	err := cmp.Or(a.notEmpty("ipv6_address_mode", "ipv6_ra_mode"), read(a, "ipv6_address_mode", &n.AddressMode), read(a, "ipv6_ra_mode", &n.RAMode))
+	if err != nil || n.AddressMode == "" && n.RAMode == "" {
+		return err
 	}
-	return append(pools, cluster.AddressPool{Start: first.String(), End: last.String()})
-}
-
-// lastOf is the last address of a range.
-func lastOf(p netip.Prefix) netip.Addr {
-	b := p.Addr().AsSlice()
-	for bit := p.Bits(); bit < len(b)*8; bit++ {
-		b[bit/8] |= 1 << (7 - bit%8)
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return a
+	return requireNetworking(v, "ipv6_address_mode and ipv6_ra_mode")
 }

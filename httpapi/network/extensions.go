@@ -22,6 +22,20 @@ type extension struct {
 
 // extensions are those that this service has, and no others: clients ask before they use one.
 var extensions = []extension{
+	{"Address group", "address-group", "Named lists of IP prefixes.", "2020-07-15T10:00:00-00:00", []string{}},
+	{"Address scope", "address-scope", "Sets of subnet pools whose prefixes do not overlap.", "2015-07-26T10:00:00-00:00", []string{}},
+	{"Default Subnetpools", "default-subnetpools", "A subnet can come from the default subnet pool.", "2016-02-18T10:00:00-00:00", []string{}},
+	{"DHCP Agent Scheduler", "dhcp_agent_scheduler", "The nodes that serve DHCP for a network.", "2013-02-07T10:00:00-00:00", []string{}},
+	{"DNS Integration", "dns-integration", "DNS names of ports and DNS domains of networks.", "2015-08-15T10:00:00-00:00", []string{}},
+	{"Neutron Extra DHCP options", "extra_dhcp_opt", "Further DHCP options for a port.", "2013-03-17T10:00:00-00:00", []string{}},
+	{"Network IP Availability", "network-ip-availability", "The numbers of used and of all addresses of a network.", "2015-09-24T10:00:00-00:00", []string{}},
+	{"RBAC Policies", "rbac-policies", "Networks can be shared with chosen projects.", "2015-06-17T10:00:00-00:00", []string{}},
+	{"Add address_group type to RBAC", "rbac-address-group", "Address groups can be shared.", "2021-01-20T10:00:00-00:00", []string{}},
+	{"Add security_group type to network RBAC", "rbac-security-groups", "Security groups can be shared.", "2019-02-14T10:00:00-00:00", []string{}},
+	{"Remote address group id field for security group rules", "security-groups-remote-address-group", "Rules can name an address group.", "2020-08-25T10:00:00-00:00", []string{}},
+	{"Neutron Service Type Management", "service-type", "The providers of each service.", "2013-01-20T10:00:00-00:00", []string{}},
+	{"Subnet Allocation", "subnet_allocation", "Subnets can come from subnet pools.", "2015-03-30T10:00:00-00:00", []string{}},
+	{"Subnet Pool Prefix Operations", "subnetpool-prefix-ops", "Prefixes can be added to and removed from a subnet pool.", "2019-02-08T10:00:00-00:00", []string{}},
 	{"agent", "agent", "The nodes of the cluster, as agents.", "2013-02-03T10:00:00-00:00", []string{}},
 	{"Allowed Address Pairs", "allowed-address-pairs", "Addresses that a port may send from besides its own.", "2013-07-23T10:00:00-00:00", []string{}},
 	{"Availability Zone", "availability_zone", "The availability zones of the nodes.", "2015-01-01T10:00:00-00:00", []string{}},
@@ -88,7 +102,7 @@ type agent struct {
 // agentTime is how Neutron writes the times of agents, and of nothing else.
 func agentTime(t cluster.Time) string { return t.Std().UTC().Format(time.DateTime) }
 
-// listAgents shows each node as the agent that wires its bridges.
+// listAgents shows each node as the agent that wires its bridges, and as a DHCP agent.
 func (s *server) listAgents(r *http.Request) (any, error) {
 	v, c, err := s.reader(r)
 	if err != nil {
@@ -97,9 +111,14 @@ func (s *server) listAgents(r *http.Request) (any, error) {
 	if !c.Admin() { // as in Neutron, where a policy hides each agent instead of the list
 		return list(r, "agents", nil)
 	}
+	// With flat defaults, clients may rely on one agent for each node.
+	withDHCP := v.Settings().NeutronDefaults || r.URL.Query().Has("agent_type")
 	var items []item
 	for n := range v.Hypervisors() {
 		items = append(items, s.agentItem(v, n))
+		if withDHCP && n.Host.Network.Ready {
+			items = append(items, s.dhcpAgentItem(v, n))
+		}
 	}
 	return list(r, "agents", items)
 }
@@ -129,7 +148,11 @@ func (s *server) showAgent(r *http.Request) (any, error) {
 	if n, ok := v.Node(cluster.NodeID(id)); ok && !n.Witness && c.Admin() {
 		return show(r, "agent", s.agentItem(v, n))
 	}
-	return nil, missing("Agent", clip(id))
+	n, err := findDHCPAgent(r, v, c)
+	if err != nil {
+		return nil, err
+	}
+	return show(r, "agent", s.dhcpAgentItem(v, n))
 }
 
 // changeAgent refuses to change or delete an agent, which is only another view of a node.
@@ -139,6 +162,15 @@ func (s *server) changeAgent(r *http.Request) (any, error) {
 	}
 	return nil, &rest.HTTPError{Status: http.StatusNotImplemented, Code: cluster.Unsupported,
 		Message: "An agent cannot be changed apart from its node. Use 'openstack compute service set' or 'kilonova node remove'."}
+}
+
+// listServiceProviders lists the one implementation of routers.
+func (s *server) listServiceProviders(r *http.Request) (any, error) {
+	if _, _, err := s.reader(r); err != nil {
+		return nil, err
+	}
+	provider := map[string]any{"service_type": "L3_ROUTER_NAT", "name": "kilonova", "default": true}
+	return list(r, "service_providers", []item{plainItem("kilonova", provider, nil)})
 }
 
 func (s *server) listZones(r *http.Request) (any, error) {

@@ -86,7 +86,7 @@ func TestSubnet_BadInput(t *testing.T) {
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","dns_nameservers":"10.0.0.1"`},
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","host_routes":[{"destination":"x","nexthop":"10.0.0.1"}]`},
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","host_routes":[{"destination":"10.2.0.0/16","nexthop":"x"}]`},
-		{400, "InvalidInput", `"cidr":"fd00::/64","ipv6_ra_mode":"slaac"`}, {400, "InvalidInput", `"cidr":"10.0.0.0/24","subnetpool_id":"x"`},
+		{400, "InvalidInput", `"cidr":"fd00::/80","ipv6_ra_mode":"slaac"`}, {404, "SubnetPoolNotFound", `"cidr":"10.0.0.0/24","subnetpool_id":"x"`},
 		{400, "InvalidInput", `"cidr":"10.0.0.0/24","service_types":["compute:nova"]`}, {400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","zzz":1`},
 		{400, "InvalidInput", `"cidr":"fd00::/64","dns_nameservers":["fe80::1%eth0"]`},
 	} {
@@ -104,7 +104,7 @@ func TestPort_BadInput(t *testing.T) {
 	a := newAPI(t)
 	n := a.network("demo", `"name":"lan"`)
 	for _, x := range []struct{ kind, attributes string }{
-		{"InvalidInput", `"extra_dhcp_opts":[{}]`}, {"InvalidInput", `"binding:vnic_type":"direct"`}, {"HTTPBadRequest", `"security_groups":"x"`},
+		{"HTTPBadRequest", `"extra_dhcp_opts":[{}]`}, {"InvalidInput", `"binding:vnic_type":"direct"`}, {"HTTPBadRequest", `"security_groups":"x"`},
 		{"HTTPBadRequest", `"device_id":7`}, {"HTTPBadRequest", `"port_security_enabled":"maybe"`}, {"HTTPBadRequest", `"zzz":7`},
 		{"HTTPBadRequest", `"device_owner":"` + strings.Repeat("x", 256) + `"`}, {"HTTPBadRequest", `"tags":"x"`},
 	} {

@@ -159,13 +159,15 @@ func ids(t testing.TB, v map[string]any, list string, names map[string]string) s
 
 // TestRecorded_ShapesAreNeutrons replays what clients asked a real Neutron, and compares statuses, headers and the shapes
 // of bodies with what that one replied. Places are left out where the other cloud had what ours has not: security groups
-// and QoS, and the segment of an overlay network.
+// and QoS, and the segment of an overlay network. That cloud had no DNS attributes.
 func TestRecorded_ShapesAreNeutrons(t *testing.T) {
 	golden := resttest.LoadGoldens(t, "testdata/shapes.txt")
 	a := newAPI(t)
-	provider := []string{"/network/provider:", "/networks/*/provider:", "/network/is_default"}
+	provider := []string{"/network/provider:", "/networks/*/provider:", "/network/is_default",
+		"/network/dns_domain", "/networks/*/dns_domain"}
 	port := []string{"/port/qos_network_policy_id", "/port/resource_request", "/port/security_groups",
-		"/ports/*/qos_network_policy_id", "/ports/*/resource_request", "/ports/*/security_groups"}
+		"/ports/*/qos_network_policy_id", "/ports/*/resource_request", "/ports/*/security_groups",
+		"/port/dns_", "/ports/*/dns_"}
 	check := func(name, method, path, body string, ignore ...string) map[string]any {
 		t.Helper()
 		v, _ := golden.Check(t, name, a.call(method, path, "admin", body), ignore...).(map[string]any)

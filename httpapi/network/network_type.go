@@ -124,6 +124,8 @@ func requireNetworking(v *cluster.View, feature string) error {
 var networkWords = []wording{
 	{"The VLAN ", "VlanIdInUse"},
 	{"The tunnel ID ", "TunnelIdInUse"},
+	{"A default external network already exists", "DefaultExternalNetworkExists"},
+	{"but IPv6 needs at least", "NetworkMTUSubnetConflict"},
 	{"Invalid input for operation", "InvalidInput"},
 	{"Unable to reconfigure sharing", "InvalidSharedSetting"},
 }

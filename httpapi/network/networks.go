@@ -23,6 +23,7 @@ const (
 var networkAttributes = []string{
 	"name", "description", "admin_state_up", "shared", "router:external", "mtu", "port_security_enabled", "tenant_id", "project_id",
 	"provider:network_type", "provider:physical_network", "provider:segmentation_id", "segments", "is_default", "availability_zone_hints",
+	"dns_domain",
 }
 
 var networkErrors = map[cluster.Code]string{cluster.Conflict: "NetworkInUse"}
@@ -73,15 +74,21 @@ type networkBody struct {
 	UpdatedAt      string             `json:"updated_at"`
 	RevisionNumber uint64             `json:"revision_number"`
 	ProjectID      cluster.ProjectID  `json:"project_id"`
+	DNSDomain      string             `json:"dns_domain"`
+	Default        *bool              `json:"is_default,omitempty"` // only of external networks
 	*providerBody
 }
 
 func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
 	b := networkBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, AdminStateUp: !n.Down, MTU: n.MTU, Status: "ACTIVE",
-		Subnets: []cluster.SubnetID{}, Shared: n.Shared, ZoneHints: []string{}, Zones: zones(v), External: n.External,
+		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: []string{}, Zones: zones(v), External: n.External,
 		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
+		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain,
+	}
+	if n.External {
+		b.Default = &n.Default
 	}
 	if n.Down {
 		b.Status = "DOWN"
@@ -91,8 +98,9 @@ func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
 	}
 	values := map[string][]string{
 		"id": one(string(n.ID)), "name": one(n.Name), "tenant_id": one(string(n.Project)), "project_id": one(string(n.Project)),
-		"admin_state_up": flag(!n.Down), "status": one(b.Status), "shared": flag(n.Shared), "router:external": flag(n.External),
+		"admin_state_up": flag(!n.Down), "status": one(b.Status), "shared": flag(b.Shared), "router:external": flag(n.External),
 		"description": one(n.Description), "port_security_enabled": flag(n.PortSecurity), "mtu": one(strconv.Itoa(n.MTU)),
+		"is_default": flag(n.Default),
 	}
 	if c.Admin() { // others must not find it out by filters either
 		b.providerBody = providerOf(n, values)
@@ -187,19 +195,20 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 	if err != nil {
 		return err
 	}
-	up, byDefault := !n.Down, false
+	up := !n.Down
 	var hints []string
 	for _, err := range []error{
 		a.text("name", &n.Name, maxName), a.text("description", &n.Description, maxDescription),
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
-		a.boolean("is_default", &byDefault), read(a, "availability_zone_hints", &hints),
+		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), read(a, "availability_zone_hints", &hints),
 	} {
 		if err != nil {
 			return err
 		}
 	}
 	n.Down = !up
+	n.Default = n.Default && (n.External || a.has("is_default"))
 	if n.Revision == 0 {
 		err = chooseSegment(v, c, a, n)
 	} else {
@@ -211,10 +220,12 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 	switch {
 	case err != nil:
 		return err
-	case byDefault, len(hints) > 0:
-		return invalid("is_default and availability_zone_hints are not supported")
+	case len(hints) > 0:
+		return invalid("availability_zone_hints are not supported")
 	case n.MTU < minMTU || n.MTU > maxMTU:
 		return cluster.Errorf(cluster.Invalid, "Invalid input for mtu. Reason: '%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
+	case n.Default:
+		return requireNetworking(v, "is_default")
 	}
 	return nil
 }

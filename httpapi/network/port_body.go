@@ -24,7 +24,7 @@ type portBody struct {
 	DeviceOwner    string            `json:"device_owner"`
 	FixedIPs       []fixedIPBody     `json:"fixed_ips"`
 	AddressPairs   []pairBody        `json:"allowed_address_pairs"`
-	DHCPOptions    []string          `json:"extra_dhcp_opts"`
+	DHCPOptions    []dhcpOptionBody  `json:"extra_dhcp_opts"`
 	SecurityGroups []string          `json:"security_groups"`
 	Description    string            `json:"description"`
 	VNICType       string            `json:"binding:vnic_type"`
@@ -35,15 +35,17 @@ type portBody struct {
 	UpdatedAt      string            `json:"updated_at"`
 	RevisionNumber uint64            `json:"revision_number"`
 	ProjectID      cluster.ProjectID `json:"project_id"`
+	portDNSBody
 	*bindingBody
 }
 
 func portItem(v *cluster.View, p *cluster.Port, c *rest.Caller) item {
 	b := portBody{
 		ID: p.ID, Name: p.Name, NetworkID: p.Network, TenantID: p.Project, MAC: p.MAC, AdminStateUp: !p.Down, Status: "DOWN",
-		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: []string{},
+		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: dhcpOptionBodies(p),
 		SecurityGroups: []string{}, Description: p.Description, VNICType: "normal", PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
+		portDNSBody: portDNS(v, p),
 	}
 	for _, id := range p.SecurityGroups() {
 		b.SecurityGroups = append(b.SecurityGroups, string(id))

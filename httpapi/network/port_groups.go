@@ -31,7 +31,7 @@ func applyGroups(v *cluster.View, a attributes, p *cluster.Port) error {
 	}
 	var groups []cluster.SecurityGroupID
 	for _, id := range asked {
-		if _, ok := v.SecurityGroupOf(p.Project, id); !ok {
+		if _, ok := v.UsableSecurityGroup(p.Project, id); !ok {
 			return noGroup(string(id))
 		}
 		if !slices.Contains(groups, id) {

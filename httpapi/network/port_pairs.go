@@ -79,6 +79,7 @@ var portWords = []wording{
 	{"have allowed address pairs", "AddressPairAndPortSecurityRequired"},
 	{"number of allowed address pair", "AllowedAddressPairExhausted"},
 	{"duplicate address pair", "DuplicateAddressPairInRequest"},
+	{"configured for automatic addresses", "AllocationOnAutoAddressSubnet"},
 	{"neither an IP address", "HTTPBadRequest"},
 	{"not a valid MAC address", "HTTPBadRequest"},
 	{"Unrecognized attribute", "HTTPBadRequest"},

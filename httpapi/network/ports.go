@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"crypto/rand"
 	"net"
 	"net/http"
@@ -15,7 +16,7 @@ import (
 var portAttributes = []string{
 	"name", "description", "network_id", "admin_state_up", "mac_address", "fixed_ips", "device_id", "device_owner", "port_security_enabled",
 	"security_groups", "tenant_id", "project_id", "binding:host_id", "binding:vnic_type", "binding:profile", "allowed_address_pairs",
-	"extra_dhcp_opts", "tags",
+	"extra_dhcp_opts", "tags", "dns_name",
 }
 
 var portErrors = map[cluster.Code]string{
@@ -187,10 +188,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 			return err
 		}
 	}
-	if err := unsupportedPort(a); err != nil {
-		return err
-	}
-	if err := applyBinding(v, a, p); err != nil {
+	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p)); err != nil {
 		return err
 	}
 	before := *p
@@ -258,18 +256,6 @@ func onForeignNetwork(a attributes, c *rest.Caller, rule string) error {
 		if ip.Address != "" {
 			return deniedAttribute(rule, "fixed_ips:ip_address")
 		}
-	}
-	return nil
-}
-
-// unsupportedPort refuses what would have no effect here.
-func unsupportedPort(a attributes) error {
-	var options []any
-	if err := read(a, "extra_dhcp_opts", &options); err != nil {
-		return err
-	}
-	if len(options) > 0 {
-		return invalid("extra_dhcp_opts are not supported")
 	}
 	return nil
 }

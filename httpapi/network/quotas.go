@@ -55,7 +55,8 @@ func used(v *cluster.View, p cluster.ProjectID, name cluster.QuotaName) int64 {
 	groups, rules := v.SecurityGroupCount(p)
 	return map[cluster.QuotaName]int64{cluster.QuotaNetworks: u.Networks, cluster.QuotaSubnets: u.Subnets, cluster.QuotaPorts: u.Ports,
 		cluster.QuotaSecurityGroup: groups, cluster.QuotaSecurityGroupRule: rules,
-		cluster.QuotaRouters: u.Routers, cluster.QuotaFloatingIP: u.FloatingIPs}[name]
+		cluster.QuotaRouters: u.Routers, cluster.QuotaFloatingIP: u.FloatingIPs,
+		cluster.QuotaSubnetPools: v.SubnetPoolCount(p), cluster.QuotaRBACPolicies: v.RBACPolicyCount(p)}[name]
 }
 
 func (s *server) listQuotas(r *http.Request) (any, error) {

@@ -52,7 +52,8 @@ func ruleOf(g *cluster.SecurityGroup, r *cluster.SecurityGroupRule) ruleBody {
 	b := ruleBody{
 		ID: r.ID, TenantID: g.Project, Group: g.ID, EtherType: r.EtherType, Direction: r.Direction, Protocol: rest.OrNull(r.Protocol),
 		PortMin: r.PortMin, PortMax: r.PortMax, RemotePrefix: rest.OrNull(r.RemotePrefix), RemoteGroup: rest.OrNull(string(r.RemoteGroup)),
-		Description: r.Description, Tags: []string{}, CreatedAt: made, UpdatedAt: made, ProjectID: g.Project,
+		RemoteAddress: rest.OrNull(string(r.RemoteAddressGroup)),
+		Description:   r.Description, Tags: []string{}, CreatedAt: made, UpdatedAt: made, ProjectID: g.Project,
 	}
 	if p, err := netip.ParsePrefix(r.RemotePrefix); err == nil {
 		b.Normalized = rest.OrNull(p.Masked().String())
@@ -99,7 +100,7 @@ func (s *server) listRules(r *http.Request) (any, error) {
 // findRule finds a rule of a group that the caller may see.
 func findRule(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, *cluster.SecurityGroupRule, error) {
 	if r, ok := v.SecurityGroupRule(cluster.SecurityGroupRuleID(id)); ok {
-		if g, ok := v.SecurityGroup(r.Group); ok && c.Sees(g.Project) {
+		if g, ok := v.SecurityGroup(r.Group); ok && seesGroup(v, c, g) {
 			return g, r, nil
 		}
 	}
@@ -155,7 +156,12 @@ func (s *server) createRules(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, groupRefusal(err)
 		}
-		g, err := findGroup(v, c, string(rule.Group))
+		if rule.NeedsSwitch() || rule.RemoteAddressGroup != "" {
+			if err := requireNetworking(v, "Address groups and further IP protocols"); err != nil {
+				return nil, err
+			}
+		}
+		g, err := ownGroup(v, c, string(rule.Group))
 		if err != nil {
 			return nil, err
 		}
@@ -184,11 +190,11 @@ func (s *server) createRules(r *http.Request) (any, error) {
 // newRule reads a rule from a request. What it may say together is the state's to judge.
 func newRule(a attributes) (cluster.SecurityGroupRule, error) {
 	r := cluster.SecurityGroupRule{ID: cluster.SecurityGroupRuleID(rest.NewUUID())}
-	kind, addresses := "IPv4", ""
+	kind := "IPv4"
 	for _, err := range []error{
 		a.notEmpty("ethertype", "protocol", "port_range_min", "port_range_max"),
 		read(a, "security_group_id", &r.Group), read(a, "direction", &r.Direction), read(a, "ethertype", &kind),
-		read(a, "remote_group_id", &r.RemoteGroup), read(a, "remote_address_group_id", &addresses), read(a, "remote_ip_prefix", &r.RemotePrefix),
+		read(a, "remote_group_id", &r.RemoteGroup), read(a, "remote_address_group_id", &r.RemoteAddressGroup), read(a, "remote_ip_prefix", &r.RemotePrefix),
 		a.text("description", &r.Description, maxDescription), a.portNumber("port_range_min", &r.PortMin), a.portNumber("port_range_max", &r.PortMax),
 	} {
 		if err != nil {
@@ -199,9 +205,6 @@ func newRule(a attributes) (cluster.SecurityGroupRule, error) {
 		if !given {
 			return r, cluster.Errorf(cluster.Invalid, "Failed to parse request. Required attribute '%s' not specified", key)
 		}
-	}
-	if addresses != "" {
-		return r, invalid("address groups are not supported")
 	}
 	r.EtherType = cluster.EtherType(cmp.Or(kind, "IPv4"))
 	for _, known := range []cluster.EtherType{cluster.IPv4, cluster.IPv6} {
@@ -239,7 +242,7 @@ func (a attributes) portNumber(key string, into **int) error {
 func (a attributes) protocol(kind cluster.EtherType) string {
 	p := strings.ToLower(a.scalar("protocol"))
 	switch {
-	case p == "null" || p == "any" || p == "0":
+	case p == "null" || p == "any" || p == "ip" || p == "0":
 		return ""
 	case kind == cluster.IPv6 && (p == "icmp" || p == "icmpv6"):
 		return "ipv6-icmp"
@@ -257,6 +260,9 @@ func (s *server) deleteRule(r *http.Request) (any, error) {
 	g, rule, err := findRule(v, c, chi.URLParam(r, "id"))
 	if err != nil {
 		return nil, unlessRepeated(r, v, err)
+	}
+	if !c.Sees(g.Project) {
+		return nil, denied("delete_security_group_rule")
 	}
 	if err := checkRevision(r, v, 0); err != nil { // a rule never changes
 		return nil, err

@@ -59,24 +59,24 @@ const groupTime = "1970-01-01T00:00:00Z"
 // groupRevision is the revision number that clients see. A default group that was never changed has no record.
 func groupRevision(g *cluster.SecurityGroup) uint64 { return max(g.Revision, 1) }
 
-func groupItem(v *cluster.View, g *cluster.SecurityGroup) item {
+func groupItem(v *cluster.View, c *rest.Caller, g *cluster.SecurityGroup) item {
 	b := groupBody{
 		ID: g.ID, Name: g.Name, Stateful: !g.Stateless, TenantID: g.Project, Description: g.Description, Rules: []ruleBody{}, Tags: orEmpty(g.Tags),
 		CreatedAt: cmp.Or(rest.Nova(g.Created), groupTime), UpdatedAt: cmp.Or(rest.Nova(g.Updated), groupTime),
-		RevisionNumber: groupRevision(g), ProjectID: g.Project,
+		RevisionNumber: groupRevision(g), ProjectID: g.Project, Shared: v.SharedByPolicy(c.ProjectID(), string(g.ID)),
 	}
 	for _, r := range v.SecurityGroupRules(g) {
 		b.Rules = append(b.Rules, ruleOf(g, r))
 	}
 	return item{id: string(g.ID), body: b, tags: g.Tags, values: map[string][]string{
 		"id": one(string(g.ID)), "name": one(g.Name), "description": one(g.Description), "tenant_id": one(string(g.Project)),
-		"project_id": one(string(g.Project)), "shared": flag(false), "stateful": flag(b.Stateful),
+		"project_id": one(string(g.Project)), "shared": flag(b.Shared), "stateful": flag(b.Stateful),
 	}}
 }
 
 // groupsAsked yields the groups that a list is about: the caller's own and, for administrators, others' that were made. Clients look for "default" by
 // its name, and take more than one answer for a mistake of their user's; so the default groups of other projects are shown to who names them, or
-// their project.
+// their project. Groups that are shared with the caller come last.
 func groupsAsked(v *cluster.View, c *rest.Caller, project cluster.ProjectID, id string) iter.Seq[*cluster.SecurityGroup] {
 	return func(yield func(*cluster.SecurityGroup) bool) {
 		for p := range v.Projects() {
@@ -88,6 +88,11 @@ func groupsAsked(v *cluster.View, c *rest.Caller, project cluster.ProjectID, id 
 				if (own || g.Name != cluster.DefaultGroup || string(g.ID) == id) && !yield(g) {
 					return
 				}
+			}
+		}
+		for g := range v.SecurityGroupsSharedWith(c.ProjectID()) {
+			if !c.Sees(g.Project) && (project == "" || project == g.Project) && !yield(g) {
+				return
 			}
 		}
 	}
@@ -106,14 +111,14 @@ func (s *server) listGroups(r *http.Request) (any, error) {
 	}
 	var items []item
 	for g := range groupsAsked(v, c, projectAsked(r), r.URL.Query().Get("id")) {
-		items = append(items, groupItem(v, g))
+		items = append(items, groupItem(v, c, g))
 	}
 	return list(r, "security_groups", items)
 }
 
 // findGroup finds a group that the caller may see.
 func findGroup(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, error) {
-	if g, ok := v.SecurityGroup(cluster.SecurityGroupID(id)); ok && c.Sees(g.Project) {
+	if g, ok := v.SecurityGroup(cluster.SecurityGroupID(id)); ok && seesGroup(v, c, g) {
 		return g, nil
 	}
 	for g := range groupsAsked(v, c, "", id) { // a default one that is kept nowhere
@@ -122,6 +127,19 @@ func findGroup(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGro
 		}
 	}
 	return nil, noGroup(id)
+}
+
+func seesGroup(v *cluster.View, c *rest.Caller, g *cluster.SecurityGroup) bool {
+	return c.Sees(g.Project) || v.SharedByPolicy(c.ProjectID(), string(g.ID))
+}
+
+// ownGroup finds a group that the caller may change.
+func ownGroup(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, error) {
+	g, err := findGroup(v, c, id)
+	if err == nil && !c.Sees(g.Project) {
+		err = noGroup(id)
+	}
+	return g, err
 }
 
 func noGroup(id string) error {
@@ -138,7 +156,7 @@ func (s *server) showGroup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return show(r, "security_group", groupItem(v, g))
+	return show(r, "security_group", groupItem(v, c, g))
 }
 
 // wording is Neutron's name for a refusal that has certain words in it.
@@ -154,6 +172,8 @@ var groupWords = []wording{
 	{"Security group rule protocol", "SecurityGroupRuleInvalidProtocol"},
 	{"Security group rule ", "SecurityGroupRuleNotFound"},
 	{"Security group ", "SecurityGroupNotFound"},
+	{"Address group ", "AddressGroupNotFound"},
+	{"Only one of remote_ip_prefix", "SecurityGroupMultipleRemoteEntites"},
 	{"Invalid ethertype", "SecurityGroupEthertypeConflictWithProtocol"},
 	{"Only remote_ip_prefix", "SecurityGroupRemoteGroupAndRemoteIpPrefix"},
 	{"Conflicting value ethertype", "SecurityGroupRuleParameterConflict"},
@@ -222,7 +242,7 @@ func (s *server) groupNow(r *http.Request, c *rest.Caller, id string) (any, erro
 	if err != nil {
 		return nil, err
 	}
-	return groupItem(v, g).body, nil
+	return groupItem(v, c, g).body, nil
 }
 
 // applyGroup reads the attributes of a request into a group.
@@ -262,7 +282,7 @@ func (s *server) updateGroup(r *http.Request) (any, error) {
 // changeGroup changes the group of the path, and replies with it.
 func (s *server) changeGroup(r *http.Request, c *rest.Caller, change func(*cluster.SecurityGroup) error) (any, error) {
 	res, err := rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		g, err := findGroup(v, c, chi.URLParam(r, "id"))
+		g, err := ownGroup(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return nil, err
 		}
@@ -286,7 +306,7 @@ func (s *server) changeGroup(r *http.Request, c *rest.Caller, change func(*clust
 // delete projects delete their groups first.
 func (s *server) deleteGroup(r *http.Request) (any, error) {
 	return nil, groupRefusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
-		g, err := findGroup(v, c, chi.URLParam(r, "id"))
+		g, err := ownGroup(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return removal{}, err
 		}

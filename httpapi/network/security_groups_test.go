@@ -183,7 +183,7 @@ func TestSecurityGroupRules_BadOnesAreRefusedInNeutronsWords(t *testing.T) {
 		`"direction":"ingress","protocol":"tcp","port_range_min":1,"port_range_max":99999`:    "SecurityGroupInvalidPortValue",
 		`"direction":"ingress","protocol":"icmp","port_range_min":256`:                        "SecurityGroupInvalidIcmpValue",
 		`"direction":"ingress","protocol":"bogus"`:                                            "SecurityGroupRuleInvalidProtocol",
-		`"direction":"ingress","protocol":"gre"`:                                              "SecurityGroupRuleInvalidProtocol",
+		`"direction":"ingress","protocol":"256"`:                                              "SecurityGroupRuleInvalidProtocol",
 		`"direction":"ingress","remote_ip_prefix":"fd00::/8"`:                                 "SecurityGroupRuleParameterConflict",
 		`"direction":"ingress","remote_ip_prefix":"home"`:                                     "InvalidCIDR",
 		`"direction":"ingress","remote_ip_prefix":"10.0.0.0/8","remote_group_id":"` + g + `"`: "SecurityGroupRemoteGroupAndRemoteIpPrefix",

@@ -1,7 +1,9 @@
 package network
 
 import (
+	"cmp"
 	"net/http"
+	"net/netip"
 
 	"github.com/go-chi/chi/v5"
 
@@ -12,10 +14,11 @@ import (
 var subnetAttributes = []string{
 	"name", "description", "network_id", "cidr", "ip_version", "gateway_ip", "enable_dhcp", "allocation_pools", "dns_nameservers",
 	"host_routes", "tenant_id", "project_id", "ipv6_ra_mode", "ipv6_address_mode", "subnetpool_id", "service_types", "prefixlen",
+	"use_default_subnetpool",
 }
 
-// unsupportedSubnet are attributes that clients send with a value that means "none".
-var unsupportedSubnet = []string{"ipv6_ra_mode", "ipv6_address_mode", "subnetpool_id", "prefixlen"}
+// fixedUnlessNull are the attributes of a subnet that cannot change, and that an update may send as null.
+var fixedUnlessNull = []string{"ipv6_ra_mode", "ipv6_address_mode", "subnetpool_id", "prefixlen"}
 
 var subnetErrors = map[cluster.Code]string{cluster.Conflict: "SubnetInUse"}
 
@@ -71,6 +74,7 @@ func subnetItem(n *cluster.Subnet) item {
 	b := subnetBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, NetworkID: n.Network, IPVersion: ipVersion(n.CIDR),
 		DHCP: n.DHCP, Gateway: rest.OrNull(n.Gateway), CIDR: n.CIDR, Pools: n.Pools, Routes: n.Routes, DNS: orEmpty(n.DNS),
+		Pool: rest.OrNull(string(n.Pool)), RAMode: rest.OrNull(string(n.RAMode)), AddressMode: rest.OrNull(string(n.AddressMode)),
 		Description: n.Description, ServiceTypes: []string{}, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
 	}
@@ -114,7 +118,7 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 		if seesSubnet(v, c, n) {
 			i := subnetItem(n)
 			if network, ok := v.Network(n.Network); ok { // filters that are not attributes of the subnet itself
-				i.values["shared"], i.values["router:external"] = flag(network.Shared), flag(network.External)
+				i.values["shared"], i.values["router:external"] = flag(v.IsSharedWith(c.ProjectID(), network)), flag(network.External)
 			}
 			items = append(items, i)
 		}
@@ -145,11 +149,11 @@ func (s *server) createSubnets(r *http.Request) (any, error) {
 	}
 	var puts []cluster.Op
 	for _, a := range all {
-		n, err := newSubnet(r, v, c, a)
+		put, err := newSubnet(r, v, c, a)
 		if err != nil {
 			return nil, err
 		}
-		puts = append(puts, &cluster.PutSubnet{Subnet: n})
+		puts = append(puts, put)
 	}
 	return s.create(r, creation{
 		name: "subnet", many: many, puts: puts, fail: subnetRefusal,
@@ -160,6 +164,11 @@ func (s *server) createSubnets(r *http.Request) (any, error) {
 
 // subnetRefusal gives Neutron's names. What conflicts is a pool with another, or a range with another that came between.
 func subnetRefusal(err error) error {
+	for _, names := range [][]wording{networkWords, subnetPoolWords} {
+		if named := worded(err, names); named != err {
+			return named
+		}
+	}
 	return typed(l3Refusal(err), map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
 }
 
@@ -177,59 +186,45 @@ func (s *server) subnetNow(r *http.Request, c *rest.Caller, id string) (any, err
 
 // newSubnet reads the request for a subnet, and fills in what Neutron would: the first address is the gateway, and all
 // others are for guests.
-func newSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes) (cluster.Subnet, error) {
-	n := cluster.Subnet{ID: cluster.SubnetID(rest.NewUUID()), DHCP: true}
+func newSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes) (*cluster.PutSubnet, error) {
+	put := &cluster.PutSubnet{Subnet: cluster.Subnet{ID: cluster.SubnetID(rest.NewUUID()), DHCP: true}}
+	n := &put.Subnet
 	var err error
 	if n.Project, err = a.owner(c, "subnet"); err != nil {
-		return n, err
+		return nil, err
 	}
 	id, err := a.network()
 	if err != nil {
-		return n, err
+		return nil, err
 	}
 	network, err := findNetwork(v, c, id)
 	if err != nil {
-		return n, err
+		return nil, err
 	}
 	if !c.Sees(network.Project) {
-		return n, denied("create_subnet")
+		return nil, denied("create_subnet")
 	}
 	n.Network = network.ID
-	var cidr string
-	version := 0
-	if err := a.text("cidr", &cidr, maxName); err != nil {
-		return n, err
+	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(v, a, n), applySubnet(a, n)); err != nil {
+		return nil, err
 	}
-	if err := readNumber(a, "ip_version", &version); err != nil {
-		return n, err
+	if n.CIDR == "" {
+		if n.Gateway != "" || len(n.Pools) > 0 {
+			return nil, invalid("gateway_ip and allocation_pools are allowed only together with a cidr")
+		}
+		return put, nil
 	}
-	prefix, err := parseCIDR(cidr, version)
-	if err != nil {
-		return n, err
-	}
-	n.CIDR = prefix.String()
-	if err := checkOverlap(v, &n); err != nil && !rest.Repeats(r, v) { // else it is the one that the first attempt made
-		return n, err
-	}
-	if !a.has("gateway_ip") && roomy(prefix) {
-		n.Gateway = prefix.Addr().Next().String()
-	}
-	if err := applySubnet(a, &n); err != nil {
-		return n, err
+	if err := checkOverlap(v, n); err != nil && !rest.Repeats(r, v) { // else it is the one that the first attempt made
+		return nil, err
 	}
 	if len(n.Pools) == 0 {
-		n.Pools = defaultPools(prefix, n.Gateway)
+		n.Pools = cluster.DefaultPools(netip.MustParsePrefix(n.CIDR), n.Gateway)
 	}
-	return n, nil
+	return put, nil
 }
 
 // applySubnet reads the attributes of a request that may change later, too.
 func applySubnet(a attributes, n *cluster.Subnet) error {
-	for _, key := range unsupportedSubnet {
-		if a.has(key) && !a.null(key) {
-			return invalid("%s is not supported", key)
-		}
-	}
 	if a.has("service_types") {
 		var types []string
 		if err := read(a, "service_types", &types); err != nil {
@@ -261,8 +256,13 @@ func (s *server) updateSubnet(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.readOnly("cidr", "network_id", "ip_version", "tenant_id", "project_id"); err != nil {
+	if err := a.readOnly("cidr", "network_id", "ip_version", "tenant_id", "project_id", "use_default_subnetpool"); err != nil {
 		return nil, err
+	}
+	for _, key := range fixedUnlessNull {
+		if a.has(key) && !a.null(key) {
+			return nil, a.readOnly(key)
+		}
 	}
 	return s.changeSubnet(r, c, func(n *cluster.Subnet) error { return applySubnet(a, n) })
 }

@@ -95,7 +95,7 @@ var layers = map[string][]string{
 	"httpapi/identity":       {"cluster", "httpapi/rest"},
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi"},
-	"httpapi/network":        {"cluster", "httpapi/rest"},
+	"httpapi/network":        {"cluster", "httpapi/rest", "internal/dhcpoption"},
 	"httpapi/clusterapi":     {"cluster", "httpapi/rest"},
 	"httpapi/peer":           {"cluster"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},

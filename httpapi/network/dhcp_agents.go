@@ -1,0 +1,136 @@
+package network
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/go-chi/chi/v5"
+	"github.com/google/uuid"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Every node that can run private networks is a DHCP agent. It hosts all networks that it reaches,
+// and answers only its own guests. Removing a network from an agent turns DHCP off for the guests
+// of that node.
+
+func (s *server) dhcpAgentRoutes(r chi.Router) {
+	r.Get("/networks/{id}/dhcp-agents", handle(http.StatusOK, s.listDHCPAgentsOfNetwork))
+	r.Get("/agents/{id}/dhcp-networks", handle(http.StatusOK, s.listNetworksOfDHCPAgent))
+	r.Post("/agents/{id}/dhcp-networks", handle(http.StatusCreated, func(r *http.Request) (any, error) {
+		body, err := rest.DecodeStrict[struct {
+			Network string `json:"network_id"`
+		}](r)
+		if err != nil {
+			return nil, err
+		}
+		return struct{}{}, s.hostDHCP(r, body.Network, true)
+	}))
+	r.Delete("/agents/{id}/dhcp-networks/{network}", handle(http.StatusNoContent, func(r *http.Request) (any, error) {
+		return nil, s.hostDHCP(r, chi.URLParam(r, "network"), false)
+	}))
+}
+
+func dhcpAgentID(n *cluster.Node) string {
+	return uuid.NewSHA1(uuid.NameSpaceOID, []byte("dhcp "+n.ID)).String()
+}
+
+func (s *server) dhcpAgentItem(v *cluster.View, n *cluster.Node) item {
+	a := s.agentItem(v, n).body.(agent)
+	a.ID, a.Type, a.Configurations = cluster.NodeID(dhcpAgentID(n)), "DHCP agent", map[string]any{}
+	return plainItem(a.ID, a, nil)
+}
+
+// findDHCPAgent finds the node of the agent in the path. Only administrators see agents.
+func findDHCPAgent(r *http.Request, v *cluster.View, c *rest.Caller) (*cluster.Node, error) {
+	id := chi.URLParam(r, "id")
+	for n := range v.Hypervisors() {
+		if c.Admin() && n.Host.Network.Ready && dhcpAgentID(n) == id {
+			return n, nil
+		}
+	}
+	return nil, missing("Agent", clip(id))
+}
+
+func (s *server) listDHCPAgentsOfNetwork(r *http.Request) (any, error) {
+	v, c, err := s.reader(r)
+	if err != nil {
+		return nil, err
+	}
+	network, err := findNetwork(v, c, chi.URLParam(r, "id"))
+	if err != nil {
+		return nil, err
+	}
+	if !c.Admin() {
+		return nil, denied("get_dhcp-agents")
+	}
+	var items []item
+	for n := range v.Hypervisors() {
+		if n.ServesDHCP(network) {
+			items = append(items, s.dhcpAgentItem(v, n))
+		}
+	}
+	return list(r, "agents", items)
+}
+
+func (s *server) listNetworksOfDHCPAgent(r *http.Request) (any, error) {
+	v, c, err := s.reader(r)
+	if err != nil {
+		return nil, err
+	}
+	node, err := findDHCPAgent(r, v, c)
+	if err != nil {
+		return nil, err
+	}
+	var items []item
+	for n := range v.Networks() {
+		if node.ServesDHCP(n) {
+			items = append(items, networkItem(v, n, c))
+		}
+	}
+	return list(r, "networks", items)
+}
+
+// hostDHCP turns the DHCP of a network on or off at the agent in the path.
+func (s *server) hostDHCP(r *http.Request, network string, on bool) error {
+	c, err := mayAct(r)
+	if err != nil {
+		return err
+	}
+	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
+		node, err := findDHCPAgent(r, v, c)
+		if err != nil {
+			return nil, err
+		}
+		n, err := findNetwork(v, c, network)
+		if err != nil {
+			return nil, err
+		}
+		if err := checkDHCPChange(node, n, on); err != nil {
+			return nil, unlessRepeated(r, v, err)
+		}
+		next := n.Clone()
+		next.NoDHCP = slices.DeleteFunc(next.NoDHCP, func(id cluster.NodeID) bool { return id == node.ID })
+		if !on {
+			next.NoDHCP = append(next.NoDHCP, node.ID)
+		}
+		return &cluster.PutNetwork{Network: *next}, requireNetworking(v, "DHCP agents")
+	})
+	return err
+}
+
+func checkDHCPChange(node *cluster.Node, n *cluster.Network, on bool) error {
+	conflict := func(kind, format string) error {
+		return typed(cluster.Errorf(cluster.Conflict, format, n.ID, dhcpAgentID(node)), map[cluster.Code]string{cluster.Conflict: kind})
+	}
+	switch hosted := node.ServesDHCP(n); {
+	case on && hosted:
+		return conflict("NetworkHostedByDHCPAgent", "The network %s has been already hosted by the DHCP Agent %s.")
+	case !on && !hosted:
+		return conflict("NetworkNotHostedByDhcpAgent", "The network %s is not hosted by the DHCP agent %s.")
+	case !node.Reaches(n):
+		return conflict("InvalidDHCPAgent", "The network %s is not available on the host of the DHCP agent %s.")
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package network
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// portDNSBody is the DNS attributes of a port.
+type portDNSBody struct {
+	DNSName    string           `json:"dns_name"`
+	Assignment []assignmentBody `json:"dns_assignment"`
+}
+
+type assignmentBody struct {
+	Address  string `json:"ip_address"`
+	Hostname string `json:"hostname"`
+	FQDN     string `json:"fqdn"`
+}
+
+// portDNS returns the name of a port, and the records that the DNS service has for it.
+func portDNS(v *cluster.View, p *cluster.Port) portDNSBody {
+	name := v.PortName(p)
+	b := portDNSBody{DNSName: cmp.Or(p.DNSName, name), Assignment: []assignmentBody{}}
+	if n, ok := v.Network(p.Network); ok && name != "" {
+		for _, ip := range p.FixedIPs {
+			b.Assignment = append(b.Assignment, assignmentBody{ip.Address, name, name + "." + n.Domain() + "."})
+		}
+	}
+	return b
+}
+
+// applyDNSName reads the name of a port: one label, which the domain of its network may follow.
+func applyDNSName(v *cluster.View, a attributes, p *cluster.Port) error {
+	before := p.DNSName
+	if err := a.text("dns_name", &p.DNSName, maxName); err != nil {
+		return err
+	}
+	if p.DNSName = strings.ToLower(p.DNSName); p.DNSName == before {
+		return nil
+	}
+	n, ok := v.Network(p.Network)
+	if _, domain, dotted := strings.Cut(p.DNSName, "."); ok && dotted && strings.TrimSuffix(domain, ".") != n.Domain() {
+		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_name. Reason: '%s' is neither one label nor a name directly in %s.",
+			clip(p.DNSName), n.Domain())
+	}
+	return requireNetworking(v, "dns_name")
+}
+
+// applyDNSDomain reads the domain of a network.
+func applyDNSDomain(v *cluster.View, a attributes, n *cluster.Network) error {
+	before := n.DNSDomain
+	if err := a.text("dns_domain", &n.DNSDomain, maxName); err != nil {
+		return err
+	}
+	if n.DNSDomain = strings.ToLower(n.DNSDomain); n.DNSDomain == before {
+		return nil
+	}
+	if n.DNSDomain != "" && !strings.HasSuffix(n.DNSDomain, ".") {
+		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_domain. Reason: '%s' is not a FQDN: it must end with a dot.", clip(n.DNSDomain))
+	}
+	return requireNetworking(v, "dns_domain")
+}
