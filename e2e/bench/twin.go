@@ -37,6 +37,7 @@ var (
 	metadataElement = regexp.MustCompile(`(?s)<metadata>.*?</metadata>`)
 	macAttribute    = regexp.MustCompile(`(<mac address=')[0-9a-f:]{8}`)
 	tapName         = regexp.MustCompile(`(<target dev='tap)[0-9a-f-]{11}`)
+	switchedTap     = regexp.MustCompile(`<target dev='knt[0-9a-f]+' managed='no'/>`)
 )
 
 // newTwin copies the domain of a server, with an empty disk on the same image.
@@ -109,6 +110,9 @@ func twinXML(text, id, other string) string {
 	text = metadataElement.ReplaceAllString(text, "")
 	text = strings.ReplaceAll(text, id, other)
 	text = strings.ReplaceAll(text, serialOf(id), serialOf(other))
+	// Nobody would create a tap device for the twin, so libvirt attaches it to the provider bridge.
+	text = strings.ReplaceAll(text, "<interface type='ethernet'>", "<interface type='bridge'>")
+	text = switchedTap.ReplaceAllString(text, "<source bridge='br0'/><target dev='tap"+other[:11]+"'/>")
 	text = tapName.ReplaceAllString(text, "${1}"+other[:11])
 	return macAttribute.ReplaceAllString(text, "${1}fa:16:3f")
 }

@@ -16,8 +16,9 @@ func TestTwinXML_SharesNothing(t *testing.T) {
 	got := twinXML(`<domain><name>instance-`+id+`</name><uuid>`+id+`</uuid>
 <metadata><kilonova:instance>`+id+`</kilonova:instance>
 </metadata><disk><source file='/data/instances/`+id+`/disks-1/disk.root'/><serial>0a1b2c3d000040008000</serial></disk>
-<interface><mac address='fa:16:3e:01:02:03'/><target dev='tap0123abcd-ef'/></interface></domain>`, id, other)
-	for _, left := range []string{id, "metadata", "kilonova", "0a1b2c3d000040008000", "fa:16:3e:01:02:03", "tap0123abcd-ef"} {
+<interface><mac address='fa:16:3e:01:02:03'/><target dev='tap0123abcd-ef'/></interface>
+<interface type='ethernet'><target dev='knt0123abcdef01' managed='no'/></interface></domain>`, id, other)
+	for _, left := range []string{id, "metadata", "kilonova", "0a1b2c3d000040008000", "fa:16:3e:01:02:03", "tap0123abcd-ef", "knt", "ethernet"} {
 		if strings.Contains(got, left) {
 			t.Errorf("the twin has %q of the server's:\n%s", left, got)
 		}
