@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/e2e/audit"
 	"github.com/kilonova/kilonova/e2e/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A rule takes as long to be in force as libvirt needs for some dozens of calls of iptables, on a machine that does much else.
+// ruleLimit bounds the wait for a rule to take effect on a busy machine.
 const ruleLimit = 3 * time.Minute
 
 // knocker is user data of a guest that goes on pinging another one for as long as it lives, and says whether it was answered.
@@ -157,9 +158,9 @@ func (f *firewallTest) gone(s *harness.Cluster) {
 	s.Remove(s.Nodes[0], f.Server.ID, f.friend.ID)
 	for _, n := range s.Nodes {
 		s.Eventually("no rules are left on "+n.Name(), harness.ActiveLimit, func() error {
-			filters, err := n.Host.Run(s.Ctx, "virsh", "nwfilter-list")
-			if err == nil && strings.Contains(filters, "kilonova-port-") {
-				err = fmt.Errorf("it has %s", filters)
+			left, err := audit.NetworkObjects(n.Host) // the rules are in the network's namespace
+			if err == nil && len(left) > 0 {
+				err = fmt.Errorf("it has %q", left)
 			}
 			return err
 		})

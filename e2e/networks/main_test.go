@@ -162,6 +162,17 @@ func (s *site) logsIn(address string, v *server) {
 	})
 }
 
+// answersOutside waits until an address answers pings from the outside, or does not.
+func (s *site) answersOutside(address string, want bool) {
+	s.T.Helper()
+	s.Eventually(fmt.Sprintf("%s answers pings: %t", address, want), changeLimit, func() error {
+		if out, err := s.Lab.Outside().Run(s.Ctx, "busybox", "ping", "-c", "2", "-W", "2", address); (err == nil) != want {
+			return fmt.Errorf("ping says %s", out)
+		}
+		return nil
+	})
+}
+
 // nothingLeft waits until no host has a tap device or a namespace.
 func (s *site) nothingLeft() {
 	s.T.Helper()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/e2e/audit"
 	"github.com/kilonova/kilonova/e2e/cloud"
+	"github.com/kilonova/kilonova/e2e/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/lab"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -174,7 +175,12 @@ func (m *moveTest) resize() {
 		before := m.mover.Report()
 		m.mover.Action(c.action, c.body)
 		m.mover.AwaitStatus(c.status)
-		m.mover.Reboots(before)
+		m.mover.AwaitReport(func(now, before guest.Console) error { // A revert also reverts the disk.
+			if now.ID == before.ID || now.ID != now.Last().ID || !now.Ready {
+				return fmt.Errorf("boot %s counts", now.ID)
+			}
+			return nil
+		}, before)
 		m.mover.says("echo queues=$(ls /sys/class/net/eth0/queues | grep -c rx)", "queues="+c.queues)
 		m.reachable()
 	}

@@ -1,7 +1,6 @@
 package networks
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -156,12 +155,7 @@ func (r *routerTest) reassociate() {
 	r.logsIn(r.floating.Floating, r.db)
 	r.seenOutsideAs(r.web, r.gatewayAddress(r.router, false))
 	r.NetworkDelete("floatingips", r.floating.ID)
-	r.Eventually("the floating IP is silent", changeLimit, func() error {
-		if out, err := r.Lab.Outside().Run(r.Ctx, "busybox", "ping", "-c", "2", "-w", "2", r.floating.Floating); err == nil {
-			return fmt.Errorf("it answers: %s", out)
-		}
-		return nil
-	})
+	r.answersOutside(r.floating.Floating, false)
 }
 
 func (r *routerTest) remove() {
