@@ -175,6 +175,7 @@ func TestNetwork_OneSegmentIsTheNetworkItself(t *testing.T) {
 		a.refused(x.status, x.kind, "POST", "/v2.0/networks", x.who, `{"network":{`+x.says+`}}`)
 	}
 	a.network("admin", `"segments":[]`)
+	a.network("admin", `"segments":[{"provider:network_type":"vxlan","provider:physical_network":"","provider:segmentation_id":0}]`)
 }
 
 // TestNetwork_MembersNeedAnOpenOne: an operator offers bridges of the company's own networks. Members get private networks at first,

@@ -76,6 +76,9 @@ func (a attributes) onlySegment() error {
 	if len(unknown) > 0 {
 		return cluster.Errorf(cluster.Invalid, "Unrecognized attribute(s) '%s'", strings.Join(unknown, ", "))
 	}
+	if s := segments[0]; s.scalar("provider:network_type") == string(cluster.NetworkVXLAN) && s.scalar("provider:physical_network") == "" {
+		delete(s, "provider:physical_network") // gophercloud sends an empty one
+	}
 	maps.Copy(a, segments[0])
 	delete(a, "segments") // an update reads its body again when the network was changed meanwhile
 	return nil
