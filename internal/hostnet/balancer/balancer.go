@@ -215,7 +215,7 @@ func (b *balancer) followHealth() {
 		case <-b.changed:
 		}
 		b.mu.Lock()
-		failed := b.failed()
+		failed, began := b.failed(), time.Now()
 		err := b.load(b.ctx)
 		b.mu.Unlock()
 		switch {
@@ -230,7 +230,9 @@ func (b *balancer) followHealth() {
 			b.host.cfg.Report(b.id, failed)
 		}
 		warned = err != nil
-		if !sleep(b.ctx, reloadInterval) {
+		// A large rule set takes seconds to load. A member that keeps failing and recovering must
+		// not make that a permanent load on the host.
+		if !sleep(b.ctx, max(reloadInterval, 4*time.Since(began))) {
 			return
 		}
 	}
