@@ -45,7 +45,7 @@ help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 24
 
 .PHONY: run
-run: deps build ## make a cluster of NODES=3 hosts on this machine, boot a guest in it, and stay until Ctrl-C (root)
+run: deps build ## make a cluster of NODES=3 hosts on this machine, boot two guests behind a router, and stay until Ctrl-C (root)
 	@mkdir -p bin && $(BUILD) -o bin/run ./e2e/run
 	@$(WITH_GO) exec bin/run --nodes $(NODES) --kilonova bin/kilonova
 

@@ -33,6 +33,9 @@ type Options struct {
 	DiskMiB int      // size of each host's disk; 0: the lab's default
 	Outside bool     // the lab has an upstream router and a DNS server; see lab.Outside
 
+	// InitFlags are more flags for "node init" alone.
+	InitFlags []string
+
 	// Env, if set, gives more of the environment ("K=V") of a node's daemon.
 	Env func(node string) []string
 

@@ -59,7 +59,7 @@ func (n *Node) flags() []string {
 }
 
 func (n *Node) initArgs() []string {
-	return append([]string{"node", "init", "--bind", n.Host.Address()}, n.flags()...)
+	return slices.Concat([]string{"node", "init", "--bind", n.Host.Address()}, n.flags(), n.cloud.opts.InitFlags)
 }
 
 func (n *Node) joinArgs(via *Node) []string {

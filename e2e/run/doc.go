@@ -1,6 +1,7 @@
 // Command run is what "make run" starts. It creates a Kilonova cluster of several hosts on this
-// machine, boots a guest in it and keeps it running until Ctrl-C. It prints each step, and uses the
-// stock openstack client as a user would.
+// machine, boots two guests on a private network behind a router, logs in to one through its
+// floating IP, and keeps them running until Ctrl-C. It prints each step, and uses the stock
+// openstack client as a user would.
 //
 // It removes everything that it created when it exits. The next start, or --sweep, removes what a
 // kill -9 left behind. --check fails if anything was left behind, for continuous integration.

@@ -13,7 +13,7 @@ import (
 const envName = "cloud.env"
 
 // writeEnv writes what the README's tour needs in another terminal: the credentials, our own program, and the node that it asks about the cluster, by way of that
-// host's files.
+// host's files. It also has the floating IP and the settings for ssh.
 func (t *tour) writeEnv() (path string, err error) {
 	binary, err := filepath.Abs(t.binary)
 	if err != nil {
@@ -25,8 +25,8 @@ func (t *tour) writeEnv() (path string, err error) {
 	}
 	bin := filepath.Dir(binary)
 	path = filepath.Join(bin, envName)
-	text := fmt.Sprintf("export OS_CLIENT_CONFIG_FILE=%s OS_CLOUD=%s KILONOVA_DATA_DIR=%s\nPATH=%s:$PATH\n",
-		shellWord(t.cloud.CloudsFile()), cloud.CloudName, shellWord(node), shellWord(bin))
+	text := fmt.Sprintf("export OS_CLIENT_CONFIG_FILE=%s OS_CLOUD=%s KILONOVA_DATA_DIR=%s\nPATH=%s:$PATH\nSSH_CONFIG=%s FLOATING_IP=%s\n",
+		shellWord(t.cloud.CloudsFile()), cloud.CloudName, shellWord(node), shellWord(bin), shellWord(t.sshConfig()), shellWord(t.floatingIP))
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		return "", fmt.Errorf("write the environment file: %w", err)
 	}
@@ -42,6 +42,7 @@ func (t *tour) printNext(env string) {
 The cluster is up. In another terminal:
 
   . %s
+  ssh -n -F $SSH_CONFIG %s ping -c 2 %s      # without -n and the command: a shell
   openstack hypervisor list
   openstack server create --image tiny --flavor tiny --network lan --wait web-1
   openstack console log show web-1
@@ -49,12 +50,12 @@ The cluster is up. In another terminal:
   openstack --os-auth-url %s/identity/v3 server list      # any node answers
   kilonova node list
 
-Inside %s, which runs the server (its own processes, network and libvirt):
+Inside %s, which runs %s (its own processes, network and libvirt):
 
   nsenter -a -t %d virsh list
 
 Logs of the hosts: %s/host*/log
 
 %s`,
-		env, t.via.URL(), t.home.Name(), t.home.Host.PID(), t.cloud.Lab.Dir(), exitHint)
+		env, t.floatingIP, secondName, t.via.URL(), t.home.Name(), serverName, t.home.Host.PID(), t.cloud.Lab.Dir(), exitHint)
 }

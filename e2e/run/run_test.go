@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -50,9 +51,15 @@ func TestRun_TheReadmesTourWorksAsTyped(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := readUntil(out, exitHint)
-	for _, want := range []string{ready, "is a follower: sending the request to it", exitHint} {
+	t.Logf("it said:\n%s", said)
+	for _, want := range []string{ready, "is a follower: sending the request to it", "2 packets received", exitHint} {
 		if !strings.Contains(said, want) {
 			t.Errorf("it did not say %q", want)
+		}
+	}
+	for _, placed := range []string{serverName + ` .*node2`, secondName + ` .*node1`} {
+		if !regexp.MustCompile(`\| ` + placed).MatchString(said) {
+			t.Errorf("its list of servers does not match %q", placed)
 		}
 	}
 	if voters := strings.Count(said, " voter "); voters != 2 {
@@ -64,8 +71,10 @@ func TestRun_TheReadmesTourWorksAsTyped(t *testing.T) {
 		}
 		typed := exec.CommandContext(ctx, "bash", "-e", "-v", "-c", what)
 		typed.Dir = filepath.Dir(filepath.Dir(binary))
-		if out, err := typed.CombinedOutput(); err != nil {
-			t.Errorf("typed in another terminal: %v\n%s", err, out)
+		out, err := typed.CombinedOutput()
+		t.Logf("typed in another terminal:\n%s", out)
+		if err != nil {
+			t.Errorf("the commands failed: %v", err)
 		}
 	}
 	if err := run.Process.Signal(os.Interrupt); err != nil {
@@ -75,9 +84,7 @@ func TestRun_TheReadmesTourWorksAsTyped(t *testing.T) {
 	if err := run.Wait(); err != nil {
 		t.Errorf("it ended with %v", err)
 	}
-	if t.Failed() {
-		t.Logf("it said:\n%s%s", said, rest)
-	}
+	t.Logf("after Ctrl-C it said:\n%s", rest)
 	nothingIsLeft(t)
 }
 

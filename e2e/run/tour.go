@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +14,10 @@ import (
 )
 
 const (
-	serverName    = "hello"
+	serverName    = "hello" // it has the floating IP
+	secondName    = "db"
+	keyName       = "demo"
+	loginTimeout  = 2 * time.Minute
 	activeTimeout = 5 * time.Minute // on a machine that does much else
 	bootTimeout   = 5 * time.Minute
 	pollEvery     = time.Second
@@ -26,7 +27,7 @@ const (
 	exitHint = "Ctrl-C removes everything."
 )
 
-// tour is one run: it makes a cluster, boots a guest through it, and stays up.
+// tour is one run: it makes a cluster, boots two guests behind a router, and stays up.
 type tour struct {
 	nodes    int
 	binary   string
@@ -34,7 +35,9 @@ type tour struct {
 
 	cloud *cloud.Cloud
 	via   *cloud.Node // a node that does not lead, where there is one
-	home  *cloud.Node // the node that runs the server
+	home  *cloud.Node // the node that runs the first server
+
+	floatingIP string
 }
 
 // run does the whole tour. Whatever happens, it removes what it made.
@@ -45,7 +48,7 @@ func (t *tour) run(ctx context.Context) (err error) {
 			return err
 		}
 		var err error
-		small, err = guest.BuildSmall(ctx, lab.CacheDir(), nil)
+		small, err = guest.BuildSSH(ctx, lab.CacheDir(), nil)
 		return err
 	})
 	if err != nil {
@@ -57,7 +60,8 @@ func (t *tour) run(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, t.progress.step("removing all hosts, guests and networks", t.cloud.Close))
 	}()
-	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step})
+	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step,
+		InitFlags: []string{"--network-defaults", "neutron"}})
 	if err != nil {
 		return interrupted(ctx, err)
 	}
@@ -94,10 +98,14 @@ func (t *tour) runSteps(ctx context.Context, small guest.Small) error {
 	if err := t.createResources(ctx, small); err != nil {
 		return err
 	}
-	if err := t.createServer(ctx); err != nil {
-		return err
+	for _, step := range []func(context.Context) error{
+		t.createKeyPair, t.createNetworks, t.createServers, t.addFloatingIP, t.showConsole, t.showServers, t.logIn,
+	} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
-	return t.showConsole(ctx)
+	return nil
 }
 
 // votersOf is how many of so many nodes vote: five or three, and one where there are fewer.
@@ -130,23 +138,12 @@ func (t *tour) showMembers(ctx context.Context) error {
 	return nil
 }
 
-// createResources creates an image, a flavor, and a network on the hosts' bridges.
+// createResources creates an image and a flavor.
 func (t *tour) createResources(ctx context.Context, small guest.Small) error {
-	subnet, machine := t.cloud.Lab.GuestNetwork()
-	base := strings.TrimSuffix(subnet, "0/24")
-	for _, args := range [][]string{
+	return t.openstackAll(ctx, [][]string{
 		{"image", "create", "--public", "--disk-format", "qcow2", "--container-format", "bare", "--file", small.DiskQcow2, "tiny"},
 		{"flavor", "create", "--ram", "128", "--vcpus", "1", "--disk", "1", "tiny"},
-		{"network", "create", "--share", "--provider-network-type", "flat",
-			"--provider-physical-network", cloud.ProviderNetwork, "lan"},
-		{"subnet", "create", "--network", "lan", "--subnet-range", subnet, "--gateway", machine, "--no-dhcp",
-			"--allocation-pool", fmt.Sprintf("start=%s10,end=%s250", base, base), "lan"},
-	} {
-		if _, err := t.openstack(ctx, args...); err != nil {
-			return err
-		}
-	}
-	return nil
+	})
 }
 
 // whom says which node is asked for the server.
@@ -157,41 +154,41 @@ func (t *tour) whom() string {
 	return t.via.Name() + " is a follower: sending the request to it"
 }
 
-// createServer creates the server through the chosen node, and shows its states until it is active.
-func (t *tour) createServer(ctx context.Context) error {
+// createServers creates both servers through the chosen node, on two hosts if there are two, and
+// shows their states until they are active. The first is on the node that the README's tour drains.
+func (t *tour) createServers(ctx context.Context) error {
 	t.progress.say("%s", t.whom())
-	if _, err := t.openstack(ctx, "server", "create", "--image", "tiny", "--flavor", "tiny", "--network", "lan", serverName); err != nil {
+	t.home = t.cloud.Nodes[min(1, t.nodes-1)]
+	create := func(name string, host *cloud.Node) []string {
+		return []string{"--os-compute-api-version", "2.74", "server", "create", "--image", "tiny", "--flavor", "tiny",
+			"--network", "private", "--key-name", keyName, "--host", host.Name(), name}
+	}
+	if err := t.openstackAll(ctx, [][]string{create(serverName, t.home), create(secondName, t.cloud.Nodes[0])}); err != nil {
 		return err
 	}
-	began := time.Now()
-	err := t.progress.step("waiting for the server to become ACTIVE", func() error {
-		return t.waitStatus(ctx, "ACTIVE")
-	})
-	if err != nil {
-		return err
-	}
-	shown, err := t.cloud.OpenStack(ctx, t.via, "server", "show", serverName, "-f", "value",
-		"-c", "id", "-c", "status", "-c", "OS-EXT-SRV-ATTR:host", "-c", "addresses")
-	if err != nil {
-		return err
-	}
-	t.progress.say("after %.1f s, openstack server show:", time.Since(began).Seconds())
-	t.progress.quote(shown)
-	for _, n := range t.cloud.Nodes {
-		if slices.Contains(strings.Fields(shown), n.Name()) {
-			t.home = n
-			return nil
+	for _, name := range []string{serverName, secondName} {
+		if err := t.progress.step("waiting for "+name+" to become ACTIVE", func() error { return t.waitStatus(ctx, name, "ACTIVE") }); err != nil {
+			return err
 		}
 	}
-	return fmt.Errorf("find the node of the server: no known node in %q", shown)
+	return nil
 }
 
-// waitStatus polls the server until it has the wanted status.
-func (t *tour) waitStatus(ctx context.Context, want string) error {
+// showServers prints each server's addresses and host.
+func (t *tour) showServers(ctx context.Context) error {
+	out, err := t.openstack(ctx, "server", "list", "-c", "Name", "-c", "Status", "-c", "Networks", "-c", "Host")
+	if err == nil {
+		t.progress.quote(out)
+	}
+	return err
+}
+
+// waitStatus polls a server until it has the wanted status.
+func (t *tour) waitStatus(ctx context.Context, name, want string) error {
 	ctx, cancel := context.WithTimeout(ctx, activeTimeout)
 	defer cancel()
 	for last := ""; ; {
-		out, err := t.cloud.OpenStack(ctx, t.via, "server", "show", serverName, "-f", "value", "-c", "status")
+		out, err := t.cloud.OpenStack(ctx, t.via, "server", "show", name, "-f", "value", "-c", "status")
 		if err != nil {
 			return err
 		}
@@ -204,41 +201,44 @@ func (t *tour) waitStatus(ctx context.Context, want string) error {
 		case want:
 			return nil
 		case "ERROR":
-			why, err := t.cloud.OpenStack(ctx, t.via, "server", "show", serverName, "-f", "value", "-c", "fault")
-			return errors.Join(fmt.Errorf("server %s is in ERROR: %s", serverName, strings.TrimSpace(why)), err)
+			why, err := t.cloud.OpenStack(ctx, t.via, "server", "show", name, "-f", "value", "-c", "fault")
+			return errors.Join(fmt.Errorf("server %s is in ERROR: %s", name, strings.TrimSpace(why)), err)
 		}
 		if err := pause(ctx, pollEvery); err != nil {
-			return fmt.Errorf("wait for server %s to become %s: %w (it is %s)", serverName, want, err, status)
+			return fmt.Errorf("wait for server %s to become %s: %w (it is %s)", name, want, err, status)
 		}
 	}
 }
 
-// showConsole waits until the guest says that it is ready, and prints the end of what it said.
+// showConsole waits until both guests say that they are ready, and prints the end of the first
+// one's boot.
 func (t *tour) showConsole(ctx context.Context) error {
-	var console string
-	err := t.progress.step("waiting for the guest to boot", func() error {
-		ctx, cancel := context.WithTimeout(ctx, bootTimeout)
-		defer cancel()
-		for {
-			var err error
-			console, err = t.cloud.OpenStack(ctx, t.via, "console", "log", "show", serverName)
-			if err != nil {
-				return err
-			}
-			if isReady(console) {
-				return nil
-			}
-			if err := pause(ctx, pollEvery); err != nil {
-				return fmt.Errorf("wait for the guest: %w; its console:\n%s", err, console)
-			}
-		}
-	})
+	console, err := t.waitBoot(ctx, serverName)
 	if err != nil {
 		return err
 	}
 	t.progress.say("guest console (openstack console log show %s), last %d lines of the boot:", serverName, consoleLines)
 	t.progress.quote(untilReady(console))
-	return t.pingGuest(ctx, console)
+	_, err = t.waitBoot(ctx, secondName)
+	return err
+}
+
+// waitBoot waits until a guest says that it is ready, and returns its console log.
+func (t *tour) waitBoot(ctx context.Context, name string) (console string, err error) {
+	err = t.progress.step("waiting for "+name+" to boot", func() error {
+		ctx, cancel := context.WithTimeout(ctx, bootTimeout)
+		defer cancel()
+		for {
+			console, err = t.cloud.OpenStack(ctx, t.via, "console", "log", "show", name)
+			if err != nil || isReady(console) {
+				return err
+			}
+			if err := pause(ctx, pollEvery); err != nil {
+				return fmt.Errorf("wait for %s: %w; its console:\n%s", name, err, console)
+			}
+		}
+	})
+	return console, err
 }
 
 // isReady tells whether the guest has said that it is ready, to the end of the line: another one follows.
@@ -256,21 +256,14 @@ func untilReady(console string) string {
 	return strings.Join(lines[max(0, len(lines)-consoleLines):], "\n")
 }
 
-// pingGuest sends one ping from the machine to the address that the guest says it has.
-func (t *tour) pingGuest(ctx context.Context, console string) error {
-	_, rest, _ := strings.Cut(console, ready+" ")
-	line, _, _ := strings.Cut(rest, "\n")
-	_, ip, _ := strings.Cut(strings.TrimSpace(line), "ip=")
-	if ip == "" {
-		return fmt.Errorf("find the guest's address: its console says %q", line)
-	}
-	return t.progress.step("pinging the guest at "+ip, func() error {
-		out, err := exec.CommandContext(ctx, "busybox", "ping", "-c", "1", "-W", "5", ip).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("ping %s: %w: %s", ip, err, out)
+// openstackAll runs the client once for each list of arguments, and stops at the first error.
+func (t *tour) openstackAll(ctx context.Context, commands [][]string) error {
+	for _, args := range commands {
+		if _, err := t.openstack(ctx, args...); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // openstack runs the client as one step.
