@@ -38,8 +38,8 @@ func (h *heart) lease(nic string) []string {
 	return strings.Split(got, ",")
 }
 
-// joinCloud does what a cloud image does at boot. It falls back to DHCP on the first NIC, prefers
-// the metadata service to the config drive, and starts the SSH server. It returns the addresses.
+// joinCloud does what a cloud image does at boot. It falls back to DHCP on the first NIC, and
+// prefers the metadata service to the config drive. It returns the addresses.
 func (h *heart) joinCloud(me *identity, ips []string) []string {
 	tools()
 	_ = syscall.Unmount(configPath, 0) // users mount it themselves
@@ -54,17 +54,22 @@ func (h *heart) joinCloud(me *identity, ips []string) []string {
 			h.say("METADATA uuid=%s keys=%d", me.UUID, len(me.Keys))
 		}
 	}
+	return ips
+}
+
+// serveSSH starts the SSH server. Users find /mnt on the guest's disk, where files survive a reboot.
+func (h *heart) serveSSH(me *identity) {
 	keys := strings.Join(slices.Collect(maps.Values(me.Keys)), "\n") + "\n"
 	err := errors.Join(
 		os.MkdirAll("/root/.ssh", 0o700), os.WriteFile("/root/.ssh/authorized_keys", []byte(keys), 0o600),
 		os.MkdirAll("/etc/dropbear", 0o700), os.MkdirAll("/mnt", 0o755), os.MkdirAll("/tmp", 0o777),
+		os.MkdirAll(diskPath+"/mnt", 0o755), syscall.Mount(diskPath+"/mnt", "/mnt", "", syscall.MS_BIND, ""),
 		os.MkdirAll("/dev/pts", 0o755), syscall.Mount("devpts", "/dev/pts", "devpts", 0, ""),
 		exec.Command(sshServer, "-R", "-s").Run(), // it creates host keys on demand, and takes no passwords
 	)
 	if err != nil {
 		h.say("NOSSH %v", err)
 	}
-	return ips
 }
 
 // fetch replaces the identity with what the metadata service says.

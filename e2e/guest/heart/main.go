@@ -81,13 +81,18 @@ func (h *heart) begin() {
 	quieten() // before anything is said that somebody waits for
 	me := h.readConfig(disks[configLabel])
 	ips := h.configure(me.network)
-	if _, err := os.Stat(sshServer); err == nil {
+	_, err = os.Stat(sshServer)
+	hasSSH := err == nil
+	if hasSSH {
 		ips = h.joinCloud(&me, ips)
 	}
 	if how := me.Meta[volumesKey]; how != "" {
 		h.tallies, h.rests = map[string]*tally{}, restsOf(how)
 	}
 	h.openDisks(disks[rootLabel])
+	if hasSSH {
+		h.serveSSH(&me)
+	}
 	h.userData(me.userData)
 	go h.listen()
 	go h.watchButton()
@@ -202,6 +207,7 @@ func (h *heart) powerOff() {
 	if h.ring != nil {
 		_ = h.ring.file.Close()
 	}
+	_ = syscall.Unmount("/mnt", 0)
 	_ = syscall.Unmount(diskPath, 0)
 	syscall.Sync()
 	_ = syscall.Reboot(syscall.LINUX_REBOOT_CMD_POWER_OFF)
