@@ -45,10 +45,10 @@ func (s *State) floatingIPChanged(f *FloatingIP) {
 }
 
 // portsMoved records the networks of an instance whose ports are on other nodes than before, or
-// have another DNS name.
+// whose DNS name, bandwidth limits or NIC queues may have changed.
 func (s *State) portsMoved(old, in *Instance) {
 	if old != nil && old.Node == in.Node && old.LiveDestination() == in.LiveDestination() &&
-		old.Spec.Hostname == in.Spec.Hostname {
+		old.Epoch == in.Epoch && old.Generation == in.Generation && old.Spec.Hostname == in.Spec.Hostname {
 		return
 	}
 	for _, id := range in.Ports {

@@ -52,7 +52,7 @@ func newTopology(view *cluster.View, self cluster.NodeID, handovers map[cluster.
 	}
 	add := func(in *cluster.Instance) {
 		for _, id := range in.Ports {
-			if port, ok := view.Port(id); ok {
+			if port, ok := view.Port(id); ok && port.Device == string(in.ID) {
 				t.guests[port.Network] = append(t.guests[port.Network], guestPort{port, in})
 			}
 		}
