@@ -141,7 +141,7 @@ func (e *estate) furnish() {
 		"/volume/os-volume-transfer/{id}": {gift}, "/volume/volume-transfers/{id}": {gift}, "/volume/attachments/{id}": {data}, "/image/metadefs/namespaces/{namespace}": {"words"},
 		"/network/address-groups/{id}": {addresses}, "/network/subnetpools/{id}": {pool}, "/network/address-scopes/{id}": {scope},
 		"/network/rbac-policies/{id}": {policy}, "/network/network-ip-availabilities/{id}": {net},
-		"/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
+		"/network/servers/{id}": {vm}, "/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
 }

@@ -52,6 +52,7 @@ func Router(c Config) http.Handler {
 		s.availabilityRoutes(r)
 		s.dhcpAgentRoutes(r)
 		r.Get("/service-providers", handle(http.StatusOK, s.listServiceProviders))
+		r.Get("/servers/{id}/trace", handle(http.StatusOK, s.tracePacket))
 		r.Get("/extensions", handle(http.StatusOK, s.listExtensions))
 		r.Get("/extensions/{alias}", handle(http.StatusOK, s.showExtension))
 		r.Get("/agents", handle(http.StatusOK, s.listAgents))

@@ -17,7 +17,7 @@ func newNetworkCommand() *cobra.Command {
 		Short: "Manage networks",
 	}
 	f.add(cmd)
-	cmd.AddCommand(newNetworkCreateCommand(f),
+	cmd.AddCommand(newNetworkCreateCommand(f), newNetworkTraceCommand(f),
 		f.command("list", "List networks", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 			all, err := c.networks(cmd.Context(), networks.ListOpts{})
 			if err != nil {

@@ -1,0 +1,102 @@
+package trace
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// services are the addresses of the metadata and DNS services on every host.
+var services = []netip.Addr{netip.MustParseAddr("169.254.169.254"), netip.MustParseAddr("169.254.169.253")}
+
+// send starts the packet at the server.
+func (t *tracer) send() Result {
+	in := t.From
+	if in.Status.Power != cluster.PowerRunning {
+		return end(Dropped, "Server %s is not running.", label(in.Spec.Name, in.ID))
+	}
+	if slices.Contains(services, t.To) {
+		return t.service()
+	}
+	best := t.guestRoute(in, t.To)
+	if !best.found {
+		return end(Dropped, "Server %s has no route to %s: none of its subnets contains the address or has a gateway for it.",
+			label(in.Spec.Name, in.ID), t.To)
+	}
+	t.source = best.from
+	t.step("Server %s%s sends the packet from %s through port %s.", label(in.Spec.Name, in.ID), t.on(in.Node), t.source, best.port.ID)
+	if result, passes := t.filter(best.port, cluster.Egress, t.To); !passes {
+		return result
+	}
+	return t.cross(best.port.Network, best.next)
+}
+
+func (t *tracer) service() Result {
+	node, _ := t.view.Node(t.From.Node)
+	for port := range t.view.PortsOfDevice(string(t.From.ID)) {
+		if network, ok := t.view.Network(port.Network); ok && node != nil && node.Switches(port, network) && !port.Down {
+			return end(Delivered, "The server's own host answers for metadata and DNS, whatever the security groups say.")
+		}
+	}
+	return end(Dropped, "The server has no enabled port with metadata and DNS. A port from before these services must be attached again.")
+}
+
+// guestRoute returns the route that a guest has from DHCP or its config drive. Of several default
+// routes, that of the first port counts.
+func (t *tracer) guestRoute(in *cluster.Instance, to netip.Addr) route {
+	var best route
+	for _, id := range in.Ports {
+		port, ok := t.view.Port(id)
+		if !ok {
+			continue
+		}
+		for _, ip := range port.FixedIPs {
+			subnet, ok := t.view.Subnet(ip.Subnet)
+			from := parseAddress(ip.Address)
+			if !ok || from.Is4() != to.Is4() {
+				continue
+			}
+			via := func(next netip.Addr) route { return route{port: port, from: from, next: next} }
+			best.consider(subnet.CIDR, to, via(to))
+			for sibling := range t.view.SubnetsOf(port.Network) {
+				best.consider(sibling.CIDR, to, via(to))
+			}
+			for _, r := range subnet.Routes {
+				best.consider(r.Destination, to, via(parseAddress(r.NextHop)))
+			}
+			best.consider(defaultRoute(to), to, via(parseAddress(subnet.Gateway)))
+		}
+	}
+	return best
+}
+
+// receive ends the trace at a server's port.
+func (t *tracer) receive(port *cluster.Port, in *cluster.Instance) Result {
+	name := label(in.Spec.Name, in.ID)
+	t.step("The packet arrives at port %s of server %s%s.", port.ID, name, t.on(in.Node))
+	if result, passes := t.filter(port, cluster.Ingress, t.source); !passes {
+		return result
+	}
+	if in.Status.Power != cluster.PowerRunning {
+		return end(Dropped, "Server %s is not running.", name)
+	}
+	if !hasAddress(port, t.To) && !pairsWith(port, t.To) {
+		return end(Leaves, "Server %s is the next hop. Its own routes decide what happens then.", name)
+	}
+	if !t.guestRoute(in, t.source).found {
+		return end(Dropped, "Server %s receives the packet, but has no route back to %s: its subnet has no gateway.", name, t.source)
+	}
+	return end(Delivered, "Server %s receives the packet from %s.", name, t.source)
+}
+
+func hasAddress(port *cluster.Port, a netip.Addr) bool {
+	return slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return parseAddress(ip.Address) == a })
+}
+
+func pairsWith(port *cluster.Port, a netip.Addr) bool {
+	return slices.ContainsFunc(port.AddressPairs, func(pair cluster.AddressPair) bool {
+		p, err := pair.Prefix()
+		return err == nil && p.IsSingleIP() && p.Addr() == a
+	})
+}
