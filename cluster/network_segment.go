@@ -58,7 +58,7 @@ func (n *Node) Switches(p *Port, network *Network) bool {
 // The VXLAN network identifiers that Apply assigns.
 const (
 	FirstVNI = 1
-	LastVNI  = 1<<24 - 1
+	LastVNI  = 1<<24 - 2 // nodes probe their tunnels with the highest one
 )
 
 // nextVNI returns an identifier that no network or router has. It continues after the last one

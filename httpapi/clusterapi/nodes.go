@@ -69,6 +69,8 @@ type Membership struct {
 type Networks struct {
 	Bridges map[string]string `json:"bridges,omitempty"`
 	Open    []string          `json:"open_networks,omitempty"` // members may make networks there
+
+	Problems []string `json:"network_problems,omitempty"` // that make guests lose packets
 }
 
 // Lease is what hangs on a node's lease.
@@ -166,7 +168,7 @@ func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
 	out := Node{
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m)}, Used: view.Allocated(n.ID), Limit: n.Capacity.Limit(),
-		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Platform: platformOf(n)}, Networks: Networks{n.Bridges, n.Open},
+		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Platform: platformOf(n)}, Networks: Networks{n.Bridges, n.Open, n.Host.Network.Problems},
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: n.Version, Enrolled: n.Enrolled.Std(),
 	}
 	if !m.Up {

@@ -10,4 +10,3 @@ func (c *call) showTopology() error {
 	j.open('{').key("nodes").open('[').close(']').key("pagesize_kb").null().close('}')
 	return c.send(http.StatusOK, &j)
 }
-

@@ -189,6 +189,9 @@ func (l *localClient) printNodeProblems(ctx context.Context, to io.Writer) error
 				fmt.Fprintf(to, "%s: if it is powered off, start the failover with: kilonova node confirm-dead %s --yes\n", n.Name, n.Name)
 			}
 		}
+		for _, problem := range n.Problems {
+			fmt.Fprintf(to, "%s: %s\n", n.Name, problem)
+		}
 		for _, lack := range n.Exposed {
 			fmt.Fprintf(to, "%s: %s\n", n.Name, lack)
 		}

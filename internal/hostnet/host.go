@@ -159,8 +159,12 @@ func describe[T any](r *resources[T]) []string {
 	return problems
 }
 
-// AllowTunnelsFrom makes the host accept VXLAN packets only from the given addresses.
-func (h *Host) AllowTunnelsFrom(ctx context.Context, members []netip.Addr) error {
+// Protect keeps provider networks from sending VXLAN packets to the given addresses of the cluster's
+// hosts. With tunnels, it also makes this host accept such packets only from them.
+func (h *Host) Protect(ctx context.Context, members []netip.Addr, tunnels bool) error {
+	if !tunnels {
+		return h.switches.ProtectMembers(ctx, members)
+	}
 	return h.switches.Protect(ctx, members)
 }
 

@@ -84,7 +84,11 @@ func (n *network) prepareTracking(ctx context.Context) error {
 		if out, err := exec.CommandContext(ctx, "modprobe", "br_netfilter").CombinedOutput(); err != nil {
 			return fmt.Errorf("load the kernel module br_netfilter, which security groups need: %w: %s", err, bytes.TrimSpace(out))
 		}
-		// The module starts switched on in every namespace that exists.
+		// The module starts switched on in every namespace that exists. In the host's, that would
+		// subject all bridged traffic to the host's firewall.
+		if err := n.host.Sysctl("bridge/bridge-nf-call-iptables=0", "bridge/bridge-nf-call-ip6tables=0", "bridge/bridge-nf-call-arptables=0"); err != nil {
+			return fmt.Errorf("switch br_netfilter off for the host's bridges: %w", err)
+		}
 		ids, _ := n.config.Dir.List(spec.NetworkPrefix)
 		for _, id := range ids {
 			if ns, err := n.config.Dir.Get(spec.NetworkPrefix + id); err == nil {

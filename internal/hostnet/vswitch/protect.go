@@ -38,6 +38,16 @@ type protection struct {
 // The kernel accepts VXLAN on every address of the host, so packets for other addresses than the
 // tunnel address are dropped too. The VNIs of VXLAN devices in the host's own namespace are exempt.
 func (s *Switches) Protect(ctx context.Context, members []netip.Addr) error {
+	return s.protect(ctx, members, true)
+}
+
+// ProtectMembers is Protect for a host without tunnels. It leaves the host's own namespace alone,
+// where other software may use the tunnel port.
+func (s *Switches) ProtectMembers(ctx context.Context, members []netip.Addr) error {
+	return s.protect(ctx, members, false)
+}
+
+func (s *Switches) protect(ctx context.Context, members []netip.Addr, tunnels bool) (err error) {
 	s.protection.mu.Lock()
 	defer s.protection.mu.Unlock()
 	sorted := []netip.Addr{}
@@ -48,7 +58,10 @@ func (s *Switches) Protect(ctx context.Context, members []netip.Addr) error {
 	}
 	slices.SortFunc(sorted, netip.Addr.Compare)
 	sorted = slices.Compact(sorted)
-	if err := errors.Join(s.protectHost(ctx, sorted), s.protectSwitches(ctx, sorted)); err != nil {
+	if tunnels {
+		err = s.protectHost(ctx, sorted)
+	}
+	if err := errors.Join(err, s.protectSwitches(ctx, sorted)); err != nil {
 		return fmt.Errorf("protect the tunnel port: %w", err)
 	}
 	return nil

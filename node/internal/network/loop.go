@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -48,6 +49,9 @@ type Config struct {
 	Metadata   func(port string) http.Handler
 	Forwarders func() []netip.AddrPort // the DNS servers that guests' queries are forwarded to
 
+	// Up reports whether another node is alive.
+	Up func(cluster.NodeID) bool
+
 	// Changed is called when Facts may have another answer. It must not block.
 	Changed func()
 }
@@ -64,7 +68,10 @@ type Loop struct {
 
 	filterMu sync.Mutex
 	members  []netip.Addr // that the tunnel filter admits
+	tunnels  bool         // the filter covers the host's own namespace
 	filter   error        // why it could not be set
+
+	faults atomic.Pointer[[]string] // what diagnose has found
 
 	problems []string // the last that Run logged
 }
@@ -87,9 +94,10 @@ func (l *Loop) Run(ctx context.Context) {
 	if !l.start(ctx) {
 		return
 	}
-	var reporting sync.WaitGroup
-	defer reporting.Wait()
-	reporting.Go(func() { l.health.run(ctx) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { l.health.run(ctx) })
+	background.Go(func() { l.diagnose(ctx) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	rechecked := time.Now()
@@ -151,18 +159,19 @@ func (l *Loop) sync(ctx context.Context) error {
 	return l.host.Sync(ctx)
 }
 
-// filterTunnels admits VXLAN packets from the cluster's nodes only. A host that has never had a
-// network of ours gets no filter. Unless restore is set, an unchanged filter is left alone.
+// filterTunnels admits VXLAN packets from the cluster's nodes only. A cluster that uses no VXLAN
+// leaves the port to other software. Unless restore is set, an unchanged filter is left alone.
 func (l *Loop) filterTunnels(ctx context.Context, restore bool) {
 	l.filterMu.Lock()
 	defer l.filterMu.Unlock()
 	l.mu.Lock()
-	members, used := l.planner.members, len(l.planner.networks) > 0
+	members, tunnels := l.planner.members, l.planner.tunnels
 	l.mu.Unlock()
-	if !used && l.members == nil || !restore && slices.Equal(members, l.members) {
+	if !restore && tunnels == l.tunnels && slices.Equal(members, l.members) {
 		return
 	}
-	l.members, l.filter = members, l.host.AllowTunnelsFrom(context.WithoutCancel(ctx), members)
+	l.members, l.tunnels = members, tunnels
+	l.filter = l.host.Protect(context.WithoutCancel(ctx), members, tunnels)
 }
 
 // report logs new problems and has the node's record updated.
@@ -173,7 +182,7 @@ func (l *Loop) report() {
 	}
 	for _, problem := range problems {
 		if !slices.Contains(l.problems, problem) {
-			l.Log.Warn("failed to configure networking, will retry", "err", problem)
+			l.Log.Warn("networking has a problem, will check again", "problem", problem)
 		}
 	}
 	l.problems = problems
@@ -181,7 +190,11 @@ func (l *Loop) report() {
 }
 
 func (l *Loop) allProblems() []string {
-	problems := l.host.Problems()
+	var problems []string
+	if faults := l.faults.Load(); faults != nil {
+		problems = slices.Clone(*faults)
+	}
+	problems = append(problems, l.host.Problems()...)
 	l.filterMu.Lock()
 	defer l.filterMu.Unlock()
 	if l.filter != nil {

@@ -20,6 +20,7 @@ type Planner struct {
 	index   uint64                    // of the last view
 	nodes   map[cluster.NodeID]string // what plans use of each node; see describeNode
 	members []netip.Addr              // the sorted tunnel addresses of all nodes; replaced, never changed
+	tunnels bool                      // some plan has used VXLAN, here or on another host
 
 	handovers map[cluster.InstanceID]handover
 	touched   set[cluster.NetworkID] // to plan again, whatever the feeds say
@@ -166,7 +167,7 @@ func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cl
 		changes.SetRouter(string(id), nil)
 		return
 	}
-	p.routers[id] = plan
+	p.routers[id], p.tunnels = plan, true
 	changes.SetRouter(string(id), plan.router)
 }
 
@@ -174,6 +175,7 @@ func (p *Planner) updateNetwork(t *topology, id cluster.NetworkID, changes *spec
 	var plan *spec.Network
 	groups := set[cluster.SecurityGroupID]{}
 	if n, ok := t.view.Network(id); ok {
+		p.tunnels = p.tunnels || n.Type == cluster.NetworkVXLAN
 		ports := t.localPorts(n, groups)
 		for r := range t.view.RoutersThrough(id) {
 			if router := p.routers[r.ID]; router != nil {

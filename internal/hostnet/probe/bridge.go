@@ -1,0 +1,125 @@
+package probe
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// experimental is an EtherType for local experiments (IEEE 802), which IP firewalls do not see.
+const experimental = 0x88b6
+
+// ends are the prefixes of the names of the two veths that probe a bridge.
+var ends = [2]string{"kna", "knb"}
+
+// ipPacket is a UDP packet to the discard port, from 192.0.2.1 to 192.0.2.2 (RFC 5737).
+var ipPacket = []byte{
+	0x45, 0, 0, 28, 0, 0, 0, 0, 1, unix.IPPROTO_UDP, 0x35, 0xce, 192, 0, 2, 1, 192, 0, 2, 2,
+	0, 9, 0, 9, 0, 8, 0, 0,
+}
+
+// filtersBridges reports whether the host's IP firewall sees bridged packets.
+func filtersBridges(host *netns.Namespace) bool {
+	var setting []byte
+	_ = host.Do(func() (err error) { // the file is missing unless br_netfilter is loaded
+		setting, err = os.ReadFile("/proc/sys/net/bridge/bridge-nf-call-iptables")
+		return err
+	})
+	return bytes.HasPrefix(setting, []byte("1"))
+}
+
+// checkBridges sends an IP packet and another frame between two ports of each bridge. If only the
+// other frame arrives, a firewall has dropped the packet. Neither reaches the physical network.
+func (p *Prober) checkBridges(ns *netns.Namespace, bridges []string) (findings []Finding, err error) {
+	var names []string
+	for _, bridge := range bridges {
+		from, to := ends[0]+spec.Token(bridge), ends[1]+spec.Token(bridge)
+		names = append(names, from, to)
+		sender, sendErr := p.ensurePort(ns, bridge, from)
+		receiver, receiveErr := p.ensurePort(ns, bridge, to)
+		if failed := errors.Join(sendErr, receiveErr); failed != nil {
+			err = errors.Join(err, fmt.Errorf("probe bridge %s: %w", bridge, failed))
+		} else if p.crosses(ns, sender, receiver, experimental) && !p.crosses(ns, sender, receiver, unix.ETH_P_IP) {
+			findings = append(findings, Finding{BridgeFiltered, bridge})
+		}
+	}
+	unused := func(l netlink.Link) bool { return l.Type() == "veth" && !slices.Contains(names, l.Attrs().Name) }
+	return findings, errors.Join(err, removeLinks(ns, unused))
+}
+
+// ensurePort returns the near end of a veth pair whose other end is a port of the bridge. That end
+// has the highest MAC and the bridge's MTU, so the bridge keeps its own.
+func (p *Prober) ensurePort(ns *netns.Namespace, bridgeName, name string) (netlink.Link, error) {
+	host := p.Dir.Host()
+	bridge, err := host.LinkByName(bridgeName)
+	if err != nil {
+		return nil, err
+	}
+	near, nearErr := ns.LinkByName(name)
+	if far, err := host.LinkByName(name); err == nil {
+		if nearErr == nil && far.Attrs().MasterIndex == bridge.Attrs().Index && near.Attrs().Flags&net.FlagUp != 0 {
+			return near, nil
+		}
+		if err := host.LinkDel(far); err != nil {
+			return nil, err
+		}
+	}
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.MTU, attrs.HardwareAddr = name, bridge.Attrs().MTU, net.HardwareAddr{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}
+	far := netlink.NewVeth(attrs)
+	far.PeerName, far.PeerNamespace = name, ns.Fd()
+	if err := host.LinkAdd(far); err != nil {
+		return nil, err
+	}
+	if near, err = ns.LinkByName(name); err != nil {
+		return nil, err
+	}
+	_ = host.Sysctl("ipv6/conf/" + name + "/disable_ipv6=1") // the kernel may lack IPv6
+	entry := &netlink.Neigh{
+		LinkIndex: far.Index, Family: unix.AF_BRIDGE, Flags: netlink.NTF_MASTER, State: netlink.NUD_NOARP, HardwareAddr: near.Attrs().HardwareAddr,
+	}
+	if err := errors.Join(host.LinkSetMaster(far, bridge), host.LinkSetUp(far), host.NeighSet(entry)); err != nil {
+		return nil, err
+	}
+	return near, ns.LinkSetUp(near)
+}
+
+// crosses reports whether a frame of an EtherType gets from one link to the other.
+func (p *Prober) crosses(ns *netns.Namespace, from, to netlink.Link, etherType uint16) bool {
+	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, etherType))
+	var fd int
+	err := ns.Do(func() (err error) {
+		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+		return err
+	})
+	if err != nil {
+		return false
+	}
+	socket := os.NewFile(uintptr(fd), "probe")
+	defer socket.Close()
+	target := &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: from.Attrs().Index, Halen: 6}
+	copy(target.Addr[:], to.Attrs().HardwareAddr)
+	if unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: to.Attrs().Index}) != nil || unix.Sendto(fd, ipPacket, 0, target) != nil {
+		return false
+	}
+	_ = socket.SetReadDeadline(time.Now().Add(p.Wait))
+	for buffer := make([]byte, len(ipPacket)); ; { // the bridge also floods other hosts' packets here
+		if _, err := socket.Read(buffer); err != nil {
+			return false
+		}
+		if bytes.Equal(buffer, ipPacket) {
+			return true
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package network
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/internal/hostnet/probe"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+const (
+	probeEvery = 5 * time.Second
+	probeWait  = time.Second
+
+	// probeRepeats is how many rounds in a row must have a finding before it is reported. It covers
+	// lost packets, and the time that other nodes need to follow a change.
+	probeRepeats = 4
+
+	// maxNamed is how many nodes one sentence names.
+	maxNamed = 3
+)
+
+// diagnose probes the paths that guests' packets take until ctx ends.
+func (l *Loop) diagnose(ctx context.Context) {
+	prober := &probe.Prober{Dir: l.Dir, Wait: probeWait}
+	rounds := map[probe.Finding]int{}
+	for {
+		plan := l.probePlan()
+		l.filterTunnels(ctx, false) // before the probes open the tunnel port
+		findings, err := prober.Check(plan)
+		if err != nil {
+			l.Log.Debug("failed to probe the network, will retry", "err", err)
+		}
+		counted := map[probe.Finding]int{}
+		for _, f := range findings {
+			counted[f] = rounds[f] + 1
+		}
+		rounds = counted
+		findings = slices.DeleteFunc(findings, func(f probe.Finding) bool { return rounds[f] < probeRepeats })
+		faults := describeFaults(plan, hostnet.MTUOf(l.Tunnel), findings)
+		l.faults.Store(&faults)
+		select {
+		case <-time.After(probeEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (l *Loop) probePlan() probe.Plan {
+	l.plan()
+	var plan probe.Plan
+	view, _ := l.Cluster.Latest()
+	for n := range view.Nodes() {
+		host := probe.Host{Name: n.Name, Number: n.Number, Tunnel: parseAddress(n.Address)}
+		if n.ID == l.Node {
+			plan.Self = host
+		} else if n.Host.Network.Ready {
+			host.Down = !l.Up(n.ID)
+			plan.Peers = append(plan.Peers, host)
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n := range view.Networks() {
+		if n.Type == cluster.NetworkVXLAN && l.planner.tunnels {
+			plan.MTU = max(plan.MTU, n.MTU)
+		}
+	}
+	for _, n := range l.planner.networks {
+		if n.Uplink.Bridge != "" && n.Uplink.VLAN == 0 && !slices.Contains(plan.Bridges, n.Uplink.Bridge) {
+			plan.Bridges = append(plan.Bridges, n.Uplink.Bridge)
+		}
+	}
+	slices.Sort(plan.Bridges)
+	return plan
+}
+
+// describeFaults turns findings into sentences for operators. hostMTU is that of the tunnels'
+// interface, or 0 if it is not known.
+func describeFaults(plan probe.Plan, hostMTU int, findings []probe.Finding) []string {
+	subjects := map[probe.Fault][]string{}
+	for _, f := range findings {
+		subjects[f.Fault] = append(subjects[f.Fault], f.Subject)
+	}
+	needed := plan.MTU + spec.TunnelOverhead
+	if plan.Self.Tunnel.Is6() {
+		needed += 20 // an IPv6 header is that much longer
+	}
+	var faults []string
+	if nodes := subjects[probe.TunnelBlocked]; nodes != nil {
+		faults = append(faults, fmt.Sprintf("VXLAN packets to %s get no answer: open UDP port %d in both directions", nameSome(nodes), spec.TunnelPort))
+	}
+	if plan.MTU > 0 && hostMTU > 0 && hostMTU < needed {
+		faults = append(faults, fmt.Sprintf("the interface of %s has the MTU %d, and private networks need %d", plan.Self.Tunnel, hostMTU, needed))
+	} else if nodes := subjects[probe.MTUTooSmall]; nodes != nil {
+		faults = append(faults, fmt.Sprintf("full-size VXLAN packets to %s are lost: every link between the hosts needs an MTU of %d", nameSome(nodes), needed))
+	}
+	for _, bridge := range subjects[probe.BridgeFiltered] {
+		faults = append(faults, fmt.Sprintf("the host's firewall drops packets that cross bridge %s: accept bridged traffic in its FORWARD chain", bridge))
+	}
+	return faults
+}
+
+func nameSome(names []string) string {
+	slices.Sort(names)
+	if len(names) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), len(names)-maxNamed)
+	}
+	return strings.Join(names, ", ")
+}
