@@ -15,6 +15,7 @@ import (
 var collections = []string{
 	"/compute/v2.1/servers?all_tenants=1", "/compute/v2.1/flavors?is_public=None", "/compute/v2.1/os-keypairs", "/compute/v2.1/os-server-groups",
 	"/image/v2/images", "/network/v2.0/networks", "/network/v2.0/subnets", "/network/v2.0/ports", "/volume/v3/volumes", "/identity/v3/projects",
+	"/load-balancer/v2/lbaas/loadbalancers",
 }
 
 // inventory counts what there is.
