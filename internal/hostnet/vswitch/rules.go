@@ -29,7 +29,7 @@ type renderer struct {
 	// the link that it leaves by.
 	sources, egress, ingress map[string]string
 
-	addressSets map[string]*spec.AddressSet
+	addressSets map[setKey]*spec.AddressSet
 	ignored     []string
 }
 
@@ -43,9 +43,9 @@ func render(n *spec.Network, members []netip.Addr) (ruleset, []string) {
 	forward.add("iifname vmap @egress")
 	forward.add("oifname vmap @ingress")
 
-	r.addressSets = make(map[string]*spec.AddressSet, len(n.Sets))
+	r.addressSets = make(map[setKey]*spec.AddressSet, len(n.Sets))
 	for i := range n.Sets {
-		r.addressSets[n.Sets[i].ID] = &n.Sets[i]
+		r.addressSets[setKey{n.Sets[i].ID, n.Sets[i].IPv6}] = &n.Sets[i]
 	}
 	if r.tracking {
 		r.addSet("tracked", "ether_addr")

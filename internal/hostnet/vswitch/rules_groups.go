@@ -178,12 +178,18 @@ func transportMatch(rule spec.Rule, f family, portField string) (protocol, detai
 	return protocol, detail, low <= high && high <= maxPort && slices.Contains(protocolsWithPorts, rule.Protocol)
 }
 
+// setKey identifies an address set. A group has one set for each IP version, under the same ID.
+type setKey struct {
+	id   string
+	ipv6 bool
+}
+
 // remotes returns the alternatives for a rule's remote address, in which "" is any address.
 func (r *renderer) remotes(rule spec.Rule, f family) ([]string, bool) {
 	switch {
 	case rule.Set != "":
-		s := r.addressSets[rule.Set]
-		if s == nil || s.IPv6 != rule.IPv6 {
+		s := r.addressSets[setKey{rule.Set, rule.IPv6}]
+		if s == nil {
 			return nil, false
 		}
 		return r.addressSet(s, f), true

@@ -85,6 +85,18 @@ func TestScript_DoesNotGrowWithTheNetwork(t *testing.T) {
 	}
 }
 
+// Neutron's default group admits its members in both IP versions, so two sets have its ID.
+func TestRender_ARemoteGroupAppliesInBothIPVersions(t *testing.T) {
+	n := exampleNetwork()
+	n.Sets = append(n.Sets, spec.AddressSet{ID: "web", IPv6: true, Prefixes: []netip.Prefix{netip.MustParsePrefix("fd00::2/128")}})
+	n.Ports[1].Guest.Rules[2] = spec.Rule{ID: exampleID(0xa4), Ingress: true, IPv6: true, Protocol: -1, Min: -1, Max: -1, Set: "web"}
+	rules, ignored := render(n, nil)
+	script := rules.scriptFrom(ruleset{})
+	if len(ignored) > 0 || !strings.Contains(script, "ip saddr @hosts_ip_") || !strings.Contains(script, "ip6 saddr @hosts_ip6_") {
+		t.Errorf("the rules %q were ignored, and the script is\n%s", ignored, script)
+	}
+}
+
 // IDs and the zones of addresses are text, of which nothing may reach a script.
 func TestRender_UsesNoFreeText(t *testing.T) {
 	const text = `"; flush ruleset`
