@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/netip"
+	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet"
@@ -28,12 +29,13 @@ type networking struct {
 	loop    *network.Loop       // nil if the node builds no networks in the kernel
 	without cluster.HostNetwork // what the node reports if there is no loop
 	changed chan struct{}       // holds one; facts may have another answer
+	latest  func() (*cluster.View, <-chan struct{})
 }
 
 // openNetworking returns a working value on every node. One that cannot build networks says why in
 // its record, and attaches guests directly to provider bridges.
 func (n *node) openNetworking() *networking {
-	w := &networking{changed: make(chan struct{}, 1)}
+	w := &networking{changed: make(chan struct{}, 1), latest: n.state.Latest}
 	simulated := n.cfg.Hypervisor.Driver == "sim"
 	if n.cfg.Witness || simulated && !n.cfg.Hypervisor.Sim.Networks {
 		w.without.Ready = !n.cfg.Witness
@@ -55,12 +57,7 @@ func (n *node) openNetworking() *networking {
 			up, _ := n.members.Liveness(id)
 			return up
 		},
-		Changed: func() {
-			select {
-			case w.changed <- struct{}{}:
-			default:
-			}
-		},
+		Changed: w.factsChanged,
 	})
 	return w
 }
@@ -92,8 +89,35 @@ func (w *networking) facts() cluster.HostNetwork {
 }
 
 func (w *networking) run(ctx context.Context) {
+	var upgrade sync.WaitGroup
+	defer upgrade.Wait()
+	upgrade.Go(func() { w.reportAfterUpgrade(ctx) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
+	}
+}
+
+// reportAfterUpgrade has the facts reported as soon as every node can store them. The API accepts
+// private networks from that moment, and no server could be placed on them until the next inventory.
+func (w *networking) reportAfterUpgrade(ctx context.Context) {
+	for {
+		view, changed := w.latest()
+		if view.Authority() != nil && view.AllKnow(cluster.NetworkingCommands) {
+			w.factsChanged()
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *networking) factsChanged() {
+	select {
+	case w.changed <- struct{}{}:
+	default:
 	}
 }
 

@@ -121,6 +121,9 @@ func (j *job) build(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.confirm(ctx); err != nil {
 		return err
 	}
+	if err := j.switchReported(); err != nil {
+		return err
+	}
 	g, err := j.guest()
 	if err != nil {
 		return err

@@ -49,6 +49,21 @@ func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *
 	return nil
 }
 
+// switchReported returns an error while this node has a switch that its record does not show yet. A
+// domain that was built now would be on the provider bridge, and the switch would expect it on a tap.
+func (j *job) switchReported() error {
+	node, ok := j.view.Node(j.loop.Node)
+	if j.loop.Network == nil || !ok || node.Host.Network.Ready {
+		return nil
+	}
+	for _, id := range j.in.Ports {
+		if port, ok := j.view.Port(id); ok && port.Switched {
+			return cluster.Errorf(cluster.Unavailable, "node %s has not reported its networking yet", node.Name)
+		}
+	}
+	return nil
+}
+
 // awaitNetwork returns when the hypervisor can open the tap devices of the instance's ports.
 func (j *job) awaitNetwork(ctx context.Context) error {
 	if j.loop.Network == nil || !UsesSwitch(j.in, j.view, j.loop.Node) {

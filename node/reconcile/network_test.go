@@ -1,11 +1,15 @@
 package reconcile
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/virt"
 )
 
 // A port of a private network has a tap device and no bridge, and its guest is told to use DHCP.
@@ -54,4 +58,42 @@ func TestNICQueues_FollowTheModelAndTheFlavor(t *testing.T) {
 			t.Errorf("%+v has %d queues", c, got)
 		}
 	}
+}
+
+// readySwitch counts the calls of Ready.
+type readySwitch struct{ calls atomic.Int32 }
+
+func (s *readySwitch) Ready(context.Context, cluster.InstanceID) error {
+	s.calls.Add(1)
+	return nil
+}
+
+// Right after an upgrade, a server is placed on a node that has not reported its switch. It must
+// wait for that report and start on a tap device.
+func TestLoop_BuildsNothingOnTheBridgeBeforeTheSwitchIsReported(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		network := &readySwitch{}
+		w.stop()
+		w.network = network
+		w.start("boot-1", "boot-1")
+		w.must(&cluster.PutNetwork{Network: cluster.Network{ID: "net", Project: "p1", Physical: "lan"}})
+		w.must(&cluster.PutPort{Port: cluster.Port{ID: "port", Project: "p1", Network: "net", MAC: "fa:00:00:00:00:01"}})
+		w.must(&cluster.CreateInstances{Request: "req-1", Project: "p1", User: "u1",
+			Spec: cluster.Spec{Image: "33333333-3333-4333-8333-333333333333", Flavor: cluster.Flavor{ID: "1", Name: "tiny", VCPUs: 1, MemoryMiB: 64, DiskGiB: 1}},
+			Items: []cluster.NewInstance{{ID: one, Name: "web", Hostname: "web", Ports: []cluster.NewPort{{Existing: "port"}},
+				Node: here, Explanation: &cluster.Explanation{Node: here}}}})
+		w.settle(time.Minute)
+		if p := w.power(one); p != virt.PowerUnknown {
+			t.Fatalf("before the report its domain is %v", p)
+		}
+		view, _ := w.Latest()
+		node, _ := view.Node(here)
+		node = node.Clone()
+		node.Host.Network.Ready = true
+		w.must(&cluster.UpdateNode{Node: *node})
+		w.settle(time.Minute)
+		if p := w.power(one); p != virt.PowerRunning || network.calls.Load() != 1 {
+			t.Errorf("its domain is %v after %d calls of Ready", p, network.calls.Load())
+		}
+	})
 }

@@ -165,15 +165,16 @@ func (s *shelf) Prepare(_ context.Context, _ cluster.BootImage, progress func(st
 // world is a node under test.
 type world struct {
 	*cloud
-	sim    *sim.Driver
-	images *shelf
-	lease  Lease // nil: nothing needs one
-	copies Replicas
-	deaf   bool // every event is lost
-	grace  time.Duration
-	loop   *Loop
-	stop   func()
-	boots  []string
+	sim     *sim.Driver
+	images  *shelf
+	lease   Lease // nil: nothing needs one
+	copies  Replicas
+	network Network
+	deaf    bool // every event is lost
+	grace   time.Duration
+	loop    *Loop
+	stop    func()
+	boots   []string
 }
 
 func newWorld(t *testing.T) *world {
@@ -198,7 +199,7 @@ func (w *world) start(boot, last string) {
 	if w.deaf {
 		driver = silent{w.sim}
 	}
-	w.loop = New(Config{Lease: w.lease, Replicas: w.copies, Node: here, Cluster: w.cloud, Driver: driver, Images: w.images, Log: slog.New(slog.DiscardHandler), Starts: 2, Grace: w.grace,
+	w.loop = New(Config{Lease: w.lease, Replicas: w.copies, Network: w.network, Node: here, Cluster: w.cloud, Driver: driver, Images: w.images, Log: slog.New(slog.DiscardHandler), Starts: 2, Grace: w.grace,
 		Incarnation: boot, LastKnown: last, Settled: func() { w.boots = append(w.boots, boot) }})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
