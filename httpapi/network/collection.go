@@ -190,8 +190,8 @@ func (k *collection[T]) change(r *http.Request, c *rest.Caller, change func(*clu
 			return nil, err
 		}
 		next := *x
-		if err := change(v, &next); err != nil && !rest.Repeats(r, v) { // a repeated request gets its first result
-			return nil, err
+		if err := change(v, &next); err != nil {
+			return k.put(x), unlessRepeated(r, v, err) // a repeated request gets its first result
 		}
 		return k.put(&next), nil
 	})

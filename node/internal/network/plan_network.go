@@ -53,9 +53,11 @@ func (t *topology) interfacesOn(id cluster.NetworkID) iter.Seq2[*cluster.Router,
 
 func (t *topology) planSubnets(network cluster.NetworkID) []spec.Subnet {
 	var subnets []spec.Subnet
+	n, ok := t.view.Network(network)
+	dhcp := ok && !slices.Contains(n.NoDHCP, t.self.ID)
 	for s := range t.view.SubnetsOf(network) {
 		plan := spec.Subnet{
-			Prefix: parsePrefix(s.CIDR), Gateway: parseAddress(s.Gateway), DHCP: s.DHCP, Routes: routesOf(s.Routes),
+			Prefix: parsePrefix(s.CIDR), Gateway: parseAddress(s.Gateway), DHCP: dhcp && s.DHCP, Routes: routesOf(s.Routes),
 			AddressMode: spec.IPv6Mode(s.AddressMode), RAMode: spec.IPv6Mode(s.RAMode),
 		}
 		for _, server := range s.DNS {
