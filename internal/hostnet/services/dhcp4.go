@@ -104,7 +104,7 @@ func address4(ip net.IP) netip.Addr {
 
 // fillReply4 adds the address, the boot fields and as many options as the client can receive.
 func (g *guest) fillReply4(reply, request *dhcpv4.DHCPv4, l lease) {
-	options := g.options4(l)
+	options := g.options4(l, serviceRoutes(request, l))
 	if request.MessageType() != dhcpv4.MessageTypeDiscover {
 		reply.ClientIPAddr = request.ClientIPAddr
 	}
@@ -153,7 +153,7 @@ func (g *guest) fillReply4(reply, request *dhcpv4.DHCPv4, l lease) {
 }
 
 // options4 returns the options of a lease by code, with the port's extra options applied.
-func (g *guest) options4(l lease) map[uint16][]byte {
+func (g *guest) options4(l lease, services []spec.Route) map[uint16][]byte {
 	extra := g.extraOptions(false)
 	mask := net.CIDRMask(l.subnet.Prefix.Bits(), 32)
 	hostname, _, _ := strings.Cut(g.Guest.Hostname, ".")
@@ -176,9 +176,10 @@ func (g *guest) options4(l lease) map[uint16][]byte {
 
 	if own, ok := extra[optionRoutes]; !ok {
 		router := options[optionRouter]
-		options[optionRoutes] = classlessRoutes(g.network, l.subnet, address4(router[:min(len(router), net.IPv4len)]))
+		gateway := address4(router[:min(len(router), net.IPv4len)])
+		options[optionRoutes] = encodeRoutes(slices.Concat(services, subnetRoutes(g.network, l.subnet, gateway)))
 	} else if len(own) > 0 {
-		options[optionRoutes] = append(encodeRoutes(serviceRoutes()), own...)
+		options[optionRoutes] = append(encodeRoutes(services), own...)
 	}
 	if _, ok := extra[optionMicrosoftRoutes]; !ok {
 		options[optionMicrosoftRoutes] = options[optionRoutes]
@@ -203,14 +204,22 @@ func onLink(p netip.Prefix) spec.Route {
 }
 
 // serviceRoutes are on-link, so that they also work while no router has the gateway address.
-func serviceRoutes() []spec.Route {
-	return []spec.Route{onLink(netip.PrefixFrom(spec.MetadataAddress, 32)), onLink(netip.PrefixFrom(spec.DNSAddress, 32))}
+// The udhcpc script of CirrOS cannot add a route through 0.0.0.0, so that client gets its own
+// address as the next hop, which Linux also treats as on-link.
+func serviceRoutes(request *dhcpv4.DHCPv4, l lease) []spec.Route {
+	hop := netip.IPv4Unspecified()
+	if strings.HasPrefix(request.ClassIdentifier(), "udhcp") {
+		hop = l.address
+	}
+	return []spec.Route{
+		{Destination: netip.PrefixFrom(spec.MetadataAddress, 32), NextHop: hop},
+		{Destination: netip.PrefixFrom(spec.DNSAddress, 32), NextHop: hop},
+	}
 }
 
-// classlessRoutes returns all routes of a guest. The on-link routes come first, because a client
+// subnetRoutes returns the other routes of a guest. The on-link routes come first, because a client
 // can add a route only after it has one to the next hop.
-func classlessRoutes(n *spec.Network, own *spec.Subnet, gateway netip.Addr) []byte {
-	routes := serviceRoutes()
+func subnetRoutes(n *spec.Network, own *spec.Subnet, gateway netip.Addr) (routes []spec.Route) {
 	if gateway.IsValid() && !own.Prefix.Contains(gateway) {
 		routes = append(routes, onLink(netip.PrefixFrom(gateway, 32)))
 	}
@@ -229,7 +238,7 @@ func classlessRoutes(n *spec.Network, own *spec.Subnet, gateway netip.Addr) []by
 	if gateway.IsValid() {
 		routes = append(routes, spec.Route{Destination: netip.PrefixFrom(netip.IPv4Unspecified(), 0), NextHop: gateway})
 	}
-	return encodeRoutes(routes)
+	return routes
 }
 
 func encodeRoutes(routes []spec.Route) (data []byte) {

@@ -14,7 +14,7 @@ import (
 )
 
 // BusyBox's client, which verifies checksums on its raw socket, gets everything that the subnet and
-// the port say. The guest then renews by unicast through its kernel.
+// the port say. Another guest renews by unicast through its kernel.
 func TestDHCP4_ConfiguresARealClient(t *testing.T) {
 	h := newHost(t)
 	n := newNetwork()
@@ -24,10 +24,14 @@ func TestDHCP4_ConfiguresARealClient(t *testing.T) {
 		{Name: "bootfile-name", Value: "pxelinux.0"}, {Name: "server-ip-address", Value: "10.0.0.8"}, {Name: "ntp-server", Value: "10.0.0.7"},
 	}
 	h.apply(n)
-	wantAll(t, udhcpc(t, h.unconfigured(n.Ports[0]), "-O", "staticroutes"),
+	first := h.unconfigured(n.Ports[0])
+	wantAll(t, udhcpc(t, first, "-O", "staticroutes"),
 		"ip=10.0.0.11\n", "mask=24\n", "router=10.0.0.1\n", "mtu=1450\n", "hostname=vm11\n", "domain=cloud.internal\n",
 		"dns=169.254.169.253\n", "lease=604800\n", "boot_file=pxelinux.0\n", "siaddr=10.0.0.8\n", "ntpsrv=10.0.0.7\n",
-		"staticroutes=169.254.169.254/32 0.0.0.0 169.254.169.253/32 0.0.0.0 10.1.0.0/24 0.0.0.0 172.16.0.0/12 10.0.0.9 0.0.0.0/0 10.0.0.1\n")
+		"staticroutes=169.254.169.254/32 10.0.0.11 169.254.169.253/32 10.0.0.11 10.1.0.0/24 0.0.0.0 172.16.0.0/12 10.0.0.9 0.0.0.0/0 10.0.0.1\n")
+	ht.Configure(t, first, "eth0", cidr("10.0.0.11/24"))
+	run(t, first, "busybox", "route", "add", "-net", "169.254.169.254/32", "gw", "10.0.0.11") // as CirrOS does
+	wantMetadata(t, first, metadata4, "port11")
 
 	var c *net.UDPConn
 	ht.Must(t, h.guest(n.Ports[1]).Do(func() (err error) {

@@ -3,6 +3,7 @@ package services
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,6 +102,27 @@ func TestApply_LeavesAProviderNetworkToItsOperator(t *testing.T) {
 	}
 	if p, ok := outside.next(ht.Silence, func(p packet) bool { return isServiceAddress(p.from.ip) }); ok {
 		t.Errorf("a machine outside got %+v", p)
+	}
+}
+
+// A guest without port security sends frames with a VLAN tag to a neighbour. Its DHCP request on that
+// VLAN arrives, and its packet for a service address does not.
+func TestApply_PassesTaggedFramesExceptForServices(t *testing.T) {
+	h := newHost(t)
+	n := newNetwork()
+	n.Ports[0].Guest.PortSecurity, n.Ports[1].Guest.PortSecurity = false, false
+	h.apply(n)
+	first, second := h.guest(n.Ports[0]), h.guest(n.Ports[1])
+	ht.MustPing(t, first, addr("10.0.0.12"))
+	from, to := openTap(t, first, "eth0"), openTap(t, second, "eth0")
+	forService := discover(n.Ports[0].MAC)
+	forService.to.ip = spec.MetadataAddress
+	for _, p := range []packet{forService, discover(n.Ports[0].MAC)} {
+		_, err := from.Write(slices.Insert(p.frame(), 12, 0x81, 0, 0, 5))
+		ht.Must(t, err)
+	}
+	if p, ok := to.next(ht.Timeout, toPort(67)); !ok || p.to.ip != broadcast4 { // The kernel has removed the tag.
+		t.Errorf("the neighbour first got a packet for %s, want the broadcast", p.to.ip)
 	}
 }
 
