@@ -76,11 +76,7 @@ func (g *guest) answerDHCP4(p packet) []packet {
 	default: // A release or a decline changes nothing, because the address belongs to the port.
 		return nil
 	}
-	reply, err := dhcpv4.NewReplyFromRequest(request, dhcpv4.WithMessageType(kind),
-		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(serverID4.AsSlice())))
-	if err != nil {
-		return nil
-	}
+	reply := newReply4(request, kind)
 	to := endpoint{broadcastMAC, broadcast4, dhcpv4.ClientPort}
 	if kind != dhcpv4.MessageTypeNak {
 		g.fillReply4(reply, request, l)
@@ -92,6 +88,18 @@ func (g *guest) answerDHCP4(p packet) []packet {
 	}
 	from := endpoint{spec.ServiceMAC, serverID4, dhcpv4.ServerPort}
 	return []packet{{from: from, to: to, protocol: p.protocol, payload: reply.ToBytes()}}
+}
+
+// newReply4 returns a reply without an address. The library's constructors would wait for entropy,
+// which a reply does not need.
+func newReply4(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType) *dhcpv4.DHCPv4 {
+	reply := &dhcpv4.DHCPv4{
+		OpCode: dhcpv4.OpcodeBootReply, HWType: request.HWType, TransactionID: request.TransactionID,
+		Flags: request.Flags, ClientHWAddr: request.ClientHWAddr,
+		Options: dhcpv4.OptionsFromList(dhcpv4.OptMessageType(kind), dhcpv4.OptServerIdentifier(serverID4.AsSlice())),
+	}
+	dhcpv4.WithOptionCopied(request, dhcpv4.OptionClientIdentifier)(reply) // RFC 6842
+	return reply
 }
 
 // address4 converts an address field. The result is invalid if the field is missing or zero.
