@@ -44,12 +44,13 @@ func floatingTo(id string, target PortID) *PutFloatingIP {
 	return &PutFloatingIP{FloatingIP: FloatingIP{ID: FloatingIPID(id), Project: home, Network: public, Port: port.ID, Target: target}, MAC: port.MAC}
 }
 
-// fillRouterTables adds a router between two new networks, and a floating IP.
+// fillRouterTables adds a router between two new networks, a floating IP and a topology.
 func (w *testCluster) fillRouterTables() {
 	w.routedNetworks()
 	w.do(gatewayRouter("edge"))
 	w.do(&AddRouterInterface{Router: "edge", Subnet: "private4", NewPort: identityOf("inner")})
 	w.do(floatingTo("idle", ""))
+	w.do(&AllocateTopology{Project: home, Seed: "seed"})
 }
 
 // routingCluster has the networks public and private, and three nodes that can be gateways.

@@ -41,7 +41,7 @@ func (s *State) makeServicePort(p *Port) *Error {
 	if err := firstOf(checkPort(p), revised("Port", string(p.ID), 0, 0, exists), s.checkMACFree(p)); err != nil {
 		return err
 	}
-	if err := s.claimAddresses(p, true); err != nil {
+	if err := s.claimAddresses(p, len(p.FixedIPs) == 0); err != nil {
 		return err
 	}
 	p.Revision, p.Created, p.Updated = s.t.meta.Index, s.t.meta.Time, s.t.meta.Time

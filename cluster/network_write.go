@@ -13,6 +13,7 @@ func (s *State) putNetwork(n *Network) {
 
 func (s *State) dropNetwork(n *Network) {
 	s.t.networks.Delete(n.ID)
+	s.forgetTopology(n)
 	if n.Type == NetworkVXLAN {
 		s.t.vnis.Delete(sortable(uint64(n.Segment)))
 	}

@@ -38,6 +38,7 @@ type tables struct {
 	subnetPoolTables
 	routerTables
 	floatingIPTables
+	topologyTables
 	loadBalancerTables
 	instanceTables
 	consoleTables

@@ -31,7 +31,7 @@ func TestView_ListsWhatIsThere(t *testing.T) {
 		{"images", ids(v.Images(), func(i *Image) string { return i.Name }), "debian "},
 		{"flavors", ids(v.Flavors(), func(f *Flavor) string { return f.Name }), "small "},
 		{"key pairs", ids(v.KeyPairsOf("u2"), func(k *KeyPair) string { return k.Name }), "k "},
-		{"networks", ids(v.Networks(), func(n *Network) string { return string(n.ID) }), "lan private public "},
+		{"networks", ids(v.Networks(), func(n *Network) string { return string(n.ID) }), "02906972-2eb1-4ebe-bd11-ec8e74281dbb lan private public "},
 		{"subnets", ids(v.SubnetsOf(lan), func(n *Subnet) string { return string(n.ID) }), "lan4 "},
 		{"ports", ids(v.PortsOf(lan), func(p *Port) string { return string(p.ID) }), "port-a port-b port-c served web-vip "},
 		{"ports of a", ids(v.PortsOfDevice("a"), func(p *Port) string { return string(p.ID) }), "port-a "},

@@ -129,6 +129,7 @@ func (e *estate) furnish() {
 	scope := e.mine("/network/v2.0/address-scopes", `{"address_scope":{"ip_version":4}}`)
 	policy := e.mine("/network/v2.0/rbac-policies",
 		fmt.Sprintf(`{"rbac_policy":{"object_type":"network","object_id":%q,"action":"access_as_shared","target_tenant":"third"}}`, net))
+	e.Must(&cluster.AllocateTopology{Project: demo, Seed: "seed"})
 	closed, rules := cluster.DefaultSecurityGroup(demo)
 	e.things = map[string][]string{
 		"/compute/servers/{server}": {vm}, "/compute/os-volumes_boot/{server}": {vm}, "/compute/os-server-groups/{group}": {group}, "/compute/images/{image}": {string(img)},
@@ -139,6 +140,7 @@ func (e *estate) furnish() {
 		"/compute/os-security-groups/{group}": {string(closed.ID)}, "/compute/os-security-group-rules/{rule}": {string(rules[0].ID)},
 		"/network/security-groups/{id}": {string(closed.ID)}, "/network/security-group-rules/{id}": {string(rules[0].ID)},
 		"/volume/os-volume-transfer/{id}": {gift}, "/volume/volume-transfers/{id}": {gift}, "/volume/attachments/{id}": {data}, "/image/metadefs/namespaces/{namespace}": {"words"},
+		"/compute/os-floating-ips/{floating}": {floating}, "/network/auto-allocated-topology/{project}": {string(demo)},
 		"/network/address-groups/{id}": {addresses}, "/network/subnetpools/{id}": {pool}, "/network/address-scopes/{id}": {scope},
 		"/network/rbac-policies/{id}": {policy}, "/network/network-ip-availabilities/{id}": {net},
 		"/network/servers/{id}": {vm}, "/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},

@@ -205,3 +205,8 @@ func apiPort(r *http.Request) int64 {
 	}
 	return 80
 }
+
+var remoteConsoleSchema = schema.Wrap("remote_console", schema.Record(map[string]*schema.Schema{
+	"protocol": {Enum: []any{"vnc", "spice", "rdp", "serial", "mks"}},
+	"type":     {Enum: []any{"novnc", "xvpvnc", "spice-html5", "rdp-html5", "serial", "webmks"}},
+}, "protocol", "type"))

@@ -18,13 +18,12 @@ type serverAction struct {
 	do           func(*call, *cluster.Instance, json.RawMessage) error
 }
 
-// serverActions is the table of actions. Those that change the power are in action_power.go, and so on; those that
-// Kilonova does not have, in action_refused.go.
+// serverActions is the table of actions. Those that change the power are in action_power.go, and so on.
 var serverActions = func() map[string]serverAction {
 	all := map[string]serverAction{}
 	for _, some := range []map[string]serverAction{powerActions, suspendActions, lockActions, resizeActions, liveActions,
 		evacuateActions, rebuildActions, rescueActions, imageActions, shelveActions, deleteActions, adminActions, addressActions,
-		consoleActions, passwordActions, crashActions, groupActions, refusedActions} {
+		consoleActions, passwordActions, crashActions, groupActions, floatingIPActions} {
 		for name, a := range some {
 			all[name] = a
 		}

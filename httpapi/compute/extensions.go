@@ -46,6 +46,8 @@ var extensions = []struct{ alias, name, description string }{
 	{"os-flavor-manage", "FlavorManage", "Flavor create/delete API support."},
 	{"os-flavor-rxtx", "FlavorRxtx", "Support to show the rxtx status of a flavor."},
 	{"os-flavor-swap", "FlavorSwap", "Support to show the swap status of a flavor."},
+	{"os-floating-ip-pools", "FloatingIpPools", "The external networks, as pools of floating IPs."},
+	{"os-floating-ips", "FloatingIps", "Floating IPs, and their association with servers."},
 	{"os-hosts", "Hosts", "Admin-only host administration."},
 	{"os-hypervisor-status", "HypervisorStatus", "Show hypervisor status."},
 	{"os-hypervisors", "Hypervisors", "Admin-only hypervisor administration."},

@@ -32,6 +32,7 @@ var extensionParts = map[string]string{
 	"os-lock-server": "lock unlock", "os-migrate-server": "migrate os-migrateLive", "os-migrations": "/os-migrations",
 	"os-multiple-create": "min_count max_count", "os-networks": "/os-networks", "os-pause-server": "pause unpause",
 	"os-personality": "personality", "os-quota-class-sets": "/os-quota-class-sets", "os-quota-sets": "/os-quota-sets",
+	"os-floating-ip-pools": "/os-floating-ip-pools", "os-floating-ips": "/os-floating-ips addFloatingIp removeFloatingIp",
 	"os-rescue": "rescue unrescue",
 	"os-security-groups": "/os-security-groups /os-security-group-rules /servers/{server}/os-security-groups " +
 		"addSecurityGroup removeSecurityGroup",
@@ -56,7 +57,7 @@ func TestExtensions_AgreeWithTheRoutesAndActions(t *testing.T) {
 		}
 	}
 	for name, a := range serverActions {
-		if _, refused := refusedActions[name]; !refused && a.since == 0 {
+		if a.since == 0 {
 			served = append(served, name)
 		}
 	}

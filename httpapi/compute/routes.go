@@ -17,7 +17,8 @@ const (
 // current Nova says.
 func routes() []route {
 	var all []route
-	for _, some := range [][]route{serverRoutes, volumesBootRoutes(), serverPartRoutes, imageRoutes, flavorRoutes, keyPairRoutes, nodeRoutes, projectRoutes, otherRoutes, proxyRoutes} {
+	for _, some := range [][]route{serverRoutes, volumesBootRoutes(), serverPartRoutes, imageRoutes, flavorRoutes, keyPairRoutes, nodeRoutes, projectRoutes, otherRoutes, proxyRoutes,
+		floatingIPRoutes} {
 		all = append(all, some...)
 	}
 	return all

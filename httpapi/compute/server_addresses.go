@@ -57,14 +57,23 @@ func (p *renderer) addressList(j *writer, ports []*cluster.Port, name string, ex
 			continue
 		}
 		for _, a := range port.FixedIPs {
-			j.open('{').fieldNum("version", int64(ipVersion(a.Address))).field("addr", a.Address)
-			if extended {
-				j.field("OS-EXT-IPS:type", "fixed").field("OS-EXT-IPS-MAC:mac_addr", port.MAC)
+			j.address(port, a.Address, "fixed", extended)
+		}
+		for f := range p.c.View.FloatingIPsTo(port.ID) {
+			if f.Target == port.ID {
+				j.address(port, f.Address, "floating", extended)
 			}
-			j.close('}')
 		}
 	}
 	j.close(']')
+}
+
+func (j *writer) address(port *cluster.Port, address, kind string, extended bool) {
+	j.open('{').fieldNum("version", int64(ipVersion(address))).field("addr", address)
+	if extended {
+		j.field("OS-EXT-IPS:type", kind).field("OS-EXT-IPS-MAC:mac_addr", port.MAC)
+	}
+	j.close('}')
 }
 
 func ipVersion(address string) int {

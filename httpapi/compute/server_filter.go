@@ -219,14 +219,22 @@ func matchTime(re *regexp.Regexp, t cluster.Time) bool {
 // hasAddress tells whether an address of the server has a text in it, as Nova asks a Neutron that can tell (ip-substring-filtering), or matches it from its
 // beginning on, as any Nova promises.
 func (c *call) hasAddress(in *cluster.Instance, version int, text string, re *regexp.Regexp) bool {
+	matches := func(address string) bool {
+		at := re.FindStringIndex(address)
+		return ipVersion(address) == version && (strings.Contains(address, text) || at != nil && at[0] == 0)
+	}
 	for _, id := range in.Ports {
 		p, ok := c.View.Port(id)
 		if !ok {
 			continue
 		}
 		for _, a := range p.FixedIPs {
-			at := re.FindStringIndex(a.Address)
-			if ipVersion(a.Address) == version && (strings.Contains(a.Address, text) || at != nil && at[0] == 0) {
+			if matches(a.Address) {
+				return true
+			}
+		}
+		for f := range c.View.FloatingIPsTo(id) {
+			if f.Target == id && matches(f.Address) {
 				return true
 			}
 		}

@@ -70,7 +70,7 @@ func (o *order) tag(tag string) error {
 }
 
 // onlyNetwork connects to the one network that the project can use. Several are ambiguous. None is fine, unless one was
-// asked for.
+// asked for: then one is created.
 func (o *order) onlyNetwork(must bool) error {
 	var only *cluster.Network
 	for n := range o.View.Networks() {
@@ -87,7 +87,7 @@ func (o *order) onlyNetwork(must bool) error {
 	case only != nil:
 		return o.connect(only, "")
 	case must:
-		return bad("Unable to automatically allocate a network for project %s", o.Caller.ProjectID())
+		return o.allocateNetwork()
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ func (s *server) l3Routes(r chi.Router) {
 	s.routerAgentRoutes(r)
 	s.floatingIPRoutes(r)
 	s.forwardingRoutes(r)
+	s.topologyRoutes(r)
 }
 
 // l3Extensions are the extensions that l3Routes serves.
@@ -25,6 +26,8 @@ var l3Extensions = []extension{
 	{"Neutron Extra Route", "extraroute", "Static routes of a router.", "2013-02-01T10:00:00-00:00", []string{}},
 	{"Atomically add/remove extra routes", "extraroute-atomic", "Routes can be added and removed one by one.", "2019-07-10T00:00:00+00:00", []string{}},
 	{"L3 Agent Scheduler", "l3_agent_scheduler", "The gateway node of a router can be shown and changed.", "2013-02-07T10:00:00-00:00", []string{}},
+	{"Auto Allocated Topology Services", "auto-allocated-topology", "A project gets a network and a router on demand.",
+		"2016-01-01T00:00:00-00:00", []string{}},
 	{"Floating IP Port Details Extension", "fip-port-details", "A floating IP shows details of its port.", "2018-04-09T10:00:00-00:00", []string{}},
 	{"Floating IP Pools Extension", "floatingip-pools", "The subnets that floating IPs come from.", "2018-03-21T10:00:00-00:00", []string{}},
 	{"Floating IP Port Forwarding", "floating-ip-port-forwarding", "Ports of a floating IP can be forwarded.", "2018-05-07T10:00:00-00:00", []string{}},
@@ -62,6 +65,7 @@ var l3Words = []wording{
 	{"via the port API", "ServicePortInUse"},
 	{"to be made non-external", "ExternalNetworkInUse"},
 	{"Current gateway ip", "GatewayIpInUse"},
+	{"Deployment error", "AutoAllocationFailure"},
 	{"The IP address", "IpAddressInUse"},
 }
 

@@ -63,19 +63,21 @@ func lastPart(path string) string { return path[strings.LastIndex(path, "/")+1:]
 // l3Proofs are the requests, bodies and answers that show the layer 3 extensions.
 func l3Proofs(a *api) map[string][3]string {
 	x := newRouted(a)
+	x.want(200, "PUT", "/v2.0/networks/"+x.public, "admin", `{"network":{"is_default":true}}`)
 	router, floating := strings.TrimPrefix(x.router, "/v2.0"), strings.TrimPrefix(x.floating(""), "/v2.0")
 	x.want(201, "POST", "/v2.0"+floating+"/port_forwardings", "demo", forwarding(x.newPort(), `"external_port_range":"80:81","internal_port":8,"description":"web"`))
 	x.floating(`"port_id":"` + x.newPort() + `"`)
 	forwardings, routes := "GET "+floating+"/port_forwardings", `{"router":{"routes":[{"destination":"10.9.0.0/16","nexthop":"10.7.0.9"}]}}`
 	return map[string][3]string{
-		"router":                      {"GET /routers", "", "name:edge"},
-		"ext-gw-mode":                 {"GET " + router, "", "enable_snat:true"},
-		"extraroute":                  {"PUT " + router, routes, "nexthop:10.7.0.9"},
-		"extraroute-atomic":           {"PUT " + router + "/remove_extraroutes", routes, "routes:[]"},
-		"l3_agent_scheduler":          {"GET " + router + "/l3-agents", "", "host:node-1"},
-		"fip-port-details":            {"GET /floatingips", "", "mac_address:fa:"},
-		"floatingip-pools":            {"GET /floatingip-pools", "", "cidr:198.51.100.0/29"},
-		"floating-ip-port-forwarding": {forwardings, "", "internal_port:8"},
+		"router":                                  {"GET /routers", "", "name:edge"},
+		"ext-gw-mode":                             {"GET " + router, "", "enable_snat:true"},
+		"extraroute":                              {"PUT " + router, routes, "nexthop:10.7.0.9"},
+		"extraroute-atomic":                       {"PUT " + router + "/remove_extraroutes", routes, "routes:[]"},
+		"l3_agent_scheduler":                      {"GET " + router + "/l3-agents", "", "host:node-1"},
+		"auto-allocated-topology":                 {"GET /auto-allocated-topology/None?fields=dry-run", "", "dry-run=pass"},
+		"fip-port-details":                        {"GET /floatingips", "", "mac_address:fa:"},
+		"floatingip-pools":                        {"GET /floatingip-pools", "", "cidr:198.51.100.0/29"},
+		"floating-ip-port-forwarding":             {forwardings, "", "internal_port:8"},
 		"floating-ip-port-forwarding-description": {forwardings, "", "description:web"},
 		"floating-ip-port-forwarding-port-ranges": {forwardings, "", "external_port_range:80:81"},
 		"expose-port-forwarding-in-fip":           {"GET " + floating, "", "protocol:tcp"},
