@@ -46,6 +46,9 @@ var listers = map[string]lister{
 		all, err := c.subnets(ctx, subnets.ListOpts{})
 		return namesOf(all, func(s subnets.Subnet) string { return s.Name }), err
 	},
+	"ROUTER":  routerResource.names,
+	"ADDRESS": floatingIPResource.names,
+	"GROUP":   securityGroupResource.names,
 	"KEYPAIR": func(ctx context.Context, c *cloud) ([]string, error) {
 		all, err := c.keypairs(ctx)
 		return namesOf(all, func(k keypairs.KeyPair) string { return k.Name }), err

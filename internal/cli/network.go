@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/external"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/mtu"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/provider"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
@@ -44,6 +45,7 @@ type cloudNetwork struct {
 	networks.Network
 	provider.NetworkProviderExt
 	mtu.NetworkMTUExt
+	external.NetworkExternalExt
 }
 
 var networkColumns = []column[cloudNetwork]{
@@ -51,6 +53,9 @@ var networkColumns = []column[cloudNetwork]{
 	{"Name", "name", func(n cloudNetwork) any { return n.Name }},
 	{"Status", "status", func(n cloudNetwork) any { return n.Status }},
 	{"Shared", "shared", func(n cloudNetwork) any { return n.Shared }},
+	{"External", "external", func(n cloudNetwork) any { return n.External }},
+	{"Type", "type", func(n cloudNetwork) any { return n.NetworkType }},
+	{"", "segment", func(n cloudNetwork) any { return n.SegmentationID }},
 	{"Physical network", "physical_network", func(n cloudNetwork) any { return n.PhysicalNetwork }},
 	{"", "physical", func(n cloudNetwork) any { return n.PhysicalNetwork }},
 	{"MTU", "mtu", func(n cloudNetwork) any { return n.MTU }},
@@ -103,9 +108,12 @@ func (c *cloud) deleteNetwork(ctx context.Context, arg string) error {
 // networkRequest is a create that may name the physical network.
 type networkRequest struct {
 	networks.CreateOpts
-	physical string
-	external bool
-	mtu      int
+	physical  string
+	private   bool
+	vlan      *int
+	external  bool
+	isDefault bool
+	mtu       int
 }
 
 // ToNetworkCreateMap implements networks.CreateOptsBuilder.
@@ -118,8 +126,19 @@ func (r networkRequest) ToNetworkCreateMap() (map[string]any, error) {
 	if !ok {
 		return nil, fmt.Errorf("the request for network %s has no network object", r.Name)
 	}
+	switch {
+	case r.private:
+		n["provider:network_type"] = "vxlan"
+	case r.vlan != nil:
+		n["provider:network_type"], n["provider:segmentation_id"] = "vlan", *r.vlan
+	case r.physical != "" || r.external:
+		n["provider:network_type"] = "flat"
+	}
 	if r.physical != "" {
-		n["provider:network_type"], n["provider:physical_network"] = "flat", r.physical
+		n["provider:physical_network"] = r.physical
+	}
+	if r.isDefault {
+		n["is_default"] = true
 	}
 	if r.external {
 		n["router:external"] = true
@@ -133,8 +152,15 @@ func (r networkRequest) ToNetworkCreateMap() (map[string]any, error) {
 func newNetworkCreateCommand(f *cloudFlags) *cobra.Command {
 	var q networkRequest
 	var shared bool
+	var vlan int
 	cmd := f.command("create NAME", "Create a network", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		q.Name = args[0]
+		if cmd.Flags().Changed("vlan") {
+			q.vlan = &vlan
+		}
+		if q.private && (q.vlan != nil || q.physical != "") {
+			return usagef("--private cannot be used with --vlan or --physical")
+		}
 		if shared {
 			q.Shared = &shared
 		}
@@ -148,15 +174,22 @@ func newNetworkCreateCommand(f *cloudFlags) *cobra.Command {
 		}
 		return printOne(c.out, networkColumns, made)
 	})
-	cmd.Long = `Creates a network. On each node it uses the Linux bridge that the node's --bridge setting maps to
-the physical network. Add a subnet so that servers get IP addresses on it.`
+	cmd.Long = `Creates a network. Add a subnet so that servers get IP addresses on it.
+
+A private network is a tunnel between the nodes, and reaches other networks through a router. A flat
+or VLAN network uses the Linux bridge that each node's --bridge setting maps to the physical network.
+Without --private, --physical, --vlan or --external, the cluster's network defaults decide.`
 	cmd.Example = `  kilonova network create lan --physical lan --shared
-  kilonova subnet create lan --network lan --range 192.0.2.0/24 --gateway 192.0.2.1`
+  kilonova subnet create lan --network lan --range 192.0.2.0/24 --gateway 192.0.2.1
+  kilonova network create public --physical lan --vlan 100 --external`
 	fl := cmd.Flags()
 	fl.StringVar(&q.physical, "physical", "", "physical network, as named in the nodes' --bridge setting (default: the only one)")
+	fl.BoolVar(&q.private, "private", false, "create a private network whatever the cluster's defaults are (administrators only)")
+	fl.IntVar(&vlan, "vlan", 0, "VLAN ID on the physical network (administrators only)")
 	fl.StringVar(&q.Description, "description", "", "description of the network")
 	fl.BoolVar(&shared, "shared", false, "share the network with all projects (administrators only)")
-	fl.BoolVar(&q.external, "external", false, "mark the network as external (administrators only)")
-	fl.IntVar(&q.mtu, "mtu", 0, "MTU in bytes (default: 1500)")
+	fl.BoolVar(&q.external, "external", false, "let routers and floating IPs use the network (administrators only)")
+	fl.BoolVar(&q.isDefault, "default", false, "with --external, connect automatically created networks to this one")
+	fl.IntVar(&q.mtu, "mtu", 0, "MTU in bytes (default: 1500, or for a private network what fits into the tunnel)")
 	return cmd
 }

@@ -29,7 +29,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	root.AddGroup(&cobra.Group{ID: "cloud", Title: "Cloud Commands:"}, &cobra.Group{ID: "node", Title: "Administration Commands:"})
 	for _, cmd := range []*cobra.Command{
 		newServerCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
-		newVolumeCommand(),
+		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(),
 	} {
 		cmd.GroupID = "cloud"
 		root.AddCommand(cmd)

@@ -21,6 +21,7 @@ const maxUserData = 65535 / 4 * 3
 type serverRequest struct {
 	image, flavor string
 	networks      []string
+	groups        []string
 	keyName       string
 	userData      string
 	properties    []string
@@ -43,7 +44,8 @@ the server is running, and fails if the server cannot start.`
 	fl := cmd.Flags()
 	fl.StringVar(&q.image, "image", "", "image to boot, by name or ID")
 	fl.StringVar(&q.flavor, "flavor", "", "flavor, by name or ID")
-	fl.StringArrayVar(&q.networks, "network", nil, "network, by name or ID, or none; may be given more than once (default: the only network)")
+	fl.StringArrayVar(&q.networks, "network", nil, "network, by name or ID, or none; may be given more than once (default: the only network, or a new one)")
+	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: the group named default)")
 	fl.StringVar(&q.keyName, "key-name", "", "key pair to install in the guest")
 	fl.StringVar(&q.userData, "user-data", "", "file with user data for cloud-init")
 	fl.StringArrayVar(&q.properties, "property", nil, "property KEY=VALUE of the server; may be given more than once")
@@ -52,7 +54,7 @@ the server is running, and fails if the server cannot start.`
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
 	q.wait.add(cmd)
 	required(cmd, "image", "flavor")
-	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "flavor": "FLAVOR", "network": "NETWORK", "key-name": "KEYPAIR"})
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "flavor": "FLAVOR", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
 	return cmd
 }
 
@@ -156,7 +158,7 @@ func (r reservation) ToServerListQuery() (string, error) {
 
 // serverOptions finds what the flags name.
 func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest) (servers.CreateOpts, error) {
-	opts := servers.CreateOpts{Name: name, AvailabilityZone: q.zone, HypervisorHostname: q.host}
+	opts := servers.CreateOpts{Name: name, AvailabilityZone: q.zone, HypervisorHostname: q.host, SecurityGroups: q.groups}
 	var err error
 	if q.count < 1 {
 		return opts, usagef("--count %d is less than 1", q.count)

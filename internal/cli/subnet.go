@@ -40,6 +40,8 @@ var subnetColumns = []column[subnets.Subnet]{
 	{"Gateway", "gateway", func(n subnets.Subnet) any { return n.GatewayIP }},
 	{"Pools", "pools", func(n subnets.Subnet) any { return poolTexts(n.AllocationPools) }},
 	{"DNS", "dns", func(n subnets.Subnet) any { return n.DNSNameservers }},
+	{"", "ipv6_address_mode", func(n subnets.Subnet) any { return n.IPv6AddressMode }},
+	{"", "ipv6_ra_mode", func(n subnets.Subnet) any { return n.IPv6RAMode }},
 }
 
 func poolTexts(pools []subnets.AllocationPool) []string {
@@ -62,12 +64,16 @@ func (c *cloud) subnets(ctx context.Context, opts subnets.ListOpts) ([]subnets.S
 	return subnets.ExtractSubnets(pages)
 }
 
-func (c *cloud) deleteSubnet(ctx context.Context, arg string) error {
+func (c *cloud) findSubnet(ctx context.Context, arg string) (subnets.Subnet, error) {
 	all, err := c.subnets(ctx, subnets.ListOpts{})
 	if err != nil {
-		return err
+		return subnets.Subnet{}, err
 	}
-	found, err := resolve("subnet", arg, all, func(n subnets.Subnet) named { return named{n.ID, n.Name} })
+	return resolve("subnet", arg, all, func(n subnets.Subnet) named { return named{n.ID, n.Name} })
+}
+
+func (c *cloud) deleteSubnet(ctx context.Context, arg string) error {
+	found, err := c.findSubnet(ctx, arg)
 	if err != nil {
 		return err
 	}
@@ -82,7 +88,8 @@ func (c *cloud) deleteSubnet(ctx context.Context, arg string) error {
 type subnetRequest struct {
 	network, cidr, gateway string
 	pools, dns             []string
-	noDHCP                 bool
+	noDHCP, noRA           bool
+	ipv6Mode               string
 }
 
 func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
@@ -115,6 +122,9 @@ func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
 	fl.StringArrayVar(&q.pools, "pool", nil, "allocation pool as FIRST-LAST; may be given more than once (default: all addresses except the gateway)")
 	fl.StringArrayVar(&q.dns, "dns", nil, "address of a DNS server; may be given more than once")
 	fl.BoolVar(&q.noDHCP, "no-dhcp", false, "tell guests not to use DHCP")
+	fl.StringVar(&q.ipv6Mode, "ipv6-mode", "", "how guests get their IPv6 addresses: slaac, dhcpv6-stateless or dhcpv6-stateful")
+	fl.BoolVar(&q.noRA, "no-ra", false, "with --ipv6-mode, leave router advertisements to a router outside the cluster")
+	choices(cmd, "ipv6-mode", "slaac", "dhcpv6-stateless", "dhcpv6-stateful")
 	required(cmd, "network", "range")
 	f.completeFlags(cmd, map[string]string{"network": "NETWORK"})
 	return cmd
@@ -128,6 +138,12 @@ func (q *subnetRequest) options(name string) (subnets.CreateOpts, error) {
 	}
 	if p.Addr().Is6() {
 		opts.IPVersion = gophercloud.IPv6
+	}
+	if q.noRA && q.ipv6Mode == "" {
+		return opts, usagef("--no-ra needs --ipv6-mode")
+	}
+	if opts.IPv6AddressMode = q.ipv6Mode; !q.noRA {
+		opts.IPv6RAMode = q.ipv6Mode
 	}
 	switch q.gateway {
 	case "":
