@@ -50,7 +50,7 @@ func (s *State) saveRouter(o *PutRouter) ([]string, *Error) {
 
 // storeRouter checks and stores a changed router. before are the networks that it had.
 func (s *State) storeRouter(r *Router, before []NetworkID) *Error {
-	if err := firstOf(s.checkRouterSubnets(r), s.checkRoutes(r)); err != nil {
+	if err := s.checkRoutes(r); err != nil {
 		return err
 	}
 	if err := s.placeRouter(r, before); err != nil {
@@ -92,7 +92,7 @@ func (s *State) changeGateway(r *Router, g *GatewayChange) *Error {
 		}
 	}
 	r.Gateway.SNAT = g.SNAT
-	return s.checkExternalAddresses(r.Gateway.Port)
+	return firstOf(s.checkExternalAddresses(r.Gateway.Port), s.checkRouterSubnets(r))
 }
 
 // checkExternalAddresses keeps a gateway port or floating IP from the upstream router's address.

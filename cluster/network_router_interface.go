@@ -51,7 +51,7 @@ func (s *State) addRouterInterface(o *AddRouterInterface) (ids []string, err *Er
 	if len(r.Interfaces) > MaxRouterInterfaces {
 		return nil, badRouterRequest("A router can have at most %d interfaces", MaxRouterInterfaces)
 	}
-	return ids, s.storeRouter(r, old.Networks())
+	return ids, firstOf(s.checkRouterSubnets(r), s.storeRouter(r, old.Networks()))
 }
 
 // attachRouterSubnet gives the router the subnet's gateway address. As in Neutron, the IPv6 subnets

@@ -95,7 +95,7 @@ func (s *State) replaceServicePort(old, p *Port) *Error {
 				return err
 			}
 		}
-		return firstOf(s.checkInterface(r, p), s.storeRouter(r.Clone(), r.Networks()))
+		return firstOf(s.checkInterface(r, p), s.checkRouterSubnets(r), s.storeRouter(r.Clone(), r.Networks()))
 	})
 }
 
@@ -131,7 +131,7 @@ func (s *State) dropIdleFloatingIPs(id NetworkID) {
 }
 
 // extendGateways gives an address of a new external subnet to each gateway port that has none of
-// that IP version. Ports for which the subnet has no address left stay as they are.
+// that IP version. A port stays as it is if the subnet is full or overlaps one of the router's.
 func (s *State) extendGateways(n *Subnet) {
 	ipv4 := isIPv4(FixedIP{Address: n.CIDR})
 	for _, r := range collect(resolved(&s.t.routersThrough, &s.t.routers, string(n.Network)+sep)) {
@@ -140,6 +140,9 @@ func (s *State) extendGateways(n *Subnet) {
 			continue
 		}
 		_ = s.atomically(func() *Error { // the subnet is created in any case
+			if err := s.checkRouterSubnets(r); err != nil {
+				return err
+			}
 			return s.readdressServicePort(p, append(slices.Clone(p.FixedIPs), FixedIP{Subnet: n.ID}))
 		})
 	}
