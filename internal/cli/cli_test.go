@@ -205,7 +205,7 @@ func TestCLI_RefusalsSayWhatToDo(t *testing.T) {
 	c := startNode(t)
 	c.furnish()
 	c.fails("already exists", "flavor create small --ram 512")
-	c.fails("unknown for flat provider network", "network create x --physical nope")
+	c.fails("physical_network 'nope' unknown", "network create x --physical nope")
 	c.fails("overlaps with another subnet", "subnet create x --network lan --range 192.0.2.128/25")
 	c.fails(`there is no image "nope": `+"`kilonova image list`", "server create x --image nope --flavor small")
 	c.fails(`there is no flavor "nope"`, "server create x --image debian --flavor nope")
