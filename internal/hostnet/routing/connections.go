@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/vishvananda/netlink"
@@ -20,6 +21,10 @@ func deleteStaleConnections(ns *netns.Namespace, l *layout) error {
 		filter.held[f.Address] = f
 	}
 	err := ns.Do(func() error {
+		// A dump walks the table of all namespaces, which takes some 10 ms even if it finds nothing.
+		if count, _ := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count"); string(count) == "0\n" {
+			return nil
+		}
 		_, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, filter)
 		return err
 	})
