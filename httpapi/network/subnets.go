@@ -100,6 +100,16 @@ func seesSubnet(v *cluster.View, c *rest.Caller, n *cluster.Subnet) bool {
 	return c.Sees(n.Project) || ok && seesNetwork(v, c, network)
 }
 
+// listsSubnet is like seesSubnet, for lists. With Neutron's defaults, they leave out the subnets of
+// a network that the caller sees only because it is external.
+func listsSubnet(v *cluster.View, c *rest.Caller, n *cluster.Subnet) bool {
+	network, ok := v.Network(n.Network)
+	if !ok || !v.Settings().NeutronDefaults {
+		return seesSubnet(v, c, n)
+	}
+	return c.Sees(n.Project) || v.MayUseNetwork(c.ProjectID(), network)
+}
+
 func findSubnet(v *cluster.View, c *rest.Caller, id string) (*cluster.Subnet, error) {
 	n, ok := v.Subnet(cluster.SubnetID(id))
 	if !ok || !seesSubnet(v, c, n) {
@@ -115,7 +125,7 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 	}
 	var items []item
 	for n := range v.Subnets() {
-		if seesSubnet(v, c, n) {
+		if listsSubnet(v, c, n) {
 			i := subnetItem(n)
 			if network, ok := v.Network(n.Network); ok { // filters that are not attributes of the subnet itself
 				i.values["shared"], i.values["router:external"] = flag(v.IsSharedWith(c.ProjectID(), network)), flag(network.External)
