@@ -19,8 +19,8 @@ import (
 // python is the interpreter that has Debian's packages.
 const python = "/usr/bin/python3"
 
-// An administrator logs in to Horizon, creates a user, a volume and a server, and opens every panel.
-// No page shows an error.
+// An administrator logs in to Horizon, creates a user, a volume, a server, a private network, a
+// router and a floating IP, and opens every panel. No page shows an error.
 func TestHorizon_EveryPanelOpensAndResourcesAreCreated(t *testing.T) {
 	testenv.OnlyLong(t)
 	binary := testenv.Binary(t)
@@ -49,6 +49,7 @@ func TestHorizon_EveryPanelOpensAndResourcesAreCreated(t *testing.T) {
 	run(binary, "flavor", "create", "small", "--vcpus", "1", "--ram", "256", "--disk", "1")
 	run(binary, "network", "create", "lan", "--physical", "lan")
 	run(binary, "subnet", "create", "lan", "--network", "lan", "--range", "192.0.2.0/24")
+	run("openstack", "network", "set", "--external", "lan")
 	write(t, filepath.Join(dir, "local", "__init__.py"), "")
 	write(t, filepath.Join(dir, "local", "local_settings.py"), read(t, "testdata/settings.py")+documentedSettings(t, c.Nodes[0]))
 
@@ -63,6 +64,9 @@ func TestHorizon_EveryPanelOpensAndResourcesAreCreated(t *testing.T) {
 	}
 	if list := run(binary, "volume", "list"); !regexp.MustCompile(`data-1 .*available`).MatchString(list) {
 		t.Errorf("the volume is not available:\n%s", list)
+	}
+	if ports := run("openstack", "port", "list", "--router", "gateway"); !strings.Contains(ports, "'10.0.0.1'") {
+		t.Errorf("the router has no interface on the private network:\n%s", ports)
 	}
 	run("openstack", "--os-cloud=", "--os-auth-url", c.Nodes[0].URL()+"/identity/v3", "--os-cacert", filepath.Join(c.Nodes[0].Dir, "ca.pem"),
 		"--os-username", "ada", "--os-user-domain-id", "default", "--os-password", "a long password", "token", "issue")

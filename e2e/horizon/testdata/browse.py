@@ -125,6 +125,19 @@ class Browser:
         self.until(lambda d: d.current_url != form)
         self.settle()
 
+    SET_FIELD = """const [field, value] = arguments;
+        field.value = field.options ? [...field.options].find(o => o.text.includes(value)).value : value;"""
+
+    def send_form(self, path, **fields):
+        """Sends a form whose fields are spread over steps or hidden behind styled menus."""
+        self.open(path)
+        for name, value in fields.items():
+            field = self.all(f"#content_body form [name={name}]")[0]
+            self.driver.execute_script(self.SET_FIELD, field, value)
+        self.driver.execute_script("HTMLFormElement.prototype.submit.call(arguments[0].form)", field)
+        self.until(lambda d: d.current_url != self.base + path)
+        self.settle()
+
     def row(self, path, *words):
         """Reloads a table until it has a row with the words, and returns that row's link."""
         def found(_):
@@ -177,6 +190,28 @@ def create_server(b):
     return b.row("/project/instances/", "web-1", "Active")
 
 
+def create_router(b):
+    """Creates a VXLAN network, and a router between it and the external network."""
+    b.send_form("/admin/networks/create/", name="private", tenant_id="admin", network_type="VXLAN", segmentation_id="4242",
+                subnet_name="private-v4", cidr="10.0.0.0/24")
+    b.send_form("/project/routers/create/", name="gateway", external_network="lan")
+    router = b.row("/project/routers/", "gateway", "Active", "lan")
+    b.send_form(router.removeprefix(b.base) + "addinterface", subnet_id="private-v4")
+    return router
+
+
+def allocate_floating_ip(b):
+    b.send_form("/project/floating_ips/allocate/", pool="lan", description="from Horizon")
+    return b.row("/admin/floating_ips/", "192.0.2.", "from Horizon")
+
+
+def check_topology(b):
+    """The graph is drawn from data that the page requests later."""
+    b.open("/project/network_topology/")
+    for name in ("gateway", "private", "web-1"):
+        b.until(lambda _: any(name in e.get_attribute("textContent") for e in b.all("#content_body svg text")))
+
+
 def open_with_tabs(b, url):
     b.open(url)
     for i in range(len(b.all("#content_body .nav-tabs a"))):
@@ -191,9 +226,15 @@ def main():
         log_in(b)
         details = [create_user(b), create_volume(b), create_server(b), b.row("/project/networks/", "lan")]
         print("created a user, a volume and a server", flush=True)
+        details += [create_router(b), allocate_floating_ip(b), b.row("/project/networks/", "private", "10.0.0.0/24")]
+        check_topology(b)
+        print("created a network, a router and a floating IP", flush=True)
         panels = [a.get_attribute("href") for a in b.all("#sidebar a.openstack-panel")]
         if len(panels) < 25:
             problems.append(f"the menu has only {len(panels)} panels")
+        for path in ("/project/routers/", "/project/floating_ips/", "/project/network_topology/", "/admin/routers/", "/admin/floating_ips/"):
+            if b.base + path not in panels:
+                problems.append(f"the menu lacks {path}")
         for url in panels + details:
             open_with_tabs(b, url)
         print(len(panels), "panels opened")
