@@ -15,7 +15,9 @@ import (
 var collections = []string{
 	"/compute/v2.1/servers?all_tenants=1", "/compute/v2.1/flavors?is_public=None", "/compute/v2.1/os-keypairs", "/compute/v2.1/os-server-groups",
 	"/image/v2/images", "/network/v2.0/networks", "/network/v2.0/subnets", "/network/v2.0/ports", "/volume/v3/volumes", "/identity/v3/projects",
-	"/load-balancer/v2/lbaas/loadbalancers",
+	"/network/v2.0/routers", "/network/v2.0/floatingips", "/network/v2.0/security-groups?name=app",
+	"/network/v2.0/rbac-policies", "/network/v2.0/subnetpools", "/network/v2.0/address-groups",
+	"/load-balancer/v2/lbaas/loadbalancers", "/load-balancer/v2/lbaas/pools",
 }
 
 // inventory counts what there is.

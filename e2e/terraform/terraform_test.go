@@ -47,6 +47,19 @@ var inPlace = map[string]string{
 	"openstack_identity_project_v3.shop":       "update",
 	"openstack_blockstorage_volume_v3.data":    "update",
 	"openstack_blockstorage_volume_v3.copy":    "update",
+	"openstack_networking_router_v2.gateway":   "update",
+	"openstack_networking_secgroup_v2.app":     "update",
+	"openstack_networking_floatingip_v2.app":   "update",
+}
+
+// switchOver are the resources that follow the variable app.
+var switchOver = map[string]string{
+	"openstack_networking_floatingip_associate_v2.app": "update",
+	"openstack_networking_port_v2.app[0]":              "update",
+	"openstack_networking_port_v2.app[1]":              "update",
+	"openstack_lb_member_v2.http[0]":                   "update",
+	"openstack_lb_member_v2.http[1]":                   "update",
+	"openstack_lb_monitor_v2.http":                     "update",
 }
 
 // shop is the variable web after the first step, but for what more says.
@@ -65,6 +78,8 @@ var steps = []step{
 	{"a server is renamed, with other metadata and tags", shop(nil), only},
 	{"volumes grow, one of them in use, and all that has a description gets another", map[string]any{
 		"about": map[string]any{"text": "after", "tags": []string{"new", "kept"}}, "gigabytes": 2}, inPlace},
+	{"a floating IP moves, and DHCP options, weights and a monitor change", map[string]any{
+		"app": map[string]any{"active": 1, "boot_file": "two.efi", "health_path": "/healthz"}}, switchOver},
 	{"a server is resized", map[string]any{"size": "large"}, only},
 	{"a server is rebuilt from another image", map[string]any{"release": "two"}, only},
 	{"a server is switched off", shop(map[string]any{"state": "shutoff"}), only},
@@ -83,7 +98,8 @@ func TestTerraform_WhatItMadeIsWhatWasAskedFor(t *testing.T) {
 	needTools(t.Context(), t)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms"}})
+	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms"},
+		InitFlags: []string{"--network-defaults", "neutron"}})
 	if err != nil {
 		t.Fatal(err)
 	}

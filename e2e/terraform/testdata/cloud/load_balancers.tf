@@ -45,13 +45,14 @@ resource "openstack_lb_member_v2" "http" {
   subnet_id     = openstack_networking_subnet_v2.balanced.id
   address       = "10.70.0.${count.index + 100}"
   protocol_port = 8080
+  weight        = count.index == var.app.active ? 10 : 1
 }
 
 resource "openstack_lb_monitor_v2" "http" {
   pool_id     = openstack_lb_pool_v2.http.id
   name        = var.about.text
   type        = "HTTP"
-  url_path    = "/healthz"
+  url_path    = var.app.health_path
   delay       = 10
   timeout     = 5
   max_retries = 2
@@ -83,4 +84,15 @@ resource "openstack_lb_quota_v2" "shop" {
   project_id     = openstack_identity_project_v3.shop.id
   loadbalancer   = 3
   health_monitor = 6
+}
+
+resource "openstack_networking_router_interface_v2" "balanced" {
+  router_id = openstack_networking_router_v2.gateway.id
+  subnet_id = openstack_networking_subnet_v2.balanced.id
+}
+
+resource "openstack_networking_floatingip_v2" "vip" {
+  pool       = openstack_networking_network_v2.public.name
+  port_id    = openstack_lb_loadbalancer_v2.shop.vip_port_id
+  depends_on = [openstack_networking_router_interface_v2.balanced]
 }

@@ -52,3 +52,13 @@ variable "gigabytes" {
   description = "of each volume of its own"
   default     = 1
 }
+
+variable "app" {
+  description = "settings of the application on the private network"
+  type = object({
+    active      = optional(number, 0) # the port with the floating IP, and the member with the highest weight
+    boot_file   = optional(string, "one.efi")
+    health_path = optional(string, "/")
+  })
+  default = {}
+}
