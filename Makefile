@@ -114,6 +114,10 @@ tempest: deps build ## run OpenStack's own tests against three nodes with simula
 	@$(BUILD) -o bin/tempest ./e2e/tempest
 	@exec unshare --net sh -c 'ip link set lo up && exec "$$@"' - bin/tempest --kilonova bin/kilonova $(if $(TESTS),'$(TESTS)')
 
+.PHONY: tempest-scenarios
+tempest-scenarios: deps build ## run Tempest's scenario tests, which log in to real guests through floating IPs (root; a part of them: TESTS=regex)
+	@$(LONG) ./e2e/tempest -run TestScenarios -args -scenarios '$(TESTS)'
+
 .PHONY: terraform
 terraform: deps build ## apply, change and destroy typical .tf files with OpenTofu, which is built first (root)
 	@KILONOVA_BUILD_TERRAFORM=1 $(LONG) ./e2e/terraform
@@ -123,7 +127,7 @@ ansible: deps build ## run OpenStack playbooks with Debian 13's Ansible, which i
 	@KILONOVA_UNPACK_ANSIBLE=1 $(LONG) ./e2e/ansible
 
 .PHONY: horizon
-horizon: build ## open every panel of Debian's Horizon in Chromium, and create a user, a volume and a server (root)
+horizon: build ## open every panel of Debian's Horizon in Chromium, and create a user, a volume, a server and a router (root)
 	@GO='$(GO)' scripts/deps horizon
 	@e2e/horizon/unpack
 	@$(LONG) -exec 'unshare --net' ./e2e/horizon
