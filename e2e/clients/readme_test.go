@@ -69,7 +69,7 @@ func TestReadme_ThreeRealHostsAsTyped(t *testing.T) {
 			token = strings.TrimSpace(out)
 		}
 	}
-	typed(hosts[0], section[1]+"openstack server create --image debian-12 --flavor small --network lan --wait web-1")
+	typed(hosts[0], section[1]+"openstack server create --image debian-12 --flavor small --network private --wait web-1")
 	if all := typed(hosts[2], "kilonova node list"); strings.Count(all, "enabled") != 3 {
 		t.Errorf("the nodes are\n%s", all)
 	}
