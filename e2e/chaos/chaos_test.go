@@ -18,6 +18,7 @@ var (
 	nodes    = flag.Int("nodes", 5, "number of hosts")
 	driver   = flag.String("driver", simulated, `hypervisor driver, "sim" or "libvirt"`)
 	clients  = flag.Int("clients", 8, "number of concurrent clients")
+	networks = flag.Bool("networks", true, "build private networks, routers and floating IPs, and check them")
 	long     = flag.Bool("long", false, "let faults last up to two minutes")
 	only     = flag.String("only", "", "comma-separated faults to inject, in turn (default: all)")
 	last     = flag.Duration("last", 0, "inject one fault at a time, each for this long")
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // Five hosts get random faults of all kinds, while clients use them. Then they have a minute, and everything is as it was promised.
 func TestChaos(t *testing.T) {
 	testenv.OnlyLong(t)
-	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, long: *long, only: *only, last: *last}
+	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, networks: *networks, long: *long, only: *only, last: *last}
 	for _, name := range p.chosen() {
 		if !slices.Contains(faultNames(p.driver), name) {
 			t.Fatalf("unknown fault %q: choose from %q", name, faultNames(p.driver))

@@ -32,7 +32,8 @@ type testCluster struct {
 	token     string
 	project   string
 	resources resourceIDs
-	pace      pace // of the clients
+	tenancy   *tenancy // nil: the run has no private networks
+	pace      pace     // of the clients
 	history   *History
 	said      *journal
 
@@ -42,10 +43,15 @@ type testCluster struct {
 	watch      sync.WaitGroup
 	unwatch    context.CancelFunc
 
-	mu         sync.Mutex
-	unheard    silences
-	violations []string        // what must not happen and did
-	known      map[string]bool // of them
+	mu      sync.Mutex
+	unheard silences
+	findings
+}
+
+// findings are the violations that were seen during a run.
+type findings struct {
+	violations []string
+	known      map[string]bool // their texts, without the time
 }
 
 // resourceIDs holds the IDs that are needed to create a server.
@@ -69,17 +75,23 @@ func openTestCluster(ctx context.Context, p plan, binary, dir string) (_ *testCl
 	if p.driver == simulated {
 		flags = append(flags, "--sim-boot-delay", "50ms", "--sim-vcpus", "64", "--sim-memory-mib", fmt.Sprint(hostMemoryMiB), "--sim-disk-gib", "1000")
 	}
-	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: p.nodes, Driver: p.driver, DiskMiB: diskFor(p.driver), Flags: flags})
+	if p.networks {
+		flags = append(flags, "--bridge", externalLabel+"=br0")
+	}
+	if p.networks && p.driver == simulated {
+		flags = append(flags, "--sim-networks")
+	}
+	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: p.nodes, Driver: p.driver, DiskMiB: diskFor(p.driver), Flags: flags, Outside: p.networks})
 	if err != nil {
 		return nil, err
 	}
-	t := &testCluster{Cloud: c, dir: dir, sim: p.driver == simulated, gentle: isMild(p.only), runHistory: audit.NewRunHistory(), known: map[string]bool{},
+	t := &testCluster{Cloud: c, dir: dir, sim: p.driver == simulated, gentle: isMild(p.only), runHistory: audit.NewRunHistory(), findings: findings{known: map[string]bool{}},
 		pace: paceFor(p.driver)}
 	for _, n := range c.Nodes {
 		t.peers = append(t.peers, &peer{Node: n, cluster: t})
 	}
 	if err := t.prepare(ctx, p); err != nil {
-		return nil, errors.Join(err, c.Close())
+		return nil, errors.Join(err, t.close())
 	}
 	return t, nil
 }
@@ -124,6 +136,9 @@ func (t *testCluster) prepare(ctx context.Context, p plan) error {
 		t.watch.Go(func() { t.countQEMUs(watching) })
 		t.watch.Go(func() { t.hearGuests(watching) })
 	}
+	if p.networks {
+		return t.createTenancy(ctx, watching)
+	}
 	return nil
 }
 
@@ -132,6 +147,9 @@ func (t *testCluster) close() error {
 	if t.unwatch != nil {
 		t.unwatch()
 		t.watch.Wait()
+	}
+	if t.tenancy != nil {
+		t.tenancy.outside.Close()
 	}
 	return errors.Join(t.Close(), t.said.close())
 }

@@ -14,6 +14,8 @@
 //   - No node is allocated more than it has.
 //   - All nodes have the same state at the same log index, and that state is consistent.
 //   - No request gets an internal server error.
+//   - No packet passes between the private networks of two projects.
+//   - At most one host answers for a router's gateway address or a floating IP.
 //
 // Checked at the end:
 //
@@ -21,6 +23,8 @@
 //   - The history of each server is linearizable (porcupine).
 //   - One node leads, no operation is in progress, and the hosts hold exactly what the cluster
 //     says. They hold nothing once everything is deleted.
+//   - Every private port reaches its project and the outside, and every floating IP leads to its
+//     port. No host has a namespace, a port or a link that it does not need.
 //   - With libvirt, each replica equals its disk, and a replicated server survives the permanent
 //     loss of its host.
 //

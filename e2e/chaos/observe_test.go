@@ -11,7 +11,7 @@ import (
 
 // The planted mistake is an Apply that goes through a map: two replicas apply the same entry and have different states.
 func TestCompare_FindsReplicasThatDiverge(t *testing.T) {
-	cluster := &testCluster{known: map[string]bool{}, history: newHistory(nil)}
+	cluster := &testCluster{findings: findings{known: map[string]bool{}}, history: newHistory(nil)}
 	digests := map[uint64]digest{}
 	cluster.compare(digests, "node1", &clusterapi.State{Index: 7, Hash: "a"})
 	cluster.compare(digests, "node2", &clusterapi.State{Index: 8, Hash: "b"})

@@ -85,6 +85,10 @@ func runPlan(ctx context.Context, p plan, binary, dir string) (r report, err err
 	t.unwatch()
 	t.watch.Wait()
 	r.told = t.told.tally()
+	if t.tenancy != nil {
+		text, violations := t.tenancy.tally(t.sim)
+		r.told, r.violations = r.told+text, append(r.violations, violations...)
+	}
 	if !t.sim {
 		r.violations = append(r.violations, t.intruded(&n.byHand)...)
 	}
@@ -106,6 +110,9 @@ func (t *testCluster) runFaults(ctx context.Context, p plan) (*nemesis, error) {
 	for i := range p.clients {
 		c := &client{testCluster: t, number: i, inventory: inventory, dice: rand.New(rand.NewPCG(p.seed, uint64(100+i)))}
 		all.Go(func() { c.work(working, ctx) })
+	}
+	if t.tenancy != nil && t.sim {
+		all.Go(func() { t.reassignFloatingIPs(working, rand.New(rand.NewPCG(p.seed, 2))) })
 	}
 	n := newNemesis(t, p)
 	n.run(hurting, ctx)

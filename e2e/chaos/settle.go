@@ -56,13 +56,13 @@ func (t *testCluster) unhealthy(ctx context.Context) []string {
 	}
 	t.forgive(a)
 	if t.sim {
-		return append(a.Violations(), t.forgetful(a)...)
+		return slices.Concat(a.Violations(), t.forgetful(a), t.networkViolations(ctx, a.Servers))
 	}
 	qemus, err := t.Lab.QEMUs()
 	if err != nil {
 		return []string{err.Error()}
 	}
-	return slices.Concat(a.Violations(), strays(a.Servers, qemus), t.uncopied(ctx))
+	return slices.Concat(a.Violations(), strays(a.Servers, qemus), t.uncopied(ctx), t.networkViolations(ctx, a.Servers))
 }
 
 // uncopied says whether a volume that no server has, and that is to be on two hosts, is on one, or has an old copy. Where a copy is the account finds out, and not what it is good for.
@@ -215,7 +215,7 @@ func (t *testCluster) sweep(ctx context.Context) error {
 		a, err := t.account(ctx)
 		if err == nil {
 			if len(a.Servers)+len(a.Volumes) == 0 {
-				return nil
+				return t.deleteTenancy()
 			}
 			err = fmt.Errorf("%d servers and %d volumes are left: %+v %+v", len(a.Servers), len(a.Volumes), a.Servers, a.Volumes)
 			t.drop(ctx, a)

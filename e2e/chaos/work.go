@@ -97,7 +97,11 @@ func (c *client) createAs(ctx context.Context, how protection) {
 	key := c.name("s")
 	d := c.clientOp(kindCreate, key, "")
 	d.Value = key
-	d, a := c.try(ctx, d, c.order(key, how))
+	r := c.order(key, how)
+	if c.tenancy != nil && c.sim {
+		c.tenancy.addPrivateNIC(r, c.dice)
+	}
+	d, a := c.try(ctx, d, r)
 	d.IDs = madeIDs(a)
 	c.made(d)
 }
