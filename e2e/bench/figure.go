@@ -19,6 +19,7 @@ type figure struct {
 	// Limit is the goal: at most that, or at least that with AtLeast. 0: it has none.
 	Limit   float64 `json:"limit,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"`
+	Zero    bool    `json:"zero,omitempty"` // the goal is 0, in place of Limit
 
 	During machine `json:"during"`
 }
@@ -33,11 +34,16 @@ type machine struct {
 // Met tells whether the median reaches the goal.
 func (f figure) Met() bool {
 	m := median(f.Values)
+	if f.Zero {
+		return m == 0
+	}
 	return f.Limit == 0 || f.AtLeast && m >= f.Limit || !f.AtLeast && m <= f.Limit
 }
 
 func (f figure) goal() string {
 	switch {
+	case f.Zero:
+		return "0"
 	case f.Limit == 0:
 		return ""
 	case f.AtLeast:
@@ -50,7 +56,7 @@ func (f figure) verdict() string {
 	switch {
 	case len(f.Values) == 0:
 		return "not measured"
-	case f.Limit == 0:
+	case f.goal() == "":
 		return ""
 	case f.Met():
 		return "met"

@@ -136,6 +136,9 @@ func measurements() []measurement {
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
+		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
+		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
+		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
 	}
 }
 
@@ -147,22 +150,24 @@ func names() []string {
 	return out
 }
 
-// choose gives the measurements that are named, all when none is.
+// choose returns the named measurements, or all if none is named. The part of a name before a slash
+// stands for the whole group.
 func choose(only string) ([]measurement, error) {
 	all := measurements()
 	if only == "" {
 		return all, nil
 	}
 	var chosen []measurement
-next:
 	for name := range strings.SplitSeq(only, ",") {
+		before := len(chosen)
 		for _, m := range all {
-			if m.name == name {
+			if m.name == name || strings.HasPrefix(m.name, name+"/") {
 				chosen = append(chosen, m)
-				continue next
 			}
 		}
-		return nil, fmt.Errorf("there is no figure %q: choose among %s", name, strings.Join(names(), ", "))
+		if len(chosen) == before {
+			return nil, fmt.Errorf("there is no figure %q: choose among %s", name, strings.Join(names(), ", "))
+		}
 	}
 	return chosen, nil
 }
