@@ -86,7 +86,7 @@ test-operations: deps build ## run every operation on real guests, with the slow
 
 .PHONY: test-networks
 test-networks: deps build ## run real guests on private networks, behind routers and floating IPs (root; STORY=regex)
-	@$(LONG) -parallel 1 ./e2e/networks -run '$(STORY)'
+	@$(LONG) -parallel 1 -p 1 ./e2e/networks ./e2e/routers -run '$(STORY)'
 
 .PHONY: test-storage
 test-storage: build ## install Ceph, and run real guests on shared volumes in CephFS (root)
