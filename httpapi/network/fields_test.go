@@ -66,6 +66,7 @@ func TestExtensions_AgreeWithWhatIsServed(t *testing.T) {
 		t.Errorf("%d extensions are announced, and %d are served", len(announced), len(proofs))
 	}
 	covered := []string{"", "extensions", "networks", "subnets", "ports"}
+	covered = append(covered, "servers") // the packet trace is Kilonova's own, and no extension of Neutron
 	for _, e := range announced {
 		alias := e.(map[string]any)["alias"].(string)
 		p, ok := proofs[alias]
