@@ -71,11 +71,11 @@ func HostLinks(host *lab.Host) (names []string, err error) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(given, name) }), err
 }
 
-// CheckRouter fails unless a host has a router with an interface that is up and has an IPv4 route.
+// CheckRouter fails unless a host has a router with an IPv4 route to one of its links.
 func CheckRouter(host *lab.Host, id string) error {
 	return inNamespace(host, path.Join(netns.DefaultDir, spec.RouterPrefix+id), func() error {
 		routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
-		if err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Src != nil }) {
+		if err == nil && !slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.LinkIndex > 0 }) {
 			return fmt.Errorf("router %s on %s has no route to a subnet", id, host.Name)
 		}
 		return err
