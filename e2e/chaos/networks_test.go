@@ -52,7 +52,7 @@ func TestCompare_FindsLeakedAndMissingDevices(t *testing.T) {
 		"namespace kn-router-gone": func(f *simnet.Footprint) { f.Namespaces = append(f.Namespaces, "kn-router-gone") },
 	} {
 		f := simnet.Footprint{
-			Namespaces: []string{"kn-net-private", "kn-net-public", "kn-router-r"},
+			Namespaces: []string{"kn-net-private", "kn-net-public", "kn-router-r", probeNamespace},
 			Links:      []string{spec.TapName("p1"), "knu" + spec.Token("public")}, GuestPorts: []string{spec.Token("p1")},
 		}
 		change(&f)

@@ -16,6 +16,9 @@ import (
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
+// probeNamespace is that of package hostnet/probe. Its links on the host begin with kna and knb.
+const probeNamespace = "kn-check"
+
 // networkRecords is what the API says about networking.
 type networkRecords struct {
 	servers                            []audit.Server
@@ -85,6 +88,9 @@ func (r networkRecords) compare(host string, f simnet.Footprint) (violations []s
 			}
 		}
 	}
+	// Hosts test their tunnels and bridges from one more namespace while there is any network to test.
+	namespaces[probeNamespace] = len(r.ports) > 0
+	probing := slices.Contains(f.Namespaces, probeNamespace)
 	for _, name := range f.Namespaces {
 		if !namespaces[name] {
 			add("has the namespace %s, which nothing there needs", name)
@@ -99,6 +105,9 @@ func (r networkRecords) compare(host string, f simnet.Footprint) (violations []s
 		tokens[spec.Token(network.ID)] = namespaces[spec.NetworkPrefix+network.ID]
 	}
 	for _, link := range f.Links {
+		if probing && (strings.HasPrefix(link, "kna") || strings.HasPrefix(link, "knb")) {
+			continue
+		}
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(tokens)), func(t string) bool { return tokens[t] && strings.HasSuffix(link, t) }) {
 			add("has the link %s, which nothing there needs", link)
 		}
