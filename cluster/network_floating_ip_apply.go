@@ -103,7 +103,7 @@ func (s *State) associate(f *FloatingIP, target PortID, address string) *Error {
 	if err != nil {
 		return err
 	}
-	router, err := s.routerBetween(f.Network, target, ip.Subnet)
+	router, err := s.routerBetween(f.Project, f.Network, target, ip.Subnet)
 	if err != nil {
 		return err
 	}
@@ -146,10 +146,11 @@ func (s *State) floatingTarget(id PortID, address string) (FixedIP, *Error) {
 }
 
 // routerBetween finds a router that connects a subnet with an external network. It prefers the one
-// that has the subnet's gateway address, since guests send their answers there.
-func (s *State) routerBetween(external NetworkID, target PortID, subnet SubnetID) (RouterID, *Error) {
+// that has the subnet's gateway address, since guests send their answers there. Failing that, it
+// takes one of the project or of the subnet's owner, because a router's owner sees its traffic.
+func (s *State) routerBetween(project ProjectID, external NetworkID, target PortID, subnet SubnetID) (RouterID, *Error) {
 	n, _ := s.t.subnets.Get(subnet)
-	var found RouterID
+	var own, owners RouterID
 	for r := range resolved(&s.t.routersOn, &s.t.routers, string(n.Network)+sep) {
 		p, attached := s.t.interfaceWhere(r, func(p *Port) bool { return hasSubnet(p, subnet) })
 		if !attached || r.Gateway.Network != external {
@@ -158,8 +159,13 @@ func (s *State) routerBetween(external NetworkID, target PortID, subnet SubnetID
 		if slices.Contains(p.FixedIPs, FixedIP{Subnet: subnet, Address: n.Gateway}) {
 			return r.ID, nil
 		}
-		found = cmp.Or(found, r.ID)
+		if r.Project == project {
+			own = cmp.Or(own, r.ID)
+		} else if r.Project == n.Project {
+			owners = cmp.Or(owners, r.ID)
+		}
 	}
+	found := cmp.Or(own, owners)
 	if found == "" {
 		return "", Errorf(NotFound, "External network %s is not reachable from subnet %s. Therefore, cannot associate Port %s "+
 			"with a Floating IP.", external, subnet, target)

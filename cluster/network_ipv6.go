@@ -152,6 +152,9 @@ func (s *State) removeEUI64(n *Subnet) {
 	}
 	ports := collect(resolved(&s.t.addresses, &s.t.ports, string(n.ID)+sep))
 	if slices.ContainsFunc(ports, func(p *Port) bool {
+		if r, ok := s.t.routerOfPort(p); ok && slices.ContainsFunc(r.Routes, func(x Route) bool { return inSubnet(n, x.NextHop) }) {
+			return true
+		}
 		return !autoconfigures(p) || p.DeviceOwner == OwnerRouterGateway && len(p.FixedIPs) == 1
 	}) {
 		return

@@ -50,7 +50,7 @@ func (s *State) savePortForwarding(o *PutPortForwarding) ([]string, *Error) {
 		return nil, err
 	}
 	x.FixedAddress = ip.Address
-	router, err := s.routerBetween(old.Network, x.Target, ip.Subnet)
+	router, err := s.routerBetween(old.Project, old.Network, x.Target, ip.Subnet)
 	if err != nil {
 		return nil, badForwardingRequest("External network %s is not reachable from subnet %s", old.Network, ip.Subnet)
 	}
@@ -72,6 +72,13 @@ func (s *State) savePortForwarding(o *PutPortForwarding) ([]string, *Error) {
 func (s *State) checkForwardingFree(f *FloatingIP, x *PortForwarding) *Error {
 	if len(f.Forwardings) >= MaxPortForwardings {
 		return badForwardingRequest("A floating IP can have at most %d port forwardings", MaxPortForwardings)
+	}
+	shifted := x.shiftedPorts()
+	for _, other := range f.Forwardings {
+		shifted += other.shiftedPorts()
+	}
+	if shifted > maxShiftedPorts {
+		return badForwardingRequest("A floating IP can forward at most %d ports in ranges whose internal and external numbers differ", maxShiftedPorts)
 	}
 	for _, other := range f.Forwardings {
 		if other.Protocol == x.Protocol && other.External.overlaps(x.External) {
@@ -104,4 +111,15 @@ func (s *State) deletePortForwarding(o *DeletePortForwarding) ([]string, *Error)
 	f.Forwardings = slices.DeleteFunc(f.Forwardings, func(x PortForwarding) bool { return x.ID == o.ID })
 	s.storeFloatingIP(f)
 	return []string{o.ID}, nil
+}
+
+// maxShiftedPorts bounds shiftedPorts for a floating IP, because each such port is an entry in the kernel.
+const maxShiftedPorts = 1024
+
+// shiftedPorts returns the size of a range that is forwarded to a range with other numbers, or 0.
+func (x *PortForwarding) shiftedPorts() int {
+	if x.Internal.First == x.Internal.Last || x.Internal.First == x.External.First {
+		return 0
+	}
+	return int(x.External.Last-x.External.First) + 1
 }

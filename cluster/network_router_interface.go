@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -87,8 +88,12 @@ func (s *State) attachRouterSubnet(r *Router, id SubnetID, identity PortIdentity
 	return interfaceResult(p, added), s.makeServicePort(p)
 }
 
-// checkRoutable refuses an IPv6 subnet whose guests follow the advertisements of another router.
+// checkRoutable refuses a range that cannot be routed, and an IPv6 subnet whose guests follow the
+// advertisements of another router.
 func checkRoutable(n *Subnet) *Error {
+	if a := netip.MustParsePrefix(n.CIDR).Addr(); a.IsLinkLocalUnicast() || a.IsMulticast() || a.IsLoopback() {
+		return badRouterRequest("Subnet %s is link-local, multicast or loopback, so it cannot be routed", n.ID)
+	}
 	if n.RAMode == "" && n.AddressMode != "" {
 		return badRouterRequest("IPv6 subnet %s configured to receive RAs from an external router cannot be added to Neutron Router", n.ID)
 	}

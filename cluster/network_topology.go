@@ -78,6 +78,8 @@ func (t *tables) defaultExternalNetwork(project ProjectID) (*Network, bool) {
 	if i := slices.IndexFunc(all, func(n *Network) bool { return n.Default }); i >= 0 {
 		return all[i], true
 	}
+	// Any project can offer its own network by a policy, so such a network is never chosen unasked.
+	all = slices.DeleteFunc(all, func(n *Network) bool { return n.ExternalByPolicy && n.Project != project })
 	if len(all) != 1 {
 		return nil, false
 	}

@@ -99,10 +99,13 @@ func TestNetwork_PrivateNetworksMayOverlap(t *testing.T) {
 	}
 }
 
-// Every project sees an external network, but can have ports there only if it is shared.
+// Every project sees an external network, but with Neutron's defaults it can have ports there only
+// if it is shared. Otherwise it can, as in the first release.
 func TestPolicy_NoPortsOnAnExternalNetwork(t *testing.T) {
 	a := newAPI(t)
 	n := a.network("admin", `"router:external":true`)
+	a.want(204, "DELETE", "/v2.0/ports/"+a.port("demo", n, "")["id"].(string), "demo", "")
+	a.useNeutronDefaults(true)
 	a.want(200, "GET", "/v2.0/networks/"+n, "demo", "")
 	a.refused(403, "PolicyNotAuthorized", "POST", "/v2.0/ports", "demo", fmt.Sprintf(`{"port":{"network_id":%q}}`, n))
 	a.want(200, "PUT", "/v2.0/networks/"+n, "admin", `{"network":{"shared":true}}`)

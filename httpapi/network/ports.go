@@ -159,7 +159,9 @@ func newPort(v *cluster.View, c *rest.Caller, a attributes) (cluster.Port, error
 	if err != nil {
 		return p, err
 	}
-	if !c.Admin() && !v.MayUseNetwork(p.Project, n) { // it is visible only because it is external
+	// Without Neutron's defaults, every project can have ports on a flat external network.
+	openToAll := n.Type == cluster.NetworkFlat && !n.ExternalByPolicy && !v.Settings().NeutronDefaults
+	if !c.Admin() && !v.MayUseNetwork(p.Project, n) && !openToAll { // it is visible only because it is external
 		return p, denied("create_port")
 	}
 	p.Network, p.PortSecurity, p.MAC = n.ID, n.PortSecurity, NewMAC()

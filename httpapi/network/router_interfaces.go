@@ -54,24 +54,28 @@ func (s *server) addRouterInterface(r *http.Request) (any, error) {
 }
 
 // mayAttachSubnet lets a subnet's gateway address be taken by its owner, and by a project with
-// which its network is shared by name.
+// which its private network is shared by name. On a provider network it is a physical router's.
 func mayAttachSubnet(v *cluster.View, c *rest.Caller, id string) error {
 	sub, err := findSubnet(v, c, id)
 	if err != nil || c.Sees(sub.Project) {
 		return err
 	}
-	if n, ok := v.Network(sub.Network); ok && !n.Shared && v.MayUseNetwork(c.ProjectID(), n) {
+	if n, ok := v.Network(sub.Network); ok && n.Type == cluster.NetworkVXLAN && !n.Shared && v.MayUseNetwork(c.ProjectID(), n) {
 		return nil
 	}
 	return badRequest("router", "Cannot add interface to router because subnet %s is not owned by project making the request", sub.ID)
 }
 
 // mayAttachPort requires the caller's own port. On another project's subnet, its address must be
-// from the allocation pools.
+// from the allocation pools. A router's interface is not filtered, so another project's provider
+// network is closed to it.
 func mayAttachPort(v *cluster.View, c *rest.Caller, id string) error {
 	p, err := ownPort(v, c, id, "router")
 	if err != nil {
 		return err
+	}
+	if n, ok := v.Network(p.Network); ok && n.Type != cluster.NetworkVXLAN && !c.Sees(n.Project) {
+		return badRequest("router", "Cannot add interface to router because port %s is on a provider network of another project", p.ID)
 	}
 	for _, ip := range p.FixedIPs {
 		address := netip.MustParseAddr(ip.Address)

@@ -110,6 +110,9 @@ func (c *call) useVIPPort(b *cluster.LoadBalancer) error {
 	if !ok || p.Project != b.Project {
 		return missingReference("Port", b.Port)
 	}
+	if _, ok := c.usableNetwork(p.Network); !ok {
+		return invalid("Port %s is on a network that is not shared with the project.", p.ID)
+	}
 	fitting := slices.DeleteFunc(slices.Clone(p.FixedIPs), func(ip cluster.FixedIP) bool {
 		return cmp.Or(b.Subnet, ip.Subnet) != ip.Subnet || cmp.Or(b.Address, ip.Address) != ip.Address
 	})

@@ -21,10 +21,10 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	case port == nil:
 		return end(Dropped, "No port on network %s has the address %s.", name, next)
 	}
-	if r, ok := t.view.Router(cluster.RouterID(port.Device)); ok && t.sees(r.Project) {
+	if r, ok := t.view.RouterOfPort(port); ok && t.sees(r.Project) {
 		return t.route(r, port)
 	}
-	if f, ok := t.view.FloatingIP(cluster.FloatingIPID(port.Device)); ok && f.Port == port.ID && t.sees(f.Project) {
+	if f, ok := t.view.FloatingIPOfPort(port); ok && t.sees(f.Project) {
 		return t.translate(f)
 	}
 	if !t.sees(port.Project) {

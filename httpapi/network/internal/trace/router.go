@@ -6,6 +6,16 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+// portsOf returns a router's ports. Any other port can claim to be one by its device ID.
+func (t *tracer) portsOf(r *cluster.Router) (ports []*cluster.Port) {
+	for port := range t.view.PortsOfDevice(string(r.ID)) {
+		if _, ok := t.view.RouterOfPort(port); ok {
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
 // enter checks that a router can forward the packet.
 func (t *tracer) enter(r *cluster.Router) (_ Result, ok bool) {
 	if r.Down {
@@ -26,7 +36,7 @@ func (t *tracer) route(r *cluster.Router, by *cluster.Port) Result {
 	if by.Down {
 		return end(Dropped, "Port %s of router %s is disabled (admin_state_up is false).", by.ID, name)
 	}
-	for port := range t.view.PortsOfDevice(string(r.ID)) {
+	for _, port := range t.portsOf(r) {
 		if hasAddress(port, t.To) && t.Protocol == ICMP {
 			return end(Delivered, "Router %s has the address %s and answers.", name, t.To)
 		} else if hasAddress(port, t.To) {
@@ -75,7 +85,7 @@ func (t *tracer) forward(r *cluster.Router) Result {
 
 func (t *tracer) routerRoute(r *cluster.Router) route {
 	var best route
-	for port := range t.view.PortsOfDevice(string(r.ID)) {
+	for _, port := range t.portsOf(r) {
 		for _, ip := range port.FixedIPs {
 			subnet, ok := t.view.Subnet(ip.Subnet)
 			from := parseAddress(ip.Address)
