@@ -71,6 +71,10 @@ func (p *Prober) Check(plan Plan) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Its address inside the tunnel may also be in use on a provider network, where it must not answer.
+	if err := ns.Sysctl("ipv4/conf/all/arp_ignore=1"); err != nil {
+		return nil, err
+	}
 	tunnels, tunnelErr := p.checkTunnels(ns, plan)
 	bridges, bridgeErr := p.checkBridges(ns, plan.Bridges)
 	return append(tunnels, bridges...), errors.Join(tunnelErr, bridgeErr)

@@ -135,6 +135,10 @@ type Device struct {
 	// Exclusive says that the port is on a provider network, where no other host may answer for it.
 	// It is announced and fenced.
 	Exclusive bool
+
+	// Foreign says that the port belongs to a router of another project than the network. It may not
+	// send from the network's addresses other than its own.
+	Foreign bool
 }
 
 // RemotePort says which host has a MAC.

@@ -55,3 +55,18 @@ func TestDistributedPort_IsLocalAndFindsVirtualAddresses(t *testing.T) {
 		})
 	}
 }
+
+// Another project's router on a shared network forwards packets from elsewhere, but none that claim
+// to come from a port of this network.
+func TestForeignDevice_CannotSendFromAnotherPortsAddress(t *testing.T) {
+	_, h1, h2 := twoHosts(t)
+	n := newTenant(t, 1, h1, h2)
+	n.subnets = []spec.Subnet{{Prefix: prefixes(0)[0]}}
+	router := n.device(h1, 2, true)
+	router.Device = &spec.Device{Namespace: router.Device.Namespace, Distributed: true, Foreign: true}
+	guest := n.guest(h2, 11, secured(allIn, allOut))
+	check(t, openWire(t, router.ns, spec.PeerName(router.ID)), openWire(t, guest.ns, "eth0"),
+		probe{"its own address", mac(2), mac(11), icmp(ip4(2), ip4(11), 8, 0), true},
+		probe{"a routed address", mac(2), mac(11), icmp(netip.MustParseAddr("192.168.7.7"), ip4(11), 8, 0), true},
+		probe{"another port's address", mac(2), mac(11), icmp(ip4(12), ip4(11), 8, 0), false})
+}

@@ -97,7 +97,7 @@ func (r *renderer) port(p *spec.Port) {
 	case p.Down:
 	case p.Device != nil && p.Standby: // it must not answer for an address that another host holds
 	case p.Device != nil:
-		r.sources[link] = "goto " + r.shared("from_device", r.acceptUnfiltered)
+		r.sources[link] = "goto " + r.deviceSources(p)
 		r.ingress[link] = "goto " + r.shared("to_device", func(c *chain) {
 			// Linux takes only a unicast answer as proof that a neighbour is reachable.
 			c.add("ether daddr %s ether type arp ether daddr set arp daddr ether", routerGroup)
@@ -115,6 +115,24 @@ func (r *renderer) port(p *spec.Port) {
 		r.egress[link] = "jump " + r.securityGroups(p, false)
 		r.ingress[link] = "goto " + r.securityGroups(p, true)
 	}
+}
+
+// deviceSources returns the prerouting chain of a router's or a load balancer's port.
+func (r *renderer) deviceSources(p *spec.Port) string {
+	unfiltered := r.shared("from_device", r.acceptUnfiltered)
+	if !p.Device.Foreign {
+		return unfiltered
+	}
+	name := "source_" + spec.Token(p.ID)
+	c := r.chain(name)
+	for _, a := range p.Addresses {
+		c.add("ether type %s %[1]s saddr %s goto %s", familyOf(a).header, a, unfiltered)
+	}
+	for _, subnet := range r.network.Subnets {
+		c.add("ether type %s %[1]s saddr %s drop", familyOf(subnet.Prefix.Addr()).header, subnet.Prefix)
+	}
+	c.add("goto %s", unfiltered)
+	return name
 }
 
 // acceptUnfiltered ends the prerouting chain of a local port that has no security groups.

@@ -34,7 +34,8 @@ func (r *renderer) securityGroups(p *spec.Port, ingress bool) string {
 		c.add("%s drop", foreign)
 	}
 	if stateful {
-		c.add("%s meta l4proto tcp %s", isReply, allow)
+		// Conntrack takes a SYN in the reply direction for a simultaneous open. It needs a rule.
+		c.add("%s meta l4proto tcp tcp flags & (syn | ack) != syn %s", isReply, allow)
 	}
 	for _, rule := range p.Guest.Rules {
 		if rule.Ingress != ingress {
