@@ -29,6 +29,9 @@ func (s *State) portChanged(p *Port) {
 	if p.DeviceOwner == OwnerRouterGateway {
 		s.t.routerFeed.note(s.t.meta.Index, RouterID(p.Device))
 	}
+	if f, ok := s.t.floatingIPOfPort(p); ok {
+		s.floatingIPChanged(f)
+	}
 }
 
 func (s *State) routerChanged(r *Router) {

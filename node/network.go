@@ -51,7 +51,7 @@ func (n *node) openNetworking() *networking {
 	}
 	w.loop = network.New(network.Config{
 		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir, Tunnel: netip.MustParseAddr(n.cfg.Bind),
-		GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders,
+		Bridges: n.cfg.Bridges, GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders,
 		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
 		Up: func(id cluster.NodeID) bool {
 			up, _ := n.members.Liveness(id)

@@ -21,12 +21,14 @@ func Open(ctx context.Context, path string) (*netns.Dir, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("the daemon does not run as root")
 	}
-	if _, err := exec.LookPath("nft"); err != nil {
-		return nil, errors.New("the program nft is missing: install the package nftables")
-	}
 	dir, err := netns.OpenDir(path)
 	if err != nil {
 		return nil, err
+	}
+	// Networks that an earlier daemon built keep forwarding, so somebody must keep their rules current.
+	// What the machine lacks then shows as their problems.
+	if built, _ := dir.List(spec.NetworkPrefix); len(built) > 0 {
+		return dir, nil
 	}
 	if err := probe(ctx, dir); err != nil {
 		dir.Close()
@@ -37,6 +39,9 @@ func Open(ctx context.Context, path string) (*netns.Dir, error) {
 
 // probe builds the kernel objects that every network needs, in a namespace of its own.
 func probe(ctx context.Context, dir *netns.Dir) (err error) {
+	if _, err := exec.LookPath("nft"); err != nil {
+		return errors.New("the program nft is missing: install the package nftables")
+	}
 	name := fmt.Sprintf("kn-probe-%d", os.Getpid())
 	if err := dir.Remove(name); err != nil {
 		return err

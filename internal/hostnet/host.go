@@ -25,6 +25,8 @@ import (
 // syncTimeout bounds one Sync. What it did not reach counts as failed and is retried.
 const syncTimeout = 5 * time.Minute
 
+var errAborted = errors.New("the daemon is stopping")
+
 // Config is the configuration of a Host.
 type Config struct {
 	Dir        *netns.Dir // the Host closes it
@@ -58,6 +60,9 @@ type Host struct {
 	mu    sync.Mutex // makes a plan and its index one step
 	index uint64
 
+	work  context.Context // of every Sync
+	abort context.CancelCauseFunc
+
 	syncing chan struct{} // holds a value during Sync
 	epoch   atomic.Uint64 // the index of the plan that Sync applies
 }
@@ -65,6 +70,7 @@ type Host struct {
 // New returns a Host. It changes nothing in the kernel until Sync.
 func New(c Config) *Host {
 	h := &Host{dir: c.Dir, syncing: make(chan struct{}, 1)}
+	h.work, h.abort = context.WithCancelCause(context.Background())
 	h.switches = vswitch.New(vswitch.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths})
 	h.routing = routing.New(routing.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, Changed: c.UplinksChanged})
 	h.networks = newResources[spec.Network]("network", spec.NetworkPrefix,
@@ -103,7 +109,7 @@ func (h *Host) Sync(ctx context.Context) error {
 	h.epoch.Store(h.index)
 	h.mu.Unlock()
 	// The batch holds the changes of other callers too, so one caller must not cancel it.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncTimeout)
+	ctx, cancel := context.WithTimeout(h.work, syncTimeout)
 	defer cancel()
 	h.networks.apply(ctx, networks) // first, because the switches create the links of the others
 	h.routers.apply(ctx, routers)
@@ -113,6 +119,12 @@ func (h *Host) Sync(ctx context.Context) error {
 	h.balancers.remove(ctx, balancers)
 	return nil
 }
+
+// Abort makes the present and all later calls of Sync leave the rest of their work to the next daemon.
+func (h *Host) Abort() { h.abort(errAborted) }
+
+// Schedule has the next Sync apply a network again, although its plan is the same.
+func (h *Host) Schedule(network string) { h.networks.schedule(network) }
 
 // Recheck has the next Sync retry what failed, and compare up to count further resources of each
 // kind with the kernel, so that all get their turn.
@@ -183,6 +195,7 @@ func (h *Host) AddConnections(network string, data []byte) error {
 
 // Close stops the services and probes. The kernel keeps forwarding.
 func (h *Host) Close() {
+	h.Abort()
 	h.syncing <- struct{}{} // waits for a Sync, and admits no other
 	h.balancers.close()
 	h.routers.close()

@@ -2,6 +2,7 @@ package hostnet
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"runtime"
 	"slices"
@@ -72,19 +73,18 @@ func (r *resources[T]) take() map[string]*T {
 
 // apply builds the wanted resources of a batch.
 func (r *resources[T]) apply(ctx context.Context, batch map[string]*T) {
-	r.each(batch, true, func(id string) error {
-		for _, l := range r.layers {
-			if err := l.Apply(ctx, batch[id]); err != nil {
-				return err
-			}
+	r.each(ctx, batch, true, func(id string) error {
+		var errs []error
+		for _, l := range r.layers { // one port that fails must not freeze the fence and the services
+			errs = append(errs, l.Apply(ctx, batch[id]))
 		}
-		return nil
+		return errors.Join(errs...)
 	})
 }
 
 // remove takes down the other resources of a batch.
 func (r *resources[T]) remove(ctx context.Context, batch map[string]*T) {
-	r.each(batch, false, func(id string) error {
+	r.each(ctx, batch, false, func(id string) error {
 		for _, l := range slices.Backward(r.layers) {
 			if err := l.Remove(ctx, id); err != nil {
 				return err
@@ -95,11 +95,11 @@ func (r *resources[T]) remove(ctx context.Context, batch map[string]*T) {
 }
 
 // each works on the wanted or the unwanted part of a batch in parallel, and records the outcomes.
-func (r *resources[T]) each(batch map[string]*T, wanted bool, work func(id string) error) {
+func (r *resources[T]) each(ctx context.Context, batch map[string]*T, wanted bool, work func(id string) error) {
 	var workers errgroup.Group
 	workers.SetLimit(2 * runtime.NumCPU())
 	for id, want := range batch {
-		if (want != nil) != wanted {
+		if (want != nil) != wanted || errors.Is(context.Cause(ctx), errAborted) {
 			continue
 		}
 		workers.Go(func() error {

@@ -48,6 +48,9 @@ func (l *Loop) Ready(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	ports := l.switchedPorts(id)
+	for _, port := range ports {
+		l.host.Schedule(string(port.Network)) // a tap of another kind can be made only once its guest has stopped
+	}
 	if err := l.sync(ctx); err != nil {
 		return err
 	}
@@ -76,7 +79,15 @@ func (l *Loop) GuestAt(ctx context.Context, id cluster.InstanceID, node cluster.
 	if err := l.awaitCurrent(ctx); err != nil {
 		return err
 	}
-	return l.sync(ctx)
+	// The guest may be paused until this returns, so it must not wait out a long batch.
+	done := make(chan error, 1)
+	go func() { done <- l.sync(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Connections exports the connections that the security groups of an instance's ports track.

@@ -45,7 +45,8 @@ type Config struct {
 
 	Dir        *netns.Dir // from hostnet.Open; the Loop closes it
 	Tunnel     netip.Addr
-	GuestVeths bool // see hostnet.Config
+	Bridges    map[string]string // provider network -> Linux bridge, as configured
+	GuestVeths bool              // see hostnet.Config
 	Metadata   func(port string) http.Handler
 	Forwarders func() []netip.AddrPort // the DNS servers that guests' queries are forwarded to
 
@@ -79,6 +80,7 @@ type Loop struct {
 // New returns a Loop.
 func New(c Config) *Loop {
 	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node), health: newMemberHealth(c)}
+	l.planner.bridges = c.Bridges
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
 		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
@@ -91,6 +93,7 @@ func (l *Loop) Close() { l.host.Close() }
 
 // Run follows the state until ctx ends.
 func (l *Loop) Run(ctx context.Context) {
+	context.AfterFunc(ctx, l.host.Abort)
 	if !l.start(ctx) {
 		return
 	}

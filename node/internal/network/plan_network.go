@@ -21,7 +21,7 @@ func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Netw
 	if n.Type == cluster.NetworkVXLAN {
 		plan.Uplink.VNI = n.Segment
 	} else {
-		plan.Uplink = spec.Uplink{Bridge: t.self.Bridges[n.Physical], VLAN: uint16(n.Segment)}
+		plan.Uplink = spec.Uplink{Bridge: cmp.Or(t.self.Bridges[n.Physical], t.bridges[n.Physical]), VLAN: uint16(n.Segment)}
 		plan.ForwardDNS = true
 	}
 	if len(ports) == 0 || plan.Uplink.VNI == 0 && plan.Uplink.Bridge == "" {
@@ -90,6 +90,7 @@ func (t *topology) localPorts(n *cluster.Network, groups set[cluster.SecurityGro
 	for r, port := range t.interfacesOn(n.ID) {
 		if r.Node == t.self.ID || private && t.runsHere(r) {
 			device := spec.Device{Namespace: spec.RouterPrefix + string(r.ID), Distributed: private, Exclusive: !private}
+			device.Foreign = r.Project != n.Project && !t.hasGatewayAddress(port)
 			ports = append(ports, devicePort(port, device))
 		}
 	}
@@ -101,6 +102,14 @@ func (t *topology) localPorts(n *cluster.Network, groups set[cluster.SecurityGro
 		}
 	}
 	return ports
+}
+
+// hasGatewayAddress reports whether a port is the gateway of a subnet, which takes its owner's consent.
+func (t *topology) hasGatewayAddress(port *cluster.Port) bool {
+	return slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool {
+		subnet, ok := t.view.Subnet(ip.Subnet)
+		return ok && subnet.Gateway == ip.Address
+	})
 }
 
 func devicePort(port *cluster.Port, device spec.Device) spec.Port {

@@ -86,7 +86,7 @@ func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cl
 	router.External = t.planSubnets(external.ID)
 	device := spec.Device{Namespace: spec.RouterPrefix + string(r.ID), Exclusive: external.Type != cluster.NetworkVXLAN}
 	reachable := t.self.Reaches(external)
-	if port, ok := t.view.Port(r.Gateway.Port); ok && router.Transit.IsGateway && reachable {
+	if port, ok := t.view.Port(r.Gateway.Port); ok && router.Transit.IsGateway && reachable && !port.Down {
 		router.Gateway = &spec.ExternalPort{Port: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port)}
 		plan.externalPorts = append(plan.externalPorts, devicePort(port, device))
 	}

@@ -16,6 +16,10 @@ import (
 type Planner struct {
 	self cluster.NodeID
 
+	// bridges are the configured provider bridges. The node's record lacks one while it is down, and
+	// the guests' taps must outlast that.
+	bridges map[string]string
+
 	planned bool
 	index   uint64                    // of the last view
 	nodes   map[cluster.NodeID]string // what plans use of each node; see describeNode
@@ -53,7 +57,7 @@ func (p *Planner) Update(view *cluster.View) spec.Changes {
 		return changes
 	}
 	p.forgetHandovers(view)
-	t := newTopology(view, p.self, p.handovers)
+	t := p.newTopology(view)
 	for id := range routers {
 		if r, ok := view.Router(id); ok && t.isPrivate(r.Gateway.Network) {
 			networks[r.Gateway.Network] = true // its ports there are on its gateway node

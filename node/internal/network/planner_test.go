@@ -51,6 +51,12 @@ func TestPlan_OneHostHoldsEachFloatingIP(t *testing.T) {
 	c.want("with the external network", c.holders("public", "f-near"), "[n2]")
 	c.want("without it", c.holders("public", "f-far"), "[n1]")
 
+	external, _ := c.state.View().Port("f-far")
+	external = external.Clone()
+	external.Down = true
+	c.do(&cluster.PutPort{Port: *external})
+	c.want("a disabled floating IP", c.port("n1", "public", "f-far").Down, "true")
+
 	far, _ := c.state.View().Port("far")
 	far = far.Clone()
 	far.AddressPairs = []cluster.AddressPair{{Address: "10.0.1.10"}}
@@ -120,6 +126,22 @@ func TestPlan_AProviderNetworkIsRoutedOnOneHost(t *testing.T) {
 	c.want("what n2 sends to the gateway node", c.plans["n2"].Routers["r"].Central, "[10.0.9.0/24]")
 	c.want("the uplink on n3", c.plans["n3"].Networks["vlan"].Uplink, "{0 br0 42}")
 	c.want("routers of n3", keys(c.plans["n3"].Routers), "[]")
+}
+
+// The node's record loses a bridge that is down, and says "not ready" after a failed start. Neither
+// takes a running guest's port away.
+func TestPlan_APortOutlastsAGapInTheNodesRecord(t *testing.T) {
+	c := newTestCluster(t)
+	c.addGuest("web", "public", "n1")
+	n := testNode(0)
+	n.Bridges, n.Host.Network = nil, cluster.HostNetwork{}
+	c.do(&cluster.UpdateNode{Node: n})
+	p := NewPlanner("n1")
+	p.bridges = map[string]string{"wan": "br0"}
+	plan := p.Update(c.state.View()).Networks["public"]
+	if plan == nil || len(plan.Ports) != 1 || plan.Uplink.Bridge != "br0" {
+		t.Errorf("the plan is %+v, want the guest's port on br0", plan)
+	}
 }
 
 // A new port changes its own network and router, however many others the host has.

@@ -14,6 +14,7 @@ type topology struct {
 	view      *cluster.View
 	self      *cluster.Node
 	handovers map[cluster.InstanceID]handover
+	bridges   map[string]string // see Planner
 
 	guests  map[cluster.NetworkID][]guestPort // on this host
 	members map[cluster.NetworkID]*members
@@ -41,14 +42,17 @@ type members struct {
 	movable set[netip.Addr] // the single addresses in address pairs
 }
 
-func newTopology(view *cluster.View, self cluster.NodeID, handovers map[cluster.InstanceID]handover) *topology {
+func (p *Planner) newTopology(view *cluster.View) *topology {
+	self := p.self
 	t := &topology{
-		view: view, self: &cluster.Node{ID: self}, handovers: handovers,
+		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges,
 		guests: map[cluster.NetworkID][]guestPort{}, members: map[cluster.NetworkID]*members{},
 		sets: map[setKey]spec.AddressSet{},
 	}
 	if n, ok := view.Node(self); ok {
-		t.self = n
+		own := *n
+		own.Host.Network.Ready = true // it plans, so it is, whatever an earlier daemon has reported
+		t.self = &own
 	}
 	add := func(in *cluster.Instance) {
 		for _, id := range in.Ports {
