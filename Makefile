@@ -94,7 +94,7 @@ test-storage: build ## install Ceph, and run real guests on shared volumes in Ce
 	@$(LONG) ./e2e/storage
 
 .PHONY: test-machine
-test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: about an hour (root)
+test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: about 30 minutes (root)
 	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/guest ./e2e/machine
 
 .PHONY: test-unit
