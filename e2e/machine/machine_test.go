@@ -41,7 +41,9 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host1, host2 := bootHosts(t, image, hostFiles(t, deb, small))
+	files := hostFiles(t, deb, small)
+	buildSwitchTests(t, files)
+	host1, host2 := bootHosts(t, image, files)
 	formCluster(t, host1, host2)
 	runScenarios(t, host1, host2)
 }
@@ -49,6 +51,7 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 // runScenarios runs the subtests. Each creates and deletes its own servers, so -run can select one.
 func runScenarios(t *testing.T, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
+	t.Run("VLANs", func(t *testing.T) { carryVLANs(t, host2) })
 	t.Run("NFSFaults", func(t *testing.T) { breakNFS(t, host1, host2) })
 	t.Run("Operations", func(t *testing.T) { operateServers(t, host1) })
 	t.Run("UEFIAndTPM", func(t *testing.T) { startUEFIWithTPM(t, host2) })
