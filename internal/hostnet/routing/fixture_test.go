@@ -146,7 +146,7 @@ func (c *cloud) plan(h *host) (networks []*spec.Network, routers []*spec.Router)
 	for _, r := range c.routers {
 		router := &spec.Router{
 			ID: r.id(), Routes: r.routes,
-			Transit: spec.Transit{VNI: uint32(9000 + r.number), MTU: 1450, IsGateway: r.gateway == h, Gateway: r.gateway.Tunnel, Hosts: others},
+			Transit: spec.Transit{VNI: uint32(9000 + r.number), MTU: 1450, IsGateway: r.gateway == h, Gateway: r.gateway.Tunnel},
 		}
 		for _, number := range r.networks {
 			n, i := c.planNetwork(h, r, number)

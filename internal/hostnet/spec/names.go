@@ -37,7 +37,6 @@ const (
 const (
 	MarkPortMask  = 0x00ffffff // the interface index of the port that a request for a service came from
 	MarkReply     = 0x01000000 // connection tracking saw a reply or a related packet
-	MarkInvalid   = 0x02000000 // connection tracking found the packet invalid
 	MarkUntracked = 0x04000000 // connection tracking must skip the packet
 	MarkAnnounce  = 0x08000000 // the host announces an external address to its own ports
 )

@@ -149,7 +149,4 @@ type RemotePort struct {
 	// Relay is set at the source of a live migration after the guest has left. Frames that other
 	// hosts still send here are passed on to Host.
 	Relay bool
-
-	// Pairs are the further addresses that the port may use, which can move between guests.
-	Pairs []netip.Prefix
 }

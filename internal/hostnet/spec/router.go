@@ -34,8 +34,7 @@ type Transit struct {
 	VNI       uint32
 	MTU       int
 	IsGateway bool
-	Gateway   netip.Addr   // the gateway host's tunnel address; invalid while there is none
-	Hosts     []netip.Addr // the other hosts that have the router
+	Gateway   netip.Addr // the gateway host's tunnel address; invalid while there is none
 }
 
 // Interface is a router's port on an internal network.

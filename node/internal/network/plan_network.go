@@ -128,9 +128,6 @@ func (t *topology) addRemotePorts(plan *spec.Network, id cluster.NetworkID) {
 		}
 		_, left := t.handovers[cluster.InstanceID(port.Device)]
 		remote := spec.RemotePort{MAC: parseMAC(port.MAC), Host: host, Relay: left && at.standby == t.self.ID}
-		for _, pair := range planPairs(port) {
-			remote.Pairs = append(remote.Pairs, pair.Prefix)
-		}
 		plan.Remote = append(plan.Remote, remote)
 	}
 	for r, port := range t.interfacesOn(id) {

@@ -24,9 +24,7 @@ func (t *topology) planRouter(r *cluster.Router) *routerPlan {
 	isGateway := r.Node == t.self.ID
 	router := &spec.Router{
 		ID: string(r.ID), Routes: routesOf(r.Routes), HasExternal: r.Gateway.Port != "", SNAT: r.Gateway.SNAT,
-		Transit: spec.Transit{
-			VNI: r.TransitVNI, IsGateway: isGateway, Gateway: t.tunnelAddress(r.Node), Hosts: t.otherHosts(t.nodesOfRouter(r)),
-		},
+		Transit: spec.Transit{VNI: r.TransitVNI, IsGateway: isGateway, Gateway: t.tunnelAddress(r.Node)},
 	}
 	for _, i := range r.Interfaces {
 		port, ok := t.view.Port(i.Port)
