@@ -18,7 +18,10 @@ type Port struct {
 	Device  string `json:"device_id"`
 }
 
-// NetworkObjects lists the tap devices and the network namespaces that Kilonova has on a host.
+// probeNamespace belongs to no port: a host keeps it while the cluster has a private network.
+const probeNamespace = "kn-check"
+
+// NetworkObjects lists the tap devices and the network namespaces that a host has for ports.
 func NetworkObjects(h Host) ([]string, error) {
 	var names []string
 	for _, pattern := range []string{"/sys/class/net/knt*", netns.DefaultDir + "/kn-*"} {
@@ -31,7 +34,9 @@ func NetworkObjects(h Host) ([]string, error) {
 			return nil, err
 		}
 		for _, f := range found {
-			names = append(names, filepath.Base(f))
+			if name := filepath.Base(f); name != probeNamespace {
+				names = append(names, name)
+			}
 		}
 	}
 	return names, nil
