@@ -48,6 +48,9 @@ type Op interface {
 //	290-319  the service catalog, trusts, user credentials and access rules
 //	320-339  routers and floating IPs
 //	340-349  load balancers
+//	350-359  events and webhooks
+//	360-364  the virtual API address
+//	365-379  identity providers
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

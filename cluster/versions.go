@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 12
+const CommandVersion uint32 = 13
 
 // Version 3 added leases and automatic failover.
 const (
@@ -176,6 +176,18 @@ const (
 	// NetworkingCommands gates every network resource and attribute beyond flat networks and
 	// security groups.
 	NetworkingCommands uint32 = 12
+)
+
+// Version 13 added events, webhooks, the virtual API address and single sign-on.
+const (
+	// EventCommands gates the event log and webhooks.
+	EventCommands uint32 = 13
+
+	// APIAddressCommands gates the virtual API address.
+	APIAddressCommands uint32 = 13
+
+	// FederationCommands gates identity providers and the users that log in through them.
+	FederationCommands uint32 = 13
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
