@@ -70,19 +70,21 @@ type Placer interface {
 
 type server struct {
 	Config
-	by func(*http.Request) cluster.By // who asks
+	by     func(*http.Request) cluster.By // who asks
+	socket bool                           // it serves the local socket, whose requests have no rest.Caller
 }
 
-// Router serves the API to administrators. It expects to be mounted at /cluster, behind rest.RequestID.
+// Router serves the API to callers with a token. Most routes are for administrators only. It
+// expects to be mounted at /cluster, behind rest.RequestID.
 func Router(c Config) http.Handler {
-	return (&server{c, caller}).router(rest.Authenticate(c.Backend, c.Verifier, rest.NovaErrors), administrators)
+	return (&server{Config: c, by: caller}).router(rest.Authenticate(c.Backend, c.Verifier, rest.NovaErrors))
 }
 
 // LocalRouter serves the API, with its whole path, to whoever can open the socket.
 func LocalRouter(c Config) http.Handler {
 	r := chi.NewRouter()
 	r.Use(rest.RequestID("cluster"), rest.Recover(rest.NovaErrors))
-	s := &server{c, local}
+	s := &server{Config: c, by: local, socket: true}
 	r.Get(Path+"/backup", s.backup)
 	r.Get(Path+"/recovery", handle(s.planRecovery))
 	r.Post(Path+"/recovery", handle(s.recover))
@@ -99,8 +101,25 @@ func caller(r *http.Request) cluster.By {
 // local is whoever can open the socket.
 func local(r *http.Request) cluster.By { return cluster.By{Request: rest.RequestIDOf(r)} }
 
+// scope returns whose objects a request may see: those of all projects for an administrator and on
+// the local socket, and otherwise those of the caller's project. It refuses a caller who may not
+// read in any project.
+func (s *server) scope(r *http.Request) (all bool, project cluster.ProjectID, err error) {
+	if s.socket {
+		return true, "", nil
+	}
+	c := rest.CallerFrom(r.Context())
+	if err := c.RequireReader(); err != nil {
+		return false, "", err
+	}
+	return c.Admin(), c.ProjectID(), nil
+}
+
 // administrators lets nobody else through.
-func administrators(next http.Handler) http.Handler {
+func (s *server) administrators(next http.Handler) http.Handler {
+	if s.socket {
+		return next
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := rest.CallerFrom(r.Context()).RequireAdmin(); err != nil {
 			rest.NovaErrors.Fail(w, r, err)
@@ -113,9 +132,13 @@ func administrators(next http.Handler) http.Handler {
 func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler {
 	r := chi.NewRouter()
 	r.Use(guards...)
-	r.NotFound(rest.NotFoundPage)
-	r.MethodNotAllowed(rest.NotFoundPage)
+	notFound := s.administrators(http.HandlerFunc(rest.NotFoundPage)).ServeHTTP
+	r.NotFound(notFound)
+	r.MethodNotAllowed(notFound)
 	r.Route("/v1", func(r chi.Router) {
+		// Routes that are added above the next line need only authentication. Their handlers call scope.
+
+		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))
 		r.Get("/state", handle(s.showState))
 		r.Get("/nodes", handle(s.listNodes))
