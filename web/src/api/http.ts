@@ -1,0 +1,105 @@
+// One HTTP exchange with the node that served the page. Pages use client.ts, which adds the token.
+
+/** The roots of the public APIs. */
+export const identity = "/identity/v3";
+export const compute = "/compute/v2.1";
+export const image = "/image/v2";
+export const network = "/network/v2.0";
+export const volume = "/volume/v3";
+export const loadBalancer = "/load-balancer/v2/lbaas";
+export const cluster = "/cluster/v1";
+
+const microversions: [string, string][] = [
+  [compute, "compute 2.90"],
+  [volume, "volume 3.60"],
+];
+
+const readTimeoutMs = 10_000;
+const writeTimeoutMs = 60_000;
+
+/** A request that failed. The status is 0 if the node did not answer. */
+export class ApiError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+
+  /** Whether a write may have taken effect although it failed. */
+  get outcomeUnknown(): boolean {
+    return this.status === 0 || this.status >= 502;
+  }
+}
+
+export interface RequestOptions {
+  body?: unknown;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+  /** Leaves out the timeout, for a response that stays open. */
+  stream?: boolean;
+}
+
+/** Finds the message in an error body. Each OpenStack service nests it differently. */
+export function errorMessage(status: number, body: string): string {
+  try {
+    const top = JSON.parse(body) as Record<string, unknown>;
+    for (const level of [top, ...Object.values(top)]) {
+      const { message, faultstring } = (level ?? {}) as Record<string, unknown>;
+      const text = message ?? faultstring;
+      if (typeof text === "string" && text) return text.replaceAll("<br />", " ").trim();
+    }
+  } catch {
+    // The body is not JSON, for example a proxy's error page.
+  }
+  return `The request failed with status ${status}.`;
+}
+
+function unreachable(): ApiError {
+  return new ApiError(0, `The node at ${location.host} is unreachable.`);
+}
+
+/** Sends a request, and throws an ApiError unless it succeeds. */
+export async function send(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
+  const headers: Record<string, string> = { Accept: "application/json" };
+  const version = microversions.find(([root]) => path.startsWith(root));
+  if (version) headers["OpenStack-API-Version"] = version[1];
+  if (options.body !== undefined) headers["Content-Type"] = "application/json";
+
+  const signals = options.signal ? [options.signal] : [];
+  if (!options.stream) signals.push(AbortSignal.timeout(method === "GET" ? readTimeoutMs : writeTimeoutMs));
+
+  let response: Response;
+  try {
+    response = await fetch(path, {
+      method,
+      headers: { ...headers, ...options.headers },
+      body: options.body === undefined ? undefined : JSON.stringify(options.body),
+      signal: AbortSignal.any(signals),
+      cache: "no-store",
+    });
+  } catch (error) {
+    throw options.signal?.aborted ? error : unreachable();
+  }
+  if (!response.ok) {
+    throw new ApiError(response.status, errorMessage(response.status, await response.text().catch(() => "")));
+  }
+  return response;
+}
+
+/** Reads a JSON body. An empty body gives undefined. */
+export async function readJson<T>(response: Response): Promise<T> {
+  const text = await response.text().catch(() => Promise.reject(unreachable()));
+  return (text ? JSON.parse(text) : undefined) as T;
+}
+
+type Param = string | number | boolean | null | undefined;
+
+/** Appends the parameters that have a value to a path. */
+export function withQuery(path: string, params: Record<string, Param>): string {
+  const query = new URLSearchParams();
+  for (const [key, value] of Object.entries(params)) {
+    if (value !== undefined && value !== null && value !== "") query.set(key, String(value));
+  }
+  return query.size ? `${path}${path.includes("?") ? "&" : "?"}${query}` : path;
+}

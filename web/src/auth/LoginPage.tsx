@@ -1,0 +1,71 @@
+import { Button, Dialog, Form, TextField } from "../components";
+import { loginWithPassword, logout } from "./login";
+import type { Session } from "./session";
+
+export function LoginPage() {
+  return (
+    <main className="login">
+      <title>Log in · Kilonova</title>
+      <h1 className="brand">
+        <img src="/ui/icon.svg" alt="" /> Kilonova
+      </h1>
+      <div className="panel">
+        <Form
+          submitLabel="Log in"
+          onSubmit={(v) =>
+            loginWithPassword(v.text("user"), v.raw("password"), v.text("domain") || "Default")
+          }
+        >
+          <TextField
+            label="User name"
+            name="user"
+            autoComplete="username"
+            autoCapitalize="none"
+            required
+            autoFocus
+          />
+          <TextField
+            label="Password"
+            name="password"
+            type="password"
+            autoComplete="current-password"
+            required
+          />
+          <details>
+            <summary>Domain</summary>
+            <TextField label="Domain" name="domain" defaultValue="Default" />
+          </details>
+        </Form>
+      </div>
+      <p className="muted">
+        The first administrator's password is in <code>clouds.yaml</code>, in the data directory of the first
+        node.
+      </p>
+    </main>
+  );
+}
+
+/** Covers the page when the login has expired. Whatever the user has typed stays underneath. */
+export function LoginAgain({ session }: { session: Session }) {
+  const { name, domain } = session.user;
+  return (
+    <Dialog title="Log in again">
+      <p>Your login has expired. The page and anything that you have typed are kept.</p>
+      <Form
+        submitLabel="Log in"
+        onSubmit={(v) => loginWithPassword(name, v.raw("password"), domain.name)}
+        secondary={<Button onClick={() => void logout()}>Log out</Button>}
+      >
+        <TextField label="User name" name="user" value={name} autoComplete="username" readOnly />
+        <TextField
+          label="Password"
+          name="password"
+          type="password"
+          autoComplete="current-password"
+          required
+          autoFocus
+        />
+      </Form>
+    </Dialog>
+  );
+}

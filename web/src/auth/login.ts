@@ -1,0 +1,75 @@
+// Logging in and out, and changing the project, with Keystone's token API.
+
+import { ApiError, identity, readJson, send } from "../api/http";
+import { currentSession, reportExpired, setSession, type Named, type Session } from "./session";
+
+const lastProjectKey = "kilonova.project";
+
+interface TokenBody {
+  token: { user: Session["user"]; project: Named; roles?: Named[] };
+}
+
+async function issueToken(auth: unknown): Promise<{ token: string; body: TokenBody["token"] }> {
+  const response = await send("POST", `${identity}/auth/tokens?nocatalog`, { body: { auth } });
+  return {
+    token: response.headers.get("X-Subject-Token") ?? "",
+    body: (await readJson<TokenBody>(response)).token,
+  };
+}
+
+async function enterProject(unscopedToken: string, id: string, provider?: string): Promise<void> {
+  const { token, body } = await issueToken({
+    identity: { methods: ["token"], token: { id: unscopedToken } },
+    scope: { project: { id } },
+  });
+  localStorage.setItem(lastProjectKey, id);
+  const roles = (body.roles ?? []).map((role) => role.name);
+  setSession({ unscopedToken, token, user: body.user, project: body.project, roles, provider });
+}
+
+/** Completes a login from an unscoped token. It prefers the project that the user worked in last. */
+export async function loginWithToken(unscopedToken: string, provider?: string): Promise<void> {
+  const response = await send("GET", `${identity}/auth/projects`, {
+    headers: { "X-Auth-Token": unscopedToken },
+  });
+  const { projects } = await readJson<{ projects: (Named & { enabled: boolean })[] }>(response);
+  const usable = projects.filter((project) => project.enabled);
+  const wanted = currentSession()?.project.id ?? localStorage.getItem(lastProjectKey);
+  const project = usable.find((p) => p.id === wanted) ?? usable[0];
+  if (!project) throw new Error("You have no role in any project. Ask an administrator for one.");
+  await enterProject(unscopedToken, project.id, provider);
+}
+
+export async function loginWithPassword(name: string, password: string, domain: string): Promise<void> {
+  const user = { name, password, domain: { name: domain } };
+  const { token } = await issueToken({
+    identity: { methods: ["password"], password: { user } },
+    scope: "unscoped",
+  }).catch((error: unknown) => {
+    const refused = error instanceof ApiError && error.status === 401;
+    throw refused ? new Error("The user name or the password is wrong.") : error;
+  });
+  await loginWithToken(token);
+}
+
+export async function switchProject(id: string): Promise<void> {
+  const session = currentSession();
+  if (!session) return;
+  try {
+    await enterProject(session.unscopedToken, id, session.provider);
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401) reportExpired(session.token);
+    throw error;
+  }
+}
+
+/** Forgets the login, and revokes its tokens if the node answers. */
+export async function logout(): Promise<void> {
+  const session = currentSession();
+  setSession(null);
+  if (!session || session.expired) return;
+  for (const token of [session.token, session.unscopedToken]) {
+    const headers = { "X-Auth-Token": token, "X-Subject-Token": token };
+    await send("DELETE", `${identity}/auth/tokens`, { headers }).catch(() => undefined);
+  }
+}

@@ -1,0 +1,103 @@
+// The login of this tab. It lives in sessionStorage, so it ends with the tab.
+
+import { useSyncExternalStore } from "react";
+
+export interface Named {
+  id: string;
+  name: string;
+}
+
+export interface Session {
+  /** The token from the login. It is kept to change the project. */
+  unscopedToken: string;
+  /** The token for the current project. */
+  token: string;
+  user: Named & { domain: Named };
+  project: Named;
+  roles: string[];
+  /** The identity provider that the user logged in through, if any. */
+  provider?: string;
+  /** Whether a node has refused the token. The page stays as it is, under a login dialog. */
+  expired?: boolean;
+}
+
+const storageKey = "kilonova.session";
+const listeners = new Set<() => void>();
+
+function load(): Session | null {
+  try {
+    return JSON.parse(sessionStorage.getItem(storageKey) ?? "null") as Session | null;
+  } catch {
+    return null;
+  }
+}
+
+let session = load();
+
+export function currentSession(): Session | null {
+  return session;
+}
+
+export function setSession(next: Session | null): void {
+  session = next;
+  if (next) sessionStorage.setItem(storageKey, JSON.stringify(next));
+  else sessionStorage.removeItem(storageKey);
+  for (const listener of [...listeners]) listener();
+}
+
+/** Calls the listener after every change, until the returned function is called. */
+export function onSessionChange(listener: () => void): () => void {
+  listeners.add(listener);
+  return () => listeners.delete(listener);
+}
+
+/** Marks the login as expired, unless the user has got a newer token meanwhile. */
+export function reportExpired(token: string): void {
+  if (session?.token === token && !session.expired) setSession({ ...session, expired: true });
+}
+
+/**
+ * Returns the token, waiting for a new login if it has expired. It fails if the user or the project
+ * changes meanwhile, so that a request is never sent for another project than it was made in.
+ */
+export function validToken(): Promise<string> {
+  const scope = session && scopeOf(session);
+  return new Promise((resolve, reject) => {
+    const check = () => {
+      if (!session || scopeOf(session) !== scope) reject(new Error("You are not logged in to this project."));
+      else if (!session.expired) resolve(session.token);
+      else return;
+      stop();
+    };
+    const stop = onSessionChange(check);
+    check();
+  });
+}
+
+/** Identifies whose data the page shows. */
+export function scopeOf(s: Session): string {
+  return `${s.user.id}/${s.project.id}`;
+}
+
+export function useOptionalSession(): Session | null {
+  return useSyncExternalStore(onSessionChange, currentSession);
+}
+
+/** Returns the login and what it may do. Only pages behind the login may call it. */
+export function useSession(): Session & { isAdmin: boolean; canWrite: boolean } {
+  const s = useOptionalSession();
+  if (!s) throw new Error("useSession was called outside the login.");
+  const isAdmin = s.roles.includes("admin");
+  return { ...s, isAdmin, canWrite: isAdmin || s.roles.includes("member") };
+}
+
+// A link that is opened in a new tab gets no sessionStorage, so the tab asks the others for the login.
+const tabs = new BroadcastChannel(storageKey);
+tabs.onmessage = ({ data }: MessageEvent<"request" | Session>) => {
+  if (data === "request") {
+    if (session && !session.expired) tabs.postMessage(session);
+  } else if (!session) {
+    setSession(data);
+  }
+};
+if (!session) tabs.postMessage("request");

@@ -1,0 +1,131 @@
+import { createContext, useContext, useEffect, useId, useLayoutEffect, useRef, type ReactNode } from "react";
+import { useLocation } from "react-router";
+import { Button } from "./Button";
+import { Form, type FormProps } from "./Form";
+import { createStore } from "./store";
+import { toast } from "./Toast";
+
+interface DialogProps {
+  title: string;
+  /** Called on Escape. Without it, the dialog cannot be dismissed. */
+  onClose?: () => void;
+  wide?: boolean;
+  children: ReactNode;
+}
+
+/** A modal dialog. The browser keeps the focus inside, and restores it afterwards. */
+export function Dialog({ title, onClose, wide, children }: DialogProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    dialog?.showModal();
+    dialog?.querySelector<HTMLElement>("input:not([readonly]), select, textarea")?.focus();
+    return () => dialog?.close();
+  }, []);
+  return (
+    <dialog
+      ref={ref}
+      className={wide ? "wide" : undefined}
+      aria-labelledby={titleId}
+      onClose={({ currentTarget: dialog }) => {
+        if (dialog.open || !dialog.isConnected) return;
+        if (onClose) onClose();
+        else dialog.showModal();
+      }}
+    >
+      <h2 id={titleId}>{title}</h2>
+      {children}
+    </dialog>
+  );
+}
+
+const opened = createStore<{ id: number; content: ReactNode } | null>(null);
+const CloseContext = createContext<() => void>(() => undefined);
+let lastId = 0;
+
+/** Shows a FormDialog or an InfoDialog, in place of any other. It outlives the row that opened it. */
+export function openDialog(content: ReactNode): void {
+  opened.set({ id: ++lastId, content });
+}
+
+/** Returns the function that closes the surrounding dialog. */
+export function useCloseDialog(): () => void {
+  return useContext(CloseContext);
+}
+
+/** Renders the dialog from openDialog, and closes it when the user leaves the page. */
+export function DialogHost() {
+  const dialog = opened.useValue();
+  const { pathname } = useLocation();
+  useEffect(() => () => opened.set(null), [pathname]);
+  if (!dialog) return null;
+  const close = () => {
+    if (opened.get()?.id === dialog.id) opened.set(null);
+  };
+  return (
+    <CloseContext key={dialog.id} value={close}>
+      {dialog.content}
+    </CloseContext>
+  );
+}
+
+interface FormDialogProps extends Omit<FormProps, "secondary"> {
+  title: string;
+  /** The message to show after the change. */
+  success?: string;
+  wide?: boolean;
+}
+
+/** A form that closes when its change has succeeded. */
+export function FormDialog({ title, success, wide, onSubmit, ...form }: FormDialogProps) {
+  const close = useCloseDialog();
+  return (
+    <Dialog title={title} onClose={close} wide={wide}>
+      <Form
+        {...form}
+        secondary={<Button onClick={close}>Cancel</Button>}
+        onSubmit={async (values) => {
+          await onSubmit(values);
+          close();
+          if (success) toast(success);
+        }}
+      />
+    </Dialog>
+  );
+}
+
+/** A dialog that only shows something. */
+export function InfoDialog({ children, ...props }: Omit<DialogProps, "onClose">) {
+  const close = useCloseDialog();
+  return (
+    <Dialog {...props} onClose={close}>
+      {children}
+      <div className="form-buttons">
+        <Button onClick={close}>Close</Button>
+      </div>
+    </Dialog>
+  );
+}
+
+/** Asks before deleting something, by its kind and name. */
+export function confirmDelete(
+  kind: string,
+  name: string,
+  remove: () => Promise<unknown>,
+  consequence?: string,
+): void {
+  openDialog(
+    <FormDialog
+      title={`Delete ${kind}`}
+      submitLabel="Delete"
+      danger
+      success={`Deleted ${kind} ${name}.`}
+      onSubmit={remove}
+    >
+      <p>
+        Delete the {kind} <strong>{name}</strong>? {consequence ?? "This cannot be undone."}
+      </p>
+    </FormDialog>,
+  );
+}

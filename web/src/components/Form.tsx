@@ -1,0 +1,99 @@
+import { useState, type ComponentProps, type ReactNode } from "react";
+import { refresh } from "../api/query";
+import { messageOf } from "../format";
+import { Button } from "./Button";
+import { Notice } from "./display";
+
+/** The values of a form's fields, by their names. */
+export class FormValues {
+  private readonly data: FormData;
+
+  constructor(form: HTMLFormElement) {
+    this.data = new FormData(form);
+  }
+
+  /** Returns the text exactly as it was typed. */
+  raw(name: string): string {
+    const value = this.data.get(name);
+    return typeof value === "string" ? value : "";
+  }
+
+  /** Returns the text without surrounding white space. */
+  text(name: string): string {
+    return this.raw(name).trim();
+  }
+
+  /** Returns undefined for an empty field, which leaves its key out of a JSON body. */
+  optional(name: string): string | undefined {
+    return this.text(name) || undefined;
+  }
+
+  number(name: string): number | undefined {
+    return this.text(name) ? Number(this.text(name)) : undefined;
+  }
+
+  checked(name: string): boolean {
+    return this.data.has(name);
+  }
+
+  /** Returns the values of all checked boxes with this name. */
+  all(name: string): string[] {
+    return this.data.getAll(name).filter((value) => typeof value === "string");
+  }
+
+  file(name: string): File | undefined {
+    const value = this.data.get(name);
+    return value instanceof File && value.name ? value : undefined;
+  }
+}
+
+export interface FormProps {
+  submitLabel: string;
+  /** Makes the change. If it throws, the form shows the message and keeps its values. */
+  onSubmit: (values: FormValues) => Promise<unknown>;
+  onChange?: (values: FormValues) => void;
+  danger?: boolean;
+  disabled?: boolean;
+  /** Further buttons, such as Cancel. */
+  secondary?: ReactNode;
+  children?: ReactNode;
+}
+
+export function Form({ submitLabel, onSubmit, onChange, danger, disabled, secondary, children }: FormProps) {
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState<string>();
+
+  const submit: ComponentProps<"form">["onSubmit"] = async (event) => {
+    event.preventDefault();
+    event.stopPropagation();
+    if (busy) return;
+    setBusy(true);
+    setError(undefined);
+    try {
+      await onSubmit(new FormValues(event.currentTarget));
+    } catch (failure) {
+      setError(messageOf(failure));
+    } finally {
+      setBusy(false);
+      refresh();
+    }
+  };
+
+  return (
+    <form
+      className="form"
+      method="post"
+      onSubmit={submit}
+      onChange={(e) => onChange?.(new FormValues(e.currentTarget))}
+    >
+      {children}
+      {error && <Notice tone="bad">{error}</Notice>}
+      <div className="form-buttons">
+        {secondary}
+        <Button type="submit" variant={danger ? "danger" : "primary"} disabled={disabled} aria-busy={busy}>
+          {submitLabel}
+        </Button>
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,49 @@
+import { refresh } from "../api/query";
+import { messageOf } from "../format";
+import { Button } from "./Button";
+import { createStore } from "./store";
+
+interface Toast {
+  id: number;
+  text: string;
+  tone: "good" | "bad";
+}
+
+const toasts = createStore<Toast[]>([]);
+const shownForMs = 5000;
+const mostShown = 4;
+let lastId = 0;
+
+function dismiss(id: number) {
+  toasts.set(toasts.get().filter((t) => t.id !== id));
+}
+
+/** Shows a short message. An error stays until it is dismissed. */
+export function toast(text: string, tone: Toast["tone"] = "good"): void {
+  const id = ++lastId;
+  toasts.set([...toasts.get(), { id, text, tone }].slice(-mostShown));
+  if (tone === "good") setTimeout(() => dismiss(id), shownForMs);
+}
+
+/** Makes a change that needs no form or confirmation, and reports how it went. */
+export function perform(change: () => Promise<unknown>, success?: string): void {
+  change()
+    .then(() => success && toast(success))
+    .catch((error: unknown) => toast(messageOf(error), "bad"))
+    .finally(refresh);
+}
+
+export function Toasts() {
+  return (
+    <div className="toasts" role="status">
+      {toasts.useValue().map((t) => (
+        <div key={t.id} className={`toast ${t.tone}`}>
+          <span>{t.text}</span>
+          <Button variant="quiet" small aria-label="Dismiss" onClick={() => dismiss(t.id)}>
+            ×
+          </Button>
+        </div>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,106 @@
+// Small pieces that show one value or message.
+
+import { useState, type ReactNode } from "react";
+import { parseTime, relativeTime } from "../format";
+import { Button } from "./Button";
+
+export type Tone = "good" | "warn" | "bad" | "busy" | "neutral";
+
+export function Badge({ tone = "neutral", children }: { tone?: Tone; children: ReactNode }) {
+  return <span className={`badge ${tone}`}>{children}</span>;
+}
+
+const statusTones: [RegExp, Tone][] = [
+  [/error|fail|killed|lost|offline/, "bad"],
+  [/^(active|available|in-use|online|up|enabled|current|succeeded|completed)$/, "good"],
+  [/unknown|degraded|stale|rescue|verify|not ready/, "warn"],
+  [/ing$|^pending|build|reboot|resize|queued/, "busy"],
+];
+
+/** Shows an OpenStack status in the colour of its meaning. */
+export function Status({ value }: { value: string }) {
+  const status = value.toLowerCase();
+  const tone = statusTones.find(([pattern]) => pattern.test(status))?.[1];
+  return <Badge tone={tone}>{status.replaceAll("_", " ")}</Badge>;
+}
+
+export function Notice({
+  tone = "neutral",
+  action,
+  children,
+}: {
+  tone?: Tone;
+  action?: ReactNode;
+  children: ReactNode;
+}) {
+  return (
+    <div className={`notice ${tone}`} role={tone === "bad" ? "alert" : undefined}>
+      <div>{children}</div>
+      {action}
+    </div>
+  );
+}
+
+/** Lists names and values. An empty value is shown as a dash. */
+export function Properties({ items }: { items: ([string, ReactNode] | false | undefined)[] }) {
+  return (
+    <dl className="properties">
+      {items
+        .filter((item) => !!item)
+        .map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{value === 0 || value ? value : <span className="muted">–</span>}</dd>
+          </div>
+        ))}
+    </dl>
+  );
+}
+
+interface MeterProps {
+  label: string;
+  used: number;
+  /** A negative limit means that there is none. */
+  limit: number;
+  format?: (n: number) => string;
+}
+
+export function Meter({ label, used, limit, format = (n) => n.toLocaleString("en") }: MeterProps) {
+  const share = limit > 0 ? Math.min(1, used / limit) : 0;
+  return (
+    <div className="meter">
+      <span>{label}</span>
+      <span className="muted">
+        {limit < 0 ? `${format(used)}, no limit` : `${format(used)} of ${format(limit)}`}
+      </span>
+      <div className={`bar ${share >= 0.95 ? "bad" : share >= 0.8 ? "warn" : ""}`} aria-hidden="true">
+        <div style={{ width: `${share * 100}%` }} />
+      </div>
+    </div>
+  );
+}
+
+export function Time({ value }: { value: string }) {
+  const time = parseTime(value);
+  if (Number.isNaN(time.getTime())) return value;
+  return (
+    <time dateTime={time.toISOString()} title={time.toLocaleString()}>
+      {relativeTime(time)}
+    </time>
+  );
+}
+
+/** Shows a command or a key, with a button that copies it. */
+export function CopyBlock({ label, text }: { label: string; text: string }) {
+  const [copied, setCopied] = useState<string>();
+  return (
+    <div className="copy-block">
+      <pre role="group" aria-label={label} tabIndex={0}>
+        {text}
+      </pre>
+      <Button small onClick={() => void navigator.clipboard.writeText(text).then(() => setCopied(text))}>
+        {copied === text ? "Copied" : "Copy"}
+      </Button>
+    </div>
+  );
+}

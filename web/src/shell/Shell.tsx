@@ -1,0 +1,152 @@
+// The frame around every page behind the login.
+
+import { useEffect, useRef, useState } from "react";
+import { Link, NavLink, Route, Routes, useLocation, useNavigate } from "react-router";
+import { identity } from "../api/client";
+import { poll, useList } from "../api/query";
+import { logout, switchProject } from "../auth/login";
+import { useSession, type Named } from "../auth/session";
+import { Button, DialogHost, Menu, Notice, Page, perform, Toasts } from "../components";
+import { nameOf } from "../format";
+import { areas } from "./areas";
+import { Connection } from "./Connection";
+import { ErrorBoundary } from "./ErrorBoundary";
+import { applyTheme } from "./theme";
+
+export function Shell() {
+  const { isAdmin } = useSession();
+  const { pathname } = useLocation();
+  const [navigationOpen, setNavigationOpen] = useState(false);
+  const main = useRef<HTMLElement>(null);
+  useEffect(() => void scrollTo(0, 0), [pathname]);
+  return (
+    <div className="shell">
+      <button className="skip button primary" onClick={() => main.current?.focus()}>
+        Skip to the content
+      </button>
+      <header className="top">
+        <span className="narrow-only">
+          <Button
+            aria-label="Menu"
+            aria-expanded={navigationOpen}
+            onClick={() => setNavigationOpen(!navigationOpen)}
+          >
+            ☰
+          </Button>
+        </span>
+        <Link to="/" className="brand" aria-label="Kilonova">
+          <img src="/ui/icon.svg" alt="" /> <span>Kilonova</span>
+        </Link>
+        <ProjectSwitch />
+        <UserMenu />
+      </header>
+      <Navigation open={navigationOpen} onNavigate={() => setNavigationOpen(false)} />
+      <main ref={main} tabIndex={-1}>
+        <Connection />
+        <ErrorBoundary resetKey={pathname}>
+          <Routes>
+            {areas.map(({ path, adminOnly, page: Content }) => (
+              <Route
+                key={path}
+                path={path ? `${path}/*` : "/"}
+                element={adminOnly && !isAdmin ? <AdminOnly /> : <Content />}
+              />
+            ))}
+            <Route path="*" element={<NotFound />} />
+          </Routes>
+          <DialogHost />
+        </ErrorBoundary>
+      </main>
+      <Toasts />
+    </div>
+  );
+}
+
+function Navigation({ open, onNavigate }: { open: boolean; onNavigate: () => void }) {
+  const { isAdmin } = useSession();
+  const visible = areas.filter((area) => area.label && (isAdmin || !area.adminOnly));
+  return (
+    <nav className={open ? "side open" : "side"} aria-label="Main">
+      {[...new Set(visible.map((area) => area.group))].map((group) => (
+        <div key={group ?? ""} role="group" aria-label={group}>
+          {group && <div className="eyebrow">{group}</div>}
+          {visible
+            .filter((area) => area.group === group)
+            .map((area) => (
+              <NavLink key={area.path} to={`/${area.path}`} end={!area.path} onClick={onNavigate}>
+                {area.label}
+              </NavLink>
+            ))}
+        </div>
+      ))}
+    </nav>
+  );
+}
+
+function ProjectSwitch() {
+  const { project } = useSession();
+  const navigate = useNavigate();
+  const { pathname } = useLocation();
+  const projects = useList<Named>(`${identity}/auth/projects`, "projects", { every: poll.slow }).data ?? [
+    project,
+  ];
+  const change = async (id: string) => {
+    // A detail page shows an object of the project that the user is leaving.
+    await navigate(`/${pathname.split("/")[1] ?? ""}`);
+    await switchProject(id);
+  };
+  return (
+    <label className="project">
+      <span className="eyebrow">Project</span>
+      <select
+        aria-label="Project"
+        value={project.id}
+        onChange={({ target: { value } }) => perform(() => change(value))}
+      >
+        {projects.map((p) => (
+          <option key={p.id} value={p.id}>
+            {nameOf(p)}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+function UserMenu() {
+  const { user, canWrite } = useSession();
+  const navigate = useNavigate();
+  return (
+    <Menu
+      label="Account"
+      actions={[
+        { label: "Account", run: () => void navigate("/account") },
+        canWrite && { label: "First steps", run: () => void navigate("/start") },
+        { label: "Light theme", run: () => applyTheme("light") },
+        { label: "Dark theme", run: () => applyTheme("dark") },
+        { label: "System theme", run: () => applyTheme("system") },
+        { label: "Log out", run: () => void logout() },
+      ]}
+    >
+      <span className="clip">{nameOf(user)}</span>
+    </Menu>
+  );
+}
+
+function AdminOnly() {
+  return (
+    <Page title="Administrators only">
+      <Notice>This page needs the admin role, which you do not have in this project.</Notice>
+    </Page>
+  );
+}
+
+function NotFound() {
+  return (
+    <Page title="Page not found">
+      <p>
+        There is no page at this address. <Link to="/">Go to the overview.</Link>
+      </p>
+    </Page>
+  );
+}

@@ -1,0 +1,153 @@
+// Chromium, and the checks that every screen must pass.
+
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import axe from "axe-core";
+import { chromium } from "playwright-core";
+import { timeout } from "./cluster.js";
+
+const desktop = { width: 1360, height: 860 };
+const phone = { width: 375, height: 760 };
+
+export function launchBrowser() {
+  const candidates = process.env.PATH.split(path.delimiter).map((dir) => path.join(dir, "chromium"));
+  const executablePath = process.env.CHROMIUM ?? candidates.find((file) => fs.existsSync(file));
+  if (!executablePath) throw new Error('chromium is not installed: run "make deps", or set CHROMIUM');
+  return chromium.launch({ executablePath, timeout, args: ["--disable-gpu", "--disable-quic"] });
+}
+
+/** Serves the UI's files from a build directory, to try a change without building the Go program. */
+async function serveFrom(context, dir) {
+  const source = fs.readFileSync(new URL("../../../httpapi/internal/ui/policy.txt", import.meta.url), "utf8");
+  const headers = { "Content-Security-Policy": source.trim().replaceAll("\n", " ") };
+  await context.route(/^https:\/\/[^/]+\/ui\//, (route) => {
+    const file = path.join(dir, new URL(route.request().url()).pathname.slice("/ui/".length));
+    const exists = fs.statSync(file, { throwIfNoEntry: false })?.isFile();
+    return route.fulfill({ path: exists ? file : path.join(dir, "index.html"), headers });
+  });
+}
+
+/**
+ * Opens a page in a browser profile of its own, which closes with the test t. The test fails on an
+ * uncaught exception, an alert, a violation of the content security policy, a request to another site,
+ * and a token in a URL.
+ */
+export async function newPage(t, browser, url) {
+  const context = await browser.newContext({
+    baseURL: url,
+    ignoreHTTPSErrors: true,
+    viewport: desktop,
+    reducedMotion: "reduce",
+    permissions: ["clipboard-read", "clipboard-write"],
+  });
+  context.setDefaultTimeout(Number(process.env.KILONOVA_UI_TIMEOUT ?? timeout));
+  if (process.env.KILONOVA_UI_DIST) await serveFrom(context, process.env.KILONOVA_UI_DIST);
+  const page = await context.newPage();
+  const faults = [];
+  const checkUrl = (address) => {
+    const foreign = /^(http|ws)/.test(address) && new URL(address).host !== new URL(url).host;
+    if (foreign || /token=/i.test(address)) faults.push(`request to ${address}`);
+  };
+  page.on("pageerror", (error) => faults.push(error.stack));
+  page.on("dialog", (dialog) => {
+    if (dialog.type() !== "beforeunload") faults.push(`alert: ${dialog.message()}`);
+    void dialog.accept();
+  });
+  page.on("console", (m) => /Content.Security.Policy/i.test(m.text()) && faults.push(m.text()));
+  page.on("request", (request) => checkUrl(request.url()));
+  page.on("websocket", (socket) => checkUrl(socket.url()));
+  t.after(async () => {
+    await screenshot(page, `end-of-${t.name}`).catch(() => undefined);
+    await context.close();
+    assert.deepEqual(faults, []);
+  });
+  return page;
+}
+
+/** Opens a page and logs in, as a user would. */
+export async function login(t, browser, url, { name, password, project }) {
+  const page = await newPage(t, browser, url);
+  await page.goto("/ui/");
+  await page.getByLabel("User name").fill(name);
+  await page.getByLabel("Password").fill(password);
+  await page.getByRole("button", { name: "Log in" }).click();
+  const projects = page.getByRole("banner").getByLabel("Project");
+  await projects.selectOption({ label: project });
+  await page.waitForFunction(
+    (p) => JSON.parse(sessionStorage["kilonova.session"]).project.name === p,
+    project,
+  );
+  return page;
+}
+
+/** Follows a link of the main navigation. */
+export function navigate(page, label) {
+  return page
+    .getByRole("navigation", { name: "Main" })
+    .getByRole("link", { name: label, exact: true })
+    .click();
+}
+
+/** Chooses an item from the menu whose button has the given name, such as "Actions for web-1". */
+export async function choose(page, menu, item) {
+  await page.getByRole("button", { name: menu, exact: true }).click();
+  await page.getByRole("menuitem", { name: item, exact: true }).click();
+}
+
+/** Fills the open dialog's fields by their labels, submits it, and waits until it has closed. */
+export async function submitDialog(page, values = {}) {
+  const dialog = await page.getByRole("dialog").elementHandle();
+  for (const [label, value] of Object.entries(values)) {
+    const field = page.getByRole("dialog").getByLabel(label, { exact: true });
+    if (typeof value === "boolean") await field.setChecked(value);
+    else if ((await field.evaluate((e) => e.tagName)) === "SELECT") await field.selectOption(value);
+    else await field.fill(String(value));
+  }
+  await page.getByRole("dialog").locator("[type=submit]").click();
+  const error = await page.waitForFunction(
+    (d) => (d.isConnected ? d.querySelector("[role=alert]")?.textContent : "closed"),
+    dialog,
+  );
+  assert.equal(await error.jsonValue(), "closed");
+}
+
+async function screenshot(page, name) {
+  const dir = process.env.KILONOVA_SCREENSHOTS;
+  if (dir)
+    await page.screenshot({ path: path.join(dir, `${name.replace(/\W+/g, "-")}.png`), fullPage: true });
+}
+
+async function seriousFindings(page, options) {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(
+    (o) => window.axe.run({ resultTypes: ["violations"], ...o }),
+    options,
+  );
+  return violations
+    .filter((v) => v.impact === "serious" || v.impact === "critical")
+    .map((v) => `${v.id}: ${v.nodes.map((node) => node.html.slice(0, 120)).join(", ")}`);
+}
+
+/**
+ * Checks the screen that is shown, once it has loaded: it has no error message unless one is expected,
+ * no serious axe-core finding in either theme, and fits a phone. With KILONOVA_SCREENSHOTS set to a
+ * directory, it saves a picture of each.
+ */
+export async function checkScreen(page, name, { expectError = false } = {}) {
+  await page.getByRole("heading", { level: 1, includeHidden: true }).waitFor();
+  await page.waitForFunction(() => !document.querySelector(".loading"));
+  await screenshot(page, name);
+  if (!expectError) assert.deepEqual(await page.getByRole("alert").allTextContents(), [], name);
+  assert.deepEqual(await seriousFindings(page, {}), [], name);
+
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize(phone);
+  await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
+  await screenshot(page, `${name}-dark-phone`);
+  assert.deepEqual(await seriousFindings(page, { runOnly: ["color-contrast"] }), [], `${name}, dark`);
+  const width = await page.evaluate(() => document.documentElement.scrollWidth);
+  assert.ok(width <= phone.width, `${name} is ${width} pixels wide on a phone`);
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(desktop);
+}
