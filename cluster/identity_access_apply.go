@@ -4,7 +4,7 @@ import "slices"
 
 func (s *State) giveRole(o *PutAssignment) ([]string, *Error) {
 	a := o.Assignment
-	if err := s.checkAssignment(&a); err != nil {
+	if err := firstOf(s.checkAssignment(&a), s.checkNotFederated(a.User)); err != nil {
 		return nil, err
 	}
 	s.putAssignment(a)
@@ -52,7 +52,7 @@ func (s *State) takeRole(o *DeleteAssignment) ([]string, *Error) {
 		return nil, Errorf(NotFound, "Could not find role assignment with role: %s, user or group: %s, project, domain, or system: %s.",
 			a.Role, string(a.User)+string(a.Group), string(a.Project)+string(a.Domain))
 	}
-	if err := s.checkAdminStays(func(other Assignment) bool { return other == a }); err != nil {
+	if err := firstOf(s.checkNotFederated(a.User), s.checkAdminStays(func(other Assignment) bool { return other == a })); err != nil {
 		return nil, err
 	}
 	s.dropAssignment(a)
@@ -94,6 +94,9 @@ func (s *State) checkAdminStays(taken func(Assignment) bool) *Error {
 		u, ok := s.t.users.Get(a.User)
 		p, _ := lookup(&s.t.projects, a.Project)
 		if a.Role != admin || !ok || u.Disabled || a.Inherited || s.t.domainOff(u.Domain) || s.t.domainOff(p.Domain) || s.t.domainOff(a.Domain) || strict && p.Disabled {
+			return true
+		}
+		if s.t.isFederated(a.User) { // the provider can take the role away, or be unreachable
 			return true
 		}
 		if taken(a) {

@@ -79,6 +79,7 @@ func (s *State) removeProjects(all ...*Project) {
 	s.dropCredentials(func(c *Credential) bool { return gone[c.Project] })
 	s.dropUserQuotas(func(q *Quota) bool { return gone[q.Project] })
 	s.removeDelegationsInProjects(gone)
+	s.dropMappings(func(m RoleMapping) bool { return gone[m.Project] })
 	s.dropEndpointFilters(func(f EndpointFilter) bool { return gone[f.Project] })
 	s.withdrawProjects(gone)
 	for _, p := range all {
@@ -106,7 +107,7 @@ func (s *State) saveUser(o *PutUser) ([]string, *Error) {
 	if err := firstOf(checkUser(&u), revised("User", string(u.ID), u.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
-	if err := s.checkDomainIs(u.Domain); err != nil {
+	if err := firstOf(s.checkDomainIs(u.Domain), s.checkUserOrigin(&u)); err != nil {
 		return nil, err
 	}
 	if exists && old.Domain != u.Domain {
@@ -165,6 +166,7 @@ func (s *State) removeUsers(all ...*User) {
 		for _, k := range collect(prefixed(&s.t.keyPairs, string(u.ID)+sep)) {
 			s.dropKeyPair(k)
 		}
+		s.dropFederatedUser(u.ID)
 		s.dropUser(u)
 	}
 }
@@ -209,6 +211,7 @@ func (s *State) deleteRole(o *DeleteRole) ([]string, *Error) {
 func (s *State) removeRoles(all ...*Role) {
 	gone := idsOf(all, func(r *Role) RoleID { return r.ID })
 	s.dropAssignments(func(a Assignment) bool { return gone[a.Role] })
+	s.dropMappings(func(m RoleMapping) bool { return gone[m.Role] })
 	implies := func(r *Role) bool { return slices.ContainsFunc(r.Implies, func(id RoleID) bool { return gone[id] }) }
 	for _, old := range chosen(&s.t.roles, implies) {
 		r := *old

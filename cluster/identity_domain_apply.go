@@ -54,6 +54,9 @@ func (s *State) ofDomain(d DomainID) func(Assignment) bool {
 }
 
 func (s *State) deleteDomain(o *DeleteDomain) ([]string, *Error) {
+	if err := s.checkNoProviderOwns(o.ID); err != nil {
+		return nil, err
+	}
 	d, ok := s.t.domains.Get(o.ID)
 	switch {
 	case !ok:

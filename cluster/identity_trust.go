@@ -135,6 +135,9 @@ func (t *tables) trustGrant(id TrustID, now Time) (TrustGrant, *Error) {
 			if !ok || u.Disabled || t.domainOff(u.Domain) {
 				return TrustGrant{}, Errorf(Forbidden, "A trustor or trustee of the trust is disabled.")
 			}
+			if t.federatedLoginEnded(id, now) {
+				return TrustGrant{}, Errorf(Forbidden, "A trustor or trustee of the trust must log in through the identity provider again.")
+			}
 			g.Users = append(g.Users, u)
 		}
 	}

@@ -73,6 +73,9 @@ func (s *State) joinUserGroup(o *PutGroupUser) ([]string, *Error) {
 	if _, ok := s.t.users.Get(o.User); !ok {
 		return nil, missingUser(o.User)
 	}
+	if err := s.checkNotFederated(o.User); err != nil {
+		return nil, err
+	}
 	s.putGroupUser(o.GroupUser)
 	return []string{string(o.User)}, nil
 }

@@ -53,6 +53,7 @@ func (c *verifier) identities() {
 		}
 	}
 	c.delegations()
+	c.federation()
 }
 
 // delegations checks that trusts, credentials and access rules refer to records that exist.

@@ -112,6 +112,9 @@ func (t *tables) mayLook(c *ConsoleToken, in *Instance) bool {
 	if !ok || u.Disabled || u.PasswordSet > c.Created || t.domainOff(u.Domain) || t.domainOff(c.Domain) {
 		return false
 	}
+	if t.federatedLoginEnded(c.User, t.meta.Time) {
+		return false
+	}
 	if _, revoked := t.revocations.Get(c.Asked); revoked && c.Asked != "" {
 		return false
 	}

@@ -57,6 +57,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&PutUserGroup{Group: UserGroup{ID: "g", Name: "staff", Domain: "d"}})
 	w.do(&PutGroupUser{GroupUser{Group: "g", User: "u2"}})
 	w.fillKeystoneTables()
+	w.fillFederationTables()
 	w.do(groupOp("web"))
 	w.do(rule("members", "web", func(r *SecurityGroupRule) { r.RemoteGroup = "web" }))
 	w.do(grouped("served", "web"))

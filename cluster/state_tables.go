@@ -29,6 +29,7 @@ type tables struct {
 	trustTables
 	userCredentialTables
 	accessRuleTables
+	federationTables
 	catalogTables
 	metadefTables
 	networkTables
