@@ -26,6 +26,10 @@ type ConsoleToken struct {
 	Expires  Time        `json:"expires"`
 	Used     bool        `json:"used,omitempty"`  // a session is, or was, open with it
 	Trust    TrustID     `json:"trust,omitempty"` // that the API token was issued for
+
+	// Credential is the application credential that the API token was issued for, if any. It needs
+	// ConsoleCredentialCommands.
+	Credential CredentialID `json:"credential,omitempty"`
 }
 
 // Bounds of console tokens.
@@ -33,8 +37,7 @@ const (
 	// MaxConsoleLife is the longest life that a console token may have.
 	MaxConsoleLife = 24 * time.Hour
 
-	// maxConsoleTokens is how many of an instance's are kept. A new one takes the place of the oldest, whose session ends if it is
-	// still open.
+	// maxConsoleTokens is how many of an instance's are kept. A new one takes the place of the oldest.
 	maxConsoleTokens = 128
 )
 

@@ -118,6 +118,11 @@ func (t *tables) mayLook(c *ConsoleToken, in *Instance) bool {
 	if _, revoked := t.revocations.Get(c.Asked); revoked && c.Asked != "" {
 		return false
 	}
+	if c.Credential != "" {
+		if cred, ok := t.credentials.Get(c.Credential); !ok || cred.Expires != 0 && t.meta.Time >= cred.Expires {
+			return false
+		}
+	}
 	if c.Project != "" {
 		if p, ok := t.projects.Get(c.Project); !ok || p.Disabled || t.domainOff(p.Domain) {
 			return false

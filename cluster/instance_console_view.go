@@ -16,7 +16,7 @@ func (v *View) ConsoleTokensOf(id InstanceID) iter.Seq[*ConsoleToken] {
 	return resolved(&v.t.consoleOf, &v.t.consoleTokens, string(id)+sep)
 }
 
-// ConsoleAllowed tells whether a session with a console token may go on. Unauthorized when the token's time is over; NotFound or
+// ConsoleAllowed tells whether a console token is still good. Unauthorized when the token's time is over; NotFound or
 // Conflict when the instance is gone, moved or off; Forbidden when who asked for it has lost the right.
 func (v *View) ConsoleAllowed(h Hash) *Error {
 	t, ok := v.ConsoleToken(h)
@@ -25,3 +25,7 @@ func (v *View) ConsoleAllowed(h Hash) *Error {
 	}
 	return v.t.consoleAllowed(t)
 }
+
+// ConsoleSessionAllowed is ConsoleAllowed for a session that is already open, which the token's
+// expiry does not end. The token need not be in the state any more.
+func (v *View) ConsoleSessionAllowed(t *ConsoleToken) *Error { return v.t.consoleAllowed(t) }

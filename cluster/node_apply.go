@@ -38,6 +38,7 @@ func (s *State) initCluster(o *InitCluster) ([]string, *Error) {
 	if o.NeutronDefaults {
 		s.startWithNeutronDefaults(project.ID)
 	}
+	s.startWithAPIAddress(o.APIAddress)
 	s.putUser(&user)
 	role := o.Roles[admin].ID
 	s.putAssignment(Assignment{User: user.ID, Project: project.ID, Role: role})
@@ -128,6 +129,9 @@ func (s *State) checkNodeUnique(n *Node) *Error {
 	}
 	if id, ok := s.t.nodeByAddress.Get(n.Address); ok && id != n.ID {
 		return Errorf(Conflict, "The address %s belongs to the node %s", n.Address, id)
+	}
+	if api := s.t.chosen().APIAddress; api != "" && api == n.Address {
+		return Errorf(Conflict, "The address %s is the cluster's virtual API address", n.Address)
 	}
 	return nil
 }

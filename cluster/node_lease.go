@@ -88,6 +88,9 @@ type Settings struct {
 	// security groups admit only their members. It needs NetworkingCommands.
 	NeutronDefaults bool `json:"neutron_defaults,omitempty"`
 
+	// APIAddress is the virtual API address, or "". See APIHolder. It needs APIAddressCommands.
+	APIAddress string `json:"api_address,omitempty"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be in force; 0: there are none.
 	Former time.Duration `json:"former,omitempty"`
 }

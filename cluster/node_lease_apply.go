@@ -120,6 +120,9 @@ func (s *State) saveSettings(o *PutSettings) ([]string, *Error) {
 	} else {
 		err := firstOf(o.Settings.Lease.check(s.t.wording), checkAmount(s.t.wording.text("The number of concurrent restarts"), int64(o.Settings.Restarts), 0, MaxRestarts),
 			checkAmount(s.t.wording.text("The number of nodes to reserve failover capacity for"), int64(o.Settings.ReserveNodes), 0, MaxReserveNodes))
+		if err == nil && o.Settings.APIAddress != present.APIAddress {
+			err = s.t.checkAPIAddress(o.Settings.APIAddress)
+		}
 		if err != nil {
 			return nil, err
 		}

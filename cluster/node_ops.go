@@ -9,7 +9,8 @@ type InitCluster struct {
 	Project   Project   `json:"project"`
 	Admin     User      `json:"admin"`
 
-	NeutronDefaults bool `json:"neutron_defaults,omitempty"` // see Settings
+	NeutronDefaults bool   `json:"neutron_defaults,omitempty"` // see Settings
+	APIAddress      string `json:"api_address,omitempty"`      // see Settings
 }
 
 // PutAuthority replaces the authority's keys (rotation). Stale when Authority.Revision is not the present one.

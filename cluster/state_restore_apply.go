@@ -38,6 +38,9 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	s.t.meta.NodeCount++
 	node.Revision, node.Number, node.Enrolled, node.Updated, node.Lost = index, s.t.meta.NodeCount, now, now, nil
 	s.putNode(&node)
+	if s.t.chosen().APIAddress == node.Address {
+		s.setAPIAddress("") // the operator has given the address to this node
+	}
 	s.admit(&o.Admin, &o.Project)
 	return []string{string(node.ID)}, nil
 }

@@ -24,6 +24,7 @@ type tables struct {
 	routerFeed   feed[RouterID]
 
 	nodeTables
+	apiAddressTables
 	identityTables
 	serviceCatalogTables
 	trustTables

@@ -186,6 +186,9 @@ const (
 	// APIAddressCommands gates the virtual API address.
 	APIAddressCommands uint32 = 13
 
+	// ConsoleCredentialCommands gates ConsoleToken.Credential.
+	ConsoleCredentialCommands uint32 = 13
+
 	// FederationCommands gates identity providers and the users that log in through them.
 	FederationCommands uint32 = 13
 )
