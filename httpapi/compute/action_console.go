@@ -18,7 +18,7 @@ import (
 // maxConsole is how much of a console log is shown at most, in bytes: Nova's MAX_CONSOLE_BYTES.
 const maxConsole = 100 << 10
 
-// DefaultConsoleLife is how long a console token lives, and with it the session that it opens: Nova's [consoleauth] token_ttl.
+// DefaultConsoleLife is how long a console token can open a session: Nova's [consoleauth] token_ttl.
 const DefaultConsoleLife = 10 * time.Minute
 
 var consoleActions = map[string]serverAction{
@@ -141,6 +141,10 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 	if task := in.Status.Task; task == cluster.TaskDeleting || task == cluster.TaskMigrating {
 		return "", conflict("Cannot '%s' instance %s while it is in task_state %s", consoleWords[kind], in.ID, task)
 	}
+	var credential cluster.CredentialID
+	if c.View.AllKnow(cluster.ConsoleCredentialCommands) {
+		credential = c.Caller.Credential
+	}
 	secret := rest.NewUUID()
 	// Not through change: a repetition under the same Idempotency-Key needs a token of its own, since the first is kept nowhere.
 	_, err := c.Backend.Propose(c.R.Context(), cluster.Command{
@@ -148,7 +152,7 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 		Op: &cluster.AddConsoleToken{Life: c.ConsoleLife, Token: cluster.ConsoleToken{
 			Hash: consoleHash(secret), Instance: in.ID, Kind: cluster.ConsoleKind(kind),
 			Project: c.Caller.ProjectID(), Domain: c.Caller.Domain, User: c.Caller.User.ID, Asked: c.Caller.TokenID,
-			Trust: c.Caller.Trust,
+			Trust: c.Caller.Trust, Credential: credential,
 		}},
 	})
 	if err != nil {

@@ -52,7 +52,7 @@ type Config struct {
 	// ConsoleURL gives the address of a console on the node that has the given base URL; nil: consoles are not offered.
 	ConsoleURL func(base string, kind cluster.ConsoleKind, token string) string
 
-	// ConsoleLife is how long a console token lives, and a session with it; 0: DefaultConsoleLife.
+	// ConsoleLife is how long a console token can open a session; 0: DefaultConsoleLife.
 	ConsoleLife time.Duration
 }
 

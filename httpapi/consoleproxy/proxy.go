@@ -114,7 +114,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer p.leave()
-	token, in, err := p.redeem(r.Context(), r.URL.Query().Get("token"))
+	token, in, err := p.redeem(r.Context(), tokenOf(r))
 	if err != nil {
 		return err
 	}
@@ -133,13 +133,26 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	log.Info("console session opened", "node", in.Node)
 	start := time.Now()
-	s := &session{
-		ws: ws, guest: guest, token: token, cluster: p.cfg.Cluster, stopping: p.ctx.Done(),
-		life: token.Expires.Sub(p.cfg.Cluster.Local().Time()),
-	}
+	s := &session{ws: ws, guest: guest, token: token, cluster: p.cfg.Cluster, stopping: p.ctx.Done()}
 	end := s.run()
 	log.Info("console session ended", "why", end.reason, "took", time.Since(start), "to_client", s.sent, "to_guest", s.received)
 	return nil
+}
+
+// tokenProtocol is the prefix of a WebSocket subprotocol that carries the console token. A page
+// cannot set any other header of the handshake, and unlike a URL this one is not logged.
+const tokenProtocol = "kilonova.token."
+
+// tokenOf returns the console token of a handshake, from a subprotocol or else from the query.
+func tokenOf(r *http.Request) string {
+	for _, header := range r.Header.Values("Sec-WebSocket-Protocol") {
+		for protocol := range strings.SplitSeq(header, ",") {
+			if token, ok := strings.CutPrefix(strings.TrimSpace(protocol), tokenProtocol); ok {
+				return token
+			}
+		}
+	}
+	return r.URL.Query().Get("token")
 }
 
 // isHandshake tells whether Accept will take a request, which must be known before its token is used up.

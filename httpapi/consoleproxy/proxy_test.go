@@ -269,6 +269,23 @@ func TestOrigin_OfAnotherSiteIsRefused(t *testing.T) {
 	}
 }
 
+// A page keeps the token out of the URL. The reply must not repeat the token.
+func TestToken_IsAcceptedAsASubprotocol(t *testing.T) {
+	w := newTestCloud(t, 1)
+	options := &websocket.DialOptions{Subprotocols: []string{"kilonova.token." + w.token(time.Minute), "binary"}}
+	ws, _, err := websocket.Dial(t.Context(), w.nodes[0].URL+Path+"/vnc", options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ws.CloseNow()
+	if ws.Subprotocol() != "binary" {
+		t.Errorf("the server selected %q", ws.Subprotocol())
+	}
+	if _, res, err := websocket.Dial(t.Context(), w.nodes[0].URL+Path+"/vnc", options); err == nil || res.StatusCode != http.StatusForbidden {
+		t.Errorf("the second use of the token: %v, %v", res, err)
+	}
+}
+
 // A request that cannot become a websocket does not use the token up.
 func TestToken_OutlivesAHandshakeThatIsNone(t *testing.T) {
 	w := newTestCloud(t, 1)
@@ -386,19 +403,34 @@ func TestSession_OfASlowReaderMakesTheGuestWait(t *testing.T) {
 	}
 }
 
-func TestSession_EndsWithItsToken(t *testing.T) {
+// The token expires and leaves the state. The session goes on until its user is disabled.
+func TestSession_OutlivesItsToken(t *testing.T) {
 	w := newTestCloud(t, 1)
 	var ws *websocket.Conn
 	var err error
+	var token string
 	for life := 300 * time.Millisecond; ws == nil; life *= 2 { // on a slow machine it may be over before the session is opened
-		if ws, _, err = w.open(0, w.token(life)); err != nil && life > patience {
+		token = w.token(life)
+		if ws, _, err = w.open(0, token); err != nil && life > patience {
 			t.Fatal(err)
 		}
 	}
 	defer ws.CloseNow()
 	guest := <-w.guests
 	defer guest.Close()
-	w.ends(ws, websocket.StatusPolicyViolation, "console token has expired")
+	for w.Local().ConsoleAllowed(HashOf(token)) == nil {
+		time.Sleep(20 * time.Millisecond)
+		w.token(time.Minute) // advances the state's clock
+	}
+	go guest.Write([]byte("still here"))
+	if _, b, err := ws.Read(t.Context()); err != nil || string(b) != "still here" {
+		t.Fatalf("after the token expired: %q, %v", b, err)
+	}
+	user, _ := w.Local().User(w.Users["demo"])
+	disabled := *user
+	disabled.Disabled = true
+	w.do(&cluster.PutUser{User: disabled})
+	w.ends(ws, websocket.StatusPolicyViolation, "no longer has access")
 	if _, err := guest.Read(make([]byte, 1)); err == nil {
 		t.Error("the guest's console stays open")
 	}

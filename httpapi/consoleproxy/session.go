@@ -30,7 +30,6 @@ type session struct {
 	token    *cluster.ConsoleToken
 	cluster  Cluster
 	stopping <-chan struct{} // closed when the node stops
-	life     time.Duration   // what is left of the token's
 
 	sent, received int64 // bytes; read them when run has returned
 }
@@ -138,11 +137,9 @@ func (s *session) ping(ctx context.Context) ending {
 
 // watch ends the session when what its token was given for holds no longer.
 func (s *session) watch(ctx context.Context) ending {
-	over := time.NewTimer(s.life)
-	defer over.Stop()
 	for {
 		view, changed := s.cluster.Latest()
-		if err := view.ConsoleAllowed(s.token.Hash); err != nil {
+		if err := view.ConsoleSessionAllowed(s.token); err != nil {
 			return ending{websocket.StatusPolicyViolation, err.Message}
 		}
 		pause := time.After(watchPause)
@@ -152,8 +149,6 @@ func (s *session) watch(ctx context.Context) ending {
 				return ending{}
 			case <-s.stopping:
 				return ending{websocket.StatusGoingAway, "This node is shutting down: open the console on another node."}
-			case <-over.C:
-				return ending{websocket.StatusPolicyViolation, "The console token has expired: request a new one."}
 			case <-changed:
 				changed = nil
 			case <-pause:

@@ -21,7 +21,7 @@ func (t *Tokens) Verify(view *cluster.View, token string, now time.Time) (*rest.
 	}
 	return &rest.Caller{
 		User: h.user, Project: h.project, Domain: c.Domain, System: c.System, Roles: h.effective, TokenID: c.id(),
-		Trust: c.Trust, AccessRules: h.rules,
+		Trust: c.Trust, Credential: c.Cred, AccessRules: h.rules,
 	}, nil
 }
 

@@ -18,6 +18,7 @@ type Caller struct {
 	RequestID string // req-..., as the response header says
 
 	Trust       cluster.TrustID       // that the token was issued for; "": none
+	Credential  cluster.CredentialID  // the application credential that it was issued for; "": none
 	AccessRules []*cluster.AccessRule // if there are any, Authenticate refuses all other requests
 }
 
