@@ -23,8 +23,8 @@
 //   - Records that refer to each other are consistent.
 //
 // Apply checks node capacity, quotas and revisions again, whatever the proposer saw. A refused
-// command changes only the index, the time and the remembered results of requests. A snapshot is
-// read completely or not at all.
+// command changes only the index, the time, the remembered results of requests and, if it has an
+// [Audit], the event log. A snapshot is read completely or not at all.
 //
 // # Requirements
 //
@@ -45,7 +45,8 @@
 //
 // # Files
 //
-// File names begin with their domain: catalog, identity, instance, network, node, quota or volume.
+// File names begin with their domain: catalog, event, identity, instance, network, node, quota or
+// volume.
 // The state_*.go files hold what all domains share, such as the codec, snapshots, limits and
 // validation. versions.go holds all version gates. A large domain is divided further:
 //

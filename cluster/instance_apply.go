@@ -11,6 +11,7 @@ func (s *State) saveInstance(in *Instance) {
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.abandonNICActions(in)
+	s.announceState(in)
 	s.putInstance(in)
 	s.settleFirmware(in)
 	s.followedBy(in)
@@ -243,5 +244,6 @@ func (s *State) bury(in *Instance) {
 	c.Spec.UserData, c.Spec.Files, c.Spec.PublicKey, c.Spec.AdminPass = nil, nil, "", ""
 	c.GuestPassword = ""
 	c.Status = Status{VM: VMDeleted, Fault: in.Status.Fault}
+	s.announceState(c)
 	s.putDeleted(c)
 }

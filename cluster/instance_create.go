@@ -89,6 +89,7 @@ func (s *State) build(in *Instance, o *CreateInstances, item *NewInstance) {
 		in.Placement = nil
 		s.begin(in, actionCreate, by, "")
 	}
+	s.announceState(in)
 	s.putInstance(in)
 	s.leftWith(in)
 }

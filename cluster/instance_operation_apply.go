@@ -162,6 +162,7 @@ func (s *State) recordMove(in *Instance, op *Operation, status string, user User
 	if status == "" {
 		r.Status = migrationStatus(op.Kind, op.Step)
 	}
+	s.announceMove(in, op, &r)
 	s.putMigration(&r)
 	for s.t.migrations.Len() > maxMigrations {
 		s.t.migrations.PopMin()

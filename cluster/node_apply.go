@@ -109,6 +109,7 @@ func (s *State) enrolNode(o *EnrolNode) ([]string, *Error) {
 		n.Zone = token.Zone
 	}
 	s.putNode(&n)
+	s.announceNode("node.joined", n.ID, false, "")
 	return []string{string(n.ID)}, nil
 }
 

@@ -6,6 +6,9 @@ func (s *State) beginTerm(o *BeginTerm) ([]string, *Error) {
 	if err := firstOf(checkID("Term", o.Term), checkID("Leader", o.Leader)); err != nil {
 		return nil, err
 	}
+	if s.t.meta.Term != o.Term {
+		s.announceNode("node.became_leader", o.Leader, false, "")
+	}
 	s.t.meta.Term = o.Term
 	return []string{string(o.Term)}, nil
 }
@@ -28,6 +31,7 @@ func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
 	n := old.Clone()
 	if n.Lost == nil {
 		n.Lost = &Loss{At: s.t.meta.Time}
+		s.announceNode("node.declared_dead", n.ID, true, "")
 	}
 	if confirmed {
 		n.Lost.Confirmed, n.Lost.By = true, o.By.User
@@ -79,6 +83,7 @@ func (s *State) returnNode(o *ReturnNode) ([]string, *Error) {
 	}
 	n := old.Clone()
 	n.Lost = nil
+	s.announceNode("node.returned", n.ID, false, "")
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
 	s.touchCopies(n.ID)

@@ -31,6 +31,7 @@ func (s *State) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 		s.doubtReplicas(unheard)
 	}
 	s.assumeClaimed()
+	s.announceRewind("cluster.recovered", o.Leader, "The cluster recovered from the loss of its quorum. Later events may be lost.")
 	return []string{o.ID}, nil
 }
 

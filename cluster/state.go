@@ -16,6 +16,9 @@ type State struct {
 
 	// droppedTargets are ports that the present command replaced or deleted; see settleFloatingIPs.
 	droppedTargets []PortID
+
+	// announced are the events that the present command has caused so far; see announce.
+	announced []*LogEvent
 }
 
 // NewState returns the state before the first command.

@@ -37,6 +37,12 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 		return s.t.repeated(o, c), nil
 	}
 	s.touched, s.copied = s.touched[:0], s.copied[:0]
+	s.announced = s.announced[:0]
+	logged := s.t.logsEvents()
+	var object eventObject
+	if c.Audit != nil {
+		object = s.t.describeObject(c.Audit.ObjectType, c.Audit.Object)
+	}
 	ids, refusal, known := s.applyOp(c.Op)
 	if !known {
 		return Result{}, fmt.Errorf("%w: %T", ErrUnknownCommand, c.Op)
@@ -49,6 +55,9 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 		s.settleCopies()
 	}
 	r := Result{Index: s.t.meta.Index, Err: refusal, IDs: ids}
+	if logged && s.t.logsEvents() { // the command itself may have added, upgraded or removed a node
+		r.Audited = s.logCommand(c, object, &r)
+	}
 	// A refusal is the request's answer and is remembered like any other. Stale is not: it asks the proposer
 	// to read again and to repeat the same request, which must then have its chance.
 	if c.ID != "" && (refusal == nil || refusal.Code != Stale) {

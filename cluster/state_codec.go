@@ -42,6 +42,7 @@ type wireCommand struct {
 	Digest *Hash           `json:"digest,omitempty"`
 	Time   Time            `json:"time,omitempty"`
 	Owner  ProjectID       `json:"owner,omitempty"`
+	Audit  *Audit          `json:"audit,omitempty"`
 	Op     cbor.RawMessage `json:"op"`
 }
 
@@ -52,6 +53,7 @@ type wireCommandOut struct {
 	Digest *Hash     `json:"digest,omitempty"`
 	Time   Time      `json:"time,omitempty"`
 	Owner  ProjectID `json:"owner,omitempty"`
+	Audit  *Audit    `json:"audit,omitempty"`
 	Op     Op        `json:"op"`
 }
 
@@ -92,7 +94,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 	if c.Op == nil || !c.Op.Kind().Known() {
 		return nil, fmt.Errorf("encode command: %w", ErrUnknownCommand)
 	}
-	w := wireCommandOut{Kind: c.Op.Kind(), ID: c.ID, Time: c.Time, Owner: c.Owner, Op: c.Op}
+	w := wireCommandOut{Kind: c.Op.Kind(), ID: c.ID, Time: c.Time, Owner: c.Owner, Audit: c.Audit, Op: c.Op}
 	if !c.Digest.IsZero() {
 		w.Digest = &c.Digest
 	}
@@ -129,7 +131,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	if err := decode(w.Op, op); err != nil {
 		return Command{}, fmt.Errorf("decode %s: %w", w.Kind, err)
 	}
-	c := Command{ID: w.ID, Time: w.Time, Owner: w.Owner, Op: op}
+	c := Command{ID: w.ID, Time: w.Time, Owner: w.Owner, Audit: w.Audit, Op: op}
 	if w.Digest != nil {
 		c.Digest = *w.Digest
 	}

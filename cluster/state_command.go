@@ -20,6 +20,9 @@ type Command struct {
 	// another project asks. Empty: the ID is a proposer's own. Only when all nodes have RequestOwnerCommands.
 	Owner ProjectID
 
+	// Audit, if set, has Apply store an event with the command's result. It needs EventCommands.
+	Audit *Audit
+
 	Op Op
 }
 
@@ -69,4 +72,7 @@ type Result struct {
 	Index uint64   `json:"index"`         // the log index that it was applied at
 	Err   *Error   `json:"err,omitempty"` // the refusal; nil: done
 	IDs   []string `json:"ids,omitempty"` // what it made or changed, in the order of the command
+
+	// Audited says that the command's Audit was stored as an event.
+	Audited bool `json:"audited,omitempty"`
 }

@@ -42,6 +42,7 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 		s.setAPIAddress("") // the operator has given the address to this node
 	}
 	s.admit(&o.Admin, &o.Project)
+	s.announceRewind("cluster.restored", node.ID, "The cluster was restored from a backup. Events after the backup are lost.")
 	return []string{string(node.ID)}, nil
 }
 

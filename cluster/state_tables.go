@@ -53,6 +53,8 @@ type tables struct {
 	defaultTypeTables
 	quotaTables
 	requestTables
+	eventTables
+	webhookTables
 }
 
 // meta is what belongs to no table.

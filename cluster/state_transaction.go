@@ -3,13 +3,13 @@ package cluster
 // atomically runs a change of several records. If the change is refused, the state is as it was
 // before. Calls may be nested.
 func (s *State) atomically(change func() *Error) *Error {
-	saved := s.t
+	saved, announced := s.t, len(s.announced)
 	for _, freeze := range schema.freeze {
 		freeze(&s.t)
 	}
 	err := change()
 	if err != nil {
-		s.t = saved
+		s.t, s.announced = saved, s.announced[:announced]
 		clear(s.pools) // their marks may have passed addresses that are free again
 	}
 	return err

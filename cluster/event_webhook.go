@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/tidwall/btree"
+)
+
+// The kinds of the commands for webhooks.
+const (
+	KindCreateWebhook  Kind = 351
+	KindDeleteWebhook  Kind = 352
+	KindAdvanceWebhook Kind = 353
+)
+
+// Limits of webhooks.
+const (
+	MaxWebhooks       = 32
+	maxWebhookURL     = 2048
+	maxWebhookActions = 64
+)
+
+// Webhook is an HTTP endpoint to which the leader sends events.
+type Webhook struct {
+	ID      string   `json:"id"`
+	Name    string   `json:"name"`
+	URL     string   `json:"url"`               // may hold a token, so it is never logged
+	Secret  string   `json:"secret,omitempty"`  // the key of the signature
+	Actions []string `json:"actions,omitempty"` // prefixes of the actions to send; none: all
+	Created Time     `json:"created,omitempty"`
+
+	Cursor    uint64 `json:"cursor,omitempty"` // all events up to this ID were delivered
+	LastError string `json:"last_error,omitempty"`
+}
+
+// Wants reports whether the webhook receives an event. It always learns of dropped events.
+func (w *Webhook) Wants(e *LogEvent) bool {
+	return len(w.Actions) == 0 || e.Action == ActionEventsDropped ||
+		slices.ContainsFunc(w.Actions, func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) })
+}
+
+// CreateWebhook adds a webhook, which receives the events from this command on.
+type CreateWebhook struct {
+	Webhook Webhook `json:"webhook"`
+}
+
+// DeleteWebhook removes a webhook.
+type DeleteWebhook struct {
+	ID string `json:"id"`
+}
+
+// AdvanceWebhook records the progress of deliveries. The cursor never moves back.
+type AdvanceWebhook struct {
+	ID     string `json:"id"`
+	Cursor uint64 `json:"cursor,omitempty"`
+	Error  string `json:"error,omitempty"` // why the last delivery failed
+}
+
+func (*CreateWebhook) Kind() Kind  { return KindCreateWebhook }
+func (*DeleteWebhook) Kind() Kind  { return KindDeleteWebhook }
+func (*AdvanceWebhook) Kind() Kind { return KindAdvanceWebhook }
+
+type webhookTables struct {
+	webhooks btree.Map[string, *Webhook]
+}
+
+func (webhookTables) commands() []commandDef {
+	return []commandDef{
+		op(KindCreateWebhook, "CreateWebhook", (*State).createWebhook),
+		op(KindDeleteWebhook, "DeleteWebhook", (*State).deleteWebhook),
+		op(KindAdvanceWebhook, "AdvanceWebhook", (*State).advanceWebhook),
+	}
+}
+
+func (webhookTables) tables() []tableDef {
+	return []tableDef{
+		stored(142, func(t *tables) *btree.Map[string, *Webhook] { return &t.webhooks }, (*State).putWebhook),
+	}
+}
+
+func (s *State) putWebhook(w *Webhook) { s.t.webhooks.Set(w.ID, w) }
+
+func checkWebhook(w *Webhook) *Error {
+	if w.URL == "" || slices.Contains(w.Actions, "") {
+		return Errorf(Invalid, "The webhook's URL and its actions must not be empty")
+	}
+	if strings.Contains(w.Name, "/") {
+		return Errorf(Invalid, "The webhook's name must not contain a slash")
+	}
+	return firstOf(
+		checkID("Webhook", w.ID),
+		checkName("The webhook's name", w.Name),
+		checkRunes("The webhook's URL", w.URL, maxWebhookURL, unicode.IsControl),
+		checkText("The webhook's secret", w.Secret),
+		checkTexts("The webhook's list of actions", w.Actions, maxWebhookActions, maxID),
+	)
+}
+
+func (s *State) createWebhook(o *CreateWebhook) ([]string, *Error) {
+	w := o.Webhook
+	if !s.t.logsEvents() {
+		return nil, Errorf(Conflict, "Webhooks cannot be used until all nodes are upgraded.")
+	}
+	if err := checkWebhook(&w); err != nil {
+		return nil, err
+	}
+	for _, taken := range []string{w.ID, w.Name} {
+		if _, ok := s.t.webhook(taken); ok {
+			return nil, Errorf(Conflict, "The webhook %s exists already.", taken)
+		}
+	}
+	if s.t.webhooks.Len() >= MaxWebhooks {
+		return nil, Errorf(Conflict, "A cluster can have at most %d webhooks.", MaxWebhooks)
+	}
+	w.Created, w.Cursor, w.LastError = s.t.meta.Time, s.t.lastEventID(), ""
+	s.putWebhook(&w)
+	return []string{w.ID}, nil
+}
+
+func (s *State) deleteWebhook(o *DeleteWebhook) ([]string, *Error) {
+	if _, ok := s.t.webhooks.Delete(o.ID); !ok {
+		return nil, missing("Webhook", clip(o.ID, maxID))
+	}
+	return []string{o.ID}, nil
+}
+
+func (s *State) advanceWebhook(o *AdvanceWebhook) ([]string, *Error) {
+	old, ok := s.t.webhooks.Get(o.ID)
+	if !ok {
+		return nil, missing("Webhook", clip(o.ID, maxID))
+	}
+	w := *old
+	w.Cursor, w.LastError = max(w.Cursor, min(o.Cursor, s.t.lastEventID())), eventText(o.Error, maxText)
+	s.putWebhook(&w)
+	return []string{w.ID}, nil
+}
+
+func (t *tables) webhook(idOrName string) (*Webhook, bool) {
+	for w := range values(&t.webhooks) {
+		if w.ID == idOrName || w.Name == idOrName {
+			return w, true
+		}
+	}
+	return nil, false
+}
+
+// Webhook finds a webhook by its ID or its name.
+func (v *View) Webhook(idOrName string) (*Webhook, bool) { return v.t.webhook(idOrName) }
+
+// Webhooks yields all webhooks in the order of their IDs.
+func (v *View) Webhooks() iter.Seq[*Webhook] { return values(&v.t.webhooks) }
