@@ -55,6 +55,10 @@ build: ## build bin/kilonova, one static binary
 	@mkdir -p bin
 	@$(BUILD) -ldflags '$(LDFLAGS)' -o bin/kilonova .
 
+.PHONY: ui
+ui: ## build the web UI from the folder web; commit the result, which "make build" embeds
+	@scripts/ui build
+
 .PHONY: deps
 deps: ## install what is missing: Debian packages, a kernel for guests, Go (root)
 	@GO='$(GO)' scripts/deps
@@ -87,6 +91,11 @@ test-operations: deps build ## run every operation on real guests, with the slow
 .PHONY: test-networks
 test-networks: deps build ## run real guests on private networks, behind routers and floating IPs (root; STORY=regex)
 	@$(LONG) -parallel 1 -p 1 ./e2e/networks ./e2e/routers -run '$(STORY)'
+
+.PHONY: test-ui
+test-ui: deps build ## open every screen of the web UI in Chromium, and a real guest's consoles (root; STORY=regex)
+	@scripts/ui install
+	@$(LONG) -parallel 1 ./e2e/ui -run '$(STORY)'
 
 .PHONY: test-storage
 test-storage: build ## install Ceph, and run real guests on shared volumes in CephFS (root)
@@ -154,10 +163,10 @@ deb: build ## build the Debian package in bin/
 	@packaging/build-deb bin/kilonova "$(DEB)" "$(VERSION)"
 
 .PHONY: lint
-lint: ## check format, vet, staticcheck, Go API compatibility and known vulnerabilities
+lint: ## check format, vet, staticcheck, the web UI, Go API compatibility and known vulnerabilities
 	@status=0; for check in lint vulncheck; do GO='$(GO)' scripts/$$check || status=1; done; exit $$status
 
 .PHONY: clean
 clean: ## remove what was built, and what a killed lab left (guest images in /var/cache/kilonova-lab, too, as root)
-	@rm -rf bin
+	@rm -rf bin web/node_modules web/.cache
 	@if [ "$$(id -u)" = 0 ]; then $(PLAIN) run -trimpath ./e2e/run --sweep && rm -rf /var/cache/kilonova-lab; fi

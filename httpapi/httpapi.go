@@ -83,7 +83,8 @@ func New(c Config) http.Handler {
 	}
 	r.Get("/livez", alive)
 	r.Head("/livez", alive)
-	r.Get("/", index(mounts))
+	mountUI(r)
+	r.Get("/", browsersToUI(index(mounts)))
 	r.NotFound(rest.NotFoundPage)
 	r.MethodNotAllowed(rest.NotFoundPage)
 	return r

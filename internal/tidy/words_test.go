@@ -193,7 +193,7 @@ func textFiles(t *testing.T, keep func(name string) bool) map[string]string {
 		}
 		base := d.Name()
 		hidden := strings.HasPrefix(base, ".") && name != "." && name != ".ci"
-		if d.IsDir() && (hidden || base == "testdata" || base == "bin" || base == "dist") {
+		if d.IsDir() && (hidden || base == "testdata" || base == "bin" || base == "dist" || base == "node_modules") {
 			return filepath.SkipDir
 		}
 		if !d.Type().IsRegular() || !keep(name) {

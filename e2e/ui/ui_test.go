@@ -1,0 +1,57 @@
+package ui
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+const (
+	testsDir   = "../../web/tests"
+	firstSteps = "start.test.js"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// runScript runs a file of web/tests with Node.js. env has further variables, as "K=V".
+func runScript(t *testing.T, name string, env ...string) {
+	t.Helper()
+	testenv.NeedPrograms(t, "node", "chromium", "setpriv")
+	if _, err := os.Stat(filepath.Join(testsDir, "../node_modules/playwright-core")); err != nil {
+		testenv.Missing(t, "the web UI's packages are not installed: run scripts/ui install")
+	}
+	cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", filepath.Join(testsDir, name))
+	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "KILONOVA_LOOPBACK="+testenv.Loopback(t).Prefix(),
+		"TMPDIR="+t.TempDir())
+	cmd.Env = append(cmd.Env, env...)
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+}
+
+// A new administrator logs in to an empty cluster, and follows the guide to a running server.
+func TestFirstSteps(t *testing.T) {
+	testenv.Slow(t)
+	runScript(t, firstSteps)
+}
+
+// Administrators, members and readers use every screen, while nodes are killed.
+func TestScreens(t *testing.T) {
+	testenv.Slow(t)
+	files, _ := filepath.Glob(filepath.Join(testsDir, "*.test.js"))
+	if len(files) < 2 {
+		t.Fatalf("found only %q in %s", files, testsDir)
+	}
+	for _, file := range files {
+		if name := filepath.Base(file); name != firstSteps {
+			t.Run(strings.TrimSuffix(name, ".test.js"), func(t *testing.T) { runScript(t, name) })
+		}
+	}
+}
