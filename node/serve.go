@@ -26,6 +26,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/volume"
 	"github.com/kilonova/kilonova/node/internal/guestio"
+	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/placement"
 )
@@ -39,6 +40,7 @@ type servers struct {
 	failed   chan error // holds one
 	guests   *guestio.Service
 	consoles *consoleproxy.Proxy
+	usage    *usage.Recorder
 	wg       sync.WaitGroup
 	after    background
 }
@@ -75,6 +77,9 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg := n.clusterConfig(tokens)
 	rescue := newRecovery(n)
 	clusterCfg.Recoverer = rescue
+	s.usage = n.newUsageRecorder()
+	s.after.begin(s.usage.Run)
+	clusterCfg.Usage = usage.NewReader(s.usage, n.members)
 	public := httpapi.NewServer(n.apiHandler(tokens, clusterCfg, s), n.apiTLS(), n.cfg.Log)
 	listener := httpapi.LimitListener(httpapi.ShareListener(api, httpapi.APIShare), httpapi.MaxConnections)
 	s.start(public, func() error {
@@ -87,7 +92,7 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Survivor: rescue, Log: n.cfg.Log,
+		Survivor: rescue, Usage: s.usage, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

@@ -20,6 +20,9 @@
 //	POST   /cluster/v1/keys/{keys}/rotate         gossip or authority: {"keep": "24h", "force": false}
 //	GET    /cluster/v1/instances/{id}/placement   how the node was chosen
 //	GET    /cluster/v1/instances/{id}/replica     the state of the replica
+//	GET    /cluster/v1/instances/{id}/usage       usage history, also for the instance's project
+//	GET    /cluster/v1/nodes/{node}/usage         usage history: ?range=hour, day or week
+//	GET    /cluster/v1/usage                      the latest sample of each node
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a
 // socket that only root can open, so that `kilonova node ...` works on every node without a

@@ -24,6 +24,7 @@ type Config struct {
 	Minter   Minter
 	Placer   Placer
 	Keysmith KeyGenerator
+	Usage    UsageReader
 
 	Recoverer Recoverer
 }
@@ -136,7 +137,8 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	r.NotFound(notFound)
 	r.MethodNotAllowed(notFound)
 	r.Route("/v1", func(r chi.Router) {
-		// Routes that are added above the next line need only authentication. Their handlers call scope.
+		// These routes need only authentication. Their handlers call scope.
+		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))
@@ -148,6 +150,8 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
 		r.Delete("/nodes/{node}", handle(s.removeNode))
 		r.Get("/nodes/{node}/removal", handle(s.removal))
+		r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
+		r.Get("/usage", handle(s.clusterUsage))
 		r.Get("/settings", handle(s.showSettings))
 		r.Put("/settings", handle(s.changeSettings))
 		r.Get("/cpu-models", handle(s.cpuModels))

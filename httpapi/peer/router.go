@@ -36,6 +36,7 @@ func Router(s Services) http.Handler {
 	h.recoveryRoutes(r)
 	h.moveRoutes(r)
 	h.replicaRoutes(r)
+	h.usageRoutes(r)
 	return r
 }
 

@@ -23,6 +23,7 @@ type Services struct {
 	Landings  MigrationReceiver
 	Replicas  Replicas
 	Survivor  Survivor
+	Usage     UsageStore
 	Log       *slog.Logger
 }
 

@@ -73,6 +73,7 @@ var decoders = map[string]string{
 	"httpapi/volume.call.decodeQos":                    "FuzzTypes",
 	"node/failpoint.parse":                             "FuzzParse",
 	"node/failpoint.parseAction":                       "FuzzParse",
+	"node/internal/usage.decodeHistories":              "FuzzDecodeHistories",
 	"node/pki.ParseAuthority":                          "FuzzParseAuthority",
 	"node/pki.ParseCA":                                 "FuzzParseAuthority",
 	"node/pki.ParseJoinToken":                          "FuzzParseJoinToken",

@@ -84,6 +84,8 @@ type Driver struct {
 	down    bool
 	closed  bool
 
+	counters hostCounters
+
 	consoles map[net.Conn]cluster.InstanceID                // the guests' ends of the connections
 	jobs     map[cluster.InstanceID]*job                    // migrations from here
 	mirrors  map[cluster.InstanceID]map[virt.DiskID]*mirror // of disks of guests here

@@ -1,0 +1,88 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Usage is what an instance or a node used, in steps of equal length.
+type Usage struct {
+	Step   int64                 `json:"step"`   // seconds
+	Times  []int64               `json:"times"`  // when each step began, in Unix seconds
+	Series map[string][]*float64 `json:"series"` // a value for each time; nil: unknown
+}
+
+// NodeUsage is the latest sample of a node. Sizes are in bytes.
+type NodeUsage struct {
+	ID          cluster.NodeID `json:"id"`
+	Name        string         `json:"name"`
+	CPU         float64        `json:"cpu"` // 0 to 1
+	Memory      int64          `json:"memory"`
+	MemoryTotal int64          `json:"memory_total"`
+	DiskUsed    int64          `json:"disk_used"`
+	DiskTotal   int64          `json:"disk_total"`
+}
+
+// UsageReader reads the usage that any node has recorded.
+type UsageReader interface {
+	// History returns the history of an instance on a node, or of the node itself if id is empty.
+	// The code is Unavailable if the node does not respond, and Conflict if it is too old.
+	History(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (Usage, error)
+
+	// Latest returns the latest sample of each node that responds. The caller does not change it.
+	Latest(ctx context.Context) []NodeUsage
+}
+
+func (s *server) instanceUsage(r *http.Request) (any, error) {
+	all, project, err := s.scope(r)
+	if err != nil {
+		return nil, err
+	}
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	id := cluster.InstanceID(chi.URLParam(r, "instance"))
+	in, ok := view.Instance(id)
+	if !ok || !all && in.Project != project {
+		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
+	}
+	if in.Node == "" {
+		return nil, cluster.Errorf(cluster.Conflict, "Instance %s is not on a host, so its usage is not available.", id)
+	}
+	return s.history(r, in.Node, id)
+}
+
+func (s *server) nodeUsage(r *http.Request) (any, error) {
+	_, n, err := s.find(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.history(r, n.ID, "")
+}
+
+func (s *server) history(r *http.Request, node cluster.NodeID, id cluster.InstanceID) (any, error) {
+	span := cmp.Or(r.URL.Query().Get("range"), "hour")
+	if !slices.Contains([]string{"hour", "day", "week"}, span) {
+		return nil, cluster.Errorf(cluster.Invalid, "The range must be hour, day or week.")
+	}
+	usage, err := s.Usage.History(r.Context(), node, id, span)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"usage": usage}, nil
+}
+
+func (s *server) clusterUsage(r *http.Request) (any, error) {
+	nodes := append([]NodeUsage{}, s.Usage.Latest(r.Context())...)
+	slices.SortFunc(nodes, func(a, b NodeUsage) int { return strings.Compare(a.Name, b.Name) })
+	return map[string]any{"nodes": nodes}, nil
+}

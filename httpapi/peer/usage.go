@@ -1,0 +1,117 @@
+package peer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// ErrNoUsage says that a node runs a version that does not record usage.
+var ErrNoUsage = errors.New("the node does not record usage")
+
+// UsageHistory is what an instance or a node used, in steps of equal length.
+type UsageHistory struct {
+	Step   int64                 `json:"step"`   // seconds
+	Times  []int64               `json:"times"`  // when each step began, in Unix seconds
+	Series map[string][]*float64 `json:"series"` // a value for each time; nil: unknown
+}
+
+// HostUsage is the latest sample of a node.
+type HostUsage struct {
+	CPU         float64 `json:"cpu"` // 0 to 1
+	Memory      int64   `json:"memory"`
+	MemoryTotal int64   `json:"memory_total"`
+	DiskUsed    int64   `json:"disk_used"`
+	DiskTotal   int64   `json:"disk_total"`
+}
+
+// UsageStore holds what this node has recorded of its host and its guests.
+type UsageStore interface {
+	// History returns the history of an instance on this node, or of the host if id is empty. The
+	// span is "hour", "day" or "week".
+	History(id cluster.InstanceID, span string) (UsageHistory, error)
+
+	// Latest returns the host's latest sample. The code is Unavailable if there is no recent one.
+	Latest() (HostUsage, error)
+
+	// Adopt merges encoded histories of instances that have moved to this node into its own. The
+	// code is Stale if one of them is not on this node.
+	Adopt(histories []byte) error
+}
+
+func (s *server) usageRoutes(r chi.Router) {
+	if s.Usage == nil {
+		return
+	}
+	r.Get("/v1/usage/history", func(w http.ResponseWriter, r *http.Request) {
+		q := r.URL.Query()
+		history, err := s.Usage.History(cluster.InstanceID(q.Get("instance")), q.Get("range"))
+		s.answer(w, history, err)
+	})
+	r.Get("/v1/usage/latest", func(w http.ResponseWriter, _ *http.Request) {
+		latest, err := s.Usage.Latest()
+		s.answer(w, latest, err)
+	})
+	r.Post("/v1/usage/history", func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequestBytes))
+		if err != nil {
+			fail(w, s.Log, cluster.Errorf(cluster.Invalid, "read usage histories: %v", err))
+			return
+		}
+		s.answer(w, struct{}{}, s.Usage.Adopt(body))
+	})
+}
+
+func (s *server) answer(w http.ResponseWriter, body any, err error) {
+	if err != nil {
+		fail(w, s.Log, err)
+		return
+	}
+	reply(w, body)
+}
+
+// UsageHistory calls UsageStore.History on a node. An older node gives ErrNoUsage.
+func (c *Client) UsageHistory(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (UsageHistory, error) {
+	var out UsageHistory
+	query := url.Values{"instance": {string(id)}, "range": {span}}
+	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/history?"+query.Encode(), nil, &out)
+	return out, err
+}
+
+// LatestUsage calls UsageStore.Latest on a node. An older node gives ErrNoUsage.
+func (c *Client) LatestUsage(ctx context.Context, node cluster.NodeID) (HostUsage, error) {
+	var out HostUsage
+	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/latest", nil, &out)
+	return out, err
+}
+
+// HandOverUsage calls UsageStore.Adopt on a node, with at most 1 MiB. An older node gives ErrNoUsage.
+func (c *Client) HandOverUsage(ctx context.Context, node cluster.NodeID, histories []byte) error {
+	return c.callUsage(ctx, http.MethodPost, node, "/v1/usage/history", histories, &struct{}{})
+}
+
+func (c *Client) callUsage(ctx context.Context, method string, node cluster.NodeID, path string, body []byte, into any) error {
+	res, err := c.send(ctx, method, node, path, body)
+	if err != nil {
+		return err
+	}
+	defer drain(res.Body)
+	if res.StatusCode == http.StatusNotFound { // refusals have another status, so the route is missing
+		return ErrNoUsage
+	}
+	if res.StatusCode != http.StatusOK {
+		return refusalOf(res, node)
+	}
+	if err := json.NewDecoder(io.LimitReader(res.Body, maxRequestBytes)).Decode(into); err != nil {
+		return fmt.Errorf("read usage from node %s: %w", node, err)
+	}
+	return nil
+}

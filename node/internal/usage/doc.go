@@ -1,0 +1,18 @@
+// Package usage samples what a node's host and guests use, and keeps a week of history.
+//
+// A Recorder reads the counters of all guests with one call to the hypervisor, turns them into
+// rates, and averages those over the steps of three ranges: an hour, a day and a week. A Reader
+// answers for any node, by asking that node's Recorder.
+//
+// # Guarantees
+//
+// A counter that starts again from zero, or a device that is added or removed, never shows as a
+// spike. A history grows as it fills, to about 6 kB. It is not replicated: it is saved in one file
+// of the data directory, and a damaged file is discarded. When an instance is on another node, the
+// Recorder sends the history there and retries until that node has it. It drops the history of a
+// deleted instance once a quorum confirms the deletion.
+//
+// # Concurrency
+//
+// Recorder and Reader are safe for concurrent use. Run may be called once.
+package usage

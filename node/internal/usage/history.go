@@ -1,0 +1,159 @@
+package usage
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/httpapi/peer"
+)
+
+// A span is a range of time that clients can ask for.
+type span struct {
+	name  string
+	step  int64 // seconds
+	steps int64
+}
+
+var spans = [...]span{{"hour", 30, 120}, {"day", 15 * 60, 96}, {"week", 60 * 60, 168}}
+
+// slot numbers the steps since the Unix epoch.
+func (s span) slot(t time.Time) int64 { return t.Unix() / s.step }
+
+// A point holds the averages of one step.
+type point [seriesCount]value
+
+// A timeline holds the consecutive points of one span.
+type timeline struct {
+	first  int64 // the slot of points[0]
+	points []point
+
+	// The samples of the last point: their values times their weights, and the weights.
+	sums, weights [seriesCount]float32
+}
+
+// A history is what one instance or host used.
+type history [len(spans)]timeline
+
+// add records a sample that covers the given time up to end, in the step that holds its middle.
+func (h *history) add(s sample, end time.Time, covers time.Duration) {
+	for i, sp := range spans {
+		t := &h[i]
+		t.endAt(sp.slot(end.Add(-covers/2)), sp)
+		for series, v := range s {
+			if !math.IsNaN(v) {
+				t.accumulate(series, float32(v*covers.Seconds()), float32(covers.Seconds()))
+			}
+		}
+	}
+}
+
+func (t *timeline) accumulate(series int, sum, weight float32) {
+	t.sums[series] += sum
+	t.weights[series] += weight
+	if t.weights[series] > 0 {
+		t.points[len(t.points)-1][series] = pack(float64(t.sums[series] / t.weights[series]))
+	}
+}
+
+func (t *timeline) last() int64 { return t.first + int64(len(t.points)) - 1 }
+
+func (t *timeline) at(slot int64) point {
+	if slot < t.first || slot > t.last() {
+		return point{}
+	}
+	return t.points[slot-t.first]
+}
+
+// endAt makes slot the last one. It drops the points that are then too old and, if the clock was
+// set back, those that are in the future.
+func (t *timeline) endAt(slot int64, sp span) {
+	if len(t.points) > 0 && slot == t.last() {
+		return
+	}
+	t.sums, t.weights = [seriesCount]float32{}, [seriesCount]float32{}
+	oldest := slot - sp.steps + 1
+	switch {
+	case len(t.points) == 0 || slot < t.first || oldest > t.last():
+		t.first, t.points = slot, nil
+	case oldest > t.first:
+		t.first, t.points = oldest, slices.Delete(t.points, 0, int(oldest-t.first))
+	}
+	n := slot - t.first + 1
+	if n > int64(cap(t.points)) { // append would allocate more than the span can hold
+		t.points = append(make([]point, 0, min(n+n/4, sp.steps)), t.points...)
+	}
+	kept := min(int64(len(t.points)), n)
+	t.points = t.points[:n]
+	clear(t.points[kept:])
+}
+
+// merge fills the gaps of h from what another node recorded. A step that is still being filled
+// becomes the average of the samples of both.
+func (h *history) merge(other *history) {
+	for i, sp := range spans {
+		mine, theirs := &h[i], &other[i]
+		if len(theirs.points) == 0 {
+			continue
+		}
+		first, last := theirs.first, theirs.last()
+		if len(mine.points) > 0 {
+			first, last = min(first, mine.first), max(last, mine.last())
+		}
+		merged := timeline{first: max(first, last-sp.steps+1)}
+		merged.points = make([]point, last-merged.first+1)
+		for _, from := range []*timeline{theirs, mine} {
+			for j := range merged.points {
+				for series, v := range from.at(merged.first + int64(j)) {
+					if v != unknown {
+						merged.points[j][series] = v
+					}
+				}
+			}
+			if len(from.points) > 0 && from.last() == last {
+				for series := range seriesCount {
+					merged.accumulate(series, from.sums[series], from.weights[series])
+				}
+			}
+		}
+		*mine = merged
+	}
+}
+
+// expired reports whether no range shows any of the history.
+func (h *history) expired(now time.Time) bool {
+	week := len(spans) - 1
+	return h[week].last() <= spans[week].slot(now)-spans[week].steps
+}
+
+// render returns the first count series of a span. It ends with the step that holds sampled, or
+// with the next one if that has a sample already.
+func (t *timeline) render(sp span, count int, sampled time.Time) peer.UsageHistory {
+	end := sp.slot(sampled)
+	if t.last() == end+1 {
+		end++
+	}
+	first := end - sp.steps + 1
+	out := peer.UsageHistory{Step: sp.step, Times: make([]int64, sp.steps), Series: map[string][]*float64{}}
+	for i := range sp.steps {
+		out.Times[i] = (first + i) * sp.step
+	}
+	for series, name := range seriesNames[:count] {
+		values := make([]*float64, sp.steps)
+		for i := range sp.steps {
+			if v := t.at(first + i)[series]; v != unknown {
+				values[i] = new(rounded(series, v.float()))
+			}
+		}
+		out.Series[name] = values
+	}
+	return out
+}
+
+// rounded drops the digits that have no meaning.
+func rounded(series int, f float64) float64 {
+	if series == cpu {
+		return math.Round(f*1e4) / 1e4
+	}
+	return math.Round(f)
+}

@@ -1,0 +1,108 @@
+package usage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/prometheus/procfs/blockdevice"
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+// sectorBytes is the unit of /proc/diskstats, whatever the sector size of the disk.
+const sectorBytes = 512
+
+// A Machine reads the usage of the host that this process runs on.
+type Machine struct {
+	Proc, Sys string // where procfs and sysfs are mounted
+	DataDir   string
+}
+
+// HostUsage implements virt.HostUsageReporter.
+func (m Machine) HostUsage(context.Context) (virt.HostUsage, error) {
+	proc, err := procfs.NewFS(m.Proc)
+	if err != nil {
+		return virt.HostUsage{}, err
+	}
+	stat, err := proc.Stat()
+	if err != nil {
+		return virt.HostUsage{}, fmt.Errorf("read CPU times: %w", err)
+	}
+	mem, err := proc.Meminfo()
+	if err != nil {
+		return virt.HostUsage{}, fmt.Errorf("read memory usage: %w", err)
+	}
+	if mem.MemTotalBytes == nil || mem.MemAvailableBytes == nil {
+		return virt.HostUsage{}, errors.New("read memory usage: MemTotal or MemAvailable is missing")
+	}
+	var fs unix.Statfs_t
+	if err := unix.Statfs(m.DataDir, &fs); err != nil {
+		return virt.HostUsage{}, fmt.Errorf("read free space of %s: %w", m.DataDir, err)
+	}
+	// As in df, the blocks that are reserved for root are neither used nor available.
+	used := int64(fs.Blocks-fs.Bfree) * int64(fs.Bsize)
+	u := virt.HostUsage{
+		MemoryTotalBytes: int64(*mem.MemTotalBytes), DiskUsedBytes: used, DiskTotalBytes: used + int64(fs.Bavail)*int64(fs.Bsize),
+	}
+	t := stat.CPUTotal // User and Nice include the time in guests
+	// Milliseconds are exact for the kernel's ticks. The sum may wrap around, which differences survive.
+	u.CPUs, u.CPUTime = len(stat.CPU), time.Duration((t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ)*1e3+0.5)*time.Millisecond
+	u.MemoryBytes = u.MemoryTotalBytes - int64(*mem.MemAvailableBytes)
+	u.Disks, u.NICs = m.disks(), m.nics(proc)
+	u.DisksUnknown, u.NICsUnknown = len(u.Disks) == 0, len(u.NICs) == 0
+	return u, nil
+}
+
+// hardware reports whether sysfs links a block device or a network interface to hardware.
+// Partitions, RAID, LVM, bridges, bonds, VLANs and taps have no link, and would count bytes twice.
+func (m Machine) hardware(class, name string) bool {
+	_, err := os.Lstat(filepath.Join(m.Sys, class, name, "device"))
+	return err == nil
+}
+
+func (m Machine) disks() []virt.DeviceUsage {
+	fs, err := blockdevice.NewFS(m.Proc, m.Sys)
+	if err != nil {
+		return nil
+	}
+	stats, _ := fs.ProcDiskstats() // without them, the figures are unknown
+	var out []virt.DeviceUsage
+	for _, d := range stats {
+		if m.hardware("block", d.DeviceName) && !nvmePath.MatchString(d.DeviceName) {
+			out = append(out, virt.DeviceUsage{Name: d.DeviceName, In: d.ReadSectors * sectorBytes, Out: d.WriteSectors * sectorBytes})
+		}
+	}
+	return out
+}
+
+// nvmePath matches the paths of a multipath NVMe disk, whose bytes the disk itself counts too.
+var nvmePath = regexp.MustCompile(`^nvme\d+c\d+n\d+$`)
+
+// nics returns the hardware NICs. A container has none, so there it returns the interface of the
+// default route.
+func (m Machine) nics(proc procfs.FS) []virt.DeviceUsage {
+	stats, _ := proc.NetDev() // without them, the figures are unknown
+	var out []virt.DeviceUsage
+	for name, n := range stats {
+		if m.hardware("class/net", name) {
+			out = append(out, virt.DeviceUsage{Name: name, In: n.RxBytes, Out: n.TxBytes})
+		}
+	}
+	if len(out) > 0 {
+		return out
+	}
+	routes, _ := proc.NetRoute()
+	if i := slices.IndexFunc(routes, func(r procfs.NetRouteLine) bool { return r.Mask == 0 }); i >= 0 {
+		n := stats[routes[i].Iface]
+		out = append(out, virt.DeviceUsage{Name: n.Name, In: n.RxBytes, Out: n.TxBytes})
+	}
+	return out
+}

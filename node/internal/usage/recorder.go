@@ -1,0 +1,240 @@
+package usage
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"math"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// Interval is the usual time between samples, and the longest: one step of the hour.
+const Interval = 30 * time.Second
+
+const (
+	// saveEvery limits how much history a crash loses.
+	saveEvery = 10 * time.Minute
+
+	// firstInterval is the time between the first two samples, which give the first rates.
+	firstInterval = 2 * time.Second
+
+	// maxAge is how long the latest sample counts as current.
+	maxAge = 3 * Interval
+)
+
+// Cluster is the replicated state.
+type Cluster interface {
+	// Local returns this node's view, which may be behind.
+	Local() *cluster.View
+
+	// Read returns a view that a quorum has confirmed.
+	Read(ctx context.Context) (*cluster.View, error)
+}
+
+// Peers calls the Recorders of other nodes.
+type Peers interface {
+	UsageHistory(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (peer.UsageHistory, error)
+	LatestUsage(ctx context.Context, node cluster.NodeID) (peer.HostUsage, error)
+	HandOverUsage(ctx context.Context, node cluster.NodeID, histories []byte) error
+}
+
+// Config holds the dependencies of a Recorder.
+type Config struct {
+	Node     cluster.NodeID
+	Cluster  Cluster
+	Peers    Peers
+	Guests   virt.UsageReporter
+	Host     virt.HostUsageReporter
+	File     string
+	Interval time.Duration // between samples; it divides Interval
+	Log      *slog.Logger
+}
+
+// A Recorder samples this node's host and guests, and holds their histories. It implements
+// peer.UsageStore.
+type Recorder struct {
+	cfg Config
+	now func() time.Time
+
+	mu        sync.Mutex
+	histories histories
+	host      hostState
+	guests    map[cluster.InstanceID]*meter
+	guestsAt  time.Time // when guests were last read
+}
+
+// hostState is the latest sample of the host.
+type hostState struct {
+	meter
+	reading virt.HostUsage
+	cpu     float64 // NaN: unknown
+	at      time.Time
+}
+
+// NewRecorder returns a Recorder with the histories of Config.File, if that is readable.
+func NewRecorder(c Config) *Recorder {
+	r := &Recorder{cfg: c, now: time.Now}
+	b, err := os.ReadFile(c.File)
+	if err == nil {
+		r.histories, err = decodeHistories(b)
+	}
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			c.Log.Warn("failed to read the usage history, starting with an empty one", "file", c.File, "err", err)
+		}
+		r.histories = histories{}
+	}
+	return r
+}
+
+// Run samples until ctx ends, and then saves the histories.
+func (r *Recorder) Run(ctx context.Context) {
+	defer r.save()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.followInstances(ctx) })
+	wg.Go(func() { r.every(ctx, "host", r.sampleHost) }) // a hung hypervisor must not delay this
+	wg.Go(func() { r.every(ctx, "guests", r.sampleGuests) })
+	for sleep(ctx, saveEvery) {
+		r.save()
+	}
+}
+
+// every calls sample at each multiple of the interval on the wall clock, so that no step is
+// without a sample. It logs the first of consecutive failures.
+func (r *Recorder) every(ctx context.Context, what string, sample func(context.Context) error) {
+	failing := false
+	for first := true; ; first = false {
+		limited, cancel := context.WithTimeout(ctx, Interval)
+		err := sample(limited)
+		cancel()
+		if err != nil && !failing && ctx.Err() == nil {
+			r.cfg.Log.Warn("failed to sample usage, will retry", "of", what, "err", err)
+		}
+		failing = err != nil
+		wait := r.cfg.Interval - time.Duration(r.now().UnixNano())%r.cfg.Interval
+		if first {
+			wait = min(firstInterval, r.cfg.Interval)
+		}
+		if !sleep(ctx, wait) {
+			return
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// covered returns the time that a sample stands for, given when the previous one was taken.
+func (r *Recorder) covered(previous, now time.Time) time.Duration {
+	if previous.IsZero() {
+		return time.Millisecond
+	}
+	return min(max(now.Sub(previous), time.Millisecond), r.cfg.Interval*3/2)
+}
+
+func (r *Recorder) sampleHost(ctx context.Context) error {
+	u, err := r.cfg.Host.HostUsage(ctx)
+	if err != nil {
+		return err
+	}
+	now := r.now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.host.read(u.Usage, now)
+	s[diskUsed] = float64(u.DiskUsedBytes)
+	r.historyOf("").add(s, now, r.covered(r.host.at, now))
+	r.host.reading, r.host.cpu, r.host.at = u, s[cpu], now
+	return nil
+}
+
+// sampleGuests records the guests that the state places on this node. The destination of a live
+// migration and foreign domains are not among them.
+func (r *Recorder) sampleGuests(ctx context.Context) error {
+	all, err := r.cfg.Guests.GuestUsage(ctx)
+	if err != nil {
+		return err
+	}
+	now, view := r.now(), r.cfg.Cluster.Local()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	meters, covers := make(map[cluster.InstanceID]*meter, len(all)), r.covered(r.guestsAt, now)
+	for id, u := range all {
+		if in, ok := view.Instance(id); !ok || in.Node != r.cfg.Node {
+			continue
+		}
+		m := r.guests[id]
+		if m == nil {
+			m = &meter{}
+		}
+		meters[id] = m
+		r.historyOf(id).add(m.read(u, now), now, covers)
+	}
+	r.guests, r.guestsAt = meters, now
+	return nil
+}
+
+// historyOf returns a history, which it creates if needed. The caller holds r.mu.
+func (r *Recorder) historyOf(id cluster.InstanceID) *history {
+	if r.histories[id] == nil {
+		r.histories[id] = &history{}
+	}
+	return r.histories[id]
+}
+
+func (r *Recorder) save() {
+	r.mu.Lock()
+	b := encodeHistories(r.histories)
+	r.mu.Unlock()
+	if err := durable.Replace(r.cfg.File, b); err != nil {
+		r.cfg.Log.Warn("failed to save the usage history, a restart will lose its latest part", "err", err)
+	}
+}
+
+// History implements peer.UsageStore. An instance that has not run has only gaps.
+func (r *Recorder) History(id cluster.InstanceID, name string) (peer.UsageHistory, error) {
+	i := slices.IndexFunc(spans[:], func(s span) bool { return s.name == name })
+	if i < 0 {
+		return peer.UsageHistory{}, cluster.Errorf(cluster.Invalid, "The range must be hour, day or week.")
+	}
+	count := diskUsed
+	if id == "" {
+		count = seriesCount
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := r.histories[id]
+	if h == nil {
+		h = &history{}
+	}
+	return h[i].render(spans[i], count, r.now().Add(-r.cfg.Interval)), nil
+}
+
+// Latest implements peer.UsageStore.
+func (r *Recorder) Latest() (peer.HostUsage, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.now().Sub(r.host.at) > maxAge || math.IsNaN(r.host.cpu) {
+		return peer.HostUsage{}, cluster.Errorf(cluster.Unavailable, "The node has no recent sample of its usage.")
+	}
+	u := &r.host.reading
+	return peer.HostUsage{
+		CPU: rounded(cpu, r.host.cpu), Memory: u.MemoryBytes, MemoryTotal: u.MemoryTotalBytes,
+		DiskUsed: u.DiskUsedBytes, DiskTotal: u.DiskTotalBytes,
+	}, nil
+}

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/usage"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// usageFile holds the usage history, in the data directory.
+const usageFile = "usage.bin"
+
+// simUsageInterval is the time between samples of simulated guests, which cost almost nothing.
+const simUsageInterval = 5 * time.Second
+
+// newUsageRecorder returns the sampler of this node's host and guests.
+func (n *node) newUsageRecorder() *usage.Recorder {
+	cfg := usage.Config{
+		Node: n.id.Node, Cluster: n.state, Peers: n.transport.client, Log: n.cfg.Log,
+		Guests: noGuests{}, Host: usage.Machine{Proc: procDir, Sys: "/sys", DataDir: n.dir.path},
+		File: n.dir.file(usageFile), Interval: usage.Interval,
+	}
+	if n.cfg.Witness { // its driver is a placeholder, and its host is real
+		return usage.NewRecorder(cfg)
+	}
+	if guests, ok := n.host.driver.(virt.UsageReporter); ok {
+		cfg.Guests = guests
+	}
+	if host, ok := n.host.driver.(virt.HostUsageReporter); ok {
+		cfg.Host, cfg.Interval = host, simUsageInterval
+	}
+	return usage.NewRecorder(cfg)
+}
+
+// noGuests is the virt.UsageReporter of a node without a hypervisor.
+type noGuests struct{}
+
+func (noGuests) GuestUsage(context.Context) (map[cluster.InstanceID]virt.Usage, error) {
+	return nil, nil
+}
