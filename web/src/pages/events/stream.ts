@@ -3,7 +3,7 @@
 // The lists read their own page again when an event arrives, so the API alone applies the filters.
 
 import { useEffect } from "react";
-import { cluster, request, withQuery } from "../../api/client";
+import { ApiError, cluster, request, withQuery } from "../../api/client";
 import { queryClient } from "../../api/query";
 import { createStore } from "../../components/store";
 
@@ -60,7 +60,10 @@ async function read(signal: AbortSignal) {
 async function follow(signal: AbortSignal) {
   while (!signal.aborted) {
     // The lists report a failure, because they poll while the stream is closed.
-    await read(signal).catch(() => undefined);
+    await read(signal).catch((error: unknown) => {
+      // The node does not know the position, for example because the cluster was created again.
+      if (error instanceof ApiError && error.status === 409) lastId = undefined;
+    });
     if (signal.aborted) return;
     connected.set(false);
     await sleep(retryMs);

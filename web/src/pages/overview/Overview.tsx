@@ -1,5 +1,19 @@
-import { Page } from "../../components";
+import { Link } from "react-router";
+import { useSession } from "../../auth/session";
+import { Page, Section } from "../../components";
+import { EventList } from "../events/EventList";
+import { ClusterOverview } from "./ClusterOverview";
+import { ProjectOverview } from "./ProjectOverview";
+import "./overview.css";
 
 export default function Overview() {
-  return <Page title="Overview">This page is not built yet.</Page>;
+  const { isAdmin } = useSession();
+  return (
+    <Page title="Overview">
+      {isAdmin ? <ClusterOverview /> : <ProjectOverview />}
+      <Section title="Recent events" actions={<Link to="/events">All events</Link>}>
+        <EventList limit={6} compact />
+      </Section>
+    </Page>
+  );
 }

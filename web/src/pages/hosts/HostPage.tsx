@@ -1,0 +1,257 @@
+import { Link, Route, Routes, useParams } from "react-router";
+import { compute, identity, withQuery } from "../../api/client";
+import { poll, useGet, useList } from "../../api/query";
+import type { Named } from "../../auth/session";
+import {
+  Button,
+  Loaded,
+  Menu,
+  Meter,
+  Notice,
+  openDialog,
+  Page,
+  Properties,
+  Section,
+  Status,
+  Table,
+  Tabs,
+  Time,
+} from "../../components";
+import { bytes, count, GiB, MiB, nameOf, printable } from "../../format";
+import { EventList } from "../events/EventList";
+import { UsageGraphs } from "../usage/UsageGraphs";
+import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
+import { DrainProgress } from "./DrainProgress";
+import { describeLoss, LossBadge } from "./loss";
+import { hostPath, nodeRoute, useCheck, useHosts, warningsOf, type Host } from "./nodes";
+import { HostBadge, Reasons } from "./parts";
+
+const raftRoles: Record<Host["raft"], string> = {
+  leader: "Leader and voter",
+  voter: "Voter",
+  spare: "Spare: it can replace a voter",
+  stream: "Follows the log without a vote",
+  none: "None",
+};
+
+export function HostPage() {
+  const { name = "" } = useParams();
+  const query = useGet<{ node: Host }>(nodeRoute(name), { every: poll.fast });
+  const host = query.data?.node;
+  const path = hostPath(name);
+  return (
+    <Page
+      title={printable(host?.name ?? name)}
+      parent={{ label: "Hosts", to: "/hosts" }}
+      status={host && <HostBadge host={host} />}
+      actions={
+        host && (
+          <>
+            <Menu label="Actions" actions={hostActions(host)}>
+              Actions
+            </Menu>
+            {host.state === "up" && !host.drain && host.role !== "witness" && (
+              <Button variant="primary" onClick={() => openDialog(<DrainDialog host={host} />)}>
+                Drain
+              </Button>
+            )}
+          </>
+        )
+      }
+    >
+      <Loaded query={query}>
+        {({ node }) => (
+          <>
+            <Trouble host={node} />
+            {node.drain && <DrainProgress host={node} drain={node.drain} />}
+            <Tabs
+              label="Host"
+              tabs={[
+                { label: "Summary", to: path },
+                { label: `Servers (${node.instances})`, to: `${path}/servers` },
+                { label: "Events", to: `${path}/events` },
+              ]}
+            />
+            <Routes>
+              <Route index element={<Summary host={node} />} />
+              <Route path="servers" element={<HostServers host={node} />} />
+              <Route path="events" element={<EventList filter={{ object: node.id }} />} />
+            </Routes>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function Trouble({ host }: { host: Host }) {
+  const warnings = warningsOf(host);
+  return (
+    <>
+      {host.state === "down" && (
+        <Notice
+          tone="warn"
+          action={
+            !host.lost?.confirmed && (
+              <Button small onClick={() => openDialog(<ConfirmDeadDialog host={host} />)}>
+                Confirm dead
+              </Button>
+            )
+          }
+        >
+          <strong>The host does not answer.</strong>{" "}
+          {host.lost ? (
+            <>
+              It was {host.lost.confirmed ? "confirmed" : "declared"} dead <Time value={host.lost.at} />.
+            </>
+          ) : (
+            `Its HA servers fail over after ${host.lease.dead} of silence.`
+          )}{" "}
+          {host.instances > 0 && `It still has ${count(host.instances, "server")}.`}
+          {host.awaiting_fencing && (
+            <>
+              <p>These servers cannot start elsewhere until it returns or is confirmed dead:</p>
+              <Reasons lines={host.awaiting_fencing} />
+            </>
+          )}
+        </Notice>
+      )}
+      {host.why && host.status !== "enabled" && !host.lost && (
+        <Notice tone="warn">{printable(host.why)}</Notice>
+      )}
+      {warnings.length > 0 && (
+        <Notice tone="warn">
+          <strong>Warnings</strong>
+          <ul className="plain-list">
+            {warnings.map((warning) => (
+              <li key={warning}>{printable(warning)}</li>
+            ))}
+          </ul>
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Summary({ host }: { host: Host }) {
+  const { platform, lease, used, limit } = host;
+  const hypervisor = host.role === "hypervisor";
+  const words = (...parts: (string | undefined)[]) => printable(parts.filter(Boolean).join(", "));
+  return (
+    <>
+      <div className="columns">
+        <Section boxed title="Details">
+          <Properties
+            items={[
+              ["Address", <code>{host.address}</code>],
+              ["Role", hypervisor ? "Hypervisor" : "Witness"],
+              ["Raft role", raftRoles[host.raft]],
+              ["Zone", printable(host.zone)],
+              [
+                "Lease",
+                `Stops HA servers after ${lease.stop} without renewal; declared dead after ${lease.dead}`,
+              ],
+              hypervisor && [
+                "Platform",
+                words(platform?.accelerator ?? (host.kvm ? "kvm" : "no KVM"), platform?.machine_type),
+              ],
+              !!platform?.cpu_mode && ["Guest CPU", words(platform.cpu_mode, platform.cpu_model)],
+              !!platform?.host_cpu && ["Host CPU", words(platform.host_cpu)],
+              hypervisor && [
+                "Bridges",
+                words(...Object.entries(host.bridges ?? {}).map(([n, b]) => `${n} on ${b}`)),
+              ],
+              ["Version", printable(host.version)],
+              ["Joined", <Time value={host.enrolled} />],
+              ["ID", <code>{host.id}</code>],
+            ]}
+          />
+          {host.traits && (
+            <details>
+              <summary>{count(host.traits.length, "trait")}</summary>
+              <code>{words(...host.traits)}</code>
+            </details>
+          )}
+        </Section>
+        <div className="stack">
+          {host.state === "up" && <Loss host={host} />}
+          {hypervisor && (
+            <Section boxed title="Promised to servers">
+              <Meter label="vCPUs" used={used.vcpus} limit={limit.vcpus} />
+              <Meter
+                label="Memory"
+                used={used.memory_mib * MiB}
+                limit={limit.memory_mib * MiB}
+                format={bytes}
+              />
+              <Meter label="Disk" used={used.disk_gib * GiB} limit={limit.disk_gib * GiB} format={bytes} />
+              <p className="muted">
+                {count(host.instances, "server")}, {host.ha_protected} with HA and {host.replicated} with a
+                current replica.
+              </p>
+            </Section>
+          )}
+        </div>
+      </div>
+      {host.state === "up" && <UsageGraphs path={`${nodeRoute(host.id)}/usage`} />}
+    </>
+  );
+}
+
+function Loss({ host }: { host: Host }) {
+  const query = useCheck(useHosts().data?.length ?? 0);
+  const forecast = query.data?.nodes.find((f) => f.node === host.name);
+  return (
+    <Section boxed title="If this host fails" actions={forecast && <LossBadge forecast={forecast} />}>
+      <Loaded query={query}>
+        {() =>
+          forecast && (
+            <div>
+              <p>{describeLoss(forecast)}</p>
+              <Reasons
+                lines={[
+                  ...forecast.cannot_fail_over.first,
+                  ...forecast.no_capacity.first.map((id) => `${id}: no other host has the capacity`),
+                ]}
+                total={forecast.cannot_fail_over.count + forecast.no_capacity.count}
+              />
+            </div>
+          )
+        }
+      </Loaded>
+    </Section>
+  );
+}
+
+interface HostedServer extends Named {
+  status: string;
+  tenant_id: string;
+  flavor: { original_name: string };
+}
+
+function HostServers({ host }: { host: Host }) {
+  const path = withQuery(`${compute}/servers/detail`, { all_tenants: 1, host: host.name });
+  const query = useList<HostedServer>(path, "servers");
+  const projects = useList<Named>(`${identity}/projects`, "projects", { every: poll.slow }).data;
+  const projectOf = (id: string) => nameOf(projects?.find((project) => project.id === id) ?? { id });
+  return (
+    <Loaded query={query}>
+      {(servers) => (
+        <Table
+          label="Servers"
+          rows={servers}
+          empty="The host has no servers."
+          columns={[
+            { title: "Name", cell: (s) => <Link to={`/servers/${s.id}`}>{nameOf(s)}</Link> },
+            { title: "Status", cell: (s) => <Status value={host.state === "up" ? s.status : "unknown"} /> },
+            {
+              title: "Project",
+              cell: (s) => <Link to={`/projects/${s.tenant_id}`}>{projectOf(s.tenant_id)}</Link>,
+            },
+            { title: "Flavor", optional: true, cell: (s) => printable(s.flavor.original_name) },
+          ]}
+        />
+      )}
+    </Loaded>
+  );
+}

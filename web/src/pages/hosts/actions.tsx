@@ -1,0 +1,187 @@
+// What an administrator can do to a host.
+
+import { useState } from "react";
+import { Link, useNavigate } from "react-router";
+import { api, withQuery } from "../../api/client";
+import { useGet } from "../../api/query";
+import type { Named } from "../../auth/session";
+import {
+  CheckField,
+  FormDialog,
+  Loaded,
+  Notice,
+  openDialog,
+  perform,
+  TextField,
+  type Actions,
+} from "../../components";
+import { count, nameOf, printable } from "../../format";
+import { hostPath, nodeRoute, type Host } from "./nodes";
+
+export function DrainDialog({ host }: { host: Host }) {
+  const navigate = useNavigate();
+  return (
+    <FormDialog
+      title={`Drain ${nameOf(host)}`}
+      submitLabel="Drain"
+      onSubmit={async (values) => {
+        await api.post(`${nodeRoute(host.id)}/drain`, { cold: values.checked("cold") });
+        await navigate(hostPath(host.name));
+      }}
+    >
+      <p>
+        The host has {count(host.instances, "server")} and will accept no new ones. Running servers are
+        live-migrated, stopped servers and volumes are moved, and replicas are rebuilt elsewhere. Nothing
+        moves back when the drain is ended.
+      </p>
+      <CheckField
+        name="cold"
+        label="Allow cold moves"
+        defaultChecked={host.drain?.cold}
+        hint="A running server that cannot be live-migrated is shut down, moved and started again."
+      />
+    </FormDialog>
+  );
+}
+
+export function undrain(host: Host): void {
+  perform(() => api.post(`${nodeRoute(host.id)}/undrain`), `Ended the drain of ${nameOf(host)}.`);
+}
+
+/** Makes the user type the host's name, and reports whether it matches. */
+function NameField({ host, onMatch }: { host: Host; onMatch: (matches: boolean) => void }) {
+  return (
+    <TextField
+      label="Host name"
+      hint={`Type ${nameOf(host)} to confirm.`}
+      onChange={(event) => onMatch(event.target.value.trim() === host.name)}
+    />
+  );
+}
+
+export function ConfirmDeadDialog({ host }: { host: Host }) {
+  const [named, setNamed] = useState(false);
+  return (
+    <FormDialog
+      title={`Confirm that ${nameOf(host)} is dead`}
+      submitLabel="Confirm dead"
+      danger
+      disabled={!named}
+      success={`Confirmed that ${nameOf(host)} is dead.`}
+      onSubmit={() => api.post(`${nodeRoute(host.id)}/confirm-dead`)}
+    >
+      <Notice tone="warn">
+        <strong>Cut the host's power first.</strong> An unreachable host may still be running its servers. If
+        it is, they will run twice and corrupt their disks.
+      </Notice>
+      <p>
+        The cluster cannot check this, and relies on you. HA servers will fail over at once, without waiting
+        for the lease to expire, and the other servers can be evacuated.
+      </p>
+      <CheckField label="I have made sure that the host is powered off" required />
+      <NameField host={host} onMatch={setNamed} />
+    </FormDialog>
+  );
+}
+
+type Affected = { id: string; name?: string; why?: string };
+
+interface Removal {
+  failover: Affected[];
+  lost: Affected[];
+  replicas_lost: Named[];
+  volumes: string[];
+}
+
+const mostListed = 8;
+
+function Consequence({ items, noun, text }: { items: Affected[]; noun: "server" | "volume"; text: string }) {
+  if (items.length === 0) return null;
+  return (
+    <div>
+      <h3>
+        {count(items.length, noun)} {text}
+      </h3>
+      <ul className="plain-list">
+        {items.slice(0, mostListed).map((item) => (
+          <li key={item.id}>
+            <Link to={`/${noun}s/${item.id}`}>{nameOf(item)}</Link>
+            {item.why && `: ${printable(item.why)}`}
+          </li>
+        ))}
+        {items.length > mostListed && <li>{items.length - mostListed} more</li>}
+      </ul>
+    </div>
+  );
+}
+
+function RemoveDialog({ host }: { host: Host }) {
+  const navigate = useNavigate();
+  const [named, setNamed] = useState(false);
+  const query = useGet<{ removal: Removal }>(`${nodeRoute(host.id)}/removal`);
+  const affected = (r: Removal) =>
+    r.failover.length + r.lost.length + r.replicas_lost.length + r.volumes.length;
+  return (
+    <FormDialog
+      title={`Remove ${nameOf(host)}`}
+      submitLabel="Remove"
+      danger
+      wide
+      disabled={!named || !query.isSuccess}
+      success={`Removed host ${nameOf(host)}.`}
+      onSubmit={async (values) => {
+        await api.delete(withQuery(nodeRoute(host.id), { force: values.checked("force") || undefined }));
+        await navigate("/hosts");
+      }}
+    >
+      <p>
+        The host leaves the cluster permanently. It can only join again as a new host, with an empty data
+        directory.
+      </p>
+      {host.state === "up" && (
+        <Notice tone="warn">
+          The host is up. To remove it without losing anything, run <code>kilonova node leave</code> on it.
+        </Notice>
+      )}
+      <NameField host={host} onMatch={setNamed} />
+      <Loaded query={query}>
+        {({ removal }) => (
+          <>
+            <Consequence items={removal.lost} noun="server" text="would be lost and enter ERROR" />
+            <Consequence
+              items={removal.volumes.map((id) => ({ id }))}
+              noun="volume"
+              text="would be lost, with all snapshots"
+            />
+            <Consequence items={removal.failover} noun="server" text="would restart on other hosts" />
+            <Consequence items={removal.replicas_lost} noun="server" text="would need a new replica" />
+            {affected(removal) === 0 && <p>No server or volume is affected.</p>}
+          </>
+        )}
+      </Loaded>
+      <CheckField
+        name="force"
+        label="Force the removal"
+        hint="Without this, a host that is up, has servers or holds replicas is not removed."
+      />
+    </FormDialog>
+  );
+}
+
+export function hostActions(host: Host): Actions {
+  return [
+    host.role !== "witness" && {
+      label: host.drain ? "Change drain" : "Drain",
+      run: () => openDialog(<DrainDialog host={host} />),
+    },
+    host.drain && { label: "End drain", run: () => undrain(host) },
+    {
+      label: "Confirm dead",
+      danger: true,
+      disabled:
+        host.state === "up" ? "The host is reachable." : host.lost?.confirmed && "This is confirmed already.",
+      run: () => openDialog(<ConfirmDeadDialog host={host} />),
+    },
+    { label: "Remove", danger: true, run: () => openDialog(<RemoveDialog host={host} />) },
+  ];
+}

@@ -1,0 +1,45 @@
+// Puts the forecasts of /cluster/v1/check into words.
+
+import { Badge, type Tone } from "../../components";
+import { count } from "../../format";
+import type { Forecast } from "./nodes";
+
+interface Verdict {
+  /** Higher is worse. */
+  rank: number;
+  tone: Tone;
+  label: string;
+}
+
+const stranded = (f: Forecast) => f.no_capacity.count + f.cannot_fail_over.count;
+
+export function verdictOf(f: Forecast): Verdict {
+  if (!f.quorum) return { rank: 3, tone: "bad", label: "no quorum" };
+  if (stranded(f) > 0) return { rank: 2, tone: "bad", label: "HA at risk" };
+  if (f.waiting > 0) return { rank: 1, tone: "warn", label: "downtime" };
+  return { rank: 0, tone: "good", label: "safe" };
+}
+
+export function LossBadge({ forecast }: { forecast: Forecast }) {
+  const { tone, label } = verdictOf(forecast);
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+export function describeLoss(f: Forecast): string {
+  const servers = f.restarted + stranded(f) + f.waiting;
+  const when = (n: number, noun: string, rest: string) => (n > 0 ? [`${count(n, noun)} ${rest}.`] : []);
+  if (!f.quorum) {
+    return [
+      "The cluster would lose its quorum. Until the host returns, nothing could be changed and all HA servers would be stopped.",
+      ...when(servers, "server", "on this host would be down"),
+    ].join(" ");
+  }
+  return [
+    ...(servers === 0 ? ["No server would go down."] : []),
+    ...when(f.restarted, "server", `would restart on ${f.restarted === 1 ? "another host" : "other hosts"}`),
+    ...when(f.no_capacity.count, "HA server", "would stay down, because no other host has the capacity"),
+    ...when(f.cannot_fail_over.count, "HA server", "could not fail over"),
+    ...when(f.waiting, "server", "without HA would be down until the host returns"),
+    ...when(f.replicas, "replica", "would have to be rebuilt"),
+  ].join(" ");
+}

@@ -1,0 +1,64 @@
+// Pieces that the overview and the pages of hosts share.
+
+import { Link } from "react-router";
+import { compute } from "../../api/client";
+import { poll, useGet } from "../../api/query";
+import type { Named } from "../../auth/session";
+import { Badge, type Tone } from "../../components";
+import { nameOf, printable } from "../../format";
+import { drainLeft, drainStuck, hostPath, type Host } from "./nodes";
+import "./hosts.css";
+
+export function conditionOf(host: Host): [Tone, string] {
+  if (host.lost?.confirmed) return ["bad", "confirmed dead"];
+  if (host.lost) return ["bad", "declared dead"];
+  if (host.status === "given up") return ["bad", "excluded"];
+  if (host.state === "down") return ["bad", "down"];
+  if (host.drain && drainLeft(host.drain) === 0) return ["neutral", "drained"];
+  if (host.drain) return drainStuck(host.drain) > 0 ? ["warn", "drain stuck"] : ["busy", "draining"];
+  if (host.status === "enabled") return ["good", "up"];
+  return [host.status === "disabled" ? "neutral" : "warn", host.status];
+}
+
+export function HostBadge({ host }: { host: Host }) {
+  const [tone, text] = conditionOf(host);
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+export function HostLink({ name }: { name: string }) {
+  return <Link to={hostPath(name)}>{printable(name)}</Link>;
+}
+
+/** Links to a server of which only the ID is known, and looks its name up. */
+export function ServerLink({ id }: { id: string }) {
+  const path = `/servers/${encodeURIComponent(id)}`;
+  const server = useGet<{ server: Named }>(compute + path, { every: poll.never }).data?.server;
+  return <Link to={path}>{nameOf(server ?? { id })}</Link>;
+}
+
+const mostReasons = 10;
+
+/** Lists the API's "ID: reason" lines, which are about servers unless they name a volume. */
+export function Reasons({ lines, total = lines.length }: { lines: string[]; total?: number }) {
+  const shown = lines.slice(0, mostReasons);
+  if (shown.length === 0) return null;
+  return (
+    <ul className="plain-list">
+      {shown.map((line) => {
+        const [, id = line, reason = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
+        let link = <ServerLink id={id} />;
+        if (/^(the replica of )?this volume /.test(reason))
+          link = <Link to={`/volumes/${id}`}>Volume {nameOf({ id })}</Link>;
+        if (reason.startsWith("volume snapshots "))
+          link = <Link to="/snapshots">Snapshot {nameOf({ id })}</Link>;
+        return (
+          <li key={line}>
+            {link}
+            {reason && `: ${printable(reason)}`}
+          </li>
+        );
+      })}
+      {total > shown.length && <li>{total - shown.length} more</li>}
+    </ul>
+  );
+}

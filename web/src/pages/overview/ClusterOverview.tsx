@@ -1,0 +1,164 @@
+// The overview for administrators.
+
+import type { ReactNode } from "react";
+import { Link } from "react-router";
+import { cluster } from "../../api/client";
+import { useGet } from "../../api/query";
+import { Loaded, Section, type Tone } from "../../components";
+import { count, nameOf } from "../../format";
+import { describeLoss, LossBadge, verdictOf } from "../hosts/loss";
+import { isVoter, useCheck, useHosts, useHostUsage, type Forecast, type Host } from "../hosts/nodes";
+import { HostLink } from "../hosts/parts";
+import { Capacity } from "./Capacity";
+import { HostMap } from "./HostMap";
+import { FirstSteps, NoQuorum } from "./notices";
+import { hostProblems, problem, Problems, serverProblems, useFailedServers } from "./Problems";
+
+interface ClusterSummary {
+  instances: number;
+  api_address_holder?: string;
+  restored?: { confirmed: boolean };
+}
+
+const mostForecasts = 5;
+
+export function ClusterOverview() {
+  const query = useHosts();
+  return (
+    <>
+      <NoQuorum error={query.error} />
+      <Loaded query={query}>{(hosts) => <Cluster hosts={hosts} current={!query.isError} />}</Loaded>
+    </>
+  );
+}
+
+function Cluster({ hosts, current }: { hosts: Host[]; current: boolean }) {
+  const summary = useGet<ClusterSummary>(cluster).data;
+  const check = useCheck(hosts.length);
+  const usage = useHostUsage(hosts.length);
+  const failed = useFailedServers(true);
+
+  const problems = [...hostProblems(hosts, check.data), ...serverProblems(failed.data?.servers ?? [])];
+  if (summary?.restored && !summary.restored.confirmed) {
+    const command = <code>kilonova cluster confirm-restore</code>;
+    problems.push(
+      problem(
+        "",
+        "warn",
+        "restored",
+        command,
+        "must be run once the cluster that this one was restored from is off.",
+      ),
+    );
+  }
+  const up = new Set(hosts.filter((host) => host.state === "up").map((host) => host.name));
+  const forecasts = check.data?.nodes
+    .filter((f) => up.has(f.node))
+    .sort((a, b) => verdictOf(b).rank - verdictOf(a).rank);
+  const protectedServers = hosts.reduce((n, host) => n + host.ha_protected, 0);
+  const serious = problems.some((p) => p.tone === "bad");
+
+  return (
+    <>
+      {summary?.instances === 0 && <FirstSteps subject="cluster" />}
+      <dl className="stats">
+        {problems.length > 0 ? (
+          <Stat label="Health" tone={serious ? "bad" : "warn"} value={count(problems.length, "problem")}>
+            {up.size} of {count(hosts.length, "host")} up
+          </Stat>
+        ) : current && check.isSuccess && failed.isSuccess ? (
+          <Stat label="Health" tone="good" value="No problems">
+            {up.size} of {count(hosts.length, "host")} up
+          </Stat>
+        ) : (
+          <Stat label="Health" value="Unknown" />
+        )}
+        {current ? <Quorum hosts={hosts} /> : <Stat label="Quorum" value="Unknown" />}
+        {current && forecasts ? (
+          <Resilience forecasts={forecasts} />
+        ) : (
+          <Stat label="Host failure" value="Unknown" />
+        )}
+        <Stat label="Servers" value={summary?.instances.toLocaleString("en") ?? "Unknown"}>
+          {protectedServers.toLocaleString("en")} protected by HA
+        </Stat>
+      </dl>
+      <Problems problems={problems} />
+      <HostMap hosts={hosts} usage={usage.data} />
+      <div className="columns overview-pair">
+        <Section title="If a host fails">
+          <Loaded query={check}>
+            {() => (
+              <ul className="panel findings forecasts" aria-label="If a host fails">
+                {forecasts?.slice(0, mostForecasts).map((forecast) => (
+                  <li key={forecast.node}>
+                    <div>
+                      <HostLink name={forecast.node} />
+                      <LossBadge forecast={forecast} />
+                    </div>
+                    <p>{describeLoss(forecast)}</p>
+                  </li>
+                ))}
+                {forecasts && forecasts.length > mostForecasts && (
+                  <li>
+                    <Link to="/hosts">These are the worst cases. See all {hosts.length} hosts.</Link>
+                  </li>
+                )}
+              </ul>
+            )}
+          </Loaded>
+        </Section>
+        <Capacity hosts={hosts} usage={usage} />
+      </div>
+    </>
+  );
+}
+
+function Stat({
+  label,
+  tone,
+  value,
+  children,
+}: {
+  label: string;
+  tone?: Tone;
+  value: string;
+  children?: ReactNode;
+}) {
+  return (
+    <div className="panel stat">
+      <dt className="eyebrow">{label}</dt>
+      <dd className={`stat-value ${tone ?? ""}`}>{value}</dd>
+      {children && <dd className="muted">{children}</dd>}
+    </div>
+  );
+}
+
+function Quorum({ hosts }: { hosts: Host[] }) {
+  const voters = hosts.filter(isVoter);
+  const up = voters.filter((host) => host.state === "up").length;
+  const leader = hosts.find((host) => host.raft === "leader");
+  const tone = up <= voters.length / 2 ? "bad" : up < voters.length || !leader ? "warn" : "good";
+  return (
+    <Stat label="Quorum" tone={tone} value={`${up} of ${count(voters.length, "voter")}`}>
+      {leader ? `The leader is ${nameOf(leader)}` : "There is no leader"}
+    </Stat>
+  );
+}
+
+/** Sums up the forecasts, of which the worst comes first. */
+function Resilience({ forecasts }: { forecasts: Forecast[] }) {
+  const [worst] = forecasts;
+  if (!worst) return <Stat label="Host failure" value="Unknown" />;
+  const { rank } = verdictOf(worst);
+  const [tone, value, detail]: [Tone, string, string] = !worst.quorum
+    ? ["warn", "Not tolerated", "The quorum would be lost"]
+    : rank === 2
+      ? ["warn", "HA at risk", "Some HA servers would stay down"]
+      : ["good", "Tolerated", rank === 1 ? "Servers without HA would wait" : "No server would stay down"];
+  return (
+    <Stat label="Host failure" tone={tone} value={value}>
+      {detail}
+    </Stat>
+  );
+}

@@ -1,0 +1,183 @@
+// What is wrong now.
+
+import { useState, type ReactNode } from "react";
+import { Link } from "react-router";
+import { compute, withQuery } from "../../api/client";
+import { useGet } from "../../api/query";
+import { Badge, Button, Section } from "../../components";
+import { count, nameOf, printable } from "../../format";
+import { drainStuck, hostPath, warningsOf, type Check, type Host } from "../hosts/nodes";
+import { HostLink, ServerLink } from "../hosts/parts";
+import type { ServerSummary } from "./squares";
+
+export interface Problem {
+  key: string;
+  tone: "bad" | "warn";
+  label: string;
+  text: ReactNode;
+}
+
+const shownAtFirst = 6;
+const mostErrors = 20;
+const mostStale = 20;
+
+/** Reads the newest servers in error, with one more than is shown. */
+export function useFailedServers(allProjects: boolean) {
+  const params = { status: "ERROR", limit: mostErrors + 1, all_tenants: allProjects || undefined };
+  return useGet<{ servers: ServerSummary[] }>(withQuery(`${compute}/servers/detail`, params));
+}
+
+export function problem(
+  key: string,
+  tone: Problem["tone"],
+  label: string,
+  link: ReactNode,
+  text: string,
+): Problem {
+  return {
+    key: `${label} ${key}`,
+    tone,
+    label,
+    text: (
+      <>
+        {link} {printable(text)}
+      </>
+    ),
+  };
+}
+
+export function serverProblems(failed: ServerSummary[]): Problem[] {
+  const found = failed.slice(0, mostErrors).map((server) => {
+    const link = <Link to={`/servers/${server.id}`}>{nameOf(server)}</Link>;
+    return problem(
+      server.id,
+      "bad",
+      "server error",
+      link,
+      server.fault ? `failed: ${server.fault.message}` : "is in error.",
+    );
+  });
+  if (failed.length > mostErrors) {
+    found.push(
+      problem(
+        "more",
+        "bad",
+        "server error",
+        <Link to="/servers?status=ERROR">More servers</Link>,
+        "are in error.",
+      ),
+    );
+  }
+  return found;
+}
+
+function problemsOf(host: Host): Problem[] {
+  const found: Problem[] = [];
+  const add = (tone: Problem["tone"], label: string, text: string) =>
+    found.push(problem(host.id, tone, label, <HostLink name={host.name} />, text));
+  if (host.state === "down") {
+    const dead = host.lost && `was ${host.lost.confirmed ? "confirmed" : "declared"} dead`;
+    const left = host.instances > 0 ? `, and still has ${count(host.instances, "server")}` : "";
+    add("bad", "host down", `${dead ?? "does not answer"}${left}.`);
+  } else if (host.status === "not ready") {
+    add("warn", "not ready", `cannot run servers${host.why ? `: ${host.why}` : "."}`);
+  }
+  if (host.awaiting_fencing) {
+    add("bad", "waiting", "has servers that cannot start elsewhere until it returns or is confirmed dead.");
+  }
+  if (host.drain && drainStuck(host.drain) > 0) {
+    add("warn", "drain stuck", `is being drained, but ${count(drainStuck(host.drain), "item")} cannot move.`);
+  }
+  return found;
+}
+
+/** Hosts tend to be set up alike, so each warning is listed once. */
+function warningProblems(hosts: Host[]): Problem[] {
+  const affected = new Map<string, Host[]>();
+  for (const host of hosts) {
+    for (const warning of warningsOf(host)) affected.set(warning, [...(affected.get(warning) ?? []), host]);
+  }
+  return [...affected].map(([warning, [first, ...others]]) => {
+    const alone = others.length === 0 && first;
+    const link = (
+      <Link to={alone ? hostPath(alone.name) : "/hosts"}>
+        {alone ? nameOf(alone) : `${others.length + 1} hosts`}
+      </Link>
+    );
+    return problem(warning, "warn", "warning", link, `${alone ? "reports" : "report"}: ${warning}`);
+  });
+}
+
+function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): Problem[] {
+  const stale = hosts.flatMap((host) => host.stale_replicas ?? []).slice(0, mostStale);
+  const found = stale.map((id) =>
+    problem(
+      id,
+      "warn",
+      "stale replica",
+      <ServerLink id={id} />,
+      "cannot fail over until its replica is current.",
+    ),
+  );
+  const missing = replicas.asked - replicas.current - stale.length;
+  if (missing > 0) {
+    const link = <Link to="/servers">{count(missing, stale.length > 0 ? "more server" : "server")}</Link>;
+    found.push(
+      problem(
+        "",
+        "warn",
+        "no replica",
+        link,
+        `should have a replica, but ${missing === 1 ? "has" : "have"} no current one.`,
+      ),
+    );
+  }
+  for (const line of volumes.failed.first) {
+    const [id = "", ...reason] = line.split(": ");
+    const link = <Link to={`/volumes/${id}`}>Volume {nameOf({ id })}</Link>;
+    found.push(problem(id, "warn", "no replica", link, `could not be copied: ${reason.join(": ")}`));
+  }
+  if (reserve.nodes > 0 && !reserve.kept) {
+    const link = <Link to="/settings">The reserve</Link>;
+    found.push(
+      problem("", "warn", "capacity", link, `for the loss of ${count(reserve.nodes, "host")} is not free.`),
+    );
+  }
+  return found;
+}
+
+export function hostProblems(hosts: Host[], check?: Check): Problem[] {
+  return [
+    ...hosts.flatMap(problemsOf),
+    ...(check ? replicaProblems(hosts, check) : []),
+    ...warningProblems(hosts),
+  ];
+}
+
+/** Lists problems, the serious ones first. Without any, it shows nothing. */
+export function Problems({ problems }: { problems: Problem[] }) {
+  const [all, setAll] = useState(false);
+  if (problems.length === 0) return null;
+  const ordered = problems.toSorted((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
+  return (
+    <Section
+      title="Needs attention"
+      actions={
+        problems.length > shownAtFirst && (
+          <Button small onClick={() => setAll(!all)}>
+            {all ? "Show fewer" : `Show all ${problems.length}`}
+          </Button>
+        )
+      }
+    >
+      <ul className="panel findings problems" aria-label="Problems">
+        {ordered.slice(0, all ? undefined : shownAtFirst).map(({ key, tone, label, text }) => (
+          <li key={key}>
+            <Badge tone={tone}>{label}</Badge>
+            <p>{text}</p>
+          </li>
+        ))}
+      </ul>
+    </Section>
+  );
+}

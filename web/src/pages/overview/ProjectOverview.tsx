@@ -1,0 +1,73 @@
+// The overview for members and readers.
+
+import { Link } from "react-router";
+import { compute } from "../../api/client";
+import { useGet } from "../../api/query";
+import { useSession } from "../../auth/session";
+import { Loaded, Section } from "../../components";
+import { nameOf } from "../../format";
+import { Quotas } from "../identity/Quotas";
+import { FirstSteps, NoQuorum } from "./notices";
+import { problem, Problems, serverProblems, useFailedServers } from "./Problems";
+import {
+  Legend,
+  mostServersRead,
+  onDeadHost,
+  ServerSquares,
+  stateOf,
+  tally,
+  type ServerSummary,
+} from "./squares";
+
+const state = (server: ServerSummary) => (onDeadHost(server) ? "unknown" : stateOf(server));
+
+export function ProjectOverview() {
+  const { project } = useSession();
+  const query = useGet<{ servers: ServerSummary[] }>(
+    `${compute}/servers/detail?limit=${mostServersRead + 1}`,
+  );
+  // A project that seemed empty may not be empty any more.
+  const known = query.error && query.data?.servers.length === 0 ? undefined : query.data;
+  return (
+    <>
+      <NoQuorum error={query.error} />
+      <Loaded
+        query={{
+          data: known,
+          error: query.error,
+          dataUpdatedAt: query.dataUpdatedAt,
+          refetch: query.refetch,
+        }}
+      >
+        {({ servers }) =>
+          servers.length === 0 ? <FirstSteps subject="project" /> : <Servers servers={servers} />
+        }
+      </Loaded>
+      <Quotas projectId={project.id} />
+    </>
+  );
+}
+
+function Servers({ servers }: { servers: ServerSummary[] }) {
+  const shown = servers.slice(0, mostServersRead).reverse();
+  const failed =
+    useFailedServers(false).data?.servers ?? servers.filter((server) => server.status === "ERROR");
+  const unreachable = shown.filter(onDeadHost).map((server) => {
+    const link = <Link to={`/servers/${server.id}`}>{nameOf(server)}</Link>;
+    return problem(server.id, "bad", "host down", link, "is on a host that does not answer.");
+  });
+  return (
+    <>
+      <Problems problems={[...unreachable, ...serverProblems(failed)]} />
+      <Section
+        boxed
+        title="Servers"
+        description={servers.length > shown.length && `These are the newest ${shown.length}.`}
+        actions={<Link to="/servers">All servers</Link>}
+      >
+        <ServerSquares servers={shown} state={state} />
+        <Legend counts={tally(shown.map((server) => [state(server), 1]))} />
+      </Section>
+    </>
+  );
+}

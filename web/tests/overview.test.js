@@ -1,0 +1,244 @@
+import assert from "node:assert/strict";
+import {
+  checkScreen,
+  connect,
+  createServer,
+  eventually,
+  hostileName,
+  login,
+  navigate,
+  suite,
+} from "./support/index.js";
+
+/** Creates a project with one member, and returns the member's login. */
+async function createProject(api, name) {
+  const { project } = await api("POST", "/identity/v3/projects", { project: { name } });
+  const user = { name: `${name}-member`, password: "a long password" };
+  const { id } = (await api("POST", "/identity/v3/users", { user })).user;
+  const [role] = (await api("GET", "/identity/v3/roles?name=member")).roles;
+  await api("PUT", `/identity/v3/projects/${project.id}/users/${id}/roles/${role.id}`);
+  return { ...user, project: name, projectId: project.id };
+}
+
+/** Returns the set of the page's open event streams, which it keeps current. */
+function watchStreams(page) {
+  const open = new Set();
+  page.on("request", (request) => request.url().includes("follow=true") && open.add(request));
+  page.on("requestfailed", (request) => open.delete(request));
+  page.on("requestfinished", (request) => open.delete(request));
+  return open;
+}
+
+suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
+  const { api } = cluster;
+  const { memberApi, template } = data;
+  const stranger = await createProject(api, "lab");
+  const strangerApi = await connect(cluster, stranger);
+  const act = (id, action) => api("POST", `/compute/v2.1/servers/${id}/action`, action);
+  const createNetwork = (call, name) => call("POST", "/network/v2.0/networks", { network: { name } });
+  const events = (page) => page.getByRole("table", { name: "Events" });
+  const problems = (page) => page.getByRole("list", { name: "Problems" });
+
+  await it("an administrator sees the quorum, the hosts and what their loss would mean", async (t) => {
+    const metadata = { "kilonova:ha": "true", "kilonova:replicas": "2" };
+    await Promise.all(
+      ["db-1", "db-2", "db-3"].map((name) => createServer(memberApi, { ...template, name, metadata })),
+    );
+    await act(data.servers[1].id, { "os-stop": null });
+    await eventually(
+      "the replicas",
+      async () => (await api("GET", "/cluster/v1/check")).replicas.current === 3,
+    );
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.getByText("No problems").waitFor();
+    await page.getByText("3 of 3 voters").waitFor();
+    await page.getByText(/^The leader is node\d$/).waitFor();
+    await page.getByRole("link", { name: "web-2: stopped" }).waitFor();
+    await page.getByRole("link", { name: `${hostileName}: running` }).waitFor();
+    await page
+      .getByRole("group", { name: "Promised to servers" })
+      .getByText(/^12 of /)
+      .waitFor();
+    await page.getByRole("group", { name: "Really used" }).getByText("Memory").waitFor();
+    const { nodes } = await api("GET", "/cluster/v1/check");
+    const { node, restarted } = nodes.find((forecast) => forecast.restarted > 0);
+    const forecast = page
+      .getByRole("list", { name: "If a host fails" })
+      .getByRole("listitem")
+      .filter({ hasText: node });
+    assert.match(await forecast.textContent(), new RegExp(`${restarted} servers? would restart on`));
+    await checkScreen(page, "overview");
+  });
+
+  await it("a member sees quotas, servers and a server in error", async (t) => {
+    const { id } = data.servers[2];
+    const page = await login(t, browser, cluster.url, data.member);
+    await page.getByRole("link", { name: "web-1: running" }).waitFor();
+    await act(id, { "os-resetState": { state: "error" } });
+    t.after(() => act(id, { "os-resetState": { state: "active" } }));
+    const link = problems(page).getByRole("link", { name: hostileName });
+    assert.equal(await link.getAttribute("href"), `/ui/servers/${id}`);
+    const { cores } = (await api("GET", `/compute/v2.1/os-quota-sets/${data.project.id}/detail`)).quota_set;
+    const meter = await page.locator(".meter", { hasText: "vCPUs" }).textContent();
+    assert.match(meter, new RegExp(`^vCPUs${cores.in_use}\\b`));
+    await checkScreen(page, "overview-member");
+
+    const admin = await login(t, browser, cluster.url, cluster.admin);
+    await problems(admin).getByRole("link", { name: hostileName }).waitFor();
+  });
+
+  await it("a reader sees the project, and can change nothing", async (t) => {
+    const page = await login(t, browser, cluster.url, data.reader);
+    await page.getByRole("link", { name: "web-1: running" }).waitFor();
+    await page.getByText("Floating IPs").last().waitFor();
+    await checkScreen(page, "overview-reader");
+    assert.equal(await page.getByRole("button", { name: /Edit/ }).count(), 0);
+  });
+
+  await it("an empty project points to the guide", async (t) => {
+    const page = await login(t, browser, cluster.url, stranger);
+    assert.equal(await page.getByRole("link", { name: "Get started" }).getAttribute("href"), "/ui/start");
+    await checkScreen(page, "overview-empty");
+  });
+
+  await it("events arrive live, and a member sees no other project's", async (t) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    await navigate(page, "Events");
+    await page.getByText("live", { exact: true }).waitFor();
+    const { network } = await createNetwork(strangerApi, "lab-secret");
+    await createNetwork(memberApi, "shop-new");
+    await events(page).getByRole("link", { name: "shop-new" }).waitFor({ timeout: 20_000 });
+    assert.doesNotMatch(await events(page).textContent(), /lab-secret|lab-member/);
+    await checkScreen(page, "events-member");
+    for (const filter of [`object=${network.id}`, `project=${stranger.projectId}`]) {
+      await page.goto(`/ui/events?${filter}`);
+      await page.getByText("No events match.").or(page.getByRole("alert")).waitFor();
+    }
+  });
+
+  await it("events have their filters and older pages in the URL", async (t) => {
+    const { network } = await createNetwork(strangerApi, "first-name");
+    for (let i = 0; i < 52; i++) {
+      await strangerApi("PUT", `/network/v2.0/networks/${network.id}`, { network: { name: `name-${i}` } });
+    }
+    await assert.rejects(memberApi("DELETE", `/network/v2.0/networks/${data.network.id}`), /409/);
+    const page = await login(t, browser, cluster.url, data.admin);
+    await navigate(page, "Events");
+    await page.getByLabel("In project").selectOption({ label: "lab" });
+    await page.waitForURL(/project=/);
+    await page.getByLabel("Subject").selectOption({ label: "Networks" });
+    await page.waitForURL(/action=/);
+    await page.getByRole("link", { name: "Older events" }).click();
+    await events(page).getByText("first-name").first().waitFor();
+    await page.reload();
+    await events(page).getByText("first-name").first().waitFor();
+    assert.doesNotMatch(await events(page).textContent(), /name-51|shop/);
+
+    await page.goto("/ui/events?result=failed");
+    const refused = events(page).getByRole("row").filter({ hasText: "backend" });
+    await refused.getByRole("button", { name: "network.delete" }).click();
+    await page.getByRole("dialog").getByText(/^req-/).waitFor();
+    await checkScreen(page, "event");
+    await page.goto(`/ui/events?project=${data.project.id}`);
+    await events(page).getByRole("link", { name: hostileName }).first().waitFor();
+    await checkScreen(page, "events");
+  });
+
+  await it("a tab has one event stream, which closes while it is hidden and then resumes", async (t) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    await navigate(page, "Flavors");
+    const streams = watchStreams(page);
+    const hide = (hidden) =>
+      page.evaluate((value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+      }, hidden);
+    await navigate(page, "Events");
+    await page.getByText("live", { exact: true }).waitFor();
+    await createNetwork(memberApi, "before-hiding");
+    await events(page).getByText("before-hiding").waitFor();
+    assert.equal(streams.size, 1);
+    await hide(true);
+    await eventually("the stream to close", () => streams.size === 0);
+    await createNetwork(memberApi, "while-hidden");
+    await hide(false);
+    await events(page).getByText("while-hidden").waitFor();
+    await eventually("the stream to open", () => streams.size === 1);
+    assert.match([...streams][0].url(), /after=\d+/);
+    await navigate(page, "Flavors");
+    await eventually("the stream to close", () => streams.size === 0);
+  });
+
+  await it("when its node is killed the page says so, shows no empty list, and recovers", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.getByText("3 of 3 voters").waitFor();
+    await cluster.nodes[0].kill();
+    try {
+      await page
+        .getByRole("alert")
+        .getByText(/is unreachable/)
+        .first()
+        .waitFor();
+      await page.getByText("3 of 3 voters").waitFor({ state: "detached" });
+      assert.equal(await page.getByText("No problems").count(), 0);
+      assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("listitem").count(), 3);
+      await checkScreen(page, "overview-unreachable", { expectError: true });
+      for (const area of ["Hosts", "Users", "Events"]) {
+        await navigate(page, area);
+        await page.getByRole("heading", { name: area, level: 1 }).waitFor();
+        await page.getByRole("button", { name: "Retry" }).first().waitFor();
+        assert.equal(await page.locator(".empty").count(), 0, area);
+      }
+    } finally {
+      cluster.nodes[0].start("run");
+      await eventually("node1 to answer", () => api("GET", "/cluster/v1/nodes"));
+    }
+    await page.getByText("live", { exact: true }).waitFor();
+    await createNetwork(memberApi, "after-restart");
+    await events(page).getByText("after-restart").waitFor();
+    await navigate(page, "Overview");
+    await page.getByText("3 of 3 hosts up").waitFor();
+    await page.getByRole("alert").waitFor({ state: "detached" });
+  });
+
+  await it("the map of a cluster with many servers does not read them", async (t) => {
+    const flavor = { name: "tiny", vcpus: 1, ram: 64, disk: 1 };
+    const { id } = (await api("POST", "/compute/v2.1/flavors", { flavor })).flavor;
+    const server = {
+      ...template,
+      name: "many",
+      flavorRef: id,
+      networks: "none",
+      min_count: 201,
+      max_count: 201,
+    };
+    const quota_set = { instances: -1, cores: -1, ram: -1 };
+    await api("PUT", `/compute/v2.1/os-quota-sets/${stranger.projectId}`, { quota_set });
+    await strangerApi("POST", "/compute/v2.1/servers", { server });
+    const running = await eventually("the servers to run", async () => {
+      const { nodes } = await api("GET", "/cluster/v1/nodes");
+      const inState = (state) => nodes.reduce((n, node) => n + (node.vm_states?.[state] ?? 0), 0);
+      return inState("building") === 0 && inState("active") > 201 && inState("active");
+    });
+    const page = await login(t, browser, cluster.url, cluster.admin);
+    const lists = [];
+    page.on("request", (request) => request.url().includes("/servers") && lists.push(request.url()));
+    await page.reload();
+    await page.getByRole("list", { name: "Servers by state" }).getByText(`${running} running`).waitFor();
+    await checkScreen(page, "overview-many");
+    assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("img").count(), 3);
+    assert.deepEqual(
+      lists.filter((url) => !url.includes("status=ERROR")),
+      [],
+    );
+  });
+
+  await it("without a quorum the overview says so", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.getByText("3 of 3 voters").waitFor();
+    await Promise.all(cluster.nodes.slice(1).map((node) => node.kill()));
+    await page.getByRole("heading", { name: "No quorum" }).waitFor();
+    assert.equal(await page.getByText("No problems").count(), 0);
+    await checkScreen(page, "overview-no-quorum", { expectError: true });
+  });
+});
