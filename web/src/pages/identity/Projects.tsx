@@ -1,5 +1,170 @@
-import { Page } from "../../components";
+import { Link, Route, Routes, useNavigate, useParams } from "react-router";
+import { api, identity } from "../../api/client";
+import { useGet, useList } from "../../api/query";
+import { useSession } from "../../auth/session";
+import {
+  Button,
+  confirmDelete,
+  FormDialog,
+  LinkButton,
+  Loaded,
+  Menu,
+  openDialog,
+  Page,
+  Table,
+  TextField,
+  type Actions,
+} from "../../components";
+import { nameOf, printable } from "../../format";
+import {
+  DomainField,
+  EnabledBadge,
+  qualifiedName,
+  routeOf,
+  toggleAction,
+  useDomains,
+  useNameFilter,
+  type Entry,
+} from "./directory";
+import { Members } from "./Members";
+import { Quotas } from "./Quotas";
 
 export default function Projects() {
-  return <Page title="Projects">This page is not built yet.</Page>;
+  return (
+    <Routes>
+      <Route index element={<ProjectList />} />
+      <Route path=":id" element={<ProjectPage />} />
+    </Routes>
+  );
+}
+
+/** Edits the given project, or creates one. */
+function ProjectDialog({ project }: { project?: Entry }) {
+  const navigate = useNavigate();
+  return (
+    <FormDialog
+      title={project ? "Edit project" : "Create a project"}
+      submitLabel={project ? "Save" : "Create"}
+      onSubmit={async (values) => {
+        const fields = { name: values.text("name"), description: values.text("description") };
+        if (project) return api.patch(routeOf("project", project.id), { project: fields });
+        const body = { project: { ...fields, domain_id: values.optional("domain") } };
+        const made = await api.post<{ project: Entry }>(`${identity}/projects`, body);
+        await navigate(`/projects/${made.project.id}`);
+      }}
+    >
+      <TextField name="name" label="Name" required defaultValue={project?.name} />
+      <TextField name="description" label="Description" defaultValue={project?.description ?? ""} />
+      {!project && <DomainField />}
+    </FormDialog>
+  );
+}
+
+function useProjectActions(): (project: Entry) => Actions {
+  const navigate = useNavigate();
+  const current = useSession().project.id;
+  return (project) => {
+    const disabled = project.id === current && "You are working in this project.";
+    const remove = async () => {
+      await api.delete(routeOf("project", project.id));
+      await navigate("/projects");
+    };
+    return [
+      { label: "Edit", run: () => openDialog(<ProjectDialog project={project} />) },
+      {
+        ...toggleAction(
+          "project",
+          project,
+          "Nobody can work in it until it is enabled. Its servers keep running.",
+        ),
+        disabled,
+      },
+      {
+        label: "Delete",
+        danger: true,
+        disabled,
+        run: () =>
+          confirmDelete("project", nameOf(project), remove, "It must be empty. This cannot be undone."),
+      },
+    ];
+  };
+}
+
+function ProjectList() {
+  const query = useList<Entry>(`${identity}/projects`, "projects");
+  const actions = useProjectActions();
+  const domains = useDomains();
+  const [search, matching] = useNameFilter();
+  return (
+    <Page
+      title="Projects"
+      description="A project owns servers, volumes and networks, and has its own members and quotas."
+      actions={
+        <Button variant="primary" onClick={() => openDialog(<ProjectDialog />)}>
+          Create a project
+        </Button>
+      }
+    >
+      {search}
+      <Loaded query={query}>
+        {(projects) => (
+          <Table
+            label="Projects"
+            rows={matching(projects)}
+            empty="No project matches."
+            actions={actions}
+            columns={[
+              {
+                title: "Name",
+                cell: (p) => <Link to={`/projects/${p.id}`}>{qualifiedName(p, domains)}</Link>,
+              },
+              { title: "State", cell: (p) => <EnabledBadge entry={p} /> },
+              { title: "Description", optional: true, cell: (p) => printable(p.description ?? "") },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function ProjectPage() {
+  const { id = "" } = useParams();
+  const query = useGet<{ project: Entry }>(routeOf("project", id));
+  const project = query.data?.project;
+  const actions = useProjectActions();
+  return (
+    <Page
+      title={project ? nameOf(project) : "Project"}
+      parent={{ label: "Projects", to: "/projects" }}
+      status={project && <EnabledBadge entry={project} />}
+      description={
+        project && (
+          <>
+            {project.description && `${printable(project.description)} · `}
+            <code>{project.id}</code>
+          </>
+        )
+      }
+      actions={
+        project && (
+          <>
+            <LinkButton to={`/events?project=${project.id}`}>Events</LinkButton>
+            <Menu label="Actions" actions={actions(project)}>
+              Actions
+            </Menu>
+          </>
+        )
+      }
+    >
+      <Loaded query={query}>
+        {() => (
+          <>
+            <Members projectId={id} />
+            <Quotas projectId={id} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
 }

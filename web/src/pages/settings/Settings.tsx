@@ -1,5 +1,24 @@
-import { Page } from "../../components";
+import { Route, Routes } from "react-router";
+import { Page, Tabs } from "../../components";
+import { ClusterSettings } from "./ClusterSettings";
+import { KeyRotation } from "./KeyRotation";
+import { Webhooks } from "./Webhooks";
+
+const tabs = [
+  { path: "", label: "Cluster", content: <ClusterSettings /> },
+  { path: "/keys", label: "Key rotation", content: <KeyRotation /> },
+  { path: "/webhooks", label: "Webhooks", content: <Webhooks /> },
+];
 
 export default function Settings() {
-  return <Page title="Settings">This page is not built yet.</Page>;
+  return (
+    <Page title="Settings" description="These apply to the whole cluster.">
+      <Tabs label="Settings" tabs={tabs.map(({ path, label }) => ({ label, to: `/settings${path}` }))} />
+      <Routes>
+        {tabs.map(({ path, content }) => (
+          <Route key={path} path={path || "/"} element={content} />
+        ))}
+      </Routes>
+    </Page>
+  );
 }

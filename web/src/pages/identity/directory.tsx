@@ -1,0 +1,102 @@
+// What the pages of projects and users share.
+
+import { useState } from "react";
+import { api, identity } from "../../api/client";
+import { poll, useList } from "../../api/query";
+import type { Named } from "../../auth/session";
+import {
+  Badge,
+  FormDialog,
+  openDialog,
+  perform,
+  SelectField,
+  TextField,
+  type Action,
+} from "../../components";
+import { nameOf } from "../../format";
+
+export interface Entry extends Named {
+  description?: string | null;
+  enabled: boolean;
+  domain_id: string;
+}
+
+export interface User extends Entry {
+  email?: string | null;
+}
+
+export interface Assignment {
+  user?: Named;
+  group?: Named;
+  role: Named;
+  scope: { project?: Named; "OS-INHERIT:inherited_to"?: string };
+}
+
+type Kind = "project" | "user";
+
+export const routeOf = (kind: Kind, id: string) => `${identity}/${kind}s/${encodeURIComponent(id)}`;
+
+export const byName = <T extends Named>(items: T[]) =>
+  items.toSorted((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
+
+export const useDomains = () =>
+  useList<Named>(`${identity}/domains`, "domains", { every: poll.slow }).data ?? [];
+
+/** Names an entry, with its domain if there are several, because names are unique only within one. */
+export function qualifiedName(entry: Entry, domains: Named[]): string {
+  const domain = domains.length > 1 && domains.find((d) => d.id === entry.domain_id);
+  return domain ? `${nameOf(entry)} (${nameOf(domain)})` : nameOf(entry);
+}
+
+/** Asks for the domain of something new, if there is a choice. */
+export function DomainField() {
+  const domains = useDomains();
+  if (domains.length < 2) return null;
+  const options = byName(domains).map((domain) => ({ value: domain.id, label: nameOf(domain) }));
+  return <SelectField name="domain" label="Domain" defaultValue="default" options={options} />;
+}
+
+export function EnabledBadge({ entry }: { entry: Entry }) {
+  return entry.enabled ? <Badge tone="good">enabled</Badge> : <Badge>disabled</Badge>;
+}
+
+/** Enables the entry at once, or disables it after a confirmation that names the consequence. */
+export function toggleAction(kind: Kind, entry: Entry, consequence: string): Action {
+  const change = () => api.patch(routeOf(kind, entry.id), { [kind]: { enabled: !entry.enabled } });
+  if (!entry.enabled)
+    return { label: "Enable", run: () => perform(change, `Enabled ${kind} ${nameOf(entry)}.`) };
+  const confirm = (
+    <FormDialog
+      title={`Disable ${kind}`}
+      submitLabel="Disable"
+      danger
+      success={`Disabled ${kind} ${nameOf(entry)}.`}
+      onSubmit={change}
+    >
+      <p>
+        Disable the {kind} <strong>{nameOf(entry)}</strong>? {consequence}
+      </p>
+    </FormDialog>
+  );
+  return { label: "Disable", run: () => openDialog(confirm) };
+}
+
+/** Returns a search field, and the function that sorts a list and applies the search to it. */
+export function useNameFilter() {
+  const [text, setText] = useState("");
+  const field = (
+    <div className="row">
+      <TextField
+        label="Search by name"
+        type="search"
+        value={text}
+        onChange={(event) => setText(event.target.value)}
+      />
+    </div>
+  );
+  const wanted = text.trim().toLowerCase();
+  return [
+    field,
+    <T extends Named>(items: T[]) => byName(items.filter((i) => i.name.toLowerCase().includes(wanted))),
+  ] as const;
+}

@@ -1,0 +1,261 @@
+import type { ReactNode } from "react";
+import { api, cluster } from "../../api/client";
+import { useGet } from "../../api/query";
+import {
+  Button,
+  CheckField,
+  FieldGroup,
+  FormDialog,
+  Loaded,
+  openDialog,
+  Properties,
+  Section,
+  TextField,
+  type FormValues,
+} from "../../components";
+import { count } from "../../format";
+import { HostLink } from "../hosts/parts";
+
+interface Settings {
+  lease_stop: string;
+  lease_kill: string;
+  lease_dead: string;
+  lease_dead_least: string;
+  restarts: number;
+  reserve_nodes: number;
+  placement: string;
+  network_defaults: string;
+  api_address?: string;
+}
+
+const path = `${cluster}/settings`;
+
+type Choices = Record<string, { label: string; hint: string }>;
+
+const placements: Choices = {
+  spread: { label: "Spread", hint: "A new server goes to the emptiest host." },
+  pack: { label: "Pack", hint: "A new server goes to the fullest host that has the capacity." },
+};
+
+const networkDefaults: Choices = {
+  neutron: {
+    label: "Neutron",
+    hint: "New networks are private, and new default security groups admit only their members.",
+  },
+  flat: {
+    label: "Flat",
+    hint: "New networks are flat where possible, and new default security groups admit everything.",
+  },
+};
+
+function Radios({
+  name,
+  label,
+  choices,
+  value,
+}: {
+  name: string;
+  label: string;
+  choices: Choices;
+  value: string;
+}) {
+  return (
+    <FieldGroup label={label}>
+      {Object.entries(choices).map(([key, choice]) => (
+        <CheckField
+          key={key}
+          type="radio"
+          name={name}
+          value={key}
+          defaultChecked={key === value}
+          {...choice}
+        />
+      ))}
+    </FieldGroup>
+  );
+}
+
+/** Returns the fields that differ from the settings, so that a form never undoes another's change. */
+function changes(values: FormValues, settings: Settings, keys: (keyof Settings)[]) {
+  const entries = keys.map(
+    (key) => [key, typeof settings[key] === "number" ? values.number(key) : values.text(key)] as const,
+  );
+  return Object.fromEntries(entries.filter(([key, value]) => value !== settings[key]));
+}
+
+interface GroupProps {
+  title: string;
+  description: string;
+  settings: Settings;
+  keys: (keyof Settings)[];
+  shown: [string, ReactNode][];
+  /** The fields of the dialog, named after the keys. */
+  children: ReactNode;
+}
+
+function Group({ title, description, settings, keys, shown, children }: GroupProps) {
+  const edit = () =>
+    openDialog(
+      <FormDialog
+        title={title}
+        submitLabel="Save"
+        success="Saved the settings."
+        onSubmit={(values) => api.put(path, { settings: changes(values, settings, keys) })}
+      >
+        {children}
+      </FormDialog>,
+    );
+  return (
+    <Section
+      boxed
+      title={title}
+      description={description}
+      actions={
+        <Button small aria-label={`Edit ${title}`} onClick={edit}>
+          Edit
+        </Button>
+      }
+    >
+      <Properties items={shown} />
+    </Section>
+  );
+}
+
+function Leases({ settings }: { settings: Settings }) {
+  return (
+    <Group
+      title="Leases"
+      description="How quickly HA servers fail over."
+      settings={settings}
+      keys={["lease_stop", "lease_kill", "lease_dead"]}
+      shown={[
+        ["Stop after", settings.lease_stop],
+        ["Time to stop", settings.lease_kill],
+        ["Dead after", settings.lease_dead],
+      ]}
+    >
+      <TextField
+        name="lease_stop"
+        label="Stop after"
+        required
+        defaultValue={settings.lease_stop}
+        hint="How long HA servers keep running without a lease renewal. Below 7s, a leader election can stop them on healthy hosts."
+      />
+      <TextField
+        name="lease_kill"
+        label="Time to stop"
+        required
+        defaultValue={settings.lease_kill}
+        hint="The longest time that a host takes to stop them."
+      />
+      <TextField
+        name="lease_dead"
+        label="Dead after"
+        required
+        defaultValue={settings.lease_dead}
+        hint={`How long the leader waits before it starts them elsewhere; at least ${settings.lease_dead_least} with the present times. If you change only the others, this becomes its new minimum.`}
+      />
+    </Group>
+  );
+}
+
+function Placement({ settings }: { settings: Settings }) {
+  return (
+    <Group
+      title="Placement"
+      description="Where servers start, and what is kept free."
+      settings={settings}
+      keys={["placement", "reserve_nodes", "restarts"]}
+      shown={[
+        ["New servers", placements[settings.placement]?.label],
+        [
+          "Reserve",
+          settings.reserve_nodes > 0 ? `For the loss of ${count(settings.reserve_nodes, "host")}` : "None",
+        ],
+        ["Failovers at once", settings.restarts],
+      ]}
+    >
+      <Radios name="placement" label="New servers" choices={placements} value={settings.placement} />
+      <TextField
+        name="reserve_nodes"
+        label="Reserve"
+        type="number"
+        min={0}
+        max={100}
+        required
+        defaultValue={settings.reserve_nodes}
+        hint="The number of host failures for which capacity is kept free."
+      />
+      <TextField
+        name="restarts"
+        label="Failovers at once"
+        type="number"
+        min={1}
+        max={1000}
+        required
+        defaultValue={settings.restarts}
+      />
+    </Group>
+  );
+}
+
+function NetworkDefaults({ settings }: { settings: Settings }) {
+  const chosen = networkDefaults[settings.network_defaults];
+  return (
+    <Group
+      title="Network defaults"
+      description="Existing networks and security groups do not change."
+      settings={settings}
+      keys={["network_defaults"]}
+      shown={[
+        ["Defaults", chosen?.label],
+        ["Effect", chosen?.hint],
+      ]}
+    >
+      <Radios
+        name="network_defaults"
+        label="Defaults"
+        choices={networkDefaults}
+        value={settings.network_defaults}
+      />
+    </Group>
+  );
+}
+
+function ApiAddress({ settings }: { settings: Settings }) {
+  const holder = useGet<{ api_address_holder?: string }>(cluster).data?.api_address_holder;
+  return (
+    <Group
+      title="API address"
+      description="One address for clients, which moves to a live host."
+      settings={settings}
+      keys={["api_address"]}
+      shown={[
+        ["Address", settings.api_address ? <code>{settings.api_address}</code> : "None"],
+        ["Held by", holder && <HostLink name={holder} />],
+      ]}
+    >
+      <TextField
+        name="api_address"
+        label="Address"
+        defaultValue={settings.api_address}
+        hint="An unused IP address in the hosts' subnet, or empty for none. Clients that use the present address, perhaps this page, lose their connection."
+      />
+    </Group>
+  );
+}
+
+export function ClusterSettings() {
+  return (
+    <Loaded query={useGet<{ settings: Settings }>(path)}>
+      {({ settings }) => (
+        <div className="columns" style={{ ["--column" as string]: "420px" }}>
+          <Leases settings={settings} />
+          <Placement settings={settings} />
+          <NetworkDefaults settings={settings} />
+          <ApiAddress settings={settings} />
+        </div>
+      )}
+    </Loaded>
+  );
+}
