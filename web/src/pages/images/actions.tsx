@@ -1,0 +1,100 @@
+import { useNavigate } from "react-router";
+import { api } from "../../api/client";
+import { useSession } from "../../auth/session";
+import {
+  CheckField,
+  FormDialog,
+  openDialog,
+  TextField,
+  type Actions,
+  type FormValues,
+} from "../../components";
+import { keyValueChanges, KeyValueField } from "../../components/keyValues";
+import { useDeleteAction } from "../../components/objects";
+import { useMayChange } from "../../components/projectScope";
+import { CreateVolumeDialog } from "../volumes/CreateVolumeDialog";
+import { LoginUserField, VisibilityField } from "./addDialogs";
+import { imagesUrl, isBootable, propertiesOf, type Image } from "./image";
+
+export function useImageActions(): (image: Image) => Actions {
+  const { canWrite } = useSession();
+  const mayChange = useMayChange();
+  const navigate = useNavigate();
+  const deleteAction = useDeleteAction("image", "images");
+  return (image) => [
+    canWrite &&
+      isBootable(image) && {
+        label: "Create server",
+        run: () => void navigate(`/servers/new?image=${image.id}`),
+      },
+    canWrite &&
+      isBootable(image) && {
+        label: "Create volume",
+        run: () => openDialog(<CreateVolumeDialog imageId={image.id} />),
+      },
+    mayChange(image.owner) && { label: "Edit", run: () => openDialog(<EditDialog image={image} />) },
+    mayChange(image.owner) && {
+      ...deleteAction(`${imagesUrl}/${image.id}`, image),
+      disabled: image.protected && "The image is protected.",
+    },
+  ];
+}
+
+/** Returns the JSON patch for the fields that the user has changed. */
+function patchFrom(v: FormValues, image: Image) {
+  const { set, removed } = keyValueChanges(v.raw("properties"), propertiesOf(image));
+  const fields: [keyof Image, string | number | boolean][] = [
+    ["name", v.text("name")],
+    ["description", v.text("description")],
+    ["os_admin_user", v.text("user")],
+    ["visibility", v.text("visibility")],
+    ["min_disk", v.number("disk") ?? 0],
+    ["min_ram", v.number("ram") ?? 0],
+    ["protected", v.checked("protected")],
+  ];
+  const changed = fields.filter(([key, value]) => value !== (image[key] ?? ""));
+  const pointer = (key: string) => `/${key.replaceAll("~", "~0").replaceAll("/", "~1")}`;
+  return [
+    ...removed.map((key) => ({ op: "remove", path: pointer(key) })),
+    ...[...set, ...changed].map(([key, value]) => ({ op: "add", path: pointer(key), value })),
+  ];
+}
+
+function EditDialog({ image }: { image: Image }) {
+  const headers = { "Content-Type": "application/openstack-images-v2.1-json-patch" };
+  return (
+    <FormDialog
+      title="Edit image"
+      submitLabel="Save"
+      onSubmit={(v) => api.patch(`${imagesUrl}/${image.id}`, patchFrom(v, image), headers)}
+    >
+      <TextField label="Name" name="name" defaultValue={image.name ?? ""} required />
+      <TextField label="Description" name="description" defaultValue={image.description} />
+      <VisibilityField current={image.visibility} />
+      <LoginUserField current={image.os_admin_user} />
+      <div className="field-row">
+        <TextField
+          label="Minimum disk (GiB)"
+          name="disk"
+          type="number"
+          min={0}
+          defaultValue={image.min_disk}
+        />
+        <TextField
+          label="Minimum memory (MiB)"
+          name="ram"
+          type="number"
+          min={0}
+          defaultValue={image.min_ram}
+        />
+      </div>
+      <KeyValueField
+        label="Properties"
+        name="properties"
+        values={propertiesOf(image)}
+        hint="One key=value on each line, such as hw_firmware_type=uefi."
+      />
+      <CheckField label="Protect from deletion" name="protected" defaultChecked={image.protected} />
+    </FormDialog>
+  );
+}

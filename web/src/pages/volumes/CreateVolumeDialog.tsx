@@ -1,0 +1,96 @@
+import { useState } from "react";
+import { api, volume } from "../../api/client";
+import { poll, useList } from "../../api/query";
+import { FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../components";
+import { optionsOf, together, type ApiObject } from "../../components/objects";
+import { isBootable, leastDisk, useImages } from "../images/image";
+import { useSnapshots, volumesUrl } from "./volume";
+
+const sources = [
+  { value: "blank", label: "Blank" },
+  { value: "image", label: "Image" },
+  { value: "snapshot", label: "Snapshot" },
+];
+
+function create(v: FormValues) {
+  return api.post(volumesUrl, {
+    volume: {
+      name: v.text("name"),
+      size: v.number("size"),
+      volume_type: v.optional("type"),
+      imageRef: v.optional("image"),
+      snapshot_id: v.optional("snapshot"),
+    },
+  });
+}
+
+export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; snapshotId?: string }) {
+  const [source, setSource] = useState(imageId ? "image" : snapshotId ? "snapshot" : "blank");
+  const [chosenId, setChosenId] = useState(imageId ?? snapshotId ?? "");
+  const types = useList<ApiObject>(`${volume}/types`, "volume_types", { every: poll.never });
+  const query = together(types, useImages(), useSnapshots());
+  return (
+    <FormDialog
+      title="Create volume"
+      submitLabel="Create"
+      success="The volume is being created."
+      onSubmit={create}
+      disabled={!query.data}
+    >
+      <TextField label="Name" name="name" required />
+      <SelectField
+        label="Source"
+        options={sources}
+        value={source}
+        onChange={({ target }) => {
+          setSource(target.value);
+          setChosenId("");
+        }}
+      />
+      <Loaded query={query}>
+        {([types, images, snapshots]) => {
+          const choices =
+            source === "image"
+              ? images.filter(isBootable).map((image) => ({ ...image, size: leastDisk(image) }))
+              : snapshots.filter((snapshot) => snapshot.status === "available");
+          const least = choices.find(({ id }) => id === chosenId)?.size;
+          return (
+            <>
+              {source !== "blank" && (
+                <SelectField
+                  label={source === "image" ? "Image" : "Snapshot"}
+                  name={source}
+                  required
+                  options={[
+                    { value: "", label: choices.length ? "Choose…" : "None is available" },
+                    ...optionsOf<ApiObject>(choices),
+                  ]}
+                  value={chosenId}
+                  onChange={({ target }) => setChosenId(target.value)}
+                />
+              )}
+              <TextField
+                label="Size (GiB)"
+                name="size"
+                type="number"
+                required
+                min={least ?? 1}
+                defaultValue={least ?? 10}
+                hint={least && `At least ${least} GiB.`}
+              />
+              <SelectField
+                label="Type"
+                name="type"
+                options={[
+                  { value: "", label: source === "snapshot" ? "Same as the snapshot" : "Default" },
+                  ...optionsOf(types),
+                ]}
+                hint="A local volume is a file on its server's host. A shared volume needs the cluster's shared directory."
+              />
+            </>
+          );
+        }}
+      </Loaded>
+    </FormDialog>
+  );
+}
