@@ -1,0 +1,181 @@
+import { Link } from "react-router";
+import { api } from "../../api/client";
+import { useGet, useList } from "../../api/query";
+import { useSession } from "../../auth/session";
+import {
+  Loaded,
+  Menu,
+  openDialog,
+  Properties,
+  Section,
+  Status,
+  Table,
+  Time,
+  type Actions,
+} from "../../components";
+import {
+  confirmAction,
+  DetailPage,
+  DialogButton,
+  editAction,
+  lookUp,
+  ObjectLink,
+  together,
+  useDeleteAction,
+  usePathId,
+} from "../../components/objects";
+import { nameOf } from "../../format";
+import { AddListenerDialog, listenersUrl, poolsUrl } from "./balancerDialogs";
+import { AddFloatingIpDialog } from "./floatingIpDialogs";
+import { balancersUrl, named, useNetworking, type Balancer, type Networking } from "./model";
+import { PoolSection, type Pool } from "./PoolSection";
+
+interface Listener {
+  id: string;
+  protocol: string;
+  protocol_port: number;
+  default_pool_id: string | null;
+  allowed_cidrs: string[] | null;
+  operating_status: string;
+}
+
+interface Props {
+  balancer: Balancer;
+  n: Networking;
+}
+
+function floatingIpOf({ balancer, n }: Props) {
+  return n.floatingIps.find((ip) => ip.port_id === balancer.vip_port_id);
+}
+
+export function FloatingIpLink(props: Props) {
+  const ip = floatingIpOf(props);
+  return ip ? <ObjectLink area="floating-ips" object={named(ip)} /> : <span className="muted">–</span>;
+}
+
+export function useBalancerActions(): (balancer: Balancer, n: Networking) => Actions {
+  const { canWrite } = useSession();
+  const deleteAction = useDeleteAction("load balancer", "load-balancers");
+  return (balancer, n) => {
+    if (!canWrite) return [];
+    const url = `${balancersUrl}/${balancer.id}`;
+    const port = {
+      id: balancer.vip_port_id,
+      network_id: balancer.vip_network_id,
+      project_id: balancer.project_id,
+    };
+    return [
+      !floatingIpOf({ balancer, n }) && {
+        label: "Add floating IP",
+        run: () => openDialog(<AddFloatingIpDialog port={port} n={n} />),
+      },
+      editAction("load balancer", "loadbalancer", url, balancer),
+      deleteAction(
+        `${url}?cascade=true`,
+        balancer,
+        "Its listeners, pools and health checks are deleted too. The servers and the floating IP stay.",
+      ),
+    ];
+  };
+}
+
+export function BalancerPage() {
+  const { project } = useSession();
+  const actions = useBalancerActions();
+  const query = useGet<{ loadbalancer: Balancer }>(`${balancersUrl}/${usePathId()}`);
+  return (
+    <DetailPage
+      kind="Load balancer"
+      parent={{ label: "Load balancers", to: "/load-balancers" }}
+      query={together(query, useNetworking(query.data?.loadbalancer.project_id ?? project.id))}
+      head={([{ loadbalancer: balancer }, n]) => ({
+        title: nameOf(balancer),
+        status: <Status value={balancer.operating_status} />,
+        description: balancer.description,
+        actions: (
+          <Menu label="Actions" actions={actions(balancer, n)}>
+            Actions
+          </Menu>
+        ),
+      })}
+    >
+      {([{ loadbalancer: balancer }, n]) => <Details balancer={balancer} n={n} />}
+    </DetailPage>
+  );
+}
+
+function Details({ balancer, n }: Props) {
+  const filter = `?loadbalancer_id=${balancer.id}`;
+  const parts = together(
+    useList<Listener>(listenersUrl + filter, "listeners"),
+    useList<Pool>(poolsUrl + filter, "pools"),
+  );
+  return (
+    <>
+      <Section title="Details" boxed>
+        <Properties
+          items={[
+            ["Address", <code>{balancer.vip_address}</code>],
+            ["Floating IP", <FloatingIpLink balancer={balancer} n={n} />],
+            ["Network", <ObjectLink area="networks" object={lookUp(n.networks, balancer.vip_network_id)} />],
+            ["Created", <Time value={balancer.created_at} />],
+            ["ID", <code>{balancer.id}</code>],
+          ]}
+        />
+        <p className="muted">
+          Connections and health checks come from {balancer.vip_address}. The members'{" "}
+          <Link to="/security-groups">security groups</Link> must allow them.
+        </p>
+      </Section>
+      <Loaded query={parts}>
+        {([listeners, pools]) => (
+          <>
+            <Listeners balancer={balancer} n={n} listeners={listeners} pools={pools} />
+            {pools.map((pool) => (
+              <PoolSection key={pool.id} pool={pool} balancer={balancer} n={n} />
+            ))}
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Listeners({ balancer, n, listeners, pools }: Props & { listeners: Listener[]; pools: Pool[] }) {
+  const { canWrite } = useSession();
+  return (
+    <Section
+      title="Listeners"
+      actions={
+        <DialogButton dialog={<AddListenerDialog balancer={balancer} n={n} />}>Add listener</DialogButton>
+      }
+    >
+      <Table
+        label="Listeners"
+        rows={listeners.map((listener) => ({
+          ...listener,
+          name: `${listener.protocol} ${listener.protocol_port}`,
+        }))}
+        empty="This load balancer listens on no port."
+        actions={({ id, name }) => [
+          canWrite &&
+            confirmAction(
+              "Delete",
+              "Delete listener",
+              `Stop accepting connections on ${name}? The listener's pool stays.`,
+              () => api.delete(`${listenersUrl}/${id}`),
+            ),
+        ]}
+        columns={[
+          { title: "Port", cell: (l) => l.name },
+          { title: "Health", cell: (l) => <Status value={l.operating_status} /> },
+          {
+            title: "Pool",
+            cell: (l) => (l.default_pool_id ? nameOf(lookUp(pools, l.default_pool_id)) : "None"),
+          },
+          { title: "Clients", optional: true, cell: (l) => l.allowed_cidrs?.join(", ") || "Any address" },
+        ]}
+      />
+    </Section>
+  );
+}

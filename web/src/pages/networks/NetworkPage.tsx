@@ -1,0 +1,255 @@
+import { useState } from "react";
+import { useGet } from "../../api/query";
+import {
+  Badge,
+  Button,
+  Loaded,
+  Menu,
+  openDialog,
+  Properties,
+  Section,
+  Status,
+  Table,
+  Time,
+  type Actions,
+} from "../../components";
+import {
+  DetailPage,
+  DialogButton,
+  editAction,
+  Lines,
+  ObjectLink,
+  together,
+  useDeleteAction,
+  usePathId,
+} from "../../components/objects";
+import { useMayChange } from "../../components/projectScope";
+import { useSession } from "../../auth/session";
+import { count, nameOf } from "../../format";
+import {
+  deviceOf,
+  networksUrl,
+  portsUrl,
+  subnetsOf,
+  subnetsUrl,
+  useNetworking,
+  usePorts,
+  type Network,
+  type Networking,
+  type Port,
+} from "./model";
+import { AddSubnetDialog, EditSubnetDialog } from "./networkDialogs";
+
+const portsAtFirst = 100;
+
+export function useNetworkActions(): (net: Network) => Actions {
+  const mayChange = useMayChange();
+  const deleteAction = useDeleteAction("network", "networks");
+  return (net) => {
+    const url = `${networksUrl}/${net.id}`;
+    const consequence = net["router:external"]
+      ? "Its subnets and its unused floating IPs are deleted too."
+      : "Its subnets are deleted too.";
+    return mayChange(net.project_id)
+      ? [editAction("network", "network", url, net), deleteAction(url, net, consequence)]
+      : [];
+  };
+}
+
+export function NetworkBadges({ net }: { net: Network }) {
+  const external = net["router:external"];
+  return (
+    <span className="row">
+      {external && <Badge tone="busy">external</Badge>}
+      {net.shared && <Badge tone="busy">shared</Badge>}
+      {!external && !net.shared && <Badge>project only</Badge>}
+    </span>
+  );
+}
+
+export function DeviceLink({ port, n }: { port?: Port; n: Networking }) {
+  const device = port && deviceOf(port, n);
+  return device ? (
+    <ObjectLink {...device} />
+  ) : (
+    <span className="muted">{port?.name ? nameOf(port) : "–"}</span>
+  );
+}
+
+export function NetworkPage() {
+  const actions = useNetworkActions();
+  return (
+    <DetailPage
+      kind="Network"
+      parent={{ label: "Networks", to: "/networks" }}
+      query={useGet<{ network: Network }>(`${networksUrl}/${usePathId()}`)}
+      head={({ network }) => ({
+        title: nameOf(network),
+        status: <NetworkBadges net={network} />,
+        description: network.description,
+        actions: (
+          <Menu label="Actions" actions={actions(network)}>
+            Actions
+          </Menu>
+        ),
+      })}
+    >
+      {({ network }) => <Details net={network} />}
+    </DetailPage>
+  );
+}
+
+function typeOf(net: Network): string | undefined {
+  const [physical, segment] = [net["provider:physical_network"], net["provider:segmentation_id"]];
+  const types = {
+    vxlan: `Private, VXLAN ${segment}`,
+    vlan: `VLAN ${segment} on ${physical}`,
+    flat: `Flat on ${physical}`,
+  };
+  return types[net["provider:network_type"] as keyof typeof types];
+}
+
+function Details({ net }: { net: Network }) {
+  const { isAdmin, project } = useSession();
+  // The ports of a shared or external network belong to many projects.
+  const owner = net.shared || net["router:external"] ? undefined : net.project_id;
+  const query = together(useNetworking(isAdmin ? owner : project.id), usePorts({ network_id: net.id }));
+  const type = typeOf(net);
+  return (
+    <>
+      <Section title="Details" boxed>
+        <Properties
+          items={[
+            ["Status", <Status value={net.status} />],
+            !!type && ["Type", type],
+            ["MTU", net.mtu],
+            ["Created", <Time value={net.created_at} />],
+            ["ID", <code>{net.id}</code>],
+          ]}
+        />
+      </Section>
+      <Loaded query={query}>
+        {([n, ports]) => (
+          <>
+            <Subnets net={net} n={n} />
+            <Ports ports={ports} n={n} />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Subnets({ net, n }: { net: Network; n: Networking }) {
+  const mayChange = useMayChange();
+  const deleteAction = useDeleteAction("subnet", "subnets");
+  return (
+    <Section
+      title="Subnets"
+      actions={
+        mayChange(net.project_id) && (
+          <DialogButton dialog={<AddSubnetDialog net={net} />}>Add subnet</DialogButton>
+        )
+      }
+    >
+      <Table
+        label="Subnets"
+        rows={subnetsOf(net, n).map((subnet) => ({ id: subnet.id, name: subnet.cidr, subnet }))}
+        empty={
+          net.subnets.length
+            ? "Only the network's owner can list its subnets."
+            : "This network has no subnet, so its servers get no address."
+        }
+        actions={(row) =>
+          mayChange(row.subnet.project_id)
+            ? [
+                { label: "Edit", run: () => openDialog(<EditSubnetDialog subnet={row.subnet} />) },
+                deleteAction(`${subnetsUrl}/${row.id}`, row),
+              ]
+            : []
+        }
+        columns={[
+          { title: "Range", cell: ({ subnet }) => <code>{subnet.cidr}</code> },
+          { title: "Name", optional: true, cell: ({ subnet }) => nameOf(subnet) },
+          { title: "Gateway", cell: ({ subnet }) => <code>{subnet.gateway_ip ?? "–"}</code> },
+          {
+            title: "Assigns",
+            optional: true,
+            cell: ({ subnet }) => (
+              <Lines
+                items={subnet.allocation_pools.map((p) => (
+                  <code>
+                    {p.start} – {p.end}
+                  </code>
+                ))}
+              />
+            ),
+          },
+          { title: "DHCP", optional: true, cell: ({ subnet }) => (subnet.enable_dhcp ? "On" : "Off") },
+          {
+            title: "DNS",
+            optional: true,
+            cell: ({ subnet }) => (
+              <Lines
+                items={subnet.dns_nameservers.map((a) => (
+                  <code>{a}</code>
+                ))}
+              />
+            ),
+          },
+        ]}
+      />
+    </Section>
+  );
+}
+
+function roleOf({ device_owner: owner }: Port): string {
+  const roles: Record<string, string> = {
+    "": "Not attached",
+    Octavia: "Load balancer",
+    "network:router_interface": "Router interface",
+    "network:router_gateway": "Router gateway",
+    "network:floatingip": "Floating IP",
+  };
+  return owner.startsWith("compute:") ? "Server" : Object.hasOwn(roles, owner) ? String(roles[owner]) : owner;
+}
+
+function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
+  const mayChange = useMayChange();
+  const deleteAction = useDeleteAction("port", "ports");
+  const [limit, setLimit] = useState(portsAtFirst);
+  const address = (port: Port) => port.fixed_ips[0]?.ip_address ?? "";
+  const order = new Intl.Collator("en", { numeric: true });
+  return (
+    <Section
+      title="Ports"
+      description={ports.length > limit && `The first ${limit} of ${count(ports.length, "port")}.`}
+    >
+      <Table
+        label="Ports"
+        rows={ports.toSorted((a, b) => order.compare(address(a), address(b))).slice(0, limit)}
+        empty="Nothing is connected to this network."
+        actions={(port) => [
+          !port.device_id && mayChange(port.project_id) && deleteAction(`${portsUrl}/${port.id}`, port),
+        ]}
+        columns={[
+          {
+            title: "Address",
+            cell: (port) => (
+              <Lines
+                items={port.fixed_ips.map((ip) => (
+                  <code>{ip.ip_address}</code>
+                ))}
+              />
+            ),
+          },
+          { title: "Used by", cell: (port) => <DeviceLink port={port} n={n} /> },
+          { title: "Kind", optional: true, cell: roleOf },
+          { title: "MAC", optional: true, cell: (port) => <code>{port.mac_address}</code> },
+          { title: "Status", optional: true, cell: (port) => <Status value={port.status} /> },
+        ]}
+      />
+      {ports.length > limit && <Button onClick={() => setLimit(limit * 5)}>Show more</Button>}
+    </Section>
+  );
+}
