@@ -1,5 +1,61 @@
-import { Page } from "../../components";
+// The guide from an empty cluster to a running server. It keeps no state: the API says what is done.
+
+import { compute } from "../../api/client";
+import { poll, useGet } from "../../api/query";
+import { useSession } from "../../auth/session";
+import { Loaded, Notice, Page } from "../../components";
+import { together } from "../../components/objects";
+import { nameOf } from "../../format";
+import { useFlavors, useKeyPairs } from "../compute/lists";
+import { useImages } from "../images/image";
+import { useNetworking } from "../networks/model";
+import { usePhysicalNetworks } from "../networks/networkDialogs";
+import { useSecurityGroups } from "../networks/securityRules";
+import { accessStep } from "./accessStep";
+import type { Facts, Server } from "./facts";
+import { serverStep } from "./serverStep";
+import { externalStep, flavorStep, imageStep, keyStep, networkStep } from "./setupSteps";
+import { Steps } from "./Step";
+
+const steps = [networkStep, externalStep, imageStep, flavorStep, keyStep, accessStep, serverStep];
 
 export default function Start() {
-  return <Page title="Start">This page is not built yet.</Page>;
+  const { isAdmin, canWrite, project, user } = useSession();
+  const physical = usePhysicalNetworks();
+  const query = together(
+    useNetworking(project.id),
+    useImages(poll.fast),
+    useFlavors(),
+    useKeyPairs(),
+    useSecurityGroups(project.id),
+    useGet<{ servers: Server[] }>(`${compute}/servers/detail?limit=1`, { every: poll.fast }),
+    isAdmin ? physical : { ...physical, data: [], dataUpdatedAt: Infinity },
+  );
+  return (
+    <Page
+      title="First steps"
+      description={`From an empty cluster to a running server in the project ${nameOf(project)}.`}
+    >
+      {!canWrite && (
+        <Notice>Your role can only read. A member or an administrator can take these steps.</Notice>
+      )}
+      <Loaded query={query}>
+        {([n, images, flavors, keys, groups, { servers }, bridges]) => {
+          const facts: Facts = {
+            isAdmin,
+            projectId: project.id,
+            userName: user.name,
+            n,
+            hasBridge: bridges.length > 0,
+            images: images.filter((i) => !isAdmin || i.visibility === "public" || i.owner === project.id),
+            flavors,
+            keys: keys.map(({ keypair }) => keypair).filter((key) => key.type === "ssh"),
+            defaultGroup: groups.find((group) => group.name === "default"),
+            server: servers[0],
+          };
+          return <Steps steps={steps.map((step) => step(facts))} />;
+        }}
+      </Loaded>
+    </Page>
+  );
 }
