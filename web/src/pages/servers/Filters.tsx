@@ -1,0 +1,113 @@
+// The filters of the server list. They live in the URL.
+
+import { useEffect, useEffectEvent, useState } from "react";
+import { useSearchParams } from "react-router";
+import { cluster } from "../../api/client";
+import { poll, useList } from "../../api/query";
+import { useSession, type Named } from "../../auth/session";
+import { CheckField, SelectField, TextField } from "../../components";
+import { words } from "./server";
+
+const statuses = [
+  "ACTIVE",
+  "SHUTOFF",
+  "ERROR",
+  "BUILD",
+  "PAUSED",
+  "SUSPENDED",
+  "RESCUE",
+  "MIGRATING",
+  "RESIZE",
+  "VERIFY_RESIZE",
+  "SHELVED_OFFLOADED",
+  "SOFT_DELETED",
+];
+
+const typingPauseMs = 200;
+
+/** Converts the URL's filters to the API's. The API takes a regular expression for the name. */
+export function apiFilters(params: URLSearchParams, isAdmin: boolean) {
+  const name = params.get("name")?.trim();
+  return {
+    name: name && `(?i)${name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")}`,
+    status: params.get("status"),
+    tags: params.get("tag")?.trim(),
+    host: isAdmin ? params.get("host") : undefined,
+    all_tenants: isAdmin && params.has("all_projects") ? true : undefined,
+  };
+}
+
+export function Filters() {
+  const { isAdmin } = useSession();
+  const [params, setParams] = useSearchParams();
+  const nodes = useList<Named>(isAdmin && `${cluster}/nodes`, "nodes", { every: poll.slow }).data ?? [];
+  const set = (key: string, value: string) => {
+    // The address bar has a change that was made a moment ago; params may not have it yet.
+    const next = new URLSearchParams(location.search);
+    next.delete("marker");
+    if (value) next.set(key, value);
+    else next.delete(key);
+    setParams(next, { replace: true });
+  };
+  const select = (label: string, key: string, values: string[], show = (value: string) => value) => {
+    const current = params.get(key) ?? "";
+    return (
+      <SelectField
+        label={label}
+        value={current}
+        onChange={(event) => set(key, event.target.value)}
+        options={[...new Set(["", ...values, current])].map((value) => ({
+          value,
+          label: show(value) || "Any",
+        }))}
+      />
+    );
+  };
+  return (
+    <div className="server-filters" role="search">
+      <TextFilter label="Name" value={params.get("name") ?? ""} onChange={(name) => set("name", name)} />
+      {select("Status", "status", statuses, words)}
+      <TextFilter label="Tag" value={params.get("tag") ?? ""} onChange={(tag) => set("tag", tag)} />
+      {isAdmin &&
+        select(
+          "Host",
+          "host",
+          nodes.map((node) => node.name),
+        )}
+      {isAdmin && (
+        <CheckField
+          label="All projects"
+          checked={params.has("all_projects")}
+          onChange={(event) => set("all_projects", event.target.checked ? "true" : "")}
+        />
+      )}
+    </div>
+  );
+}
+
+interface TextFilterProps {
+  label: string;
+  value: string;
+  onChange: (value: string) => void;
+}
+
+/** Reports its text once the user pauses. */
+function TextFilter({ label, value, onChange }: TextFilterProps) {
+  const [draft, setDraft] = useState<string>();
+  if (draft === value) setDraft(undefined);
+  const report = useEffectEvent(onChange);
+  useEffect(() => {
+    if (draft === undefined) return;
+    const timer = setTimeout(() => report(draft), typingPauseMs);
+    return () => clearTimeout(timer);
+  }, [draft]);
+  return (
+    <TextField
+      label={label}
+      type="search"
+      maxLength={100}
+      value={draft ?? value}
+      onChange={(event) => setDraft(event.target.value)}
+    />
+  );
+}

@@ -1,0 +1,138 @@
+// What can be done to a server, and in which states.
+
+import type { ComponentType } from "react";
+import { useSession } from "../../auth/session";
+import { openDialog, perform, type Action } from "../../components";
+import { nameOf } from "../../format";
+import * as dialogs from "./dialogs";
+import { act, words, type Server } from "./server";
+
+interface Rule {
+  label: string;
+  /** The values of vm_state in which the API takes the action. Without it, all but soft-delete. */
+  states?: string;
+  when?: (server: Server) => boolean;
+  adminOnly?: boolean;
+  /** Whether the action is possible while another task runs. */
+  duringTask?: boolean;
+  /** Whether members can do it to a locked server. */
+  despiteLock?: boolean;
+  danger?: boolean;
+}
+
+/** An action either has a dialog of its own, or a fixed body. One with a warning asks first. */
+type Lifecycle = Rule & ({ dialog: ComponentType<{ server: Server }> } | { body: object; warning?: string });
+
+const capturable = "active stopped paused suspended";
+const anyTime = { duringTask: true, despiteLock: true };
+
+const lifecycle: Lifecycle[] = [
+  { label: "Start", states: "stopped", body: { "os-start": null } },
+  { label: "Unpause", states: "paused", body: { unpause: null } },
+  { label: "Resume", states: "suspended", body: { resume: null } },
+  { label: "Unshelve", states: "shelved shelved_offloaded", body: { unshelve: null } },
+  { label: "Unrescue", states: "rescued", body: { unrescue: null } },
+  { label: "Restore", states: "soft-delete", body: { restore: null } },
+  { label: "Confirm resize", states: "resized", body: { confirmResize: null } },
+  {
+    label: "Revert resize",
+    states: "resized",
+    body: { revertResize: null },
+    warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
+  },
+  {
+    label: "Stop",
+    states: "active error",
+    body: { "os-stop": null },
+    warning: "The guest is asked to shut down, and is powered off if it does not.",
+  },
+  {
+    label: "Reboot",
+    states: "active",
+    body: { reboot: { type: "SOFT" } },
+    warning: "The guest is asked to shut down, and is then started again.",
+  },
+  {
+    label: "Hard reboot",
+    states: `${capturable} error`,
+    duringTask: true,
+    body: { reboot: { type: "HARD" } },
+    warning: "This is like cutting its power: data that the guest has not saved is lost.",
+  },
+  {
+    label: "Pause",
+    states: "active",
+    body: { pause: null },
+    warning: "The guest stops running until you unpause it. Its memory stays in use.",
+  },
+  {
+    label: "Suspend",
+    states: "active",
+    body: { suspend: null },
+    warning: "Its memory is saved to disk, and the guest stops running until you resume it.",
+  },
+  {
+    label: "Shelve",
+    states: capturable,
+    body: { shelve: null },
+    warning: "It shuts down and leaves its host. Its root disk is kept, but ephemeral disks are lost.",
+  },
+  { label: "Rename", ...anyTime, dialog: dialogs.Rename },
+  { label: "Snapshot", states: capturable, despiteLock: true, dialog: dialogs.Snapshot },
+  { label: "Resize", states: "active stopped", dialog: dialogs.Resize },
+  { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
+  { label: "Lock", when: (server) => !server.locked, ...anyTime, dialog: dialogs.Lock },
+  { label: "Unlock", when: (server) => server.locked, ...anyTime, body: { unlock: null } },
+  { label: "Live migrate", states: "active paused", adminOnly: true, dialog: dialogs.LiveMigrate },
+  { label: "Cold migrate", states: "active stopped", adminOnly: true, dialog: dialogs.ColdMigrate },
+  {
+    label: "Evacuate",
+    states: "active stopped error",
+    // A disabled host has the status MAINTENANCE even if it is down.
+    when: (server) => !!server.host_status && server.host_status !== "UP",
+    adminOnly: true,
+    duringTask: true,
+    dialog: dialogs.Evacuate,
+  },
+  { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
+  { label: "Delete", duringTask: true, danger: true, dialog: dialogs.Delete },
+  {
+    label: "Delete permanently",
+    states: "soft-delete",
+    danger: true,
+    body: { forceDelete: null },
+    warning: "Its local disks are erased, and it can no longer be restored.",
+  },
+];
+
+function run(action: Lifecycle, server: Server): void {
+  if ("dialog" in action) return openDialog(<action.dialog server={server} />);
+  const send = () => act(server, action.body);
+  if (!action.warning) return perform(send, dialogs.requested(action.label, server));
+  openDialog(
+    <dialogs.ActionDialog server={server} verb={action.label} danger={action.danger} onSubmit={send}>
+      {action.warning}
+    </dialogs.ActionDialog>,
+  );
+}
+
+/** Returns a function that lists the actions that the user's role and a server's state allow. */
+export function useServerActions(): (server: Server) => Action[] {
+  const { isAdmin, canWrite } = useSession();
+  return (server) => {
+    const state = server["OS-EXT-STS:vm_state"];
+    const task = server["OS-EXT-STS:task_state"];
+    const offered = ({ states, when, adminOnly }: Rule) =>
+      (adminOnly ? isAdmin : canWrite) &&
+      (states ? states.split(" ").includes(state) : state !== "soft-delete") &&
+      (when?.(server) ?? true);
+    return lifecycle.filter(offered).map((action) => ({
+      label: action.label,
+      danger: action.danger,
+      disabled:
+        (server.locked && !isAdmin && !action.despiteLock && `${nameOf(server)} is locked.`) ||
+        (!!task && !action.duringTask && `${nameOf(server)} is busy: ${words(task)}.`),
+      run: () => run(action, server),
+    }));
+  };
+}

@@ -1,0 +1,160 @@
+import { useEffect, useRef, useState, type KeyboardEvent } from "react";
+import {
+  Badge,
+  Button,
+  FormDialog,
+  Menu,
+  Notice,
+  openDialog,
+  perform,
+  TextAreaField,
+  type FormValues,
+  type Tone,
+} from "../../../components";
+import { messageOf } from "../../../format";
+import type { Server } from "../server";
+import { keepConnected, type ConnectionState } from "./connection";
+import { loadViewer, type ConsoleKind, type Viewer } from "./viewer";
+import "./console.css";
+
+/** The power states "running" and "paused", in which a guest has consoles. */
+const poweredOn = [1, 3];
+
+const tones: Record<ConnectionState["phase"], Tone> = {
+  connecting: "busy",
+  connected: "good",
+  reconnecting: "warn",
+  failed: "bad",
+};
+
+function useConsole(server: Server, kind: ConsoleKind) {
+  const screen = useRef<HTMLDivElement>(null);
+  const [viewer, setViewer] = useState<Viewer>();
+  const [state, setState] = useState<ConnectionState>({ phase: "connecting" });
+  const running = poweredOn.includes(server["OS-EXT-STS:power_state"]);
+
+  useEffect(() => {
+    let created: Viewer | undefined;
+    let left = false;
+    loadViewer(kind)
+      .then((create) => {
+        if (left || !screen.current) return;
+        created = create(screen.current);
+        setViewer(created);
+      })
+      .catch((error: unknown) =>
+        setState({
+          phase: "failed",
+          reason: `The console did not load. Reload the page. ${messageOf(error)}`,
+        }),
+      );
+    return () => {
+      left = true;
+      created?.dispose();
+    };
+  }, [kind]);
+
+  useEffect(() => {
+    if (!viewer || !running) return;
+    const stop = new AbortController();
+    void keepConnected(server.id, kind, viewer, stop.signal, setState);
+    return () => stop.abort();
+  }, [server.id, kind, viewer, running]);
+
+  return { screen, viewer, state, running };
+}
+
+/** Returns key handlers that call leave after Ctrl+]. They wait until the guest has seen Ctrl go up. */
+function useLeaveKey(leave: () => void) {
+  const pressed = useRef(false);
+  return {
+    onKeyDownCapture(event: KeyboardEvent) {
+      // AltGr, which some layouts need for "]", is reported as Ctrl and Alt.
+      if (!event.ctrlKey || event.altKey || (event.key !== "]" && event.code !== "BracketRight")) return;
+      event.preventDefault();
+      event.stopPropagation();
+      pressed.current = true;
+    },
+    onKeyUpCapture(event: KeyboardEvent) {
+      if (!pressed.current || event.ctrlKey) return;
+      pressed.current = false;
+      leave();
+    },
+  };
+}
+
+function useFullScreen() {
+  const frame = useRef<HTMLDivElement>(null);
+  const [full, setFull] = useState(false);
+  useEffect(() => {
+    const follow = () => setFull(!!document.fullscreenElement);
+    document.addEventListener("fullscreenchange", follow);
+    return () => document.removeEventListener("fullscreenchange", follow);
+  }, []);
+  const toggle = async () => (full ? document.exitFullscreen() : frame.current?.requestFullscreen());
+  return { frame, full, toggle };
+}
+
+function openPasteDialog(viewer: Viewer, kind: ConsoleKind) {
+  const paste = async (values: FormValues) => {
+    const text = values.raw("text");
+    const refusal = viewer.refusePaste?.(text);
+    if (refusal) throw new Error(refusal);
+    perform(() => viewer.paste(text).then(() => setTimeout(viewer.focus)));
+  };
+  openDialog(
+    <FormDialog title="Paste into the console" submitLabel="Send" onSubmit={paste}>
+      <TextAreaField
+        label="Text"
+        name="text"
+        required
+        hint={kind === "vnc" && "The text is typed key by key. The guest must use the US keyboard layout."}
+      />
+    </FormDialog>,
+  );
+}
+
+export function Console({ server, kind }: { server: Server; kind: ConsoleKind }) {
+  const { screen, viewer, state, running } = useConsole(server, kind);
+  const { frame, full, toggle } = useFullScreen();
+  const exit = useRef<HTMLButtonElement>(null);
+  const leaveKey = useLeaveKey(() => exit.current?.focus());
+  const live = running && state.phase === "connected" ? viewer : undefined;
+  const keys = viewer?.specialKeys.map(({ label, send }) => ({
+    label,
+    disabled: !live && "The console is not connected.",
+    run: () => {
+      send();
+      viewer.focus();
+    },
+  }));
+  return (
+    <div ref={frame} className="console">
+      <div className="row">
+        <span aria-live="polite">
+          {running ? <Badge tone={tones[state.phase]}>{state.phase}</Badge> : <Badge>not running</Badge>}
+        </span>
+        <span className="muted console-hint">
+          {kind === "serial" && "Press Enter for a prompt. The port serves one viewer at a time. "}
+          <kbd>Ctrl+]</kbd> leaves the console.
+        </span>
+        <Button disabled={!live} onClick={() => live && openPasteDialog(live, kind)}>
+          Paste
+        </Button>
+        <Menu label="Special keys" actions={keys ?? []}>
+          Send keys
+        </Menu>
+        <Button ref={exit} onClick={() => perform(() => toggle().then(viewer?.focus))}>
+          {full ? "Exit full screen" : "Full screen"}
+        </Button>
+      </div>
+      {!running && <Notice>The server is not running. The console connects when it starts.</Notice>}
+      {running && state.reason && (
+        <Notice tone={tones[state.phase]}>
+          {state.reason} {state.phase === "reconnecting" && "Trying again…"}
+        </Notice>
+      )}
+      <div ref={screen} className={`console-screen ${kind}`} {...leaveKey} />
+    </div>
+  );
+}

@@ -1,0 +1,240 @@
+// The dialogs of the lifecycle actions.
+
+import type { ReactNode } from "react";
+import { useLocation, useNavigate } from "react-router";
+import { api, cluster, getAll } from "../../api/client";
+import { FormDialog, Notice, TextField, type FormValues } from "../../components";
+import { nameOf } from "../../format";
+import { ChoiceField } from "./ChoiceField";
+import { bootable, flavorOptions, loadFlavors, loadImages, optionsOf } from "./choices";
+import { act, serverPath, type Server } from "./server";
+
+interface Props {
+  server: Server;
+}
+
+export const deletionWarning =
+  "Local disks are erased. Attached volumes are kept, unless they are set to be deleted with the server.";
+
+/** The API accepts most actions before the host has carried them out. */
+export function requested(verb: string, server: Server): string {
+  return `${verb} requested for ${nameOf(server)}.`;
+}
+
+interface ActionDialogProps extends Props {
+  verb: string;
+  danger?: boolean;
+  onSubmit: (values: FormValues) => Promise<unknown>;
+  /** What the action does. */
+  children: ReactNode;
+  fields?: ReactNode;
+}
+
+export function ActionDialog({ server, verb, children, fields, ...form }: ActionDialogProps) {
+  return (
+    <FormDialog
+      title={`${verb}: ${nameOf(server)}`}
+      submitLabel={verb}
+      success={requested(verb, server)}
+      {...form}
+    >
+      <p>{children}</p>
+      {fields}
+    </FormDialog>
+  );
+}
+
+export function Rename({ server }: Props) {
+  const save = (v: FormValues) =>
+    api.put(serverPath(server.id), {
+      server: { name: v.text("name"), description: v.optional("description") ?? null },
+    });
+  return (
+    <FormDialog title="Rename server" submitLabel="Save" onSubmit={save}>
+      <TextField
+        label="Name"
+        name="name"
+        defaultValue={server.name}
+        hint="The guest's host name does not change."
+        required
+        maxLength={255}
+      />
+      <TextField
+        label="Description"
+        name="description"
+        defaultValue={server.description ?? ""}
+        maxLength={255}
+      />
+    </FormDialog>
+  );
+}
+
+export function Lock({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Lock"
+      onSubmit={(v) => act(server, { lock: { locked_reason: v.optional("reason") } })}
+      fields={<TextField label="Reason" name="reason" hint="Optional." maxLength={255} />}
+    >
+      Until it is unlocked, only administrators can stop, change or delete it.
+    </ActionDialog>
+  );
+}
+
+export function Snapshot({ server }: Props) {
+  const name = `${server.name}-${new Date().toISOString().slice(0, 10)}`;
+  return (
+    <ActionDialog
+      server={server}
+      verb="Snapshot"
+      onSubmit={(v) => act(server, { createImage: { name: v.text("name") } })}
+      fields={<TextField label="Image name" name="name" defaultValue={name} required maxLength={255} />}
+    >
+      Saves {server.image ? "its root disk" : "a snapshot of each of its volumes"} as an image, from which you
+      can create servers.
+    </ActionDialog>
+  );
+}
+
+export function Resize({ server }: Props) {
+  const { original_name: current, disk } = server.flavor;
+  // A local disk cannot shrink.
+  const load = async () =>
+    flavorOptions(
+      (await loadFlavors()).filter((f) => f.name !== current && (!server.image || f.disk >= disk)),
+    );
+  return (
+    <ActionDialog
+      server={server}
+      verb="Resize"
+      onSubmit={(v) => act(server, { resize: { flavorRef: v.raw("flavor") } })}
+      fields={
+        <ChoiceField label="New flavor" name="flavor" load={load} empty="No other flavor is large enough." />
+      }
+    >
+      A running server is restarted, possibly on another host. Afterwards you confirm or revert the resize.
+    </ActionDialog>
+  );
+}
+
+function ImageField({ server, optional }: Props & { optional?: string }) {
+  const load = async () => optionsOf(bootable(await loadImages(), server.tenant_id));
+  return (
+    <ChoiceField label="Image" name="image" load={load} optional={optional} empty="There is no image." />
+  );
+}
+
+export function Rescue({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Rescue"
+      onSubmit={(v) => act(server, { rescue: { rescue_image_ref: v.optional("image") } })}
+      fields={<ImageField server={server} optional={server.image ? "The server's own image" : undefined} />}
+    >
+      Restarts the server from an image, with its own disk attached as a second disk, so that you can repair
+      it.
+    </ActionDialog>
+  );
+}
+
+export function Rebuild({ server }: Props) {
+  // Before microversion 2.93, a rebuild leaves a boot volume as it is.
+  const version = { "OpenStack-API-Version": "compute 2.93" };
+  return (
+    <ActionDialog
+      server={server}
+      verb="Rebuild"
+      danger
+      onSubmit={(v) => act(server, { rebuild: { imageRef: v.raw("image") } }, version)}
+      fields={<ImageField server={server} />}
+    >
+      Everything on its {server.image ? "local disks" : "boot volume"} is erased and replaced by the image.
+      Its addresses and other volumes stay.
+    </ActionDialog>
+  );
+}
+
+function HostField({ server }: Props) {
+  const load = async () =>
+    (await getAll<Record<"name" | "role" | "state" | "status", string>>(`${cluster}/nodes`, "nodes"))
+      .filter((n) => n.role === "hypervisor" && n.state === "up" && n.status === "enabled")
+      .filter((n) => n.name !== server["OS-EXT-SRV-ATTR:host"])
+      .map(({ name }) => ({ value: name, label: name }));
+  return (
+    <ChoiceField
+      label="Destination"
+      name="host"
+      load={load}
+      optional="The best available host"
+      empty="No other host accepts servers."
+    />
+  );
+}
+
+export function LiveMigrate({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Live migrate"
+      onSubmit={(v) =>
+        act(server, { "os-migrateLive": { host: v.optional("host") ?? null, block_migration: "auto" } })
+      }
+      fields={<HostField server={server} />}
+    >
+      Moves the server and its local disks to another host while it runs.
+    </ActionDialog>
+  );
+}
+
+export function ColdMigrate({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Cold migrate"
+      onSubmit={(v) => act(server, { migrate: { host: v.optional("host") ?? null } })}
+      fields={<HostField server={server} />}
+    >
+      The server is off while it moves to another host. Afterwards you confirm or revert the move, as for a
+      resize.
+    </ActionDialog>
+  );
+}
+
+export function Evacuate({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Evacuate"
+      danger
+      onSubmit={(v) => act(server, { evacuate: { host: v.optional("host") } })}
+      fields={
+        <>
+          <Notice tone="warn">
+            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off. If the guest still runs there, it
+            will run twice and can corrupt its disks.
+          </Notice>
+          <HostField server={server} />
+        </>
+      }
+    >
+      Starts the server on another host. A root disk that has no current replica is recreated from the image,
+      and its data is lost.
+    </ActionDialog>
+  );
+}
+
+export function Delete({ server }: Props) {
+  const navigate = useNavigate();
+  const { pathname } = useLocation();
+  const remove = async () => {
+    await api.delete(serverPath(server.id));
+    if (pathname.includes(server.id)) await navigate("/servers");
+  };
+  return (
+    <ActionDialog server={server} verb="Delete" danger onSubmit={remove}>
+      {deletionWarning}
+    </ActionDialog>
+  );
+}

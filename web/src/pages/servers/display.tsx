@@ -1,0 +1,39 @@
+// Pieces that the list and the detail page share.
+
+import { Link } from "react-router";
+import { Badge, Status } from "../../components";
+import { nameOf } from "../../format";
+import { hostIsDown, words, type Server } from "./server";
+
+export function ServerStatus({ server }: { server: Server }) {
+  const task = server["OS-EXT-STS:task_state"];
+  const down = hostIsDown(server);
+  return (
+    <span className="row server-status">
+      {down ? <Badge>{words(server.status)}</Badge> : <Status value={server.status} />}
+      {down && <Badge tone="bad">host down</Badge>}
+      {task && (
+        <Badge tone="busy">
+          {words(task)}
+          {!!server.progress && ` ${server.progress} %`}
+        </Badge>
+      )}
+      {server.locked && <Badge>locked</Badge>}
+    </span>
+  );
+}
+
+export function HostLink({ name }: { name?: string | null }) {
+  return name ? <Link to={`/hosts/${encodeURIComponent(name)}`}>{name}</Link> : <Dash />;
+}
+
+export function Dash() {
+  return <span className="muted">–</span>;
+}
+
+/** Links to an object by its name. If it is not among the known ones, the link shows its ID. */
+export function LinkTo({ area, id, among }: { area: string; id: string; among?: { id: string }[] }) {
+  return (
+    <Link to={`/${area}/${encodeURIComponent(id)}`}>{nameOf(among?.find((o) => o.id === id) ?? { id })}</Link>
+  );
+}

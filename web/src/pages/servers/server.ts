@@ -1,0 +1,67 @@
+// A server as the Compute API shows it.
+
+import { api, compute } from "../../api/client";
+import { bytes, count, MiB } from "../../format";
+
+export interface FlavorSize {
+  vcpus: number;
+  ram: number;
+  disk: number;
+  extra_specs?: Record<string, string>;
+}
+
+export interface Server {
+  id: string;
+  name: string;
+  description: string | null;
+  status: string;
+  tenant_id: string;
+  created: string;
+  progress?: number;
+  /** An empty string if the server boots from a volume. */
+  image: { id: string } | "";
+  flavor: FlavorSize & { original_name: string };
+  addresses: Record<string, { addr: string; "OS-EXT-IPS:type": "fixed" | "floating" }[]>;
+  metadata: Record<string, string>;
+  tags: string[];
+  key_name: string | null;
+  locked: boolean;
+  locked_reason: string | null;
+  server_groups?: string[];
+  fault?: { message: string; details?: string };
+  host_status?: string;
+  "OS-EXT-AZ:availability_zone": string;
+  "OS-EXT-SRV-ATTR:host"?: string | null;
+  "OS-EXT-STS:vm_state": string;
+  "OS-EXT-STS:task_state": string | null;
+  "OS-EXT-STS:power_state": number;
+}
+
+export const haKey = "kilonova:ha";
+export const replicasKey = "kilonova:replicas";
+
+export function serverPath(id: string): string {
+  return `${compute}/servers/${encodeURIComponent(id)}`;
+}
+
+/** Sends a server action, such as { "os-start": null }. */
+export function act<T>(server: Server, body: object, headers?: Record<string, string>): Promise<T> {
+  return api.post<T>(`${serverPath(server.id)}/action`, body, headers);
+}
+
+/** Whether the server's host does not answer. Its status is then the last one that was reported. */
+export function hostIsDown(server: Server): boolean {
+  return server.host_status === "UNKNOWN" || server.host_status === "DOWN";
+}
+
+export function describeSize({ vcpus, ram, disk }: FlavorSize): string {
+  return `${count(vcpus, "vCPU")}, ${bytes(ram * MiB)} memory, ${disk ? `${disk} GiB` : "no"} disk`;
+}
+
+/** Turns an identifier such as "resize_prep" or "confirmResize" into words. */
+export function words(identifier: string): string {
+  return identifier
+    .replace(/([a-z])([A-Z])/g, "$1 $2")
+    .replace(/[_-]/g, " ")
+    .toLowerCase();
+}

@@ -1,0 +1,291 @@
+// The detail page of a server, and its lifecycle actions.
+
+import assert from "node:assert/strict";
+import {
+  checkScreen,
+  choose,
+  createServer,
+  eventually,
+  hostileName,
+  login,
+  submitDialog,
+  suite,
+} from "./support/index.js";
+import { awaitStatus, liftQuota, openTab, serversPath, showServer } from "./support/servers.js";
+
+const hostOf = (server) => server["OS-EXT-SRV-ATTR:host"];
+
+suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cluster, browser, data }) => {
+  const api = data.memberApi;
+  await liftQuota(cluster.api, data.project);
+
+  /** Creates a server and opens its page. */
+  const open = async (t, user, name, more) => {
+    const { id } = await createServer(api, { name, ...data.template, ...more });
+    const page = await login(t, browser, cluster.url, user);
+    await page.goto(`/ui/servers/${id}`);
+    const show = () => showServer(cluster.api, id);
+    const actions = async () =>
+      (await api("GET", `${serversPath}/${id}/os-instance-actions`)).instanceActions;
+    /** Chooses an action, fills its dialog if it has one, and waits for the status that follows. */
+    const act = async (label, status, dialog) => {
+      const before = (await actions()).length;
+      await choose(page, "Actions", label);
+      if (dialog) await submitDialog(page, dialog);
+      await eventually(`${label} to be recorded`, async () => (await actions()).length > before);
+      assert.equal((await actions())[0].message, null);
+      return awaitStatus(cluster.api, id, status);
+    };
+    return { id, page, show, act, actions };
+  };
+
+  await it("power actions are offered by state", async (t) => {
+    const { page, act, actions } = await open(t, data.member, "power");
+    await act("Stop", "SHUTOFF", {});
+    await page.getByRole("button", { name: "Start" }).waitFor();
+    await page.getByRole("button", { name: "Actions", exact: true }).click();
+    assert.deepEqual(
+      await page.getByRole("menuitem").allTextContents(),
+      "Start,Hard reboot,Shelve,Rename,Snapshot,Resize,Rescue,Lock,Rebuild,Delete".split(","),
+    );
+    await page.keyboard.press("Escape");
+    await act("Start", "ACTIVE");
+    await act("Reboot", "ACTIVE", {});
+    await act("Pause", "PAUSED", {});
+    await act("Unpause", "ACTIVE");
+    await act("Suspend", "SUSPENDED", {});
+    await act("Resume", "ACTIVE");
+    await act("Stop", "SHUTOFF", {});
+    await act("Hard reboot", "ACTIVE", {});
+    await act("Shelve", "SHELVED_OFFLOADED", {});
+    await act("Unshelve", "ACTIVE");
+    await act("Rescue", "RESCUE", {});
+    await act("Unrescue", "ACTIVE");
+
+    await openTab(page, "History");
+    const rows = page.getByRole("table", { name: "Actions" }).locator("tbody tr");
+    await rows.first().getByText("unrescue").waitFor();
+    assert.equal(await rows.count(), (await actions()).length);
+    await page.getByRole("table", { name: "Events" }).getByText(data.member.name).first().waitFor();
+    await checkScreen(page, "server-history");
+    await rows.first().getByRole("button").click();
+    await page.getByRole("dialog").getByText("Success").waitFor();
+    await checkScreen(page, "server-steps");
+  });
+
+  await it("resize, snapshot, rebuild, lock, delete and restore", async (t) => {
+    const { id, page, show, act } = await open(t, data.member, "changing");
+    const large = { "New flavor": data.flavors.large.id };
+    await act("Resize", "VERIFY_RESIZE", large);
+    await page.getByRole("button", { name: "Confirm resize" }).waitFor();
+    await checkScreen(page, "server-verify-resize");
+    assert.equal((await act("Revert resize", "ACTIVE", {})).flavor.original_name, "small");
+    await act("Resize", "VERIFY_RESIZE", large);
+    assert.equal((await act("Confirm resize", "ACTIVE")).flavor.original_name, "large");
+
+    await act("Snapshot", "ACTIVE", { "Image name": "saved" });
+    const saved = await eventually(
+      "the snapshot",
+      async () => (await api("GET", "/image/v2/images?name=saved&status=active")).images[0],
+    );
+    assert.equal((await act("Rebuild", "ACTIVE", { Image: saved.id })).image.id, saved.id);
+
+    assert.equal((await act("Lock", "ACTIVE", { Reason: hostileName })).locked_reason, hostileName);
+    await page.getByText(hostileName).waitFor();
+    assert.ok(await page.getByRole("button", { name: "Stop" }).isDisabled());
+    assert.equal((await act("Unlock", "ACTIVE")).locked, false);
+
+    await act("Delete", "SOFT_DELETED", {});
+    await page.waitForURL("**/servers");
+    await page.getByLabel("Status").selectOption("SOFT_DELETED");
+    await choose(page, "Actions for changing", "Restore");
+    await awaitStatus(api, id, "ACTIVE");
+    await api("DELETE", `${serversPath}/${id}`);
+    await page.reload();
+    await choose(page, "Actions for changing", "Delete permanently");
+    await submitDialog(page);
+    await eventually("the server to go", () => assert.rejects(show(), /404/).then(() => true));
+  });
+
+  await it("the name, tags and metadata can be edited, and stay text", async (t) => {
+    const { page, show } = await open(t, data.member, "plain");
+    await choose(page, "Actions", "Rename");
+    await submitDialog(page, { Name: hostileName, Description: hostileName });
+    await page.getByRole("heading", { name: hostileName }).waitFor();
+    await page.getByRole("button", { name: "Edit tags" }).click();
+    await submitDialog(page, { Tags: `prod, ${hostileName}, prod,` });
+    for (const [Key, Value] of [
+      ["owner", "nobody"],
+      ["old key", "x"],
+    ]) {
+      await page.getByRole("button", { name: "Add metadata" }).click();
+      await submitDialog(page, { Key, Value });
+    }
+    await choose(page, "Actions for owner", "Edit");
+    await submitDialog(page, { Value: `${hostileName}\u202e` });
+    await choose(page, "Actions for old key", "Delete");
+    await submitDialog(page);
+    const { description, tags, metadata } = await show();
+    assert.deepEqual(
+      { description, tags, metadata },
+      { description: hostileName, tags: [hostileName, "prod"], metadata: { owner: `${hostileName}\u202e` } },
+    );
+    await page.getByRole("cell", { name: `${hostileName}\ufffd` }).waitFor();
+    await checkScreen(page, "server-summary");
+
+    await openTab(page, "Boot log");
+    await page.getByRole("group", { name: "Boot log" }).waitFor();
+    await checkScreen(page, "server-log");
+    await openTab(page, "Graphs");
+    await checkScreen(page, "server-graphs");
+  });
+
+  await it("volumes are attached and detached", async (t) => {
+    const { volume } = await api("POST", "/volume/v3/volumes", { volume: { name: hostileName, size: 5 } });
+    const hasStatus = (status) => async () =>
+      (await api("GET", `/volume/v3/volumes/${volume.id}`)).volume.status === status;
+    await eventually("the volume", hasStatus("available"));
+    const { page } = await open(t, data.member, "with-volume");
+    await openTab(page, "Volumes");
+    await page.getByRole("button", { name: "Attach volume" }).click();
+    await submitDialog(page, { Volume: volume.id });
+    await eventually("the volume to be attached", hasStatus("in-use"));
+    await page.getByRole("row", { name: /in-use 5 GiB \/dev\/vdb/i }).waitFor();
+    await checkScreen(page, "server-volumes");
+    await choose(page, `Actions for ${hostileName}`, "Detach");
+    await submitDialog(page);
+    await eventually("the volume to be detached", hasStatus("available"));
+    await page.getByText("No volume is attached.").waitFor();
+  });
+
+  await it("ports get security groups and floating IPs", async (t) => {
+    const { security_group: group } = await api("POST", "/network/v2.0/security-groups", {
+      security_group: { name: "web" },
+    });
+    const { id, page } = await open(t, data.member, "with-ports", { networks: "none" });
+    const ports = async () => (await api("GET", `/network/v2.0/ports?device_id=${id}`)).ports;
+    const floating = async () => (await api("GET", "/network/v2.0/floatingips")).floatingips;
+    const menu = "Actions for 10.1.0.200";
+    await openTab(page, "Ports");
+    await page.getByRole("button", { name: "Attach port" }).click();
+    await submitDialog(page, { Network: data.network.id, "IP address": "10.1.0.200" });
+    await choose(page, menu, "Edit security groups");
+    await submitDialog(page, { web: true, default: false });
+    const [port] = await ports();
+    assert.deepEqual(port.security_groups, [group.id]);
+
+    await choose(page, menu, "Add floating IP");
+    await submitDialog(page, { "Floating IP": { label: "A new address from public" } });
+    const [{ floating_ip_address: address, port_id }] = await floating();
+    assert.equal(port_id, port.id);
+    await page.getByRole("cell", { name: address }).waitFor();
+    await checkScreen(page, "server-ports");
+    await choose(page, menu, `Remove ${address}`);
+    await submitDialog(page);
+    assert.equal((await floating())[0].port_id, null);
+    await choose(page, menu, "Add floating IP");
+    await submitDialog(page, { "Floating IP": { label: address } });
+    assert.deepEqual(
+      (await floating()).map((ip) => ip.port_id),
+      [port.id],
+    );
+
+    await choose(page, menu, "Detach");
+    await submitDialog(page);
+    await page.getByText("The server has no port").waitFor();
+    assert.deepEqual(await ports(), []);
+  });
+
+  await it("a reader sees the tabs that it may read, without actions", async (t) => {
+    const { page } = await open(t, data.reader, "read-only", { metadata: { owner: "shop" } });
+    await page.getByRole("cell", { name: "owner" }).waitFor();
+    assert.deepEqual(
+      await page.getByRole("navigation", { name: "Server" }).getByRole("link").allTextContents(),
+      ["Summary", "Graphs", "Volumes", "Ports", "History"],
+    );
+    await checkScreen(page, "server-reader");
+    for (const [tab, text] of [
+      ["Summary", "Boots from"],
+      ["Volumes", "No volume is attached."],
+      ["Ports", "backend"],
+    ]) {
+      await openTab(page, tab);
+      await page.getByText(text).waitFor();
+      assert.equal(await page.getByRole("main").getByRole("button").count(), 0, tab);
+    }
+  });
+
+  await it("a server that fits nowhere shows its fault and the reasons", async (t) => {
+    const { flavor } = await cluster.api("POST", "/compute/v2.1/flavors", {
+      flavor: { name: "huge", vcpus: 1, ram: 4 << 20, disk: 1 },
+    });
+    const { server } = await api("POST", serversPath, {
+      server: { ...data.template, name: "too-large", flavorRef: flavor.id },
+    });
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.goto(`/ui/servers/${server.id}/placement`);
+    await page.getByRole("alert").getByText("No valid host").waitFor();
+    await page.getByText("3 hosts: not enough free capacity").first().waitFor();
+    await checkScreen(page, "server-fault", { expectError: true });
+  });
+
+  await it("an administrator migrates a server, and reads why it is on its host", async (t) => {
+    const { page, show, act } = await open(t, data.admin, "moving", {
+      metadata: { "kilonova:replicas": "2" },
+    });
+    const first = hostOf(await show());
+    await openTab(page, "Placement");
+    await page.getByText(`${first} was chosen for its score, among 3 suitable hosts`).waitFor();
+    await page.getByText("It has every write").waitFor();
+    await checkScreen(page, "server-placement");
+
+    const other = cluster.nodes.find((node) => node.name !== first).name;
+    await choose(page, "Actions", "Live migrate");
+    await checkScreen(page, "server-migrate");
+    await page.keyboard.press("Escape");
+    assert.equal(hostOf(await act("Live migrate", "ACTIVE", { Destination: other })), other);
+    await openTab(page, "Summary");
+    await page.getByRole("link", { name: other }).waitFor();
+    await act("Cold migrate", "VERIFY_RESIZE", {});
+    assert.notEqual(hostOf(await act("Confirm resize", "ACTIVE")), other);
+  });
+
+  await it("a migration that fails later is reported", async (t) => {
+    const { server_group: group } = await api("POST", "/compute/v2.1/os-server-groups", {
+      server_group: { name: "together", policy: "affinity" },
+    });
+    const { server } = await api("POST", serversPath, {
+      server: { ...data.template, name: "tied", min_count: 2 },
+      "os:scheduler_hints": { group: group.id },
+    });
+    await awaitStatus(api, server.id, "ACTIVE");
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.goto(`/ui/servers/${server.id}`);
+    await page.getByRole("link", { name: "together" }).waitFor();
+    await choose(page, "Actions", "Live migrate");
+    await submitDialog(page);
+    await page.getByText(/The last action, live migration, failed.*No valid host/).waitFor();
+  });
+
+  await it("a server on a dead host is marked, and can be evacuated", async (t) => {
+    const { id, page, show, act } = await open(t, data.admin, "stranded");
+    const [, , victim] = cluster.nodes;
+    if (hostOf(await show()) !== victim.name)
+      await act("Live migrate", "ACTIVE", { Destination: victim.name });
+    const member = await login(t, browser, cluster.url, data.member);
+    await member.goto("/ui/servers?name=stranded");
+    await member.getByRole("link", { name: "stranded" }).waitFor();
+    await victim.kill();
+    await eventually("the host to be down", async () => (await show()).host_status !== "UP");
+    await member.getByRole("row", { name: /stranded.*host down/i }).waitFor();
+    await page.getByText("does not answer, so the server is probably not running").waitFor();
+    await checkScreen(page, "server-host-down");
+
+    await eventually("the host to be confirmed dead", () =>
+      cluster.api("POST", `/cluster/v1/nodes/${victim.name}/confirm-dead`).then(() => true),
+    );
+    await act("Evacuate", "ACTIVE", {});
+    await eventually("another host", async () => hostOf(await showServer(cluster.api, id)) !== victim.name);
+    await member.getByText("host down").waitFor({ state: "detached" });
+  });
+});
