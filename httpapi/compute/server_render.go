@@ -26,6 +26,7 @@ type hostKey struct {
 // nodeFacts is what servers show of their node.
 type nodeFacts struct {
 	name, zone, status string
+	down               bool // silent or declared dead, whatever the status says
 }
 
 // extent is how much of a server is written.
@@ -173,8 +174,8 @@ func (p *renderer) attributes(j *writer, in *cluster.Instance) {
 // versioned writes what microversions added.
 func (p *renderer) versioned(j *writer, in *cluster.Instance, e extent) {
 	v := p.c.Version
-	if p.admin && v >= 16 && (!e.summary || v >= 75) {
-		j.field("host_status", p.node(in.Node).status)
+	if v >= 16 && (!e.summary || v >= 75) {
+		p.hostStatus(j, in)
 	}
 	if v >= 9 {
 		j.fieldTruth("locked", in.Spec.Locked != "")
@@ -206,6 +207,18 @@ func (p *renderer) versioned(j *writer, in *cluster.Instance, e extent) {
 	}
 }
 
+// hostStatus writes the status of the server's host. Other roles than administrators get the key
+// only while the host is down, and always as UNKNOWN, the one value that Nova's policy
+// "os_compute_api:servers:show:host_status:unknown-only" reveals.
+func (p *renderer) hostStatus(j *writer, in *cluster.Instance) {
+	switch node := p.node(in.Node); {
+	case p.admin:
+		j.field("host_status", node.status)
+	case node.down:
+		j.field("host_status", "UNKNOWN")
+	}
+}
+
 // node looks up what servers show of a node. Of none, and of one that was removed, it shows nothing.
 func (p *renderer) node(id cluster.NodeID) *nodeFacts {
 	if f, ok := p.nodes[id]; ok {
@@ -214,7 +227,9 @@ func (p *renderer) node(id cluster.NodeID) *nodeFacts {
 	f := &nodeFacts{}
 	if n, ok := p.c.View.Node(id); ok {
 		f.name, f.zone, f.status = n.Name, p.c.View.ZoneOf(n), "UP"
-		switch up, _ := p.c.up(n); {
+		up, _ := p.c.up(n)
+		f.down = !up || n.Dead()
+		switch {
 		case n.Dead():
 			f.status = "DOWN"
 		case n.Service.Disabled || n.Service.Draining:

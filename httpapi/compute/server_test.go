@@ -114,6 +114,18 @@ func TestServers_HostStatusSaysHowTheHostIs(t *testing.T) {
 		if got := l.do("admin", "2.16", "GET", "/servers/"+string(id), nil).want(200).text("server", "host_status"); got != c.want {
 			t.Errorf("after %+v, silent %t: %s instead of %s", c.op, c.silent, got, c.want)
 		}
+		// A member learns only that the host is down, and not why.
+		var want any
+		if c.silent || c.want == "DOWN" {
+			want = "UNKNOWN"
+		}
+		listed := l.do("demo", "2.16", "GET", "/servers/detail", nil).want(200).at("servers").([]any)[0].(object)
+		if got := listed["host_status"]; got != want {
+			t.Errorf("after %+v, silent %t: a member sees %v instead of %v", c.op, c.silent, got, want)
+		}
+		if got, ok := l.do("demo", "2.15", "GET", "/servers/"+string(id), nil).want(200).at("server").(object)["host_status"]; ok {
+			t.Errorf("a member sees %v before microversion 2.16", got)
+		}
 	}
 }
 
