@@ -22,6 +22,8 @@ type Overview struct {
 	Index     uint64         `json:"index"`
 	Version   string         `json:"version"`
 
+	LeaderName string `json:"leader_name"` // "": none is known
+
 	Restored *Restoration `json:"restored,omitempty"` // the cluster was made of another one's backup
 }
 
@@ -117,7 +119,7 @@ func (s *server) show(r *http.Request) (any, error) {
 	for n := range view.Nodes() {
 		o.Nodes++
 		if members[n.ID].Leader {
-			o.Leader = n.ID
+			o.Leader, o.LeaderName = n.ID, n.Name
 		}
 	}
 	for range view.Instances() {

@@ -23,6 +23,7 @@ func TestShow_CountsTheCluster(t *testing.T) {
 	a.want(http.StatusOK, "GET", "", "", &o)
 	want := clusterapi.Overview{
 		ClusterID: a.Local().Authority().ClusterID, Node: a.Node.ID, Leader: a.Node.ID, Nodes: 2, Instances: 1, Index: a.Local().Index(), Version: "v9",
+		LeaderName: a.Node.Name,
 	}
 	if o != want {
 		t.Errorf("the overview is %+v instead of %+v", o, want)
