@@ -69,6 +69,10 @@ func (d *dataDir) writeClouds(cfg *Config, user, project, password string) error
 	return durable.Replace(d.file(cloudsFile), b)
 }
 
+// IdentityFile is the file that a data directory has from `node init` or `node join` on. Only the
+// node's own user can read it.
+func IdentityFile(dir string) string { return filepath.Join(dir, identityFile) }
+
 // CloudsFile is where `node init` wrote clouds.yaml; "" when the directory has none.
 func CloudsFile(dir string) string {
 	path := filepath.Join(dir, cloudsFile)

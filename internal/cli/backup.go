@@ -13,20 +13,22 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
-	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/node"
 )
 
 func newClusterBackupCommand() *cobra.Command {
 	var stale bool
-	cmd := localCommand("backup FILE", "Back up the cluster state to a file", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
+	cmd := localCommand("backup FILE", "Back up the cluster state to a file", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		head, err := saveBackup(cmd.Context(), l, args[0], stale)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "Saved %s: cluster %s at index %d, %d nodes, %d servers. SHA-256 of the state: %s\n",
+		fmt.Fprintf(l.text, "Saved %s: cluster %s at index %d, %d nodes, %d servers. SHA-256 of the state: %s\n",
 			args[0], head.ClusterID, head.Index, head.Nodes, head.Instances, head.Hash)
-		return nil
+		return l.out.result(map[string]any{
+			"file": args[0], "cluster_id": head.ClusterID, "index": head.Index, "nodes": head.Nodes, "instances": head.Instances,
+			"hash": fmt.Sprint(head.Hash),
+		})
 	})
 	cmd.Long = `Saves the cluster state to a file: users, networks, flavors, and the records of images, volumes and
 servers. On any node, the backup includes every change acknowledged before the command started. It
@@ -42,7 +44,7 @@ To create a new cluster from the backup, run "kilonova node init --restore FILE"
 }
 
 // saveBackup writes a backup as a whole, or leaves what was there. It is read back from the file before it gets its name.
-func saveBackup(ctx context.Context, l *localClient, path string, stale bool) (head cluster.BackupHead, err error) {
+func saveBackup(ctx context.Context, l *clusterClient, path string, stale bool) (head cluster.BackupHead, err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), ".backup-*") // mode 0600
 	if err != nil {
 		return head, err
@@ -67,42 +69,36 @@ func saveBackup(ctx context.Context, l *localClient, path string, stale bool) (h
 }
 
 // stream copies what the node answers to a GET below /cluster/v1.
-func (l *localClient) stream(ctx context.Context, path string, to io.Writer, stale bool) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://node"+clusterapi.Path+path, nil)
+func (l *clusterClient) stream(ctx context.Context, path string, to io.Writer, stale bool) error {
+	var headers []string
+	if stale {
+		headers = []string{consistency, "stale"}
+	}
+	res, err := l.open(ctx, http.MethodGet, path, nil, headers...)
 	if err != nil {
 		return err
 	}
-	if stale {
-		req.Header.Set(consistency, "stale")
-	}
-	res, err := l.http.Do(req)
-	if err != nil {
-		return l.explain(err)
-	}
 	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return refusal(res)
-	}
 	_, err = io.Copy(to, res.Body)
 	return err
 }
 
 func newConfirmRestoreCommand() *cobra.Command {
 	var yes bool
-	cmd := localCommand("confirm-restore", "Confirm that the cluster this one was restored from is shut down", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("confirm-restore", "Confirm that the cluster this one was restored from is shut down", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		if !yes {
 			return errors.New("if the old cluster still runs its guests, they may run twice and corrupt their volumes: power off its nodes, then pass --yes")
 		}
 		if err := l.call(cmd.Context(), http.MethodPost, "/confirm-restore", nil, nil); err != nil {
 			return err
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), "Scheduling is enabled again. Servers that use only shared volumes are shelved: start each with `openstack server unshelve`.")
-		return nil
+		fmt.Fprintln(l.text, "Scheduling is enabled again. Servers that use only shared volumes are shelved: start each with `kilonova server unshelve`.")
+		return l.out.result(map[string]any{"confirmed": true})
 	})
 	cmd.Long = `Confirms that no node of the cluster that this one was restored from still runs guests. Until you
 confirm, no server is scheduled, whether old or new.
 
-Afterwards, "openstack server unshelve" starts servers that use only shared volumes. Servers whose
+Afterwards, "kilonova server unshelve" starts servers that use only shared volumes. Servers whose
 data existed only on a node of the old cluster are in the ERROR state.`
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the old cluster's nodes are powered off or destroyed")
 	return cmd

@@ -25,6 +25,15 @@ const (
 	asJSON  = "json"
 )
 
+const outputUsage = "output format: table or json"
+
+func checkOutput(format string) error {
+	if format != asTable && format != asJSON {
+		return usagef("--output %q is not table or json", format)
+	}
+	return nil
+}
+
 // cloudFlags are the flags that all commands share which use the cloud through OpenStack's API.
 type cloudFlags struct {
 	cloudName string
@@ -34,7 +43,7 @@ type cloudFlags struct {
 func (f *cloudFlags) add(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
 	p.StringVar(&f.cloudName, "os-cloud", "", "name of the cloud in clouds.yaml (default: $OS_CLOUD)")
-	p.StringVarP(&f.output, "output", "o", asTable, "output format: table or json")
+	p.StringVarP(&f.output, "output", "o", asTable, outputUsage)
 	p.String("data-dir", node.DefaultDataDir, "data directory of the local node, used to find the administrator's credentials")
 	cmd.Long = cmd.Short + ".\n\n" + credentialsHelp
 	choices(cmd, "output", asTable, asJSON)
@@ -58,8 +67,8 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 
 		ValidArgsFunction: f.completeArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.output != asTable && f.output != asJSON {
-				return usagef("--output %q is not table or json", f.output)
+			if err := checkOutput(f.output); err != nil {
+				return err
 			}
 			c, err := f.connect(cmd)
 			if err != nil {
@@ -76,6 +85,7 @@ type cloud struct {
 	provider *gophercloud.ProviderClient
 	out      printer
 	notes    io.Writer // progress and what else is not the result
+	source   string    // where the credentials came from, for messages
 }
 
 // connect finds the credentials and logs in.
@@ -84,6 +94,10 @@ func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
 	if err != nil {
 		return nil, err
 	}
+	return f.logIn(cmd, creds)
+}
+
+func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.ResponseHeaderTimeout = creds.TLS, creds.Timeout
 	httpClient := http.Client{Transport: &retryTransport{next: transport, notes: cmd.ErrOrStderr()}}
@@ -96,8 +110,8 @@ func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
 	provider.UserAgent.Prepend("kilonova/" + version)
 	provider.EndpointLocator = creds.Locator(provider.EndpointLocator)
 	return &cloud{
-		provider: provider,
-		out:      printer{to: cmd.OutOrStdout(), json: f.output == asJSON}, notes: cmd.ErrOrStderr(),
+		provider: provider, source: creds.source,
+		out: printer{to: cmd.OutOrStdout(), json: f.output == asJSON}, notes: cmd.ErrOrStderr(),
 	}, nil
 }
 
@@ -130,7 +144,7 @@ func noService(name string, err error) error {
 }
 
 // note writes a line that is not the result.
-func (c *cloud) note(format string, args ...any) { fmt.Fprintf(c.notes, format+"\n", args...) }
+func (c *cloud) note(format string, args ...any) { printLine(c.notes, format, args...) }
 
 // each runs an action on several things in turn, and joins what went wrong.
 func (c *cloud) each(ctx context.Context, names []string, act func(ctx context.Context, name string) error) error {

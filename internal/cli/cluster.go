@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +15,7 @@ import (
 )
 
 func newClusterCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster", Long: "Manage the cluster.\n\n" + clusterAccessHelp}
 	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newRotateGossipCommand(), newRotateCACommand(),
 		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand())
 	return cmd
@@ -40,7 +38,7 @@ func neutronDefaults(value, backup string) (bool, error) {
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks string
 	var restarts, reserve int
-	cmd := localCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks}
 		if cmd.Flags().Changed("restarts") {
@@ -57,6 +55,9 @@ func newSettingsCommand() *cobra.Command {
 		}
 		if err != nil {
 			return err
+		}
+		if l.out.json {
+			return printJSON(l.out.to, res.Settings)
 		}
 		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) {
 			s := res.Settings
@@ -102,114 +103,17 @@ HA-protected servers and then start them again.`
 	return cmd
 }
 
-// errNotFaultTolerant gives "cluster check" its exit status.
-var errNotFaultTolerant = errors.New("a single node failure could cause an outage: see above")
-
-func newCheckCommand() *cobra.Command {
-	cmd := localCommand("check", "Check that the cluster survives the loss of each node", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
-		var res clusterapi.Check
-		if err := l.call(cmd.Context(), http.MethodGet, "/check", nil, &res); err != nil {
-			return err
-		}
-		atRisk := false
-		err := table(cmd.OutOrStdout(), "FAILED NODE\tFAIL OVER\tNO CAPACITY\tPINNED\tWAITING\tREPLICAS\tQUORUM", func(w io.Writer) {
-			for _, f := range res.Nodes {
-				quorum := "kept"
-				if !f.Quorum {
-					quorum = "LOST"
-				}
-				fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%s\n", f.Node, f.Restarted, f.Homeless.Count, f.Tied.Count, f.Waiting, f.Replicas, quorum)
-				atRisk = atRisk || !f.Quorum || f.Homeless.Count+f.Tied.Count > 0
-			}
-		})
-		for _, f := range res.Nodes {
-			printNamed(cmd.OutOrStdout(), f.Node+": no other node has capacity for ", f.Homeless)
-			printNamed(cmd.OutOrStdout(), f.Node+": requests HA but cannot fail over: ", f.Tied)
-		}
-		if c := res.Replicas; c.Asked > 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "Of %d servers that request a replica, %d have a current one.\n", c.Asked, c.Current)
-		}
-		if v := res.Volumes; v.Asked > 0 {
-			fmt.Fprintf(cmd.OutOrStdout(), "Of %d detached volumes that request a replica, %d have one.\n", v.Asked, v.Copied)
-			printNamed(cmd.OutOrStdout(), "Failed to create the replica of volume ", v.Failed)
-		}
-		if n := res.Reserve.Nodes; n > 0 {
-			said := "is available"
-			if !res.Reserve.Kept {
-				said, atRisk = "is NOT available: no new servers are scheduled", true
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "The failover capacity reserved for %d node failure(s) (--reserve-nodes) %s.\n", n, said)
-			fmt.Fprintln(cmd.OutOrStdout(), "The reserve counts only vCPUs, memory and disk. It ignores zones, traits, server groups and replica locations.")
-		}
-		if err := errors.Join(l.printNodeProblems(cmd.Context(), cmd.OutOrStdout()), l.printRotations(cmd.Context(), cmd.OutOrStdout())); err != nil {
-			return err
-		}
-		if err == nil && atRisk {
-			err = errNotFaultTolerant
-		}
-		return err
-	})
-	cmd.Long = `Shows what would happen if each node failed now:
-
-  FAIL OVER    servers that would restart on other nodes
-  NO CAPACITY  HA-protected servers that would fit on no other node
-  PINNED       servers that request HA but depend on something that only this node has
-  WAITING      servers that would stay down until the node returns
-  REPLICAS     current replicas that the node holds for other nodes; they would be rebuilt
-  QUORUM       whether the remaining nodes would still have a Raft quorum
-
-The exit status is 1 if a failure would lose the quorum or leave a server that requests HA down, or
-if the capacity reserved with --reserve-nodes is not available.`
-	return cmd
-}
-
-// printNamed prints a line for each listed item, and the number of items that are not listed.
-func printNamed(to io.Writer, what string, all clusterapi.Named) {
-	for _, one := range all.First {
-		fmt.Fprintln(to, what+one)
-	}
-	if more := all.Count - len(all.First); more > 0 {
-		fmt.Fprintf(to, "%s%d more\n", what, more)
-	}
-}
-
-// printNodeProblems prints the problems and missing protections that nodes report, if any.
-func (l *localClient) printNodeProblems(ctx context.Context, to io.Writer) error {
-	var res struct{ Nodes []clusterapi.Node }
-	if err := l.call(ctx, http.MethodGet, "/nodes", nil, &res); err != nil {
-		return err
-	}
-	for _, n := range res.Nodes {
-		if n.Why != "" {
-			fmt.Fprintf(to, "%s is %s: %s\n", n.Name, n.Status, n.Why)
-		}
-		if len(n.Awaited) > 0 {
-			fmt.Fprintf(to, "%s is down; these servers may still run there and cannot fail over yet: %s\n", n.Name, strings.Join(n.Awaited, ", "))
-			if n.Lost == nil || !n.Lost.Confirmed {
-				fmt.Fprintf(to, "%s: if it is powered off, start the failover with: kilonova node confirm-dead %s --yes\n", n.Name, n.Name)
-			}
-		}
-		for _, problem := range n.Problems {
-			fmt.Fprintf(to, "%s: %s\n", n.Name, problem)
-		}
-		for _, lack := range n.Exposed {
-			fmt.Fprintf(to, "%s: %s\n", n.Name, lack)
-		}
-	}
-	return nil
-}
-
 func newConfirmDeadCommand() *cobra.Command {
 	var yes bool
-	cmd := localCommand("confirm-dead NODE", "Confirm that a node is powered off, so that its servers fail over", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
+	cmd := clusterCommand("confirm-dead NODE", "Confirm that a node is powered off, so that its servers fail over", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		if !yes {
 			return fmt.Errorf("if %s still runs its guests, they will run twice and corrupt their disks: power it off, then pass --yes", args[0])
 		}
 		if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/confirm-dead", nil, nil); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s is declared dead. Its HA-protected servers are failing over.\n", args[0])
-		return nil
+		printLine(l.text, "%s is declared dead. Its HA-protected servers are failing over.", args[0])
+		return l.nodeResult(cmd.Context(), args[0])
 	})
 	cmd.Long = `Confirms that a node is powered off. Its HA-protected servers restart on other nodes immediately,
 without waiting for its lease to expire. If the node returns, it deletes its old copies of them.`

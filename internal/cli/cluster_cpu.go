@@ -11,7 +11,7 @@ import (
 
 func newCPUModelCommand() *cobra.Command {
 	var all bool
-	cmd := localCommand("cpu-model", "Print the best CPU model that all hosts have", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("cpu-model", "Print the best CPU model that all hosts have", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct {
 			Common clusterapi.CPUModels `json:"cpu_models"`
 		}
@@ -19,13 +19,16 @@ func newCPUModelCommand() *cobra.Command {
 			return err
 		}
 		for _, warning := range res.Common.Warnings {
-			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
+			printLine(cmd.ErrOrStderr(), "Warning: %s", warning)
+		}
+		if l.out.json {
+			return printJSON(l.out.to, res.Common)
 		}
 		text := res.Common.Best
 		if all {
 			text = strings.Join(res.Common.Models, "\n")
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), text)
+		fmt.Fprintln(cmd.OutOrStdout(), plainLines(text))
 		return nil
 	})
 	cmd.Long = `Prints the named CPU model with the most features among those that every host can provide. Give it

@@ -28,7 +28,7 @@ const (
 
 func newRotateGossipCommand() *cobra.Command {
 	var force bool
-	cmd := localCommand("rotate-gossip-key", "Rotate the gossip encryption key", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("rotate-gossip-key", "Rotate the gossip encryption key", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		return l.rotate(cmd, cluster.KeysGossip, map[string]any{"force": force})
 	})
 	cmd.Long = `Rotates the gossip encryption key. First every node installs the new key, then every node starts to
@@ -44,7 +44,7 @@ You can safely interrupt this command. Run it again to follow the rotation in pr
 
 func newRotateCACommand() *cobra.Command {
 	var keep time.Duration
-	cmd := localCommand("rotate-ca", "Rotate the certificate authority (CA) that signs node certificates", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("rotate-ca", "Rotate the certificate authority (CA) that signs node certificates", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		return l.rotate(cmd, cluster.KeysAuthority, map[string]any{"keep": keep.String()})
 	})
 	cmd.Long = `Rotates the CA that signs node certificates. First every node trusts both CAs. Then each node gets a
@@ -64,8 +64,8 @@ You can safely interrupt this command. Run it again to follow the rotation in pr
 }
 
 // rotate begins a rotation, or watches the one that is under way, until it is done or only time or silent nodes are missing.
-func (l *localClient) rotate(cmd *cobra.Command, which cluster.Keyset, request map[string]any) error {
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
+func (l *clusterClient) rotate(cmd *cobra.Command, which cluster.Keyset, request map[string]any) error {
+	ctx, out := cmd.Context(), l.text
 	before, err := l.keys(ctx, which)
 	if err != nil {
 		return err
@@ -82,20 +82,20 @@ func (l *localClient) rotate(cmd *cobra.Command, which cluster.Keyset, request m
 			return err
 		}
 		if line := rotationLine(r); line != last {
-			fmt.Fprintln(out, line)
+			printLine(out, "%s", line)
 			last = line
 		}
 		silent := !slices.ContainsFunc(r.Waiting, func(w clusterapi.Awaited) bool { return w.State == "up" })
 		switch {
 		case r.Step == cluster.KeysDone:
-			return nil
+			return l.out.result(r)
 		case r.Step == cluster.KeysUsed && len(r.Waiting) == 0 && r.KeepUntil != nil && time.Until(*r.KeepUntil) > 0:
 			fmt.Fprintln(out, "The rotation will finish automatically. `kilonova cluster show` shows its progress.")
-			return nil
+			return l.out.result(r)
 		case len(r.Waiting) > 0 && silent:
 			if down++; down == downPolls {
 				fmt.Fprintln(out, advice(which))
-				return nil
+				return l.out.result(r)
 			}
 		default:
 			down = 0
@@ -115,7 +115,7 @@ func advice(which cluster.Keyset) string {
 	return continues + "."
 }
 
-func (l *localClient) keys(ctx context.Context, which cluster.Keyset) (clusterapi.Rotation, error) {
+func (l *clusterClient) keys(ctx context.Context, which cluster.Keyset) (clusterapi.Rotation, error) {
 	var res struct{ Keys []clusterapi.Rotation }
 	if err := l.call(ctx, http.MethodGet, "/keys", nil, &res); err != nil {
 		return clusterapi.Rotation{}, err
@@ -129,14 +129,14 @@ func (l *localClient) keys(ctx context.Context, which cluster.Keyset) (clusterap
 }
 
 // printRotations prints the key rotations in progress, if any, and the nodes that they wait for.
-func (l *localClient) printRotations(ctx context.Context, to io.Writer) error {
+func (l *clusterClient) printRotations(ctx context.Context, to io.Writer) error {
 	var res struct{ Keys []clusterapi.Rotation }
 	if err := l.getOrStale(ctx, io.Discard, "/keys", &res); err != nil {
 		return err
 	}
 	for _, r := range res.Keys {
 		if r.Step != "" && r.Step != cluster.KeysDone {
-			fmt.Fprintf(to, "The %s key is being rotated: %s.\n", keysetName(r.Keys), rotationLine(r))
+			printLine(to, "The %s key is being rotated: %s.", keysetName(r.Keys), rotationLine(r))
 		}
 	}
 	return nil
@@ -183,7 +183,7 @@ func stamp(t *time.Time) string {
 }
 
 func newShowCommand() *cobra.Command {
-	return localCommand("show", "Show cluster status and key rotation progress", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	return clusterCommand("show", "Show cluster status and key rotation progress", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var o clusterapi.Overview
 		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "", &o); err != nil {
 			return err
@@ -192,12 +192,19 @@ func newShowCommand() *cobra.Command {
 		if err := l.getOrStale(cmd.Context(), io.Discard, "/keys", &res); err != nil {
 			return err
 		}
+		if l.out.json {
+			return printJSON(l.out.to, struct {
+				clusterapi.Overview
+				Keys []clusterapi.Rotation `json:"keys"`
+			}{o, res.Keys})
+		}
 		return table(cmd.OutOrStdout(), "PROPERTY\tVALUE", func(w io.Writer) {
 			fmt.Fprintf(w, "cluster\t%s\nnodes\t%d\ninstances\t%d\nleader\t%s\nindex\t%d\nversion\t%s\n",
 				o.ClusterID, o.Nodes, o.Instances, orNone(string(o.Leader)), o.Index, o.Version)
 			for _, r := range res.Keys {
-				fmt.Fprintf(w, "%s key\t%s\n", keysetName(r.Keys), rotationLine(r))
+				printRow(w, keysetName(r.Keys)+" key", rotationLine(r))
 			}
+			printRow(w, "leader-name", orNone(o.LeaderName))
 		})
 	})
 }

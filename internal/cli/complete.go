@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/keypairs"
@@ -101,23 +100,25 @@ func (f *cloudFlags) completeFlags(cmd *cobra.Command, kinds map[string]string) 
 	}
 }
 
-// completeLocal completes the arguments of a command that asks the node on this machine: names of nodes, or the IDs of tokens.
-func completeLocal(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-	dir, err := dataDir(cmd.Flags())
+// completeCluster completes the arguments of a node or cluster command: names of nodes, or the IDs of tokens.
+func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
+	defer cancel()
+	cmd.SetContext(ctx)
+	l, err := connectCluster(cmd)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
-	defer cancel()
+	defer l.close()
 	var names []string
 	switch argumentAt(cmd, len(args)) {
 	case "NODE":
 		var res struct{ Nodes []clusterapi.Node }
-		_, err = newLocal(dir).send(ctx, "GET", "/nodes", nil, &res, consistency, "stale")
+		_, err = l.send(ctx, "GET", "/nodes", nil, &res, consistency, "stale")
 		names = namesOf(res.Nodes, func(n clusterapi.Node) string { return n.Name })
 	case "ID":
 		var res struct{ Tokens []clusterapi.Token }
-		_, err = newLocal(dir).send(ctx, "GET", "/tokens", nil, &res, consistency, "stale")
+		_, err = l.send(ctx, "GET", "/tokens", nil, &res, consistency, "stale")
 		names = namesOf(res.Tokens, func(t clusterapi.Token) string { return string(t.ID) })
 	}
 	if err != nil {
@@ -142,7 +143,7 @@ func argumentAt(cmd *cobra.Command, at int) string {
 func offered(names []string, begun string) []string {
 	var out []string
 	for _, name := range names {
-		if name != "" && strings.HasPrefix(name, begun) && !strings.ContainsFunc(name, unicode.IsControl) {
+		if name != "" && strings.HasPrefix(name, begun) && !strings.ContainsFunc(name, isControl) {
 			out = append(out, name)
 		}
 	}

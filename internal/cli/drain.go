@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,25 +18,27 @@ const drainPoll = time.Second
 
 func newDrainCommand(on bool) *cobra.Command {
 	if !on {
-		return localCommand("undrain NODE", "Allow new servers on a drained node again", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
+		return clusterCommand("undrain NODE", "Allow new servers on a drained node again", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/undrain", nil, nil); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s accepts new servers again. Migrations in progress continue.\n", args[0])
-			return nil
+			printLine(l.text, "%s accepts new servers again. Migrations in progress continue.", args[0])
+			return l.nodeResult(cmd.Context(), args[0])
 		})
 	}
 	var noWait bool
 	var req clusterapi.DrainRequest
-	cmd := localCommand("drain NODE", "Move all servers off a node and stop scheduling new ones on it", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
+	cmd := clusterCommand("drain NODE", "Move all servers off a node and stop scheduling new ones on it", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/drain", req, nil); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s accepts no new servers. Its servers, volumes and replicas are moving to other nodes.\n", args[0])
-		if noWait {
-			return nil
+		printLine(l.text, "%s accepts no new servers. Its servers, volumes and replicas are moving to other nodes.", args[0])
+		if !noWait {
+			if err := watchDrain(cmd.Context(), l, args[0], l.text); err != nil {
+				return err
+			}
 		}
-		return watchDrain(cmd.Context(), l, args[0], cmd.OutOrStdout())
+		return l.nodeResult(cmd.Context(), args[0])
 	})
 	cmd.Long = `Stops scheduling servers on a node and moves its servers to other nodes. Running servers are
 live-migrated, and stopped servers move with their disks. Attached volumes move with their servers,
@@ -56,7 +57,7 @@ capacity. The command waits until nothing more can move. The drain continues unt
 }
 
 // watchDrain tells how a drain goes on, until the node is empty or nothing moves any more.
-func watchDrain(ctx context.Context, l *localClient, node string, to io.Writer) error {
+func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer) error {
 	said, quiet := "", 0
 	for {
 		var res struct{ Node clusterapi.Node }
@@ -68,7 +69,7 @@ func watchDrain(ctx context.Context, l *localClient, node string, to io.Writer) 
 		case d == nil:
 			return fmt.Errorf("%s is no longer draining", node)
 		case d.Left == 0 && d.Copies == 0 && d.Volumes == 0:
-			fmt.Fprintf(to, "%s is empty.\n", node)
+			printLine(to, "%s is empty.", node)
 			return nil
 		}
 		if line := drainLine(d); line != said {
@@ -79,8 +80,8 @@ func watchDrain(ctx context.Context, l *localClient, node string, to io.Writer) 
 			quiet = 0
 		}
 		if quiet > 2 {
-			return fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:\n  %s",
-				d.Stuck, d.CopiesStuck, d.VolumesStuck, node, strings.Join(d.Held, "\n  "))
+			return fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:%s",
+				d.Stuck, d.CopiesStuck, d.VolumesStuck, node, indented(d.Held))
 		}
 		select {
 		case <-time.After(drainPoll):

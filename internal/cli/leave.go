@@ -21,12 +21,12 @@ const leaveWithin = 30 * time.Minute
 
 func newRemoveCommand() *cobra.Command {
 	var force bool
-	cmd := localCommand("remove NODE", "Permanently remove a failed node from the cluster", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
-		if err := l.remove(cmd.Context(), cmd.OutOrStdout(), args[0], force); err != nil {
+	cmd := clusterCommand("remove NODE", "Permanently remove a failed node from the cluster", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		if err := l.remove(cmd.Context(), l.text, args[0], force); err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s was removed from the cluster, and its data directory cannot be reused. Wipe it to join the host as a new node.\n", args[0])
-		return nil
+		printLine(l.text, "%s was removed from the cluster, and its data directory cannot be reused. Wipe it to join the host as a new node.", args[0])
+		return l.out.result(map[string]any{"node": args[0], "removed": true})
 	})
 	cmd.Long = `Permanently removes a node from the cluster. Its ID can never vote again.
 
@@ -42,7 +42,7 @@ to a shared volume may still be running on the node, run "kilonova node confirm-
 }
 
 // remove takes a node out of the cluster. By force, it says before what is lost.
-func (l *localClient) remove(ctx context.Context, to io.Writer, node string, force bool) error {
+func (l *clusterClient) remove(ctx context.Context, to io.Writer, node string, force bool) error {
 	path := "/nodes/" + url.PathEscape(node)
 	if force {
 		var res struct{ Removal clusterapi.Removal }
@@ -64,9 +64,9 @@ func removalText(node string, r *clusterapi.Removal) string {
 		}
 		fmt.Fprintf(&b, "%s\n", title)
 		for _, p := range all {
-			fmt.Fprintf(&b, "  %s (%s)", p.Name, p.ID)
+			fmt.Fprintf(&b, "  %s (%s)", oneLine(p.Name), p.ID)
 			if p.Why != "" {
-				fmt.Fprintf(&b, ": %s", p.Why)
+				fmt.Fprintf(&b, ": %s", oneLine(p.Why))
 			}
 			fmt.Fprintln(&b)
 		}
@@ -75,7 +75,7 @@ func removalText(node string, r *clusterapi.Removal) string {
 	list("Servers that will be lost with "+node+" and enter the ERROR state:", r.Lost)
 	list("Servers on other nodes that will lose their current replica:", r.Copies)
 	if len(r.Volumes) > 0 {
-		fmt.Fprintf(&b, "Volumes that will be lost with %s, including their snapshots:\n  %s\n", node, strings.Join(r.Volumes, "\n  "))
+		fmt.Fprintf(&b, "Volumes that will be lost with %s, including their snapshots:%s\n", node, indented(r.Volumes))
 	}
 	return b.String()
 }
@@ -83,7 +83,7 @@ func removalText(node string, r *clusterapi.Removal) string {
 func newLeaveCommand() *cobra.Command {
 	var force bool
 	within := leaveWithin
-	cmd := localCommand("leave", "Permanently remove this node from the cluster and stop it", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := localCommand("leave", "Permanently remove this node from the cluster and stop it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var o clusterapi.Overview
 		if err := l.call(cmd.Context(), http.MethodGet, "", nil, &o); err != nil {
 			return err
@@ -93,15 +93,15 @@ func newLeaveCommand() *cobra.Command {
 		}
 		node := string(o.Node)
 		if !force {
-			if err := l.empty(cmd.Context(), cmd.OutOrStdout(), node, within); err != nil {
+			if err := l.empty(cmd.Context(), l.text, node, within); err != nil {
 				return err
 			}
 		}
-		if err := l.remove(cmd.Context(), cmd.OutOrStdout(), node, force); err != nil {
+		if err := l.remove(cmd.Context(), l.text, node, force); err != nil {
 			return err
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), "This node has left the cluster and is stopping. To join again, wipe the data directory.")
-		return nil
+		fmt.Fprintln(l.text, "This node has left the cluster and is stopping. To join again, wipe the data directory.")
+		return l.out.result(map[string]any{"node": node, "removed": true})
 	})
 	cmd.Long = `Permanently removes this node from the cluster. The node is drained first: its servers move to other
 nodes, and the replicas that it holds are rebuilt elsewhere. It leaves when all of those replicas
@@ -115,7 +115,7 @@ drained. With --force, the command lists what will be lost and leaves immediatel
 }
 
 // empty drains a node that is about to leave, and waits until all that it had is elsewhere.
-func (l *localClient) empty(ctx context.Context, to io.Writer, node string, within time.Duration) error {
+func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, within time.Duration) error {
 	var res struct{ Node clusterapi.Node }
 	path := "/nodes/" + url.PathEscape(node)
 	if err := l.call(ctx, http.MethodPost, path+"/drain", nil, nil); err != nil {
@@ -140,7 +140,7 @@ func (l *localClient) empty(ctx context.Context, to io.Writer, node string, with
 }
 
 // copiedElsewhere waits until the instances have current copies again, those that still ask for one and run.
-func (l *localClient) copiedElsewhere(ctx context.Context, to io.Writer, ids []cluster.InstanceID) error {
+func (l *clusterClient) copiedElsewhere(ctx context.Context, to io.Writer, ids []cluster.InstanceID) error {
 	said := -1
 	for {
 		var left []cluster.InstanceID

@@ -26,7 +26,7 @@ func Main(linkedVersion string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := execute(ctx, newRootCommand()); err != nil {
-		fmt.Fprintln(os.Stderr, "kilonova:", err)
+		fmt.Fprintln(os.Stderr, "kilonova:", plainLines(err.Error()))
 		return exitCode(err)
 	}
 	return 0

@@ -14,9 +14,10 @@ func newNodeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "node",
 		Short: "Manage the nodes of the cluster",
+		Long:  "Manage the nodes of the cluster.\n\n" + clusterAccessHelp,
 	}
 	cmd.AddCommand(
-		newInitCommand(), newJoinCommand(), newRunCommand(), newLeaveCommand(), newTokenCommand(),
+		markLocalOnly(newInitCommand()), markLocalOnly(newJoinCommand()), markLocalOnly(newRunCommand()), newLeaveCommand(), newTokenCommand(),
 		newNodeListCommand(), newNodeShowCommand(), newConfirmDeadCommand(), newWatchdogCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
 	)
 	return cmd

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,28 +15,8 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-// localCommand is a command that asks the node on this machine.
-func localCommand(use, short string, args cobra.PositionalArgs, do func(cmd *cobra.Command, l *localClient, args []string) error) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   use,
-		Short: short,
-		Args:  args,
-
-		ValidArgsFunction: completeLocal,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			dir, err := dataDir(cmd.Flags())
-			if err != nil {
-				return err
-			}
-			return do(cmd, newLocal(dir), args)
-		},
-	}
-	addDataDir(cmd.Flags(), new(string))
-	return cmd
-}
-
 func newNodeListCommand() *cobra.Command {
-	return localCommand("list", "List the nodes of the cluster", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	return clusterCommand("list", "List the nodes of the cluster", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Nodes []clusterapi.Node }
 		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes", &res); err != nil {
 			return err
@@ -43,9 +24,12 @@ func newNodeListCommand() *cobra.Command {
 		if err := l.printRotations(cmd.Context(), cmd.ErrOrStderr()); err != nil {
 			return err
 		}
+		if l.out.json {
+			return printJSON(l.out.to, res.Nodes)
+		}
 		return table(cmd.OutOrStdout(), "NAME\tADDRESS\tZONE\tROLE\tSTATE\tRAFT\tSTATUS\tINSTANCES\tVCPU\tMEMORY MiB\tDISK GiB", func(w io.Writer) {
 			for _, n := range res.Nodes {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d/%d\t%d/%d\t%d/%d\n", n.Name, n.Address, n.Zone, n.Role, state(n), n.Part, n.Status, n.Instances,
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d/%d\t%d/%d\t%d/%d\n", oneLine(n.Name), oneLine(n.Address), oneLine(n.Zone), n.Role, state(n), n.Part, n.Status, n.Instances,
 					n.Used.VCPUs, n.Limit.VCPUs, n.Used.MemoryMiB, n.Limit.MemoryMiB, n.Used.DiskGiB, n.Limit.DiskGiB)
 			}
 		})
@@ -68,29 +52,45 @@ func table(to io.Writer, header string, rows func(io.Writer)) error {
 }
 
 func newNodeShowCommand() *cobra.Command {
-	return localCommand("show NODE", "Show a node, by name or ID", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
+	return clusterCommand("show NODE", "Show a node, by name or ID", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		var res struct{ Node json.RawMessage }
 		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes/"+url.PathEscape(args[0]), &res); err != nil {
 			return err
 		}
-		enc := json.NewEncoder(cmd.OutOrStdout())
-		enc.SetIndent("", "  ")
-		return enc.Encode(res.Node)
+		return printJSON(l.out.to, res.Node)
 	})
+}
+
+// nodeResult prints a node as the JSON result of a command that changed it.
+func (l *clusterClient) nodeResult(ctx context.Context, node string) error {
+	if !l.out.json {
+		return nil
+	}
+	var res struct{ Node json.RawMessage }
+	if err := l.call(ctx, http.MethodGet, "/nodes/"+url.PathEscape(node), nil, &res); err != nil {
+		return err
+	}
+	return printJSON(l.out.to, res.Node)
 }
 
 func newTokenCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "token", Short: "Manage join tokens"}
 	cmd.AddCommand(newTokenCreateCommand(),
-		localCommand("list", "List the join tokens", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+		clusterCommand("list", "List the join tokens", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 			var res struct{ Tokens []clusterapi.Token }
 			if err := l.call(cmd.Context(), http.MethodGet, "/tokens", nil, &res); err != nil {
 				return err
 			}
+			if l.out.json {
+				return printJSON(l.out.to, res.Tokens)
+			}
 			return tokenTable(cmd.OutOrStdout(), res.Tokens, time.Now())
 		}),
-		localCommand("delete ID", "Revoke a join token", cobra.ExactArgs(1), func(cmd *cobra.Command, l *localClient, args []string) error {
-			return l.call(cmd.Context(), http.MethodDelete, "/tokens/"+url.PathEscape(args[0]), nil, nil)
+		clusterCommand("delete ID", "Revoke a join token", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			if err := l.call(cmd.Context(), http.MethodDelete, "/tokens/"+url.PathEscape(args[0]), nil, nil); err != nil {
+				return err
+			}
+			return l.out.result(map[string]any{"id": args[0], "deleted": true})
 		}))
 	return cmd
 }
@@ -112,11 +112,14 @@ func newTokenCreateCommand() *cobra.Command {
 	var uses int
 	var ttl time.Duration
 	var zone string
-	cmd := localCommand("create", "Create a join token and print it", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := clusterCommand("create", "Create a join token and print it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		in := map[string]any{"uses": uses, "ttl": ttl.String(), "zone": zone}
 		var t clusterapi.Token
-		if err := l.call(cmd.Context(), http.MethodPost, "/tokens", in, &t); err != nil {
+		if err := l.call(sendOnce(cmd.Context()), http.MethodPost, "/tokens", in, &t); err != nil {
 			return err
+		}
+		if l.out.json {
+			return printJSON(l.out.to, t)
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), t.Text)
 		return nil

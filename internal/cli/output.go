@@ -78,9 +78,20 @@ func printOne[T any](p printer, columns []column[T], item T) error {
 }
 
 func printJSON(to io.Writer, v any) error {
-	enc := json.NewEncoder(to)
-	enc.SetIndent("", "  ")
-	return enc.Encode(v)
+	b, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = to.Write(append(escapeControls(b), '\n'))
+	return err
+}
+
+// result prints v if JSON was asked for. It is for commands whose other output is prose.
+func (p printer) result(v any) error {
+	if !p.json {
+		return nil
+	}
+	return printJSON(p.to, v)
 }
 
 // object keeps the order of the columns.
@@ -128,16 +139,6 @@ func cell(v any) string {
 		return oneLine(strings.Join(parts, ", "))
 	}
 	return oneLine(fmt.Sprint(v))
-}
-
-// oneLine keeps what a user wrote from breaking the table, or from talking to the terminal.
-func oneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r < ' ' || r >= 0x7f && r < 0xa0 {
-			return ' '
-		}
-		return r
-	}, s)
 }
 
 // bytesSize is a number of bytes; people see it in binary units.

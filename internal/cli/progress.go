@@ -3,11 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 )
 
 // sayEvery is how often a transfer is heard of where there is no terminal.
@@ -27,9 +25,9 @@ type progress struct {
 
 // newProgress begins; total is in bytes, or -1 if it is not known.
 func newProgress(to io.Writer, label string, total int64) *progress {
-	p := &progress{to: to, label: label, total: total, now: time.Now, said: time.Now()}
-	if f, ok := to.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		p.bar = progressbar.NewOptions64(total, progressbar.OptionSetWriter(to), progressbar.OptionSetDescription(label),
+	p := &progress{to: to, label: oneLine(label), total: total, now: time.Now, said: time.Now()}
+	if isTerminal(to) {
+		p.bar = progressbar.NewOptions64(total, progressbar.OptionSetWriter(to), progressbar.OptionSetDescription(p.label),
 			progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true), progressbar.OptionFullWidth(),
 			progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionSetPredictTime(true))
 	}

@@ -16,7 +16,7 @@ var errNotRecovered = errors.New("nothing was changed: pass --yes once the unrea
 
 func newRecoverCommand() *cobra.Command {
 	var yes bool
-	cmd := localCommand("recover", "Recover the cluster after a permanent loss of quorum", cobra.NoArgs, func(cmd *cobra.Command, l *localClient, _ []string) error {
+	cmd := localCommand("recover", "Recover the cluster after a permanent loss of quorum", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		method := http.MethodGet
 		if yes {
 			method = http.MethodPost
@@ -25,13 +25,13 @@ func newRecoverCommand() *cobra.Command {
 		if err := l.call(cmd.Context(), method, "/recovery", nil, &plan); err != nil {
 			return err
 		}
-		if err := showPlan(cmd.OutOrStdout(), &plan); err != nil {
+		if err := errors.Join(showPlan(l.text, &plan), l.out.result(plan)); err != nil {
 			return err
 		}
 		if !yes {
 			return errNotRecovered
 		}
-		fmt.Fprintln(cmd.OutOrStdout(), "This node is restarting as the only voter and will add the reachable nodes again. Check with `kilonova node list`.")
+		fmt.Fprintln(l.text, "This node is restarting as the only voter and will add the reachable nodes again. Check with `kilonova node list`.")
 		return nil
 	})
 	cmd.Long = `Recovers the cluster when a majority of its voters is permanently lost. Run it on a surviving node
@@ -55,7 +55,7 @@ a network partition, it continues as the cluster without this node.`
 
 func showPlan(to io.Writer, p *clusterapi.RecoveryPlan) error {
 	return table(to, "NODE\tADDRESS\tVOTER\tLOG\tOUTCOME", func(w io.Writer) {
-		fmt.Fprintf(w, "%s\t\t\t%d of term %d\tthe cluster continues from its log\n", p.Node, p.Log.Last, p.Log.LastTerm)
+		fmt.Fprintf(w, "%s\t\t\t%d of term %d\tthe cluster continues from its log\n", oneLine(p.Node), p.Log.Last, p.Log.LastTerm)
 		for _, o := range p.Others {
 			voter, end, fate := "no", "unreachable", "rejoins when it is reachable"
 			if o.Voter {
@@ -67,7 +67,7 @@ func showPlan(to io.Writer, p *clusterapi.RecoveryPlan) error {
 			case o.Lost:
 				fate = "PERMANENTLY EXCLUDED"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", o.Name, o.Address, voter, end, fate)
+			printRow(w, o.Name, o.Address, voter, end, fate)
 		}
 	})
 }

@@ -130,6 +130,9 @@ func nodeSettings() *pflag.FlagSet {
 	return cmd.Flags()
 }
 
+// commonFlags are listed once for all commands.
+var commonFlags = []string{"data-dir", "os-cloud", "output"}
+
 // commandSection describes one command, without the flags that the page lists once for all.
 func commandSection(cmd *cobra.Command) string {
 	text := fmt.Sprintf("### `%s %s`\n\n%s\n\n", cmd.Parent().CommandPath(), cmd.Use, description(cmd))
@@ -139,7 +142,7 @@ func commandSection(cmd *cobra.Command) string {
 	}
 	shared := nodeSettings()
 	text += flagTable(cmd.LocalNonPersistentFlags(), func(name string) bool {
-		return name == "data-dir" || runsNode && shared.Lookup(name) != nil
+		return slices.Contains(commonFlags, name) || runsNode && shared.Lookup(name) != nil
 	})
 	if cmd.Example != "" {
 		text += codeBlock(cmd.Example) + "\n"
@@ -167,10 +170,12 @@ func TestReference_CommandsPageIsCurrent(t *testing.T) {
 		tableRow(fmt.Sprint(exitNoNode), "This host has not joined a cluster, or was removed from it.") +
 		tableRow(fmt.Sprint(exitInterrupted), "The command was interrupted.")
 	checkReference(t, "commands.md", "Commands", index+"\n## Common flags\n\n"+
-		"Run the `node` and `cluster` commands as root on a node. Those that query or change a running cluster\n"+
-		"use the node's local socket, and take `--data-dir` if the data directory is not `"+node.DefaultDataDir+"`.\n\n"+
-		"All other commands are OpenStack API clients and work from any machine.\n"+markdown(credentialsHelp)+"\n\n"+
-		cloudFlags+"## Exit status\n\n"+exitCodes+"\n"+sections)
+		"Commands other than `node` and `cluster` are OpenStack API clients and work from any machine.\n"+
+		markdown(credentialsHelp)+"\n\n"+cloudFlags+
+		"The `node` and `cluster` commands take the same flags, except `node init`, `node join` and `node run`.\n"+
+		markdown(clusterAccessHelp)+"\n\n"+
+		"With `-o json`, standard output holds only the result, and progress goes to standard error.\n\n"+
+		"## Exit status\n\n"+exitCodes+"\n"+sections)
 }
 
 // settingsIntro is the text above the table of node settings. Its code spans are written in single
@@ -219,7 +224,7 @@ func TestReference_SettingsPageIsCurrent(t *testing.T) {
 		"They have no environment variables or configuration keys.\n\n" + tableHead("Flag", "Default", "Meaning")
 	defaults := defaultClusterSettings(t)
 	findCommand(t, newRootCommand(), "cluster", "settings").Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "data-dir" {
+		if slices.Contains(commonFlags, f.Name) {
 			return
 		}
 		if defaults[f.Name] == "" {

@@ -109,8 +109,18 @@ func (p *retryTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
+type sendOnceKey struct{}
+
+// sendOnce marks requests that must not be repeated, because the API ignores their idempotency key.
+func sendOnce(ctx context.Context) context.Context {
+	return context.WithValue(ctx, sendOnceKey{}, true)
+}
+
 // rewound is the same request with its body at the beginning.
 func rewound(req *http.Request) (*http.Request, bool) {
+	if req.Context().Value(sendOnceKey{}) != nil && !isLogin(req) {
+		return nil, false
+	}
 	if req.Body == nil || req.Body == http.NoBody {
 		return req, true
 	}

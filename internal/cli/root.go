@@ -39,6 +39,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	whole := newClusterCommand()
 	whole.GroupID = "node"
 	root.AddCommand(nodes, whole)
+	eachCommand(root, explainLocalOnly)
 	return root
 }
 

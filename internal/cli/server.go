@@ -14,6 +14,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
+	"github.com/gophercloud/gophercloud/v2/pagination"
 	"github.com/spf13/cobra"
 )
 
@@ -59,6 +60,7 @@ type serverRow struct {
 	servers.Server
 	image   string
 	replica string // where the copy of its disk is, and what it is good for
+	extras  serverExtras
 }
 
 func serverColumns(all bool) []column[serverRow] {
@@ -70,6 +72,8 @@ func serverColumns(all bool) []column[serverRow] {
 		{"Image", "image", func(s serverRow) any { return s.image }},
 		{"Flavor", "flavor", func(s serverRow) any { return flavorOf(s.Flavor) }},
 		{"Host", "host", func(s serverRow) any { return s.HypervisorHostname }},
+		{"", "host_status", func(s serverRow) any { return s.extras.HostStatus }},
+		{"", "host_down", func(s serverRow) any { return s.extras.hostDown() }},
 	}
 	if all {
 		columns = append(columns, column[serverRow]{"Project", "project", func(s serverRow) any { return s.TenantID }})
@@ -79,6 +83,7 @@ func serverColumns(all bool) []column[serverRow] {
 
 func serverDetails() []column[serverRow] {
 	return append(serverColumns(true), []column[serverRow]{
+		{"Warning", "warning", hostWarning},
 		{"Task state", "task_state", func(s serverRow) any { return s.TaskState }},
 		{"", "task", func(s serverRow) any { return s.TaskState }},
 		{"Fault", "fault", func(s serverRow) any { return s.Fault.Message }},
@@ -87,6 +92,7 @@ func serverDetails() []column[serverRow] {
 		{"Key name", "key_name", func(s serverRow) any { return s.KeyName }},
 		{"", "key", func(s serverRow) any { return s.KeyName }},
 		{"Replica", "replica", func(s serverRow) any { return s.replica }},
+		{"Description", "description", func(s serverRow) any { return s.extras.Description }},
 		{"Properties", "properties", func(s serverRow) any { return s.Metadata }},
 		{"Created", "created", func(s serverRow) any { return s.Created }},
 		{"Updated", "updated", func(s serverRow) any { return s.Updated }},
@@ -144,15 +150,20 @@ func (c *cloud) rows(ctx context.Context, list ...servers.Server) ([]serverRow, 
 }
 
 func (c *cloud) servers(ctx context.Context, opts servers.ListOptsBuilder) ([]servers.Server, error) {
+	pages, err := c.serverPages(ctx, opts)
+	if err != nil {
+		return nil, err
+	}
+	return servers.ExtractServers(pages)
+}
+
+func (c *cloud) serverPages(ctx context.Context, opts servers.ListOptsBuilder) (pagination.Page, error) {
 	s, err := c.compute()
 	if err != nil {
 		return nil, err
 	}
 	pages, err := servers.List(s, opts).AllPages(ctx)
-	if err != nil {
-		return nil, doing("list servers", err)
-	}
-	return servers.ExtractServers(pages)
+	return pages, doing("list servers", err)
 }
 
 // findServer finds a server by its ID or its name.
@@ -180,15 +191,7 @@ func (c *cloud) findServer(ctx context.Context, arg string) (servers.Server, err
 func newServerListCommand(f *cloudFlags) *cobra.Command {
 	var opts servers.ListOpts
 	cmd := f.command("list", "List servers", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
-		list, err := c.servers(cmd.Context(), opts)
-		if err != nil {
-			return err
-		}
-		rows, err := c.rows(cmd.Context(), list...)
-		if err != nil {
-			return err
-		}
-		return printList(c.out, serverColumns(opts.AllTenants), rows)
+		return c.printServers(cmd.Context(), opts)
 	})
 	cmd.Example = `  kilonova server list
   kilonova server list --all --host node-2     # servers of all projects on one node`
@@ -214,6 +217,9 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 		return err
 	}
 	if rows[0].replica, err = c.replicaOf(ctx, s); err != nil {
+		return err
+	}
+	if rows[0].extras, err = c.extrasOf(ctx, s.ID); err != nil {
 		return err
 	}
 	return printOne(c.out, serverDetails(), rows[0])
@@ -342,6 +348,9 @@ func newConsoleLogCommand(f *cloudFlags) *cobra.Command {
 			}
 			if text != "" && !strings.HasSuffix(text, "\n") {
 				text += "\n"
+			}
+			if isTerminal(c.out.to) {
+				text = withoutEscapes(text)
 			}
 			_, err = io.WriteString(c.out.to, text)
 			return err

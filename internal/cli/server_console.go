@@ -84,7 +84,7 @@ func (c *cloud) attach(ctx context.Context, server, url string, in io.Reader) er
 		defer func() { _ = term.Restore(int(file.Fd()), before) }() // nothing else can be done
 	}
 	// In a raw terminal, a line has to begin with a return.
-	fmt.Fprintf(c.notes, "Connected to the serial console of %s. Exit with ctrl-].\r\n", server)
+	fmt.Fprintf(c.notes, "Connected to the serial console of %s. Exit with ctrl-].\r\n", oneLine(server))
 	left := make(chan struct{})
 	go func() { // ends with the program, or with its input: nothing wakes a reader of a terminal
 		if sendKeys(ctx, ws, in, isTerminal) {

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 
-	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -17,18 +15,12 @@ import (
 // replicaOf says where the copy of a server's disks is and what it is good for. "": it asks for none, or the user is no administrator, who alone are told
 // where things are. OpenStack has no word for it, so the cluster's own API is asked, at the node that serves the compute API.
 func (c *cloud) replicaOf(ctx context.Context, s servers.Server) (string, error) {
-	compute, err := c.compute()
+	l, err := c.cluster()
 	if err != nil {
 		return "", err
 	}
-	at, err := url.Parse(compute.Endpoint)
-	if err != nil {
-		return "", err
-	}
-	at.Path = "/cluster/v1/instances/" + s.ID + "/replica"
 	var out clusterapi.Copies
-	res, err := compute.Get(ctx, at.String(), &out, &gophercloud.RequestOpts{OkCodes: []int{http.StatusOK}})
-	_, _, err = gophercloud.ParseResponse(res, err)
+	err = l.call(ctx, http.MethodGet, "/instances/"+s.ID+"/replica", nil, &out)
 	var refusal *apiError
 	if err = doing("get the replica of server "+s.ID, err); errors.As(err, &refusal) && (refusal.status == http.StatusForbidden || refusal.status == http.StatusNotFound) {
 		return "", nil

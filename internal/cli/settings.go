@@ -315,7 +315,7 @@ func dataDir(flags *pflag.FlagSet) (string, error) {
 	}
 	if os.Getenv(envPrefix+"DATA_DIR") == "" {
 		if _, named := configPath(flags); !named && !readable(node.DefaultConfigFile) {
-			return f.Value.String(), nil // not an administrator, who will be told about the directory itself
+			return defaultDataDir, nil // not an administrator, who will be told about the directory itself
 		}
 	}
 	file, err := readConfigFile(configPath(flags))
@@ -329,7 +329,7 @@ func dataDir(flags *pflag.FlagSet) (string, error) {
 		}
 	}
 	if len(values) == 0 {
-		return f.Value.String(), nil
+		return defaultDataDir, nil
 	}
 	return values[0], nil
 }

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+)
+
+// serverExtras are the fields of a server that Gophercloud does not decode.
+type serverExtras struct {
+	ID          string `json:"id"`
+	Description string `json:"description"`
+	HostStatus  string `json:"host_status"` // members get it only while the host is down
+}
+
+func (x serverExtras) hostDown() bool { return x.HostStatus == "DOWN" || x.HostStatus == "UNKNOWN" }
+
+// hostNote marks a server whose status is only the last one that its host reported.
+func hostNote(s serverRow) any {
+	if s.extras.hostDown() {
+		return "HOST DOWN"
+	}
+	return ""
+}
+
+// printServers lists servers. The column that marks servers on dead hosts comes last and only when
+// there is such a server, so that the other columns stay where scripts expect them.
+func (c *cloud) printServers(ctx context.Context, opts servers.ListOpts) error {
+	pages, err := c.serverPages(ctx, opts)
+	if err != nil {
+		return err
+	}
+	list, err := servers.ExtractServers(pages)
+	if err != nil {
+		return err
+	}
+	var extras []serverExtras
+	if err := servers.ExtractServersInto(pages, &extras); err != nil {
+		return err
+	}
+	rows, err := c.rows(ctx, list...)
+	if err != nil {
+		return err
+	}
+	for i := range rows {
+		rows[i].extras = extras[i]
+	}
+	columns := serverColumns(opts.AllTenants)
+	if !c.out.json && slices.ContainsFunc(extras, serverExtras.hostDown) {
+		columns = append(columns, column[serverRow]{"Note", "", hostNote})
+		defer c.note("HOST DOWN: the server's host does not respond, so its status is the last one known.")
+	}
+	return printList(c.out, columns, rows)
+}
+
+func (c *cloud) extrasOf(ctx context.Context, id string) (serverExtras, error) {
+	var x serverExtras
+	s, err := c.compute()
+	if err != nil {
+		return x, err
+	}
+	err = servers.Get(ctx, s, id).ExtractInto(&x)
+	return x, doing("show server "+id, err)
+}
+
+// hostWarning is the line of "server show" for a server on a dead host.
+func hostWarning(s serverRow) any {
+	if s.extras.hostDown() {
+		return "HOST DOWN: the host does not respond, so the status is the last one known"
+	}
+	return ""
+}
