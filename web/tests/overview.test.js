@@ -223,7 +223,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     const page = await login(t, browser, cluster.url, cluster.admin);
     const lists = [];
     page.on("request", (request) => request.url().includes("/servers") && lists.push(request.url()));
-    await page.reload();
+    await page.goto("/ui/");
     await page.getByRole("list", { name: "Servers by state" }).getByText(`${running} running`).waitFor();
     await checkScreen(page, "overview-many");
     assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("img").count(), 3);

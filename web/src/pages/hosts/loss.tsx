@@ -14,7 +14,7 @@ interface Verdict {
 const stranded = (f: Forecast) => f.no_capacity.count + f.cannot_fail_over.count;
 
 export function verdictOf(f: Forecast): Verdict {
-  if (!f.quorum) return { rank: 3, tone: "bad", label: "no quorum" };
+  if (!f.quorum) return { rank: 3, tone: "bad", label: "quorum loss" };
   if (stranded(f) > 0) return { rank: 2, tone: "bad", label: "HA at risk" };
   if (f.waiting > 0) return { rank: 1, tone: "warn", label: "downtime" };
   return { rank: 0, tone: "good", label: "safe" };

@@ -21,10 +21,7 @@ export function cloudsYaml(authType: string, auth: Record<string, string>): stri
     "    interface: public",
     "    identity_api_version: 3",
     ...(location.protocol === "https:"
-      ? [
-          "    # Unless your system trusts the API's certificate, name a copy of the cluster's CA:",
-          "    # cacert: /path/to/ca.pem",
-        ]
+      ? ["    # If your system does not trust the API:", "    # cacert: /path/to/ca.pem"]
       : []),
     "",
   ].join("\n");

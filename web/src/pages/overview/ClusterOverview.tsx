@@ -20,7 +20,7 @@ interface ClusterSummary {
   restored?: { confirmed: boolean };
 }
 
-const mostForecasts = 5;
+const mostForecasts = 4;
 
 export function ClusterOverview() {
   const query = useHosts();

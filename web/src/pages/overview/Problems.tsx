@@ -63,7 +63,7 @@ export function serverProblems(failed: ServerSummary[]): Problem[] {
         "more",
         "bad",
         "server error",
-        <Link to="/servers?status=ERROR">More servers</Link>,
+        <Link to="/servers?status=ERROR&all_projects=1">More servers</Link>,
         "are in error.",
       ),
     );
@@ -121,7 +121,9 @@ function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): 
   );
   const missing = replicas.asked - replicas.current - stale.length;
   if (missing > 0) {
-    const link = <Link to="/servers">{count(missing, stale.length > 0 ? "more server" : "server")}</Link>;
+    const link = (
+      <Link to="/servers?all_projects=1">{count(missing, stale.length > 0 ? "more server" : "server")}</Link>
+    );
     found.push(
       problem(
         "",

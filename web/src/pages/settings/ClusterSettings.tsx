@@ -204,7 +204,7 @@ function NetworkDefaults({ settings }: { settings: Settings }) {
   return (
     <Group
       title="Network defaults"
-      description="Existing networks and security groups do not change."
+      description="What new networks and security groups start with."
       settings={settings}
       keys={["network_defaults"]}
       shown={[

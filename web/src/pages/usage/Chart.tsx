@@ -44,7 +44,7 @@ function timeLabel(seconds: number, step: number): string {
   const format: Intl.DateTimeFormatOptions =
     step >= 86400
       ? { month: "short", day: "numeric" }
-      : { hour: "2-digit", minute: "2-digit", hour12: false };
+      : { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
   return new Date(seconds * 1000).toLocaleString([], format);
 }
 
@@ -54,7 +54,7 @@ function options(box: HTMLElement, lines: number, span: number, unit: Unit): uPl
   return {
     width: box.clientWidth,
     height,
-    padding: [8, 14, 0, 0],
+    padding: [8, 20, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     scales: {
@@ -64,7 +64,8 @@ function options(box: HTMLElement, lines: number, span: number, unit: Unit): uPl
     axes: [
       {
         ...axis,
-        size: 26,
+        size: 28,
+        gap: 9,
         space: 56,
         incrs: span > 86400 ? [86400, 2 * 86400] : [300, 600, 900, 1800, 3600, 10800, 21600, 43200],
         grid: { show: false },

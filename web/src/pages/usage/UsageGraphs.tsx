@@ -120,7 +120,7 @@ function UsageGraph({ graph, usage, span }: { graph: Graph; usage: Usage; span: 
               weekday: "short",
               hour: "2-digit",
               minute: "2-digit",
-              hour12: false,
+              hourCycle: "h23",
             })}
           </span>
         )}
