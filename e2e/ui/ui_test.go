@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // runScript runs a file of web/tests with Node.js. env has further variables, as "K=V".
 func runScript(t *testing.T, name string, env ...string) {
 	t.Helper()
-	testenv.NeedPrograms(t, "node", "chromium", "setpriv")
+	testenv.NeedPrograms(t, "node", "setpriv")
 	if _, err := os.Stat(filepath.Join(testsDir, "../node_modules/playwright-core")); err != nil {
 		testenv.Missing(t, "the web UI's packages are not installed: run scripts/ui install")
 	}

@@ -11,7 +11,11 @@ const desktop = { width: 1360, height: 860 };
 const phone = { width: 375, height: 760 };
 
 export function launchBrowser() {
-  const candidates = process.env.PATH.split(path.delimiter).map((dir) => path.join(dir, "chromium"));
+  // The headless shell is the same engine without the browser's windows, and costs much less.
+  const dirs = process.env.PATH.split(path.delimiter);
+  const candidates = ["chromium-headless-shell", "chromium"].flatMap((name) =>
+    dirs.map((dir) => path.join(dir, name)),
+  );
   const executablePath = process.env.CHROMIUM ?? candidates.find((file) => fs.existsSync(file));
   if (!executablePath) throw new Error('chromium is not installed: run "make deps", or set CHROMIUM');
   return chromium.launch({ executablePath, timeout, args: ["--disable-gpu", "--disable-quic"] });
