@@ -235,7 +235,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     });
     const first = hostOf(await show());
     await openTab(page, "Placement");
-    await page.getByText(`${first} was chosen for its score, among 3 suitable hosts`).waitFor();
+    await page.getByText(`${first} was chosen for its score among 3 suitable hosts`).waitFor();
     await page.getByText("It has every write").waitFor();
     await checkScreen(page, "server-placement");
 

@@ -25,6 +25,8 @@ export function launchBrowser() {
 async function serveFrom(context, dir) {
   const source = fs.readFileSync(new URL("../../../httpapi/internal/ui/policy.txt", import.meta.url), "utf8");
   const headers = { "Content-Security-Policy": source.trim().replaceAll("\n", " ") };
+  // Chromium takes a page that came from no address for a public one, and would block its WebSockets.
+  await context.grantPermissions(["local-network-access"]);
   await context.route(/^https:\/\/[^/]+\/ui\//, (route) => {
     const file = path.join(dir, new URL(route.request().url()).pathname.slice("/ui/".length));
     const exists = fs.statSync(file, { throwIfNoEntry: false })?.isFile();

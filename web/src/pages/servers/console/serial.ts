@@ -3,7 +3,7 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
-import { strictDocument } from "./strictDocument";
+import { redirectInlineStyles } from "./inlineStyles";
 import type { Viewer } from "./viewer";
 
 const specialKeys = {
@@ -22,9 +22,7 @@ const specialKeys = {
 const hyperlinkSequence = 8;
 
 export function createViewer(element: HTMLElement): Viewer {
-  const styles = strictDocument();
   const terminal = new Terminal({
-    documentOverride: styles.document,
     fontFamily: getComputedStyle(element).getPropertyValue("--mono"),
     fontSize: 14,
     scrollback: 5000,
@@ -34,7 +32,7 @@ export function createViewer(element: HTMLElement): Viewer {
   terminal.parser.registerOscHandler(hyperlinkSequence, () => true);
   const fit = new FitAddon();
   terminal.loadAddon(fit);
-  terminal.open(element);
+  const removeStyles = redirectInlineStyles(() => terminal.open(element));
   terminal.focus();
   const resizes = new ResizeObserver(() => fit.fit());
   resizes.observe(element);
@@ -61,7 +59,7 @@ export function createViewer(element: HTMLElement): Viewer {
     dispose() {
       resizes.disconnect();
       terminal.dispose();
-      styles.dispose();
+      removeStyles();
     },
   };
 }

@@ -104,13 +104,10 @@ function Explanation({ decision, verb }: { decision: Decision; verb: string }) {
       {chosen ? (
         <p>
           <HostLink name={chosen} /> {verb} chosen{" "}
-          {suitable > 1 ? `for its score, among ${suitable} suitable hosts` : "as the only suitable host"} out
-          of {considered}.
+          {suitable > 1 ? `for its score among ${suitable} suitable hosts` : "as the only suitable host"}.
         </p>
       ) : (
-        <p>
-          No host {verb} suitable, out of {considered}.
-        </p>
+        <p>No host {verb} suitable.</p>
       )}
       {removed.length > 0 && (
         <div>

@@ -31,7 +31,7 @@ export function ServerPage({ id }: { id: string }) {
       parent={{ label: "Servers", to: "/servers" }}
       status={current && <ServerStatus server={current} />}
       description={server?.description && printable(server.description)}
-      actions={current && <ActionButtons actions={actionsFor(current)} />}
+      actions={current && <ActionButtons status={current.status} actions={actionsFor(current)} />}
     >
       <Loaded query={query}>
         {({ server }) => (
@@ -45,7 +45,7 @@ export function ServerPage({ id }: { id: string }) {
   );
 }
 
-function ActionButtons({ actions }: { actions: Action[] }) {
+function ActionButtons({ status, actions }: { status: string; actions: Action[] }) {
   const button = (labels: string[], variant?: "primary") => {
     const action = actions.find(({ label }) => labels.includes(label));
     return (
@@ -59,7 +59,7 @@ function ActionButtons({ actions }: { actions: Action[] }) {
   return (
     <>
       {button(prominent, "primary")}
-      {button(["Stop", "Revert resize"])}
+      {status !== "ERROR" && button(["Stop", "Revert resize"])}
       <Menu label="Server actions" actions={actions}>
         Actions
       </Menu>
@@ -81,7 +81,12 @@ function Notices({ server }: { server: Server }) {
       {fault ? (
         <Notice tone="bad">
           <strong>{printable(fault.message)}</strong>
-          {fault.details && <p>{printable(fault.details.replaceAll("\n", " "))}</p>}
+          {fault.details
+            ?.split("\n")
+            .filter((line) => !fault.message.includes(line))
+            .map((line, i) => (
+              <p key={i}>{printable(line)}</p>
+            ))}
         </Notice>
       ) : (
         <LastFailure server={server} />

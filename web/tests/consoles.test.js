@@ -1,0 +1,121 @@
+// The consoles of simulated guests. guest/consoles.js uses those of a real one.
+
+import assert from "node:assert/strict";
+import { awaitColour, awaitConnected, awaitOutput, paste } from "./support/consoles.js";
+import { checkScreen, choose, eventually, hostileName, login, suite } from "./support/index.js";
+import { awaitStatus, openTab, serversPath } from "./support/servers.js";
+
+/** The simulated screen is grey, and every key that goes down makes it lighter. */
+function awaitKeyPresses(page, n) {
+  return awaitColour(page, `that of ${n} keys`, (red) => red === (0x40 + n * 0x20) % 0x100);
+}
+
+const focused = (page) =>
+  page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.innerText);
+
+suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
+  const [server] = data.servers;
+  const open = async (t, tab) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    const sent = [];
+    page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => sent.push(payload)));
+    await page.goto(`/ui/servers/${server.id}`);
+    await openTab(page, tab);
+    await awaitConnected(page);
+    return { page, sent: () => Buffer.concat(sent) };
+  };
+
+  await it("the serial console takes typed, pasted and special keys", async (t) => {
+    const { page, sent } = await open(t, "Serial console");
+    await page.keyboard.type("uptime\n");
+    await awaitOutput(page, "boot 1 of this disk");
+    await paste(page, `write ${hostileName}\ncat\n`);
+    await awaitOutput(page, `# cat${hostileName}`);
+    await checkScreen(page, "console-serial");
+
+    await choose(page, "Send keys", "Ctrl+W");
+    await eventually("Ctrl+W to be sent", () => sent().at(-1) === 0x17);
+    assert.equal(await focused(page), "Terminal input");
+    await page.keyboard.press("Control+]");
+    assert.equal(await focused(page), "Full screen");
+    assert.ok(!sent().includes(0x1d));
+
+    await page.keyboard.press("Enter");
+    await page.getByRole("button", { name: "Exit full screen" }).click();
+    await page.waitForFunction(() => !document.fullscreenElement);
+  });
+
+  await it("control sequences can colour text, but not link it or use the clipboard", async (t) => {
+    const { page } = await open(t, "Serial console");
+    await page.evaluate(() => navigator.clipboard.writeText("mine"));
+    // The simulated guest echoes what it gets, so typing a sequence makes the guest write it.
+    const type = async (sequence) => {
+      await page.keyboard.press("Escape");
+      await page.keyboard.type(sequence);
+    };
+    await type("[38;2;255;128;0morange");
+    await type("[0m ");
+    await type(`]52;c;${btoa("theirs")}`);
+    await type("\\");
+    await type("]8;;https://link.invalid/");
+    await type("\\linked");
+    await awaitOutput(page, "orange linked");
+    const style = (text) =>
+      page
+        .locator(".xterm-rows span", { hasText: text })
+        .evaluate((span) => [getComputedStyle(span).color, getComputedStyle(span).textDecorationLine]);
+    assert.deepEqual(await style("orange"), ["rgb(255, 128, 0)", "none"]);
+    assert.deepEqual(await style("linked"), ["rgb(231, 233, 240)", "none"]);
+    assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "mine");
+  });
+
+  await it("the VNC console draws the screen, and takes typed, pasted and special keys", async (t) => {
+    const { page, sent } = await open(t, "Console");
+    await awaitKeyPresses(page, 0);
+    await page.keyboard.press("a");
+    await awaitKeyPresses(page, 1);
+    await choose(page, "Send keys", "Ctrl+Alt+Del");
+    await awaitKeyPresses(page, 4);
+    await paste(page, "a!");
+    await awaitKeyPresses(page, 7);
+    await checkScreen(page, "console-vnc");
+
+    await page.getByRole("button", { name: "Paste" }).click();
+    await page.getByLabel("Text").fill("naïve");
+    await page.getByRole("button", { name: "Send", exact: true }).click();
+    await page.getByText('has no key for "ï"').waitFor();
+    await page.keyboard.press("Escape");
+
+    // The guest must see Ctrl go up again when the keyboard leaves the screen.
+    await page.getByRole("button", { name: "Full screen" }).press("Tab");
+    assert.equal(await focused(page), "Screen of the server");
+    await page.keyboard.press("Control+]");
+    assert.equal(await focused(page), "Full screen");
+    await awaitKeyPresses(page, 8);
+    assert.ok(sent().subarray(-40).includes(Buffer.from("040000000000ffe3", "hex")));
+  });
+
+  await it("consoles reconnect when the server or the node is back", async (t) => {
+    const { page: serial } = await open(t, "Serial console");
+    const { page: vnc } = await open(t, "Console");
+    const both = (step) => Promise.all([serial, vnc].map(step));
+    const power = (action) =>
+      data.memberApi("POST", `${serversPath}/${server.id}/action`, { [action]: null });
+    await power("os-stop");
+    await both((page) => page.getByText("The server is not running.").waitFor());
+    await awaitStatus(data.memberApi, server.id, "SHUTOFF");
+    await power("os-start");
+    await both(awaitConnected);
+
+    const [node] = cluster.nodes;
+    await node.kill();
+    await both((page) => page.getByText("reconnecting", { exact: true }).waitFor());
+    node.start("run");
+    await both(awaitConnected);
+    await serial.keyboard.type("again\n");
+    await awaitOutput(serial, "again: command not found");
+    await awaitKeyPresses(vnc, 0);
+    await vnc.keyboard.press("a");
+    await awaitKeyPresses(vnc, 1);
+  });
+});
