@@ -27,6 +27,7 @@ type Config struct {
 	Log      *slog.Logger    // nil: slog's default
 	Observer rest.Observer   // nil: nobody is told of requests
 	Crowd    *rest.Admission // lets requests in; nil: all are, at once
+	Auditor  rest.Auditor    // nil: requests make no events
 }
 
 // mount is a service and where it is.
@@ -39,7 +40,7 @@ type mount struct {
 
 func (c Config) mounts() []mount {
 	service := func(name string, errs rest.Errors) rest.Service {
-		return rest.Service{Name: name, Errors: errs, Log: c.Log, Observer: c.Observer, Crowd: c.Crowd}
+		return rest.Service{Name: name, Errors: errs, Log: c.Log, Observer: c.Observer, Crowd: c.Crowd, Auditor: c.Auditor}
 	}
 	all := []mount{
 		{"/identity", c.Identity, service("identity", rest.KeystoneErrors), "/v3"},

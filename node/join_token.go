@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/node/pki"
 )
 
@@ -34,7 +35,7 @@ func (m tokenIssuer) Mint(ctx context.Context, uses int, life time.Duration, zon
 		ID: secret.ID, Hash: secret.SecretHash(), Uses: uses, Zone: zone,
 		Created: cluster.At(now), Expires: cluster.At(now.Add(life)),
 	}
-	if _, err := m.consensus.Propose(ctx, cluster.Command{Time: cluster.At(now), Op: &cluster.PutJoinToken{Token: token}}); err != nil {
+	if _, err := rest.Propose(ctx, m.consensus, cluster.Command{Time: cluster.At(now), Op: &cluster.PutJoinToken{Token: token}}); err != nil {
 		return "", cluster.JoinToken{}, err
 	}
 	return secret.String(), token, nil

@@ -18,6 +18,7 @@ type instruments struct {
 	requests   *prometheus.HistogramVec // by service, method, status
 	proposals  *prometheus.HistogramVec // by op, outcome
 	placements *prometheus.CounterVec   // by outcome
+	events     eventInstruments
 }
 
 // Outcomes, as labels say them.
@@ -42,6 +43,7 @@ func newInstruments(r prometheus.Registerer) *instruments {
 		placements: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "kilonova_placements_total", Help: "Placement decisions that this node made as the leader. The outcome no_room means that no node had capacity.",
 		}, []string{"outcome"}),
+		events: newEventInstruments(r),
 	}
 	r.MustRegister(m.requests, m.proposals, m.placements, // the names are our own: a clash is a bug of ours
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

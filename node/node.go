@@ -325,6 +325,7 @@ func (n *node) lead(ctx context.Context) {
 	raft := n.state.raft
 	wg.Go(func() { n.grantLeases(ctx) })
 	wg.Go(func() { n.yieldWhenFull(ctx) })
+	wg.Go(func() { n.leadEvents(ctx) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{

@@ -71,6 +71,9 @@ func (a *consensus) propose(ctx context.Context, c cluster.Command) (cluster.Res
 			return res, err
 		}
 		if !pause(ctx, retryPause) {
+			if errors.Is(ctx.Err(), context.Canceled) { // the caller has left, which is no fault of the cluster
+				return res, cluster.Errorf(cluster.Unavailable, "the request was cancelled: the outcome is unknown")
+			}
 			a.log.Warn("failed to commit command before the timeout, its outcome is unknown", "op", commandName(c.Op), "request", string(c.ID), "err", err)
 			return res, cluster.Errorf(cluster.Unavailable, "the cluster has no reachable leader: the outcome is unknown; try again")
 		}

@@ -43,6 +43,7 @@ type servers struct {
 	usage    *usage.Recorder
 	wg       sync.WaitGroup
 	after    background
+	stopping chan struct{} // closed to end the event streams
 }
 
 // background runs work that outlives the request that started it.
@@ -75,6 +76,7 @@ func (n *node) serve() (*servers, error) {
 	}
 	tokens := identity.NewTokens(n.cfg.TokenLife)
 	clusterCfg := n.clusterConfig(tokens)
+	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
 	clusterCfg.Recoverer = rescue
 	s.usage = n.newUsageRecorder()
@@ -149,7 +151,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Cluster: clusterapi.Router(cluster),
 		Metrics: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
 		Health:  health{n.state},
-		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(),
+		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
 		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens),
 	})
@@ -204,6 +206,7 @@ func (s *servers) start(server *http.Server, serve func() error) {
 func (s *servers) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
+	close(s.stopping)
 	var wg sync.WaitGroup
 	wg.Go(func() { // Shutdown does not close hijacked connections, such as consoles.
 		s.consoles.Close()

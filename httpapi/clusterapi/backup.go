@@ -15,6 +15,7 @@ const backupType = "application/octet-stream"
 // backup streams the state. Only the socket serves it: a backup holds the key of the cluster's authority, and whoever has that is root on
 // every node, which an administrator of the cloud is not.
 func (s *server) backup(w http.ResponseWriter, r *http.Request) {
+	rest.AuditRead(r) // a backup holds the cluster's keys
 	view, err := rest.View(r, s.Backend)
 	if err == nil && view.Authority() == nil {
 		err = cluster.Errorf(cluster.Unavailable, "This node has not caught up with the cluster yet.")

@@ -23,6 +23,9 @@
 //	GET    /cluster/v1/instances/{id}/usage       usage history, also for the instance's project
 //	GET    /cluster/v1/nodes/{node}/usage         usage history: ?range=hour, day or week
 //	GET    /cluster/v1/usage                      the latest sample of each node
+//	GET    /cluster/v1/events[?follow=true]       the event log, also for members and readers
+//	GET    /cluster/v1/webhooks                   webhooks; POST creates one
+//	DELETE /cluster/v1/webhooks/{webhook}
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a
 // socket that only root can open, so that `kilonova node ...` works on every node without a

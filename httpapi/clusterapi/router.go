@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"time"
 
@@ -27,6 +28,11 @@ type Config struct {
 	Usage    UsageReader
 
 	Recoverer Recoverer
+
+	URLs     URLChecker      // nil: webhooks cannot be created
+	Stopping <-chan struct{} // is closed to end the event streams; may be nil
+	Auditor  rest.Auditor    // of LocalRouter; may be nil
+	Log      *slog.Logger    // of LocalRouter; nil: slog's default
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -73,6 +79,8 @@ type server struct {
 	Config
 	by     func(*http.Request) cluster.By // who asks
 	socket bool                           // it serves the local socket, whose requests have no rest.Caller
+
+	streams streamCounts
 }
 
 // Router serves the API to callers with a token. Most routes are for administrators only. It
@@ -84,7 +92,7 @@ func Router(c Config) http.Handler {
 // LocalRouter serves the API, with its whole path, to whoever can open the socket.
 func LocalRouter(c Config) http.Handler {
 	r := chi.NewRouter()
-	r.Use(rest.RequestID("cluster"), rest.Recover(rest.NovaErrors))
+	r.Use(rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: c.Log, Auditor: c.Auditor, Local: true}.Wrap)
 	s := &server{Config: c, by: local, socket: true}
 	r.Get(Path+"/backup", s.backup)
 	r.Get(Path+"/recovery", handle(s.planRecovery))
@@ -139,6 +147,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	r.Route("/v1", func(r chi.Router) {
 		// These routes need only authentication. Their handlers call scope.
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
+		r.Get("/events", s.events)
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))
@@ -159,6 +168,9 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/keys", handle(s.listKeys))
 		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
 		r.Post("/confirm-restore", handle(s.confirmRestore))
+		r.Get("/webhooks", handle(s.listWebhooks))
+		r.Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
+		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
 		r.Get("/tokens", handle(s.listTokens))
 		r.Post("/tokens", reply(http.StatusCreated, s.createToken))
 		r.Delete("/tokens/{token}", handle(s.deleteToken))

@@ -84,7 +84,7 @@ func (s *server) do(h func(http.ResponseWriter, *http.Request) error) http.Handl
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := h(w, r); err != nil {
 			if cluster.CodeOf(err) == cluster.Unauthorized {
-				rest.Log(r).Info("authentication refused", "why", err, "from", r.RemoteAddr)
+				rest.Log(r).Info("authentication refused", "why", err, "user_name", rest.ClaimedUser(r), "from", r.RemoteAddr)
 			}
 			rest.KeystoneErrors.Fail(w, r, err)
 		}

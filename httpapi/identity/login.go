@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/json"
@@ -235,6 +236,7 @@ func (s *server) prove(r *http.Request, view *cluster.View, in *identityInput, m
 // provePassword costs the same whether the user exists or not.
 func (s *server) provePassword(r *http.Request, view *cluster.View, ref *userRef) (*cluster.User, error) {
 	u := ref.find(view)
+	claimUser(r, u, cmp.Or(ref.Name, ref.ID))
 	who := clientOf(r, ref.account(u))
 	if err := s.limiter.allow(who, time.Now()); err != nil {
 		return nil, err
@@ -281,6 +283,7 @@ func (s *server) proveCredential(r *http.Request, view *cluster.View, in *creden
 	} else if u := in.User.find(view); u != nil {
 		cred, _ = view.CredentialNamed(u.ID, in.Name)
 	}
+	claimCredential(r, view, cred, in)
 	account := "credential " + strings.TrimSpace(in.ID+" "+in.Name)
 	if cred != nil {
 		account = "credential " + string(cred.ID)

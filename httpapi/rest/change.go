@@ -63,7 +63,7 @@ func Change(r *http.Request, b Backend, op cluster.Op) (cluster.Result, error) {
 		}
 	}
 	ctx, done := x.patience(r.Context())
-	res, err := b.Propose(ctx, c)
+	res, err := Propose(ctx, b, c)
 	done()
 	if err == nil && res.Err != nil {
 		err = res.Err

@@ -114,6 +114,9 @@ func readBody(r *http.Request) ([]byte, error) {
 	case !json.Valid(body):
 		return nil, errMalformed
 	}
+	if strings.HasSuffix(r.URL.Path, "/action") {
+		x.audit.verb = firstMember(body)
+	}
 	return body, nil
 }
 

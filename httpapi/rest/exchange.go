@@ -42,6 +42,9 @@ type exchange struct {
 	admission *Admission      // that let the request in; nil: none did
 	slot      *admission.Slot // nil: none is needed
 	shed      bool            // it was sent away
+
+	request *http.Request // as AccessLog saw it; nil outside AccessLog
+	audit   auditTrail
 }
 
 type exchangeKey struct{}

@@ -22,6 +22,8 @@ type Service struct {
 	Log      *slog.Logger // nil: slog's default
 	Observer Observer     // nil: nobody is told
 	Crowd    *Admission   // nil: everybody is let in at once
+	Auditor  Auditor      // nil: requests make no events
+	Local    bool         // it serves the local socket, whose user is root
 }
 
 // probeService is the name under which a node answers what looks after it.
@@ -34,7 +36,11 @@ func Probes(c *Admission, next http.Handler) http.Handler {
 
 // Wrap puts RequestID, AccessLog, the Admission and Recover around a router.
 func (s Service) Wrap(next http.Handler) http.Handler {
-	return RequestID(s.Name)(AccessLog(s.Log, s.Observer)(s.Crowd.Admit(s.Errors)(Recover(s.Errors)(next))))
+	logged := AccessLog(s.Log, s.Observer)(s.Crowd.Admit(s.Errors)(Recover(s.Errors)(next)))
+	return RequestID(s.Name)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exchangeOf(r).audit = auditTrail{auditor: s.Auditor, local: s.Local}
+		logged.ServeHTTP(w, r)
+	}))
 }
 
 // AccessLog writes a line for each request: changes and errors at level info, reads at debug. It never holds a header, a
@@ -46,11 +52,12 @@ func AccessLog(log *slog.Logger, observer Observer) func(http.Handler) http.Hand
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			x := exchangeOf(r)
-			x.log = log
+			x.log, x.request = log, r
 			start := time.Now()
 			rec := &recorder{ResponseWriter: w}
 			defer func() {
 				took := time.Since(start)
+				x.finishAudit(rec.code())
 				logAccess(r, x, rec, took)
 				if observer != nil {
 					observer.Observe(x.service, r.Method, rec.code(), took)
@@ -76,7 +83,7 @@ func logAccess(r *http.Request, x *exchange, rec *recorder, took time.Duration) 
 	level := slog.LevelInfo
 	if x.shed { // a flood must not become one of lines
 		level = slog.LevelDebug
-	} else if (r.Method == http.MethodGet || r.Method == http.MethodHead) && rec.code() < http.StatusInternalServerError {
+	} else if (r.Method == http.MethodGet || r.Method == http.MethodHead) && !x.audit.forced && rec.code() < http.StatusInternalServerError {
 		level = slog.LevelDebug
 	}
 	if !x.log.Enabled(r.Context(), level) {
@@ -87,8 +94,18 @@ func logAccess(r *http.Request, x *exchange, rec *recorder, took time.Duration) 
 	if x.globalID != "" {
 		args = append(args, "global_request_id", x.globalID)
 	}
-	if x.caller != nil {
-		args = append(args, "user", x.caller.User.ID, "project", x.caller.ProjectID())
+	if x.writes() {
+		if route, ok := x.route(); ok {
+			args = append(args, "action", route.action)
+		}
+	}
+	switch {
+	case x.caller != nil:
+		args = append(args, "user", x.caller.User.ID, "project", x.caller.ProjectID(), "user_name", x.caller.User.Name)
+	case x.audit.local:
+		args = append(args, "user_name", localUser)
+	case x.audit.userName != "":
+		args = append(args, "user_name", x.audit.userName)
 	}
 	x.log.Log(r.Context(), level, "request", args...)
 }

@@ -1,0 +1,183 @@
+package httpapi_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/httpapi/identity"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// audited is an estate whose requests make events. It is its own rest.Auditor, without a queue.
+type audited struct {
+	*estate
+	log  bytes.Buffer
+	seen uint64 // the ID of the last event that take returned
+}
+
+func newAudited(t *testing.T) *audited {
+	a := &audited{estate: newEstate(t)}
+	a.routers["/identity"] = identity.Router(identity.Config{Backend: a.Cloud, Tokens: identity.NewTokens(time.Hour)})
+	a.routers["/cluster"] = clusterapi.Router(clusterapi.Config{Backend: a.Cloud, Verifier: a.Cloud})
+	a.handler = httpapi.New(httpapi.Config{
+		Identity: a.routers["/identity"], Compute: a.routers["/compute"], Image: a.routers["/image"], Network: a.routers["/network"],
+		Volume: a.routers["/volume"], LoadBalancer: a.routers["/load-balancer"], Cluster: a.routers["/cluster"],
+		Log: slog.New(slog.NewTextHandler(&a.log, nil)), Auditor: a,
+	})
+	a.take()
+	return a
+}
+
+func (a *audited) Node() (string, bool) { return "node-1", true }
+
+func (a *audited) Report(e cluster.ReportedEvent) {
+	a.Must(&cluster.RecordEvents{Events: []cluster.ReportedEvent{e}})
+}
+
+// take returns the events of requests since the last call.
+func (a *audited) take() []*cluster.LogEvent {
+	events := slices.Collect(a.Local().Events("", a.seen))
+	a.seen = a.Local().LastEventID()
+	return slices.DeleteFunc(events, func(e *cluster.LogEvent) bool { return e.Request == "" })
+}
+
+func summarize(events []*cluster.LogEvent) string {
+	var lines []string
+	for _, e := range events {
+		lines = append(lines, strings.Join([]string{e.Action, e.Result(), e.UserName, e.ProjectName, e.ObjectName}, ","))
+	}
+	return strings.Join(lines, "; ")
+}
+
+// keystoneToken logs the administrator in, because the identity service verifies tokens itself.
+func (a *audited) keystoneToken() string {
+	hash, err := identity.HashPassword("correct horse")
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	u, _ := a.Local().UserNamed("admin")
+	changed := *u
+	changed.PasswordHash = hash
+	a.Must(&cluster.PutUser{User: changed})
+	w := httptest.NewRecorder()
+	a.handler.ServeHTTP(w, httptest.NewRequest("POST", "/identity/v3/auth/tokens", strings.NewReader(loginBody("admin", "correct horse"))))
+	if w.Code != http.StatusCreated {
+		a.t.Fatalf("login: %d %s", w.Code, w.Body)
+	}
+	return w.Header().Get("X-Subject-Token")
+}
+
+func loginBody(user, password string) string {
+	return fmt.Sprintf(`{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":%q,"domain":{"id":"default"},"password":%q}}},
+		"scope":{"project":{"name":"admin","domain":{"id":"default"}}}}}`, user, password)
+}
+
+// An administrator sends every write that a router has. Each makes exactly one event with a
+// readable action, so a new route cannot be forgotten.
+func TestAudit_EveryWriteRouteMakesOneEvent(t *testing.T) {
+	a := newAudited(t)
+	keystone, tried := a.keystoneToken(), 0
+	readable, parameter := regexp.MustCompile(`^[a-z][a-z0-9_]+\.[a-z][a-z0-9_]+$`), regexp.MustCompile(`\{[^}]+\}`)
+	// These change nothing, or make an event only once the body has named a user.
+	silent := regexp.MustCompile(`^POST /identity/v3/(auth/tokens|ec2tokens|s3tokens|users/\{user\}/password)$|/auth/sso/|/protocols/.*/auth$`)
+	for service, router := range a.routers {
+		err := chi.Walk(router.(chi.Routes), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+			route = service + strings.ReplaceAll(route, "/*/", "/")
+			if !slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE"}, method) || silent.MatchString(method+" "+route) {
+				return nil
+			}
+			token := "admin"
+			if service == "/identity" {
+				token = keystone
+			}
+			status, _ := a.send(token, method, parameter.ReplaceAllString(route, rest.NewUUID()), "[", "")
+			events := a.take()
+			if status == http.StatusMethodNotAllowed || service == "/identity" && status == http.StatusNotImplemented && len(events) == 0 {
+				return nil
+			}
+			tried++
+			if len(events) != 1 || !readable.MatchString(events[0].Action) || events[0].Failed != (status >= 400) || events[0].UserName != "admin" {
+				t.Errorf("%s %s: status %d, events %q", method, route, status, summarize(events))
+				return nil
+			}
+			t.Logf("%s %s: %s", method, route, events[0].Action)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if tried < 300 {
+		t.Errorf("only %d routes were tried", tried)
+	}
+}
+
+func TestAudit_NamesActionUserProjectAndObject(t *testing.T) {
+	a := newAudited(t)
+	keystone := a.keystoneToken()
+	server := "/compute/v2.1/servers/" + a.things["/compute/servers/{server}"][0]
+	volume := "/volume/v3/volumes/" + a.things["/volume/volumes/{id}"][0]
+	grant := fmt.Sprintf("/identity/v3/projects/%s/users/%s/roles/%s", a.Projs["demo"], a.Users["other"], a.Roles["reader"])
+	create := fmt.Sprintf(`{"server":{"name":"web","imageRef":%q,"flavorRef":"1","networks":[{"uuid":%q}],"min_count":2}}`,
+		a.things["/image/images/{id}"][0], a.things["/network/networks/{id}"][0])
+	for _, c := range []struct {
+		token, method, path, body, want string
+		commands                        int
+	}{
+		{"demo", "POST", "/compute/v2.1/servers", create, "server.create,succeeded,demo,demo,web-1; server.create,succeeded,demo,demo,web-2", 1},
+		{"demo", "POST", server + "/action", `{"reboot":{"type":"HARD"}}`, "server.reboot,succeeded,demo,demo,vm", 1},
+		{"admin", "POST", server + "/action", `{"lock":null}`, "server.lock,succeeded,admin,demo,vm", 1},
+		{"viewer", "POST", server + "/action", `{"os-stop":null}`, "server.stop,failed,viewer,demo,vm", 1},
+		{"other", "DELETE", server, "", "server.delete,failed,other,other,", 1},
+		{"demo", "POST", server + "/action", `{"error":null}`, "server.action,failed,demo,demo,vm", 1},
+		{"demo", "POST", server + "/action", `{"os-getConsoleOutput":{}}`, "", 0},
+		{"nobody", "DELETE", server, "", "", 0},
+		{"demo", "GET", server, "", "", 0},
+		{"demo", "PUT", volume, `{"volume":{"name":"renamed"}}`, "volume.update,succeeded,demo,demo,renamed", 1},
+		{"demo", "POST", "/network/v2.0/networks", `{"networks":[{"name":"a"},{"name":"b"}]}`,
+			"network.create,succeeded,demo,demo,a; network.create,succeeded,demo,demo,b", 2},
+		{"demo", "DELETE", "/network/v2.0/address-scopes/" + a.things["/network/address-scopes/{id}"][0], "", "address_scope.delete,succeeded,demo,demo,", 1},
+		{"admin", "POST", "/cluster/v1/nodes/node-1/drain", "", "node.drain,succeeded,admin,,node-1", 1},
+		{keystone, "PUT", grant, "", "project.grant_role,succeeded,admin,demo,demo", 1},
+	} {
+		before := len(a.Applied())
+		status, body := a.send(c.token, c.method, c.path, c.body, "")
+		if got, commands := summarize(a.take()), len(a.Applied())-before; got != c.want || commands != c.commands {
+			t.Errorf("%s %s %s: events %q from %d commands, want %q from %d (%d %s)", c.method, c.path, c.body, got, commands, c.want, c.commands, status, body)
+		}
+	}
+	if !regexp.MustCompile(`action=server.reboot .*user_name=demo`).Match(a.log.Bytes()) {
+		t.Errorf("the access log does not name the action and the user:\n%s", &a.log)
+	}
+}
+
+func TestAudit_ARepeatedRequestHasOneEvent(t *testing.T) {
+	a := newAudited(t)
+	for _, c := range []struct{ method, path, body string }{
+		{"POST", "/network/v2.0/networks", `{"network":{"name":"a"}}`},
+		{"DELETE", "/compute/v2.1/servers/" + a.things["/compute/servers/{server}"][0], ""},
+	} {
+		for range 2 {
+			r := httptest.NewRequest(c.method, c.path, strings.NewReader(c.body))
+			r.Header.Set(rest.TokenHeader, "demo")
+			r.Header.Set(rest.IdempotencyKeyHeader, "key")
+			a.handler.ServeHTTP(httptest.NewRecorder(), r)
+		}
+		if events := a.take(); len(events) != 1 || events[0].Failed {
+			t.Errorf("%s %s: %s", c.method, c.path, summarize(events))
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package clusterapi
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// defaultEventLimit is the size of a page of events unless the request names another.
+const defaultEventLimit = 100
+
+// Events is a page of the event log.
+type Events struct {
+	Events []cluster.EventJSON `json:"events"`
+
+	// LastID is the ID of the newest event in the log. A stream that starts after it misses nothing
+	// that happened after this page was read.
+	LastID uint64 `json:"last_id"`
+
+	// Dropped says that events after the ID in the parameter "after" were dropped from the log.
+	Dropped bool `json:"dropped,omitempty"`
+}
+
+// eventQuery selects events.
+type eventQuery struct {
+	admin   bool
+	project cluster.ProjectID // "": all events
+
+	object, objectType, user, action, result string
+	since                                    cluster.Time
+
+	after, before, limit uint64
+	forward              bool // "after" was given
+	follow               bool
+
+	sent uint64 // the last ID that a stream has sent; math.MaxUint64 before the first
+}
+
+// matches reports whether an event passes the filters. The notice of dropped events passes those
+// that the dropped events could have passed.
+func (q *eventQuery) matches(e *cluster.LogEvent) bool {
+	if e.Time < q.since {
+		return false
+	}
+	return e.Action == cluster.ActionEventsDropped || strings.HasPrefix(e.Action, q.action) &&
+		(q.object == "" || q.object == e.Object || q.object == e.ObjectName) &&
+		(q.objectType == "" || q.objectType == e.ObjectType) &&
+		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
+		(q.result == "" || q.result == e.Result())
+}
+
+// eventQueryOf reads the parameters of a request. resume is the header Last-Event-ID.
+func eventQueryOf(v url.Values, resume string) (*eventQuery, error) {
+	q := &eventQuery{
+		project: cluster.ProjectID(v.Get("project")), object: v.Get("object"), objectType: v.Get("type"), user: v.Get("user"),
+		action: v.Get("action"), result: v.Get("result"), before: math.MaxUint64, limit: defaultEventLimit,
+	}
+	invalid := func(name, want string) error {
+		return cluster.Errorf(cluster.Invalid, "The parameter %s must be %s.", name, want)
+	}
+	var err error
+	if q.follow, err = strconv.ParseBool(cmp.Or(v.Get("follow"), "false")); err != nil {
+		return nil, invalid("follow", "true or false")
+	}
+	after := v.Get("after")
+	if q.follow {
+		after = cmp.Or(resume, after) // a browser reconnects to the same URL
+	}
+	q.forward = after != ""
+	if q.after, err = strconv.ParseUint(cmp.Or(after, "0"), 10, 64); err != nil {
+		return nil, invalid("after (or the header Last-Event-ID)", "the ID of an event")
+	}
+	if text := v.Get("before"); text != "" {
+		if q.before, err = strconv.ParseUint(text, 10, 64); err != nil || q.follow {
+			return nil, invalid("before", "the ID of an event, and cannot be used with follow")
+		}
+	}
+	if text := v.Get("limit"); text != "" {
+		if q.limit, err = strconv.ParseUint(text, 10, 64); err != nil || q.limit == 0 || q.limit > cluster.MaxLogEvents {
+			return nil, invalid("limit", "a number from 1 to "+strconv.Itoa(cluster.MaxLogEvents))
+		}
+	}
+	if text := v.Get("since"); text != "" {
+		since, err := time.Parse(time.RFC3339, text)
+		if err != nil || since.Year() < 1970 || since.Year() > 2200 {
+			return nil, invalid("since", "a time such as 2026-01-31T12:00:00Z")
+		}
+		q.since = cluster.At(since)
+	}
+	if q.result != "" && q.result != "succeeded" && q.result != "failed" {
+		return nil, invalid("result", "succeeded or failed")
+	}
+	return q, nil
+}
+
+// readEventQuery reads the query and limits it to what the caller may see.
+func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, error) {
+	all, own, err := s.scope(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	q, err := eventQueryOf(r.URL.Query(), r.Header.Get("Last-Event-ID"))
+	if err != nil {
+		return nil, nil, err
+	}
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, nil, err
+	}
+	switch q.admin = all; {
+	case !view.AllKnow(cluster.EventCommands):
+		return nil, nil, cluster.Errorf(cluster.Conflict, "Events are not recorded until all nodes are upgraded.")
+	case q.after > view.LastEventID():
+		return nil, nil, cluster.Errorf(cluster.Conflict, "There is no event %d yet. The newest is %d.", q.after, view.LastEventID())
+	case all && q.project != "":
+		q.project, err = eventProject(view, q.project)
+	case all:
+	case q.project != "" && q.project != own && string(q.project) != rest.CallerFrom(r.Context()).Project.Name:
+		err = cluster.Errorf(cluster.Forbidden, "Only administrators may see the events of another project.")
+	default:
+		q.project = own
+	}
+	return q, view, err
+}
+
+// eventProject finds a project by its ID or name. A deleted project is found by its ID for as long
+// as it has events.
+func eventProject(view *cluster.View, ref cluster.ProjectID) (cluster.ProjectID, error) {
+	if _, ok := view.Project(ref); ok {
+		return ref, nil
+	}
+	if p, ok := view.ProjectNamed(string(ref)); ok {
+		return p.ID, nil
+	}
+	for e := range view.EventsBefore(ref, math.MaxUint64) {
+		if e.Project == ref {
+			return ref, nil
+		}
+	}
+	return "", cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", ref)
+}
+
+// events lists or streams events.
+func (s *server) events(w http.ResponseWriter, r *http.Request) {
+	q, view, err := s.readEventQuery(r)
+	switch {
+	case err != nil:
+	case !q.follow:
+		rest.Reply(w, http.StatusOK, q.page(view))
+	default:
+		if !q.forward && q.since == 0 {
+			q.after = view.LastEventID()
+		}
+		err = s.streamEvents(w, r, q)
+	}
+	if err != nil {
+		rest.NovaErrors.Fail(w, r, err)
+	}
+}
+
+func (q *eventQuery) page(view *cluster.View) Events {
+	page := Events{Events: []cluster.EventJSON{}, LastID: view.LastEventID()}
+	events := view.EventsBefore(q.project, q.before)
+	if q.forward {
+		events = view.Events(q.project, q.after)
+		notice := view.EventsDropped(q.project, q.after)
+		page.Dropped = notice != nil && q.matches(notice)
+	}
+	for e := range events {
+		if e.ID >= q.before || uint64(len(page.Events)) == q.limit {
+			break
+		}
+		if q.matches(e) {
+			page.Events = append(page.Events, e.JSON(q.admin))
+		}
+	}
+	return page
+}

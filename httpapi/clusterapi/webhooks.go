@@ -1,0 +1,107 @@
+package clusterapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// URLChecker knows which addresses the cluster may send requests to.
+type URLChecker interface {
+	// CheckURL returns why a URL must not be used, without quoting it, or nil.
+	CheckURL(address string) error
+}
+
+// Webhook is a webhook as the API shows it. The secret is never shown.
+type Webhook struct {
+	ID        string    `json:"id"`
+	Name      string    `json:"name"`
+	URL       string    `json:"url"`
+	Actions   []string  `json:"actions"` // prefixes; empty: all
+	Signed    bool      `json:"signed"`  // it has a secret
+	Created   time.Time `json:"created"`
+	Delivered uint64    `json:"delivered"` // all events up to this ID were delivered
+	LastError string    `json:"last_error"`
+}
+
+// NewWebhook is the body of a request to create a webhook, below the key "webhook".
+type NewWebhook struct {
+	Name    string   `json:"name"`
+	URL     string   `json:"url"`
+	Secret  string   `json:"secret,omitempty"`
+	Actions []string `json:"actions,omitempty"`
+}
+
+func renderWebhook(w *cluster.Webhook) Webhook {
+	return Webhook{
+		ID: w.ID, Name: w.Name, URL: w.URL, Actions: append([]string{}, w.Actions...), Signed: w.Secret != "",
+		Created: w.Created.Std(), Delivered: w.Cursor, LastError: w.LastError,
+	}
+}
+
+func (s *server) listWebhooks(r *http.Request) (any, error) {
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	all := []Webhook{}
+	for w := range view.Webhooks() {
+		all = append(all, renderWebhook(w))
+	}
+	slices.SortFunc(all, func(a, b Webhook) int { return strings.Compare(a.Name, b.Name) })
+	return map[string]any{"webhooks": all}, nil
+}
+
+func (s *server) createWebhook(r *http.Request) (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Webhook NewWebhook `json:"webhook"`
+	}](r)
+	if err != nil {
+		return nil, err
+	}
+	req := body.Webhook
+	if s.URLs == nil {
+		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support webhooks.")
+	}
+	if err := s.URLs.CheckURL(req.URL); err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "The webhook's URL cannot be used: %v.", err)
+	}
+	res, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
+		if !view.AllKnow(cluster.EventCommands) {
+			return nil, cluster.Errorf(cluster.Conflict, "Webhooks cannot be used until all nodes are upgraded.")
+		}
+		return &cluster.CreateWebhook{Webhook: cluster.Webhook{
+			ID: rest.NewUUID(), Name: req.Name, URL: req.URL, Secret: req.Secret, Actions: req.Actions,
+		}}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	w, ok := s.Backend.Local().Webhook(res.IDs[0])
+	if !ok {
+		return nil, missingWebhook(req.Name)
+	}
+	return map[string]any{"webhook": renderWebhook(w)}, nil
+}
+
+func (s *server) deleteWebhook(r *http.Request) (any, error) {
+	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
+		w, ok := view.Webhook(rest.Param(r, "webhook"))
+		switch {
+		case ok:
+			return &cluster.DeleteWebhook{ID: w.ID}, nil
+		case rest.Repeats(r, view):
+			return nil, nil
+		}
+		return nil, missingWebhook(rest.Param(r, "webhook"))
+	})
+	return nil, err
+}
+
+func missingWebhook(name string) error {
+	return cluster.Errorf(cluster.NotFound, "Webhook %.64q could not be found.", name)
+}

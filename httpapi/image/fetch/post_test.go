@@ -1,0 +1,46 @@
+package fetch
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// A server on loopback is reached only if the operator allows it, by address or by name, and its
+// redirects are not followed.
+func TestPost_ObeysTheAddressRules(t *testing.T) {
+	var delivered atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); r.URL.Path == "/moved" {
+			http.Redirect(w, r, "/", http.StatusTemporaryRedirect)
+		} else if string(body) == "body" {
+			delivered.Add(1)
+		}
+	}))
+	defer server.Close()
+	notOurs := func(netip.Addr) bool { return false }
+	closed, open := New(nil, notOurs), New(prefixes("127.0.0.1/32"), notOurs)
+	for _, c := range []struct {
+		client        *Client
+		address, want string
+	}{
+		{closed, server.URL, "not public"},
+		{closed, strings.Replace(server.URL, "127.0.0.1", "localhost", 1), "not public"},
+		{open, server.URL + "/moved", "redirects are not followed"},
+	} {
+		err := c.client.Post(t.Context(), c.address+"?token=hunter2", http.Header{}, []byte("body"))
+		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want %q", c.address, err, c.want)
+		}
+	}
+	if err := open.Post(t.Context(), server.URL, http.Header{}, []byte("body")); err != nil || delivered.Load() != 1 {
+		t.Errorf("%d bodies were delivered: %v", delivered.Load(), err)
+	}
+	if closed.CheckURL(server.URL) == nil || open.CheckURL(server.URL) != nil {
+		t.Error("CheckURL does not apply the rules to a literal address")
+	}
+}

@@ -1,0 +1,70 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/gossip"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/httpapi/image/fetch"
+	"github.com/kilonova/kilonova/node/internal/events"
+)
+
+// unheardGrace is how long a node that gossip has never heard of does not count as down, after it
+// joined or this node started.
+const unheardGrace = 30 * time.Second
+
+// eventInstruments are the counters of the event log and of webhooks.
+type eventInstruments struct{ suppressed, failedDeliveries prometheus.Counter }
+
+func newEventInstruments(r prometheus.Registerer) eventInstruments {
+	m := eventInstruments{
+		suppressed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kilonova_events_suppressed_total", Help: "Events of requests to this node that exceeded the rate limits and were not recorded.",
+		}),
+		failedDeliveries: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "kilonova_webhook_failures_total", Help: "Attempts to deliver events to a webhook that failed while this node was the leader.",
+		}),
+	}
+	r.MustRegister(m.suppressed, m.failedDeliveries)
+	return m
+}
+
+// serveEvents starts the recorder of events, which runs until the servers have closed, and adds what
+// events and webhooks need to the configuration of the cluster API.
+func (n *node) serveEvents(s *servers, c *clusterapi.Config) {
+	recorder := events.NewRecorder(n.state, n.id.Node, n.instruments.events.suppressed, n.cfg.Log)
+	s.after.begin(recorder.Run)
+	s.stopping = make(chan struct{})
+	c.Auditor, c.Stopping, c.URLs, c.Log = recorder, s.stopping, fetch.New(n.cfg.ImportFrom, n.isOurs), n.cfg.Log
+}
+
+// leadEvents records which nodes answer and delivers events to webhooks, for one term of leadership.
+func (n *node) leadEvents(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { events.WatchNodes(ctx, n.state, n.members.alive) })
+	dispatcher := &events.Dispatcher{
+		Cluster: n.state, Poster: fetch.New(n.cfg.ImportFrom, n.isOurs), Failures: n.instruments.events.failedDeliveries, Log: n.cfg.Log,
+	}
+	dispatcher.Run(ctx)
+}
+
+// alive says which nodes answer gossip. It omits those that may only have not been heard of yet.
+func (m *members) alive() map[cluster.NodeID]bool {
+	alive := map[cluster.NodeID]bool{}
+	for n := range m.consensus.Local().Nodes() {
+		if min(time.Since(m.started), time.Since(n.Enrolled.Std())) > unheardGrace {
+			alive[n.ID] = false
+		}
+	}
+	for _, g := range m.gossip.Members() {
+		alive[g.ID] = g.State == gossip.Alive
+	}
+	alive[m.self] = true
+	return alive
+}
