@@ -76,10 +76,10 @@ func (m *Metadefs) Clone() *Metadefs {
 }
 
 // Metadefs finds a namespace of metadata definitions by its name.
-func (v *View) Metadefs(name string) (*Metadefs, bool) { return v.t.metadefs.Get(name) }
+func (v *View) Metadefs(name string) (*Metadefs, bool) { return tablesOf(v).metadefs.Get(name) }
 
 // AllMetadefs yields every namespace of metadata definitions, by name.
-func (v *View) AllMetadefs() iter.Seq[*Metadefs] { return values(&v.t.metadefs) }
+func (v *View) AllMetadefs() iter.Seq[*Metadefs] { return values(&tablesOf(v).metadefs) }
 
 func (s *State) putMetadefs(m *Metadefs) { s.t.metadefs.Set(m.Name, m) }
 

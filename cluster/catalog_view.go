@@ -3,28 +3,28 @@ package cluster
 import "iter"
 
 // Image finds an image by ID.
-func (v *View) Image(id ImageID) (*Image, bool) { return v.t.images.Get(id) }
+func (v *View) Image(id ImageID) (*Image, bool) { return tablesOf(v).images.Get(id) }
 
 // Images yields every image, by ID.
-func (v *View) Images() iter.Seq[*Image] { return values(&v.t.images) }
+func (v *View) Images() iter.Seq[*Image] { return values(&tablesOf(v).images) }
 
 // Flavor finds a flavor by ID.
-func (v *View) Flavor(id FlavorID) (*Flavor, bool) { return v.t.flavors.Get(id) }
+func (v *View) Flavor(id FlavorID) (*Flavor, bool) { return tablesOf(v).flavors.Get(id) }
 
 // FlavorNamed finds a flavor by name.
 func (v *View) FlavorNamed(name string) (*Flavor, bool) {
-	return named(&v.t.flavorByName, &v.t.flavors, name)
+	return named(&tablesOf(v).flavorByName, &tablesOf(v).flavors, name)
 }
 
 // Flavors yields every flavor, by ID.
-func (v *View) Flavors() iter.Seq[*Flavor] { return values(&v.t.flavors) }
+func (v *View) Flavors() iter.Seq[*Flavor] { return values(&tablesOf(v).flavors) }
 
 // KeyPair finds a user's key pair by name.
 func (v *View) KeyPair(u UserID, name string) (*KeyPair, bool) {
-	return v.t.keyPairs.Get(key(string(u), name))
+	return tablesOf(v).keyPairs.Get(key(string(u), name))
 }
 
 // KeyPairsOf yields a user's key pairs, by name.
 func (v *View) KeyPairsOf(u UserID) iter.Seq[*KeyPair] {
-	return prefixed(&v.t.keyPairs, string(u)+sep)
+	return prefixed(&tablesOf(v).keyPairs, string(u)+sep)
 }

@@ -169,7 +169,7 @@ func (s *State) dropEvents(group string, n int) {
 }
 
 // LastEventID returns the ID of the newest event, or 0 if there is none.
-func (v *View) LastEventID() uint64 { return v.t.lastEventID() }
+func (v *View) LastEventID() uint64 { return tablesOf(v).lastEventID() }
 
 // EventsDropped returns a notice if events with an ID above after may have been dropped, and
 // otherwise nil. An empty project stands for the whole log. The notice has the action
@@ -181,7 +181,7 @@ func (v *View) EventsDropped(project ProjectID, after uint64) *LogEvent {
 	}
 	var notice *LogEvent
 	for _, g := range groups {
-		if d, ok := v.t.droppedEvents.Get(g); ok && d.ID > after {
+		if d, ok := tablesOf(v).droppedEvents.Get(g); ok && d.ID > after {
 			after = d.ID
 			notice = &LogEvent{
 				ID: d.ID, Time: d.Time, Action: ActionEventsDropped, Failed: true,
@@ -193,11 +193,11 @@ func (v *View) EventsDropped(project ProjectID, after uint64) *LogEvent {
 }
 
 // eventIndex returns the table that holds a project's events, and the prefix of their keys.
-func (v *View) eventIndex(project ProjectID) (*btree.Map[string, *LogEvent], string) {
+func eventIndex(v *View, project ProjectID) (*btree.Map[string, *LogEvent], string) {
 	if project == "" {
-		return &v.t.events, ""
+		return &tablesOf(v).events, ""
 	}
-	return &v.t.eventsOf, string(project) + sep
+	return &tablesOf(v).eventsOf, string(project) + sep
 }
 
 // Events yields the events with an ID above after, oldest first: those of one project, or all if
@@ -205,7 +205,7 @@ func (v *View) eventIndex(project ProjectID) (*btree.Map[string, *LogEvent], str
 // the order. A reader that resumes from the last ID that it received therefore cannot miss it.
 func (v *View) Events(project ProjectID, after uint64) iter.Seq[*LogEvent] {
 	return func(yield func(*LogEvent) bool) {
-		index, prefix := v.eventIndex(project)
+		index, prefix := eventIndex(v, project)
 		notice, more := v.EventsDropped(project, after), true
 		index.Ascend(prefix+sortable(after), func(k string, e *LogEvent) bool {
 			if !strings.HasPrefix(k, prefix) {
@@ -227,7 +227,7 @@ func (v *View) Events(project ProjectID, after uint64) iter.Seq[*LogEvent] {
 // all if project is empty.
 func (v *View) EventsBefore(project ProjectID, before uint64) iter.Seq[*LogEvent] {
 	return func(yield func(*LogEvent) bool) {
-		index, prefix := v.eventIndex(project)
+		index, prefix := eventIndex(v, project)
 		index.Descend(prefix+sortable(before), func(k string, e *LogEvent) bool {
 			return strings.HasPrefix(k, prefix) && (e.ID == before || yield(e))
 		})

@@ -148,7 +148,7 @@ func (t *tables) webhook(idOrName string) (*Webhook, bool) {
 }
 
 // Webhook finds a webhook by its ID or its name.
-func (v *View) Webhook(idOrName string) (*Webhook, bool) { return v.t.webhook(idOrName) }
+func (v *View) Webhook(idOrName string) (*Webhook, bool) { return tablesOf(v).webhook(idOrName) }
 
 // Webhooks yields all webhooks in the order of their IDs.
-func (v *View) Webhooks() iter.Seq[*Webhook] { return values(&v.t.webhooks) }
+func (v *View) Webhooks() iter.Seq[*Webhook] { return values(&tablesOf(v).webhooks) }

@@ -25,7 +25,7 @@ func (a *Assignment) place() string {
 
 // RolesAt gives the roles that a user has at a place, but for what they imply: the user's own and those of the user's groups, given there, or handed
 // down to a project from one above it or from its domain.
-func (v *View) RolesAt(u UserID, at Place) []*Role { return v.t.rolesAt(u, at) }
+func (v *View) RolesAt(u UserID, at Place) []*Role { return tablesOf(v).rolesAt(u, at) }
 
 func (t *tables) rolesAt(u UserID, at Place) []*Role {
 	places := t.reaching(at)
@@ -68,27 +68,27 @@ func (t *tables) reaching(at Place) []string {
 func (v *View) ProjectsOf(u UserID) []*Project {
 	mine := map[string]bool{}
 	add := func(who string) {
-		for a := range prefixed(&v.t.assignments, who+sep) {
+		for a := range prefixed(&tablesOf(v).assignments, who+sep) {
 			mine[a.place()] = true
 		}
 	}
 	add(string(u))
-	for g := range v.t.userGroupsOf(u) {
+	for g := range tablesOf(v).userGroupsOf(u) {
 		add(string(g.ID))
 	}
-	return chosen(&v.t.projects, func(p *Project) bool {
-		return slices.ContainsFunc(v.t.reaching(Place{Project: p.ID}), func(at string) bool { return mine[at] })
+	return chosen(&tablesOf(v).projects, func(p *Project) bool {
+		return slices.ContainsFunc(tablesOf(v).reaching(Place{Project: p.ID}), func(at string) bool { return mine[at] })
 	})
 }
 
 // Reaches tells whether an assignment gives its role at a place.
 func (v *View) Reaches(a Assignment, at Place) bool {
-	return slices.Contains(v.t.reaching(at), a.place())
+	return slices.Contains(tablesOf(v).reaching(at), a.place())
 }
 
 // Assigned tells whether an assignment was made.
 func (v *View) Assigned(a Assignment) bool {
-	_, ok := v.t.assignments.Get(assignmentKey(a))
+	_, ok := tablesOf(v).assignments.Get(assignmentKey(a))
 	return ok
 }
 
@@ -96,7 +96,7 @@ func (v *View) Assigned(a Assignment) bool {
 var implied = map[string]string{RoleAdmin: RoleMember, RoleMember: RoleReader}
 
 // Implied gives the roles that a role implies by itself, not by way of others.
-func (v *View) Implied(r *Role) []*Role { return v.t.implied(r) }
+func (v *View) Implied(r *Role) []*Role { return tablesOf(v).implied(r) }
 
 func (t *tables) implied(r *Role) []*Role {
 	var all []*Role
@@ -112,7 +112,7 @@ func (t *tables) implied(r *Role) []*Role {
 }
 
 // Effective adds the roles that roles imply: the built-in ones first, the strongest in front. Those of a domain only stand for what they imply.
-func (v *View) Effective(roles []*Role) []*Role { return v.t.effective(roles) }
+func (v *View) Effective(roles []*Role) []*Role { return tablesOf(v).effective(roles) }
 
 func (t *tables) effective(roles []*Role) []*Role {
 	all := slices.Clone(roles)

@@ -58,12 +58,12 @@ func (accessRuleTables) tables() []tableDef {
 
 // AccessRule finds one of a user's access rules by ID.
 func (v *View) AccessRule(u UserID, id string) (*AccessRule, bool) {
-	return v.t.accessRules.Get(key(string(u), id))
+	return tablesOf(v).accessRules.Get(key(string(u), id))
 }
 
 // AccessRulesOf yields a user's access rules, by ID.
 func (v *View) AccessRulesOf(u UserID) iter.Seq[*AccessRule] {
-	return prefixed(&v.t.accessRules, string(u)+sep)
+	return prefixed(&tablesOf(v).accessRules, string(u)+sep)
 }
 
 func (s *State) putAccessRule(r *AccessRule) { s.t.accessRules.Set(r.key(), r) }

@@ -203,7 +203,7 @@ func (serviceCatalogTables) tables() []tableDef {
 }
 
 // Region finds a region by ID. BuiltInRegion is always found.
-func (v *View) Region(id string) (*Region, bool) { return v.t.region(id) }
+func (v *View) Region(id string) (*Region, bool) { return tablesOf(v).region(id) }
 
 func (t *tables) region(id string) (*Region, bool) {
 	r, ok := t.regions.Get(id)
@@ -216,49 +216,53 @@ func (t *tables) region(id string) (*Region, bool) {
 // Regions yields BuiltInRegion and then all other regions, by ID.
 func (v *View) Regions() iter.Seq[*Region] {
 	return func(yield func(*Region) bool) {
-		if builtIn, _ := v.t.region(BuiltInRegion); yield(builtIn) {
-			v.t.regions.Scan(func(id string, r *Region) bool { return id == BuiltInRegion || yield(r) })
+		if builtIn, _ := tablesOf(v).region(BuiltInRegion); yield(builtIn) {
+			tablesOf(v).regions.Scan(func(id string, r *Region) bool { return id == BuiltInRegion || yield(r) })
 		}
 	}
 }
 
 // Service finds a registered service by ID.
-func (v *View) Service(id string) (*Service, bool) { return v.t.services.Get(id) }
+func (v *View) Service(id string) (*Service, bool) { return tablesOf(v).services.Get(id) }
 
 // Services yields the registered services, by ID.
-func (v *View) Services() iter.Seq[*Service] { return values(&v.t.services) }
+func (v *View) Services() iter.Seq[*Service] { return values(&tablesOf(v).services) }
 
 // Endpoint finds a registered endpoint by ID.
-func (v *View) Endpoint(id string) (*Endpoint, bool) { return v.t.endpoints.Get(id) }
+func (v *View) Endpoint(id string) (*Endpoint, bool) { return tablesOf(v).endpoints.Get(id) }
 
 // Endpoints yields the registered endpoints, by ID.
-func (v *View) Endpoints() iter.Seq[*Endpoint] { return values(&v.t.endpoints) }
+func (v *View) Endpoints() iter.Seq[*Endpoint] { return values(&tablesOf(v).endpoints) }
 
 // EndpointGroup finds an endpoint group by ID.
-func (v *View) EndpointGroup(id string) (*EndpointGroup, bool) { return v.t.endpointGroups.Get(id) }
+func (v *View) EndpointGroup(id string) (*EndpointGroup, bool) {
+	return tablesOf(v).endpointGroups.Get(id)
+}
 
 // EndpointGroups yields all endpoint groups, by ID.
-func (v *View) EndpointGroups() iter.Seq[*EndpointGroup] { return values(&v.t.endpointGroups) }
+func (v *View) EndpointGroups() iter.Seq[*EndpointGroup] { return values(&tablesOf(v).endpointGroups) }
 
 // EndpointFilters yields the filters of all projects, by project.
-func (v *View) EndpointFilters() iter.Seq[EndpointFilter] { return values(&v.t.endpointFilters) }
+func (v *View) EndpointFilters() iter.Seq[EndpointFilter] {
+	return values(&tablesOf(v).endpointFilters)
+}
 
 // EndpointFiltersOf yields the filters of one project.
 func (v *View) EndpointFiltersOf(p ProjectID) iter.Seq[EndpointFilter] {
-	return prefixed(&v.t.endpointFilters, string(p)+sep)
+	return prefixed(&tablesOf(v).endpointFilters, string(p)+sep)
 }
 
 // HasEndpointFilter reports whether the filter exists.
 func (v *View) HasEndpointFilter(f EndpointFilter) bool {
-	_, ok := v.t.endpointFilters.Get(f.key())
+	_, ok := tablesOf(v).endpointFilters.Get(f.key())
 	return ok
 }
 
 // Policy finds a policy by ID.
-func (v *View) Policy(id string) (*Policy, bool) { return v.t.policies.Get(id) }
+func (v *View) Policy(id string) (*Policy, bool) { return tablesOf(v).policies.Get(id) }
 
 // Policies yields all policies, by ID.
-func (v *View) Policies() iter.Seq[*Policy] { return values(&v.t.policies) }
+func (v *View) Policies() iter.Seq[*Policy] { return values(&tablesOf(v).policies) }
 
 // Selects reports whether the endpoint matches all filters of the group.
 func (g *EndpointGroup) Selects(e *Endpoint) bool {

@@ -91,21 +91,21 @@ func (*PutGroupUser) Kind() Kind    { return KindPutGroupUser }
 func (*DeleteGroupUser) Kind() Kind { return KindDeleteGroupUser }
 
 // Domain finds a domain by ID, but not the default one.
-func (v *View) Domain(id DomainID) (*Domain, bool) { return v.t.domains.Get(id) }
+func (v *View) Domain(id DomainID) (*Domain, bool) { return tablesOf(v).domains.Get(id) }
 
 // DefaultDomain returns the default domain. Its revision is 0 until it is first changed.
 func (v *View) DefaultDomain() *Domain {
-	if v.t.defaultDomain == nil {
+	if tablesOf(v).defaultDomain == nil {
 		return &Domain{ID: DefaultDomainID, Name: DefaultDomainName, Description: "The default domain"}
 	}
-	return v.t.defaultDomain
+	return tablesOf(v).defaultDomain
 }
 
 // Domains yields every domain but the default one, by ID.
-func (v *View) Domains() iter.Seq[*Domain] { return values(&v.t.domains) }
+func (v *View) Domains() iter.Seq[*Domain] { return values(&tablesOf(v).domains) }
 
 // DomainOff tells whether a domain is disabled, or gone.
-func (v *View) DomainOff(id DomainID) bool { return v.t.domainOff(id) }
+func (v *View) DomainOff(id DomainID) bool { return tablesOf(v).domainOff(id) }
 
 func (t *tables) domainOff(id DomainID) bool {
 	if id == "" || id == DefaultDomainID {
@@ -117,12 +117,12 @@ func (t *tables) domainOff(id DomainID) bool {
 
 // ProjectIn finds a project of a domain by name.
 func (v *View) ProjectIn(d DomainID, name string) (*Project, bool) {
-	return named(&v.t.projectByName, &v.t.projects, within(d, name))
+	return named(&tablesOf(v).projectByName, &tablesOf(v).projects, within(d, name))
 }
 
 // UserIn finds a user of a domain by name.
 func (v *View) UserIn(d DomainID, name string) (*User, bool) {
-	return named(&v.t.userByName, &v.t.users, within(d, name))
+	return named(&tablesOf(v).userByName, &tablesOf(v).users, within(d, name))
 }
 
 // within is what a name is indexed under. No name holds sep.
@@ -134,13 +134,13 @@ func within(d DomainID, name string) string {
 }
 
 // UserGroup finds a group of users by ID.
-func (v *View) UserGroup(id UserGroupID) (*UserGroup, bool) { return v.t.userGroups.Get(id) }
+func (v *View) UserGroup(id UserGroupID) (*UserGroup, bool) { return tablesOf(v).userGroups.Get(id) }
 
 // UserGroups yields every group of users, by ID.
-func (v *View) UserGroups() iter.Seq[*UserGroup] { return values(&v.t.userGroups) }
+func (v *View) UserGroups() iter.Seq[*UserGroup] { return values(&tablesOf(v).userGroups) }
 
 // UserGroupsOf yields the groups that a user is in, by ID.
-func (v *View) UserGroupsOf(u UserID) iter.Seq[*UserGroup] { return v.t.userGroupsOf(u) }
+func (v *View) UserGroupsOf(u UserID) iter.Seq[*UserGroup] { return tablesOf(v).userGroupsOf(u) }
 
 func (t *tables) userGroupsOf(u UserID) iter.Seq[*UserGroup] {
 	return resolved(&t.groupsWith, &t.userGroups, string(u)+sep)
@@ -148,12 +148,12 @@ func (t *tables) userGroupsOf(u UserID) iter.Seq[*UserGroup] {
 
 // GroupUsers yields who is in a group, by ID.
 func (v *View) GroupUsers(id UserGroupID) iter.Seq[GroupUser] {
-	return prefixed(&v.t.groupUsers, string(id)+sep)
+	return prefixed(&tablesOf(v).groupUsers, string(id)+sep)
 }
 
 // InGroup tells whether a user is in a group.
 func (v *View) InGroup(m GroupUser) bool {
-	_, ok := v.t.groupUsers.Get(m.key())
+	_, ok := tablesOf(v).groupUsers.Get(m.key())
 	return ok
 }
 

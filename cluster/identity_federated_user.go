@@ -40,11 +40,13 @@ type RecordFederatedLogin struct {
 }
 
 // FederatedUser returns the provider's account of a user. It returns false for a local user.
-func (v *View) FederatedUser(id UserID) (*FederatedUser, bool) { return v.t.federatedUsers.Get(id) }
+func (v *View) FederatedUser(id UserID) (*FederatedUser, bool) {
+	return tablesOf(v).federatedUsers.Get(id)
+}
 
 // FederatedUsersOf yields the users of a provider, by subject.
 func (v *View) FederatedUsersOf(provider string) iter.Seq[*FederatedUser] {
-	return v.t.federatedUsersOf(provider)
+	return tablesOf(v).federatedUsersOf(provider)
 }
 
 func (t *tables) federatedUsersOf(provider string) iter.Seq[*FederatedUser] {
@@ -53,7 +55,9 @@ func (t *tables) federatedUsersOf(provider string) iter.Seq[*FederatedUser] {
 
 // FederatedLoginEnded reports whether a user must log in through the identity provider again before
 // any of the user's tokens, credentials or trusts is accepted. It is false for a local user.
-func (v *View) FederatedLoginEnded(id UserID, now Time) bool { return v.t.federatedLoginEnded(id, now) }
+func (v *View) FederatedLoginEnded(id UserID, now Time) bool {
+	return tablesOf(v).federatedLoginEnded(id, now)
+}
 
 func (t *tables) federatedLoginEnded(id UserID, now Time) bool {
 	f, ok := t.federatedUsers.Get(id)
@@ -203,7 +207,7 @@ func (s *State) checkUserOrigin(u *User) *Error {
 
 // federation checks the references of providers, and that their users have only mapped roles.
 func (c *verifier) federation() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for p := range values(&t.identityProviders) {
 		c.domain("identity provider "+p.ID, p.Domain)
 		for _, m := range p.Mappings {

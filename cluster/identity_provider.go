@@ -103,11 +103,13 @@ func (federationTables) tables() []tableDef {
 
 // IdentityProvider finds a provider by ID.
 func (v *View) IdentityProvider(id string) (*IdentityProvider, bool) {
-	return v.t.identityProviders.Get(id)
+	return tablesOf(v).identityProviders.Get(id)
 }
 
 // IdentityProviders yields all providers, by ID.
-func (v *View) IdentityProviders() iter.Seq[*IdentityProvider] { return values(&v.t.identityProviders) }
+func (v *View) IdentityProviders() iter.Seq[*IdentityProvider] {
+	return values(&tablesOf(v).identityProviders)
+}
 
 // MappedGroups returns those of the groups that a mapping names, sorted and without duplicates.
 func (p *IdentityProvider) MappedGroups(groups []string) []string {

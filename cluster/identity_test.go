@@ -49,7 +49,7 @@ func TestDeleteProject_OnlyWhenItOwnsNothing(t *testing.T) {
 	if _, ok := v.Quota("p2"); ok || v.Limit("p2", QuotaCores) != 20 {
 		t.Error("its quota stays")
 	}
-	for a := range prefixed(&v.t.assignments, "u2"+sep) {
+	for a := range prefixed(&tablesOf(v).assignments, "u2"+sep) {
 		t.Errorf("its assignment %+v stays", a)
 	}
 	w.refuse(&DeleteProject{ID: "p2"}, NotFound, "Could not find project: p2.")

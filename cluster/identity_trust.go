@@ -100,10 +100,10 @@ func (trustTables) tables() []tableDef {
 }
 
 // Trust finds a trust by ID, even one that is no longer usable.
-func (v *View) Trust(id TrustID) (*Trust, bool) { return v.t.trusts.Get(id) }
+func (v *View) Trust(id TrustID) (*Trust, bool) { return tablesOf(v).trusts.Get(id) }
 
 // Trusts yields all trusts, by ID.
-func (v *View) Trusts() iter.Seq[*Trust] { return values(&v.t.trusts) }
+func (v *View) Trusts() iter.Seq[*Trust] { return values(&tablesOf(v).trusts) }
 
 // TrustGrant is what a trust gives at present.
 type TrustGrant struct {
@@ -115,7 +115,7 @@ type TrustGrant struct {
 // TrustGrant returns what a trust gives at the time now. Unauthorized if the trust is deleted or
 // expired. Forbidden if a user in its chain is disabled, or the first trustor lost one of its roles.
 func (v *View) TrustGrant(id TrustID, now Time) (TrustGrant, error) {
-	g, err := v.t.trustGrant(id, now)
+	g, err := tablesOf(v).trustGrant(id, now)
 	if err != nil {
 		return TrustGrant{}, err
 	}

@@ -75,18 +75,24 @@ func (userCredentialTables) tables() []tableDef {
 }
 
 // UserCredential finds a user credential by ID.
-func (v *View) UserCredential(id string) (*UserCredential, bool) { return v.t.userCredentials.Get(id) }
+func (v *View) UserCredential(id string) (*UserCredential, bool) {
+	return tablesOf(v).userCredentials.Get(id)
+}
 
 // EC2Credential finds a user credential by its access key.
 func (v *View) EC2Credential(access string) (*UserCredential, bool) {
-	return named(&v.t.accessKeys, &v.t.userCredentials, access)
+	return named(&tablesOf(v).accessKeys, &tablesOf(v).userCredentials, access)
 }
 
 // UserCredentials yields the credentials of all users, by ID.
-func (v *View) UserCredentials() iter.Seq[*UserCredential] { return values(&v.t.userCredentials) }
+func (v *View) UserCredentials() iter.Seq[*UserCredential] {
+	return values(&tablesOf(v).userCredentials)
+}
 
 // UserCredentialsOf yields the credentials of one user, by ID.
-func (v *View) UserCredentialsOf(u UserID) iter.Seq[*UserCredential] { return v.t.credentialsOfUser(u) }
+func (v *View) UserCredentialsOf(u UserID) iter.Seq[*UserCredential] {
+	return tablesOf(v).credentialsOfUser(u)
+}
 
 func (t *tables) credentialsOfUser(u UserID) iter.Seq[*UserCredential] {
 	return resolved(&t.userCredentialsOf, &t.userCredentials, string(u)+sep)

@@ -2,7 +2,7 @@ package cluster
 
 // identities checks that domains, projects, users, groups, roles and assignments name what is there, and that names are unique where no index says so.
 func (c *verifier) identities() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	domains, groups := map[string]bool{}, map[string]bool{}
 	for d := range c.v.Domains() {
 		domains[d.Name] = true
@@ -58,7 +58,7 @@ func (c *verifier) identities() {
 
 // delegations checks that trusts, credentials and access rules refer to records that exist.
 func (c *verifier) delegations() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	user := func(id UserID) bool { _, ok := t.users.Get(id); return ok }
 	project := func(id ProjectID) bool { _, ok := t.projects.Get(id); return ok || id == "" }
 	trust := func(id TrustID) bool { _, ok := t.trusts.Get(id); return ok || id == "" }
@@ -83,7 +83,7 @@ func (c *verifier) delegations() {
 }
 
 func (c *verifier) domain(of string, id DomainID) {
-	if _, ok := c.v.t.domains.Get(id); id != "" && !ok {
+	if _, ok := tablesOf(c.v).domains.Get(id); id != "" && !ok {
 		c.fail("%s is of domain %s, which is not there", of, id)
 	}
 }

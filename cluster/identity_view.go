@@ -3,53 +3,55 @@ package cluster
 import "iter"
 
 // Project finds a project by ID.
-func (v *View) Project(id ProjectID) (*Project, bool) { return v.t.projects.Get(id) }
+func (v *View) Project(id ProjectID) (*Project, bool) { return tablesOf(v).projects.Get(id) }
 
 // ProjectNamed finds a project by name.
 func (v *View) ProjectNamed(name string) (*Project, bool) {
-	return named(&v.t.projectByName, &v.t.projects, name)
+	return named(&tablesOf(v).projectByName, &tablesOf(v).projects, name)
 }
 
 // Projects yields every project, by ID.
-func (v *View) Projects() iter.Seq[*Project] { return values(&v.t.projects) }
+func (v *View) Projects() iter.Seq[*Project] { return values(&tablesOf(v).projects) }
 
 // User finds a user by ID.
-func (v *View) User(id UserID) (*User, bool) { return v.t.users.Get(id) }
+func (v *View) User(id UserID) (*User, bool) { return tablesOf(v).users.Get(id) }
 
 // UserNamed finds a user by name.
 func (v *View) UserNamed(name string) (*User, bool) {
-	return named(&v.t.userByName, &v.t.users, name)
+	return named(&tablesOf(v).userByName, &tablesOf(v).users, name)
 }
 
 // Users yields every user, by ID.
-func (v *View) Users() iter.Seq[*User] { return values(&v.t.users) }
+func (v *View) Users() iter.Seq[*User] { return values(&tablesOf(v).users) }
 
 // Role finds a role by ID.
-func (v *View) Role(id RoleID) (*Role, bool) { return v.t.roles.Get(id) }
+func (v *View) Role(id RoleID) (*Role, bool) { return tablesOf(v).roles.Get(id) }
 
 // RoleNamed finds a role by name.
 func (v *View) RoleNamed(name string) (*Role, bool) {
-	return named(&v.t.roleByName, &v.t.roles, name)
+	return named(&tablesOf(v).roleByName, &tablesOf(v).roles, name)
 }
 
 // Roles yields every role, by ID.
-func (v *View) Roles() iter.Seq[*Role] { return values(&v.t.roles) }
+func (v *View) Roles() iter.Seq[*Role] { return values(&tablesOf(v).roles) }
 
 // Assignments yields every assignment, by user, project and role.
-func (v *View) Assignments() iter.Seq[Assignment] { return values(&v.t.assignments) }
+func (v *View) Assignments() iter.Seq[Assignment] { return values(&tablesOf(v).assignments) }
 
 // Credential finds an application credential by ID.
-func (v *View) Credential(id CredentialID) (*Credential, bool) { return v.t.credentials.Get(id) }
+func (v *View) Credential(id CredentialID) (*Credential, bool) {
+	return tablesOf(v).credentials.Get(id)
+}
 
 // CredentialNamed finds a user's application credential by name.
 func (v *View) CredentialNamed(u UserID, name string) (*Credential, bool) {
-	return named(&v.t.credentialName, &v.t.credentials, key(string(u), name))
+	return named(&tablesOf(v).credentialName, &tablesOf(v).credentials, key(string(u), name))
 }
 
 // CredentialsOf yields the application credentials of one user, by name.
 func (v *View) CredentialsOf(u UserID) iter.Seq[*Credential] {
-	return resolved(&v.t.credentialName, &v.t.credentials, string(u)+sep)
+	return resolved(&tablesOf(v).credentialName, &tablesOf(v).credentials, string(u)+sep)
 }
 
 // Revoked tells whether a token was made void.
-func (v *View) Revoked(id TokenID) bool { _, ok := v.t.revocations.Get(id); return ok }
+func (v *View) Revoked(id TokenID) bool { _, ok := tablesOf(v).revocations.Get(id); return ok }

@@ -30,7 +30,7 @@ func (i *Instance) HeldUp() bool {
 }
 
 // Abandoned tells whether a new instance was given to a node that is taken for dead by now. No other node may build it: its guest may have been started.
-func (v *View) Abandoned(in *Instance) bool { return v.t.abandoned(in) }
+func (v *View) Abandoned(in *Instance) bool { return tablesOf(v).abandoned(in) }
 
 func (t *tables) abandoned(in *Instance) bool {
 	building := in.Status.VM == VMBuilding && in.Wanted == WantOn && in.Op == nil && !in.Refused() && !in.HeldUp()
@@ -45,7 +45,7 @@ func (v *View) Unplaced() iter.Seq[*Instance] {
 				return
 			}
 		}
-		for in := range resolved(&v.t.refused, &v.t.instances, "") {
+		for in := range resolved(&tablesOf(v).refused, &tablesOf(v).instances, "") {
 			if !yield(in) {
 				return
 			}

@@ -28,7 +28,7 @@ func (i *Instance) Unclaimed() bool { return i.Mode.Unclaimed != 0 && i.Mode.Unc
 
 // Withdrawable reports whether an instance can be taken from its node without that node's help:
 // the node has not claimed it, and holds no data of its volumes.
-func (v *View) Withdrawable(in *Instance) bool { return v.t.withdrawable(in) }
+func (v *View) Withdrawable(in *Instance) bool { return tablesOf(v).withdrawable(in) }
 
 func (t *tables) withdrawable(in *Instance) bool {
 	waiting := in.Node != "" && in.Wanted == WantOn && in.Op == nil && in.Status.Task == TaskSpawning

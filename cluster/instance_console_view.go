@@ -4,7 +4,7 @@ import "iter"
 
 // ConsoleToken finds a console token by its hash, used ones included until their time is over.
 func (v *View) ConsoleToken(h Hash) (*ConsoleToken, bool) {
-	t, ok := v.t.consoleTokens.Get(consoleKey(h))
+	t, ok := tablesOf(v).consoleTokens.Get(consoleKey(h))
 	if !ok || t.expired(v.Time()) {
 		return nil, false
 	}
@@ -13,7 +13,7 @@ func (v *View) ConsoleToken(h Hash) (*ConsoleToken, bool) {
 
 // ConsoleTokensOf yields the console tokens of an instance, oldest first.
 func (v *View) ConsoleTokensOf(id InstanceID) iter.Seq[*ConsoleToken] {
-	return resolved(&v.t.consoleOf, &v.t.consoleTokens, string(id)+sep)
+	return resolved(&tablesOf(v).consoleOf, &tablesOf(v).consoleTokens, string(id)+sep)
 }
 
 // ConsoleAllowed tells whether a console token is still good. Unauthorized when the token's time is over; NotFound or
@@ -21,11 +21,11 @@ func (v *View) ConsoleTokensOf(id InstanceID) iter.Seq[*ConsoleToken] {
 func (v *View) ConsoleAllowed(h Hash) *Error {
 	t, ok := v.ConsoleToken(h)
 	if !ok {
-		return v.t.invalidConsoleToken()
+		return tablesOf(v).invalidConsoleToken()
 	}
-	return v.t.consoleAllowed(t)
+	return tablesOf(v).consoleAllowed(t)
 }
 
 // ConsoleSessionAllowed is ConsoleAllowed for a session that is already open, which the token's
 // expiry does not end. The token need not be in the state any more.
-func (v *View) ConsoleSessionAllowed(t *ConsoleToken) *Error { return v.t.consoleAllowed(t) }
+func (v *View) ConsoleSessionAllowed(t *ConsoleToken) *Error { return tablesOf(v).consoleAllowed(t) }

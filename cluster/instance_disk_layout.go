@@ -132,7 +132,7 @@ func (v *View) DisksOf(in *Instance) []GuestDisk {
 	if in.Spec.Boot.Layout == nil {
 		return nil
 	}
-	return arrangeDisks(listDisks(in, v.t.attachedDisks(in)), false)
+	return arrangeDisks(listDisks(in, tablesOf(v).attachedDisks(in)), false)
 }
 
 // attachedDisk is an attachment with the ID of its volume.

@@ -47,7 +47,7 @@ func (v *View) CheckDisks(in *Instance) error {
 	if l == nil {
 		return nil
 	}
-	if err := l.checkCapacity(arrangeDisks(listDisks(in, v.t.attachedDisks(in)), true)); err != nil {
+	if err := l.checkCapacity(arrangeDisks(listDisks(in, tablesOf(v).attachedDisks(in)), true)); err != nil {
 		return err
 	}
 	return nil

@@ -189,11 +189,11 @@ func (i *Instance) arriving(node NodeID) bool {
 }
 
 // Awaiting yields the instances to which nothing is done before a node has spoken, because they may run there. It looks at everything under way.
-func (v *View) Awaiting(node NodeID) iter.Seq[*Instance] { return v.t.awaiting(node) }
+func (v *View) Awaiting(node NodeID) iter.Seq[*Instance] { return tablesOf(v).awaiting(node) }
 
 // AwaitsDead tells whether an instance waits for a node that an operator has given up: by forcing it down, or by an evacuation of the instance, the one that it is
 // in or an earlier one.
-func (v *View) AwaitsDead(in *Instance, n *Node) bool { return v.t.awaitsDead(in, n) }
+func (v *View) AwaitsDead(in *Instance, n *Node) bool { return tablesOf(v).awaitsDead(in, n) }
 
 func (t *tables) awaitsDead(in *Instance, n *Node) bool {
 	if in.Mode.Await != n.ID {

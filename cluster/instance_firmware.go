@@ -67,7 +67,7 @@ func (*SaveFirmwareState) Kind() Kind { return KindSaveFirmwareState }
 // FirmwareState returns the committed state of an instance's firmware and TPM. ok is false if none
 // was ever committed. The caller must not change the slices.
 func (v *View) FirmwareState(id InstanceID) (f FirmwareState, ok bool) {
-	r, ok := lookup(&v.t.firmware, id)
+	r, ok := lookup(&tablesOf(v).firmware, id)
 	return r.State, ok
 }
 

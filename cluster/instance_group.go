@@ -71,7 +71,7 @@ func (v *View) MembersOf(id GroupID, asks *Instance) Members {
 	if asks == nil {
 		asks = &Instance{}
 	}
-	return v.t.membersOf(id, asks)
+	return tablesOf(v).membersOf(id, asks)
 }
 
 func (t *tables) membersOf(id GroupID, asks *Instance) Members {
@@ -136,7 +136,7 @@ func (i *Instance) displaced() bool {
 // CopiesBeside is the node with a replica of another member of the instance's affinity group that is on the same node: there its own is to be, too. "": nothing says where.
 func (v *View) CopiesBeside(in *Instance) NodeID {
 	if g, ok := v.GroupOf(in); ok && g.Policy == Affinity {
-		return v.t.copiesBeside(g, in, "")
+		return tablesOf(v).copiesBeside(g, in, "")
 	}
 	return ""
 }
@@ -162,7 +162,7 @@ func (v *View) ReplicaStrays(in *Instance, node NodeID) string {
 	there := *in
 	r := *in.Replica
 	r.Node, there.Replica = node, &r
-	return v.t.strays(&there)
+	return tablesOf(v).strays(&there)
 }
 
 // strays is ReplicaStrays for the replica that there is. Of an affinity group the first member's decides.
@@ -213,16 +213,16 @@ func (i *Instance) Places() []NodeID {
 }
 
 // ServerGroup finds a server group by ID.
-func (v *View) ServerGroup(id GroupID) (*ServerGroup, bool) { return v.t.groups.Get(id) }
+func (v *View) ServerGroup(id GroupID) (*ServerGroup, bool) { return tablesOf(v).groups.Get(id) }
 
 // ServerGroups yields the server groups of a project, oldest first; those of all projects when it is empty.
 func (v *View) ServerGroups(p ProjectID) func(yield func(*ServerGroup) bool) {
-	return resolved(&v.t.groupsOf, &v.t.groups, string(p)+sep)
+	return resolved(&tablesOf(v).groupsOf, &tablesOf(v).groups, string(p)+sep)
 }
 
 // GroupMembers yields the instances of a server group, by ID.
 func (v *View) GroupMembers(id GroupID) func(yield func(*Instance) bool) {
-	return resolved(&v.t.members, &v.t.instances, string(id)+sep)
+	return resolved(&tablesOf(v).members, &tablesOf(v).instances, string(id)+sep)
 }
 
 // GroupOf finds the server group of an instance; false when it is in none, or the group was deleted.
@@ -230,5 +230,5 @@ func (v *View) GroupOf(in *Instance) (*ServerGroup, bool) {
 	if in.Spec.Scheduling.Group == "" {
 		return nil, false
 	}
-	return v.t.groups.Get(in.Spec.Scheduling.Group)
+	return tablesOf(v).groups.Get(in.Spec.Scheduling.Group)
 }

@@ -95,7 +95,9 @@ func (t *tables) countGroups(p ProjectID, u UserID) (all, own int64) {
 }
 
 // ServerGroupCount tells how many server groups a project has, and how many of them a user made.
-func (v *View) ServerGroupCount(p ProjectID, u UserID) (all, own int64) { return v.t.countGroups(p, u) }
+func (v *View) ServerGroupCount(p ProjectID, u UserID) (all, own int64) {
+	return tablesOf(v).countGroups(p, u)
+}
 
 // enlist keeps the members of groups in line with an instance that is stored (old is what was there; nil: nothing), or
 // dropped (in is nil). An instance never changes its group.
@@ -223,7 +225,7 @@ func (s *State) dropGroups(p ProjectID) {
 
 // groups checks that groups, aggregates and what they name agree.
 func (c *verifier) groups() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for g := range c.v.ServerGroups("") {
 		if _, ok := t.projects.Get(g.Project); !ok {
 			c.fail("server group %s is of project %s, which is not there", g.ID, g.Project)

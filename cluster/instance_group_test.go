@@ -281,7 +281,7 @@ func brokenPolicies(v *View) string {
 				continue
 			}
 			at[in.Node]++
-			if !v.t.isDead(in.Node) { // what goes on elsewhere leaves the rest behind
+			if !tablesOf(v).isDead(in.Node) { // what goes on elsewhere leaves the rest behind
 				on[in.Node] = true
 			}
 			if in.Op != nil && in.Op.Move != nil && in.Op.Step != StepReverting {
@@ -315,7 +315,7 @@ func drawJourney(t *rapid.T, v *View) Op {
 		return &PlaceMove{ID: in.ID, Operation: in.Op.ID, Node: pick(t, "to", first, NodeID("n2"), "n3")}
 	case in.Op != nil:
 		return drawProgress(t, v, in, by)
-	case in.Node != "" && v.t.isDead(in.Node):
+	case in.Node != "" && tablesOf(v).isDead(in.Node):
 		return &BeginMove{ID: in.ID, By: by, Operation: OperationID(fmt.Sprintf("o%d", v.Index())), What: OpEvacuate}
 	case in.Status.VM == VMActive:
 		return &BeginMove{ID: in.ID, By: by, Operation: OperationID(fmt.Sprintf("o%d", v.Index())), What: pick(t, "what", OpMigrate, OpLive)}

@@ -19,13 +19,13 @@ func (t *tables) lastCopyRisk(in *Instance, keeper NodeID) LastCopyRisk {
 // answers.
 func (v *View) LastCopyRisk(op Op) (LastCopyRisk, bool) {
 	if o, ok := op.(*EndMove); ok {
-		return v.t.endMoveRisk(o)
+		return tablesOf(v).endMoveRisk(o)
 	}
-	in, ok := v.Instance(v.t.goesPastReplica(op))
+	in, ok := v.Instance(tablesOf(v).goesPastReplica(op))
 	if !ok || in.Node == "" || in.CurrentReplica() == nil {
 		return LastCopyRisk{}, false
 	}
-	return v.t.lastCopyRisk(in, in.Node), true
+	return tablesOf(v).lastCopyRisk(in, in.Node), true
 }
 
 func (t *tables) endMoveRisk(o *EndMove) (LastCopyRisk, bool) {

@@ -41,7 +41,7 @@ const (
 func (s *Spec) AsksReplica() bool { return s.asks(KeyReplicas) == twoReplicas }
 
 // AsksReplica tells whether the instance's disks are to have a copy on another node: it asks, or a volume that it has.
-func (v *View) AsksReplica(in *Instance) bool { return v.t.asksReplica(in) }
+func (v *View) AsksReplica(in *Instance) bool { return tablesOf(v).asksReplica(in) }
 
 func (t *tables) asksReplica(in *Instance) bool {
 	asks := in.Spec.AsksReplica()
@@ -63,7 +63,7 @@ func (i *Instance) CurrentReplica() *Replica {
 }
 
 // Mirrors tells whether the instance's node is to fill its replica, or to keep it current, as long as the guest runs.
-func (v *View) Mirrors(in *Instance) bool { return v.t.mirrors(in) }
+func (v *View) Mirrors(in *Instance) bool { return tablesOf(v).mirrors(in) }
 
 func (t *tables) mirrors(in *Instance) bool {
 	r := in.Replica
@@ -74,14 +74,14 @@ func (t *tables) mirrors(in *Instance) bool {
 func (i *Instance) GivenUp() bool { return i.givenUp() }
 
 // MayPlaceReplica tells whether the instance waits for a place for its replica: it asks for one, runs, and has none that is of use.
-func (v *View) MayPlaceReplica(in *Instance) bool { return v.t.mayPlaceReplica(in) }
+func (v *View) MayPlaceReplica(in *Instance) bool { return tablesOf(v).mayPlaceReplica(in) }
 
 func (t *tables) mayPlaceReplica(in *Instance) bool {
 	return !in.copyCounts() && in.uncopied() == "" && t.asksReplica(in) && t.uncopiedVolume(in) == ""
 }
 
 // MayMoveReplica tells whether the replica that the instance has can be given up for another one elsewhere.
-func (v *View) MayMoveReplica(in *Instance) bool { return v.t.mayMoveReplica(in) }
+func (v *View) MayMoveReplica(in *Instance) bool { return tablesOf(v).mayMoveReplica(in) }
 
 func (t *tables) mayMoveReplica(in *Instance) bool {
 	if t.isDead(in.Node) && t.allKnow(Version9Commands) { // it may be all that is left
@@ -91,7 +91,9 @@ func (t *tables) mayMoveReplica(in *Instance) bool {
 }
 
 // Uncopied says why no replica of the instance can be begun now; "" when one can.
-func (v *View) Uncopied(in *Instance) string { return cmp.Or(in.uncopied(), v.t.uncopiedVolume(in)) }
+func (v *View) Uncopied(in *Instance) string {
+	return cmp.Or(in.uncopied(), tablesOf(v).uncopiedVolume(in))
+}
 
 // copyCounts tells whether the instance has a replica that is of use, or will be.
 func (i *Instance) copyCounts() bool {
@@ -116,7 +118,7 @@ func (i *Instance) uncopied() string {
 func (r *Replica) Anew() bool { return r.State == ReplicaBuilding && r.Round <= 1 }
 
 // SpareReplica tells whether the instance's replica is of no use: nobody asks for it any more, or the next cannot be made, and its node has let go of it.
-func (v *View) SpareReplica(in *Instance) bool { return v.t.spareReplica(in) }
+func (v *View) SpareReplica(in *Instance) bool { return tablesOf(v).spareReplica(in) }
 
 func (t *tables) spareReplica(in *Instance) bool {
 	return in.Replica != nil && in.Replica.State == ReplicaStale && in.Op == nil && (!t.asksReplica(in) || in.Mode.away() || t.barred(in))

@@ -124,11 +124,11 @@ func (v *View) ReplicaMisses(in *Instance) string {
 	if !in.copyCounts() || in.Op != nil || len(in.Replica.Volumes) > 0 {
 		return ""
 	}
-	return v.t.misses(in)
+	return tablesOf(v).misses(in)
 }
 
 // ReplicaGiB is the room that a new replica of the instance takes.
-func (v *View) ReplicaGiB(in *Instance) int64 { return v.t.replicaGiB(in) }
+func (v *View) ReplicaGiB(in *Instance) int64 { return tablesOf(v).replicaGiB(in) }
 
 func (t *tables) replicaGiB(in *Instance) int64 {
 	own := in.Resources().DiskGiB
@@ -144,9 +144,9 @@ func (t *tables) replicaGiB(in *Instance) int64 {
 
 // OldCopies is the node with most old copies of the instance's volumes, and the room that they take there, which a replica may have in their place. "": there are none.
 func (v *View) OldCopies(in *Instance) (most NodeID, gib int64) {
-	for vol := range v.t.local(in.ID) {
+	for vol := range tablesOf(v).local(in.ID) {
 		if node := vol.File.Copy.Node; node != "" {
-			if taken := takenBy(v.t.oldCopiesOn(in.ID, node)); taken > gib {
+			if taken := takenBy(tablesOf(v).oldCopiesOn(in.ID, node)); taken > gib {
 				most, gib = node, taken
 			}
 		}
@@ -257,7 +257,7 @@ func (s *State) keepCopied(in *Instance) {
 
 // VolumeOutlives tells whether a volume is not lost when its node is removed by force, because it has a copy of its own, or the current replica of its instance has it.
 func (v *View) VolumeOutlives(vol *Volume) bool {
-	return vol.File.Copy.Serves() && !v.t.isDead(vol.File.Copy.Node) || slices.ContainsFunc(vol.Attachments, func(a Attachment) bool {
+	return vol.File.Copy.Serves() && !tablesOf(v).isDead(vol.File.Copy.Node) || slices.ContainsFunc(vol.Attachments, func(a Attachment) bool {
 		in, ok := v.Instance(a.Instance)
 		if ok {
 			_, ok = in.CurrentReplica().Copy(vol.ID)

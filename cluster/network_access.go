@@ -3,17 +3,19 @@ package cluster
 import "iter"
 
 // IsSharedWith reports whether a network is shared with a project.
-func (v *View) IsSharedWith(project ProjectID, n *Network) bool { return v.t.isSharedWith(project, n) }
+func (v *View) IsSharedWith(project ProjectID, n *Network) bool {
+	return tablesOf(v).isSharedWith(project, n)
+}
 
 // MayUseNetwork reports whether a project may create ports on a network: it owns the network, or
 // the network is shared with it.
 func (v *View) MayUseNetwork(project ProjectID, n *Network) bool {
-	return v.t.mayUseNetwork(project, n)
+	return tablesOf(v).mayUseNetwork(project, n)
 }
 
 // IsExternalFor reports whether a project may have router gateways and floating IPs on a network.
 func (v *View) IsExternalFor(project ProjectID, n *Network) bool {
-	return v.t.isExternalFor(project, n)
+	return tablesOf(v).isExternalFor(project, n)
 }
 
 func (t *tables) isSharedWith(project ProjectID, n *Network) bool {
@@ -31,7 +33,7 @@ func (t *tables) isExternalFor(project ProjectID, n *Network) bool {
 // SharedByPolicy reports whether an RBAC policy shares a security group or an address group with a
 // project.
 func (v *View) SharedByPolicy(project ProjectID, object string) bool {
-	return v.t.granted(object, AccessAsShared, project)
+	return tablesOf(v).granted(object, AccessAsShared, project)
 }
 
 // UsableSecurityGroup finds a security group that a project owns or that is shared with it.
@@ -46,7 +48,7 @@ func (v *View) UsableSecurityGroup(project ProjectID, id SecurityGroupID) (*Secu
 func (v *View) SecurityGroupsSharedWith(project ProjectID) iter.Seq[*SecurityGroup] {
 	return func(yield func(*SecurityGroup) bool) {
 		seen := map[string]bool{}
-		for p := range values(&v.t.rbacPolicies) {
+		for p := range values(&tablesOf(v).rbacPolicies) {
 			if p.Type != ResourceSecurityGroup || !p.covers(project) || seen[p.Object] {
 				continue
 			}

@@ -49,11 +49,11 @@ func (s *State) putAddressGroup(g *AddressGroup) { s.t.addressGroups.Set(g.ID, g
 
 // AddressGroup finds an address group by ID.
 func (v *View) AddressGroup(id AddressGroupID) (*AddressGroup, bool) {
-	return v.t.addressGroups.Get(id)
+	return tablesOf(v).addressGroups.Get(id)
 }
 
 // AddressGroups yields every address group, by ID.
-func (v *View) AddressGroups() iter.Seq[*AddressGroup] { return values(&v.t.addressGroups) }
+func (v *View) AddressGroups() iter.Seq[*AddressGroup] { return values(&tablesOf(v).addressGroups) }
 
 // RemoteAddresses returns the sorted, disjoint prefixes that the remote group or the remote address
 // group of a rule stands for, in the rule's IP version.
@@ -62,7 +62,7 @@ func (v *View) RemoteAddresses(r *SecurityGroupRule) []netip.Prefix {
 		return merged(v.addressesWith(r.RemoteGroup, r.EtherType))
 	}
 	var prefixes []netip.Prefix
-	group, _ := lookup(&v.t.addressGroups, r.RemoteAddressGroup)
+	group, _ := lookup(&tablesOf(v).addressGroups, r.RemoteAddressGroup)
 	for _, text := range group.Addresses {
 		if p, err := netip.ParsePrefix(text); err == nil && p.Addr().Is4() == (r.EtherType == IPv4) {
 			prefixes = append(prefixes, p.Masked())

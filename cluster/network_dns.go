@@ -18,7 +18,7 @@ func (n *Network) Domain() string {
 // neither.
 func (v *View) PortName(p *Port) string {
 	name := p.DNSName
-	if in, ok := v.t.instances.Get(InstanceID(p.Device)); ok && name == "" {
+	if in, ok := tablesOf(v).instances.Get(InstanceID(p.Device)); ok && name == "" {
 		name = in.Spec.Hostname
 	}
 	label, _, _ := strings.Cut(name, ".")

@@ -5,13 +5,13 @@ import "iter"
 // NetworksChanged is like InstancesChanged, for networks. A network changes with its record, its
 // subnets, its ports, the nodes of those ports, its routers' interfaces and its load balancers.
 func (v *View) NetworksChanged(since uint64) (ids iter.Seq[NetworkID], ok bool) {
-	return v.t.networkFeed.after(since)
+	return tablesOf(v).networkFeed.after(since)
 }
 
 // RoutersChanged is like InstancesChanged, for routers. A router changes with its record, its
 // floating IPs, its gateway port, and its external network and the subnets there.
 func (v *View) RoutersChanged(since uint64) (ids iter.Seq[RouterID], ok bool) {
-	return v.t.routerFeed.after(since)
+	return tablesOf(v).routerFeed.after(since)
 }
 
 func (s *State) networkChanged(id NetworkID) { s.t.networkFeed.note(s.t.meta.Index, id) }

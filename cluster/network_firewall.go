@@ -43,14 +43,14 @@ func (v *View) Firewall(p *Port) Firewall {
 	open.Pairs = p.AddressPairs
 	groups := p.SecurityGroups()
 	for _, id := range groups {
-		if _, kept := v.t.securityGroups.Get(id); !kept {
+		if _, kept := tablesOf(v).securityGroups.Get(id); !kept {
 			return open // a default group that nobody changed
 		}
 	}
 	var rules []FirewallRule
 	for _, id := range groups {
-		g, _ := v.t.securityGroups.Get(id)
-		for r := range resolved(&v.t.rulesOf, &v.t.securityRules, string(id)+sep) {
+		g, _ := tablesOf(v).securityGroups.Get(id)
+		for r := range resolved(&tablesOf(v).rulesOf, &tablesOf(v).securityRules, string(id)+sep) {
 			rules = append(rules, v.firewallRules(g, r)...)
 		}
 	}
@@ -164,7 +164,7 @@ func withoutCovered(rules []FirewallRule) []FirewallRule {
 func (v *View) FirewallNeeds(p *Port) []SecurityGroupID {
 	groups := slices.Clone(p.SecurityGroups())
 	for _, id := range groups[:len(groups):len(groups)] {
-		for r := range resolved(&v.t.rulesOf, &v.t.securityRules, string(id)+sep) {
+		for r := range resolved(&tablesOf(v).rulesOf, &tablesOf(v).securityRules, string(id)+sep) {
 			if r.RemoteGroup != "" && !slices.Contains(groups, r.RemoteGroup) {
 				groups = append(groups, r.RemoteGroup)
 			}

@@ -117,17 +117,19 @@ func (s *State) dropFloatingIP(f *FloatingIP) {
 }
 
 // FloatingIP finds a floating IP by ID.
-func (v *View) FloatingIP(id FloatingIPID) (*FloatingIP, bool) { return v.t.floatingIPs.Get(id) }
+func (v *View) FloatingIP(id FloatingIPID) (*FloatingIP, bool) {
+	return tablesOf(v).floatingIPs.Get(id)
+}
 
 // FloatingIPs yields every floating IP, by ID.
-func (v *View) FloatingIPs() iter.Seq[*FloatingIP] { return values(&v.t.floatingIPs) }
+func (v *View) FloatingIPs() iter.Seq[*FloatingIP] { return values(&tablesOf(v).floatingIPs) }
 
 // FloatingIPsVia yields the floating IPs that a router translates, by ID.
 func (v *View) FloatingIPsVia(id RouterID) iter.Seq[*FloatingIP] {
-	return resolved(&v.t.floatingIPsVia, &v.t.floatingIPs, string(id)+sep)
+	return resolved(&tablesOf(v).floatingIPsVia, &tablesOf(v).floatingIPs, string(id)+sep)
 }
 
 // FloatingIPsTo yields the floating IPs that are associated with a port or forward to it, by ID.
 func (v *View) FloatingIPsTo(id PortID) iter.Seq[*FloatingIP] {
-	return resolved(&v.t.floatingIPsTo, &v.t.floatingIPs, string(id)+sep)
+	return resolved(&tablesOf(v).floatingIPsTo, &tablesOf(v).floatingIPs, string(id)+sep)
 }

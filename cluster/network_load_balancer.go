@@ -284,33 +284,35 @@ func (t *tables) loadBalancerOfPort(p *Port) (*LoadBalancer, bool) {
 }
 
 // LoadBalancerOfPort finds the load balancer whose virtual IP is on a port.
-func (v *View) LoadBalancerOfPort(p *Port) (*LoadBalancer, bool) { return v.t.loadBalancerOfPort(p) }
+func (v *View) LoadBalancerOfPort(p *Port) (*LoadBalancer, bool) {
+	return tablesOf(v).loadBalancerOfPort(p)
+}
 
 // LoadBalancer finds a load balancer by ID.
 func (v *View) LoadBalancer(id LoadBalancerID) (*LoadBalancer, bool) {
-	return v.t.loadBalancers.Get(id)
+	return tablesOf(v).loadBalancers.Get(id)
 }
 
 // LoadBalancerWith finds the load balancer that has a listener, pool, member or health monitor.
 func (v *View) LoadBalancerWith(part string) (*LoadBalancer, bool) {
-	return named(&v.t.loadBalancersWith, &v.t.loadBalancers, part)
+	return named(&tablesOf(v).loadBalancersWith, &tablesOf(v).loadBalancers, part)
 }
 
 // LoadBalancers yields every load balancer, by ID.
-func (v *View) LoadBalancers() iter.Seq[*LoadBalancer] { return values(&v.t.loadBalancers) }
+func (v *View) LoadBalancers() iter.Seq[*LoadBalancer] { return values(&tablesOf(v).loadBalancers) }
 
 // LoadBalancersOn yields the load balancers that have their virtual IP on a network, by ID.
 func (v *View) LoadBalancersOn(id NetworkID) iter.Seq[*LoadBalancer] {
-	return resolved(&v.t.loadBalancersOn, &v.t.loadBalancers, string(id)+sep)
+	return resolved(&tablesOf(v).loadBalancersOn, &tablesOf(v).loadBalancers, string(id)+sep)
 }
 
 // LoadBalancersOf yields the load balancers of a project, by ID.
 func (v *View) LoadBalancersOf(id ProjectID) iter.Seq[*LoadBalancer] {
-	return resolved(&v.t.loadBalancersOf, &v.t.loadBalancers, string(id)+sep)
+	return resolved(&tablesOf(v).loadBalancersOf, &tablesOf(v).loadBalancers, string(id)+sep)
 }
 
 // LoadBalancersAt yields the load balancers that run on a node, by ID. The empty ID yields those
 // that have no node.
 func (v *View) LoadBalancersAt(id NodeID) iter.Seq[*LoadBalancer] {
-	return resolved(&v.t.loadBalancersAt, &v.t.loadBalancers, string(id)+sep)
+	return resolved(&tablesOf(v).loadBalancersAt, &tablesOf(v).loadBalancers, string(id)+sep)
 }

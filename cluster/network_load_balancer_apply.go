@@ -44,7 +44,7 @@ func (*ReportMemberHealth) Kind() Kind { return KindReportMemberHealth }
 
 // MayBalanceLoad refuses load balancers while a node does not know their commands.
 func (v *View) MayBalanceLoad() error {
-	if err := v.t.mayBalanceLoad(); err != nil {
+	if err := tablesOf(v).mayBalanceLoad(); err != nil {
 		return err
 	}
 	return nil

@@ -12,7 +12,7 @@ func (*PlaceLoadBalancers) Kind() Kind { return KindPlaceLoadBalancers }
 // BalancerNode returns the node on which a load balancer should run. That is its present one unless
 // it is unsuitable or draining, because a move ends all connections. If there is no better node,
 // even a lost one keeps the load balancer: its kernel may still forward.
-func (v *View) BalancerNode(b *LoadBalancer) NodeID { return v.t.balancerNode(b) }
+func (v *View) BalancerNode(b *LoadBalancer) NodeID { return tablesOf(v).balancerNode(b) }
 
 func (t *tables) balancerNode(b *LoadBalancer) NodeID {
 	networks := []NetworkID{b.Network}

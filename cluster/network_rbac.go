@@ -156,16 +156,16 @@ func (t *tables) rbacPolicyCount(project ProjectID) int64 {
 }
 
 // RBACPolicy finds a stored or implied policy by ID.
-func (v *View) RBACPolicy(id RBACPolicyID) (*RBACPolicy, bool) { return v.t.rbacPolicy(id) }
+func (v *View) RBACPolicy(id RBACPolicyID) (*RBACPolicy, bool) { return tablesOf(v).rbacPolicy(id) }
 
 // RBACPolicies yields every stored and implied policy.
 func (v *View) RBACPolicies() iter.Seq[*RBACPolicy] {
-	all := collect(values(&v.t.rbacPolicies))
+	all := collect(values(&tablesOf(v).rbacPolicies))
 	for n := range v.Networks() {
-		all = append(all, v.t.impliedPolicies(n)...)
+		all = append(all, tablesOf(v).impliedPolicies(n)...)
 	}
 	return slices.Values(all)
 }
 
 // RBACPolicyCount returns the number of policies that count against a project's quota.
-func (v *View) RBACPolicyCount(project ProjectID) int64 { return v.t.rbacPolicyCount(project) }
+func (v *View) RBACPolicyCount(project ProjectID) int64 { return tablesOf(v).rbacPolicyCount(project) }

@@ -71,7 +71,7 @@ func (s *State) deleteRBACPolicy(o *DeleteRBACPolicy) ([]string, *Error) {
 
 // OwnerOf returns the project of something that an RBAC policy can share.
 func (v *View) OwnerOf(kind NetworkResource, object string) (ProjectID, bool) {
-	return v.t.ownerOf(kind, object)
+	return tablesOf(v).ownerOf(kind, object)
 }
 
 func (t *tables) ownerOf(kind NetworkResource, object string) (ProjectID, bool) {
@@ -182,7 +182,7 @@ func (s *State) followAttributes(n *Network) {
 // sharing checks that policies, address groups, subnet pools and address scopes refer to records
 // that exist.
 func (c *verifier) sharing() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for p := range values(&t.rbacPolicies) {
 		if _, ok := t.ownerOf(p.Type, p.Object); !ok {
 			c.fail("RBAC policy %s is for %s %s, which does not exist", p.ID, p.Type, p.Object)

@@ -123,17 +123,17 @@ func (s *State) dropRouter(r *Router) {
 }
 
 // Router finds a router by ID.
-func (v *View) Router(id RouterID) (*Router, bool) { return v.t.routers.Get(id) }
+func (v *View) Router(id RouterID) (*Router, bool) { return tablesOf(v).routers.Get(id) }
 
 // Routers yields every router, by ID.
-func (v *View) Routers() iter.Seq[*Router] { return values(&v.t.routers) }
+func (v *View) Routers() iter.Seq[*Router] { return values(&tablesOf(v).routers) }
 
 // RoutersOn yields the routers that have an interface on a network, by ID.
 func (v *View) RoutersOn(id NetworkID) iter.Seq[*Router] {
-	return resolved(&v.t.routersOn, &v.t.routers, string(id)+sep)
+	return resolved(&tablesOf(v).routersOn, &tablesOf(v).routers, string(id)+sep)
 }
 
 // RoutersThrough yields the routers that have their gateway on an external network, by ID.
 func (v *View) RoutersThrough(id NetworkID) iter.Seq[*Router] {
-	return resolved(&v.t.routersThrough, &v.t.routers, string(id)+sep)
+	return resolved(&tablesOf(v).routersThrough, &tablesOf(v).routers, string(id)+sep)
 }

@@ -34,16 +34,18 @@ func (r *Router) Networks() []NetworkID {
 
 // RoutersAt yields the routers whose gateway node is the given one, by ID.
 func (v *View) RoutersAt(id NodeID) iter.Seq[*Router] {
-	return resolved(&v.t.routersAt, &v.t.routers, string(id)+sep)
+	return resolved(&tablesOf(v).routersAt, &tablesOf(v).routers, string(id)+sep)
 }
 
 // SuitsRouter reports whether a node can be the router's gateway node.
-func (v *View) SuitsRouter(id NodeID, r *Router) bool { return v.t.suitsNetworkNode(id, r.Networks()) }
+func (v *View) SuitsRouter(id NodeID, r *Router) bool {
+	return tablesOf(v).suitsNetworkNode(id, r.Networks())
+}
 
 // BestRouterNode returns the best gateway node for a router that is not in avoid, or "". planned
 // counts the routers that the caller is about to move to each node.
 func (v *View) BestRouterNode(r *Router, planned map[NodeID]int, avoid []NodeID) NodeID {
-	return v.t.bestNetworkNode(r.Networks(), func(id NodeID) int { return v.t.routerCount(id) + planned[id] }, avoid)
+	return tablesOf(v).bestNetworkNode(r.Networks(), func(id NodeID) int { return tablesOf(v).routerCount(id) + planned[id] }, avoid)
 }
 
 func (t *tables) routerCount(id NodeID) int {

@@ -118,7 +118,7 @@ func (*DeletePortForwarding) Kind() Kind  { return KindDeletePortForwarding }
 
 // MayUseRouters refuses routers and floating IPs while some node does not know them.
 func (v *View) MayUseRouters() error {
-	if err := v.t.checkRoutersKnown(); err != nil {
+	if err := tablesOf(v).checkRoutersKnown(); err != nil {
 		return err
 	}
 	return nil

@@ -4,7 +4,7 @@ import "slices"
 
 // routers checks that routers and floating IPs agree with their ports, their nodes and each other.
 func (c *verifier) routers() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	owns := func(id PortID, device, owner string) bool {
 		p, ok := t.ports.Get(id)
 		return ok && p.Device == device && p.DeviceOwner == owner && !p.PortSecurity
@@ -39,8 +39,8 @@ func (c *verifier) routers() {
 }
 
 func (c *verifier) floatingTarget(f *FloatingIP, id PortID, address string) {
-	p, _ := lookup(&c.v.t.ports, id)
-	r, _ := lookup(&c.v.t.routers, f.Router)
+	p, _ := lookup(&tablesOf(c.v).ports, id)
+	r, _ := lookup(&tablesOf(c.v).routers, f.Router)
 	if !slices.ContainsFunc(p.FixedIPs, func(ip FixedIP) bool { return ip.Address == address }) {
 		c.fail("floating IP %s points at %s, which is no address of port %s", f.ID, address, id)
 	}

@@ -4,15 +4,15 @@ import "iter"
 
 // SecurityGroup finds a security group by ID. A project's default group that was never changed is found by its project alone: see SecurityGroupOf.
 func (v *View) SecurityGroup(id SecurityGroupID) (*SecurityGroup, bool) {
-	return v.t.securityGroups.Get(id)
+	return tablesOf(v).securityGroups.Get(id)
 }
 
 // SecurityGroupOf finds a security group of a project.
 func (v *View) SecurityGroupOf(p ProjectID, id SecurityGroupID) (*SecurityGroup, bool) {
-	if !v.t.hasSecurityGroup(p, id) {
+	if !tablesOf(v).hasSecurityGroup(p, id) {
 		return nil, false
 	}
-	if g, kept := v.t.securityGroups.Get(id); kept {
+	if g, kept := tablesOf(v).securityGroups.Get(id); kept {
 		return g, true
 	}
 	g, _ := DefaultSecurityGroup(p)
@@ -26,7 +26,7 @@ func (v *View) SecurityGroupsOf(p ProjectID) iter.Seq[*SecurityGroup] {
 		if !yield(first) {
 			return
 		}
-		for g := range resolved(&v.t.groupsOwned, &v.t.securityGroups, string(p)+sep) {
+		for g := range resolved(&tablesOf(v).groupsOwned, &tablesOf(v).securityGroups, string(p)+sep) {
 			if g.ID != first.ID && !yield(g) {
 				return
 			}
@@ -36,12 +36,12 @@ func (v *View) SecurityGroupsOf(p ProjectID) iter.Seq[*SecurityGroup] {
 
 // SecurityGroupRules gives the rules of a group, by ID.
 func (v *View) SecurityGroupRules(g *SecurityGroup) []*SecurityGroupRule {
-	return v.t.rulesOfGroup(g.Project, g.ID)
+	return tablesOf(v).rulesOfGroup(g.Project, g.ID)
 }
 
 // SecurityGroupRule finds a rule by ID, if its group is kept.
 func (v *View) SecurityGroupRule(id SecurityGroupRuleID) (*SecurityGroupRule, bool) {
-	return v.t.securityRules.Get(id)
+	return tablesOf(v).securityRules.Get(id)
 }
 
 // MayChangeSecurityGroups refuses changes of security groups and rules while some node would not know what to do with them.
@@ -54,10 +54,10 @@ func (v *View) MayChangeSecurityGroups() error {
 
 // SecurityGroupCount tells how many security groups a project has, and how many rules they have together.
 func (v *View) SecurityGroupCount(p ProjectID) (groups, rules int64) {
-	return v.t.countSecurityGroups(p)
+	return tablesOf(v).countSecurityGroups(p)
 }
 
 // PortsWithGroup yields the ports that have a security group, by ID.
 func (v *View) PortsWithGroup(id SecurityGroupID) iter.Seq[*Port] {
-	return resolved(&v.t.portsWith, &v.t.ports, string(id)+sep)
+	return resolved(&tablesOf(v).portsWith, &tablesOf(v).ports, string(id)+sep)
 }

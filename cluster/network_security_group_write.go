@@ -48,7 +48,7 @@ func (s *State) membersChanged(id SecurityGroupID) {
 
 // securityGroups checks that groups, rules, ports and projects agree.
 func (c *verifier) securityGroups() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for g := range values(&t.securityGroups) {
 		if _, ok := t.projects.Get(g.Project); !ok {
 			c.fail("security group %s is of project %s, which is not there", g.ID, g.Project)

@@ -8,7 +8,7 @@ import "slices"
 
 // RouterOfPort finds the router that has the port as an interface or as its gateway. A port's
 // device owner does not show that, because users can set it to anything.
-func (v *View) RouterOfPort(p *Port) (*Router, bool) { return v.t.routerOfPort(p) }
+func (v *View) RouterOfPort(p *Port) (*Router, bool) { return tablesOf(v).routerOfPort(p) }
 
 func (t *tables) routerOfPort(p *Port) (*Router, bool) {
 	r, ok := t.routers.Get(RouterID(p.Device))
@@ -19,7 +19,7 @@ func (t *tables) routerOfPort(p *Port) (*Router, bool) {
 }
 
 // FloatingIPOfPort finds the floating IP whose external address the port holds.
-func (v *View) FloatingIPOfPort(p *Port) (*FloatingIP, bool) { return v.t.floatingIPOfPort(p) }
+func (v *View) FloatingIPOfPort(p *Port) (*FloatingIP, bool) { return tablesOf(v).floatingIPOfPort(p) }
 
 func (t *tables) floatingIPOfPort(p *Port) (*FloatingIP, bool) {
 	f, ok := t.floatingIPs.Get(FloatingIPID(p.Device))

@@ -130,13 +130,15 @@ func (t *tables) addressScopeCount(project ProjectID) int {
 }
 
 // SubnetPool finds a subnet pool by ID.
-func (v *View) SubnetPool(id SubnetPoolID) (*SubnetPool, bool) { return v.t.subnetPools.Get(id) }
+func (v *View) SubnetPool(id SubnetPoolID) (*SubnetPool, bool) {
+	return tablesOf(v).subnetPools.Get(id)
+}
 
 // SubnetPools yields every subnet pool, by ID.
-func (v *View) SubnetPools() iter.Seq[*SubnetPool] { return values(&v.t.subnetPools) }
+func (v *View) SubnetPools() iter.Seq[*SubnetPool] { return values(&tablesOf(v).subnetPools) }
 
 // SubnetPoolCount returns the number of subnet pools that a project owns.
-func (v *View) SubnetPoolCount(project ProjectID) int64 { return v.t.subnetPoolCount(project) }
+func (v *View) SubnetPoolCount(project ProjectID) int64 { return tablesOf(v).subnetPoolCount(project) }
 
 // DefaultSubnetPool finds the default subnet pool of an IP version.
 func (v *View) DefaultSubnetPool(ipVersion int) (*SubnetPool, bool) {
@@ -150,8 +152,8 @@ func (v *View) DefaultSubnetPool(ipVersion int) (*SubnetPool, bool) {
 
 // AddressScope finds an address scope by ID.
 func (v *View) AddressScope(id AddressScopeID) (*AddressScope, bool) {
-	return v.t.addressScopes.Get(id)
+	return tablesOf(v).addressScopes.Get(id)
 }
 
 // AddressScopes yields every address scope, by ID.
-func (v *View) AddressScopes() iter.Seq[*AddressScope] { return values(&v.t.addressScopes) }
+func (v *View) AddressScopes() iter.Seq[*AddressScope] { return values(&tablesOf(v).addressScopes) }

@@ -65,12 +65,14 @@ func (s *State) forgetTopology(n *Network) {
 }
 
 // Topology finds a project's topology.
-func (v *View) Topology(project ProjectID) (*Topology, bool) { return v.t.topologies.Get(project) }
+func (v *View) Topology(project ProjectID) (*Topology, bool) {
+	return tablesOf(v).topologies.Get(project)
+}
 
 // DefaultExternalNetwork returns the default external network or, if there is none, the only one
 // that the project may use.
 func (v *View) DefaultExternalNetwork(project ProjectID) (*Network, bool) {
-	return v.t.defaultExternalNetwork(project)
+	return tablesOf(v).defaultExternalNetwork(project)
 }
 
 func (t *tables) defaultExternalNetwork(project ProjectID) (*Network, bool) {
@@ -88,7 +90,7 @@ func (t *tables) defaultExternalNetwork(project ProjectID) (*Network, bool) {
 
 // MayAllocateTopology returns the reason why a project cannot be given a topology, or nil.
 func (v *View) MayAllocateTopology(project ProjectID) error {
-	if _, err := v.t.topologyUplink(project); err != nil {
+	if _, err := tablesOf(v).topologyUplink(project); err != nil {
 		return err
 	}
 	return nil

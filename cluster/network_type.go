@@ -17,7 +17,7 @@ const (
 
 // PrivateMTU returns the default and maximum MTU of a private network: what fits into a tunnel on
 // every node that can run one.
-func (v *View) PrivateMTU() int { return v.t.privateMTU() }
+func (v *View) PrivateMTU() int { return tablesOf(v).privateMTU() }
 
 func (t *tables) privateMTU() int {
 	underlay, overhead := 0, vxlanOverIPv4

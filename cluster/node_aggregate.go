@@ -51,28 +51,28 @@ func (*DeleteAggregate) Kind() Kind { return KindDeleteAggregate }
 
 // Aggregate finds an aggregate by its number.
 func (v *View) Aggregate(number int64) (*Aggregate, bool) {
-	return v.t.aggregates.Get(sortable(uint64(number)))
+	return tablesOf(v).aggregates.Get(sortable(uint64(number)))
 }
 
 // Aggregates yields every aggregate, oldest first.
-func (v *View) Aggregates() iter.Seq[*Aggregate] { return values(&v.t.aggregates) }
+func (v *View) Aggregates() iter.Seq[*Aggregate] { return values(&tablesOf(v).aggregates) }
 
 // AggregatesOf yields the aggregates that a node is in, oldest first.
 func (v *View) AggregatesOf(id NodeID) iter.Seq[*Aggregate] {
-	return resolved(&v.t.aggregatesOf, &v.t.aggregates, string(id)+sep)
+	return resolved(&tablesOf(v).aggregatesOf, &tablesOf(v).aggregates, string(id)+sep)
 }
 
 // AggregateNamed finds an aggregate by its name.
 func (v *View) AggregateNamed(name string) (*Aggregate, bool) {
-	return named(&v.t.aggregateByName, &v.t.aggregates, name)
+	return named(&tablesOf(v).aggregateByName, &tablesOf(v).aggregates, name)
 }
 
 // AggregatesChanged is the log index at which an aggregate changed last; 0: never.
-func (v *View) AggregatesChanged() uint64 { return v.t.meta.AggregateIndex }
+func (v *View) AggregatesChanged() uint64 { return tablesOf(v).meta.AggregateIndex }
 
 // ZoneOf is the availability zone of a node: that of its aggregates, or the one that the node was enrolled with, or
 // Nova's default.
-func (v *View) ZoneOf(n *Node) string { return v.t.zoneOf(n) }
+func (v *View) ZoneOf(n *Node) string { return tablesOf(v).zoneOf(n) }
 
 // ZoneOfVolume is the zone that a volume is shown in: that of its node, or the one that was asked for.
 func (v *View) ZoneOfVolume(vol *Volume) string {
@@ -96,7 +96,7 @@ func (t *tables) zoneOf(n *Node) string {
 
 // ZoneConflict tells, in Nova's words, why an aggregate may not become what is given, for the sake of availability zones;
 // "": it may.
-func (v *View) ZoneConflict(a *Aggregate) string { return v.t.zoneConflict(a) }
+func (v *View) ZoneConflict(a *Aggregate) string { return tablesOf(v).zoneConflict(a) }
 
 func (t *tables) zoneConflict(a *Aggregate) string {
 	zone, set := a.Metadata[ZoneKey]

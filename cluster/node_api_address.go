@@ -56,7 +56,7 @@ func (apiAddressTables) tables() []tableDef {
 }
 
 // APIHolder returns who holds the virtual API address.
-func (v *View) APIHolder() APIHolder { return v.t.holderOfAPI() }
+func (v *View) APIHolder() APIHolder { return tablesOf(v).holderOfAPI() }
 
 // NodeAtAPIAddress returns the node that may answer for the virtual API address. There is none
 // while the address is unset or moving.
@@ -70,7 +70,7 @@ func (v *View) NodeAtAPIAddress() (*Node, bool) {
 }
 
 // MayHoldAPIAddress reports whether a node is a member that has not been declared dead.
-func (v *View) MayHoldAPIAddress(id NodeID) bool { return v.t.mayHoldAPIAddress(id) }
+func (v *View) MayHoldAPIAddress(id NodeID) bool { return tablesOf(v).mayHoldAPIAddress(id) }
 
 func (t *tables) mayHoldAPIAddress(id NodeID) bool {
 	n, ok := t.nodes.Get(id)

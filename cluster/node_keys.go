@@ -66,16 +66,16 @@ func (r *Rotation) awaits(id NodeID) bool {
 }
 
 // Rotation finds the last change of a keyset; false when there was none.
-func (v *View) Rotation(k Keyset) (*Rotation, bool) { return v.t.rotations.Get(k) }
+func (v *View) Rotation(k Keyset) (*Rotation, bool) { return tablesOf(v).rotations.Get(k) }
 
 // Rotations yields the last change of each keyset.
-func (v *View) Rotations() iter.Seq[*Rotation] { return values(&v.t.rotations) }
+func (v *View) Rotations() iter.Seq[*Rotation] { return values(&tablesOf(v).rotations) }
 
 // Awaited yields the nodes that the present step of a rotation waits for, by ID; none when it has ended.
-func (v *View) Awaited(r *Rotation) iter.Seq[*Node] { return v.t.awaited(r) }
+func (v *View) Awaited(r *Rotation) iter.Seq[*Node] { return tablesOf(v).awaited(r) }
 
 // RotationDue tells whether AdvanceRotation would move a rotation on at a time: every node has confirmed, and only time was missing.
-func (v *View) RotationDue(r *Rotation, now Time) bool { return v.t.ripe(r, now) }
+func (v *View) RotationDue(r *Rotation, now Time) bool { return tablesOf(v).ripe(r, now) }
 
 // Authorities are the certificates (DER) of those whom nodes and clients trust at the moment: the one that signs, and during its rotation the
 // other.

@@ -184,11 +184,11 @@ func (t *tables) doubted(in *Instance) string {
 
 // Stays says why an instance is left on its node when that dies, though it asks for high availability; "" when it is started elsewhere as it
 // was, as soon as its node has said that it guards it.
-func (v *View) Stays(in *Instance) string { return v.t.stays(in) }
+func (v *View) Stays(in *Instance) string { return tablesOf(v).stays(in) }
 
 // WantsProtection reports whether the instance asks for high availability and can fail over. Its
 // node then confirms that with ProtectInstances.
-func (v *View) WantsProtection(in *Instance) bool { return in.HA() && v.t.tied(in) == "" }
+func (v *View) WantsProtection(in *Instance) bool { return in.HA() && tablesOf(v).tied(in) == "" }
 
 // Protected reports whether the instance's node has confirmed that it will stop the instance when
 // its lease expires.
@@ -196,7 +196,7 @@ func (i *Instance) Protected() bool { return i.Mode.Guard != 0 && i.Mode.Guard =
 
 // ProtectedOn yields, by ID, the instances on a node that ask for high availability, are guarded, or have a replica. Its cost does not depend on the others.
 func (v *View) ProtectedOn(node NodeID) iter.Seq[*Instance] {
-	return resolved(&v.t.protected, &v.t.instances, string(node)+sep)
+	return resolved(&tablesOf(v).protected, &tablesOf(v).instances, string(node)+sep)
 }
 
 func (i *Instance) protected() bool { return i.Replica != nil || i.Protected() || i.HA() }
@@ -231,7 +231,7 @@ func (t *tables) restartable(in *Instance) bool {
 }
 
 // Restartable tells whether LoseNode, said again, would start an instance of a lost node elsewhere.
-func (v *View) Restartable(node NodeID) bool { return len(v.t.restartableOn(node)) > 0 }
+func (v *View) Restartable(node NodeID) bool { return len(tablesOf(v).restartableOn(node)) > 0 }
 
 func (t *tables) restartableOn(node NodeID) (all []*Instance) {
 	for in := range resolved(&t.byNode, &t.instances, string(node)+sep) {
@@ -243,7 +243,7 @@ func (t *tables) restartableOn(node NodeID) (all []*Instance) {
 }
 
 // Settings are what the operators chose, or what holds where they did not.
-func (v *View) Settings() Settings { return v.t.chosen() }
+func (v *View) Settings() Settings { return tablesOf(v).chosen() }
 
 func (t *tables) chosen() Settings {
 	if t.settings == nil {
@@ -257,7 +257,7 @@ func (t *tables) chosen() Settings {
 }
 
 // Term names the leadership that was begun last; see BeginTerm.
-func (v *View) Term() TermID { return v.t.meta.Term }
+func (v *View) Term() TermID { return tablesOf(v).meta.Term }
 
 // restartID names the operation that starts an instance elsewhere: the same on every replica, another for each loss.
 func restartID(in *Instance, index uint64) OperationID {

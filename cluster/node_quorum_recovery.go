@@ -34,7 +34,7 @@ type Recovery struct {
 }
 
 // Recovered says how the cluster was made to go on last after it had lost its quorum; nil: it never did.
-func (v *View) Recovered() *Recovery { return v.t.meta.Recovered }
+func (v *View) Recovered() *Recovery { return tablesOf(v).meta.Recovered }
 
 // Kind of the op.
 func (*RecoverCluster) Kind() Kind { return KindRecoverCluster }

@@ -8,15 +8,15 @@ import (
 // Outlives tells whether an instance can be started elsewhere, as it was, when its node is removed by force; else why it is lost with the node, or
 // why the node is not to be removed before somebody has said that it is down.
 func (v *View) Outlives(in *Instance) (goesOn bool, why string) {
-	if !v.t.outlives(in) {
-		return false, cmp.Or(v.t.tied(in), "another operation is in progress")
+	if !tablesOf(v).outlives(in) {
+		return false, cmp.Or(tablesOf(v).tied(in), "another operation is in progress")
 	}
-	if why := v.t.doubted(in); why != "" {
+	if why := tablesOf(v).doubted(in); why != "" {
 		return true, why
 	}
 	n, ok := v.Node(in.Node)
 	strict := v.AllKnow(SharedWriterCommands)
-	if !ok || !in.mayRunOn(n) && !(strict && v.t.mayWrite(in, n)) {
+	if !ok || !in.mayRunOn(n) && !(strict && tablesOf(v).mayWrite(in, n)) {
 		return true, ""
 	}
 	if in.CurrentReplica() == nil && !strict {
@@ -212,7 +212,7 @@ func (v *View) CopyStays(in *Instance) string {
 	if !in.copyCounts() || !v.AsksReplica(in) {
 		return ""
 	}
-	if v.t.isDead(in.Node) {
+	if tablesOf(v).isDead(in.Node) {
 		return "its server's host is down, and it may be the last copy"
 	}
 	return in.uncopied()

@@ -16,7 +16,7 @@ func TestInitCluster_MakesAWholeCloudOnce(t *testing.T) {
 		t.Fatalf("node is %+v", n)
 	}
 	scopes := 0
-	for as := range prefixed(&v.t.assignments, string(root)+sep) {
+	for as := range prefixed(&tablesOf(v).assignments, string(root)+sep) {
 		if as.Role == "r-admin" && (as.Project == home || as.Project == "") {
 			scopes++
 		}

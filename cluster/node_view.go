@@ -3,34 +3,34 @@ package cluster
 import "iter"
 
 // Authority returns the cluster's certificate authority and secrets; nil before InitCluster.
-func (v *View) Authority() *Authority { return v.t.authority }
+func (v *View) Authority() *Authority { return tablesOf(v).authority }
 
 // Node finds a node by ID.
-func (v *View) Node(id NodeID) (*Node, bool) { return v.t.nodes.Get(id) }
+func (v *View) Node(id NodeID) (*Node, bool) { return tablesOf(v).nodes.Get(id) }
 
 // NodeNamed finds a node by its host name.
 func (v *View) NodeNamed(name string) (*Node, bool) {
-	return named(&v.t.nodeByName, &v.t.nodes, name)
+	return named(&tablesOf(v).nodeByName, &tablesOf(v).nodes, name)
 }
 
 // Nodes yields every node, by ID.
-func (v *View) Nodes() iter.Seq[*Node] { return values(&v.t.nodes) }
+func (v *View) Nodes() iter.Seq[*Node] { return values(&tablesOf(v).nodes) }
 
 // Hypervisors yields the nodes that may run instances, by ID: all but witnesses.
 func (v *View) Hypervisors() iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {
-		v.t.nodes.Scan(func(_ NodeID, n *Node) bool { return n.Witness || yield(n) })
+		tablesOf(v).nodes.Scan(func(_ NodeID, n *Node) bool { return n.Witness || yield(n) })
 	}
 }
 
 // WasRemoved tells whether a node of that ID was taken out for good.
-func (v *View) WasRemoved(id NodeID) bool { _, ok := v.t.removed.Get(id); return ok }
+func (v *View) WasRemoved(id NodeID) bool { _, ok := tablesOf(v).removed.Get(id); return ok }
 
 // JoinToken finds a join token.
-func (v *View) JoinToken(id TokenID) (*JoinToken, bool) { return v.t.joinTokens.Get(id) }
+func (v *View) JoinToken(id TokenID) (*JoinToken, bool) { return tablesOf(v).joinTokens.Get(id) }
 
 // JoinTokens yields every join token, by ID.
-func (v *View) JoinTokens() iter.Seq[*JoinToken] { return values(&v.t.joinTokens) }
+func (v *View) JoinTokens() iter.Seq[*JoinToken] { return values(&tablesOf(v).joinTokens) }
 
 // Allocated is how much of a node is promised, deleted instances that are still on it included.
-func (v *View) Allocated(id NodeID) Resources { r, _ := v.t.allocated.Get(id); return r }
+func (v *View) Allocated(id NodeID) Resources { r, _ := tablesOf(v).allocated.Get(id); return r }

@@ -110,10 +110,10 @@ type Usage struct {
 }
 
 // Limit is what a project may use of something: what was set for it, or the default.
-func (v *View) Limit(p ProjectID, name QuotaName) int64 { return v.t.limit(p, name) }
+func (v *View) Limit(p ProjectID, name QuotaName) int64 { return tablesOf(v).limit(p, name) }
 
 // Quota finds what was set for a project.
-func (v *View) Quota(p ProjectID) (*Quota, bool) { return v.t.quotas.Get(p) }
+func (v *View) Quota(p ProjectID) (*Quota, bool) { return tablesOf(v).quotas.Get(p) }
 
 // Usage is what a project uses of its quota.
-func (v *View) Usage(p ProjectID) Usage { u, _ := v.t.usage.Get(p); return u }
+func (v *View) Usage(p ProjectID) Usage { u, _ := tablesOf(v).usage.Get(p); return u }

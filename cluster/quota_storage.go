@@ -46,7 +46,9 @@ func (u Usage) storing(more Usage) Usage {
 }
 
 // StorageUsage is what a project uses of the quotas for one volume type.
-func (v *View) StorageUsage(p ProjectID, t *VolumeType) Usage { return v.t.storageOf(p, t.reference()) }
+func (v *View) StorageUsage(p ProjectID, t *VolumeType) Usage {
+	return tablesOf(v).storageOf(p, t.reference())
+}
 
 // storageOf is what a project has of a type; "": of all.
 func (t *tables) storageOf(p ProjectID, kind string) Usage {

@@ -25,7 +25,7 @@ func (t Time) day() Time { return t - t%Time(Day) }
 // selects all projects.
 func (v *View) ArchivedUsage(p ProjectID, from, to Time) iter.Seq[*ArchivedUsage] {
 	return func(yield func(*ArchivedUsage) bool) {
-		v.t.archivedUsage.Ascend(sortable(uint64(max(from, 0).day())), func(_ string, x *ArchivedUsage) bool {
+		tablesOf(v).archivedUsage.Ascend(sortable(uint64(max(from, 0).day())), func(_ string, x *ArchivedUsage) bool {
 			return x.Day < to && (p != "" && p != x.Project || yield(x))
 		})
 	}

@@ -36,8 +36,8 @@ func TestSpent_HasWhatForgottenInstancesUsed(t *testing.T) {
 	}
 	w.do(&PutPort{Port: *somePort("p", "p")}) // the next command forgets
 	v := w.s.View()
-	if _, ok := v.DeletedInstance("first"); !ok || v.t.deleted.Len() != MaxDeleted {
-		t.Errorf("the other project's server is remembered: %t, and %d in all", ok, v.t.deleted.Len())
+	if _, ok := v.DeletedInstance("first"); !ok || tablesOf(v).deleted.Len() != MaxDeleted {
+		t.Errorf("the other project's server is remembered: %t, and %d in all", ok, tablesOf(v).deleted.Len())
 	}
 	var sum ArchivedUsage
 	for x := range v.ArchivedUsage(home, born, w.now) {

@@ -21,24 +21,24 @@ type PutQuotaClass struct {
 func (*PutQuotaClass) Kind() Kind { return KindPutQuotaClass }
 
 // QuotaClass finds what was set for a quota class.
-func (v *View) QuotaClass(name string) (*QuotaClass, bool) { return v.t.quotaClasses.Get(name) }
+func (v *View) QuotaClass(name string) (*QuotaClass, bool) { return tablesOf(v).quotaClasses.Get(name) }
 
 // UserQuota finds what was set for a user of a project.
 func (v *View) UserQuota(p ProjectID, u UserID) (*Quota, bool) {
-	return v.t.userQuotas.Get(key(string(p), string(u)))
+	return tablesOf(v).userQuotas.Get(key(string(p), string(u)))
 }
 
 // DefaultLimit is what a project may use of something when nothing was set for it.
-func (v *View) DefaultLimit(name QuotaName) int64 { return v.t.defaultLimit(name) }
+func (v *View) DefaultLimit(name QuotaName) int64 { return tablesOf(v).defaultLimit(name) }
 
 // UserLimit is what a user may use of something in a project: what was set for the user, or what the project may.
 func (v *View) UserLimit(p ProjectID, u UserID, name QuotaName) int64 {
-	return v.t.userLimit(p, u, name)
+	return tablesOf(v).userLimit(p, u, name)
 }
 
 // UserUsage is what a user's instances use of a project's quota. What else there is belongs to projects only.
 func (v *View) UserUsage(p ProjectID, u UserID) Usage {
-	usage, _ := v.t.userUsage.Get(key(string(p), string(u)))
+	usage, _ := tablesOf(v).userUsage.Get(key(string(p), string(u)))
 	return usage
 }
 

@@ -26,11 +26,10 @@ func NewState() *State { return &State{pools: make(map[SubnetID]*subnetPools)} }
 
 // View publishes an immutable picture of the state. It costs the same whatever the state holds.
 func (s *State) View() *View {
-	v := new(View)
-	v.t = s.t
-	v.t.chooseWording()
+	published := s.t
+	published.chooseWording()
 	for _, freeze := range schema.freeze {
 		freeze(&s.t)
 	}
-	return v
+	return &View{tables: &published}
 }

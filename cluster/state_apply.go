@@ -85,8 +85,8 @@ func (o *outcome) isOf(digest Hash) bool {
 
 // Answered gives what a command that was applied before came to, as Apply would say it again.
 func (v *View) Answered(c *Command) (Result, bool) {
-	if o, ok := v.t.requests.Get(c.ID); ok && c.ID != "" {
-		return v.t.repeated(o, c), true
+	if o, ok := tablesOf(v).requests.Get(c.ID); ok && c.ID != "" {
+		return tablesOf(v).repeated(o, c), true
 	}
 	return Result{}, false
 }

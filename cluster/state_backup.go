@@ -39,7 +39,7 @@ func (v *View) WriteBackup(w io.Writer, version string, now Time) (BackupHead, e
 	}
 	h = BackupHead{
 		ClusterID: a.ClusterID, Index: v.Index(), Hash: v.Hash(), Commands: CommandVersion, Version: version, Created: now,
-		Nodes: v.t.nodes.Len(), Instances: v.t.instances.Len(),
+		Nodes: tablesOf(v).nodes.Len(), Instances: tablesOf(v).instances.Len(),
 	}
 	out := newRecordWriter(w)
 	out.text(backupMagic)

@@ -57,16 +57,16 @@ func (s *State) forgetFeed() {
 // that view need not look at all instances again. An instance may come more than once, and may be gone. ok is false when the view
 // does not remember so far back.
 func (v *View) InstancesChanged(since uint64) (ids iter.Seq[InstanceID], ok bool) {
-	return v.t.feed.after(since)
+	return tablesOf(v).feed.after(since)
 }
 
 // NodesChanged does the same for nodes: those whose record, or what is allocated of them, was written.
 func (v *View) NodesChanged(since uint64) (ids iter.Seq[NodeID], ok bool) {
-	return v.t.nodeFeed.after(since)
+	return tablesOf(v).nodeFeed.after(since)
 }
 
 // SecurityGroupsChanged does the same for security groups: those whose rules were changed, and those that rules name as remote and whose ports,
 // or their addresses, are others now. What changes the groups of an instance's port changes the instance.
 func (v *View) SecurityGroupsChanged(since uint64) (ids iter.Seq[SecurityGroupID], ok bool) {
-	return v.t.securityFeed.after(since)
+	return tablesOf(v).securityFeed.after(since)
 }

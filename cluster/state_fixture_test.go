@@ -113,7 +113,7 @@ func (w *testCluster) refuse(op Op, code Code, words string) {
 		w.t.Fatalf("%s is refused with %s %q, want %s %q", op.Kind(), r.Err.Code, r.Err.Message, code, words)
 	}
 	after := *w.s.View()
-	after.t.meta = before.t.meta // only index and time went on
+	tablesOf(after).meta = tablesOf(before).meta // only index and time went on
 	if before.Hash() != after.Hash() {
 		w.t.Fatalf("%s was refused and changed the state", op.Kind())
 	}

@@ -174,20 +174,20 @@ func drawIdentityOp(t *rapid.T, v *View) Op {
 	user := pick(t, "user", root, UserID("u1"))
 	switch rapid.IntRange(0, 11).Draw(t, "identity op") {
 	case 0:
-		d, _ := lookup(&v.t.domains, max(domain, "d1"))
+		d, _ := lookup(&tablesOf(v).domains, max(domain, "d1"))
 		return &PutDomain{Domain: Domain{ID: max(domain, "d1"), Revision: d.Revision, Name: pick(t, "name", "a", "b"), Disabled: rapid.Bool().Draw(t, "disabled")}}
 	case 1:
 		return &DeleteDomain{ID: domain}
 	case 2:
-		u, _ := lookup(&v.t.users, "u1")
+		u, _ := lookup(&tablesOf(v).users, "u1")
 		return &PutUser{User: User{ID: "u1", Revision: u.Revision, Name: "u1", Domain: domain, Disabled: rapid.Bool().Draw(t, "disabled")}}
 	case 3:
 		id := pick(t, "project", ProjectID("p1"), "p2")
-		p, _ := lookup(&v.t.projects, id)
+		p, _ := lookup(&tablesOf(v).projects, id)
 		return &PutProject{Project: Project{ID: id, Revision: p.Revision, Name: "p", Domain: domain, Parent: pick(t, "parent", ProjectID(""), "p1"),
 			Disabled: rapid.Bool().Draw(t, "disabled")}}
 	case 4:
-		g, _ := lookup(&v.t.userGroups, "g")
+		g, _ := lookup(&tablesOf(v).userGroups, "g")
 		return &PutUserGroup{Group: UserGroup{ID: "g", Revision: g.Revision, Name: "g", Domain: domain}}
 	case 5:
 		return &DeleteUserGroup{ID: "g"}
@@ -199,7 +199,7 @@ func drawIdentityOp(t *rapid.T, v *View) Op {
 		return &DeleteUser{ID: user}
 	case 9:
 		id := pick(t, "role", RoleID("r1"), "r2")
-		r, _ := lookup(&v.t.roles, id)
+		r, _ := lookup(&tablesOf(v).roles, id)
 		return &PutRole{Role: Role{ID: id, Revision: r.Revision, Name: string(id), Domain: domain, Implies: []RoleID{pick(t, "implied", RoleID("r-member"), "r1", "r2")}}}
 	case 10:
 		return &DeleteRole{ID: pick(t, "role", RoleID("r1"), "r2")}
@@ -340,8 +340,8 @@ func checkAgainstOracle(t *rapid.T, before, after *View, commands []Command, res
 func checkOne(t *rapid.T, before, after *View, c Command, r Result) {
 	if r.Err != nil && c.ID == "" {
 		now := *after
-		now.t.meta = before.t.meta
-		if now.t.requests.Len() == before.t.requests.Len() && now.t.deleted.Len() == before.t.deleted.Len() && now.Hash() != before.Hash() {
+		tablesOf(now).meta = tablesOf(before).meta
+		if tablesOf(now).requests.Len() == tablesOf(before).requests.Len() && tablesOf(now).deleted.Len() == tablesOf(before).deleted.Len() && now.Hash() != before.Hash() {
 			t.Fatalf("%s is refused (%s) and changed the state", c.Op.Kind(), r.Err.Message)
 		}
 	}

@@ -203,10 +203,10 @@ func TestApply_ForgetsInstancesThatAreLongGone(t *testing.T) {
 	}
 	w.do(&DeletePort{ID: "p"})
 	v := w.s.View()
-	if n := v.t.deleted.Len(); n != MaxDeleted {
+	if n := tablesOf(v).deleted.Len(); n != MaxDeleted {
 		t.Fatalf("%d are remembered", n)
 	}
-	if n := v.t.actions.Len(); n != 2*MaxDeleted {
+	if n := tablesOf(v).actions.Len(); n != 2*MaxDeleted {
 		t.Fatalf("%d actions are kept of %d instances", n, MaxDeleted)
 	}
 }

@@ -32,7 +32,7 @@ type Restoration struct {
 func (r *Restoration) Held() bool { return r != nil && r.Confirmed == 0 }
 
 // Restored says of what the cluster was made; nil: it was made anew.
-func (v *View) Restored() *Restoration { return v.t.meta.Restored }
+func (v *View) Restored() *Restoration { return tablesOf(v).meta.Restored }
 
 // Kind of each op.
 func (*RestoreCluster) Kind() Kind { return KindRestoreCluster }

@@ -57,12 +57,12 @@ func (v *View) write(out *recordWriter) (Hash, error) {
 	out.number(uint64(snapshotVersion), 4)
 	for i := range schema.sections {
 		sec := &schema.sections[i]
-		if sec.optional() && sec.count(&v.t) == 0 {
+		if sec.optional() && sec.count(tablesOf(v)) == 0 {
 			continue
 		}
 		out.number(uint64(sec.id), 1)
-		out.number(uint64(sec.count(&v.t)), 8)
-		sec.each(&v.t, func(record any) bool { return out.record(record) })
+		out.number(uint64(sec.count(tablesOf(v))), 8)
+		sec.each(tablesOf(v), func(record any) bool { return out.record(record) })
 	}
 	out.number(endOfSections, 1)
 	sum := out.digest()

@@ -17,14 +17,14 @@ func (v *View) Verify() error {
 	again := NewState()
 	for i := range schema.sections {
 		sec := &schema.sections[i]
-		sec.each(&v.t, func(record any) bool {
+		sec.each(tablesOf(v), func(record any) bool {
 			sec.put(again, record)
 			return true
 		})
 	}
 	c := &verifier{v: v}
 	for _, def := range schema.derived {
-		def.verify(c, &v.t, &again.t)
+		def.verify(c, tablesOf(v), &again.t)
 	}
 	c.names()
 	c.identities()
@@ -68,7 +68,7 @@ func sameTable[K interface{ ~string }, V comparable](c *verifier, what string, k
 
 // names checks what must be unique: two records under one name leave the index with one entry less.
 func (c *verifier) names() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	addresses := 0
 	for p := range c.v.Ports() {
 		addresses += len(p.FixedIPs)
@@ -96,7 +96,7 @@ func (c *verifier) names() {
 
 // instances checks that instances, nodes, tombstones and actions agree.
 func (c *verifier) instances() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for in := range c.v.Instances() {
 		_, buried := t.tombstones.Get(nodeKey(in.Node, in.ID))
 		if _, ok := t.nodes.Get(in.Node); in.Node != "" && !ok {
@@ -144,7 +144,7 @@ func (c *verifier) operation(in *Instance) {
 	if given := in.Epochs.Given; given != 0 && given < in.Epoch || in.Epochs.Disk > in.Epoch {
 		c.fail("instance %s is at epoch %d, with %+v", in.ID, in.Epoch, in.Epochs)
 	}
-	if g, ok := c.v.t.tombstones.Get(nodeKey(in.Node, in.ID)); ok && in.Wanted != WantDeleted && g.Epoch >= in.Epoch {
+	if g, ok := tablesOf(c.v).tombstones.Get(nodeKey(in.Node, in.ID)); ok && in.Wanted != WantDeleted && g.Epoch >= in.Epoch {
 		c.fail("instance %s is at epoch %d on a node whose tombstone covers %d", in.ID, in.Epoch, g.Epoch)
 	}
 	c.replica(in)
@@ -160,7 +160,7 @@ func (c *verifier) operation(in *Instance) {
 	}
 	if m := op.Move; m != nil {
 		for _, id := range []NodeID{m.From, m.To} {
-			if _, ok := c.v.t.nodes.Get(id); id != "" && !ok {
+			if _, ok := tablesOf(c.v).nodes.Get(id); id != "" && !ok {
 				c.fail("the %s of instance %s names node %s, which is not there", op.Kind, in.ID, id)
 			}
 		}
@@ -173,7 +173,7 @@ func (c *verifier) replica(in *Instance) {
 	if r == nil {
 		return
 	}
-	if _, ok := c.v.t.nodes.Get(r.Node); !ok {
+	if _, ok := tablesOf(c.v).nodes.Get(r.Node); !ok {
 		c.fail("the replica of instance %s is on node %s, which is not there", in.ID, r.Node)
 	}
 	if in.Wanted == WantDeleted || r.Epoch > in.Epochs.Given || r.Epoch == in.Epoch {
@@ -183,7 +183,7 @@ func (c *verifier) replica(in *Instance) {
 	if r.State == ReplicaStale {
 		return
 	}
-	if g, ok := c.v.t.tombstones.Get(nodeKey(r.Node, in.ID)); ok && g.Epoch >= r.Epoch {
+	if g, ok := tablesOf(c.v).tombstones.Get(nodeKey(r.Node, in.ID)); ok && g.Epoch >= r.Epoch {
 		c.fail("instance %s has the replica %+v on a node whose tombstone covers %d", in.ID, *r, g.Epoch)
 	}
 	if r.Node == in.Node && r.Of == in.Epoch {
@@ -193,7 +193,7 @@ func (c *verifier) replica(in *Instance) {
 
 // ports checks that ports, networks, subnets and devices agree.
 func (c *verifier) ports() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for p := range c.v.Ports() {
 		if _, ok := t.networks.Get(p.Network); !ok {
 			c.fail("port %s is on network %s, which is not there", p.ID, p.Network)

@@ -195,7 +195,7 @@ const (
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
 // it reads a command that it does not know, so newer commands must wait until this is true.
-func (v *View) AllKnow(version uint32) bool { return v.t.allKnow(version) }
+func (v *View) AllKnow(version uint32) bool { return tablesOf(v).allKnow(version) }
 
 func (t *tables) allKnow(version uint32) bool {
 	if version <= PlainMessageCommands && t.legacyNodes.Len() == 0 || version <= CommandVersion && t.olderNodes.Len() == 0 {

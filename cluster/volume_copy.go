@@ -54,13 +54,13 @@ func (v *Volume) WantsCopy() bool {
 
 // VolumesCopiedTo yields the volumes whose copy a node has, or makes, by ID.
 func (v *View) VolumesCopiedTo(id NodeID) iter.Seq[*Volume] {
-	return resolved(&v.t.copiesOn, &v.t.volumes, string(id)+sep)
+	return resolved(&tablesOf(v).copiesOn, &tablesOf(v).volumes, string(id)+sep)
 }
 
 // MayCopyVolume tells whether a volume waits for a place for its copy: it is to have one, has none that is of use, nothing writes to it, and no node has failed to make one a moment ago. The
 // state's own time stands still while nothing happens, so now is the caller's.
 func (v *View) MayCopyVolume(vol *Volume, now Time) bool {
-	return !vol.File.Copy.Rests(now) && v.t.mayCopyVolume(vol, now)
+	return !vol.File.Copy.Rests(now) && tablesOf(v).mayCopyVolume(vol, now)
 }
 
 // mayCopyVolume asks last what takes a look at all volumes of a node.
@@ -82,7 +82,7 @@ func (t *tables) copyHolds(v *Volume) bool {
 }
 
 // VolumeCopyComes tells whether another copy of a volume is being made, on a node that can.
-func (v *View) VolumeCopyComes(vol *Volume) bool { return v.t.copyComes(vol) }
+func (v *View) VolumeCopyComes(vol *Volume) bool { return tablesOf(v).copyComes(vol) }
 
 func (t *tables) copyComes(v *Volume) bool {
 	n, ok := t.nodes.Get(v.File.Copy.Next.Node)
@@ -101,10 +101,10 @@ func (v *View) VolumeCopyDue(vol *Volume, node NodeID) (place uint64, due bool) 
 	default:
 		return 0, false
 	}
-	return place, !v.t.written(vol) && (v.t.isDead(vol.File.Node) || v.t.unread(vol)) && !v.t.crowded(node, vol.ID)
+	return place, !tablesOf(v).written(vol) && (tablesOf(v).isDead(vol.File.Node) || tablesOf(v).unread(vol)) && !tablesOf(v).crowded(node, vol.ID)
 }
 
 // VolumeTwofold tells whether a volume is on two nodes now, neither of which is taken for dead.
 func (v *View) VolumeTwofold(vol *Volume) bool {
-	return vol.File.Copy.Serves() && !v.t.isDead(vol.File.Node) && !v.t.isDead(vol.File.Copy.Node)
+	return vol.File.Copy.Serves() && !tablesOf(v).isDead(vol.File.Node) && !tablesOf(v).isDead(vol.File.Copy.Node)
 }

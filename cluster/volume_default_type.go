@@ -42,15 +42,17 @@ func (defaultTypeTables) tables() []tableDef {
 
 // ProjectVolumeType finds the default volume type that was set for a project.
 func (v *View) ProjectVolumeType(p ProjectID) (*ProjectVolumeType, bool) {
-	return v.t.defaultTypes.Get(p)
+	return tablesOf(v).defaultTypes.Get(p)
 }
 
 // ProjectVolumeTypes yields the default volume types that were set, by project.
-func (v *View) ProjectVolumeTypes() iter.Seq[*ProjectVolumeType] { return values(&v.t.defaultTypes) }
+func (v *View) ProjectVolumeTypes() iter.Seq[*ProjectVolumeType] {
+	return values(&tablesOf(v).defaultTypes)
+}
 
 // DefaultVolumeTypeOf returns the name or the ID of the type for a project's volumes that name none.
 func (v *View) DefaultVolumeTypeOf(p ProjectID) string {
-	if d, ok := v.t.defaultTypes.Get(p); ok {
+	if d, ok := tablesOf(v).defaultTypes.Get(p); ok {
 		return d.Type
 	}
 	return DefaultVolumeType

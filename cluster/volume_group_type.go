@@ -69,11 +69,13 @@ func (t *VolumeGroupType) Clone() *VolumeGroupType {
 
 // VolumeGroupType finds a group type by its ID.
 func (v *View) VolumeGroupType(id string) (*VolumeGroupType, bool) {
-	return v.t.volumeGroupTypes.Get(id)
+	return tablesOf(v).volumeGroupTypes.Get(id)
 }
 
 // VolumeGroupTypes yields all group types, by ID.
-func (v *View) VolumeGroupTypes() iter.Seq[*VolumeGroupType] { return values(&v.t.volumeGroupTypes) }
+func (v *View) VolumeGroupTypes() iter.Seq[*VolumeGroupType] {
+	return values(&tablesOf(v).volumeGroupTypes)
+}
 
 func (s *State) putVolumeGroupType(t *VolumeGroupType) { s.t.volumeGroupTypes.Set(t.ID, t) }
 

@@ -66,7 +66,7 @@ func (s *State) putVolumeNote(n *VolumeNote) { s.t.volumeNotes.Set(n.ID, n) }
 
 // VolumeNote returns the note on a volume or a snapshot as it applies to the current failure. It is
 // empty if there is none.
-func (v *View) VolumeNote(id string) VolumeNote { return v.t.volumeNote(id) }
+func (v *View) VolumeNote(id string) VolumeNote { return tablesOf(v).volumeNote(id) }
 
 func (t *tables) volumeNote(id string) VolumeNote {
 	now := VolumeNote{ID: id}

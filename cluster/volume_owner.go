@@ -103,7 +103,7 @@ func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
 	var all []*ReassignVolumes
 	of := func(users []NodeID) *ReassignVolumes {
 		for _, to := range helpers {
-			if to == on || !v.t.mayOwn(to, users) {
+			if to == on || !tablesOf(v).mayOwn(to, users) {
 				continue
 			}
 			for _, o := range all {
@@ -120,7 +120,7 @@ func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
 		if !vol.Backend().NeedsOwner() || !vol.underWay() {
 			continue
 		}
-		if o := of(v.t.volumeUsers(vol)); o != nil {
+		if o := of(tablesOf(v).volumeUsers(vol)); o != nil {
 			o.Volumes = append(o.Volumes, vol.ID)
 		}
 	}
@@ -128,7 +128,7 @@ func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
 		if !n.Backend().NeedsOwner() || n.Status != SnapshotCreating && n.Status != SnapshotDeleting {
 			continue
 		}
-		if o := of(v.t.snapshotUsers(n)); o != nil {
+		if o := of(tablesOf(v).snapshotUsers(n)); o != nil {
 			o.Snapshots = append(o.Snapshots, n.ID)
 		}
 	}

@@ -62,13 +62,13 @@ func orphanedFileKey(r *OrphanedFile) string {
 
 // VolumesComing yields the volumes whose file is being brought to a node, by ID.
 func (v *View) VolumesComing(id NodeID) iter.Seq[*Volume] {
-	return resolved(&v.t.volumesTo, &v.t.volumes, string(id)+sep)
+	return resolved(&tablesOf(v).volumesTo, &tablesOf(v).volumes, string(id)+sep)
 }
 
 // VolumeMayCome tells whether the node that a volume's file is being brought to may copy it now: it is whole, and nothing writes to it. The
 // file of an instance that leaves its node with it is the matter of that move, and not meant.
 func (v *View) VolumeMayCome(vol *Volume) bool {
-	return vol.File.Next.Node != "" && v.t.unread(vol) && !v.t.written(vol) && !v.t.crowded(vol.File.Next.Node, vol.ID)
+	return vol.File.Next.Node != "" && tablesOf(v).unread(vol) && !tablesOf(v).written(vol) && !tablesOf(v).crowded(vol.File.Next.Node, vol.ID)
 }
 
 // VolumeLeaves tells whether a volume's file goes, in a move of the instance that has it, from the node where both are to another.
@@ -77,8 +77,8 @@ func (v *View) VolumeLeaves(vol *Volume, in *Instance) bool { return in.takesAlo
 // OrphanedFiles yields the files that a node may remove now.
 func (v *View) OrphanedFiles(id NodeID) iter.Seq[*OrphanedFile] {
 	return func(yield func(*OrphanedFile) bool) {
-		for r := range prefixed(&v.t.orphanedFiles, string(id)+sep) {
-			if !v.t.reserved(r) && !yield(r) {
+		for r := range prefixed(&tablesOf(v).orphanedFiles, string(id)+sep) {
+			if !tablesOf(v).reserved(r) && !yield(r) {
 				return
 			}
 		}

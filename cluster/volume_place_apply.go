@@ -95,7 +95,7 @@ func (s *State) mayMove(v *Volume, to NodeID) *Error {
 
 // DeclaredDead reports whether a node has lost its lease, was declared dead by an operator, or was
 // removed.
-func (v *View) DeclaredDead(id NodeID) bool { return v.t.isDead(id) }
+func (v *View) DeclaredDead(id NodeID) bool { return tablesOf(v).isDead(id) }
 
 // isDead tells whether a node is taken for dead, so that nothing can be brought from it.
 func (t *tables) isDead(id NodeID) bool {

@@ -136,7 +136,7 @@ func volumeRoom(t *rapid.T, after *View, room map[NodeID]Resources) {
 			}
 		}
 	}
-	after.t.orphanedFiles.Scan(func(_ string, r *OrphanedFile) bool {
+	tablesOf(after).orphanedFiles.Scan(func(_ string, r *OrphanedFile) bool {
 		room[r.Node] = room[r.Node].Add(Resources{DiskGiB: r.SizeGiB})
 		return true
 	})

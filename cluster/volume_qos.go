@@ -95,18 +95,18 @@ func (q *Qos) Tuning() (DiskTuning, error) {
 }
 
 // Qos finds bounds by their ID.
-func (v *View) Qos(id string) (*Qos, bool) { return v.t.qos.Get(id) }
+func (v *View) Qos(id string) (*Qos, bool) { return tablesOf(v).qos.Get(id) }
 
 // AllQos yields all bounds, by ID.
-func (v *View) AllQos() iter.Seq[*Qos] { return values(&v.t.qos) }
+func (v *View) AllQos() iter.Seq[*Qos] { return values(&tablesOf(v).qos) }
 
 // VolumeTuning is what a guest is bounded to with a volume.
 func (v *View) VolumeTuning(vol *Volume) DiskTuning {
-	t, ok := v.t.volumeType(vol.Type)
+	t, ok := tablesOf(v).volumeType(vol.Type)
 	if !ok {
 		return DiskTuning{}
 	}
-	q, ok := v.t.qos.Get(t.Qos)
+	q, ok := tablesOf(v).qos.Get(t.Qos)
 	if !ok {
 		return DiskTuning{}
 	}

@@ -51,7 +51,9 @@ func (t *tables) leavesFiles(in *Instance, r *Replica) bool {
 }
 
 // LeftBehind gives a volume without which an instance would be if it were evacuated: its node alone has the file. nil: there is none.
-func (v *View) LeftBehind(in *Instance) *Volume { return v.t.onlyOn(in.Node, in, in.CurrentReplica()) }
+func (v *View) LeftBehind(in *Instance) *Volume {
+	return tablesOf(v).onlyOn(in.Node, in, in.CurrentReplica())
+}
 
 // onlyOn finds a volume of an instance whose file is on a node, and not in the replica, if there is one.
 func (t *tables) onlyOn(node NodeID, in *Instance, r *Replica) *Volume {

@@ -25,7 +25,7 @@ func (s *State) recordSharedDir(o *RecordSharedDir) ([]string, *Error) {
 }
 
 // SharedDirID returns the ID of the cluster's shared directory, or "" if none is recorded.
-func (v *View) SharedDirID() string { return v.t.meta.SharedDir }
+func (v *View) SharedDirID() string { return tablesOf(v).meta.SharedDir }
 
 // HasSharedDir reports whether any node has used a shared directory, as far as the state shows. From
 // then on an unmarked directory is a file system that is not mounted, not a new shared directory.

@@ -154,18 +154,18 @@ func (v *View) VolumeTypes() []*VolumeType {
 	for i := range builtInTypes {
 		all = append(all, &builtInTypes[i])
 	}
-	for t := range values(&v.t.volumeTypes) {
+	for t := range values(&tablesOf(v).volumeTypes) {
 		all = append(all, t)
 	}
 	return all
 }
 
 // VolumeType finds a type by its name or its ID.
-func (v *View) VolumeType(name string) (*VolumeType, bool) { return v.t.volumeType(name) }
+func (v *View) VolumeType(name string) (*VolumeType, bool) { return tablesOf(v).volumeType(name) }
 
 // VolumeTypeName is what the type of a volume or snapshot, as its record has it, is called at the moment.
 func (v *View) VolumeTypeName(ref string) string {
-	if t, ok := v.t.volumeType(ref); ok {
+	if t, ok := tablesOf(v).volumeType(ref); ok {
 		return t.Name
 	}
 	return ref

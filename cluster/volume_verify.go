@@ -2,7 +2,7 @@ package cluster
 
 // volumes checks that volumes, snapshots, nodes and instances agree.
 func (c *verifier) volumes() {
-	t := &c.v.t
+	t := tablesOf(c.v)
 	for v := range values(&t.volumes) {
 		if _, ok := t.nodes.Get(v.File.Node); v.File.Node != "" && !ok {
 			c.fail("volume %s is on node %s, which is not there", v.ID, v.File.Node)
@@ -54,28 +54,28 @@ func (c *verifier) places(v *Volume) {
 	if next.Node == "" && f.Given == 0 && f.Place == 0 {
 		return
 	}
-	if _, ok := c.v.t.nodes.Get(next.Node); next.Node != "" && (!ok || v.Backend().ClusterWide() || f.Remove || f.SizeGiB == 0 && !v.Source.Copies() || next.Node == f.Node) {
+	if _, ok := tablesOf(c.v).nodes.Get(next.Node); next.Node != "" && (!ok || v.Backend().ClusterWide() || f.Remove || f.SizeGiB == 0 && !v.Source.Copies() || next.Node == f.Node) {
 		c.fail("volume %s is at %v and has an invalid move to %v", v.ID, f.At(), next)
 	}
 	if f.Place > f.Given || next.Place > f.Given || next.Node != "" && next.Place == f.Place {
 		c.fail("volume %s is at %v and moving to %v, which conflicts with its %d allocated places", v.ID, f.At(), next, f.Given)
 	}
 	if second := f.Copy; second.Node != "" {
-		if _, ok := c.v.t.nodes.Get(second.Node); !ok || !v.WantsCopy() || second.Node == f.Node || second.Node == next.Node || second.Place > f.Given {
+		if _, ok := tablesOf(c.v).nodes.Get(second.Node); !ok || !v.WantsCopy() || second.Node == f.Node || second.Node == next.Node || second.Place > f.Given {
 			c.fail("volume %s is at %v and moving to %v, and has the invalid replica %+v", v.ID, f.At(), next, second)
 		}
-		if second.Old == 0 && c.v.t.writtenPast(v) {
+		if second.Old == 0 && tablesOf(c.v).writtenPast(v) {
 			c.fail("a guest may write to volume %s, but its replica %+v is marked as current", v.ID, second)
 		}
 	}
 	if to := f.Copy.Next; to.Node != "" {
-		_, ok := c.v.t.nodes.Get(to.Node)
-		if !ok || !v.WantsCopy() || to.Node == f.Node || to.Node == next.Node || to.Node == f.Copy.Node && f.Copy.Serves() || to.Place > f.Given || c.v.t.writtenPast(v) {
+		_, ok := tablesOf(c.v).nodes.Get(to.Node)
+		if !ok || !v.WantsCopy() || to.Node == f.Node || to.Node == next.Node || to.Node == f.Copy.Node && f.Copy.Serves() || to.Place > f.Given || tablesOf(c.v).writtenPast(v) {
 			c.fail("volume %s is at %v and moving to %v, and has the invalid pending replica %+v", v.ID, f.At(), next, f.Copy)
 		}
 	}
 	for _, at := range []VolumePlace{f.At(), next, f.Copy.At(), f.Copy.Next} {
-		if _, ok := c.v.t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place})); ok {
+		if _, ok := tablesOf(c.v).orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place})); ok {
 			c.fail("the file of volume %s at %v may be removed", v.ID, at)
 		}
 	}
@@ -87,10 +87,10 @@ func (c *verifier) copies(in *Instance) {
 	r := in.Replica
 	for _, one := range r.Volumes {
 		at := VolumePlace{r.Node, one.Place}
-		if _, ok := c.v.t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: one.ID, Node: at.Node, Place: at.Place})); ok {
+		if _, ok := tablesOf(c.v).orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: one.ID, Node: at.Node, Place: at.Place})); ok {
 			c.fail("the copy of volume %s at %v may be removed, and the replica of instance %s has it", one.ID, at, in.ID)
 		}
-		if v, ok := c.v.t.volumes.Get(one.ID); ok && in.copyCounts() && (v.File.At() == at || v.File.Next == at || v.File.Copy.At() == at || v.File.Copy.Next == at || one.Place > v.File.Given) {
+		if v, ok := tablesOf(c.v).volumes.Get(one.ID); ok && in.copyCounts() && (v.File.At() == at || v.File.Next == at || v.File.Copy.At() == at || v.File.Copy.Next == at || one.Place > v.File.Given) {
 			c.fail("volume %s is %+v, and the replica of instance %s has a copy at %v", one.ID, v.File, in.ID, at)
 		}
 		if c.copied == nil {
@@ -102,13 +102,13 @@ func (c *verifier) copies(in *Instance) {
 		}
 		c.copied[place] = in.ID
 	}
-	for v := range c.v.t.local(in.ID) {
-		if _, copied := r.Copy(v.ID); copied && in.givenUp() && in.CurrentReplica() != nil && !c.v.t.atRest(v) {
+	for v := range tablesOf(c.v).local(in.ID) {
+		if _, copied := r.Copy(v.ID); copied && in.givenUp() && in.CurrentReplica() != nil && !tablesOf(c.v).atRest(v) {
 			c.fail("volume %s is %s, %+v, but instance %s is about to fail over to the replica that includes it", v.ID, v.Status, v.File, in.ID)
 		}
 	}
 	if in.copyCounts() && in.Op == nil && in.Node != "" && len(r.Volumes) > 0 {
-		if why := c.v.t.misses(in); why != "" {
+		if why := tablesOf(c.v).misses(in); why != "" {
 			c.fail("the replica %+v of instance %s is not stale, but %s", *r, in.ID, why)
 		}
 	}

@@ -3,25 +3,25 @@ package cluster
 import "iter"
 
 // Volume finds a volume by ID.
-func (v *View) Volume(id VolumeID) (*Volume, bool) { return v.t.volumes.Get(id) }
+func (v *View) Volume(id VolumeID) (*Volume, bool) { return tablesOf(v).volumes.Get(id) }
 
 // Volumes yields every volume, by ID.
-func (v *View) Volumes() iter.Seq[*Volume] { return values(&v.t.volumes) }
+func (v *View) Volumes() iter.Seq[*Volume] { return values(&tablesOf(v).volumes) }
 
 // VolumesIn yields the volumes of a project, newest first; those of all projects when it is empty.
 func (v *View) VolumesIn(p ProjectID) iter.Seq[*Volume] {
-	return resolved(&v.t.volumesIn, &v.t.volumes, string(p)+sep)
+	return resolved(&tablesOf(v).volumesIn, &tablesOf(v).volumes, string(p)+sep)
 }
 
 // VolumesOn yields the volumes whose file a node has, makes or tends, by ID.
 func (v *View) VolumesOn(id NodeID) iter.Seq[*Volume] {
-	return resolved(&v.t.volumesOn, &v.t.volumes, string(id)+sep)
+	return resolved(&tablesOf(v).volumesOn, &tablesOf(v).volumes, string(id)+sep)
 }
 
 // VolumesOf yields the volumes of an instance with their attachments, in the order in which they were attached.
 func (v *View) VolumesOf(id InstanceID) iter.Seq2[*Volume, *Attachment] {
 	return func(yield func(*Volume, *Attachment) bool) {
-		for vol := range resolved(&v.t.volumesOf, &v.t.volumes, string(id)+sep) {
+		for vol := range resolved(&tablesOf(v).volumesOf, &tablesOf(v).volumes, string(id)+sep) {
 			if a, ok := vol.AttachmentTo(id); ok && !yield(vol, a) {
 				return
 			}
@@ -31,38 +31,42 @@ func (v *View) VolumesOf(id InstanceID) iter.Seq2[*Volume, *Attachment] {
 
 // OfferedVolume finds the volume that a transfer offers.
 func (v *View) OfferedVolume(id TransferID) (*Volume, bool) {
-	return named(&v.t.transfers, &v.t.volumes, string(id))
+	return named(&tablesOf(v).transfers, &tablesOf(v).volumes, string(id))
 }
 
 // OfferedVolumes yields the volumes that are offered to other projects, by the IDs of the transfers.
-func (v *View) OfferedVolumes() iter.Seq[*Volume] { return resolved(&v.t.transfers, &v.t.volumes, "") }
+func (v *View) OfferedVolumes() iter.Seq[*Volume] {
+	return resolved(&tablesOf(v).transfers, &tablesOf(v).volumes, "")
+}
 
 // VolumesMoving yields the volumes that some instance is getting or losing; one with several such instances comes several times.
-func (v *View) VolumesMoving() iter.Seq[*Volume] { return resolved(&v.t.moving, &v.t.volumes, "") }
+func (v *View) VolumesMoving() iter.Seq[*Volume] {
+	return resolved(&tablesOf(v).moving, &tablesOf(v).volumes, "")
+}
 
 // Snapshot finds a volume snapshot by ID.
-func (v *View) Snapshot(id SnapshotID) (*VolumeSnapshot, bool) { return v.t.snapshots.Get(id) }
+func (v *View) Snapshot(id SnapshotID) (*VolumeSnapshot, bool) { return tablesOf(v).snapshots.Get(id) }
 
 // SnapshotsIn yields the volume snapshots of a project, newest first; those of all projects when it is empty.
 func (v *View) SnapshotsIn(p ProjectID) iter.Seq[*VolumeSnapshot] {
-	return resolved(&v.t.snapshotsIn, &v.t.snapshots, string(p)+sep)
+	return resolved(&tablesOf(v).snapshotsIn, &tablesOf(v).snapshots, string(p)+sep)
 }
 
 // SnapshotsOn yields the snapshots whose file a node has, makes or tends, by ID.
 func (v *View) SnapshotsOn(id NodeID) iter.Seq[*VolumeSnapshot] {
-	return resolved(&v.t.snapshotsOn, &v.t.snapshots, string(id)+sep)
+	return resolved(&tablesOf(v).snapshotsOn, &tablesOf(v).snapshots, string(id)+sep)
 }
 
 // SnapshotsOf yields the snapshots of a volume, by ID.
 func (v *View) SnapshotsOf(id VolumeID) iter.Seq[*VolumeSnapshot] {
-	return resolved(&v.t.snapshotsOf, &v.t.snapshots, string(id)+sep)
+	return resolved(&tablesOf(v).snapshotsOf, &tablesOf(v).snapshots, string(id)+sep)
 }
 
 // VolumeCopied tells whether the file of a volume is being copied, and so must neither change nor go.
-func (v *View) VolumeCopied(id VolumeID) bool { return v.t.isCopied(id, "") }
+func (v *View) VolumeCopied(id VolumeID) bool { return tablesOf(v).isCopied(id, "") }
 
 // SnapshotCopied tells the same of a snapshot's.
-func (v *View) SnapshotCopied(id SnapshotID) bool { return v.t.isCopied("", id) }
+func (v *View) SnapshotCopied(id SnapshotID) bool { return tablesOf(v).isCopied("", id) }
 
 // VolumeNeeds is what the volumes of an instance ask of its node.
 type VolumeNeeds struct {
@@ -99,9 +103,9 @@ func (v *View) VolumeNeeds(id InstanceID) VolumeNeeds { return v.VolumeNeedsBesi
 
 // VolumeNeedsBeside is VolumeNeeds for an instance that goes on from its replica, which brings what it has.
 func (v *View) VolumeNeedsBeside(id InstanceID, r *Replica) VolumeNeeds {
-	n := v.t.volumeNeeds(id, r)
-	if in, ok := v.t.instances.Get(id); ok && n.Node != "" {
-		n.Bound = n.Bound || v.t.leavesFiles(in, r) || !v.t.allKnow(VolumeMoveCommands)
+	n := tablesOf(v).volumeNeeds(id, r)
+	if in, ok := tablesOf(v).instances.Get(id); ok && n.Node != "" {
+		n.Bound = n.Bound || tablesOf(v).leavesFiles(in, r) || !tablesOf(v).allKnow(VolumeMoveCommands)
 	}
 	return n
 }
@@ -112,20 +116,20 @@ func (v *View) NewVolumeNeeds(volumes []NewVolume) VolumeNeeds {
 	for i := range volumes {
 		nv := &volumes[i]
 		if nv.New == nil {
-			if vol, ok := v.t.volumes.Get(nv.Existing); ok {
-				v.t.add(&n, vol)
+			if vol, ok := tablesOf(v).volumes.Get(nv.Existing); ok {
+				tablesOf(v).add(&n, vol)
 			}
 			continue
 		}
 		made := *nv.New
-		if t, ok := v.t.volumeType(made.Type); ok {
+		if t, ok := tablesOf(v).volumeType(made.Type); ok {
 			made.SetBackend(t.Backend())
 		}
-		if v.t.resolveSource(&made) == nil {
-			v.t.add(&n, &made)
+		if tablesOf(v).resolveSource(&made) == nil {
+			tablesOf(v).add(&n, &made)
 		}
 	}
-	n.Bound = n.Bound || n.Node != "" && !v.t.allKnow(VolumeMoveCommands)
+	n.Bound = n.Bound || n.Node != "" && !tablesOf(v).allKnow(VolumeMoveCommands)
 	return n
 }
 

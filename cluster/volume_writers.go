@@ -19,7 +19,7 @@ func (t *tables) writers(v *Volume) []*Instance {
 
 // SeveralWrite refuses to copy a volume to which more than one guest may write: each hypervisor knows what its own guest writes, and a copy would have the rest of it or
 // not, by chance. It is nil for any other volume.
-func (v *View) SeveralWrite(vol *Volume) *Error { return v.t.severalWrite(vol) }
+func (v *View) SeveralWrite(vol *Volume) *Error { return tablesOf(v).severalWrite(vol) }
 
 func (t *tables) severalWrite(v *Volume) *Error {
 	if n := len(t.writers(v)); n > 1 && !v.Traits.ReadOnly {
