@@ -49,6 +49,7 @@ type Node struct {
 	Hardware
 	Networks
 	Lease
+	Servers
 }
 
 // Hardware is what a node's guests can have.
@@ -188,6 +189,7 @@ func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
 	}
 	for in := range view.InstancesOn(n.ID) {
 		out.Instances++
+		out.Servers.add(in)
 		if in.Protected() {
 			out.Guarded++
 		}
