@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
@@ -90,9 +91,16 @@ type Driver struct {
 	followsAll bool // for tests: emulated guests migrate as KVM's do
 
 	events chan virt.Event
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	once   sync.Once
+	background
+}
+
+// background is the work of a Driver that Close ends.
+type background struct {
+	lifetime   context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup
+	once       sync.Once
+	usageCalls atomic.Int32 // that libvirtd has not answered
 }
 
 var _ virt.Driver = (*Driver)(nil)
@@ -119,8 +127,8 @@ func New(cfg Config) (*Driver, error) {
 		firewalls: firewalls{chains: nwfilter.Chains{Run: cfg.ebtables}},
 		events:    make(chan virt.Event, eventBuffer),
 		clocks:    make(guestClocks, eventBuffer),
-		cancel:    cancel,
 	}
+	d.lifetime, d.cancel = ctx, cancel
 	d.wg.Go(func() { d.watch(ctx) })
 	d.wg.Go(func() { d.housekeep(ctx) })
 	d.wg.Go(func() { d.thawForgotten(ctx) })
