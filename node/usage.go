@@ -19,7 +19,7 @@ const simUsageInterval = 5 * time.Second
 func (n *node) newUsageRecorder() *usage.Recorder {
 	cfg := usage.Config{
 		Node: n.id.Node, Cluster: n.state, Peers: n.transport.client, Log: n.cfg.Log,
-		Guests: noGuests{}, Host: usage.Machine{Proc: procDir, Sys: "/sys", DataDir: n.dir.path},
+		Guests: noGuests{}, Host: usage.Machine{Proc: procDir, Sys: "/sys", DataDir: n.dir.path, Address: n.cfg.Bind},
 		File: n.dir.file(usageFile), Interval: usage.Interval,
 	}
 	if n.cfg.Witness { // its driver is a placeholder, and its host is real

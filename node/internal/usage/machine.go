@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,6 +25,7 @@ const sectorBytes = 512
 type Machine struct {
 	Proc, Sys string // where procfs and sysfs are mounted
 	DataDir   string
+	Address   string // the node's IP address
 }
 
 // HostUsage implements virt.HostUsageReporter.
@@ -56,7 +58,7 @@ func (m Machine) HostUsage(context.Context) (virt.HostUsage, error) {
 	// Milliseconds are exact for the kernel's ticks. The sum may wrap around, which differences survive.
 	u.CPUs, u.CPUTime = len(stat.CPU), time.Duration((t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ)*1e3+0.5)*time.Millisecond
 	u.MemoryBytes = u.MemoryTotalBytes - int64(*mem.MemAvailableBytes)
-	u.Disks, u.NICs = m.disks(), m.nics(proc)
+	u.Disks, u.NICs = m.disks(), m.nics()
 	u.DisksUnknown, u.NICsUnknown = len(u.Disks) == 0, len(u.NICs) == 0
 	return u, nil
 }
@@ -86,9 +88,14 @@ func (m Machine) disks() []virt.DeviceUsage {
 // nvmePath matches the paths of a multipath NVMe disk, whose bytes the disk itself counts too.
 var nvmePath = regexp.MustCompile(`^nvme\d+c\d+n\d+$`)
 
-// nics returns the hardware NICs. A container has none, so there it returns the interface of the
-// default route.
-func (m Machine) nics(proc procfs.FS) []virt.DeviceUsage {
+// nics returns the hardware NICs. A container has none, so there it returns the interface that
+// has the node's address.
+func (m Machine) nics() []virt.DeviceUsage {
+	// The main thread of this process may be in a switch's network namespace at the moment.
+	proc, err := procfs.NewFS(filepath.Join(m.Proc, "thread-self"))
+	if err != nil {
+		return nil
+	}
 	stats, _ := proc.NetDev() // without them, the figures are unknown
 	var out []virt.DeviceUsage
 	for name, n := range stats {
@@ -99,10 +106,21 @@ func (m Machine) nics(proc procfs.FS) []virt.DeviceUsage {
 	if len(out) > 0 {
 		return out
 	}
-	routes, _ := proc.NetRoute()
-	if i := slices.IndexFunc(routes, func(r procfs.NetRouteLine) bool { return r.Mask == 0 }); i >= 0 {
-		n := stats[routes[i].Iface]
+	if n, ok := stats[interfaceWith(m.Address)]; ok {
 		out = append(out, virt.DeviceUsage{Name: n.Name, In: n.RxBytes, Out: n.TxBytes})
 	}
 	return out
+}
+
+// interfaceWith returns the name of the network interface that has an IP address, or "".
+func interfaceWith(address string) string {
+	ip := net.ParseIP(address)
+	all, _ := net.Interfaces() // without them, none is found
+	for _, i := range all {
+		addresses, _ := i.Addrs()
+		if slices.ContainsFunc(addresses, func(a net.Addr) bool { n, ok := a.(*net.IPNet); return ok && n.IP.Equal(ip) }) {
+			return i.Name
+		}
+	}
+	return ""
 }

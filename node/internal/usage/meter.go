@@ -32,8 +32,8 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 		}
 		m.cpuRead, m.cpuTime = now, u.CPUTime
 	}
-	if m.memoryBytes = u.MemoryBytes; u.MemoryBytes > 0 {
-		s[memory] = float64(u.MemoryBytes)
+	if u.MemoryBytes > 0 {
+		m.memoryBytes, s[memory] = u.MemoryBytes, float64(u.MemoryBytes)
 	}
 	if !u.DisksUnknown {
 		m.disks.advance(u.Disks, now, &s[diskRead], &s[diskWrite])
@@ -70,14 +70,13 @@ func (m *deviceMeter) advance(devices []virt.DeviceUsage, now time.Time, inRate,
 	m.read, m.devices = now, devices
 }
 
-// Totals are what a guest or a host has used since this process began to sample it.
-type Totals struct {
-	CPUTime             time.Duration
-	MemoryBytes         int64 // at the latest sample; 0: unknown
-	DiskRead, DiskWrite uint64
-	Received, Sent      uint64
+// totals are what a guest or a host has used since this process began to sample it.
+type totals struct {
+	cpu                           time.Duration
+	memory                        int64 // bytes, when it was last known
+	read, written, received, sent uint64
 }
 
-func (m *meter) totals() Totals {
-	return Totals{m.cpuTotal, m.memoryBytes, m.disks.in, m.disks.out, m.nics.in, m.nics.out}
+func (m *meter) totals() totals {
+	return totals{m.cpuTotal, m.memoryBytes, m.disks.in, m.disks.out, m.nics.in, m.nics.out}
 }

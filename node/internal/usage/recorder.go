@@ -27,6 +27,10 @@ const (
 	// firstInterval is the time between the first two samples, which give the first rates.
 	firstInterval = 2 * time.Second
 
+	// sampleTimeout limits how long a reading may take. Its counters are read at unknown moments
+	// within that time, so a slower one would distort the rates.
+	sampleTimeout = Interval / 3
+
 	// maxAge is how long the latest sample counts as current.
 	maxAge = 3 * Interval
 )
@@ -114,7 +118,7 @@ func (r *Recorder) Run(ctx context.Context) {
 func (r *Recorder) every(ctx context.Context, what string, sample func(context.Context) error) {
 	failing := false
 	for first := true; ; first = false {
-		limited, cancel := context.WithTimeout(ctx, Interval)
+		limited, cancel := context.WithTimeout(ctx, sampleTimeout)
 		err := sample(limited)
 		cancel()
 		if err != nil && !failing && ctx.Err() == nil {
@@ -124,6 +128,8 @@ func (r *Recorder) every(ctx context.Context, what string, sample func(context.C
 		wait := r.cfg.Interval - time.Duration(r.now().UnixNano())%r.cfg.Interval
 		if first {
 			wait = min(firstInterval, r.cfg.Interval)
+		} else if wait < r.cfg.Interval/10 { // too short for accurate rates
+			wait += r.cfg.Interval
 		}
 		if !sleep(ctx, wait) {
 			return
@@ -166,11 +172,12 @@ func (r *Recorder) sampleHost(ctx context.Context) error {
 // sampleGuests records the guests that the state places on this node. The destination of a live
 // migration and foreign domains are not among them.
 func (r *Recorder) sampleGuests(ctx context.Context) error {
+	start := r.now()
 	all, err := r.cfg.Guests.GuestUsage(ctx)
 	if err != nil {
 		return err
 	}
-	now, view := r.now(), r.cfg.Cluster.Local()
+	now, view := start.Add(r.now().Sub(start)/2), r.cfg.Cluster.Local()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meters, covers := make(map[cluster.InstanceID]*meter, len(all)), r.covered(r.guestsAt, now)

@@ -1,0 +1,43 @@
+package usage
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+// A guest is read every ten seconds while its devices come and go and it is restarted.
+func TestMeter_ResetsGiveNoSpikes(t *testing.T) {
+	disk := func(name string, in uint64) virt.DeviceUsage {
+		return virt.DeviceUsage{Name: name, In: in, Out: 2 * in}
+	}
+	reading := func(run int64, cpuSeconds time.Duration, disks ...virt.DeviceUsage) virt.Usage {
+		return virt.Usage{Run: run, CPUs: 2, CPUTime: cpuSeconds * time.Second, Disks: disks, DisksUnknown: disks == nil}
+	}
+	var m meter
+	for i, step := range []struct {
+		what string
+		u    virt.Usage
+		want string // CPU, bytes read and bytes written per second
+	}{
+		{"first reading", reading(1, 500, disk("a", 9000)), "NaN NaN NaN"},
+		{"steady", reading(1, 505, disk("a", 9100)), "0.25 10 20"},
+		{"a used disk is attached", reading(1, 505, disk("a", 9200), disk("b", 1e9)), "0 10 20"},
+		{"both disks count", reading(1, 530, disk("a", 9300), disk("b", 1e9+100)), "1 20 40"},
+		{"a disk is detached", reading(1, 535, disk("a", 9400)), "0.25 10 20"},
+		{"busy", reading(1, 540), "0.25 NaN NaN"},
+		{"no longer busy", reading(1, 545, disk("a", 9600)), "0.25 10 20"},
+		{"counters fall", reading(1, 1, disk("a", 5)), "NaN 0 0"},
+		{"restarted, with higher counters", reading(2, 900, disk("a", 1e9)), "NaN NaN NaN"},
+	} {
+		s := m.read(step.u, epoch.Add(time.Duration(i)*10*time.Second))
+		if got := fmt.Sprint(s[cpu], s[diskRead], s[diskWrite]); got != step.want {
+			t.Errorf("%s: got %s, want %s", step.what, got, step.want)
+		}
+	}
+	if got := m.totals(); got.cpu != 45*time.Second || got.read != 700 || got.written != 1400 {
+		t.Errorf("the totals are %+v", got)
+	}
+}
