@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/compute"
@@ -149,7 +147,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Network: network.Router(network.Config{Backend: n.state, Verifier: tokens, Liveness: n.members}),
 		Volume:  volume.Router(volume.Config{Backend: n.state, Verifier: tokens, Node: n.id.Node, Liveness: n.members}),
 		Cluster: clusterapi.Router(cluster),
-		Metrics: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
+		Metrics: n.metricsHandler(tokens, cluster, s.usage),
 		Health:  health{n.state},
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 

@@ -210,6 +210,13 @@ func (s *server) check(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return CheckCluster(s.Config, view), nil
+}
+
+// CheckCluster returns what the loss of each node would mean. It uses Config.Members and
+// Config.Placer.
+func CheckCluster(c Config, view *cluster.View) Check {
+	s := &server{Config: c}
 	members := s.Members.Members()
 	voters, up := 0, 0
 	for _, m := range members {
@@ -244,7 +251,7 @@ func (s *server) check(r *http.Request) (any, error) {
 	}
 	slices.SortFunc(res.Nodes, func(a, b Forecast) int { return strings.Compare(a.Node, b.Node) })
 	res.Reserve.Nodes, res.Reserve.Kept = s.Placer.Reserve()
-	return res, nil
+	return res
 }
 
 // countVolumes looks at the second copies of volumes that no instance has.

@@ -15,9 +15,13 @@ import (
 	"testing"
 )
 
-const metricsIntro = "Every node serves these metrics in the Prometheus text format at `https://NODE:8774/metrics`, without\n" +
-	"authentication. It also serves the standard `go_*` and `process_*` metrics. A counter or histogram with\n" +
-	"labels may be absent until its first event. See [Monitor the cluster](../operations/monitor.md).\n\n"
+const metricsIntro = "Every node serves these metrics in the Prometheus text format at `https://NODE:8774/metrics`. It also\n" +
+	"serves the standard `go_*` and `process_*` metrics. A counter or histogram with labels may be absent\n" +
+	"until its first event. See [Monitor the cluster](../operations/monitor.md).\n\n" +
+	"Only the `kilonova_instance_*` metrics need authentication. A node exports them for its own instances:\n" +
+	"all of them to an administrator, and those of the caller's project to any other role. Usage counters\n" +
+	"start at 0 when the daemon starts, and those of an instance also when it stops or moves.\n" +
+	"[Usage](usage.md#history) says what the figures include.\n\n"
 
 // metric describes one family of metrics.
 type metric struct {
@@ -31,8 +35,8 @@ var (
 	metricName   = regexp.MustCompile(`(?:NewDesc\(|Name:)\s*"(kilonova_\w+)"`)
 )
 
-// scrape returns the node's own metrics, by name.
-func (c *cli) scrape() map[string]metric {
+// request sends a request to the node's API and returns the status, headers and body of the response.
+func (c *cli) request(method, path, body string, headers ...string) (int, http.Header, string) {
 	c.t.Helper()
 	ca, err := os.ReadFile(filepath.Join(c.dir, "ca.pem"))
 	if err != nil {
@@ -42,17 +46,35 @@ func (c *cli) scrape() map[string]metric {
 	roots.AppendCertsFromPEM(ca)
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 	defer client.CloseIdleConnections()
-	res, err := client.Get(strings.TrimSuffix(c.url, "/identity/v3") + "/metrics")
+	req, err := http.NewRequest(method, strings.TrimSuffix(c.url, "/identity/v3")+path, strings.NewReader(body))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	for i := 0; i+1 < len(headers); i += 2 {
+		req.Header.Set(headers[i], headers[i+1])
+	}
+	res, err := client.Do(req)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
-	if err != nil || res.StatusCode != http.StatusOK {
-		c.t.Fatalf("scrape the metrics: %s, %v", res.Status, err)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return res.StatusCode, res.Header, string(text)
+}
+
+// scrape returns the node's own metrics as an administrator gets them, by name.
+func (c *cli) scrape() map[string]metric {
+	c.t.Helper()
+	status, _, text := c.request(http.MethodGet, "/metrics", "", "X-Auth-Token", c.adminToken())
+	if status != http.StatusOK {
+		c.t.Fatalf("scrape the metrics: %d %s", status, text)
 	}
 	all := map[string]metric{}
-	for _, family := range metricFamily.FindAllStringSubmatch(string(text), -1) {
+	for _, family := range metricFamily.FindAllStringSubmatch(text, -1) {
 		m := metric{help: family[2], kind: family[3]}
 		for _, label := range metricLabel.FindAllStringSubmatch(family[4], -1) {
 			if label[1] != "le" { // a histogram's bucket
@@ -102,6 +124,7 @@ func TestReference_MetricsPageIsCurrent(t *testing.T) {
 			t.Errorf("the node does not export %s: make this test cause the event that it counts", name)
 		}
 	}
+	checkMonitoringFiles(t, all)
 	text := metricsIntro + tableHead("Name", "Type", "Labels", "Meaning")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]

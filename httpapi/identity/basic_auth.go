@@ -1,0 +1,45 @@
+package identity
+
+import (
+	"net/http"
+	"regexp"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+var credentialID = regexp.MustCompile(`^[0-9a-f]{32}$`)
+
+// BasicAuth accepts an application credential by HTTP basic authentication (RFC 7617), for clients
+// that cannot renew a token. The user name is the credential's ID, and the password its secret,
+// which is checked with a fast hash. Failures are rate-limited like those of logins. It is safe for
+// concurrent use.
+type BasicAuth struct{ server *server }
+
+// NewBasicAuth returns a BasicAuth.
+func NewBasicAuth(b rest.Backend, tokens *Tokens) *BasicAuth {
+	return &BasicAuth{&server{backend: b, tokens: tokens, limiter: newLimiter()}}
+}
+
+// Verify returns who sent a request. It returns nil and no error if the request has no user name
+// in the form of a credential's ID: a reverse proxy may pass on the login of its own users.
+func (a *BasicAuth) Verify(r *http.Request, view *cluster.View) (*rest.Caller, error) {
+	id, secret, _ := r.BasicAuth()
+	if !credentialID.MatchString(id) {
+		return nil, nil
+	}
+	p := &proof{methods: []string{methodCredential}}
+	var err error
+	if p.user, err = a.server.proveCredential(r, view, &credentialInput{ID: id, Secret: secret}, p); err != nil {
+		return nil, err
+	}
+	c, err := a.server.claim(view, p, &scopeInput{})
+	if err != nil {
+		return nil, err
+	}
+	h, err := hold(view, c, c.Issued)
+	if err != nil {
+		return nil, err
+	}
+	return &rest.Caller{User: h.user, Project: h.project, Roles: h.effective, AccessRules: h.rules}, nil
+}

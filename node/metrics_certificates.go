@@ -1,0 +1,43 @@
+package node
+
+import (
+	"crypto/x509"
+	"math"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// exportCertificateExpiry adds a certificate to the family of expiry times. current is called at
+// each scrape, and returns nil if the certificate cannot be read.
+func (n *node) exportCertificateExpiry(name string, current func() *x509.Certificate) {
+	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "kilonova_certificate_expiry_timestamp_seconds",
+		Help: "Unix time at which a certificate expires: ca (the cluster's CA), peer and api (this node's, which it renews itself) " +
+			"or api-custom (the operator's own).",
+		ConstLabels: prometheus.Labels{"certificate": name},
+	}, func() float64 {
+		if c := current(); c != nil {
+			return float64(c.NotAfter.Unix())
+		}
+		return math.NaN()
+	}))
+}
+
+// exportCertificateExpiries exports the certificates that the cluster issues.
+func (n *node) exportCertificateExpiries() {
+	n.exportCertificateExpiry("ca", func() *x509.Certificate {
+		a := n.state.Local().Authority()
+		if a == nil {
+			return nil
+		}
+		c, _ := x509.ParseCertificate(a.CACert) // nil after an error
+		return c
+	})
+	n.exportCertificateExpiry("peer", func() *x509.Certificate { return n.transport.directory.creds.Leaf().Leaf })
+	if n.cfg.APITLS {
+		n.exportCertificateExpiry("api", func() *x509.Certificate {
+			c, _ := n.apiCert.get(n.dir) // empty after an error
+			return c.Leaf
+		})
+	}
+}
