@@ -1,5 +1,5 @@
 // Package identity serves Keystone v3: tokens, users, projects, roles, application credentials,
-// trusts, EC2 credentials and the catalog.
+// trusts, EC2 credentials, the catalog, and single sign-on by OpenID Connect.
 //
 // Tokens are signed with the cluster's Ed25519 keys. A token holds the user, scope and expiry, but
 // no roles: those are looked up in the state on every use. A token therefore becomes invalid as

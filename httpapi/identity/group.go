@@ -231,7 +231,7 @@ func (s *server) listGroupUsers(w http.ResponseWriter, r *http.Request) error {
 			users = append(users, u)
 		}
 	}
-	return replyUsers(w, r, slices.Values(users))
+	return replyUsers(w, r, view, slices.Values(users))
 }
 
 // memberIn reads the user and the group of the path.

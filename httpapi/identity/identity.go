@@ -8,6 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/identity/internal/openid"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -25,12 +26,15 @@ type server struct {
 	catalog []Service
 	gate    *gate
 	limiter *limiter
+
+	providers *openid.Clients
 }
 
 // Router gives the service. It expects to be mounted at /identity in a chi router, behind rest.RequestID.
 func Router(c Config) http.Handler {
 	limiter := newLimiter()
 	s := &server{backend: c.Backend, tokens: c.Tokens, catalog: c.Catalog, gate: newGate(limiter.knows), limiter: limiter}
+	s.providers = openid.NewClients()
 	if s.catalog == nil {
 		s.catalog = DefaultCatalog()
 	}
@@ -45,6 +49,7 @@ func Router(c Config) http.Handler {
 		r.Get("/", orJSONHome("", version))
 		r.Post("/auth/tokens", s.do(s.login))
 		r.Post("/users/{user}/password", s.do(s.changePassword))
+		s.ssoRoutes(r)
 		r.Group(s.authenticated)
 		s.unsupportedRoutes(r)
 	})
@@ -77,6 +82,7 @@ func (s *server) authenticated(r chi.Router) {
 	s.signatureRoutes(r)
 	s.roleRoutes(r)
 	s.assignmentRoutes(r)
+	s.providerRoutes(r)
 }
 
 // do turns a handler that may fail into one that replies with its error.
@@ -94,12 +100,12 @@ func (s *server) do(h func(http.ResponseWriter, *http.Request) error) http.Handl
 // unsupportedRoutes answers the parts of Identity API 3.14 that are not served, and says which.
 func (s *server) unsupportedRoutes(r chi.Router) {
 	for feature, paths := range map[string][]string{
-		"Federation":                    {"/OS-FEDERATION", "/auth/OS-FEDERATION"},
-		"OAuth":                         {"/OS-OAUTH1", "/OS-OAUTH2", "/users/{user}/OS-OAUTH1"},
-		"Domain-specific configuration": {"/domains/config/default", "/domains/config/{group}/default", "/domains/config/{group}/{option}/default", "/domains/{id}/config"},
-		"The unified limits API":        {"/limits", "/registered_limits"},
-		"Associating policies":          {"/policies/{id}/OS-ENDPOINT-POLICY", "/endpoints/{id}/OS-ENDPOINT-POLICY"},
-		"The list of revocation events": {"/OS-REVOKE"},
+		"This part of the federation API": {"/OS-FEDERATION", "/auth/OS-FEDERATION"},
+		"OAuth":                           {"/OS-OAUTH1", "/OS-OAUTH2", "/users/{user}/OS-OAUTH1"},
+		"Domain-specific configuration":   {"/domains/config/default", "/domains/config/{group}/default", "/domains/config/{group}/{option}/default", "/domains/{id}/config"},
+		"The unified limits API":          {"/limits", "/registered_limits"},
+		"Associating policies":            {"/policies/{id}/OS-ENDPOINT-POLICY", "/endpoints/{id}/OS-ENDPOINT-POLICY"},
+		"The list of revocation events":   {"/OS-REVOKE"},
 	} {
 		refuse := s.do(func(http.ResponseWriter, *http.Request) error {
 			return &rest.HTTPError{Status: http.StatusNotImplemented, Message: feature + " is not supported."}

@@ -33,8 +33,8 @@ func invalid(field, reason string, args ...any) error {
 	return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute %s. %s", field, fmt.Sprintf(reason, args...))
 }
 
-// put sets a text if the request has one.
-func put(to, from *string) {
+// put sets a value if the request has one.
+func put[T any](to, from *T) {
 	if from != nil {
 		*to = *from
 	}

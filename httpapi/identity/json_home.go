@@ -62,6 +62,15 @@ var homeResources = map[string]map[string]string{
 		"user_credentials": "/users/{user_id}/credentials/OS-EC2",
 		"user_credential":  "/users/{user_id}/credentials/OS-EC2/{credential_id}",
 	},
+	"OS-FEDERATION": {
+		"identity_provider_protocol_auth": "/OS-FEDERATION/identity_providers/{idp_id}/protocols/{protocol_id}/auth",
+		"projects":                        "/OS-FEDERATION/projects",
+		"domains":                         "/OS-FEDERATION/domains",
+	},
+	"KILONOVA-SSO": {
+		"providers": providersPath, "provider": providersPath + "/{idp_id}",
+		"login_providers": "/auth/sso", "begin_login": "/auth/sso/{idp_id}/begin", "finish_login": "/auth/sso/{idp_id}/finish",
+	},
 	"s3tokens": {"s3tokens": "/s3tokens"},
 	"OS-TRUST": {
 		"trusts":      trustsPath,

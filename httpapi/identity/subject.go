@@ -16,6 +16,7 @@ type tokenUser struct {
 	ID              string    `json:"id"`
 	Name            string    `json:"name"`
 	PasswordExpires *string   `json:"password_expires_at"`
+	Federation      object    `json:"OS-FEDERATION,omitempty"`
 }
 
 type tokenProject struct {
@@ -63,7 +64,7 @@ type tokenBody struct {
 func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *holding) tokenBody {
 	b := tokenBody{
 		Methods:  c.Methods,
-		User:     tokenUser{Domain: refTo(view, h.user.Domain), ID: string(h.user.ID), Name: h.user.Name},
+		User:     tokenUser{Domain: refTo(view, h.user.Domain), ID: string(h.user.ID), Name: h.user.Name, Federation: federationOf(view, h.user.ID)},
 		AuditIDs: c.shownAudit(), Expires: rest.Keystone(c.Expires), Issued: rest.Keystone(c.Issued),
 	}
 	if h.project != nil {

@@ -58,7 +58,7 @@ func (u *userInput) check() error {
 		return err
 	}
 	if len(u.Federated) > 0 {
-		return invalid("federated", "Federation is not supported")
+		return invalid("federated", "A federated user is created by its first login")
 	}
 	if u.Name != nil {
 		if err := checkName("user", *u.Name, maxName); err != nil {
@@ -149,11 +149,11 @@ func (s *server) listUsers(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return replyUsers(w, r, view.Users())
+	return replyUsers(w, r, view, view.Users())
 }
 
 // replyUsers lists those of the users that the query selects.
-func replyUsers(w http.ResponseWriter, r *http.Request, users iter.Seq[*cluster.User]) error {
+func replyUsers(w http.ResponseWriter, r *http.Request, view *cluster.View, users iter.Seq[*cluster.User]) error {
 	f := filterOf(r)
 	for _, value := range f.q["password_expires_at"] {
 		comparison, timestamp, _ := strings.Cut(value, ":")
@@ -164,12 +164,11 @@ func replyUsers(w http.ResponseWriter, r *http.Request, users iter.Seq[*cluster.
 			return invalid("password_expires_at", "It must be a comparison and a time, such as lt:2030-01-31T12:00:00Z")
 		}
 	}
-	// No password expires and no user is federated, so these filters select nobody.
-	nobody := slices.ContainsFunc([]string{"password_expires_at", "idp_id", "protocol_id", "unique_id"}, f.q.Has)
+	nobody := f.q.Has("password_expires_at") // no password expires
 	all := []map[string]any{}
 	for u := range users {
-		if !nobody && f.named("name", u.Name) && f.flag("enabled", !u.Disabled) && f.named("domain_id", u.Domain.String()) {
-			all = append(all, renderUser(r, u, false))
+		if !nobody && f.selectsAccount(view, u.ID) && f.named("name", u.Name) && f.flag("enabled", !u.Disabled) && f.named("domain_id", u.Domain.String()) {
+			all = append(all, withFederation(view, u.ID, renderUser(r, u, false)))
 		}
 	}
 	return replyList(w, r, "users", all, idOf)
@@ -192,7 +191,7 @@ func (s *server) replyUser(w http.ResponseWriter, r *http.Request, id cluster.Us
 	if !ok {
 		return missing("user", string(id))
 	}
-	rest.Reply(w, status, map[string]any{"user": renderUser(r, u, extra)})
+	rest.Reply(w, status, map[string]any{"user": withFederation(view, id, renderUser(r, u, extra))})
 	return nil
 }
 

@@ -51,6 +51,9 @@ func hold(view *cluster.View, c *claims, now cluster.Time) (*holding, error) {
 	if c.predates(h.user) {
 		return nil, refuse("user changed the password or was disabled after the token was issued")
 	}
+	if view.FederatedLoginEnded(c.User, now) {
+		return nil, refuse("user must log in through the identity provider again")
+	}
 	if err := h.checkDelegation(view, c, now); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,163 @@
+package openid
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// User is what a provider states about a user.
+type User struct {
+	Subject string
+	Name    string // the user name claim, or else the email address or the subject
+	Email   string
+	Groups  []string
+	Stated  time.Time // when the provider stated Groups, in whole seconds
+}
+
+// claims is a JSON object: a token's payload, or a reply of the provider.
+type claims map[string]any
+
+// find returns the claim with that name, or else follows the name's dots into nested objects, as
+// in "realm_access.roles".
+func (c claims) find(name string) any {
+	if value, ok := c[name]; ok {
+		return value
+	}
+	outer, inner, _ := strings.Cut(name, ".")
+	if nested, ok := c[outer].(map[string]any); ok {
+		return claims(nested).find(inner)
+	}
+	return nil
+}
+
+func (c claims) text(name string) string {
+	text, _ := c.find(name).(string)
+	return text
+}
+
+// texts returns a claim that is a string or a list of strings.
+func (c claims) texts(name string) []string {
+	var texts []string
+	switch value := c.find(name).(type) {
+	case string:
+		texts = append(texts, value)
+	case []any:
+		for _, item := range value {
+			if text, ok := item.(string); ok {
+				texts = append(texts, text)
+			}
+		}
+	}
+	return texts
+}
+
+// time returns the zero time if the claim is not a number.
+func (c claims) time(name string) time.Time {
+	if seconds, ok := c[name].(float64); ok {
+		return time.Unix(int64(seconds), 0)
+	}
+	return time.Time{}
+}
+
+// checkRecipient refuses a token that is meant for another audience, or was issued to another
+// client. The audience is not enough: Keycloak, for one, lists other clients in it.
+func (c claims) checkRecipient(accepted []string) error {
+	isAccepted := func(name string) bool { return slices.Contains(accepted, name) }
+	audience := c.texts("aud")
+	// The claims of OpenID Connect, RFC 9068, Okta and Microsoft Entra ID.
+	client := cmp.Or(c.text("azp"), c.text("client_id"), c.text("cid"), c.text("appid"))
+	switch {
+	case client != "" && !isAccepted(client):
+		return refused("The token was issued to the client %.80q, which is not accepted.", client)
+	case len(audience) == 0 && client == "":
+		return refused("The token names neither an audience nor a client.")
+	case len(audience) > 0 && !slices.ContainsFunc(audience, isAccepted):
+		return refused("The token is for the audience %.80q, which is not accepted.", strings.Join(audience, ", "))
+	}
+	return nil
+}
+
+// checkBearer refuses tokens that the provider issued for a purpose other than showing who the
+// bearer is: refresh tokens, logout tokens, and tokens that are bound to a key (RFC 7800).
+func (c claims) checkBearer() error {
+	kind := strings.ToLower(c.text("typ") + c.text("token_type") + c.text("token_use"))
+	if strings.Contains(kind, "refresh") || strings.Contains(kind, "offline") || c["events"] != nil || c["cnf"] != nil {
+		return refused("The token is neither a bearer access token nor an ID token.")
+	}
+	return nil
+}
+
+// user reads the user from verified claims. It asks the UserInfo endpoint for a name or groups that
+// they lack.
+func (c *call) user(ctx context.Context, stated claims, accessToken string) (User, error) {
+	p := c.config
+	u := User{
+		Subject: stated.text("sub"), Name: stated.text(p.UserClaim), Email: stated.text("email"),
+		Groups: stated.texts(p.GroupsClaim), Stated: stated.time("iat"),
+	}
+	if u.Subject == "" {
+		return User{}, refused("The token has no subject.")
+	}
+	now, hasGroups := time.Now().Truncate(time.Second), stated.find(p.GroupsClaim) != nil
+	if u.Name == "" || !hasGroups {
+		info, err := c.userInfo(ctx, accessToken)
+		if err != nil {
+			return User{}, err
+		}
+		if info != nil && info.text("sub") != u.Subject {
+			return User{}, refused("The identity provider's UserInfo endpoint describes another user than the token.")
+		}
+		u.Name, u.Email = cmp.Or(u.Name, info.text(p.UserClaim)), cmp.Or(u.Email, info.text("email"))
+		if !hasGroups && info != nil {
+			u.Groups, u.Stated = info.texts(p.GroupsClaim), now
+		}
+	}
+	if u.Stated.IsZero() || u.Stated.After(now) {
+		u.Stated = now
+	}
+	u.Name, u.Email = cluster.OneLine(cmp.Or(u.Name, u.Email, u.Subject)), cluster.OneLine(u.Email)
+	if names, _ := stated["_claim_names"].(map[string]any); len(u.Groups) == 0 && names[p.GroupsClaim] != nil {
+		return u, refused("The identity provider left the groups out of the token, usually because there are too many. " +
+			"Ask an administrator to limit the groups that it sends.")
+	}
+	return u, nil
+}
+
+// userInfo returns nil if the provider has no such endpoint or does not accept the token there,
+// which is usual for an ID token. A failure is an error, so that it takes no role from the user.
+func (c *call) userInfo(ctx context.Context, accessToken string) (claims, error) {
+	const action = "read the user's claims"
+	if c.UserInfo == "" {
+		return nil, nil
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.UserInfo, nil)
+	if err != nil {
+		return nil, unavailable(action, err)
+	}
+	r.Header.Set("Authorization", "Bearer "+accessToken)
+	status, body, err := c.send(r)
+	if err != nil {
+		return nil, unavailable(action, err)
+	}
+	if status != http.StatusOK {
+		return nil, nil
+	}
+	if signed := strings.TrimSpace(string(body)); algorithmOf(signed) != "" {
+		if body, err = c.keys.VerifySignature(ctx, signed); err != nil {
+			return nil, unavailable(action, err)
+		}
+	}
+	var info claims
+	if json.Unmarshal(body, &info) != nil {
+		return nil, unavailable(action, errors.New("the reply is not a JSON object"))
+	}
+	return info, nil
+}

@@ -1,0 +1,193 @@
+package openid
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest/recent"
+)
+
+const (
+	callTimeout   = 10 * time.Second
+	discoveryLife = 10 * time.Minute // also how long a key that the provider removed is still trusted
+	maxCalls      = 64               // at a time, for one provider
+	maxReplyBytes = 1 << 20
+	cachedIssuers = 64
+)
+
+// Clients has a client for each provider that is in use.
+type Clients struct {
+	clients *recent.Map[clientKey, *client]
+}
+
+type clientKey struct{ issuer, ca string }
+
+// NewClients returns an empty Clients.
+func NewClients() *Clients { return &Clients{clients: recent.New[clientKey, *client](cachedIssuers)} }
+
+// client calls one issuer.
+type client struct {
+	http      *http.Client
+	calls     atomic.Int64
+	discovery atomic.Pointer[discovery]
+}
+
+// discovery is a provider's discovery document, with its keys.
+type discovery struct {
+	Keys          string   `json:"jwks_uri"`
+	Authorization string   `json:"authorization_endpoint"`
+	UserInfo      string   `json:"userinfo_endpoint"`
+	Introspection string   `json:"introspection_endpoint"`
+	Scopes        []string `json:"scopes_supported"`
+	NamesIssuer   bool     `json:"authorization_response_iss_parameter_supported"` // RFC 9207
+
+	provider *oidc.Provider
+	keys     *oidc.RemoteKeySet
+	fetched  time.Time
+}
+
+// call is one use of a provider.
+type call struct {
+	*discovery
+	config *cluster.IdentityProvider
+	http   *http.Client
+}
+
+// with runs do with the provider's discovery document, under the limits of time and concurrency.
+func (c *Clients) with(ctx context.Context, p *cluster.IdentityProvider, do func(context.Context, *call) error) error {
+	cl, ok := c.clients.Get(clientKey{p.Issuer, p.CA})
+	if !ok {
+		h, err := newHTTPClient(p)
+		if err != nil {
+			return err
+		}
+		cl = &client{http: h}
+		c.clients.Put(clientKey{p.Issuer, p.CA}, cl)
+	}
+	defer cl.calls.Add(-1)
+	if cl.calls.Add(1) > maxCalls {
+		return unavailable("wait for the provider", errors.New("too many logins are waiting"))
+	}
+	ctx, cancel := context.WithTimeout(oidc.ClientContext(ctx, cl.http), callTimeout)
+	defer cancel()
+	d := cl.discovery.Load()
+	if d == nil || time.Since(d.fetched) > discoveryLife {
+		var err error
+		if d, err = discover(ctx, cl.http, p.Issuer); err != nil {
+			return err
+		}
+		cl.discovery.Store(d)
+	}
+	return do(ctx, &call{discovery: d, config: p, http: cl.http})
+}
+
+// Check fetches the provider's discovery document, to find a wrong issuer or CA before a user does.
+func Check(ctx context.Context, p *cluster.IdentityProvider) error {
+	return NewClients().with(ctx, p, func(context.Context, *call) error { return nil })
+}
+
+func discover(ctx context.Context, h *http.Client, issuer string) (*discovery, error) {
+	const action = "read the discovery document"
+	provider, err := oidc.NewProvider(ctx, issuer)
+	if err != nil {
+		_, unreachable := errors.AsType[*url.Error](err)
+		if _, mismatch := errors.AsType[*oidc.IssuerMismatchError](err); !unreachable && !mismatch {
+			// The library's error has the reply's body, and the address may be any service's.
+			err = errors.New("/.well-known/openid-configuration below the issuer is missing or malformed")
+		}
+		return nil, unavailable(action, err)
+	}
+	d := &discovery{provider: provider, fetched: time.Now()}
+	if err := provider.Claims(d); err != nil {
+		return nil, unavailable(action, err)
+	}
+	if d.Keys == "" {
+		return nil, unavailable(action, errors.New("it has no jwks_uri"))
+	}
+	d.keys = oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), h), d.Keys)
+	return d, nil
+}
+
+// CheckCA refuses text that is not empty and holds no certificate, or holds a private key.
+func CheckCA(pem string) error {
+	_, err := certificates(pem)
+	return err
+}
+
+// certificates returns nil for empty text, which selects the host's trust store.
+func certificates(pem string) (*x509.CertPool, error) {
+	if pem == "" {
+		return nil, nil
+	}
+	if strings.Contains(pem, "PRIVATE KEY-----") {
+		return nil, cluster.Errorf(cluster.Invalid, "The CA certificate contains a private key. Give only the certificate.")
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(pem)) {
+		return nil, cluster.Errorf(cluster.Invalid, "The CA certificate is not a certificate in PEM format.")
+	}
+	return pool, nil
+}
+
+func newHTTPClient(p *cluster.IdentityProvider) (*http.Client, error) {
+	roots, err := certificates(p.CA)
+	if err != nil {
+		return nil, err
+	}
+	// Logins are rare, and without idle connections a client needs no Close.
+	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
+	return &http.Client{
+		Transport: transport{next: next, issuer: p.Issuer},
+		Timeout:   callTimeout,
+
+		// A redirect could carry the client secret to another host.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}, nil
+}
+
+// transport limits replies, and reports an overloaded or failing provider like an unreachable one:
+// http.Client returns a *url.Error for both.
+type transport struct {
+	next   http.RoundTripper
+	issuer string
+}
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !allowedEndpoint(t.issuer, r.URL.String()) {
+		return nil, errors.New("the endpoint does not use https")
+	}
+	res, err := t.next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if res.StatusCode >= http.StatusInternalServerError || res.StatusCode == http.StatusTooManyRequests {
+		_ = res.Body.Close() // nothing is read from it
+		return nil, fmt.Errorf("status %d", res.StatusCode)
+	}
+	res.Body = http.MaxBytesReader(nil, res.Body, maxReplyBytes)
+	return res, nil
+}
+
+// allowedEndpoint allows plain HTTP only if the issuer itself uses it, which it may on loopback.
+func allowedEndpoint(issuer, endpoint string) bool {
+	return strings.HasPrefix(endpoint, "https://") || strings.HasPrefix(endpoint, "http://") && strings.HasPrefix(issuer, "http://")
+}
+
+func unavailable(action string, err error) error {
+	return cluster.Errorf(cluster.Unavailable, "%s: %s", action, cluster.OneLine(err.Error()))
+}
+
+func refused(format string, args ...any) error {
+	return cluster.Errorf(cluster.Unauthorized, format, args...)
+}
