@@ -1,6 +1,7 @@
 import { Button, Dialog, Form, TextField } from "../components";
 import { loginWithPassword, logout } from "./login";
 import type { Session } from "./session";
+import { SsoButtons } from "./sso";
 
 export function LoginPage() {
   return (
@@ -36,6 +37,7 @@ export function LoginPage() {
             <TextField label="Domain" name="domain" defaultValue="Default" />
           </details>
         </Form>
+        <SsoButtons />
       </div>
       <p className="muted">
         The first administrator's password is in <code>clouds.yaml</code>, in the data directory of the first
@@ -48,24 +50,32 @@ export function LoginPage() {
 /** Covers the page when the login has expired. Whatever the user has typed stays underneath. */
 export function LoginAgain({ session }: { session: Session }) {
   const { name, domain } = session.user;
+  const logOut = <Button onClick={() => void logout()}>Log out</Button>;
   return (
     <Dialog title="Log in again">
       <p>Your login has expired. The page and anything that you have typed are kept.</p>
-      <Form
-        submitLabel="Log in"
-        onSubmit={(v) => loginWithPassword(name, v.raw("password"), domain.name)}
-        secondary={<Button onClick={() => void logout()}>Log out</Button>}
-      >
-        <TextField label="User name" name="user" value={name} autoComplete="username" readOnly />
-        <TextField
-          label="Password"
-          name="password"
-          type="password"
-          autoComplete="current-password"
-          required
-          autoFocus
-        />
-      </Form>
+      {session.provider ? (
+        <>
+          <SsoButtons only={session.provider} />
+          <div className="form-buttons">{logOut}</div>
+        </>
+      ) : (
+        <Form
+          submitLabel="Log in"
+          onSubmit={(v) => loginWithPassword(name, v.raw("password"), domain.name)}
+          secondary={logOut}
+        >
+          <TextField label="User name" name="user" value={name} autoComplete="username" readOnly />
+          <TextField
+            label="Password"
+            name="password"
+            type="password"
+            autoComplete="current-password"
+            required
+            autoFocus
+          />
+        </Form>
+      )}
     </Dialog>
   );
 }

@@ -2,12 +2,14 @@ import { Route, Routes } from "react-router";
 import { Page, Tabs } from "../../components";
 import { ClusterSettings } from "./ClusterSettings";
 import { KeyRotation } from "./KeyRotation";
+import { SingleSignOn } from "./SingleSignOn";
 import { Webhooks } from "./Webhooks";
 
 const tabs = [
   { path: "", label: "Cluster", content: <ClusterSettings /> },
   { path: "/keys", label: "Key rotation", content: <KeyRotation /> },
   { path: "/webhooks", label: "Webhooks", content: <Webhooks /> },
+  { path: "/sso", label: "Single sign-on", content: <SingleSignOn /> },
 ];
 
 export default function Settings() {
