@@ -134,9 +134,10 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await checkScreen(page, "server-summary");
 
     await openTab(page, "Boot log");
-    await page.getByRole("group", { name: "Boot log" }).waitFor();
+    await page.getByRole("group", { name: "Boot log" }).getByText("Hostname set to <plain>").waitFor();
     await checkScreen(page, "server-log");
     await openTab(page, "Graphs");
+    await page.getByRole("heading", { name: "Usage" }).waitFor();
     await checkScreen(page, "server-graphs");
   });
 

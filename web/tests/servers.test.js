@@ -134,21 +134,6 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     assert.deepEqual(await namesOn(page), first);
   });
 
-  await it("the form says what is missing", async (t) => {
-    const { project } = await cluster.api("POST", "/identity/v3/projects", { project: { name: "empty" } });
-    const { users } = await cluster.api("GET", "/identity/v3/users?name=admin");
-    const { roles } = await cluster.api("GET", "/identity/v3/roles?name=member");
-    await cluster.api("PUT", `/identity/v3/projects/${project.id}/users/${users[0].id}/roles/${roles[0].id}`);
-    const page = await open(t, { ...cluster.admin, project: "empty" }, "/new");
-    await page.getByRole("link", { name: "Create a network." }).waitFor();
-    await page.getByText("--network none").waitFor();
-    await cluster.api("POST", `/image/v2/images/${data.image.id}/actions/deactivate`);
-    t.after(() => cluster.api("POST", `/image/v2/images/${data.image.id}/actions/reactivate`));
-    await page.reload();
-    await page.getByRole("link", { name: "Add an image." }).waitFor();
-    await checkScreen(page, "server-create-missing");
-  });
-
   /** Returns what the form decides about a server, and deletes it. */
   const takeOutcome = async (name) => {
     const [{ id }, ...others] = await eventually(`server ${name}`, async () => {
@@ -289,5 +274,21 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       atob((await showServer(cluster.api, found[0].id))["OS-EXT-SRV-ATTR:user_data"]),
       "#cloud-config\n",
     );
+  });
+
+  // This comes last, because it takes away the image and the flavors.
+  await it("the form says what is missing", async (t) => {
+    const { project } = await cluster.api("POST", "/identity/v3/projects", { project: { name: "empty" } });
+    const { users } = await cluster.api("GET", "/identity/v3/users?name=admin");
+    const { roles } = await cluster.api("GET", "/identity/v3/roles?name=member");
+    await cluster.api("PUT", `/identity/v3/projects/${project.id}/users/${users[0].id}/roles/${roles[0].id}`);
+    await cluster.api("POST", `/image/v2/images/${data.image.id}/actions/deactivate`);
+    for (const { id } of Object.values(data.flavors))
+      await cluster.api("DELETE", `/compute/v2.1/flavors/${id}`);
+    const page = await open(t, { ...cluster.admin, project: "empty" }, "/new");
+    for (const name of ["Add an image.", "An administrator must add one.", "Create a network."]) {
+      await page.getByRole("link", { name }).waitFor();
+    }
+    await checkScreen(page, "server-create-missing");
   });
 });

@@ -68,7 +68,7 @@ function ServerNames({ servers, notes }: { servers: Server[]; notes?: Map<Server
       {servers.map((server) => (
         <li key={server.id}>
           <strong>{nameOf(server)}</strong> <span className="mono muted">{server.id.slice(0, 8)}</span>
-          {notes && <p>{notes.get(server)}</p>}
+          {notes && <p>{notes.get(server)?.replaceAll(server.id, () => nameOf(server))}</p>}
         </li>
       ))}
     </ul>

@@ -131,12 +131,8 @@ export function Console({ server, kind }: { server: Server; kind: ConsoleKind })
   return (
     <div ref={frame} className="console">
       <div className="row">
-        <span aria-live="polite">
+        <span className="console-state" aria-live="polite">
           {running ? <Badge tone={tones[state.phase]}>{state.phase}</Badge> : <Badge>not running</Badge>}
-        </span>
-        <span className="muted console-hint">
-          {kind === "serial" && "Press Enter for a prompt. The port serves one viewer at a time. "}
-          <kbd>Ctrl+]</kbd> leaves the console.
         </span>
         <Button disabled={!live} onClick={() => live && openPasteDialog(live, kind)}>
           Paste
@@ -155,6 +151,10 @@ export function Console({ server, kind }: { server: Server; kind: ConsoleKind })
         </Notice>
       )}
       <div ref={screen} className={`console-screen ${kind}`} {...leaveKey} />
+      <p className="muted">
+        <kbd>Ctrl+]</kbd> moves the keyboard focus out of the console.
+        {kind === "serial" && " Press Enter for a prompt. The serial port serves one viewer at a time."}
+      </p>
     </div>
   );
 }
