@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
@@ -70,7 +71,7 @@ func (d *Driver) serveSerial(id cluster.InstanceID, c net.Conn) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.WriteString(c, text+prompt); err != nil {
+	if _, err := io.WriteString(c, strings.ReplaceAll(text, "\n", "\r\n")+prompt); err != nil {
 		return err
 	}
 	var typed []byte

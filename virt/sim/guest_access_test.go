@@ -82,7 +82,7 @@ func TestDial_SerialEchoesAndAnswers(t *testing.T) {
 		must(t, err)
 		defer c.Close()
 		in := bufio.NewReader(c)
-		answer(t, in, "web-1 login:")
+		answer(t, in, "web-1 login:\r\n") // A terminal needs both characters to begin a line.
 		for _, s := range []struct{ typed, want string }{
 			{"write hello\r", "write hello"}, {"cat\r", "hello\r\n# "}, {"uptime\r", "up 60.000 s, boot 1"}, {"dance\n", "not found"},
 		} {
