@@ -159,6 +159,28 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByText("No volume is attached.").waitFor();
   });
 
+  await it("a rebuild replaces a boot volume's contents", async (t) => {
+    const image = await api("POST", "/image/v2/images", {
+      name: "other",
+      disk_format: "raw",
+      container_format: "bare",
+    });
+    await api("PUT", `/image/v2/images/${image.id}/file`, Buffer.alloc(1 << 16, "other"), {
+      "Content-Type": "application/octet-stream",
+    });
+    const root = { source_type: "image", uuid: data.image.id, destination_type: "volume", volume_size: 2 };
+    const { act } = await open(t, data.member, "on-volume", {
+      imageRef: undefined,
+      block_device_mapping_v2: [{ ...root, boot_index: 0 }],
+    });
+    const rebuilt = await act("Rebuild", "ACTIVE", { Image: image.id });
+    const [{ id }] = rebuilt["os-extended-volumes:volumes_attached"];
+    assert.equal(
+      (await api("GET", `/volume/v3/volumes/${id}`)).volume.volume_image_metadata.image_id,
+      image.id,
+    );
+  });
+
   await it("ports get security groups and floating IPs", async (t) => {
     const { security_group: group } = await api("POST", "/network/v2.0/security-groups", {
       security_group: { name: "web" },
@@ -246,6 +268,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.keyboard.press("Escape");
     assert.equal(hostOf(await act("Live migrate", "ACTIVE", { Destination: other })), other);
     await openTab(page, "Summary");
+    await page.getByRole("heading", { name: "Details" }).waitFor();
     await page.getByRole("link", { name: other }).waitFor();
     await act("Cold migrate", "VERIFY_RESIZE", {});
     assert.notEqual(hostOf(await act("Confirm resize", "ACTIVE")), other);

@@ -27,6 +27,7 @@ export interface Server {
   key_name: string | null;
   locked: boolean;
   locked_reason: string | null;
+  "os-extended-volumes:volumes_attached": { id: string }[];
   server_groups?: string[];
   fault?: { message: string; details?: string };
   host_status?: string;
@@ -39,6 +40,11 @@ export interface Server {
 
 export const haKey = "kilonova:ha";
 export const replicasKey = "kilonova:replicas";
+
+/** Reads a boolean property, in any of the spellings that OpenStack takes for true. */
+export function isTrue(value = ""): boolean {
+  return /^(1|t|true|on|y|yes)$/i.test(value.trim());
+}
 
 export function serverPath(id: string): string {
   return `${compute}/servers/${encodeURIComponent(id)}`;

@@ -13,7 +13,7 @@ import {
 } from "../../../components";
 import { printable } from "../../../format";
 import { flavorOptions, optionsOf, volumeOptions, type Network } from "../choices";
-import { haKey, replicasKey } from "../server";
+import { haKey, isTrue, replicasKey } from "../server";
 import { canHaveFloatingIp, countOf, type Catalog, type Order } from "./order";
 
 interface Props {
@@ -200,7 +200,7 @@ export function Access(props: Props) {
 export function Availability(props: Props) {
   const { order, offer, set } = props;
   const specs = offer.flavors.find(({ id }) => id === order.flavor)?.extra_specs;
-  const flavorHa = specs?.[haKey]?.toLowerCase() === "true";
+  const flavorHa = isTrue(specs?.[haKey]);
   const flavorReplica = specs?.[replicasKey] === "2";
   const byFlavor = "The flavor turns this on.";
   return (
