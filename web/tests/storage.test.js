@@ -178,6 +178,10 @@ suite(
 
       await navigate(page, "Snapshots");
       await checkScreen(page, "snapshots");
+      const admin = await login(t, browser, cluster.url, cluster.admin);
+      await admin.goto(`/ui/volumes/${(await volume("data")).id}`);
+      await row(admin, "monday").waitFor();
+      await admin.getByRole("link", { name: hostileName }).waitFor();
       await act(page, "monday", "Create volume", { Name: "restored" });
       const restored = await settled(volume, "restored", "available");
       const snapshot = await findByName(api, "/volume/v3/snapshots", "monday");

@@ -5,7 +5,7 @@ import { Link, useLocation, useNavigate, useParams } from "react-router";
 import { api } from "../api/client";
 import { useSession } from "../auth/session";
 import { nameOf } from "../format";
-import { Button } from "./Button";
+import { Button, LinkButton } from "./Button";
 import { confirmDelete, FormDialog, openDialog } from "./Dialog";
 import { TextField, type Option } from "./fields";
 import { Page } from "./layout";
@@ -60,7 +60,11 @@ export function ObjectLink({ area, object }: { area: string; object: ApiObject }
 /** Shows each item on a line of its own, or a dash if there is none. */
 export function Lines({ items }: { items: ReactNode[] }) {
   if (items.length === 0) return <span className="muted">–</span>;
-  return items.map((item, i) => <div key={i}>{item}</div>);
+  return items.map((item, i) => (
+    <div key={i} className="line-item">
+      {item}
+    </div>
+  ));
 }
 
 /** A button that opens a dialog which changes something. Readers do not see it. */
@@ -79,8 +83,18 @@ interface DetailPageProps<T> {
 
 /** The page of one object. It keeps its heading and its way back if the object cannot be read. */
 export function DetailPage<T>({ kind, parent, query, head, children }: DetailPageProps<T>) {
+  const id = usePathId();
+  const shown = query.data && head(query.data);
+  const actions = (
+    <>
+      <LinkButton variant="quiet" to={`/events?object=${id}`}>
+        Events
+      </LinkButton>
+      {shown?.actions}
+    </>
+  );
   return (
-    <Page title={kind} parent={parent} {...(query.data && head(query.data))}>
+    <Page title={kind} parent={parent} {...shown} actions={actions}>
       <Loaded query={query}>{children}</Loaded>
     </Page>
   );

@@ -50,7 +50,12 @@ export default function Flavors() {
               },
               { title: "vCPUs", numeric: true, cell: (f) => f.vcpus },
               { title: "Memory", numeric: true, cell: (f) => bytes(f.ram * MiB) },
-              { title: "Disk", numeric: true, cell: (f) => (f.disk ? `${f.disk} GiB` : "None") },
+              {
+                title: "Disk",
+                optional: true,
+                numeric: true,
+                cell: (f) => (f.disk ? `${f.disk} GiB` : "None"),
+              },
               {
                 title: "Extra specs",
                 optional: true,

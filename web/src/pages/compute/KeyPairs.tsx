@@ -39,7 +39,7 @@ export function AddKeyDialog({ name }: { name?: string }) {
     await api.post(keysUrl, { keypair: { name: v.text("name"), public_key: openSshKey(key) } });
   };
   return (
-    <FormDialog title="Add SSH key" submitLabel="Add" success="Added the key." onSubmit={submit}>
+    <FormDialog title="Add SSH key" submitLabel="Add" onSubmit={submit}>
       <TextField label="Name" name="name" required defaultValue={name} />
       <TextAreaField
         label="Public key"

@@ -40,12 +40,7 @@ function create(v: FormValues) {
 function CreateGroupDialog() {
   const [policy, setPolicy] = useState("anti-affinity");
   return (
-    <FormDialog
-      title="Create server group"
-      submitLabel="Create"
-      success="Created the server group."
-      onSubmit={create}
-    >
+    <FormDialog title="Create server group" submitLabel="Create" onSubmit={create}>
       <TextField label="Name" name="name" required />
       <FieldGroup label="Policy">
         {Object.entries(policies).map(([value, text]) => (

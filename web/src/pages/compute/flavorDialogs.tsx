@@ -43,7 +43,7 @@ export function CreateFlavorDialog() {
     });
   };
   return (
-    <FormDialog title="Create flavor" submitLabel="Create" success="Created the flavor." onSubmit={submit}>
+    <FormDialog title="Create flavor" submitLabel="Create" onSubmit={submit}>
       <TextField label="Name" name="name" required />
       <div className="field-row">
         <TextField label="vCPUs" name="vcpus" type="number" min={1} defaultValue={2} required />
@@ -80,12 +80,7 @@ async function addDefaultFlavors() {
 
 export function DefaultFlavorsDialog() {
   return (
-    <FormDialog
-      title="Add default flavors"
-      submitLabel="Add"
-      success="Added the default flavors."
-      onSubmit={addDefaultFlavors}
-    >
+    <FormDialog title="Add default flavors" submitLabel="Add" onSubmit={addDefaultFlavors}>
       <Properties items={catalog.flavors.map((flavor) => [flavor.name, sizeOf(flavor)])} />
     </FormDialog>
   );

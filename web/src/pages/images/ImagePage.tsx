@@ -4,7 +4,7 @@ import { LinkButton, Menu, Notice, Properties, Section, Status, Time } from "../
 import { DetailPage, usePathId } from "../../components/objects";
 import { bytes, MiB, nameOf, printable } from "../../format";
 import { useImageActions } from "./actions";
-import { imagesUrl, isBootable, loginUser, propertiesOf, type Image } from "./image";
+import { formatOf, imagesUrl, isBootable, loginUser, propertiesOf, type Image } from "./image";
 import { Uploads } from "./uploads";
 
 export function ImageStatus({ image }: { image: Image }) {
@@ -44,7 +44,6 @@ export function ImagePage() {
 
 function Details({ image }: { image: Image }) {
   const properties = Object.entries(propertiesOf(image));
-  const container = image.container_format !== "bare" && image.container_format;
   return (
     <>
       <Uploads />
@@ -56,7 +55,7 @@ function Details({ image }: { image: Image }) {
           <Properties
             items={[
               ["Visibility", image.visibility],
-              ["Format", [image.disk_format, container].filter(Boolean).join(", ")],
+              ["Format", formatOf(image)],
               ["File size", image.size !== null && bytes(image.size)],
               ["Disk size", image.virtual_size !== null && bytes(image.virtual_size)],
               ["Minimum disk", image.min_disk > 0 && `${image.min_disk} GiB`],

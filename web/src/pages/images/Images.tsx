@@ -6,7 +6,7 @@ import { useProjectScope } from "../../components/projectScope";
 import { bytes } from "../../format";
 import { useImageActions } from "./actions";
 import { CatalogDialog, ImportDialog, UploadDialog } from "./addDialogs";
-import { useImages, type Image } from "./image";
+import { formatOf, useImages, type Image } from "./image";
 import { ImagePage, ImageStatus } from "./ImagePage";
 import { Uploads } from "./uploads";
 
@@ -59,7 +59,7 @@ function ImageList() {
               },
               scope.column((i: Image) => i.owner),
               { title: "Visibility", optional: true, cell: (i) => i.visibility },
-              { title: "Format", optional: true, cell: (i) => i.disk_format },
+              { title: "Format", optional: true, cell: formatOf },
               { title: "Size", optional: true, numeric: true, cell: (i) => i.size !== null && bytes(i.size) },
               { title: "Created", optional: true, cell: (i) => <Time value={i.created_at} /> },
             ]}

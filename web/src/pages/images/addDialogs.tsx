@@ -135,9 +135,12 @@ export function CatalogDialog() {
   const submit = async (v: FormValues) => {
     const entry = catalog.images.find(({ id }) => id === v.text("entry"));
     if (!entry) throw new Error("Choose an image.");
-    const { name, disk_format, min_disk, os_distro, url } = entry;
+    const { name, disk_format, min_disk, os_distro, login_user: os_admin_user, url } = entry;
     const visibility = v.text("visibility");
-    await startImport({ name, disk_format, container_format: "bare", min_disk, os_distro, visibility }, url);
+    await startImport(
+      { name, disk_format, container_format: "bare", min_disk, os_distro, os_admin_user, visibility },
+      url,
+    );
   };
   return (
     <FormDialog title="Add a cloud image" submitLabel="Import" success={importStarted} onSubmit={submit}>

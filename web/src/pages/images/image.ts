@@ -37,6 +37,12 @@ export function isBootable(i: Image): boolean {
   return i.status === "active" && i.disk_format !== "aki" && i.disk_format !== "ari";
 }
 
+/** In an archive, the disk format "raw" says nothing about the disk, so it is left out. */
+export function formatOf({ disk_format: disk, container_format: container }: Image): string | null {
+  if (!["compressed", "ova", "ovf"].includes(container ?? "")) return disk;
+  return disk === "raw" ? container : `${disk}, ${container}`;
+}
+
 /** Returns the size in GiB of the smallest disk that holds the image. */
 export function leastDisk(i: Image): number {
   return Math.max(1, i.min_disk, Math.ceil((i.virtual_size ?? i.size ?? 0) / 1024 ** 3));

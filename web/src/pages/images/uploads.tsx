@@ -7,6 +7,7 @@ import { Button, Notice, toast } from "../../components";
 import { createStore } from "../../components/store";
 import { bytes, messageOf, nameOf } from "../../format";
 import { imagesUrl, type Image } from "./image";
+import "./uploads.css";
 
 interface Upload {
   image: Image;
@@ -57,6 +58,11 @@ async function discard(image: Image, token: string): Promise<void> {
   });
 }
 
+/** Whether the user is on a page that shows the uploads. Elsewhere, a toast reports the result. */
+function isShown(): boolean {
+  return !!document.querySelector(".uploads");
+}
+
 async function run(image: Image, file: File, token: string) {
   const finished = new AbortController();
   addEventListener("beforeunload", (event) => event.preventDefault(), { signal: finished.signal });
@@ -64,12 +70,13 @@ async function run(image: Image, file: File, token: string) {
   try {
     const complete = await sendFile(image, file, token).finally(() => finished.abort());
     if (!complete) await discard(image, token);
+    if (!complete) toast("The upload was cancelled.");
+    else if (!isShown()) toast(`Uploaded image ${nameOf(image)}.`);
     forget(image);
-    toast(complete ? `Uploaded image ${nameOf(image)}.` : "The upload was cancelled.");
   } catch (error) {
     await discard(image, token);
     update(image, { failure: messageOf(error) });
-    if (!document.querySelector(".uploads")) toast(failureText(image, messageOf(error)), "bad");
+    if (!isShown()) toast(failureText(image, messageOf(error)), "bad");
   }
   refresh();
 }

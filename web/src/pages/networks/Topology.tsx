@@ -63,17 +63,19 @@ function Label({ kind, to: { area, object, detail }, width, reserved = 0, top }:
   const [label, icon] = kinds[kind] ?? [];
   const room = width - 42;
   return (
-    <Link to={`/${area}/${encodeURIComponent(object.id)}`} aria-label={`${label} ${nameOf(object)}`}>
-      <title>{`${label} ${nameOf(object)}\n${detail}`}</title>
-      <rect className="target" x={3} y={top - 1} width={width - 6} height={40} />
-      <path className="icon" d={icon} transform={`translate(10 ${top + 11})`} />
-      <text className="name" x={36} y={top + 16}>
-        {shorten(nameOf(object), room)}
-      </text>
+    <>
       <text className="detail" x={36} y={top + 32}>
         {shorten(detail, (room - reserved) * 1.1)}
       </text>
-    </Link>
+      <Link to={`/${area}/${encodeURIComponent(object.id)}`}>
+        <title>{`${label} ${nameOf(object)}`}</title>
+        <rect className="target" x={3} y={top - 1} width={width - 6} height={40} />
+        <path className="icon" d={icon} transform={`translate(10 ${top + 11})`} />
+        <text className="name" x={36} y={top + 16}>
+          {shorten(nameOf(object), room)}
+        </text>
+      </Link>
+    </>
   );
 }
 
@@ -106,7 +108,7 @@ function ItemShape({ item }: { item: Item & Rect }) {
       <rect className="frame" x={0.5} y={0.5} width={width - 1} height={height - 1} rx={6} />
       <Label kind={item.area} to={item} width={width} reserved={address.length * characterWidth} top={3} />
       {floatingIp && (
-        <Link to={`/floating-ips/${floatingIp.id}`} aria-label={`Floating IP ${address}`}>
+        <Link to={`/floating-ips/${floatingIp.id}`}>
           <title>{`Floating IP ${address}`}</title>
           <text className="detail link" x={width - 8} y={35} textAnchor="end">
             {address}

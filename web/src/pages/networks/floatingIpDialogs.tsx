@@ -65,7 +65,6 @@ export function AllocateDialog({ n, projectId }: { n: Networking; projectId: str
     <FormDialog
       title="Allocate floating IP"
       submitLabel="Allocate"
-      success="Allocated a floating IP."
       onSubmit={submit}
       disabled={options.length === 0}
     >
@@ -111,13 +110,7 @@ export function AddFloatingIpDialog({
           floatingip: { floating_network_id: external, port_id: port.id, project_id: port.project_id },
         });
   return (
-    <FormDialog
-      title="Add floating IP"
-      submitLabel="Add"
-      success="Added the floating IP."
-      onSubmit={submit}
-      disabled={!external}
-    >
+    <FormDialog title="Add floating IP" submitLabel="Add" onSubmit={submit} disabled={!external}>
       {external ? (
         <SelectField
           label="Address"

@@ -1,5 +1,5 @@
 import { api, network } from "../../api/client";
-import { poll, useList } from "../../api/query";
+import { useList } from "../../api/query";
 import { useSession } from "../../auth/session";
 import {
   CheckField,
@@ -16,7 +16,7 @@ import { networksUrl, subnetsUrl, type Network, type Subnet } from "./model";
 /** Reads the names that the hosts' provider bridges have. Only administrators can. */
 export function usePhysicalNetworks() {
   type Agent = { configurations: { bridge_mappings?: Record<string, string> | null } };
-  const query = useList<Agent>(useSession().isAdmin && `${network}/agents`, "agents", { every: poll.slow });
+  const query = useList<Agent>(useSession().isAdmin && `${network}/agents`, "agents");
   const names = query.data?.flatMap((agent) => Object.keys(agent.configurations.bridge_mappings ?? {}));
   return { ...query, data: names && [...new Set(names)].sort() };
 }
@@ -52,11 +52,14 @@ function dnsServers(v: FormValues): string[] {
 function SubnetFields({ provider, range }: { provider?: boolean; range?: string }) {
   const further = (
     <div className="stack">
-      <TextField
-        label="Gateway"
-        name="gateway"
-        hint={`${provider ? "Your network's router. " : ""}By default, the first address of the range.`}
-      />
+      <div className="field-row">
+        <TextField
+          label="Gateway"
+          name="gateway"
+          hint={`${provider ? "Your network's router. " : ""}By default, the first address of the range.`}
+        />
+        <DnsField />
+      </div>
       <div className="field-row">
         <TextField label="First address to assign" name="start" required={provider} />
         <TextField label="Last address to assign" name="end" required={provider} />
@@ -64,7 +67,7 @@ function SubnetFields({ provider, range }: { provider?: boolean; range?: string 
       {provider && (
         <p className="muted">Choose addresses that nothing else on the network uses or assigns.</p>
       )}
-      <DnsField />
+
       <CheckField label="Configure servers by DHCP" name="dhcp" defaultChecked />
     </div>
   );
@@ -127,7 +130,6 @@ export function CreateNetworkDialog({ name }: { name?: string }) {
     <FormDialog
       title="Create network"
       submitLabel="Create"
-      success="Created the network."
       onSubmit={(v) => createNetwork(v, attributes, true)}
     >
       <p className="muted">
@@ -156,8 +158,8 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
   return (
     <FormDialog
       title="Create provider network"
+      wide
       submitLabel="Create"
-      success="Created the network."
       onSubmit={submit}
       disabled={!physical.data?.length}
     >
@@ -188,13 +190,15 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
           )
         }
       </Loaded>
-      <CheckField
-        label="External"
-        name="external"
-        defaultChecked
-        hint="Every project can have routers and floating IPs on it."
-      />
-      <CheckField label="Shared" name="shared" hint="Every project can put servers directly on it." />
+      <div className="field-row">
+        <CheckField
+          label="External"
+          name="external"
+          defaultChecked
+          hint="Every project can have routers and floating IPs on it."
+        />
+        <CheckField label="Shared" name="shared" hint="Every project can put servers directly on it." />
+      </div>
       <SubnetFields provider />
     </FormDialog>
   );
@@ -203,12 +207,7 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
 export function AddSubnetDialog({ net }: { net: Network }) {
   const provider = !!net["provider:physical_network"];
   return (
-    <FormDialog
-      title="Add subnet"
-      submitLabel="Add"
-      success="Added the subnet."
-      onSubmit={(v) => createSubnet(v, net.id, !provider)}
-    >
+    <FormDialog title="Add subnet" submitLabel="Add" onSubmit={(v) => createSubnet(v, net.id, !provider)}>
       <TextField label="Name" name="name" />
       <SubnetFields provider={provider} />
     </FormDialog>

@@ -62,13 +62,7 @@ export function CreateRouterDialog({ name, connect }: { name?: string; connect?:
     if (v.text("subnet")) await completeOrDelete(`${routersUrl}/${id}`, () => addInterface(id, v));
   };
   return (
-    <FormDialog
-      title="Create router"
-      submitLabel="Create"
-      success="Created the router."
-      onSubmit={submit}
-      disabled={!networking.data}
-    >
+    <FormDialog title="Create router" submitLabel="Create" onSubmit={submit} disabled={!networking.data}>
       <TextField label="Name" name="name" required defaultValue={name} />
       <Loaded query={networking}>
         {(n) => (

@@ -49,7 +49,7 @@ const headHeight = 50;
 const itemHeight = 44;
 const leastItemWidth = 230;
 const moreHeight = 24;
-const mostItems = 12;
+const mostRows = 6;
 const padding = 8;
 const gap = 12;
 const leastWideWidth = 800;
@@ -85,7 +85,7 @@ function fill(box: Box, items: Item[]) {
     );
   const perRow = Math.max(1, Math.floor((box.width - padding) / (leastItemWidth + padding)));
   const width = (box.width - padding) / perRow - padding;
-  box.items = ordered.slice(0, mostItems).map((item, i) => ({
+  box.items = ordered.slice(0, mostRows * perRow).map((item, i) => ({
     ...item,
     x: padding + (i % perRow) * (width + padding),
     y: headHeight + Math.floor(i / perRow) * (itemHeight + padding),
@@ -149,7 +149,7 @@ export function layOut(n: Networking, width: number): Layout {
 
   function placeNetwork(net: Network, router?: Box) {
     const earlier = placed.get(net.id);
-    if (!earlier) place({ kind: "network", object: net, detail: ranges(net) }, router);
+    if (!earlier) place({ kind: "network", object: net, detail: ranges(net) || "No subnet" }, router);
     else if (router && wide) lines.push(curve(router, earlier));
     else if (router) place({ kind: "repeat", object: net, detail: "Shown above" }, router);
   }
@@ -164,7 +164,7 @@ export function layOut(n: Networking, width: number): Layout {
 
   const routers = byName(n.routers);
   for (const net of byName(n.networks.filter((net) => net["router:external"]))) {
-    place({ kind: "external", object: net, detail: ranges(net) }, undefined, (box) => {
+    place({ kind: "external", object: net, detail: ranges(net) || "External network" }, undefined, (box) => {
       for (const router of routers)
         if (router.external_gateway_info?.network_id === net.id) placeRouter(router, box);
     });

@@ -1,5 +1,7 @@
 import { Link } from "react-router";
+import { withQuery } from "../../api/client";
 import { poll, useGet, useList } from "../../api/query";
+import { useSession } from "../../auth/session";
 import { Loaded, Menu, Notice, Properties, Section, Status, Time } from "../../components";
 import { keyValueLines } from "../../components/keyValues";
 import {
@@ -61,11 +63,17 @@ function Source({ volume }: { volume: Volume }) {
 }
 
 function Details({ volume }: { volume: Volume }) {
-  const servers = useServerNames().data;
-  const fault = useFaults()(volume.id);
-  const snapshots = useList<Snapshot>(`${snapshotsUrl}/detail?volume_id=${volume.id}`, "snapshots", {
-    every: poll.fast,
-  });
+  // An administrator can open another project's volume.
+  const foreign = volume["os-vol-tenant-attr:tenant_id"] !== useSession().project.id;
+  const servers = useServerNames(foreign).data;
+  const fault = useFaults(foreign)(volume.id);
+  const snapshots = useList<Snapshot>(
+    withQuery(`${snapshotsUrl}/detail`, { volume_id: volume.id, all_tenants: foreign || undefined }),
+    "snapshots",
+    {
+      every: poll.fast,
+    },
+  );
   const host = volume["os-vol-host-attr:host"]?.split("@")[0];
   const traits = [
     volume.bootable === "true" && "bootable",

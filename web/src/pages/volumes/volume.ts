@@ -20,6 +20,7 @@ export interface Volume extends ApiObject {
   metadata: Record<string, string>;
   created_at: string;
   volume_image_metadata?: { image_id?: string; image_name?: string };
+  "os-vol-tenant-attr:tenant_id": string;
   /** For administrators, in the form host@backend#pool. */
   "os-vol-host-attr:host"?: string | null;
 }
@@ -40,7 +41,10 @@ export function useSnapshots() {
 }
 
 /** Returns a function that finds why something failed on a volume or a snapshot. */
-export function useFaults(): (id: string) => string | undefined {
-  const { data } = useList<{ resource_uuid: string; user_message: string }>(`${volume}/messages`, "messages");
+export function useFaults(allProjects = false): (id: string) => string | undefined {
+  const { data } = useList<{ resource_uuid: string; user_message: string }>(
+    `${volume}/messages${allProjects ? "?all_tenants=1" : ""}`,
+    "messages",
+  );
   return (id) => data?.find((message) => message.resource_uuid === id)?.user_message;
 }
