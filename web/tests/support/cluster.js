@@ -106,16 +106,20 @@ class Node {
 
 /**
  * Starts a cluster. KILONOVA_BIN names the program, and KILONOVA_LOOPBACK the first three octets of the
- * addresses. Every node has the provider network "lan". node.start("run") restarts a killed node.
+ * addresses. By default, every node has the provider network "lan".
+ * node.start("run") restarts a killed node.
  */
-export async function startCluster({ size = 3, flags = [] } = {}) {
+export async function startCluster({ size = 3, flags = [], bridges = ["lan=br0"] } = {}) {
   const { KILONOVA_BIN, KILONOVA_LOOPBACK } = process.env;
   if (!KILONOVA_BIN || !KILONOVA_LOOPBACK) throw new Error('run these tests with "make test-ui"');
   const root = fs.mkdtempSync(path.join(os.tmpdir(), "kilonova-ui-"));
   const nodes = Array.from(
     { length: size },
     (_, i) =>
-      new Node(`node${i + 1}`, `${KILONOVA_LOOPBACK}.${i + 1}`, root, ["--bridge", "lan=br0", ...flags]),
+      new Node(`node${i + 1}`, `${KILONOVA_LOOPBACK}.${i + 1}`, root, [
+        ...bridges.map((b) => `--bridge=${b}`),
+        ...flags,
+      ]),
   );
   const close = async () => {
     await Promise.all(nodes.map((node) => node.kill()));
