@@ -71,13 +71,42 @@ export async function newPage(t, browser, url) {
   return page;
 }
 
+// Chromium aborts new connections when it replaces its certificate verifier, which it does soon after
+// its start, and when an address of the machine changes.
+const abortedByChromium = /ERR_CERT_VERIFIER_CHANGED|ERR_NETWORK_CHANGED/;
+
+/** Submits the login form. It starts again only if Chromium itself has aborted a request. */
+async function submitLogin(page, name, password) {
+  for (let attempt = 1; ; attempt++) {
+    let failure;
+    const record = (request) => (failure = request.failure().errorText);
+    page.on("requestfailed", record);
+    try {
+      await page.goto("/ui/");
+      assert.doesNotMatch(failure ?? "", abortedByChromium);
+      await page.getByLabel("User name").fill(name);
+      await page.getByLabel("Password").fill(password);
+      await page.getByRole("button", { name: "Log in", exact: true }).click();
+      const refusal = page.locator(".login [role=alert]");
+      await page.getByRole("banner").or(refusal).waitFor();
+      assert.deepEqual(
+        await refusal.allTextContents(),
+        [],
+        `the login failed: ${failure ?? "it was refused"}`,
+      );
+      return;
+    } catch (error) {
+      if (attempt === 3 || !abortedByChromium.test(`${failure} ${error.message}`)) throw error;
+    } finally {
+      page.off("requestfailed", record);
+    }
+  }
+}
+
 /** Opens a page and logs in, as a user would. */
 export async function login(t, browser, url, { name, password, project }) {
   const page = await newPage(t, browser, url);
-  await page.goto("/ui/");
-  await page.getByLabel("User name").fill(name);
-  await page.getByLabel("Password").fill(password);
-  await page.getByRole("button", { name: "Log in" }).click();
+  await submitLogin(page, name, password);
   const projects = page.getByRole("banner").getByLabel("Project");
   await projects.selectOption({ label: project });
   await page.waitForFunction(
