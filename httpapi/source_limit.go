@@ -26,7 +26,9 @@ var (
 const sourceBits = 64
 
 // ShareListener gives each source its share of what l accepts.
-func ShareListener(l net.Listener, share Share) net.Listener {
+func ShareListener(l net.Listener, share Share) net.Listener { return newShareListener(l, share) }
+
+func newShareListener(l net.Listener, share Share) *shareListener {
 	return &shareListener{Listener: l, share: share, now: time.Now, sources: map[netip.Addr]*source{}}
 }
 
@@ -34,6 +36,8 @@ type shareListener struct {
 	net.Listener
 	share Share
 	now   func() time.Time
+
+	exempt TrustedProxies
 
 	mu      sync.Mutex
 	sources map[netip.Addr]*source
@@ -55,7 +59,7 @@ func (l *shareListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		from, known := sourceOf(c.RemoteAddr())
-		if !known {
+		if !known || l.exempt.sent(c.RemoteAddr().String()) {
 			return c, nil
 		}
 		if l.enter(from) {

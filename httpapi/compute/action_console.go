@@ -204,7 +204,7 @@ func apiPort(r *http.Request) int64 {
 			return int64(n)
 		}
 	}
-	if r.TLS != nil {
+	if rest.Scheme(r) == "https" {
 		return 443
 	}
 	return 80

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/url"
@@ -8,20 +9,34 @@ import (
 	"github.com/go-chi/chi/v5"
 )
 
+type schemeKey struct{}
+
+// WithScheme returns the context of a request that a client sent to a proxy with the given scheme.
+func WithScheme(ctx context.Context, scheme string) context.Context {
+	return context.WithValue(ctx, schemeKey{}, scheme)
+}
+
+// Scheme returns "http" or "https", whichever the client used.
+func Scheme(r *http.Request) string {
+	if scheme, ok := r.Context().Value(schemeKey{}).(string); ok {
+		return scheme
+	}
+	if r.TLS != nil {
+		return "https"
+	}
+	return "http"
+}
+
 // BaseURL is the scheme and host under which the client reached this node, without a path or a final slash. Links and
 // the catalog are made from it, so that a client stays with the node that it asked.
 func BaseURL(r *http.Request) string {
-	scheme := "http"
-	if r.TLS != nil {
-		scheme = "https"
-	}
 	host := r.Host
 	if host == "" { // HTTP/1.0
 		if a, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 			host = a.String()
 		}
 	}
-	return (&url.URL{Scheme: scheme, Host: host}).String()
+	return (&url.URL{Scheme: Scheme(r), Host: host}).String()
 }
 
 // Link is a reference in a body.
