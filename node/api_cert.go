@@ -2,8 +2,12 @@ package node
 
 import (
 	"crypto/tls"
+	"fmt"
+	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/kilonova/kilonova/node/internal/apicert"
 )
 
 // certCheckEvery is how often the API's certificate is looked at on disk.
@@ -37,4 +41,31 @@ func (c *certCache) get(d *dataDir) (tls.Certificate, error) {
 		err = nil
 	}
 	return c.leaf, err
+}
+
+// openCustomCert loads the operator's certificate, if there is one.
+func (n *node) openCustomCert() (err error) {
+	if n.cfg.API.CertFile == "" {
+		return nil
+	}
+	if n.customCert, err = apicert.Open(n.cfg.API.files(), n.cfg.Log); err != nil {
+		return fmt.Errorf("--api-cert: %w", err)
+	}
+	if n.customCert.Certificate().Leaf.VerifyHostname(n.cfg.Bind) == nil {
+		n.cfg.Log.Warn("--api-cert is not used for this node's own address, clients that connect to it get the cluster's certificate",
+			"address", n.cfg.Bind)
+	}
+	return nil
+}
+
+// apiCertificate chooses between the operator's certificate and the one that the cluster issued.
+func (n *node) apiCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	issued, err := n.apiCert.get(n.dir)
+	if custom := n.customCert.Certificate(); custom != nil {
+		local, _ := netip.ParseAddrPort(hello.Conn.LocalAddr().String())
+		if apicert.PreferCustom(custom.Leaf, issued.Leaf, hello.ServerName, local.Addr().Unmap(), n.cfg.bindInterface().bind) {
+			return custom, nil
+		}
+	}
+	return &issued, err
 }

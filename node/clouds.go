@@ -50,7 +50,7 @@ func (d *dataDir) writeClouds(cfg *Config, user, project, password string) error
 	}
 	b, err := yaml.Marshal(clouds{Clouds: map[string]cloud{CloudName: {
 		Auth: cloudAuth{
-			URL:           fmt.Sprintf("%s://%s/identity/v3", scheme, cfg.at(APIPort)),
+			URL:           fmt.Sprintf("%s://%s/identity/v3", scheme, cfg.clientEndpoint()),
 			Username:      user,
 			Password:      password,
 			Project:       project,

@@ -47,6 +47,8 @@ type Networks struct {
 
 	// DNSForwarders answer guests' queries for names outside their network. Empty: the host's own.
 	DNSForwarders []netip.AddrPort
+
+	API APIAccess
 }
 
 // Config is what an operator sets for a node.
@@ -185,7 +187,7 @@ func (c *Config) Validate() error {
 	if c.TokenLife <= 0 {
 		return errors.New("--token-life must be above 0")
 	}
-	return errors.Join(c.Capacity.validate(), c.Live.validate(), c.Hypervisor.validate(), c.Hypervisor.validateCPU())
+	return errors.Join(c.API.validate(c.APITLS), c.Capacity.validate(), c.Live.validate(), c.Hypervisor.validate(), c.Hypervisor.validateCPU())
 }
 
 // checkReachable refuses what cannot be an address that peers reach one machine by.

@@ -53,6 +53,9 @@ func begin(cfg Config, enrolled func(*dataDir, enrolment, *Config) error, establ
 	if err := checkBind(&cfg); err != nil {
 		return "", err
 	}
+	if err := checkFirstAPIAddress(&cfg); err != nil {
+		return "", err
+	}
 	if err := setAside(dir.file(raftDir)); err != nil {
 		return "", err
 	}
@@ -91,7 +94,8 @@ type founder struct {
 	node      cluster.Node
 	password  string // of the administrator
 	now       time.Time
-	neutron   bool // the cluster starts with Neutron's defaults
+	neutron   bool   // the cluster starts with Neutron's defaults
+	api       string // its virtual API address, or ""
 }
 
 // founding makes the replicated state of a first node, and gives the keys of its gossip.
@@ -121,7 +125,7 @@ func found(dir *dataDir, cfg *Config, establish founding, now time.Time) error {
 		return err
 	}
 	raft := raftfsm.Config{ID: nodeID, Addr: cfg.at(PeerPort), Dir: dir.file(raftDir), Log: cfg.Log}
-	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, cfg.NeutronDefaults})
+	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, cfg.NeutronDefaults, cfg.API.firstAddress()})
 	if err != nil {
 		return err
 	}
@@ -158,7 +162,7 @@ func firstCommand(f founder) (cluster.Command, error) {
 	}
 	return cluster.Command{Time: at, Op: &cluster.InitCluster{
 		Authority: secrets, Node: f.node, Roles: founders.Roles, Project: founders.Project, Admin: founders.Admin,
-		NeutronDefaults: f.neutron,
+		NeutronDefaults: f.neutron, APIAddress: f.api,
 	}}, nil
 }
 
@@ -180,6 +184,10 @@ func newSecrets(a *pki.CA, at cluster.Time) (cluster.Authority, error) {
 
 // nodeRecord is what a node says of itself before its hypervisor was looked at.
 func nodeRecord(cfg *Config, id cluster.NodeID) cluster.Node {
+	trouble := noInventoryYet
+	if cfg.Witness {
+		trouble = ""
+	}
 	return cluster.Node{
 		ID:       id,
 		Name:     cfg.Name,
@@ -191,7 +199,7 @@ func nodeRecord(cfg *Config, id cluster.NodeID) cluster.Node {
 		Open:     cfg.Open,
 		Commands: cfg.commandVersion(),
 		Version:  cfg.Version,
-		Host:     cluster.HostFacts{Trouble: noInventoryYet},
+		Host:     cluster.HostFacts{Trouble: trouble},
 	}
 }
 

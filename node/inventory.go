@@ -13,6 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/printable"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/virt"
@@ -41,6 +42,7 @@ type inventory struct {
 	unfed      func() bool          // the hardware watchdog is another program's
 	sharedDir  *shareddir.Monitor
 	networking *networking
+	customCert *apicert.Source
 	log        *slog.Logger
 }
 
@@ -85,8 +87,9 @@ func (i *inventory) tell(ctx context.Context) error {
 func (i *inventory) observe(ctx context.Context, view *cluster.View, have *cluster.Node) *cluster.Node {
 	n := have.Clone()
 	n.Name, n.Version, n.Commands = i.cfg.Name, i.cfg.Version, i.cfg.commandVersion()
+	badCert := i.customCert.Warning(time.Now())
 	if i.cfg.Witness {
-		n.Capacity, n.Host, n.Bridges, n.Open = cluster.Capacity{}, cluster.HostFacts{}, nil, nil
+		n.Capacity, n.Host, n.Bridges, n.Open = cluster.Capacity{}, cluster.HostFacts{Trouble: printable.Text(badCert, maxTrouble)}, nil, nil
 		i.advertise(virt.Host{})
 		return n
 	}
@@ -114,7 +117,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string
 	n.Bridges, bridgeless = bridges(i.cfg.Bridges, host)
-	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, wrongClock(i.skew())), maxTrouble) // the worst first
+	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, wrongClock(i.skew()), badCert), maxTrouble) // the worst first
 	n.Open = orNil(i.cfg.Open)
 	return n
 }

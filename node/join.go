@@ -154,17 +154,25 @@ func enrol(ctx context.Context, dir *dataDir, cfg *Config, id enrolment, through
 // signLeaves makes a node's two certificates with an authority that is at hand.
 func signLeaves(a *pki.CA, k leafKeys, id cluster.NodeID, cfg *Config, now time.Time) (peer, api tls.Certificate, err error) {
 	if peer, err = signLeaf(a, pki.RolePeer, k.peer, id, cfg, now); err == nil {
-		api, err = signLeaf(a, pki.RoleAPI, k.api, id, cfg, now)
+		api, err = signSubject(a, cfg.subject(pki.RoleAPI, id), cfg.API.namesWith(cfg.API.firstAddress()), k.api, now)
 	}
 	return peer, api, err
 }
 
 func signLeaf(a *pki.CA, role pki.Role, key *ecdsa.PrivateKey, id cluster.NodeID, cfg *Config, now time.Time) (tls.Certificate, error) {
+	return signSubject(a, cfg.subject(role, id), nil, key, now)
+}
+
+func (c *Config) subject(role pki.Role, id cluster.NodeID) pki.Subject {
+	return pki.Subject{Role: role, Node: id, Name: c.Name, Address: c.Bind}
+}
+
+func signSubject(a *pki.CA, s pki.Subject, names []string, key *ecdsa.PrivateKey, now time.Time) (tls.Certificate, error) {
 	csr, err := pki.Request(key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	der, err := a.Sign(csr, pki.Subject{Role: role, Node: id, Name: cfg.Name, Address: cfg.Bind}, now)
+	der, err := a.SignWithNames(csr, s, names, now)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

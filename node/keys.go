@@ -43,6 +43,7 @@ type keyManager struct {
 	log    *slog.Logger
 
 	adopted uint64 // revision of the keys in use; 0: not looked at since the start
+	address string // the virtual API address that the API's certificate names
 }
 
 // keyState is the replicated state as a keyManager uses it.
@@ -103,7 +104,7 @@ func (k *keyManager) pass(ctx context.Context, view *cluster.View, now time.Time
 		if err := k.adopt(view, now); err != nil {
 			return err
 		}
-		k.adopted = au.Revision
+		k.adopted, k.address = au.Revision, view.Settings().APIAddress
 	}
 	for r := range view.Rotations() {
 		if err := k.tell(ctx, view, r, now); err != nil {
@@ -116,7 +117,8 @@ func (k *keyManager) pass(ctx context.Context, view *cluster.View, now time.Time
 // due tells whether something on this node differs from what the view asks for, or is about to.
 func (k *keyManager) due(view *cluster.View, now time.Time) bool {
 	leaf := k.creds.Leaf().Leaf
-	return view.Authority().Revision != k.adopted || pki.RenewalDue(leaf, now) || !k.named(leaf) || k.name(view) != k.id.Name
+	return view.Authority().Revision != k.adopted || pki.RenewalDue(leaf, now) || !k.named(leaf) || k.name(view) != k.id.Name ||
+		view.Settings().APIAddress != k.address
 }
 
 // name is what the cluster calls this node.
@@ -191,7 +193,7 @@ func (k *keyManager) certify(au *cluster.Authority, trusted pki.Trusted, now tim
 		return err
 	}
 	if leaf := k.creds.Leaf(); pki.RenewalDue(leaf.Leaf, now) || !signer.Signed(leaf.Leaf) || !k.named(leaf.Leaf) {
-		renewed, err := k.sign(signer, pki.RolePeer, peerPEM, now)
+		renewed, err := k.sign(signer, pki.RolePeer, nil, peerPEM, now)
 		if err != nil {
 			return err
 		}
@@ -233,10 +235,12 @@ func (k *keyManager) certifyAPI(view *cluster.View, now time.Time) error {
 		return err
 	}
 	leaf, err := k.dir.leaf(apiPEM)
-	if err == nil && !pki.RenewalDue(leaf.Leaf, now) && signer.Signed(leaf.Leaf) && k.named(leaf.Leaf) && bytes.Equal(leaf.Certificate[len(leaf.Certificate)-1], cert) {
+	names := k.cfg.API.namesWith(view.Settings().APIAddress)
+	named := pki.HasNames(leaf.Leaf, k.cfg.subject(pki.RoleAPI, k.id.Node), names)
+	if err == nil && !pki.RenewalDue(leaf.Leaf, now) && signer.Signed(leaf.Leaf) && named && bytes.Equal(leaf.Certificate[len(leaf.Certificate)-1], cert) {
 		return nil
 	}
-	if _, err := k.sign(signer, pki.RoleAPI, apiPEM, now); err != nil {
+	if _, err := k.sign(signer, pki.RoleAPI, names, apiPEM, now); err != nil {
 		return err
 	}
 	k.served()
@@ -244,12 +248,12 @@ func (k *keyManager) certifyAPI(view *cluster.View, now time.Time) error {
 }
 
 // sign makes a key and a certificate for it, and writes both.
-func (k *keyManager) sign(a *pki.CA, role pki.Role, file string, now time.Time) (tls.Certificate, error) {
+func (k *keyManager) sign(a *pki.CA, role pki.Role, names []string, file string, now time.Time) (tls.Certificate, error) {
 	key, err := pki.NewKey()
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("generate a key: %w", err)
 	}
-	leaf, err := signLeaf(a, role, key, k.id.Node, k.cfg, now)
+	leaf, err := signSubject(a, k.cfg.subject(role, k.id.Node), names, key, now)
 	if err != nil {
 		return leaf, err
 	}

@@ -250,7 +250,7 @@ func newScriptedKeeper(t *testing.T) (*keyManager, *script) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := firstCommand(founder{a, nodeRecord(&cfg, id.Node), "secret", now, false})
+	first, err := firstCommand(founder{a, nodeRecord(&cfg, id.Node), "secret", now, false, ""})
 	if err != nil {
 		t.Fatal(err)
 	}

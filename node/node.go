@@ -20,6 +20,7 @@ import (
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/firewall"
+	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/lognames"
@@ -47,6 +48,7 @@ type node struct {
 	instruments *instruments
 	clocks      *gossip.Clocks
 	logNames    *lognames.Handler
+	customCert  *apicert.Source // nil without --api-cert
 
 	transport *transport
 	state     *consensus
@@ -141,7 +143,7 @@ func runOnce(ctx context.Context, cfg Config) error {
 
 // open opens the parts. close ends those that were opened, also after an error.
 func (n *node) open() error {
-	steps := []func() error{n.openTransport, n.openState, n.mayBegin, n.openGossip, n.openHost}
+	steps := []func() error{n.openCustomCert, n.openTransport, n.openState, n.mayBegin, n.openGossip, n.openHost}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -294,8 +296,8 @@ func (n *node) openHost() error {
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
 		shortage:  diskSpace{n.dir.path}.shortage,
-		skew:      n.clocks.Ahead,
-		unfed:     board.Unfed, networking: h.networking,
+		skew:      n.clocks.Ahead, customCert: n.customCert,
+		unfed: board.Unfed, networking: h.networking,
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil
@@ -366,6 +368,8 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
+	wg.Go(func() { n.customCert.Run(ctx) })
+	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })
 	wg.Go(func() { n.tuneGC(ctx) })
 	wg.Go(func() { n.watchMembers(ctx) })
 	notifySystemd("READY=1")

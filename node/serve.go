@@ -39,6 +39,7 @@ type servers struct {
 	guests   *guestio.Service
 	consoles *consoleproxy.Proxy
 	usage    *usage.Recorder
+	serveAPI func(net.Listener) error // returns when the listener is closed
 	wg       sync.WaitGroup
 	after    background
 	stopping chan struct{} // closed to end the event streams
@@ -80,14 +81,7 @@ func (n *node) serve() (*servers, error) {
 	s.usage = n.newUsageRecorder()
 	s.after.begin(s.usage.Run)
 	clusterCfg.Usage = usage.NewReader(s.usage, n.members)
-	public := httpapi.NewServer(n.apiHandler(tokens, clusterCfg, s), n.apiTLS(), n.cfg.Log)
-	listener := httpapi.LimitListener(httpapi.ShareListener(api, httpapi.APIShare), httpapi.MaxConnections)
-	s.start(public, func() error {
-		if n.cfg.APITLS {
-			return public.ServeTLS(listener, "", "")
-		}
-		return public.Serve(listener)
-	})
+	n.serveAPI(s, n.apiHandler(tokens, clusterCfg, s), api)
 	streams := newStreams(n.state.raft)
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
@@ -105,6 +99,20 @@ func (n *node) serve() (*servers, error) {
 	socket := &http.Server{Handler: localHandler(clusterCfg), ReadHeaderTimeout: handshakeGrace}
 	s.start(socket, func() error { return socket.Serve(local) })
 	return s, nil
+}
+
+// serveAPI serves clients on a listener, and sets s.serveAPI, which serves them on further ones.
+func (n *node) serveAPI(s *servers, h http.Handler, first net.Listener) {
+	proxies, _ := n.cfg.API.proxies() // Validate has refused bad ones
+	public := httpapi.NewServer(proxies.Wrap(h), n.apiTLS(), n.cfg.Log)
+	s.serveAPI = func(l net.Listener) error {
+		l = httpapi.LimitListener(proxies.ShareListener(l, httpapi.APIShare), httpapi.MaxConnections)
+		if n.cfg.APITLS {
+			return public.ServeTLS(l, "", "")
+		}
+		return public.Serve(l)
+	}
+	s.start(public, func() error { return s.serveAPI(first) })
 }
 
 // localHandler is what root reaches over the socket: our own API, and profiles for who looks into a slow node.
@@ -128,6 +136,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 	return clusterapi.Config{
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{},
+		Addresses: n.cfg.bindInterface(),
 	}
 }
 
@@ -158,6 +167,9 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 // isOurs tells whether an address is this host's or another member's. Those may answer to each other what they do not to everybody.
 func (n *node) isOurs(ip netip.Addr) bool {
 	view, _ := n.state.Latest()
+	if ip.String() == view.Settings().APIAddress {
+		return true
+	}
 	for m := range view.Nodes() {
 		if at, err := netip.ParseAddr(m.Address); err == nil && at.Unmap() == ip {
 			return true
@@ -178,13 +190,7 @@ func (n *node) apiTLS() *tls.Config {
 	if !n.cfg.APITLS {
 		return nil
 	}
-	return &tls.Config{
-		MinVersion: tls.VersionTLS12,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			leaf, err := n.apiCert.get(n.dir)
-			return &leaf, err
-		},
-	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: n.apiCertificate}
 }
 
 // start runs a server until close.

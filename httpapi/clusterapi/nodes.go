@@ -24,6 +24,9 @@ type Overview struct {
 
 	LeaderName string `json:"leader_name"` // "": none is known
 
+	APIAddress       string `json:"api_address"`        // "": the cluster has no virtual API address
+	APIAddressHolder string `json:"api_address_holder"` // the node's name; "": none holds it
+
 	Restored *Restoration `json:"restored,omitempty"` // the cluster was made of another one's backup
 }
 
@@ -115,6 +118,10 @@ func (s *server) show(r *http.Request) (any, error) {
 	o := Overview{Node: s.Self, Index: view.Index(), Version: s.Version, Restored: restoration(view.Restored())}
 	if a := view.Authority(); a != nil {
 		o.ClusterID = a.ClusterID
+	}
+	o.APIAddress = view.Settings().APIAddress
+	if n, ok := view.NodeAtAPIAddress(); ok {
+		o.APIAddressHolder = n.Name
 	}
 	members := s.Members.Members()
 	for n := range view.Nodes() {
@@ -270,9 +277,7 @@ func status(n *cluster.Node) (status, why string) {
 		return "draining", n.Service.Reason
 	case n.Service.Disabled:
 		return "disabled", n.Service.Reason
-	case n.Witness:
-		return "enabled", ""
-	case !n.Host.Ready:
+	case !n.Host.Ready && !n.Witness:
 		return "not ready", n.Host.Trouble
 	}
 	return "enabled", n.Host.Trouble

@@ -33,6 +33,8 @@ type Config struct {
 	Stopping <-chan struct{} // is closed to end the event streams; may be nil
 	Auditor  rest.Auditor    // of LocalRouter; may be nil
 	Log      *slog.Logger    // of LocalRouter; nil: slog's default
+
+	Addresses AddressChecker // nil: a virtual API address is not checked against this node's subnet
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.

@@ -23,6 +23,8 @@ type Settings struct {
 	Placement string `json:"placement,omitempty"` // Spread or Pack
 
 	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
+
+	APIAddress *string `json:"api_address,omitempty"` // the virtual API address; "": none
 }
 
 // The values of Settings.NetworkDefaults.
@@ -56,7 +58,7 @@ func (s *server) showSettings(r *http.Request) (any, error) {
 func renderSettings(s cluster.Settings) Settings {
 	out := Settings{
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
-		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults,
+		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress,
 	}
 	if s.NeutronDefaults {
 		out.NetworkDefaults = NeutronDefaults
@@ -88,6 +90,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil && next.NeutronDefaults && !v.AllKnow(cluster.NetworkingCommands) {
 			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support private networks: upgrade it first")
+		}
+		if address := body.Settings.APIAddress; err == nil && address != nil {
+			next.APIAddress, err = s.apiAddress(v, *address)
 		}
 		changed = next
 		return &cluster.PutSettings{Settings: next}, err

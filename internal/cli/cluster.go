@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +37,7 @@ func neutronDefaults(value, backup string) (bool, error) {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement, networks string
+	var stop, kill, dead, placement, networks, apiAddress string
 	var restarts, reserve int
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
@@ -46,6 +47,9 @@ func newSettingsCommand() *cobra.Command {
 		}
 		if cmd.Flags().Changed("reserve-nodes") {
 			want.Reserve = &reserve
+		}
+		if cmd.Flags().Changed("api-address") {
+			want.APIAddress = &apiAddress
 		}
 		var err error
 		if want == (clusterapi.Settings{}) {
@@ -75,6 +79,9 @@ func newSettingsCommand() *cobra.Command {
 			if s.NetworkDefaults != "" {
 				fmt.Fprintf(w, "network-defaults\t%s\t%s\n", s.NetworkDefaults, networkDefaultsUsage)
 			}
+			if s.APIAddress != nil {
+				fmt.Fprintf(w, "api-address\t%s\t%s\n", cmp.Or(*s.APIAddress, "none"), apiAddressUsage)
+			}
 		})
 	})
 	cmd.Long = `Shows the cluster-wide settings, or changes those given as flags.
@@ -98,6 +105,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&dead, "lease-dead", "", "time without a lease renewal after which a node is declared dead")
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
 	cmd.Flags().StringVar(&networks, "network-defaults", "", networkDefaultsUsage)
+	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	return cmd

@@ -205,6 +205,9 @@ func newShowCommand() *cobra.Command {
 				printRow(w, keysetName(r.Keys)+" key", rotationLine(r))
 			}
 			printRow(w, "leader-name", orNone(o.LeaderName))
+			if o.APIAddress != "" {
+				printRow(w, "api-address", apiAddressLine(o))
+			}
 		})
 	})
 }

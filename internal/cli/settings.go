@@ -49,6 +49,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringVar(&s.voter, "voter", "auto", "whether this node should be a Raft voter: auto, never or prefer")
 	f.BoolVar(&s.cfg.Witness, "witness", false, "run as a witness, which votes but runs no guests; gives a two-host cluster its third voter")
 	f.StringVar(&s.apiTLS, "api-tls", "on", "serve the API over HTTPS: on or off; off requires a loopback address")
+	addAPIFlags(f, &s.cfg.API)
 	f.DurationVar(&s.cfg.Lifecycle.ResizeConfirm, "resize-confirm", 0, "confirm resizes and cold migrations automatically after this time; 0 disables this")
 	f.DurationVar(&s.cfg.Lifecycle.DeferredDelete, "deferred-delete", 0, "how long a deleted server can be restored; 0 deletes immediately")
 	f.DurationVar(&s.cfg.TokenLife, "token-life", s.cfg.TokenLife, "lifetime of API tokens")
@@ -126,10 +127,10 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 const configSetting = "config"
 
 // notSettings are flags that neither a variable nor the file sets.
-var notSettings = []string{"config", "help", "enrol-only", "restore", "moved-from", "network-defaults"}
+var notSettings = []string{"config", "help", "enrol-only", "restore", "moved-from", "network-defaults", "api-address"}
 
 // notRemembered are flags that say whom this one call is for, or that the node's identity holds.
-var notRemembered = []string{"data-dir", "bind", "name", "token", "help", "enrol-only", "restore", "network-defaults"}
+var notRemembered = []string{"data-dir", "bind", "name", "token", "help", "enrol-only", "restore", "network-defaults", "api-address"}
 
 // remember keeps the settings that were given as flags, beside those of earlier calls.
 func remember(flags *pflag.FlagSet, given []string) error {
@@ -149,9 +150,9 @@ func remember(flags *pflag.FlagSet, given []string) error {
 		switch many, ok := f.Value.(pflag.SliceValue); {
 		case ok:
 			kept[name] = many.GetSlice()
-		case name == configSetting: // the next command is called from elsewhere
+		case name == configSetting, (name == "api-cert" || name == "api-key") && f.Value.String() != "": // the next command is called from elsewhere
 			if kept[name], err = filepath.Abs(f.Value.String()); err != nil {
-				return fmt.Errorf("save the path of the configuration file: %w", err)
+				return fmt.Errorf("save the path of --%s: %w", name, err)
 			}
 		default:
 			kept[name] = f.Value.String()

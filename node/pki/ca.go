@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -138,6 +139,15 @@ type Subject struct {
 // Sign gives the holder of the key in a PKCS#10 request a certificate for a subject. Only the key is taken from the
 // request: the signer decides on everything else.
 func (a *CA) Sign(csrDER []byte, s Subject, now time.Time) ([]byte, error) {
+	return a.SignWithNames(csrDER, s, nil, now)
+}
+
+// SignWithNames is like Sign, and adds DNS names and IP addresses to a certificate with the role
+// api. They never identify a node: only the URI does that.
+func (a *CA) SignWithNames(csrDER []byte, s Subject, names []string, now time.Time) ([]byte, error) {
+	if len(names) > 0 && s.Role != RoleAPI {
+		return nil, fmt.Errorf("sign certificate: the role %s cannot have further names", s.Role)
+	}
 	if a.key == nil {
 		return nil, errors.New("sign certificate: the CA key is not available")
 	}
@@ -152,6 +162,7 @@ func (a *CA) Sign(csrDER []byte, s Subject, now time.Time) ([]byte, error) {
 		return nil, errors.New("check the signing request: the key is not ECDSA P-256")
 	}
 	template := a.leaf(s, now)
+	template.DNSNames, template.IPAddresses = subjectNames(s, names)
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, csr.PublicKey, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("sign the certificate of %s: %w", s.Node, err)
@@ -164,7 +175,7 @@ func (a *CA) leaf(s Subject, now time.Time) *x509.Certificate {
 	if s.Role == RolePeer {
 		usage = append(usage, x509.ExtKeyUsageClientAuth)
 	}
-	t := &x509.Certificate{
+	return &x509.Certificate{
 		SerialNumber: serial(),
 		Subject:      pkix.Name{CommonName: string(s.Node), OrganizationalUnit: []string{string(s.Role)}},
 		NotBefore:    now.Add(-backdate),
@@ -172,16 +183,32 @@ func (a *CA) leaf(s Subject, now time.Time) *x509.Certificate {
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  usage,
 		URIs:         []*url.URL{{Scheme: "kilonova", Host: a.ClusterID(), Path: "/" + string(s.Role) + "/" + string(s.Node)}},
-		DNSNames:     []string{"localhost"},
-		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
+}
+
+// subjectNames returns the names and addresses of a certificate, each once.
+func subjectNames(s Subject, more []string) (dns []string, ips []net.IP) {
+	dns, ips = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
 	if ip := net.ParseIP(s.Address); ip != nil {
-		t.IPAddresses = append(t.IPAddresses, ip)
+		ips = append(ips, ip)
 	}
 	if s.Name != "" && s.Name != "localhost" {
-		t.DNSNames = append(t.DNSNames, s.Name)
+		dns = append(dns, s.Name)
 	}
-	return t
+	for _, name := range more {
+		if ip := net.ParseIP(name); ip == nil && !slices.Contains(dns, name) {
+			dns = append(dns, name)
+		} else if ip != nil && !slices.ContainsFunc(ips, ip.Equal) {
+			ips = append(ips, ip)
+		}
+	}
+	return dns, ips
+}
+
+// HasNames reports whether a certificate has exactly the names that SignWithNames would give it.
+func HasNames(c *x509.Certificate, s Subject, names []string) bool {
+	dns, ips := subjectNames(s, names)
+	return c != nil && slices.Equal(c.DNSNames, dns) && slices.EqualFunc(c.IPAddresses, ips, net.IP.Equal)
 }
 
 // serial draws a random positive serial number of 127 bits (RFC 5280 allows 20 octets).
