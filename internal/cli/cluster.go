@@ -63,26 +63,7 @@ func newSettingsCommand() *cobra.Command {
 		if l.out.json {
 			return printJSON(l.out.to, res.Settings)
 		}
-		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) {
-			s := res.Settings
-			fmt.Fprintf(w, "lease-stop\t%s\ttime without a lease renewal after which a node stops its HA-protected servers\n", s.Stop)
-			fmt.Fprintf(w, "lease-kill\t%s\tmaximum time that a node takes to stop them\n", s.Kill)
-			fmt.Fprintf(w, "lease-dead\t%s\ttime without a lease renewal after which a node is declared dead (at least %s)\n", s.Dead, s.Least)
-			if s.Former != "" {
-				fmt.Fprintf(w, "\t%s\tprevious lease-dead, which applies to nodes that have not seen the change yet\n", s.Former)
-			}
-			fmt.Fprintf(w, "restarts\t%d\tmaximum number of servers that fail over at the same time\n", *s.Restarts)
-			if s.Reserve != nil {
-				fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
-			}
-			fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
-			if s.NetworkDefaults != "" {
-				fmt.Fprintf(w, "network-defaults\t%s\t%s\n", s.NetworkDefaults, networkDefaultsUsage)
-			}
-			if s.APIAddress != nil {
-				fmt.Fprintf(w, "api-address\t%s\t%s\n", cmp.Or(*s.APIAddress, "none"), apiAddressUsage)
-			}
-		})
+		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) { printSettings(w, res.Settings) })
 	})
 	cmd.Long = `Shows the cluster-wide settings, or changes those given as flags.
 
@@ -109,6 +90,26 @@ HA-protected servers and then start them again.`
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	return cmd
+}
+
+func printSettings(w io.Writer, s clusterapi.Settings) {
+	fmt.Fprintf(w, "lease-stop\t%s\ttime without a lease renewal after which a node stops its HA-protected servers\n", s.Stop)
+	fmt.Fprintf(w, "lease-kill\t%s\tmaximum time that a node takes to stop them\n", s.Kill)
+	fmt.Fprintf(w, "lease-dead\t%s\ttime without a lease renewal after which a node is declared dead (at least %s)\n", s.Dead, s.Least)
+	if s.Former != "" {
+		fmt.Fprintf(w, "\t%s\tprevious lease-dead, which applies to nodes that have not seen the change yet\n", s.Former)
+	}
+	fmt.Fprintf(w, "restarts\t%d\tmaximum number of servers that fail over at the same time\n", *s.Restarts)
+	if s.Reserve != nil {
+		fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
+	}
+	fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
+	if s.NetworkDefaults != "" {
+		fmt.Fprintf(w, "network-defaults\t%s\t%s\n", s.NetworkDefaults, networkDefaultsUsage)
+	}
+	if s.APIAddress != nil {
+		fmt.Fprintf(w, "api-address\t%s\t%s\n", cmp.Or(*s.APIAddress, "none"), apiAddressUsage)
+	}
 }
 
 func newConfirmDeadCommand() *cobra.Command {

@@ -179,7 +179,7 @@ func TestPreferCustom_KeepsTheClustersCertificateForTheNodesAddress(t *testing.T
 	}
 }
 
-func FuzzParse(f *testing.F) {
+func FuzzParsePair(f *testing.F) {
 	cert, key := newPair("cloud.test", time.Hour)
 	f.Add([]byte(cert), []byte(key))
 	f.Add([]byte(cert+key), []byte("-----BEGIN"))
