@@ -23,7 +23,7 @@ func (n *node) exportCertificateExpiry(name string, current func() *x509.Certifi
 	}))
 }
 
-// exportCertificateExpiries exports the certificates that the cluster issues.
+// exportCertificateExpiries exports the certificates that the cluster issues, and the operator's.
 func (n *node) exportCertificateExpiries() {
 	n.exportCertificateExpiry("ca", func() *x509.Certificate {
 		a := n.state.Local().Authority()
@@ -39,5 +39,8 @@ func (n *node) exportCertificateExpiries() {
 			c, _ := n.apiCert.get(n.dir) // empty after an error
 			return c.Leaf
 		})
+	}
+	if n.customCert != nil {
+		n.exportCertificateExpiry("api-custom", func() *x509.Certificate { return n.customCert.Certificate().Leaf })
 	}
 }
