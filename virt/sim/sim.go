@@ -79,10 +79,8 @@ type Driver struct {
 	listing []virt.Domain // of records; nil: they have changed since it was made
 	next    time.Time     // nothing is due before; zero: nothing is due at all
 	journal *journal      // nil: in memory only
-	faults  map[Op]*Fault
-	dice    *rand.Rand
-	down    bool
-	closed  bool
+	injection
+	closed bool
 
 	counters hostCounters
 
@@ -90,6 +88,13 @@ type Driver struct {
 	jobs     map[cluster.InstanceID]*job                    // migrations from here
 	mirrors  map[cluster.InstanceID]map[virt.DiskID]*mirror // of disks of guests here
 	held     map[io.Closer]struct{}                         // what Close has to close
+}
+
+// injection holds the faults that a test has asked for.
+type injection struct {
+	faults map[Op]*Fault
+	dice   *rand.Rand
+	down   bool
 }
 
 var _ virt.Driver = (*Driver)(nil)
@@ -104,8 +109,8 @@ func New(cfg Config) (*Driver, error) {
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),
 		records: make(map[cluster.InstanceID]record),
-		faults:  make(map[Op]*Fault),
-		dice:    rand.New(rand.NewPCG(cfg.Seed, cfg.Seed)),
+
+		injection: injection{faults: make(map[Op]*Fault), dice: rand.New(rand.NewPCG(cfg.Seed, cfg.Seed))},
 
 		consoles: make(map[net.Conn]cluster.InstanceID),
 		jobs:     make(map[cluster.InstanceID]*job),
