@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"log/slog"
 	"net/http"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ import (
 // MetricsHandler serves /metrics with the handler that serve returns for the caller, who is nil
 // for a request without credentials. It accepts a token, or an application credential by basic
 // authentication. It checks them against this node's own view, so that it works without a quorum.
-func MetricsHandler(b rest.Backend, tokens *identity.Tokens, serve func(*rest.Caller) http.Handler) http.Handler {
+func MetricsHandler(b rest.Backend, tokens *identity.Tokens, log *slog.Logger, serve func(*rest.Caller) http.Handler) http.Handler {
 	basic := identity.NewBasicAuth(b, tokens)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var caller *rest.Caller
@@ -27,6 +28,9 @@ func MetricsHandler(b rest.Backend, tokens *identity.Tokens, serve func(*rest.Ca
 			err = mayScrape(caller)
 		}
 		if err != nil {
+			if cluster.CodeOf(err) == cluster.Unauthorized {
+				log.Info("authentication of a metrics scrape refused", "why", err, "from", r.RemoteAddr)
+			}
 			rest.KeystoneErrors.Fail(w, r, err)
 			return
 		}

@@ -19,7 +19,7 @@ func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, re
 	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api})
 	n.exportCertificateExpiries()
 	public := promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{})
-	return httpapi.MetricsHandler(n.state, tokens, func(c *rest.Caller) http.Handler {
+	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {
 		if c == nil || c.RequireReader() != nil {
 			return public
 		}
