@@ -38,7 +38,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	nodes.GroupID = "node"
 	whole := newClusterCommand()
 	whole.GroupID = "node"
-	root.AddCommand(nodes, whole)
+	root.AddCommand(nodes, whole, newSSOCommand())
 	eachCommand(root, explainLocalOnly)
 	return root
 }
