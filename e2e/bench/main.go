@@ -124,6 +124,7 @@ func measurements() []measurement {
 		{"burst", "1,000 servers in one request", measureBurst},
 		{"overload", "creates at multiples of the saturation rate", measureOverload},
 		{"list", "listing servers", measureList},
+		{"ui", "the web UI with 10,000 servers", measureWebUI},
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
 		{"start", "from the request to the start of a real domain", measureStart},

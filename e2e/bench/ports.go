@@ -16,7 +16,7 @@ import (
 const nicFile = "card.xml"
 
 // portActs give a running guest another NIC, and take it away. The API answers when the port is the server's, and the guest gets its NIC after that. So
-// both ways are over when libvirt has answered that the guest has it, or has let go of it. By hand the NIC is described in a file, and is
+// both ways are over when libvirt has answered that the guest has it, or has released it. By hand the NIC is described in a file, and is
 // attached to the provider bridge without a filter.
 func (d *serverPair) portActs() ([]operation, error) {
 	definition, err := d.twin.read(d.twin.xml)
