@@ -70,13 +70,7 @@ func (m *moveTest) migrate(to *cloud.Node) {
 	if m.mover.AwaitMigration(before); m.mover.Host != to.Name() {
 		m.T.Fatalf("the guest is on %s: %s", m.mover.Host, m.mover.LastMessage())
 	}
-	m.Eventually("the source has removed the guest's tap device", changeLimit, func() error {
-		left, err := audit.NetworkObjects(from.Host)
-		if slices.Contains(left, spec.TapName(m.mover.port.ID)) {
-			return fmt.Errorf("it has %q", left)
-		}
-		return err
-	})
+	m.awaitNoTap(from)
 
 	lost, total := outside.stop(m.site)
 	pauseBegan, pauseEnded := stopped(), resumed()
@@ -184,6 +178,46 @@ func (m *moveTest) resize() {
 		m.mover.says("echo queues=$(ls /sys/class/net/eth0/queues | grep -c rx)", "queues="+c.queues)
 		m.reachable()
 	}
+}
+
+// The daemon at one end of a live migration is killed while memory is copied. Wherever the guest
+// ends up, it keeps running and is reachable, and the other host keeps no device of it.
+func TestMoves_SurviveAKilledDaemon(t *testing.T) {
+	m := newMoveTest(newSite(t, 3, "--live-migration-mibps", "8"), nil)
+	m.mover.Via = m.Nodes[2]
+	for end, name := range []string{"source", "destination"} {
+		m.step("the daemon at the "+name+" is killed", func() {
+			ends := []*cloud.Node{m.Nodes[0], m.Nodes[1]}
+			if m.mover.Refresh().Host != ends[0].Name() {
+				slices.Reverse(ends)
+			}
+			idle, before := m.callOutside(m.mover), m.mover.Report()
+			m.mover.Action("os-migrateLive", object{"host": ends[1].Name(), "block_migration": "auto"})
+			m.mover.AwaitMigrating()
+			m.Must(ends[end].Daemon.Kill())
+			m.Must(ends[end].Start(m.Ctx))
+			m.mover.AwaitMigration(before)
+			m.T.Logf("the guest was on %s, and is on %s", ends[0].Name(), m.mover.Host)
+			m.reachable()
+			m.Must(echo(idle, "still connected"))
+			for _, n := range ends {
+				if n.Name() != m.mover.Host {
+					m.awaitNoTap(n)
+				}
+			}
+		})
+	}
+}
+
+func (m *moveTest) awaitNoTap(n *cloud.Node) {
+	m.T.Helper()
+	m.Eventually(n.Name()+" has removed the guest's tap device", changeLimit, func() error {
+		left, err := audit.NetworkObjects(n.Host)
+		if slices.Contains(left, spec.TapName(m.mover.port.ID)) {
+			return fmt.Errorf("it has %q", left)
+		}
+		return err
+	})
 }
 
 // A host dies that has an HA guest. The guest is reached at its floating IP on another host, and

@@ -152,6 +152,9 @@ func (r *routerTest) restart() {
 
 func (r *routerTest) reassociate() {
 	r.NetworkUpdate("floatingips", r.floating.ID, object{"port_id": r.db.port.ID})
+	// The hosts follow the change after its answer. A login that began before that would reach web,
+	// lose its connection without a reset, and wait for its whole timeout.
+	r.direct.finds(r.floating.Floating, "db")
 	r.logsIn(r.floating.Floating, r.db)
 	r.seenOutsideAs(r.web, r.gatewayAddress(r.router, false))
 	r.NetworkDelete("floatingips", r.floating.ID)

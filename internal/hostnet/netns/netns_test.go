@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // A namespace and its links outlive the process that made them. A mount point that a crash left
 // without its mount counts as no namespace.
 func TestDir_FindsItsNamespacesAfterARestart(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
+	testenv.NeedRoot(t)
 	path := t.TempDir()
 	if err := os.WriteFile(filepath.Join(path, "kn-a"), nil, 0o444); err != nil {
 		t.Fatal(err)
