@@ -107,6 +107,11 @@ func (c *Cloud) Export(from *Node) error {
 // CAFile returns the CA certificate file that clients verify the nodes against.
 func (c *Cloud) CAFile() string { return filepath.Join(c.Lab.Dir(), c.apart+"ca.pem") }
 
+// Administrator returns the first user's name and password.
+func (c *Cloud) Administrator() (name, password string) {
+	return c.clients.auth.Username, c.clients.auth.Password
+}
+
 func newClients(clouds, ca []byte) (*clients, error) {
 	var file struct {
 		Clouds map[string]struct {

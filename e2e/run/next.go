@@ -36,10 +36,15 @@ func (t *tour) writeEnv() (path string, err error) {
 // shellWord quotes a text for a shell.
 func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
-// printNext says what to type in another terminal: the README's tour.
+// printNext says where the web UI is, and what to type in another terminal: the README's tour.
 func (t *tour) printNext(env string) {
+	user, password := t.cloud.Administrator()
 	t.progress.say(`
-The cluster is up. In another terminal:
+The cluster is up. Its web UI is at %s/ui/
+Log in as %s with the password %s
+A browser trusts it once you import the CA from %s.
+
+In another terminal:
 
   . %s
   ssh -n -F $SSH_CONFIG %s ping -c 2 %s      # without -n and the command: a shell
@@ -57,5 +62,6 @@ Inside %s, which runs %s (its own processes, network and libvirt):
 Logs of the hosts: %s/host*/log
 
 %s`,
+		t.via.URL(), user, password, t.cloud.CAFile(),
 		env, t.floatingIP, secondName, t.via.URL(), t.home.Name(), serverName, t.home.Host.PID(), t.cloud.Lab.Dir(), exitHint)
 }

@@ -52,7 +52,7 @@ func TestRun_TheReadmesTourWorksAsTyped(t *testing.T) {
 	}
 	said := readUntil(out, exitHint)
 	t.Logf("it said:\n%s", said)
-	for _, want := range []string{ready, "is a follower: sending the request to it", "2 packets received", exitHint} {
+	for _, want := range []string{ready, "is a follower: sending the request to it", "2 packets received", ":8774/ui/", "Log in as admin", exitHint} {
 		if !strings.Contains(said, want) {
 			t.Errorf("it did not say %q", want)
 		}
