@@ -13,6 +13,7 @@ export default defineConfig({
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
+    chunkSizeWarningLimit: Infinity, // A Go test limits the compressed size of the first load.
     rollupOptions: {
       // Libraries mark modules with "use client" for server rendering, which does not apply here.
       onwarn: (warning, warn) => warning.code === "MODULE_LEVEL_DIRECTIVE" || warn(warning),
