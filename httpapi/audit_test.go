@@ -151,12 +151,18 @@ func TestAudit_NamesActionUserProjectAndObject(t *testing.T) {
 			"network.create,succeeded,demo,demo,a; network.create,succeeded,demo,demo,b", 2},
 		{"demo", "DELETE", "/network/v2.0/address-scopes/" + a.things["/network/address-scopes/{id}"][0], "", "address_scope.delete,succeeded,demo,demo,", 1},
 		{"admin", "POST", "/cluster/v1/nodes/node-1/drain", "", "node.drain,succeeded,admin,,node-1", 1},
+		{"demo", "POST", "/cluster/v1/nodes/node-1/drain", "", "node.drain,failed,demo,demo,", 1},
 		{keystone, "PUT", grant, "", "project.grant_role,succeeded,admin,demo,demo", 1},
 	} {
 		before := len(a.Applied())
 		status, body := a.send(c.token, c.method, c.path, c.body, "")
 		if got, commands := summarize(a.take()), len(a.Applied())-before; got != c.want || commands != c.commands {
 			t.Errorf("%s %s %s: events %q from %d commands, want %q from %d (%d %s)", c.method, c.path, c.body, got, commands, c.want, c.commands, status, body)
+		}
+	}
+	for e := range a.Local().Events(a.Projs["demo"], 0) {
+		if shown := fmt.Sprint(e.JSON(false)); strings.Contains(shown, "node-1") || strings.Contains(shown, string(a.Cloud.Node.ID)) {
+			t.Errorf("a member learns of a host: %s", shown)
 		}
 	}
 	if !regexp.MustCompile(`action=server.reboot .*user_name=demo`).Match(a.log.Bytes()) {
@@ -179,5 +185,26 @@ func TestAudit_ARepeatedRequestHasOneEvent(t *testing.T) {
 		if events := a.take(); len(events) != 1 || events[0].Failed {
 			t.Errorf("%s %s: %s", c.method, c.path, summarize(events))
 		}
+	}
+}
+
+// A failed login is recorded by name and address. Neither it nor an error that quotes a request's
+// body brings a secret into the log.
+func TestAudit_RecordsFailedLoginsAndNoSecrets(t *testing.T) {
+	a := newAudited(t)
+	a.send("", "POST", "/identity/v3/auth/tokens", loginBody("mallory\n", "hunter2"), "")
+	_, answer := a.send("demo", "POST", "/compute/v2.1/servers", `{"server":{"name":["hunter2"],"flavorRef":"1"}}`, "")
+	if !strings.Contains(answer, "hunter2") {
+		t.Fatalf("the error does not quote the body, so this tests nothing: %s", answer)
+	}
+	events := a.take()
+	if got := summarize(events); got != "user.login,failed,mallory ,,; server.create,failed,demo,demo," || events[0].Source != "192.0.2.1" {
+		t.Fatalf("the events are %q", got)
+	}
+	if stored := fmt.Sprint(*events[0], *events[1], &a.log); strings.Contains(stored, "hunter2") {
+		t.Errorf("a password was recorded: %s", stored)
+	}
+	if !regexp.MustCompile(`authentication refused.*user_name="mallory " from=192.0.2.1`).Match(a.log.Bytes()) {
+		t.Errorf("the log does not name the user:\n%s", &a.log)
 	}
 }

@@ -209,3 +209,20 @@ func TestWebhooks_AreCreatedListedAndDeleted(t *testing.T) {
 	a.want(http.StatusNoContent, "DELETE", "/webhooks/chat", "", nil)
 	a.want(http.StatusNotFound, "DELETE", "/webhooks/chat", "", nil)
 }
+
+// Whatever the query, a member gets an answer without another project's events.
+func FuzzEventQuery(f *testing.F) {
+	for _, seed := range []string{"after=0&limit=5", "project=cluster:", "project=other&before=9", "since=2020-01-01T00:00:00Z"} {
+		f.Add(seed)
+	}
+	a := &eventAPI{api: newAPI(f)}
+	a.record("hidden.action", "other", false)
+	f.Fuzz(func(t *testing.T, query string) {
+		r, w := httptest.NewRequest("GET", "/cluster/v1/events", nil), httptest.NewRecorder()
+		r.URL.RawQuery = query
+		r.Header.Set(rest.TokenHeader, "demo")
+		if a.handler.ServeHTTP(w, r); w.Code == http.StatusInternalServerError || strings.Contains(w.Body.String(), "hidden.action") {
+			t.Errorf("%q gives %d %s", query, w.Code, w.Body)
+		}
+	})
+}

@@ -125,6 +125,9 @@ func (x *exchange) describe() *cluster.Audit {
 	case x.caller != nil:
 		a.User, a.UserName, a.Project, a.Admin = x.caller.User.ID, "", x.caller.ProjectID(), x.caller.Admin()
 	}
+	if !a.Admin && (a.ObjectType == "node" || a.ObjectType == "webhook" || a.ObjectType == "aggregate") {
+		a.Object = "" // Apply would turn a guessed name into the ID, which shows that it exists
+	}
 	a.Source = r.RemoteAddr
 	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
 		a.Source = host

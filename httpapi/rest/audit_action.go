@@ -38,7 +38,8 @@ var collectionTypes = map[string]string{
 	"loadbalancers": "load_balancer", "healthmonitors": "health_monitor", "types": "volume_type", "group_types": "volume_group_type",
 	"volume/groups": "volume_group", "attachments": "volume_attachment", "os-volume-transfer": "volume_transfer",
 	"messages": "volume_message", "namespaces": "metadata_namespace", "tasks": "image_task", "stores": "image_store",
-	"cluster/tokens": "join_token", "cluster/instances": "server", "load-balancer/flavors": "load_balancer_flavor",
+	"volume/clusters": "volume_cluster",
+	"cluster/tokens":  "join_token", "cluster/instances": "server", "load-balancer/flavors": "load_balancer_flavor",
 }
 
 // pathRewrites give routes the shape "collection/{id}/part". Each applies to the start of a route.
