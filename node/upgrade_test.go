@@ -44,6 +44,10 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			l.until("all that was written is there", func() bool {
 				return fmt.Sprint(f.servers()) == fmt.Sprint(map[string]string{"runs": "ACTIVE", "stopped": "SHUTOFF", made: "ACTIVE"})
 			})
+			var log struct{ Events []cluster.EventJSON }
+			if f.get("/cluster/v1/events?action=server.create", &log); len(log.Events) != 1 || log.Events[0].Object.Name != made {
+				t.Errorf("the events of creates since the upgrade are %+v", log.Events)
+			}
 		})
 	}
 }
@@ -205,6 +209,9 @@ func (f *fixture) holds(version uint32) {
 		{2, "/compute/v2.1/os-server-groups", "server_groups", "name", "apart"},
 		{2, "/compute/v2.1/os-aggregates", "aggregates", "name", "rack"},
 		{2, "/volume/v3/volumes/detail", "volumes", "name", "store"},
+		{12, "/network/v2.0/networks?name=yard", "networks", "provider:network_type", "vxlan"},
+		{12, "/network/v2.0/routers", "routers", "name", "gate"},
+		{12, "/network/v2.0/ports?fixed_ips=ip_address%3D10.201.0.1", "ports", "device_owner", "network:router_interface"},
 	} {
 		if version < noun.since {
 			continue
@@ -294,7 +301,7 @@ func (f *fixture) writesOn() (name string) {
 	var images struct{ Images []struct{ ID string } }
 	f.get("/image/v2/images", &images)
 	var networks struct{ Networks []struct{ ID string } }
-	f.get("/network/v2.0/networks", &networks)
+	f.get("/network/v2.0/networks?name=lan", &networks)
 	var old struct{ Servers []struct{ ID string } }
 	f.get("/compute/v2.1/servers?name=named", &old)
 	if len(images.Images) != 1 || len(networks.Networks) != 1 || len(old.Servers) != 1 {
