@@ -20,8 +20,8 @@ const clusterAccessHelp = `The commands that query or change a running cluster r
   3. Through the API, with the credentials that the other commands use: OS_CLOUD, OS_AUTH_URL or
      clouds.yaml. This also applies to users of a node who are not root.
 
-The API requires an administrator's credentials. Logging in needs a quorum, so use the local socket
-of a node to examine a cluster that has none.`
+The API requires an administrator's credentials, except for events. Logging in needs a quorum, so
+use the local socket of a node to examine a cluster that has none.`
 
 // clusterAction is what a command does once it has a client of /cluster/v1.
 type clusterAction func(cmd *cobra.Command, l *clusterClient, args []string) error

@@ -120,6 +120,10 @@ func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string,
 		var res struct{ Tokens []clusterapi.Token }
 		_, err = l.send(ctx, "GET", "/tokens", nil, &res, consistency, "stale")
 		names = namesOf(res.Tokens, func(t clusterapi.Token) string { return string(t.ID) })
+	case "WEBHOOK":
+		var res struct{ Webhooks []clusterapi.Webhook }
+		_, err = l.send(ctx, "GET", "/webhooks", nil, &res, consistency, "stale")
+		names = namesOf(res.Webhooks, func(w clusterapi.Webhook) string { return w.Name })
 	}
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError

@@ -14,7 +14,7 @@ import (
 )
 
 // keywordFlags take one of a few lower-case words, which users may type in any case.
-var keywordFlags = []string{"voter", "driver", "virt-type", "log-level", "cpu-mode"}
+var keywordFlags = []string{"voter", "driver", "virt-type", "log-level", "log-format", "cpu-mode"}
 
 // acceptUserText makes the flags of a command read booleans, numbers and keywords as package
 // usertext does. Variables and configuration files set these same flags, so all three agree.

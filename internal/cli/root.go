@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -38,7 +36,9 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	nodes.GroupID = "node"
 	whole := newClusterCommand()
 	whole.GroupID = "node"
-	root.AddCommand(nodes, whole, newSSOCommand())
+	events, webhooks := newEventsCommand(), newWebhookCommand()
+	events.GroupID, webhooks.GroupID = "cloud", "node"
+	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks)
 	eachCommand(root, explainLocalOnly)
 	return root
 }
@@ -87,13 +87,4 @@ func helpOrRefuse(cmd *cobra.Command, args []string) error {
 		err = fmt.Errorf("%w: did you mean %s?", err, strings.Join(near, ", "))
 	}
 	return err
-}
-
-// newLogger logs to standard error, in text for people.
-func newLogger(level string) (*slog.Logger, error) {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, err
-	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: l})), nil
 }

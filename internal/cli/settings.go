@@ -28,6 +28,7 @@ type settings struct {
 	voter      string
 	apiTLS     string
 	logLevel   string
+	logFormat  string
 	bridges    []string
 	traits     []string
 	importFrom []string
@@ -55,10 +56,11 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&s.cfg.TokenLife, "token-life", s.cfg.TokenLife, "lifetime of API tokens")
 	f.Uint64Var(&s.cfg.SnapshotEvery, "snapshot-entries", 0, "number of Raft log entries between state snapshots (default 8192)")
 	f.StringVar(&s.logLevel, "log-level", "info", "log level: debug, info, warn or error")
+	f.StringVar(&s.logFormat, "log-format", "text", "log format: text or json")
 	f.StringVar(&s.cfg.SharedDir, "shared-dir", "", "directory on a shared file system (NFS, CephFS) that holds shared volumes")
 	f.StringArrayVar(&s.bridges, "bridge", nil, "physical network and its Linux bridge, e.g. lan=br0; lan=br0,open lets project members create networks on it; may be given more than once")
 	f.StringArrayVar(&s.traits, "trait", nil, "trait of this host, e.g. CUSTOM_SSD, which flavors request with trait:CUSTOM_SSD=required; may be given more than once")
-	f.StringArrayVar(&s.importFrom, "import-from", nil, "non-public address range that images may be imported from, e.g. 10.0.5.0/24; may be given more than once")
+	f.StringArrayVar(&s.importFrom, "import-from", nil, "non-public address range that images may be imported from and webhooks may be sent to, e.g. 10.0.5.0/24; may be given more than once")
 	f.StringArrayVar(&s.cfg.ConsoleOrigins, "console-origin", nil, "site whose pages may open consoles, e.g. https://horizon.example.com; may be given more than once")
 	f.StringArrayVar(&s.forwarders, "dns-forwarder", nil, "DNS server that answers guests' queries for outside names, as ADDRESS or ADDRESS:PORT; may be given more than once (default: those in /etc/resolv.conf)")
 	h := &s.cfg.Hypervisor
@@ -117,8 +119,8 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 	if s.cfg.Hypervisor.Traits, err = parseTraits(s.traits); err != nil {
 		return s.cfg, err
 	}
-	if s.cfg.Log, err = newLogger(s.logLevel); err != nil {
-		return s.cfg, fmt.Errorf("--log-level: %w", err)
+	if s.cfg.Log, err = newLogger(os.Stderr, s.logLevel, s.logFormat); err != nil {
+		return s.cfg, err
 	}
 	return s.cfg, node.CheckCPU(cmd.Context(), s.cfg)
 }

@@ -1,0 +1,193 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// eventPageSize is how many events one request asks for when all of them are wanted.
+const eventPageSize = 1000
+
+// eventFlags are the flags of "kilonova events".
+type eventFlags struct {
+	follow, failed                               bool
+	since, server, object, project, user, action string
+	after                                        uint64
+	limit                                        int
+}
+
+func newEventsCommand() *cobra.Command {
+	f := &eventFlags{}
+	cmd := clusterCommand("events", "Show who did what, and what the cluster did by itself", cobra.NoArgs, f.run)
+	cmd.Long = `Show who did what, and what the cluster did by itself, oldest first.
+
+Administrators see all events, and other users those of their project. On a node, root needs no
+credentials. With --follow the command resumes after a lost connection without missing an event,
+and "-o json" prints one event on each line.`
+	cmd.Example = "  kilonova events --server web-1\n  kilonova events --since 2h --failed\n  kilonova events --follow --action node. -o json"
+	p := cmd.Flags()
+	p.BoolVarP(&f.follow, "follow", "f", false, "keep printing events as they happen")
+	p.StringVar(&f.since, "since", "", "show all events since a time (2026-01-31T12:00:00Z), a date or a duration ago (90m, 7d)")
+	p.Uint64Var(&f.after, "after", 0, "show all events after the one with this ID")
+	p.IntVar(&f.limit, "limit", 50, "number of recent events to show")
+	p.StringVar(&f.server, "server", "", "only the events of this server, by name or ID")
+	p.StringVar(&f.object, "object", "", "only the events of this object of any type, by name or ID")
+	p.StringVar(&f.project, "project", "", "only the events of this project, by name or ID")
+	p.StringVar(&f.user, "user", "", "only the requests of this user, by name or ID")
+	p.StringVar(&f.action, "action", "", "only actions that begin with this, e.g. server. or node.drain")
+	p.BoolVar(&f.failed, "failed", false, "only failures")
+	cmd.MarkFlagsMutuallyExclusive("server", "object")
+	cmd.MarkFlagsMutuallyExclusive("limit", "since")
+	cmd.MarkFlagsMutuallyExclusive("limit", "after")
+	return cmd
+}
+
+// sinceTime reads the value of --since.
+func sinceTime(text string, now time.Time) (time.Time, error) {
+	text = strings.TrimSpace(text)
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		if n, err := strconv.ParseUint(days, 10, 13); err == nil {
+			return now.AddDate(0, 0, -int(n)), nil
+		}
+	}
+	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
+		return now.Add(-d), nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+			return t, nil
+		}
+	}
+	return now, usagef("--since %q is not a time (2026-01-31T12:00:00Z), a date or a duration (90m, 7d)", text)
+}
+
+// query returns the filters as parameters of the API.
+func (f *eventFlags) query() (url.Values, error) {
+	if f.limit < 0 || f.limit > cluster.MaxLogEvents {
+		return nil, usagef("--limit must be between 0 and %d", cluster.MaxLogEvents)
+	}
+	q := url.Values{"object": {cmp.Or(f.server, f.object)}, "project": {f.project}, "user": {f.user}, "action": {f.action}}
+	if f.server != "" {
+		q.Set("type", "server")
+	}
+	if f.failed {
+		q.Set("result", "failed")
+	}
+	if f.since != "" {
+		since, err := sinceTime(f.since, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		q.Set("since", since.UTC().Format(time.RFC3339))
+	}
+	return q, nil
+}
+
+func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error {
+	q, err := f.query()
+	if err != nil {
+		return err
+	}
+	var events []cluster.EventJSON
+	var last uint64
+	if f.since != "" || cmd.Flags().Changed("after") {
+		events, last, err = eventsAfter(cmd.Context(), l, q, f.after)
+	} else {
+		events, last, err = recentEvents(cmd, l, q, f.limit)
+	}
+	switch {
+	case err != nil:
+		return err
+	case !f.follow && l.out.json:
+		return printJSON(l.out.to, append([]cluster.EventJSON{}, events...))
+	case !f.follow:
+		return printList(l.out, eventColumns, events)
+	}
+	if !l.out.json {
+		printLine(l.out.to, eventRow, "ID", "TIME", "ACTION", "RESULT", "OBJECT", "USER", "PROJECT", "NODE", "MESSAGE")
+	}
+	show := func(e cluster.EventJSON) error { return printEventLine(l.out, e) }
+	for _, e := range events {
+		if err := show(e); err != nil {
+			return err
+		}
+	}
+	return (&eventFollower{client: l, query: q, last: last, show: show, notes: cmd.ErrOrStderr()}).run(cmd.Context())
+}
+
+// recentEvents returns the newest events, oldest first, and the ID up to which the log was read.
+func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int) ([]cluster.EventJSON, uint64, error) {
+	var page clusterapi.Events
+	path := fmt.Sprintf("/events?limit=%d&%s", max(limit, 1), q.Encode())
+	if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), path, &page); err != nil {
+		return nil, 0, err
+	}
+	events := page.Events[:min(limit, len(page.Events))]
+	slices.Reverse(events)
+	return events, page.LastID, nil
+}
+
+// eventsAfter returns all events after an ID, and the ID up to which the log was read.
+func eventsAfter(ctx context.Context, l *clusterClient, q url.Values, after uint64) ([]cluster.EventJSON, uint64, error) {
+	var all []cluster.EventJSON
+	for {
+		var page clusterapi.Events
+		path := fmt.Sprintf("/events?limit=%d&after=%d&%s", eventPageSize, after, q.Encode())
+		if err := l.call(ctx, http.MethodGet, path, nil, &page); err != nil {
+			return nil, 0, err
+		}
+		if all = append(all, page.Events...); len(page.Events) < eventPageSize {
+			return all, page.LastID, nil
+		}
+		after = all[len(all)-1].ID
+	}
+}
+
+func refName(r cluster.EventRef) string { return cmp.Or(r.Name, r.ID, "-") }
+
+var eventColumns = []column[cluster.EventJSON]{
+	{"ID", "id", func(e cluster.EventJSON) any { return e.ID }},
+	{"Time", "time", func(e cluster.EventJSON) any { return e.Time }},
+	{"Action", "action", func(e cluster.EventJSON) any { return e.Action }},
+	{"Result", "result", func(e cluster.EventJSON) any { return e.Result }},
+	{"Object", "object", func(e cluster.EventJSON) any { return refName(e.Object) }},
+	{"User", "user", func(e cluster.EventJSON) any { return refName(e.User) }},
+	{"Project", "project", func(e cluster.EventJSON) any { return refName(e.Project) }},
+	{"Node", "node", func(e cluster.EventJSON) any { return cmp.Or(e.Node, "-") }},
+	{"Message", "message", func(e cluster.EventJSON) any { return e.Message }},
+}
+
+// eventRow lays out eventColumns with fixed widths, because a stream's later rows are not known.
+const eventRow = "%-6s  %-20s  %-24s  %-9s  %-16s  %-10s  %-10s  %-10s  %s"
+
+func printEventLine(p printer, e cluster.EventJSON) error {
+	var line string
+	if p.json {
+		encoded, err := json.Marshal(e)
+		if err != nil {
+			return err
+		}
+		line = string(escapeControls(encoded))
+	} else {
+		cells := make([]any, len(eventColumns))
+		for i, c := range eventColumns {
+			cells[i] = cell(c.of(e))
+		}
+		line = strings.TrimSpace(fmt.Sprintf(eventRow, cells...))
+	}
+	_, err := fmt.Fprintln(p.to, line)
+	return err
+}
