@@ -203,7 +203,7 @@ func (x *exchange) finishAudit(status int) {
 		return
 	}
 	a := x.describe()
-	if a == nil || readOnlyActions[a.Action] || a.Action == loginAction && !failed {
+	if a == nil || readOnlyActions[a.Action] || failureOnlyActions[a.Action] && !failed {
 		return
 	}
 	e := cluster.ReportedEvent{Audit: *a, Failed: failed, Unless: t.unknown}

@@ -29,6 +29,10 @@ var readOnlyActions = map[string]bool{
 	"server.get_console_output": true, "volume.show_image_metadata": true, "ec2token.create": true, "s3token.create": true,
 }
 
+// failureOnlyActions make an event only if they fail. Logins are too frequent, and the cluster
+// records a recovery itself once it has a quorum again.
+var failureOnlyActions = map[string]bool{loginAction: true, "cluster.recover": true}
+
 // collectionTypes are the object types that do not follow from the name of their collection. A key
 // may begin with the service.
 var collectionTypes = map[string]string{
