@@ -148,6 +148,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	r.MethodNotAllowed(notFound)
 	r.Route("/v1", func(r chi.Router) {
 		// These routes need only authentication. Their handlers call scope.
+		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/events", s.events)
 
