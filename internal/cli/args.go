@@ -25,6 +25,8 @@ func argumentsOf(cmd *cobra.Command) []argument {
 		case strings.HasPrefix(word, "--"):
 			flag = true
 			continue
+		case !flag && strings.HasPrefix(word, "[") && argumentNames.MatchString(strings.Trim(word, "[]")):
+			out = append(out, argument{name: strings.Trim(word, "[]")})
 		case !flag && argumentNames.MatchString(word):
 			name, many := strings.CutSuffix(word, "...")
 			out = append(out, argument{name: name, many: many})

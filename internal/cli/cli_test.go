@@ -354,7 +354,7 @@ func TestCLI_WrongCallsAreUsageErrors(t *testing.T) {
 	} {
 		c.fails(want, "%s", line)
 	}
-	c.fails("did you mean start, stop?", "server stat")
+	c.fails("did you mean set, start, stop?", "server stat")
 	if _, _, err := c.run("server", "list", "-o", "xml"); exitCode(err) != exitUsage {
 		t.Errorf("an unknown output: %v", err)
 	}

@@ -100,12 +100,20 @@ func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
 func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.ResponseHeaderTimeout = creds.TLS, creds.Timeout
-	httpClient := http.Client{Transport: &retryTransport{next: transport, notes: cmd.ErrOrStderr()}}
+	var next http.RoundTripper = transport
+	nodes := newNodeSet(creds, transport)
+	if nodes != nil {
+		next = &failoverTransport{nodes: nodes, notes: cmd.ErrOrStderr()}
+	}
+	httpClient := http.Client{Transport: &retryTransport{next: next, notes: cmd.ErrOrStderr()}}
 	creds.Auth.AllowReauth = creds.Auth.TokenID == "" // a long --wait may outlive its token
 	provider, err := config.NewProviderClient(cmd.Context(), creds.Auth, config.WithHTTPClient(httpClient))
 	if err != nil {
-		transport.CloseIdleConnections()
+		httpClient.CloseIdleConnections()
 		return nil, fmt.Errorf("log in at %s (credentials: %s): %w", creds.Auth.IdentityEndpoint, creds.source, explain(err))
+	}
+	if nodes != nil {
+		nodes.learn(cmd.Context(), provider.Token())
 	}
 	provider.UserAgent.Prepend("kilonova/" + version)
 	provider.EndpointLocator = creds.Locator(provider.EndpointLocator)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/snapshots"
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/keypairs"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
@@ -48,6 +50,18 @@ var listers = map[string]lister{
 	"ROUTER":  routerResource.names,
 	"ADDRESS": floatingIPResource.names,
 	"GROUP":   securityGroupResource.names,
+	"PORT":    portResource.names,
+	"USER":    userKind.names,
+	"PROJECT": projectKind.names,
+	"ROLE":    roleKind.names,
+	"VOLUME": func(ctx context.Context, c *cloud) ([]string, error) {
+		all, err := c.volumes(ctx)
+		return namesOf(all, func(v volumes.Volume) string { return v.Name }), err
+	},
+	"SNAPSHOT": func(ctx context.Context, c *cloud) ([]string, error) {
+		all, err := c.volumeSnapshots(ctx)
+		return namesOf(all, func(s snapshots.Snapshot) string { return s.Name }), err
+	},
 	"KEYPAIR": func(ctx context.Context, c *cloud) ([]string, error) {
 		all, err := c.keypairs(ctx)
 		return namesOf(all, func(k keypairs.KeyPair) string { return k.Name }), err

@@ -14,7 +14,7 @@ func newFlavorCommand() *cobra.Command {
 		Short: "Manage flavors (server sizes)",
 	}
 	f.add(cmd)
-	cmd.AddCommand(newFlavorCreateCommand(f),
+	cmd.AddCommand(newFlavorCreateCommand(f), newDefaultFlavorsCommand(f),
 		f.command("list", "List flavors", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 			all, err := c.flavors(cmd.Context())
 			if err != nil {

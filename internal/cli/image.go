@@ -16,7 +16,7 @@ func newImageCommand() *cobra.Command {
 		Short: "Manage images",
 	}
 	f.add(cmd)
-	cmd.AddCommand(newImageCreateCommand(f), newImageSaveCommand(f),
+	cmd.AddCommand(newImageCreateCommand(f), newImageSaveCommand(f), newImageCatalogCommand(f),
 		f.command("list", "List images", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 			all, err := c.images(cmd.Context(), images.ListOpts{})
 			if err != nil {

@@ -15,6 +15,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/catalog"
 )
 
 // cleanUpTime is how long a command that was interrupted takes to remove what it left half done.
@@ -25,11 +27,21 @@ func newImageCreateCommand(f *cloudFlags) *cobra.Command {
 	var from imageSource
 	var public, protected bool
 	var properties []string
-	cmd := f.command("create NAME", "Create an image from a file or a URL", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		opts.Name = args[0]
+	var entry catalog.Image
+	count := func(cmd *cobra.Command, args []string) error {
+		if entry.ID != "" && len(args) == 0 {
+			return nil
+		}
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	cmd := f.command("create NAME", "Create an image from a file, a URL or the catalog", count, func(cmd *cobra.Command, c *cloud, args []string) error {
+		opts.Name = append(args, entry.ID)[0]
 		var err error
 		if opts.Properties, err = pairs("property", properties); err != nil {
 			return err
+		}
+		if entry.ID != "" {
+			addCatalogDefaults(&opts, entry)
 		}
 		if public {
 			everyone := images.ImageVisibilityPublic
@@ -40,8 +52,9 @@ func newImageCreateCommand(f *cloudFlags) *cobra.Command {
 		}
 		return c.createImage(cmd.Context(), opts, &from)
 	})
-	cmd.PreRunE = func(*cobra.Command, []string) error { return from.check() }
-	cmd.Long = `Uploads a file as an image. With --url, this command downloads the file first.
+	cmd.PreRunE = func(*cobra.Command, []string) error { return from.checkWithCatalog(&entry) }
+	cmd.Long = `Uploads a file as an image. With --url, this command downloads the file first. With --catalog, it
+downloads one of the images that "kilonova image catalog" lists, and NAME is optional.
 
 A file that is compressed with xz, gzip, bzip2 or zstd is unpacked, and so is the disk of an OVA,
 unless --container-format is compressed, ova or ovf. Kernels and ramdisks are never unpacked.
@@ -50,13 +63,16 @@ may unpack to 4 GiB, or beyond that to 200 times as much as has been read of it,
 
 The disk must have the declared format and must not refer to other files. After the upload, the
 command compares the checksum of the stored image with that of the data that it sent.`
-	cmd.Example = `  kilonova image create --file debian-12-genericcloud-amd64.qcow2 --disk-format qcow2 --public debian-12
+	cmd.Example = `  kilonova image create --catalog debian-12 --public
+  kilonova image create --file debian-12-genericcloud-amd64.qcow2 --disk-format qcow2 --public debian-12
   kilonova image create --url https://images.example.org/freebsd.qcow2.xz freebsd
   kilonova image create --file appliance.ova appliance
   kilonova image create --file vmlinuz --disk-format aki --container-format aki debian-kernel`
 	fl := cmd.Flags()
 	fl.StringVar(&from.file, "file", "", "file to upload")
 	fl.StringVar(&from.url, "url", "", "http or https URL of the file to upload")
+	fl.StringVar(&entry.ID, "catalog", "", "ID of a well-known cloud image to download, e.g. debian-12")
+	choices(cmd, "catalog", catalogIDs()...)
 	fl.StringVar(&from.format, "disk-format", "",
 		"format of the disk: qcow2, raw, iso, vmdk, vhd, vhdx, vdi, ova (the disk in an OVA), aki (kernel), ari (ramdisk) or ami; by default the file's extension")
 	fl.StringVar(&opts.ContainerFormat, "container-format", "bare", "container format: bare, ova, ovf, compressed, aki, ari, ...")

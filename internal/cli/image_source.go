@@ -50,7 +50,7 @@ func (s *imageSource) check() error {
 	u, err := url.Parse(s.url)
 	switch {
 	case (s.file == "") == (s.url == ""):
-		return usagef("give either --file or --url")
+		return usagef("give either --file or --url, or --catalog")
 	case s.url != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == ""):
 		return usagef("--url must be an http or https URL")
 	case s.maxUnpackedGiB < 0 || s.maxUnpackedGiB > virtimage.MaxUnpackedBytes>>30:

@@ -1,9 +1,29 @@
 package cli
 
 import (
+	"log"
+	"os"
 	"runtime/debug"
 	"testing"
 )
+
+// runsMain is the variable that makes the test binary the kilonova command, for tests that kill a node.
+const runsMain = "CLI_TEST_RUNS_MAIN"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(runsMain) != "" {
+		os.Exit(Main(""))
+	}
+	cache, err := os.MkdirTemp("", "kn-cache")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(cache)
+	if err := os.Setenv("XDG_CACHE_HOME", cache); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
 
 func TestVersion_ComesFromTheLinkerOrElseTheModule(t *testing.T) {
 	module := func(v string) *debug.BuildInfo { return &debug.BuildInfo{Main: debug.Module{Version: v}} }

@@ -2,13 +2,11 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2"
 	"github.com/spf13/cobra"
 )
 
@@ -30,19 +28,7 @@ type attributes = map[string]any
 // networkCall sends a request to the network service, and decodes the member key of the answer into
 // result unless that is nil.
 func (c *cloud) networkCall(ctx context.Context, method, path string, body any, key string, result any) error {
-	s, err := c.network()
-	if err != nil {
-		return err
-	}
-	var answer map[string]json.RawMessage
-	opts := &gophercloud.RequestOpts{JSONBody: body, OkCodes: []int{http.StatusOK, http.StatusCreated, http.StatusNoContent}}
-	if result != nil {
-		opts.JSONResponse = &answer
-	}
-	if _, err := s.Request(ctx, method, s.ServiceURL(path), opts); err != nil || result == nil {
-		return err
-	}
-	return json.Unmarshal(answer[key], result)
+	return service(c.network).call(ctx, method, path, body, key, result)
 }
 
 func (r networkResource[T]) collection() string { return strings.ReplaceAll(r.key, "_", "-") + "s" }

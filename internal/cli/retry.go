@@ -41,6 +41,11 @@ type retryTransport struct {
 	told  atomic.Bool
 }
 
+// CloseIdleConnections passes the call on, as http.Client does.
+func (p *retryTransport) CloseIdleConnections() {
+	(&http.Client{Transport: p.next}).CloseIdleConnections()
+}
+
 // retryTimeout is how long a request is retried. A login changes nothing.
 func retryTimeout(req *http.Request) time.Duration {
 	if isRead(req) || isLogin(req) {

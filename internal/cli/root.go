@@ -19,7 +19,7 @@ On the first host:    kilonova node init --bind 192.0.2.11
                       kilonova node token create     (once for each other host)
 On every other host:  kilonova node join 192.0.2.11 --token kn1... --bind 192.0.2.12
 Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml OS_CLOUD=kilonova
-                      openstack server list          (on another host, copy that file and ca.pem)`,
+                      kilonova server list           (on another host, copy that file and ca.pem)`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -27,7 +27,8 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	root.AddGroup(&cobra.Group{ID: "cloud", Title: "Cloud Commands:"}, &cobra.Group{ID: "node", Title: "Administration Commands:"})
 	for _, cmd := range []*cobra.Command{
 		newServerCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
-		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(),
+		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(), newPortCommand(),
+		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(),
 	} {
 		cmd.GroupID = "cloud"
 		root.AddCommand(cmd)

@@ -37,7 +37,8 @@ func newServerCommand() *cobra.Command {
 			}))
 	cmd.AddCommand(newServerActionCommands(f)...)
 	cmd.AddCommand(newResizeCommand(f), newMigrateCommand(f), newUnshelveCommand(f), newRebuildCommand(f), newRescueCommand(f),
-		newSnapshotCommand(f), newBackupCommand(f))
+		newSnapshotCommand(f), newBackupCommand(f), newServerSetCommand(f), newEvacuateCommand(f), newServerWhyCommand(f),
+		newServerHistoryCommand(f))
 	return cmd
 }
 
@@ -92,6 +93,12 @@ func serverDetails() []column[serverRow] {
 		{"Key name", "key_name", func(s serverRow) any { return s.KeyName }},
 		{"", "key", func(s serverRow) any { return s.KeyName }},
 		{"Replica", "replica", func(s serverRow) any { return s.replica }},
+		{"Security groups", "security_groups", func(s serverRow) any {
+			return namesOf(s.SecurityGroups, func(g map[string]any) string { return fmt.Sprint(g["name"]) })
+		}},
+		{"Volumes", "volumes", func(s serverRow) any {
+			return namesOf(s.AttachedVolumes, func(v servers.AttachedVolume) string { return v.ID })
+		}},
 		{"Description", "description", func(s serverRow) any { return s.extras.Description }},
 		{"Properties", "properties", func(s serverRow) any { return s.Metadata }},
 		{"Created", "created", func(s serverRow) any { return s.Created }},

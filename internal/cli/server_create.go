@@ -19,15 +19,17 @@ const maxUserData = 65535 / 4 * 3
 
 // serverRequest is what the flags of `server create` say.
 type serverRequest struct {
-	image, flavor string
-	networks      []string
-	groups        []string
-	keyName       string
-	userData      string
-	properties    []string
-	zone, host    string
-	count         int
-	wait          waitFlags
+	boot       bootFlags
+	flavor     string
+	ports      []string
+	networks   []string
+	groups     []string
+	keyName    string
+	userData   string
+	properties []string
+	zone, host string
+	count      int
+	wait       waitFlags
 }
 
 func newServerCreateCommand(f *cloudFlags) *cobra.Command {
@@ -40,11 +42,13 @@ func newServerCreateCommand(f *cloudFlags) *cobra.Command {
 The command returns as soon as the cluster has accepted the request. With --wait, it returns when
 the server is running, and fails if the server cannot start.`
 	cmd.Example = `  kilonova server create --image debian-12 --flavor small --network lan --key-name me --wait web-1
-  kilonova server create --image debian-12 --flavor small --network lan --user-data cloud-init.yaml --count 3 web`
+  kilonova server create --image debian-12 --flavor small --network lan --user-data cloud-init.yaml --count 3 web
+  kilonova server create --image debian-12 --boot-from-volume 20 --volume-type shared --flavor small --property kilonova:ha=true db`
 	fl := cmd.Flags()
-	fl.StringVar(&q.image, "image", "", "image to boot, by name or ID")
+	q.boot.add(f, cmd)
 	fl.StringVar(&q.flavor, "flavor", "", "flavor, by name or ID")
 	fl.StringArrayVar(&q.networks, "network", nil, "network, by name or ID, or none; may be given more than once (default: the only network, or a new one)")
+	fl.StringArrayVar(&q.ports, "port", nil, "existing port, by name or ID; may be given more than once")
 	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: the group named default)")
 	fl.StringVar(&q.keyName, "key-name", "", "key pair to install in the guest")
 	fl.StringVar(&q.userData, "user-data", "", "file with user data for cloud-init")
@@ -53,8 +57,8 @@ the server is running, and fails if the server cannot start.`
 	fl.StringVar(&q.host, "host", "", "node to run on (administrators only)")
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
 	q.wait.add(cmd)
-	required(cmd, "image", "flavor")
-	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "flavor": "FLAVOR", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
+	required(cmd, "flavor")
+	f.completeFlags(cmd, map[string]string{"port": "PORT", "flavor": "FLAVOR", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
 	return cmd
 }
 
@@ -174,25 +178,27 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest)
 			return opts, err
 		}
 	}
-	image, err := c.findImage(ctx, q.image)
-	if err != nil {
+	if err := q.boot.apply(ctx, c, &opts); err != nil {
 		return opts, err
 	}
 	flavor, err := c.findFlavor(ctx, q.flavor)
 	if err != nil {
 		return opts, err
 	}
-	opts.ImageRef, opts.FlavorRef = image.ID, flavor.ID
-	opts.Networks, err = c.nics(ctx, q.networks)
+	opts.FlavorRef = flavor.ID
+	opts.Networks, err = c.nics(ctx, q.networks, q.ports)
 	return opts, err
 }
 
 // nics are the networks of a server, as its create names them. None at all leaves the choice to the cloud.
-func (c *cloud) nics(ctx context.Context, names []string) (any, error) {
-	if len(names) == 0 {
+func (c *cloud) nics(ctx context.Context, names, ports []string) (any, error) {
+	if len(names)+len(ports) == 0 {
 		return "auto", nil
 	}
 	if len(names) == 1 && (names[0] == "none" || names[0] == "auto") {
+		if len(ports) > 0 {
+			return nil, usagef("--network %s cannot be used with --port", names[0])
+		}
 		return names[0], nil
 	}
 	var out []servers.Network
@@ -202,6 +208,13 @@ func (c *cloud) nics(ctx context.Context, names []string) (any, error) {
 			return nil, err
 		}
 		out = append(out, servers.Network{UUID: n.ID})
+	}
+	for _, name := range ports {
+		p, err := portResource.find(ctx, c, name)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, servers.Network{Port: p.ID})
 	}
 	return out, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -16,7 +17,8 @@ func newVolumeCommand() *cobra.Command {
 		Short: "Manage volumes",
 	}
 	f.add(cmd)
-	cmd.AddCommand(newVolumeCreateCommand(f),
+	cmd.AddCommand(newVolumeCreateCommand(f), newVolumeAttachCommand(f), newVolumeDetachCommand(f), newVolumeExtendCommand(f),
+		newVolumeSnapshotCommand(f),
 		f.command("list", "List volumes", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 			all, err := c.volumes(cmd.Context())
 			if err != nil {
@@ -95,7 +97,9 @@ func (c *cloud) deleteVolume(ctx context.Context, arg string) error {
 
 func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 	var opts volumes.CreateOpts
-	var image string
+	var image, snapshot string
+	var properties []string
+	var w waitFlags
 	cmd := f.command("create NAME --size GIB", "Create a volume", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		s, err := c.volume()
 		if err != nil {
@@ -108,20 +112,40 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 			}
 			opts.ImageID = found.ID
 		}
+		if snapshot != "" {
+			found, err := c.findVolumeSnapshot(cmd.Context(), snapshot)
+			if err != nil {
+				return err
+			}
+			opts.SnapshotID, opts.Size = found.ID, cmp.Or(opts.Size, found.Size)
+		}
+		if opts.Metadata, err = pairs("property", properties); err != nil {
+			return err
+		}
 		opts.Name = args[0]
 		made, err := volumes.Create(cmd.Context(), s, opts, nil).Extract()
 		if err != nil {
 			return doing("create volume "+args[0], err)
 		}
+		if w.wait {
+			if *made, err = c.awaitVolume(cmd.Context(), *made, w.limit, nil); err != nil {
+				return err
+			}
+		}
 		return printOne(c.out, volumeColumns, *made)
 	})
-	cmd.Long = `Creates a volume, either empty or from an image. Unless its type is shared, the volume's file is
-created on the node of the first server that it is attached to.`
+	cmd.Long = `Creates a volume, either empty or from an image or a snapshot. Unless its type is shared, the
+volume's file is created on the node of the first server that it is attached to.`
 	cmd.Example = `  kilonova volume create data --size 10
   kilonova volume create root --size 10 --image debian-12 --type shared`
-	cmd.Flags().IntVar(&opts.Size, "size", 0, "size in GiB")
+	cmd.Flags().IntVar(&opts.Size, "size", 0, "size in GiB; required, except with --snapshot")
 	cmd.Flags().StringVar(&opts.VolumeType, "type", "", "volume type: local (default) or shared, optionally with the suffix -encrypted or -multiattach")
 	cmd.Flags().StringVar(&image, "image", "", "image to copy into the volume, by name or ID")
-	required(cmd, "size")
+	cmd.Flags().StringVar(&snapshot, "snapshot", "", "volume snapshot to copy into the volume, by name or ID")
+	cmd.Flags().StringArrayVar(&properties, "property", nil, "property KEY=VALUE, e.g. kilonova:replicas=2; may be given more than once")
+	w.add(cmd)
+	cmd.MarkFlagsOneRequired("size", "snapshot")
+	cmd.MarkFlagsMutuallyExclusive("image", "snapshot")
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "snapshot": "SNAPSHOT"})
 	return cmd
 }

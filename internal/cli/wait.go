@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"time"
 )
 
@@ -16,9 +18,14 @@ const (
 func (c *cloud) wait(ctx context.Context, what string, limit time.Duration, poll func(context.Context) (state string, done bool, err error)) error {
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	last := ""
+	last, answered := "", time.Now()
 	for every := firstPoll; ; every = min(every*3/2, slowestPoll) {
 		state, done, err := poll(bounded)
+		if no := new(apiError); errors.As(err, &no) && no.status == http.StatusServiceUnavailable && time.Since(answered) < writeRetryTimeout {
+			state, err = last, nil // The cluster may be electing a leader.
+		} else {
+			answered = time.Now()
+		}
 		if err == nil && state != last {
 			c.note("%s: %s", what, state)
 			last = state

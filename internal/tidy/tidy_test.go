@@ -115,6 +115,7 @@ var layers = map[string][]string{
 	"scripts":                {},
 	"internal/abandon":       {},
 	"internal/backoff":       {},
+	"internal/catalog":       {},
 	"internal/dhcpoption":    {},
 	"internal/hostnet":       {},
 	"internal/loopback":      {},
@@ -122,7 +123,7 @@ var layers = map[string][]string{
 	"internal/usertext":      {},
 	"internal/cloudconfig":   {"internal/usertext"},
 	"internal/tidy":          {},
-	"internal/cli":           {"cluster", "durable", "node", "virt/image", "httpapi/clusterapi", "internal/cloudconfig", "internal/usertext"},
+	"internal/cli":           {"cluster", "durable", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext"},
 	".":                      {"internal/cli"},
 }
 

@@ -1,0 +1,187 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
+	"github.com/spf13/cobra"
+)
+
+var portResource = networkResource[ports.Port]{
+	kind: "port", noun: "port", key: "port", arg: "PORT",
+	named:   func(p ports.Port) named { return named{p.ID, p.Name} },
+	project: func(p ports.Port) string { return p.ProjectID },
+	columns: append(portColumns[:len(portColumns):len(portColumns)], []column[ports.Port]{
+		{"Security groups", "security_groups", func(p ports.Port) any { return p.SecurityGroups }},
+		{"Allowed addresses", "allowed_addresses", func(p ports.Port) any {
+			return namesOf(p.AllowedAddressPairs, func(a ports.AddressPair) string { return a.IPAddress })
+		}},
+		{"Project", "project", func(p ports.Port) any { return p.ProjectID }},
+		{"Description", "description", func(p ports.Port) any { return p.Description }},
+	}...),
+}
+
+var portColumns = []column[ports.Port]{
+	{"ID", "id", func(p ports.Port) any { return p.ID }},
+	{"Name", "name", func(p ports.Port) any { return p.Name }},
+	{"Status", "status", func(p ports.Port) any { return p.Status }},
+	{"Addresses", "addresses", func(p ports.Port) any { return namesOf(p.FixedIPs, func(ip ports.IP) string { return ip.IPAddress }) }},
+	{"MAC", "mac", func(p ports.Port) any { return p.MACAddress }},
+	{"Network", "network", func(p ports.Port) any { return p.NetworkID }},
+	{"Owner", "device_owner", func(p ports.Port) any { return p.DeviceOwner }},
+	{"Device", "device", func(p ports.Port) any { return p.DeviceID }},
+}
+
+func newPortCommand() *cobra.Command {
+	f := &cloudFlags{}
+	cmd := &cobra.Command{Use: "port", Short: "Manage ports (network interfaces)"}
+	f.add(cmd)
+	r := portResource
+	cmd.AddCommand(newPortCreateCommand(f), newPortSetCommand(f), newPortListCommand(f), r.showCommand(f), r.deleteCommand(f),
+		r.command(f, "attach PORT SERVER", "Attach a port to a server", attachPort),
+		r.command(f, "detach PORT", "Detach a port from its server; a port that was created with the server is deleted", detachPort))
+	return cmd
+}
+
+func newPortListCommand(f *cloudFlags) *cobra.Command {
+	var server, network string
+	cmd := f.command("list", "List ports", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
+		query := url.Values{}
+		if server != "" {
+			found, err := c.findServer(cmd.Context(), server)
+			if err != nil {
+				return err
+			}
+			query.Set("device_id", found.ID)
+		}
+		if network != "" {
+			found, err := c.findNetwork(cmd.Context(), network)
+			if err != nil {
+				return err
+			}
+			query.Set("network_id", found.ID)
+		}
+		all, err := portResource.list(cmd.Context(), c, query)
+		if err != nil {
+			return err
+		}
+		return printList(c.out, portColumns, all)
+	})
+	cmd.Flags().StringVar(&server, "server", "", "list only the ports of this server")
+	cmd.Flags().StringVar(&network, "network", "", "list only the ports on this network")
+	f.completeFlags(cmd, map[string]string{"server": "SERVER", "network": "NETWORK"})
+	return cmd
+}
+
+// portFlags are the flags that "port create" and "port set" share.
+type portFlags struct{ ips, groups, allowed []string }
+
+func (q *portFlags) add(f *cloudFlags, cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.String("description", "", "description of the port")
+	fl.StringArrayVar(&q.ips, "ip", nil, "fixed IP address; may be given more than once")
+	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID, or none; may be given more than once")
+	fl.StringArrayVar(&q.allowed, "allowed-address", nil, "further address or prefix that the guest may send from, or none; may be given more than once")
+	f.completeFlags(cmd, map[string]string{"security-group": "GROUP"})
+}
+
+func (q *portFlags) attributes(cmd *cobra.Command, c *cloud) (attributes, error) {
+	a := givenTexts(cmd, "name", "description")
+	for key, given := range map[string][]string{"fixed_ips": q.ips, "allowed_address_pairs": q.allowed} {
+		if given == nil {
+			continue
+		}
+		list := []attributes{}
+		for _, address := range unlessNone(given) {
+			list = append(list, attributes{"ip_address": address})
+		}
+		a[key] = list
+	}
+	if q.groups != nil {
+		ids := []string{}
+		for _, name := range unlessNone(q.groups) {
+			g, err := securityGroupResource.find(cmd.Context(), c, name)
+			if err != nil {
+				return nil, err
+			}
+			ids = append(ids, g.ID)
+		}
+		a["security_groups"] = ids
+	}
+	return a, nil
+}
+
+// unlessNone returns the values of a flag, where the single value "none" means no values.
+func unlessNone(values []string) []string {
+	if len(values) == 1 && values[0] == "none" {
+		return nil
+	}
+	return values
+}
+
+func newPortCreateCommand(f *cloudFlags) *cobra.Command {
+	var q portFlags
+	var network string
+	cmd := f.command("create NAME --network NETWORK", "Create a port", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		found, err := c.findNetwork(cmd.Context(), network)
+		if err != nil {
+			return err
+		}
+		a, err := q.attributes(cmd, c)
+		if err != nil {
+			return err
+		}
+		a["name"], a["network_id"] = args[0], found.ID
+		return portResource.create(cmd.Context(), c, a)
+	})
+	cmd.Example = `  kilonova port create web-lan --network lan --ip 10.0.0.50
+  kilonova port attach web-lan web-1`
+	cmd.Flags().StringVar(&network, "network", "", "network, by name or ID")
+	q.add(f, cmd)
+	required(cmd, "network")
+	f.completeFlags(cmd, map[string]string{"network": "NETWORK"})
+	return cmd
+}
+
+func newPortSetCommand(f *cloudFlags) *cobra.Command {
+	var q portFlags
+	cmd := f.command("set PORT", "Change a port", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		a, err := q.attributes(cmd, c)
+		if err != nil {
+			return err
+		}
+		if len(a) == 0 {
+			return nothingToChange(cmd)
+		}
+		p, err := portResource.find(cmd.Context(), c, args[0])
+		if err != nil {
+			return err
+		}
+		return portResource.update(cmd.Context(), c, p, "", a)
+	})
+	cmd.Long = `Changes a port. Each of --ip, --security-group and --allowed-address replaces the port's whole list.`
+	cmd.Flags().String("name", "", "new name")
+	q.add(f, cmd)
+	return cmd
+}
+
+func attachPort(ctx context.Context, c *cloud, p ports.Port, args []string) error {
+	server, err := c.findServer(ctx, args[0])
+	if err != nil {
+		return err
+	}
+	body := attributes{"interfaceAttachment": attributes{"port_id": p.ID}}
+	return doing("attach port "+p.ID, service(c.compute).call(ctx, http.MethodPost, "servers/"+server.ID+"/os-interface", body, "", nil))
+}
+
+func detachPort(ctx context.Context, c *cloud, p ports.Port, _ []string) error {
+	if p.DeviceID == "" || !strings.HasPrefix(p.DeviceOwner, "compute:") {
+		return fmt.Errorf("port %s is not attached to a server", p.ID)
+	}
+	path := "servers/" + url.PathEscape(p.DeviceID) + "/os-interface/" + p.ID
+	return doing("detach port "+p.ID, service(c.compute).call(ctx, http.MethodDelete, path, nil, "", nil))
+}

@@ -1,0 +1,32 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+func newProjectCommand() *cobra.Command {
+	f := &cloudFlags{}
+	cmd := &cobra.Command{Use: "project", Short: "Manage projects (administrators only)"}
+	f.add(cmd)
+	var domain string
+	create := f.command("create NAME", "Create a project", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		a := givenTexts(cmd, "description")
+		a["name"] = args[0]
+		if err := domainKind.setID(cmd.Context(), c, a, "domain_id", domain); err != nil {
+			return err
+		}
+		made, err := projectKind.create(cmd.Context(), c, a)
+		if err != nil {
+			return err
+		}
+		return printOne(c.out, projectKind.columns(), made)
+	})
+	create.Flags().StringVar(&domain, "domain", "", "domain, by name or ID (default: your own)")
+	set := f.command("set PROJECT", "Change a project", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		return projectKind.update(cmd, c, args[0], givenTexts(cmd, "name", "description"))
+	})
+	projectKind.addChangeFlags(set)
+	for _, c := range []*cobra.Command{create, set} {
+		c.Flags().String("description", "", "description of the project")
+	}
+	cmd.AddCommand(create, set, projectKind.listCommand(f), projectKind.showCommand(f), projectKind.deleteCommand(f))
+	return cmd
+}

@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/spf13/cobra"
+)
+
+// quotaService is a service that has quotas.
+type quotaService struct {
+	name   string
+	client func(*cloud) service
+	path   string // of a project's quotas, without the project
+	detail string // what follows the project to get the usage, too
+	key    string // of the quotas in JSON
+	limits []quotaLimit
+}
+
+// quotaLimit is one quota: its flag, its key in the API, and what it counts.
+type quotaLimit struct{ flag, key, counts string }
+
+var quotaServices = []quotaService{
+	{"compute", func(c *cloud) service { return c.compute }, "os-quota-sets/", "/detail", "quota_set", []quotaLimit{
+		{"instances", "instances", "servers"}, {"cores", "cores", "vCPUs"}, {"ram", "ram", "MiB of memory"},
+		{"server-groups", "server_groups", "server groups"},
+	}},
+	{"volume", func(c *cloud) service { return c.volume }, "os-quota-sets/", "?usage=true", "quota_set", []quotaLimit{
+		{"volumes", "volumes", "volumes"}, {"snapshots", "snapshots", "volume snapshots"},
+		{"gigabytes", "gigabytes", "GiB of volumes and snapshots"},
+	}},
+	{"network", func(c *cloud) service { return c.network }, "quotas/", "/details", "quota", []quotaLimit{
+		{"networks", "network", "networks"}, {"subnets", "subnet", "subnets"}, {"ports", "port", "ports"},
+		{"routers", "router", "routers"}, {"floating-ips", "floatingip", "floating IPs"},
+		{"security-groups", "security_group", "security groups"}, {"security-group-rules", "security_group_rule", "security group rules"},
+	}},
+}
+
+// quotaUse is a limit and how much of it is used. Neutron says "used", and the others say "in_use".
+type quotaUse struct {
+	name  string
+	Limit quotaAmount `json:"limit"`
+	InUse int64       `json:"in_use"`
+	Used  int64       `json:"used"`
+}
+
+// quotaAmount is a limit, where -1 means none.
+type quotaAmount int64
+
+// String is the limit as tables show it.
+func (n quotaAmount) String() string {
+	if n < 0 {
+		return "unlimited"
+	}
+	return strconv.FormatInt(int64(n), 10)
+}
+
+var quotaColumns = []column[quotaUse]{
+	{"Quota", "name", func(q quotaUse) any { return q.name }},
+	{"Used", "used", func(q quotaUse) any { return q.InUse + q.Used }},
+	{"Limit", "limit", func(q quotaUse) any { return q.Limit }},
+}
+
+func newQuotaCommand() *cobra.Command {
+	f := &cloudFlags{}
+	cmd := &cobra.Command{Use: "quota", Short: "Manage the quotas of projects"}
+	f.add(cmd)
+	cmd.AddCommand(newQuotaSetCommand(f),
+		f.command("show [PROJECT]", "Show the quotas and usage of a project, by default your own", cobra.MaximumNArgs(1),
+			func(cmd *cobra.Command, c *cloud, args []string) error {
+				project := c.projectID()
+				if len(args) > 0 {
+					found, err := projectKind.find(cmd.Context(), c, args[0])
+					if err != nil {
+						return err
+					}
+					project = found.ID
+				}
+				if project == "" {
+					return usagef("the credentials name no project: give PROJECT")
+				}
+				return c.showQuotas(cmd.Context(), project)
+			}),
+		f.command("reset PROJECT", "Give a project the default quotas again (administrators only)", cobra.ExactArgs(1),
+			func(cmd *cobra.Command, c *cloud, args []string) error {
+				project, err := projectKind.find(cmd.Context(), c, args[0])
+				if err != nil {
+					return err
+				}
+				for _, s := range quotaServices {
+					err := doing("reset the "+s.name+" quotas", s.client(c).call(cmd.Context(), http.MethodDelete, s.path+project.ID, nil, "", nil))
+					if err != nil && !isMissing(err) { // Neutron says 404 if the project has no quotas of its own.
+						return err
+					}
+				}
+				return c.showQuotas(cmd.Context(), project.ID)
+			}))
+	return cmd
+}
+
+func (c *cloud) showQuotas(ctx context.Context, project string) error {
+	var rows []quotaUse
+	for _, s := range quotaServices {
+		var set map[string]json.RawMessage
+		if err := s.client(c).call(ctx, http.MethodGet, s.path+project+s.detail, nil, s.key, &set); err != nil {
+			return doing("show the "+s.name+" quotas", err)
+		}
+		for _, limit := range s.limits {
+			row := quotaUse{name: limit.flag}
+			if err := json.Unmarshal(set[limit.key], &row); err != nil {
+				return fmt.Errorf("read the quota %s: %w", limit.key, err)
+			}
+			rows = append(rows, row)
+		}
+	}
+	return printList(c.out, quotaColumns, rows)
+}
+
+func newQuotaSetCommand(f *cloudFlags) *cobra.Command {
+	values := map[string]*int{}
+	cmd := f.command("set PROJECT", "Change the quotas of a project (administrators only)", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		changes := map[string]attributes{}
+		for _, s := range quotaServices {
+			for _, limit := range s.limits {
+				if !cmd.Flags().Changed(limit.flag) {
+					continue
+				}
+				if *values[limit.flag] < -1 {
+					return usagef("--%s must be 0 or more, or -1 for no limit", limit.flag)
+				}
+				if changes[s.name] == nil {
+					changes[s.name] = attributes{}
+				}
+				changes[s.name][limit.key] = *values[limit.flag]
+			}
+		}
+		if len(changes) == 0 {
+			return nothingToChange(cmd)
+		}
+		project, err := projectKind.find(cmd.Context(), c, args[0])
+		if err != nil {
+			return err
+		}
+		var errs []error
+		for _, s := range quotaServices {
+			if a := changes[s.name]; a != nil {
+				err := s.client(c).call(cmd.Context(), http.MethodPut, s.path+project.ID, attributes{s.key: a}, "", nil)
+				errs = append(errs, doing("set the "+s.name+" quotas", err))
+			}
+		}
+		return errors.Join(errors.Join(errs...), c.showQuotas(cmd.Context(), project.ID))
+	})
+	cmd.Long = `Changes the quotas that are given as flags, and shows all of them. The value -1 means no limit.`
+	cmd.Example = `  kilonova quota set shop --instances 50 --cores 200 --ram 409600 --gigabytes -1`
+	for _, s := range quotaServices {
+		for _, limit := range s.limits {
+			values[limit.flag] = cmd.Flags().Int(limit.flag, 0, "limit on "+limit.counts+" (default: unchanged)")
+		}
+	}
+	return cmd
+}

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"context"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/spf13/cobra"
+)
+
+// bootFlags say what a new server boots from.
+type bootFlags struct {
+	image, volume    string
+	sizeGiB          int
+	volumeType       string
+	deleteWithServer bool
+}
+
+func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.StringVar(&b.image, "image", "", "image to boot, by name or ID")
+	fl.StringVar(&b.volume, "volume", "", "existing volume to boot from instead of an image, by name or ID")
+	fl.IntVar(&b.sizeGiB, "boot-from-volume", 0, "copy the image to a new volume of this many GiB, and boot from that")
+	fl.StringVar(&b.volumeType, "volume-type", "", "type of the volume that --boot-from-volume creates, e.g. shared")
+	fl.BoolVar(&b.deleteWithServer, "delete-volume", false, "delete the boot volume when the server is deleted")
+	cmd.MarkFlagsOneRequired("image", "volume")
+	cmd.MarkFlagsMutuallyExclusive("image", "volume")
+	cmd.MarkFlagsMutuallyExclusive("boot-from-volume", "volume")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case cmd.Flags().Changed("boot-from-volume") && b.sizeGiB < 1:
+			return usagef("--boot-from-volume %d is less than 1", b.sizeGiB)
+		case b.volumeType != "" && b.sizeGiB == 0:
+			return usagef("--volume-type needs --boot-from-volume")
+		case b.deleteWithServer && b.sizeGiB == 0 && b.volume == "":
+			return usagef("--delete-volume needs --volume or --boot-from-volume")
+		}
+		return nil
+	}
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "volume": "VOLUME"})
+}
+
+// apply finds the image or the volume, and adds it to opts.
+func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpts) error {
+	root := servers.BlockDevice{DestinationType: servers.DestinationVolume, DeleteOnTermination: b.deleteWithServer}
+	if b.volume != "" {
+		v, err := c.findVolume(ctx, b.volume)
+		root.SourceType, root.UUID = servers.SourceVolume, v.ID
+		opts.BlockDevice = []servers.BlockDevice{root}
+		return err
+	}
+	image, err := c.findImage(ctx, b.image)
+	if b.sizeGiB == 0 {
+		opts.ImageRef = image.ID
+		return err
+	}
+	root.SourceType, root.UUID, root.VolumeSize, root.VolumeType = servers.SourceImage, image.ID, b.sizeGiB, b.volumeType
+	opts.BlockDevice = []servers.BlockDevice{root}
+	return err
+}

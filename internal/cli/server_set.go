@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/gophercloud/gophercloud/v2"
+	"github.com/spf13/cobra"
+)
+
+// serverChange is what the flags of `server set` say, apart from the name and the description.
+type serverChange struct {
+	properties, unset   []string
+	addGroups, noGroups []string
+	state               string
+}
+
+// serverRequestStep is one request of `server set`. Its path is relative to the server.
+type serverRequestStep struct {
+	what, method, path string
+	body               any
+}
+
+func (q *serverChange) steps(fields attributes) ([]serverRequestStep, error) {
+	var steps []serverRequestStep
+	properties, err := pairs("property", q.properties)
+	if err != nil {
+		return nil, err
+	}
+	if state := strings.ToLower(q.state); state == "active" || state == "error" {
+		steps = append(steps, serverRequestStep{"set the state", http.MethodPost, "/action", attributes{"os-resetState": attributes{"state": state}}})
+	} else if state != "" {
+		return nil, usagef("--state %q is not active or error", q.state)
+	}
+	if len(properties) > 0 {
+		steps = append(steps, serverRequestStep{"set the properties", http.MethodPost, "/metadata", attributes{"metadata": properties}})
+	}
+	for _, key := range q.unset {
+		if _, set := properties[key]; set {
+			return nil, usagef("%s is given to both --property and --remove-property", key)
+		}
+		steps = append(steps, serverRequestStep{"remove the property " + key, http.MethodDelete, "/metadata/" + url.PathEscape(key), nil})
+	}
+	for _, name := range q.addGroups {
+		steps = append(steps, serverRequestStep{"add the security group " + name, http.MethodPost, "/action", attributes{"addSecurityGroup": attributes{"name": name}}})
+	}
+	for _, name := range q.noGroups {
+		steps = append(steps, serverRequestStep{"remove the security group " + name, http.MethodPost, "/action", attributes{"removeSecurityGroup": attributes{"name": name}}})
+	}
+	// The name changes last, so that the same command can be repeated after a failure.
+	if len(fields) > 0 {
+		steps = append(steps, serverRequestStep{"set the name or description", http.MethodPut, "", attributes{"server": fields}})
+	}
+	return steps, nil
+}
+
+func newServerSetCommand(f *cloudFlags) *cobra.Command {
+	var q serverChange
+	cmd := f.command("set SERVER", "Change the name, properties or security groups of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		steps, err := q.steps(givenTexts(cmd, "name", "description"))
+		if err != nil {
+			return err
+		}
+		if len(steps) == 0 {
+			return nothingToChange(cmd)
+		}
+		server, err := c.findServer(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		for i, step := range steps {
+			if err := service(c.compute).call(ctx, step.method, "servers/"+server.ID+step.path, step.body, "", nil); err != nil {
+				for _, done := range steps[:i] {
+					c.note("Done before the error: %s.", done.what)
+				}
+				return doing("server "+args[0]+": "+step.what, err)
+			}
+		}
+		if server, err = c.findServer(ctx, server.ID); err != nil {
+			return err
+		}
+		return c.showServer(ctx, server)
+	})
+	cmd.Example = `  kilonova server set web-1 --name shop-1 --description "front end"
+  kilonova server set web-1 --property kilonova:ha=true --add-security-group web`
+	fl := cmd.Flags()
+	fl.String("name", "", "new name")
+	fl.String("description", "", "description of the server")
+	fl.StringArrayVar(&q.properties, "property", nil, "property KEY=VALUE to add or change; may be given more than once")
+	fl.StringArrayVar(&q.unset, "remove-property", nil, "key of a property to remove; may be given more than once")
+	fl.StringArrayVar(&q.addGroups, "add-security-group", nil, "security group to add to all ports; may be given more than once")
+	fl.StringArrayVar(&q.noGroups, "remove-security-group", nil, "security group to remove from all ports; may be given more than once")
+	fl.StringVar(&q.state, "state", "", "reset the recorded state to active or error (administrators only)")
+	choices(cmd, "state", "active", "error")
+	f.completeFlags(cmd, map[string]string{"add-security-group": "GROUP", "remove-security-group": "GROUP"})
+	return cmd
+}
+
+func newEvacuateCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	cmd := f.command("evacuate SERVER...", "Rebuild servers of a dead host on other nodes (administrators only)", cobra.MinimumNArgs(1),
+		func(cmd *cobra.Command, c *cloud, args []string) error {
+			body := attributes{"evacuate": givenTexts(cmd, "host")}
+			return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
+				return c.serverActionOn(ctx, arg, "evacuate", "", w, func(ctx context.Context, _ *gophercloud.ServiceClient, id string) error {
+					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action", body, "", nil)
+				})
+			})
+		})
+	cmd.Long = `Starts servers on other nodes because their host is down. A server keeps its ID, its addresses and
+its shared volumes. A root disk that was only on the dead host is recreated from the image, and its
+data is lost. If the host can be repaired, its servers come back with their data when it boots.
+
+Power the host off first, and confirm that with "kilonova node confirm-dead".`
+	cmd.Flags().String("host", "", "destination node (default: chosen by the scheduler)")
+	w.add(cmd)
+	return cmd
+}

@@ -1,0 +1,97 @@
+package cli
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// filterTexts say why each filter of package placement excludes a node.
+var filterTexts = map[string]string{
+	"requested_host":                 "not the requested host",
+	"avoided":                        "avoided, for example after a failed build",
+	"compute_state":                  "down, disabled, draining or not ready",
+	"server_group":                   "against the policy of the server group",
+	"same_host":                      "against the hint same_host",
+	"different_host":                 "against the hint different_host",
+	"near_host":                      "not near the requested address",
+	"availability_zone":              "in another availability zone",
+	"aggregate_instance_extra_specs": "not in an aggregate that the flavor requires",
+	"traits":                         "a required trait is missing, or a forbidden one is present",
+	"compute_capabilities":           "without a capability that the flavor requires",
+	"image_properties":               "unable to run the image",
+	"networks":                       "not connected to the server's networks",
+	"machine_type":                   "without the server's machine type",
+	"live_migration":                 "incompatible for a live migration",
+	"capacity":                       "not enough free vCPUs, memory or disk",
+}
+
+// weigherTexts say what each weigher of package placement scores.
+var weigherTexts = map[string]string{
+	"cpu": "free vCPUs", "ram": "free memory", "disk": "free disk space", "pressure": "I/O and memory pressure",
+	"image_locality": "has the image", "server_group": "soft policy of the server group",
+}
+
+func newServerWhyCommand(f *cloudFlags) *cobra.Command {
+	cmd := f.command("why SERVER", "Explain why a server is on its node, or on none (administrators only)", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, c *cloud, args []string) error {
+			server, err := c.findServer(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			l, err := c.cluster()
+			if err != nil {
+				return err
+			}
+			var p clusterapi.Placement
+			if err := l.call(cmd.Context(), http.MethodGet, "/instances/"+server.ID+"/placement", nil, &p); err != nil {
+				return doing("explain the placement of server "+args[0], err)
+			}
+			if c.out.json {
+				return printJSON(c.out.to, p)
+			}
+			printPlacement(c.out.to, server.Name, server.HypervisorHostname, &p)
+			return nil
+		})
+	cmd.Long = `Shows the scheduler's decision for a server: how many nodes each filter excluded, and the scores of
+the node that won. It also shows where the server would go if it were placed now.`
+	return cmd
+}
+
+func printPlacement(to io.Writer, name, host string, p *clusterapi.Placement) {
+	printLine(to, "Server %s is on %s.", name, cmp.Or(host, "no node"))
+	switch d := p.Chosen; {
+	case d == nil:
+		printLine(to, "No decision of the scheduler is recorded.")
+	case d.Node == "":
+		printLine(to, "At %s, the scheduler found no node for it.", d.At.UTC().Format(time.RFC3339))
+	default:
+		printLine(to, "At %s, the scheduler chose %s.", d.At.UTC().Format(time.RFC3339), cmp.Or(d.NodeName, string(d.Node)))
+	}
+	if p.Chosen != nil {
+		printDecision(to, p.Chosen)
+	}
+	printLine(to, "If it were placed now, it would go to %s.", cmp.Or(p.Now.NodeName, "no node"))
+	printDecision(to, &p.Now)
+}
+
+func printDecision(to io.Writer, d *clusterapi.Decision) {
+	printLine(to, "  Nodes considered: %d", d.Considered)
+	for _, f := range d.Removed {
+		printLine(to, "    %d excluded: %s", f.Nodes, cmp.Or(filterTexts[f.Filter], f.Filter))
+	}
+	for _, reason := range d.Reasons {
+		printLine(to, "      %s", reason)
+	}
+	if len(d.Scores) > 0 {
+		printLine(to, "  Scores of %s (the highest sum wins):", d.NodeName)
+	}
+	for _, s := range d.Scores {
+		printLine(to, "    %+.2f %s", s.Score, cmp.Or(weigherTexts[s.Weigher], s.Weigher))
+	}
+}

@@ -1,0 +1,176 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/spf13/cobra"
+)
+
+const (
+	// attachVersion is the microversion of Nova's API that takes delete_on_termination.
+	attachVersion = "2.79"
+
+	// extendVersion is the microversion of Cinder's API that extends attached volumes.
+	extendVersion = "3.42"
+)
+
+func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	var deleteWithServer bool
+	cmd := f.command("attach VOLUME SERVER", "Attach a volume to a server", cobra.ExactArgs(2), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		v, err := c.findVolume(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		server, err := c.findServer(ctx, args[1])
+		if err != nil {
+			return err
+		}
+		var made struct{ Device string }
+		path := "servers/" + server.ID + "/os-volume_attachments"
+		body := attributes{"volumeAttachment": attributes{"volumeId": v.ID, "delete_on_termination": deleteWithServer}}
+		if err := atVersion(c.compute, attachVersion).call(ctx, http.MethodPost, path, body, "volumeAttachment", &made); err != nil {
+			return doing("attach volume "+args[0], err)
+		}
+		if w.wait {
+			if err := c.awaitAttachment(ctx, v, server, true, w.limit); err != nil {
+				return err
+			}
+		}
+		return printOne(c.out, attachmentColumns, volumes.Attachment{VolumeID: v.ID, ServerID: server.ID, Device: made.Device})
+	})
+	cmd.Example = `  kilonova volume attach data web-1 --wait`
+	cmd.Flags().BoolVar(&deleteWithServer, "delete-with-server", false, "delete the volume when the server is deleted")
+	w.add(cmd)
+	return cmd
+}
+
+var attachmentColumns = []column[volumes.Attachment]{
+	{"Volume", "volume", func(a volumes.Attachment) any { return a.VolumeID }},
+	{"Server", "server", func(a volumes.Attachment) any { return a.ServerID }},
+	{"Device", "device", func(a volumes.Attachment) any { return a.Device }},
+}
+
+func newVolumeDetachCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	cmd := f.command("detach VOLUME [SERVER]", "Detach a volume from its server", cobra.RangeArgs(1, 2), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		v, err := c.findVolume(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		from := args[1:]
+		if len(from) == 0 {
+			from = attachedServers(v)
+		}
+		switch {
+		case len(from) == 0:
+			return fmt.Errorf("volume %s is not attached", args[0])
+		case len(from) > 1:
+			return fmt.Errorf("volume %s is attached to several servers: name one of %s", args[0], strings.Join(from, ", "))
+		}
+		server, err := c.findServer(ctx, from[0])
+		if err != nil {
+			return err
+		}
+		err = service(c.compute).call(ctx, http.MethodDelete, "servers/"+server.ID+"/os-volume_attachments/"+v.ID, nil, "", nil)
+		if err != nil || !w.wait {
+			return doing("detach volume "+args[0], err)
+		}
+		return c.awaitAttachment(ctx, v, server, false, w.limit)
+	})
+	cmd.Long = `Detaches a volume. Unmount its file systems in the guest first. SERVER is needed only if the volume
+is attached to several servers.`
+	w.add(cmd)
+	return cmd
+}
+
+// awaitAttachment waits until a volume is attached to a server, or detached from it.
+func (c *cloud) awaitAttachment(ctx context.Context, v volumes.Volume, server servers.Server, attached bool, limit time.Duration) error {
+	s, err := c.compute()
+	if err != nil {
+		return err
+	}
+	_, err = c.awaitVolume(ctx, v, limit, func(ctx context.Context, now volumes.Volume) (bool, error) {
+		if slices.Contains(attachedServers(now), server.ID) == attached {
+			return true, nil
+		}
+		return false, c.failure(ctx, s, server)
+	})
+	return err
+}
+
+// awaitVolume waits until a volume is available or in use and, unless done is nil, done agrees.
+func (c *cloud) awaitVolume(ctx context.Context, v volumes.Volume, limit time.Duration, done func(context.Context, volumes.Volume) (bool, error)) (volumes.Volume, error) {
+	s, err := c.volume()
+	if err != nil {
+		return v, err
+	}
+	err = c.wait(ctx, "volume "+v.Name, limit, func(ctx context.Context) (string, bool, error) {
+		now, err := volumes.Get(ctx, s, v.ID).Extract()
+		if err != nil {
+			return "", false, doing("watch volume "+v.Name, err)
+		}
+		switch v = *now; {
+		case strings.HasPrefix(v.Status, "error"):
+			return "", false, fmt.Errorf("volume %s is in the status %s%s", oneLine(v.Name), v.Status, c.volumeMessage(ctx, v.ID))
+		case v.Status != "available" && v.Status != "in-use":
+			return v.Status, false, nil
+		case done == nil:
+			return v.Status, true, nil
+		}
+		finished, err := done(ctx, v)
+		return v.Status, finished, err
+	})
+	return v, err
+}
+
+// volumeMessage returns ": " and the reason for the error of a volume or snapshot, or "" if it finds none.
+func (c *cloud) volumeMessage(ctx context.Context, id string) string {
+	var messages []struct {
+		Resource string `json:"resource_uuid"`
+		Text     string `json:"user_message"`
+	}
+	if atVersion(c.volume, "3.3").call(ctx, http.MethodGet, "messages", nil, "messages", &messages) == nil {
+		for _, m := range messages {
+			if m.Resource == id {
+				return ": " + oneLine(m.Text)
+			}
+		}
+	}
+	return ""
+}
+
+func newVolumeExtendCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	var size int
+	cmd := f.command("extend VOLUME --size GIB", "Make a volume larger", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		v, err := c.findVolume(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		body := attributes{"os-extend": attributes{"new_size": size}}
+		if err := atVersion(c.volume, extendVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil); err != nil || !w.wait {
+			return doing("extend volume "+args[0], err)
+		}
+		if v, err = c.awaitVolume(ctx, v, w.limit, nil); err == nil && v.Size < size {
+			err = fmt.Errorf("volume %s still has %d GiB%s", args[0], v.Size, c.volumeMessage(ctx, v.ID))
+		}
+		return err
+	})
+	cmd.Long = `Makes a volume larger, even while it is attached. Grow the partition and the file system in the
+guest afterwards. A volume cannot shrink.`
+	cmd.Flags().IntVar(&size, "size", 0, "new size in GiB")
+	required(cmd, "size")
+	w.add(cmd)
+	return cmd
+}

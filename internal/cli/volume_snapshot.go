@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/snapshots"
+	"github.com/spf13/cobra"
+)
+
+var volumeSnapshotColumns = []column[snapshots.Snapshot]{
+	{"ID", "id", func(s snapshots.Snapshot) any { return s.ID }},
+	{"Name", "name", func(s snapshots.Snapshot) any { return s.Name }},
+	{"Status", "status", func(s snapshots.Snapshot) any { return s.Status }},
+	{"Size GiB", "size_gib", func(s snapshots.Snapshot) any { return s.Size }},
+	{"Volume", "volume", func(s snapshots.Snapshot) any { return s.VolumeID }},
+	{"Created", "created", func(s snapshots.Snapshot) any { return s.CreatedAt }},
+	{"Description", "description", func(s snapshots.Snapshot) any { return s.Description }},
+}
+
+func newVolumeSnapshotCommand(f *cloudFlags) *cobra.Command {
+	cmd := &cobra.Command{Use: "snapshot", Short: "Manage snapshots of volumes"}
+	cmd.AddCommand(newVolumeSnapshotCreateCommand(f),
+		f.command("list", "List volume snapshots", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
+			all, err := c.volumeSnapshots(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return printList(c.out, volumeSnapshotColumns, all)
+		}),
+		f.command("show SNAPSHOT", "Show a volume snapshot, by name or ID", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+			found, err := c.findVolumeSnapshot(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return printOne(c.out, volumeSnapshotColumns, found)
+		}),
+		f.command("delete SNAPSHOT...", "Delete volume snapshots, by name or ID", cobra.MinimumNArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+			s, err := c.volume()
+			if err != nil {
+				return err
+			}
+			return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
+				found, err := c.findVolumeSnapshot(ctx, arg)
+				if err != nil {
+					return err
+				}
+				return doing("delete snapshot "+arg, snapshots.Delete(ctx, s, found.ID).ExtractErr())
+			})
+		}))
+	return cmd
+}
+
+func newVolumeSnapshotCreateCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	var volume, description string
+	cmd := f.command("create NAME --volume VOLUME", "Create a snapshot of a volume", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		v, err := c.findVolume(ctx, volume)
+		if err != nil {
+			return err
+		}
+		s, err := c.volume()
+		if err != nil {
+			return err
+		}
+		// Cinder calls it force to take a snapshot of an attached volume.
+		made, err := snapshots.Create(ctx, s, snapshots.CreateOpts{VolumeID: v.ID, Name: args[0], Description: description, Force: true}).Extract()
+		if err != nil {
+			return doing("create snapshot "+args[0], err)
+		}
+		if w.wait {
+			if err := c.awaitVolumeSnapshot(ctx, made, w.limit); err != nil {
+				return err
+			}
+		}
+		return printOne(c.out, volumeSnapshotColumns, *made)
+	})
+	cmd.Long = `Creates a snapshot of a volume, which may be attached. To use a snapshot, create a volume from it.`
+	cmd.Example = `  kilonova volume snapshot create before-upgrade --volume data --wait
+  kilonova volume create data-copy --snapshot before-upgrade`
+	cmd.Flags().StringVar(&volume, "volume", "", "volume, by name or ID")
+	cmd.Flags().StringVar(&description, "description", "", "description of the snapshot")
+	required(cmd, "volume")
+	f.completeFlags(cmd, map[string]string{"volume": "VOLUME"})
+	w.add(cmd)
+	return cmd
+}
+
+// awaitVolumeSnapshot updates snap until it is available.
+func (c *cloud) awaitVolumeSnapshot(ctx context.Context, snap *snapshots.Snapshot, limit time.Duration) error {
+	s, err := c.volume()
+	if err != nil {
+		return err
+	}
+	return c.wait(ctx, "snapshot "+snap.Name, limit, func(ctx context.Context) (string, bool, error) {
+		now, err := snapshots.Get(ctx, s, snap.ID).Extract()
+		if err != nil {
+			return "", false, doing("watch snapshot "+snap.Name, err)
+		}
+		if *snap = *now; strings.HasPrefix(now.Status, "error") {
+			return "", false, fmt.Errorf("snapshot %s is in the status %s%s", now.Name, now.Status, c.volumeMessage(ctx, now.ID))
+		}
+		return now.Status, now.Status == "available", nil
+	})
+}
+
+func (c *cloud) volumeSnapshots(ctx context.Context) ([]snapshots.Snapshot, error) {
+	s, err := c.volume()
+	if err != nil {
+		return nil, err
+	}
+	pages, err := snapshots.List(s, nil).AllPages(ctx)
+	if err != nil {
+		return nil, doing("list snapshots", err)
+	}
+	return snapshots.ExtractSnapshots(pages)
+}
+
+func (c *cloud) findVolumeSnapshot(ctx context.Context, arg string) (snapshots.Snapshot, error) {
+	all, err := c.volumeSnapshots(ctx)
+	if err != nil {
+		return snapshots.Snapshot{}, err
+	}
+	return resolve("volume snapshot", arg, all, func(s snapshots.Snapshot) named { return named{s.ID, s.Name} })
+}
