@@ -17,7 +17,8 @@ import (
 // startProcess runs "kilonova node" with a simulated hypervisor in a process of its own, and waits until it answers.
 func startProcess(t *testing.T, dir, bind, name string, args ...string) *os.Process {
 	t.Helper()
-	args = append(args, "--driver", "sim", "--bind", bind, "--name", name, "--data-dir", dir, "--bridge", "lan=br0")
+	args = append(args, "--driver", "sim", "--bind", bind, "--name", name, "--data-dir", dir, "--bridge", "lan=br0",
+		"--shared-dir", filepath.Join(filepath.Dir(dir), "shared"))
 	cmd := exec.CommandContext(t.Context(), os.Args[0], append([]string{"node"}, args...)...)
 	cmd.Env = append(os.Environ(), runsMain+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -50,6 +51,9 @@ func TestCLI_OutlivesTheFirstNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(root) })
+	if err := os.Mkdir(filepath.Join(root, "shared"), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	addresses, c, dir := testenv.Loopback(t), &cli{t: t}, filepath.Join(root, "1")
 	first := startProcess(t, dir, addresses.Address(1), "n1", "init")
 	original, err := os.ReadFile(node.CloudsFile(dir))
@@ -70,6 +74,7 @@ func TestCLI_OutlivesTheFirstNode(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	c.furnish()
 	c.must("server create web --image debian --flavor small --host n1 --wait")
+	c.must("server create ha --image debian --boot-from-volume 1 --volume-type shared --flavor small --property kilonova:ha=true --host n1 --wait")
 
 	if err := first.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -96,4 +101,9 @@ func TestCLI_OutlivesTheFirstNode(t *testing.T) {
 	if s := c.one("server show web"); s["host_down"] != false || s["host"] != "n2" {
 		t.Errorf("after the evacuation: %v", s)
 	}
+	waitUntil(t, "the HA-protected server has failed over", func() bool {
+		history := c.list("server history ha")
+		return len(history) > 1 && history[len(history)-1]["result"] == "succeeded"
+	})
+	c.has(c.one("server show ha"), "host_down", false, "status", "ACTIVE")
 }

@@ -61,6 +61,10 @@ func newServerHistoryCommand(f *cloudFlags) *cobra.Command {
 			}
 			rows = append(rows, row)
 		}
+		// The cluster's own actions, such as a failover, have no request ID by which to read their events.
+		if n := len(rows) - 1; n >= 0 && rows[n].RequestID == "" && rows[n].reason == "" && server.TaskState != "" {
+			rows[n].result = "running"
+		}
 		return printList(c.out, historyColumns, rows)
 	})
 	cmd.Flags().IntVar(&limit, "limit", 30, "list only this many of the newest actions; 0 lists all")
@@ -73,8 +77,10 @@ func (c *cloud) readResult(ctx context.Context, server string, row *historyRow) 
 		Events []struct{ Result, Details string }
 	}
 	path := "servers/" + server + "/os-instance-actions/" + url.PathEscape(row.RequestID)
-	if err := atVersion(c.compute, detailsVersion).call(ctx, http.MethodGet, path, nil, "instanceAction", &action); err != nil {
-		return doing("show action "+row.RequestID, err)
+	if row.RequestID != "" {
+		if err := atVersion(c.compute, detailsVersion).call(ctx, http.MethodGet, path, nil, "instanceAction", &action); err != nil {
+			return doing("show action "+row.RequestID, err)
+		}
 	}
 	row.result = "succeeded"
 	for _, e := range action.Events {
