@@ -203,6 +203,8 @@ func eventIndex(v *View, project ProjectID) (*btree.Map[string, *LogEvent], stri
 // Events yields the events with an ID above after, oldest first: those of one project, or all if
 // project is empty. If some of them were dropped, the notice of EventsDropped comes at its place in
 // the order. A reader that resumes from the last ID that it received therefore cannot miss it.
+//
+//go:noinline
 func (v *View) Events(project ProjectID, after uint64) iter.Seq[*LogEvent] {
 	return func(yield func(*LogEvent) bool) {
 		index, prefix := eventIndex(v, project)
@@ -225,6 +227,8 @@ func (v *View) Events(project ProjectID, after uint64) iter.Seq[*LogEvent] {
 
 // EventsBefore yields the events with an ID below before, newest first: those of one project, or
 // all if project is empty.
+//
+//go:noinline
 func (v *View) EventsBefore(project ProjectID, before uint64) iter.Seq[*LogEvent] {
 	return func(yield func(*LogEvent) bool) {
 		index, prefix := eventIndex(v, project)

@@ -214,6 +214,8 @@ func (t *tables) region(id string) (*Region, bool) {
 }
 
 // Regions yields BuiltInRegion and then all other regions, by ID.
+//
+//go:noinline
 func (v *View) Regions() iter.Seq[*Region] {
 	return func(yield func(*Region) bool) {
 		if builtIn, _ := tablesOf(v).region(BuiltInRegion); yield(builtIn) {

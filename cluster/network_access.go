@@ -45,6 +45,8 @@ func (v *View) UsableSecurityGroup(project ProjectID, id SecurityGroupID) (*Secu
 }
 
 // SecurityGroupsSharedWith yields the security groups of other projects that a project may use.
+//
+//go:noinline
 func (v *View) SecurityGroupsSharedWith(project ProjectID) iter.Seq[*SecurityGroup] {
 	return func(yield func(*SecurityGroup) bool) {
 		seen := map[string]bool{}

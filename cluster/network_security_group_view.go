@@ -20,6 +20,8 @@ func (v *View) SecurityGroupOf(p ProjectID, id SecurityGroupID) (*SecurityGroup,
 }
 
 // SecurityGroupsOf yields the security groups of a project, the default one first.
+//
+//go:noinline
 func (v *View) SecurityGroupsOf(p ProjectID) iter.Seq[*SecurityGroup] {
 	return func(yield func(*SecurityGroup) bool) {
 		first, _ := v.SecurityGroupOf(p, DefaultSecurityGroupID(p))

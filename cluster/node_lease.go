@@ -208,6 +208,8 @@ func (i *Instance) comesTo(node NodeID) bool {
 
 // Coming yields the guards that a node is to have of instances that migrate to it live, and whether the state has them: the node may be theirs before it hears of that. As long as there are nodes
 // that do not know such guards there are none.
+//
+//go:noinline
 func (v *View) Coming(node NodeID) iter.Seq2[Protection, bool] {
 	return func(yield func(Protection, bool) bool) {
 		if !v.AllKnow(Version9Commands) {

@@ -17,6 +17,8 @@ func (v *View) NodeNamed(name string) (*Node, bool) {
 func (v *View) Nodes() iter.Seq[*Node] { return values(&tablesOf(v).nodes) }
 
 // Hypervisors yields the nodes that may run instances, by ID: all but witnesses.
+//
+//go:noinline
 func (v *View) Hypervisors() iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {
 		tablesOf(v).nodes.Scan(func(_ NodeID, n *Node) bool { return n.Witness || yield(n) })

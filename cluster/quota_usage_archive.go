@@ -23,6 +23,8 @@ func (t Time) day() Time { return t - t%Time(Day) }
 
 // ArchivedUsage yields the archived usage of the days between two times, in order. An empty p
 // selects all projects.
+//
+//go:noinline
 func (v *View) ArchivedUsage(p ProjectID, from, to Time) iter.Seq[*ArchivedUsage] {
 	return func(yield func(*ArchivedUsage) bool) {
 		tablesOf(v).archivedUsage.Ascend(sortable(uint64(max(from, 0).day())), func(_ string, x *ArchivedUsage) bool {

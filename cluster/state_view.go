@@ -18,7 +18,8 @@ func tablesOf(v *View) *tables {
 }
 
 // emptyTables is not inlined, so that tablesOf uses up the inlining budget of View's methods. A
-// method that was inlined in another package would show it the tables.
+// method that was inlined in another package would show it the tables. Methods that only return a
+// closure stay within the budget, so they have a directive of their own.
 //
 //go:noinline
 func emptyTables() *tables { return new(tables) }

@@ -75,6 +75,8 @@ func (v *View) VolumeMayCome(vol *Volume) bool {
 func (v *View) VolumeLeaves(vol *Volume, in *Instance) bool { return in.takesAlong(vol) }
 
 // OrphanedFiles yields the files that a node may remove now.
+//
+//go:noinline
 func (v *View) OrphanedFiles(id NodeID) iter.Seq[*OrphanedFile] {
 	return func(yield func(*OrphanedFile) bool) {
 		for r := range prefixed(&tablesOf(v).orphanedFiles, string(id)+sep) {

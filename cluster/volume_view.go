@@ -19,6 +19,8 @@ func (v *View) VolumesOn(id NodeID) iter.Seq[*Volume] {
 }
 
 // VolumesOf yields the volumes of an instance with their attachments, in the order in which they were attached.
+//
+//go:noinline
 func (v *View) VolumesOf(id InstanceID) iter.Seq2[*Volume, *Attachment] {
 	return func(yield func(*Volume, *Attachment) bool) {
 		for vol := range resolved(&tablesOf(v).volumesOf, &tablesOf(v).volumes, string(id)+sep) {
