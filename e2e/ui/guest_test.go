@@ -14,6 +14,6 @@ func TestGuestConsoles(t *testing.T) {
 	s := harness.NewCluster(t, cloud.Options{Nodes: 2})
 	s.CreateGuestResources(small)
 	g := s.BootGuest("console", s.Nodes[1])
-	runScript(t, "guest/consoles.js",
+	runScript(t, nil, "guest/consoles.js",
 		"KILONOVA_CLOUDS="+s.CloudsFile(), "KILONOVA_URL="+g.Via.URL(), "KILONOVA_SERVER="+g.ID)
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,16 +19,28 @@ const (
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-// runScript runs a file of web/tests with Node.js. env has further variables, as "K=V".
-func runScript(t *testing.T, name string, env ...string) {
+// isolated runs a command in a network namespace that has only a loopback interface. Chromium aborts
+// its requests whenever an interface of its namespace changes, as other tests make them do.
+var isolated = []string{"unshare", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "-"}
+
+// runIsolated runs a file of web/tests that starts its own cluster.
+func runIsolated(t *testing.T, name string) {
+	t.Helper()
+	testenv.NeedRoot(t)
+	runScript(t, isolated, name, "KILONOVA_LOOPBACK=127.0.1")
+}
+
+// runScript runs a file of web/tests with Node.js, behind the command prefix. env has further
+// variables, as "K=V".
+func runScript(t *testing.T, prefix []string, name string, env ...string) {
 	t.Helper()
 	testenv.NeedPrograms(t, "node", "setpriv")
 	if _, err := os.Stat(filepath.Join(testsDir, "../node_modules/playwright-core")); err != nil {
 		testenv.Missing(t, "the web UI's packages are not installed: run scripts/ui install")
 	}
-	cmd := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", filepath.Join(testsDir, name))
-	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "KILONOVA_LOOPBACK="+testenv.Loopback(t).Prefix(),
-		"TMPDIR="+t.TempDir())
+	argv := slices.Concat(prefix, []string{"node", "--test-reporter=spec", filepath.Join(testsDir, name)})
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "TMPDIR="+t.TempDir())
 	cmd.Env = append(cmd.Env, env...)
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
@@ -39,7 +52,7 @@ func runScript(t *testing.T, name string, env ...string) {
 // A new administrator logs in to an empty cluster, and follows the guide to a running server.
 func TestFirstSteps(t *testing.T) {
 	testenv.Slow(t)
-	runScript(t, firstSteps)
+	runIsolated(t, firstSteps)
 }
 
 // Administrators, members and readers use every screen, while nodes are killed.
@@ -51,7 +64,7 @@ func TestScreens(t *testing.T) {
 	}
 	for _, file := range files {
 		if name := filepath.Base(file); name != firstSteps {
-			t.Run(strings.TrimSuffix(name, ".test.js"), func(t *testing.T) { runScript(t, name) })
+			t.Run(strings.TrimSuffix(name, ".test.js"), func(t *testing.T) { runIsolated(t, name) })
 		}
 	}
 }
