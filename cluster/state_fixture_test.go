@@ -112,7 +112,7 @@ func (w *testCluster) refuse(op Op, code Code, words string) {
 	if r.Err.Code != code || !strings.Contains(r.Err.Message, words) {
 		w.t.Fatalf("%s is refused with %s %q, want %s %q", op.Kind(), r.Err.Code, r.Err.Message, code, words)
 	}
-	after := *w.s.View()
+	after := w.s.View()
 	tablesOf(after).meta = tablesOf(before).meta // only index and time went on
 	if before.Hash() != after.Hash() {
 		w.t.Fatalf("%s was refused and changed the state", op.Kind())

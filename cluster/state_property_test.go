@@ -339,7 +339,8 @@ func checkAgainstOracle(t *rapid.T, before, after *View, commands []Command, res
 // lowest free one.
 func checkOne(t *rapid.T, before, after *View, c Command, r Result) {
 	if r.Err != nil && c.ID == "" {
-		now := *after
+		copied := *tablesOf(after)
+		now := &View{tables: &copied}
 		tablesOf(now).meta = tablesOf(before).meta
 		if tablesOf(now).requests.Len() == tablesOf(before).requests.Len() && tablesOf(now).deleted.Len() == tablesOf(before).deleted.Len() && now.Hash() != before.Hash() {
 			t.Fatalf("%s is refused (%s) and changed the state", c.Op.Kind(), r.Err.Message)
