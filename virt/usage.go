@@ -29,6 +29,9 @@ type Usage struct {
 
 	Disks, NICs               []DeviceUsage
 	DisksUnknown, NICsUnknown bool
+
+	// Partial says that memory and disks are unknown because the driver reads them less often.
+	Partial bool
 }
 
 // DeviceUsage counts the bytes that passed a disk or a NIC, as its guest or host sees them.

@@ -100,7 +100,8 @@ type background struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
 	once       sync.Once
-	usageCalls atomic.Int32 // that libvirtd has not answered
+	usageCalls atomic.Int32              // that libvirtd has not answered
+	usageRead  atomic.Pointer[time.Time] // when the latest one was answered
 }
 
 var _ virt.Driver = (*Driver)(nil)

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -14,12 +17,17 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// usageStats are the groups of statistics that GuestUsage asks for. In libvirt 9.0 they cost six
-// QMP commands for each guest: query-stats for the CPU, query-balloon and qom-get for the memory,
-// and query-blockstats (twice) and query-named-block-nodes for the disks.
+// usageStats are the statistics that only QEMU has. In libvirt 9.0 they cost five QMP commands for
+// each guest: query-balloon and qom-get for the memory, and query-blockstats (twice) and
+// query-named-block-nodes for the disks. That is most of the cost of a sample, so GuestUsage asks
+// for them only if their last reading is older than monitorRest.
 //
-// The group of interfaces is left out, because libvirt reads /proc/net/dev once for each NIC.
-const usageStats = rpc.DomainStatsCPUTotal | rpc.DomainStatsBalloon | rpc.DomainStatsBlock
+// CPU times and NIC counters come from /proc. For those, libvirt would send another QMP command to
+// each guest, and read /proc/net/dev once for each NIC.
+const (
+	usageStats  = rpc.DomainStatsBalloon | rpc.DomainStatsBlock
+	monitorRest = 45 * time.Second
+)
 
 // maxUsageCalls limits the calls for statistics that libvirtd has not answered. Each QEMU that
 // hangs, for example on its storage, keeps one call and one of libvirtd's 20 workers waiting. Later
@@ -30,7 +38,15 @@ var _ virt.UsageReporter = (*Driver)(nil)
 
 // GuestUsage implements virt.UsageReporter. It includes foreign domains.
 func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Usage, error) {
-	records, err := d.usageRecords(ctx)
+	partial := d.usageCalls.Load() >= maxUsageCalls
+	if last := d.usageRead.Load(); last != nil && time.Since(*last) < monitorRest {
+		partial = true
+	}
+	read := d.monitorRecords
+	if partial {
+		read = d.activeRecords
+	}
+	records, err := read(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read guest statistics: %w", err)
 	}
@@ -49,19 +65,48 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 		if err != nil {
 			return nil, fmt.Errorf("read guest statistics: %w", err)
 		}
-		all[instanceID(r.Dom.UUID)] = usageOf(r, v, taps)
+		u := usageOf(r, v, taps)
+		if u.Partial = partial; partial {
+			u.DisksUnknown = true
+		}
+		if t, err := d.cpuTime(r.Dom); err == nil { // otherwise QEMU has just exited
+			u.CPUs, u.CPUTime = v.VCPUs, t
+		}
+		all[instanceID(r.Dom.UUID)] = u
 	}
 	return all, nil
 }
 
-// usageRecords gets the statistics of all active domains. With NOWAIT, libvirt sends no QMP command
+// cpuTime returns the CPU time of a domain's whole QEMU process.
+func (d *Driver) cpuTime(dom rpc.Domain) (time.Duration, error) {
+	text, err := os.ReadFile(d.seen(filepath.Join(qemuRunDir, dom.Name+".pid")))
+	if err != nil {
+		return 0, err
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return 0, err
+	}
+	process, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	stat, err := process.Stat()
+	return time.Duration(stat.CPUTime()*1e3+0.5) * time.Millisecond, err
+}
+
+// activeRecords lists the active domains without a QMP command.
+func (d *Driver) activeRecords(ctx context.Context) ([]rpc.DomainStatsRecord, error) {
+	return ask(ctx, d.rpc, "list active domains", func(l *rpc.Libvirt) ([]rpc.DomainStatsRecord, error) {
+		return l.ConnectGetAllDomainStats(nil, uint32(rpc.DomainStatsState), uint32(rpc.ConnectGetAllDomainsStatsActive))
+	})
+}
+
+// monitorRecords gets the usageStats of all active domains. With NOWAIT, libvirt sends no QMP command
 // to a domain that is locked by another job. The call outlives ctx, so that it counts towards
 // maxUsageCalls for as long as it occupies libvirtd.
-func (d *Driver) usageRecords(ctx context.Context) ([]rpc.DomainStatsRecord, error) {
-	if d.usageCalls.Add(1) > maxUsageCalls {
-		d.usageCalls.Add(-1)
-		return nil, fmt.Errorf("%w: %d earlier calls have not returned", virt.ErrUnavailable, maxUsageCalls)
-	}
+func (d *Driver) monitorRecords(ctx context.Context) ([]rpc.DomainStatsRecord, error) {
+	d.usageCalls.Add(1)
 	var records []rpc.DomainStatsRecord
 	done := make(chan error, 1)
 	d.wg.Go(func() {
@@ -77,6 +122,7 @@ func (d *Driver) usageRecords(ctx context.Context) ([]rpc.DomainStatsRecord, err
 		if err != nil {
 			return nil, err
 		}
+		d.usageRead.Store(new(time.Now()))
 		return records, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: no response: %w", virt.ErrUnavailable, ctx.Err())
@@ -96,9 +142,6 @@ func usageOf(r rpc.DomainStatsRecord, v domainView, taps procfs.NetDev) virt.Usa
 		}
 	}
 	u := virt.Usage{Run: int64(r.Dom.ID), MemoryBytes: int64(usedKiB(numbers)) << 10}
-	if t, ok := numbers[rpc.DomainStatsCPUTime]; ok { // of the whole QEMU process
-		u.CPUs, u.CPUTime = v.VCPUs, time.Duration(t)
-	}
 	disks := int(numbers[rpc.DomainStatsBlockCount])
 	for i := range disks {
 		prefix := rpc.DomainStatsBlockPrefix + strconv.Itoa(i)

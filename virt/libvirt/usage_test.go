@@ -29,17 +29,17 @@ func statsRecord(fields map[string]any) rpc.DomainStatsRecord {
 // that is busy is unknown, not zero.
 func TestUsageOf_TakesTheGuestsSideAndMarksWhatIsMissing(t *testing.T) {
 	v, err := parseView(`<domain><vcpu placement="static">2</vcpu><devices><interface type="ethernet"><target dev="tap1"/></interface></devices></domain>`)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || v.VCPUs != 2 {
+		t.Fatal(v.VCPUs, err)
 	}
-	fields := map[string]any{"cpu.time": uint64(3e9), "balloon.maximum": uint64(1024), "block.count": uint32(1), "block.0.name": "vda"}
-	want := virt.Usage{Run: 7, CPUs: 2, CPUTime: 3 * time.Second, DisksUnknown: true, NICsUnknown: true}
+	fields := map[string]any{"balloon.maximum": uint64(1024), "block.count": uint32(1), "block.0.name": "vda"}
+	want := virt.Usage{Run: 7, DisksUnknown: true, NICsUnknown: true}
 	if got := usageOf(statsRecord(fields), v, nil); !reflect.DeepEqual(got, want) {
 		t.Errorf("a busy guest has %+v, want %+v", got, want)
 	}
 	fields["block.0.rd.bytes"], fields["block.0.wr.bytes"], fields["balloon.rss"] = uint64(10), uint64(20), uint64(300)
 	want = virt.Usage{
-		Run: 7, CPUs: 2, CPUTime: 3 * time.Second, MemoryBytes: 300 << 10,
+		Run: 7, MemoryBytes: 300 << 10,
 		Disks: []virt.DeviceUsage{{Name: "vda", In: 10, Out: 20}}, NICs: []virt.DeviceUsage{{Name: "tap1", In: 2, Out: 1}},
 	}
 	if got := usageOf(statsRecord(fields), v, procfs.NetDev{"tap1": {Name: "tap1", RxBytes: 1, TxBytes: 2}}); !reflect.DeepEqual(got, want) {
@@ -71,6 +71,7 @@ func TestGuestUsage_LimitsUnansweredCalls(t *testing.T) {
 	}
 	defer silent.Close()
 	d := &Driver{cfg: Config{Socket: silent.Addr().String(), URI: DefaultURI}, log: slog.New(slog.DiscardHandler)}
+	d.rpc = newLink(d.cfg.Socket, DefaultURI, time.Minute, d.log)
 	d.lifetime, d.cancel = context.WithCancel(t.Context())
 	defer d.wg.Wait()
 	defer d.cancel()
@@ -78,8 +79,8 @@ func TestGuestUsage_LimitsUnansweredCalls(t *testing.T) {
 	cancel()
 	for call := range maxUsageCalls + 2 {
 		_, err := d.GuestUsage(expired)
-		if sent := errors.Is(err, context.Canceled); !errors.Is(err, virt.ErrUnavailable) || sent != (call < maxUsageCalls) {
-			t.Errorf("call %d: %v", call, err)
+		if waiting := int(d.usageCalls.Load()); !errors.Is(err, virt.ErrUnavailable) || waiting != min(call+1, maxUsageCalls) {
+			t.Errorf("call %d: %v, and %d calls wait", call, err, waiting)
 		}
 	}
 }

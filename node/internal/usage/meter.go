@@ -15,11 +15,15 @@ type meter struct {
 	cpuTotal    time.Duration
 	memoryBytes int64
 	disks, nics deviceMeter
+	previous    sample // without repeated values
 }
 
 // read takes a reading and returns the rates since the previous one. Rates are unknown for the
-// first reading of a run.
+// first reading of a run. A partial reading repeats what the one before it measured.
 func (m *meter) read(u virt.Usage, now time.Time) sample {
+	if u.Run != m.run || m.cpuRead.IsZero() {
+		m.previous = unknownSample()
+	}
 	if u.Run != m.run {
 		m.run, m.cpuRead, m.disks.read, m.nics.read = u.Run, time.Time{}, time.Time{}, time.Time{}
 	}
@@ -41,6 +45,11 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 	if !u.NICsUnknown {
 		m.nics.advance(u.NICs, now, &s[networkIn], &s[networkOut])
 	}
+	measured := s
+	if u.Partial {
+		s[memory], s[diskRead], s[diskWrite] = m.previous[memory], m.previous[diskRead], m.previous[diskWrite]
+	}
+	m.previous = measured
 	return s
 }
 
@@ -75,8 +84,9 @@ type totals struct {
 	cpu                           time.Duration
 	memory                        int64 // bytes, when it was last known
 	read, written, received, sent uint64
+	sampled                       bool // false for a guest that is not running
 }
 
 func (m *meter) totals() totals {
-	return totals{m.cpuTotal, m.memoryBytes, m.disks.in, m.disks.out, m.nics.in, m.nics.out}
+	return totals{m.cpuTotal, m.memoryBytes, m.disks.in, m.disks.out, m.nics.in, m.nics.out, true}
 }

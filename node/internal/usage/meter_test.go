@@ -16,6 +16,11 @@ func TestMeter_ResetsGiveNoSpikes(t *testing.T) {
 	reading := func(run int64, cpuSeconds time.Duration, disks ...virt.DeviceUsage) virt.Usage {
 		return virt.Usage{Run: run, CPUs: 2, CPUTime: cpuSeconds * time.Second, Disks: disks, DisksUnknown: disks == nil}
 	}
+	partial := func(cpuSeconds time.Duration) virt.Usage {
+		u := reading(2, cpuSeconds)
+		u.Partial = true
+		return u
+	}
 	var m meter
 	for i, step := range []struct {
 		what string
@@ -31,13 +36,16 @@ func TestMeter_ResetsGiveNoSpikes(t *testing.T) {
 		{"no longer busy", reading(1, 545, disk("a", 9600)), "0.25 10 20"},
 		{"counters fall", reading(1, 1, disk("a", 5)), "NaN 0 0"},
 		{"restarted, with higher counters", reading(2, 900, disk("a", 1e9)), "NaN NaN NaN"},
+		{"steady again", reading(2, 900, disk("a", 1e9+100)), "0 10 20"},
+		{"partial", partial(900), "0 10 20"},
+		{"partial again", partial(900), "0 NaN NaN"},
 	} {
 		s := m.read(step.u, epoch.Add(time.Duration(i)*10*time.Second))
 		if got := fmt.Sprint(s[cpu], s[diskRead], s[diskWrite]); got != step.want {
 			t.Errorf("%s: got %s, want %s", step.what, got, step.want)
 		}
 	}
-	if got := m.totals(); got.cpu != 45*time.Second || got.read != 700 || got.written != 1400 {
+	if got := m.totals(); got.cpu != 45*time.Second || got.read != 800 || got.written != 1600 {
 		t.Errorf("the totals are %+v", got)
 	}
 }

@@ -111,7 +111,9 @@ func (r *Recorder) InstanceMetrics(visible func(cluster.ProjectID) bool) prometh
 			e.gauge(replicaDesc, missing)
 			if t, ok := r.guestTotals(in.ID); ok {
 				e.counter(cpuDesc, t.cpu.Seconds())
-				e.gauge(memoryDesc, t.memory)
+				if t.memory > 0 || !t.sampled { // a guest's memory is unknown at first
+					e.gauge(memoryDesc, t.memory)
+				}
 				e.counter(readDesc, float64(t.read))
 				e.counter(writtenDesc, float64(t.written))
 				e.counter(receiveDesc, float64(t.received))
