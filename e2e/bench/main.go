@@ -128,6 +128,7 @@ func measurements() []measurement {
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
 		{"start", "from the request to the start of a real domain", measureStart},
+		{"usage", "sampling the usage of real guests", measureUsage},
 		{"operations", "server operations, compared with virsh", measureOperations},
 		{"devices", "volume and port hotplug, compared with virsh", measureDevices},
 		{"rescue", "rescue, compared with virsh", measureRescue},
