@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 )
 
 // FederatedUser ties a User to an account at an identity provider. Such a user has no password and
@@ -14,7 +15,7 @@ type FederatedUser struct {
 	Subject  string   `json:"subject"`             // the "sub" claim; unique for the provider
 	Groups   []string `json:"groups,omitempty"`    // those that a mapping named at the latest login
 	Asserted Time     `json:"asserted,omitempty"`  // when the provider stated Groups
-	LoggedIn Time     `json:"logged_in,omitempty"` // 0: not since the provider was disabled
+	LoggedIn Time     `json:"logged_in,omitempty"` // 0: the latest login was ended
 }
 
 // maxFederatedUsers limits the users of all providers together.
@@ -66,6 +67,13 @@ func (t *tables) federatedLoginEnded(id UserID, now Time) bool {
 	}
 	p, _ := lookup(&t.identityProviders, f.Provider)
 	return f.LoggedIn == 0 || now >= f.LoggedIn.Add(p.AuthorizationTTL)
+}
+
+// expiredLogins returns the users whose login is older than ttl and has not been ended yet.
+func expiredLogins(users []*FederatedUser, ttl time.Duration, now Time) []*FederatedUser {
+	return slices.DeleteFunc(slices.Clone(users), func(f *FederatedUser) bool {
+		return f.LoggedIn == 0 || now < f.LoggedIn.Add(ttl)
+	})
 }
 
 func (t *tables) isFederated(id UserID) bool {

@@ -55,7 +55,8 @@ const (
 
 // PutIdentityProvider creates or replaces a provider (see the note on Put ops in identity_ops.go).
 // Creating one also creates its domain, under the provider's ID as the name. Changed mappings apply
-// to its users at once. Disabling it ends their logins.
+// to its users at once. Disabling it ends their logins. A longer AuthorizationTTL extends only the
+// logins that have not expired.
 type PutIdentityProvider struct {
 	Provider IdentityProvider `json:"provider"`
 }
@@ -192,6 +193,9 @@ func (s *State) saveIdentityProvider(o *PutIdentityProvider) ([]string, *Error) 
 		// A subject is unique only for its issuer, so another issuer's users could take over these.
 		return nil, Errorf(Conflict, "The issuer of identity provider %s cannot be changed while it has users. "+
 			"Add another provider, or delete the users first.", p.ID)
+	}
+	if p.AuthorizationTTL > old.AuthorizationTTL {
+		s.endFederatedLogins(expiredLogins(users, old.AuthorizationTTL, s.t.meta.Time))
 	}
 	p.Revision = s.t.meta.Index
 	s.putIdentityProvider(&p)

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 )
@@ -122,6 +124,25 @@ func TestFederatedLogin_EndsWithItsTTLOrItsProvider(t *testing.T) {
 	works(0, true)
 }
 
+// A longer TTL extends a current login, but a user whose login has expired must log in again.
+func TestPutIdentityProvider_ALongerTTLRevivesNoLogin(t *testing.T) {
+	w := federating(t)
+	w.do(&CreateTrust{Trust: Trust{ID: "t", Trustor: "s1", Trustee: root, Project: "p2", Roles: []RoleID{"r-member"}}})
+	w.now = w.now.Add(Day)
+	w.do(w.federatedLogin("s2", "bob", "dev"))
+	w.do(w.changeProvider(func(p *IdentityProvider) { p.AuthorizationTTL = 7 * Day }))
+	if _, err := w.s.View().TrustGrant("t", w.now); err == nil || !w.s.View().FederatedLoginEnded("s1", w.now) {
+		t.Error("the expired login works again")
+	}
+	if w.s.View().FederatedLoginEnded("s2", w.now.Add(6*Day)) {
+		t.Error("the current login was not extended")
+	}
+	w.do(w.federatedLogin("s1", "alice", "dev"))
+	if _, err := w.s.View().TrustGrant("t", w.now); err != nil {
+		t.Errorf("the trust after a new login: %v", err)
+	}
+}
+
 // Deleting a project removes its mappings. Deleting the provider removes its users and frees its name.
 func TestIdentityProvider_LeavesNoReferences(t *testing.T) {
 	w := federating(t)
@@ -137,6 +158,39 @@ func TestIdentityProvider_LeavesNoReferences(t *testing.T) {
 	again := *p
 	again.Revision = 0
 	w.do(&PutIdentityProvider{Provider: again})
+}
+
+// The provider keeps its secret and mappings, and a subject still selects the same user.
+func TestIdentityProvider_SurvivesASnapshotAndARestore(t *testing.T) {
+	w := federating(t)
+	w.do(w.changeProvider(func(p *IdentityProvider) { p.ClientSecret, p.Audiences = "secret", []string{"cli"} }))
+	want, _ := w.s.View().IdentityProvider("corp")
+	check := func(after string) {
+		t.Helper()
+		if got, _ := w.s.View().IdentityProvider("corp"); !reflect.DeepEqual(got, want) {
+			t.Fatalf("after the %s, the provider is %+v, want %+v", after, got, want)
+		}
+		w.wantAssignments("s1", "[p2/r-member]")
+		if w.s.View().FederatedLoginEnded("s1", w.now) {
+			t.Errorf("the %s ended the login", after)
+		}
+		login := w.federatedLogin("s1", "alice", "dev")
+		login.NewUser = "unused"
+		w.do(login)
+		if _, created := w.s.View().User("unused"); created {
+			t.Errorf("after the %s, a login created a second user", after)
+		}
+	}
+	var err error
+	if w.s, err = ReadState(bytes.NewReader(snapshot(t, w.s))); err != nil {
+		t.Fatal(err)
+	}
+	check("snapshot")
+	if _, w.s, err = ReadBackup(bytes.NewReader(backup(t, w.s))); err != nil {
+		t.Fatal(err)
+	}
+	w.restored()
+	check("restore")
 }
 
 func TestPutIdentityProvider_RefusesBadFields(t *testing.T) {
