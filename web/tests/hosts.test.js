@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   checkScreen,
   choose,
+  connect,
   createServer,
   eventually,
   hostileName,
@@ -18,8 +19,9 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
   const node = async (name) => (await api("GET", `/cluster/v1/nodes/${name}`)).node;
   const server = async (id) => (await api("GET", `/compute/v2.1/servers/${id}`)).server;
   const act = (id, action) => api("POST", `/compute/v2.1/servers/${id}/action`, action);
-  const createOn = (host, name) =>
-    createServer(api, { ...data.template, name, networks: "none", availability_zone: `:${host}` });
+  const shopAdmin = await connect(cluster, data.admin);
+  const createOn = (host, name, metadata) =>
+    createServer(shopAdmin, { ...data.template, name, metadata, availability_zone: `:${host}` });
   const row = (page, name) => page.getByRole("row").filter({ has: page.getByRole("link", { name }) });
 
   await it("the list leads to a host's details and servers", async (t) => {
@@ -113,6 +115,10 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
 
   await it("a killed host is shown as down, confirmed dead and removed", async (t) => {
     const doomed = await createOn("node3", "doomed");
+    // While node2 is drained, only node3 can hold the replica.
+    await api("POST", "/cluster/v1/nodes/node2/drain");
+    await createOn("node1", "replicated", { "kilonova:replicas": "2" });
+    await eventually("the replica", async () => (await node("node1")).replicated === 1);
     const page = await login(t, browser, cluster.url, data.admin);
     await page.getByText("3 of 3 hosts up").waitFor();
     await cluster.nodes[2].kill();
@@ -125,7 +131,12 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
       .first()
       .waitFor();
     await page.getByRole("list", { name: "Problems" }).getByRole("link", { name: "node3" }).waitFor();
+    await page.getByRole("list", { name: "Problems" }).getByText("replicated cannot fail over").waitFor();
     await checkScreen(page, "overview-host-down");
+
+    const member = await login(t, browser, cluster.url, data.member);
+    await member.getByText("doomed is on a host that does not answer.").waitFor();
+    await member.goto("about:blank");
 
     await navigate(page, "Hosts");
     await row(page, "node3")

@@ -239,6 +239,18 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     await Promise.all(cluster.nodes.slice(1).map((node) => node.kill()));
     await page.getByRole("heading", { name: "No quorum" }).waitFor();
     assert.equal(await page.getByText("No problems").count(), 0);
+    assert.equal(await page.getByText("up", { exact: true }).count(), 0);
     await checkScreen(page, "overview-no-quorum", { expectError: true });
+  });
+});
+
+suite("the overview of a new cluster", { size: 1, empty: true }, async (it, { cluster, browser }) => {
+  await it("an empty cluster points to the guide", async (t) => {
+    const page = await login(t, browser, cluster.url, cluster.admin);
+    await page.getByText("This cluster has no servers yet").waitFor();
+    await page.getByText("The quorum would be lost").waitFor();
+    await checkScreen(page, "overview-new");
+    await page.getByRole("link", { name: "Get started" }).click();
+    await page.waitForURL("/ui/start");
   });
 });

@@ -30,7 +30,7 @@ export function Loaded<T>({ query, children }: LoadedProps<T>) {
             </Button>
           }
         >
-          {messageOf(error)}{" "}
+          {messageOf(error).replace(/\w$/, "$&.")}{" "}
           {usable && `This is the state of ${new Date(query.dataUpdatedAt).toLocaleTimeString()}.`}
         </Notice>
       )}

@@ -63,15 +63,17 @@ interface MeterProps {
   /** A negative limit means that there is none. */
   limit: number;
   format?: (n: number) => string;
+  /** Replaces "USED of LIMIT". */
+  text?: string;
 }
 
-export function Meter({ label, used, limit, format = (n) => n.toLocaleString("en") }: MeterProps) {
+export function Meter({ label, used, limit, text, format = (n) => n.toLocaleString("en") }: MeterProps) {
   const share = limit > 0 ? Math.min(1, used / limit) : 0;
   return (
     <div className="meter">
       <span>{label}</span>
       <span className="muted">
-        {limit < 0 ? `${format(used)}, no limit` : `${format(used)} of ${format(limit)}`}
+        {text ?? (limit < 0 ? `${format(used)}, no limit` : `${format(used)} of ${format(limit)}`)}
       </span>
       <div className={`bar ${share >= 0.95 ? "bad" : share >= 0.8 ? "warn" : ""}`} aria-hidden="true">
         <div style={{ width: `${share * 100}%` }} />

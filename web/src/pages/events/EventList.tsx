@@ -105,7 +105,7 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
   return (
     <Loaded query={query}>
       {(events) => (
-        <div className="stack">
+        <div className="stack event-list">
           <Table
             label="Events"
             rows={events.slice(0, limit).map((event) => ({ id: String(event.id), event }))}

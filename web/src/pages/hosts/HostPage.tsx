@@ -102,7 +102,8 @@ function Trouble({ host }: { host: Host }) {
           <strong>The host does not answer.</strong>{" "}
           {host.lost ? (
             <>
-              It was {host.lost.confirmed ? "confirmed" : "declared"} dead <Time value={host.lost.at} />.
+              It was declared dead <Time value={host.lost.at} />
+              {host.lost.confirmed && ", and an administrator confirmed that it is off"}.
             </>
           ) : (
             `Its HA servers fail over after ${host.lease.dead} of silence.`
@@ -207,7 +208,7 @@ function Loss({ host }: { host: Host }) {
         {() =>
           forecast && (
             <div>
-              <p>{describeLoss(forecast)}</p>
+              <p className="loss">{describeLoss(forecast)}</p>
               <Reasons
                 lines={[
                   ...forecast.cannot_fail_over.first,

@@ -143,7 +143,6 @@ function RemoveDialog({ host }: { host: Host }) {
           The host is up. To remove it without losing anything, run <code>kilonova node leave</code> on it.
         </Notice>
       )}
-      <NameField host={host} onMatch={setNamed} />
       <Loaded query={query}>
         {({ removal }) => (
           <>
@@ -164,6 +163,7 @@ function RemoveDialog({ host }: { host: Host }) {
         label="Force the removal"
         hint="Without this, a host that is up, has servers or holds replicas is not removed."
       />
+      <NameField host={host} onMatch={setNamed} />
     </FormDialog>
   );
 }

@@ -25,6 +25,7 @@ export function LossBadge({ forecast }: { forecast: Forecast }) {
   return <Badge tone={tone}>{label}</Badge>;
 }
 
+/** Returns one line for each consequence. */
 export function describeLoss(f: Forecast): string {
   const servers = f.restarted + stranded(f) + f.waiting;
   const when = (n: number, noun: string, rest: string) => (n > 0 ? [`${count(n, noun)} ${rest}.`] : []);
@@ -32,7 +33,7 @@ export function describeLoss(f: Forecast): string {
     return [
       "The cluster would lose its quorum. Until the host returns, nothing could be changed and all HA servers would be stopped.",
       ...when(servers, "server", "on this host would be down"),
-    ].join(" ");
+    ].join("\n");
   }
   return [
     ...(servers === 0 ? ["No server would go down."] : []),
@@ -41,5 +42,5 @@ export function describeLoss(f: Forecast): string {
     ...when(f.cannot_fail_over.count, "HA server", "could not fail over"),
     ...when(f.waiting, "server", "without HA would be down until the host returns"),
     ...when(f.replicas, "replica", "would have to be rebuilt"),
-  ].join(" ");
+  ].join("\n");
 }

@@ -11,6 +11,7 @@ export function Capacity({ hosts, usage }: { hosts: Host[]; usage: UseQueryResul
   const up = hosts.filter((host) => host.state === "up" && host.role === "hypervisor");
   const ids = new Set(up.map((host) => host.id));
   const samples = usage.isSuccess ? usage.data.filter((sample) => ids.has(sample.id)) : [];
+  const cpu = sum(samples, (sample) => sample.cpu) / samples.length;
   const promised = (resource: keyof Resources, unit: number) => ({
     used: sum(up, (host) => host.used[resource]) * unit,
     limit: sum(up, (host) => host.limit[resource]) * unit,
@@ -32,12 +33,7 @@ export function Capacity({ hosts, usage }: { hosts: Host[]; usage: UseQueryResul
           <h3 className="eyebrow">Really used</h3>
           {samples.length > 0 ? (
             <>
-              <Meter
-                label="CPU"
-                used={sum(samples, (s) => s.cpu) / samples.length}
-                limit={1}
-                format={percent}
-              />
+              <Meter label="CPU" used={cpu} limit={1} text={`${percent(cpu)} on average`} />
               <Meter label="Memory" {...measured("memory", "memory_total")} format={bytes} />
               <Meter label="Disk" {...measured("disk_used", "disk_total")} format={bytes} />
             </>

@@ -10,7 +10,7 @@ import { describeLoss, LossBadge, verdictOf } from "../hosts/loss";
 import { isVoter, useCheck, useHosts, useHostUsage, type Forecast, type Host } from "../hosts/nodes";
 import { HostLink } from "../hosts/parts";
 import { Capacity } from "./Capacity";
-import { HostMap } from "./HostMap";
+import { HostMap, LastKnownHosts } from "./HostMap";
 import { FirstSteps, NoQuorum } from "./notices";
 import { hostProblems, problem, Problems, serverProblems, useFailedServers } from "./Problems";
 
@@ -27,12 +27,14 @@ export function ClusterOverview() {
   return (
     <>
       <NoQuorum error={query.error} />
-      <Loaded query={query}>{(hosts) => <Cluster hosts={hosts} current={!query.isError} />}</Loaded>
+      <Loaded query={query}>
+        {(hosts) => (query.isError ? <LastKnownHosts hosts={hosts} /> : <Cluster hosts={hosts} />)}
+      </Loaded>
     </>
   );
 }
 
-function Cluster({ hosts, current }: { hosts: Host[]; current: boolean }) {
+function Cluster({ hosts }: { hosts: Host[] }) {
   const summary = useGet<ClusterSummary>(cluster).data;
   const check = useCheck(hosts.length);
   const usage = useHostUsage(hosts.length);
@@ -66,19 +68,15 @@ function Cluster({ hosts, current }: { hosts: Host[]; current: boolean }) {
           <Stat label="Health" tone={serious ? "bad" : "warn"} value={count(problems.length, "problem")}>
             {up.size} of {count(hosts.length, "host")} up
           </Stat>
-        ) : current && check.isSuccess && failed.isSuccess ? (
+        ) : check.isSuccess && failed.isSuccess ? (
           <Stat label="Health" tone="good" value="No problems">
             {up.size} of {count(hosts.length, "host")} up
           </Stat>
         ) : (
           <Stat label="Health" value="Unknown" />
         )}
-        {current ? <Quorum hosts={hosts} /> : <Stat label="Quorum" value="Unknown" />}
-        {current && forecasts ? (
-          <Resilience forecasts={forecasts} />
-        ) : (
-          <Stat label="Host failure" value="Unknown" />
-        )}
+        <Quorum hosts={hosts} />
+        <Resilience worst={check.isSuccess ? forecasts?.[0] : undefined} />
         <Stat label="Servers" value={summary?.instances.toLocaleString("en") ?? "Unknown"}>
           {protectedServers.toLocaleString("en")} protected by HA
         </Stat>
@@ -96,7 +94,7 @@ function Cluster({ hosts, current }: { hosts: Host[]; current: boolean }) {
                       <HostLink name={forecast.node} />
                       <LossBadge forecast={forecast} />
                     </div>
-                    <p>{describeLoss(forecast)}</p>
+                    <p className="loss">{describeLoss(forecast)}</p>
                   </li>
                 ))}
                 {forecasts && forecasts.length > mostForecasts && (
@@ -146,9 +144,7 @@ function Quorum({ hosts }: { hosts: Host[] }) {
   );
 }
 
-/** Sums up the forecasts, of which the worst comes first. */
-function Resilience({ forecasts }: { forecasts: Forecast[] }) {
-  const [worst] = forecasts;
+function Resilience({ worst }: { worst?: Forecast }) {
   if (!worst) return <Stat label="Host failure" value="Unknown" />;
   const { rank } = verdictOf(worst);
   const [tone, value, detail]: [Tone, string, string] = !worst.quorum

@@ -1,6 +1,6 @@
 import { compute } from "../../api/client";
 import { useList } from "../../api/query";
-import { Section } from "../../components";
+import { Badge, Section } from "../../components";
 import { count, percent } from "../../format";
 import { manyHosts, type Host, type HostUsage } from "../hosts/nodes";
 import { conditionOf, HostBadge, HostLink } from "../hosts/parts";
@@ -68,6 +68,27 @@ export function HostMap({ hosts, usage }: { hosts: Host[]; usage?: HostUsage[] }
             </li>
           );
         })}
+      </ul>
+    </Section>
+  );
+}
+
+/** Names the hosts while their state cannot be read. Any of them may have failed meanwhile. */
+export function LastKnownHosts({ hosts }: { hosts: Host[] }) {
+  return (
+    <Section title="Hosts">
+      <ul className={hosts.length > manyHosts ? "host-map dense" : "host-map"} aria-label="Hosts">
+        {hosts.map((host) => (
+          <li key={host.id} className="host-tile">
+            <div className="host-tile-head">
+              <HostLink name={host.name} />
+              <Badge>unknown</Badge>
+            </div>
+            <p className="muted">
+              Last seen {conditionOf(host)[1]}, with {count(host.instances, "server")}
+            </p>
+          </li>
+        ))}
       </ul>
     </Section>
   );
