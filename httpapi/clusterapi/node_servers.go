@@ -6,17 +6,16 @@ import "github.com/kilonova/kilonova/cluster"
 type Servers struct {
 	VMStates map[cluster.VMState]int `json:"vm_states,omitempty"`
 
-	// StaleReplicas are the first instances whose replica is stale.
-	StaleReplicas []cluster.InstanceID `json:"stale_replicas,omitempty"`
+	// WithoutReplica are the first instances that ask for a replica and have no current one.
+	WithoutReplica []cluster.InstanceID `json:"without_replica,omitempty"`
 }
 
-func (s *Servers) add(in *cluster.Instance) {
+func (s *Servers) add(view *cluster.View, in *cluster.Instance) {
 	if s.VMStates == nil {
 		s.VMStates = map[cluster.VMState]int{}
 	}
 	s.VMStates[in.Status.VM]++
-	c := in.Replica
-	if c != nil && (c.State == cluster.ReplicaStale || c.Of != in.Epoch) && len(s.StaleReplicas) < maxNamed {
-		s.StaleReplicas = append(s.StaleReplicas, in.ID)
+	if len(s.WithoutReplica) < maxNamed && in.CurrentReplica() == nil && view.AsksReplica(in) {
+		s.WithoutReplica = append(s.WithoutReplica, in.ID)
 	}
 }

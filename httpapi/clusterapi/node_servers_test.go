@@ -34,10 +34,10 @@ func TestNode_SummarizesItsServers(t *testing.T) {
 	}
 
 	states := map[cluster.VMState]int{cluster.VMActive: 1, cluster.VMBuilding: 1}
-	if got := summaryWith(cluster.ReplicaCurrent); !maps.Equal(got.VMStates, states) || got.StaleReplicas != nil {
+	if got := summaryWith(cluster.ReplicaCurrent); !maps.Equal(got.VMStates, states) || got.WithoutReplica != nil {
 		t.Errorf("with a current replica, the summary is %+v", got)
 	}
-	if got := summaryWith(cluster.ReplicaStale); !slices.Equal(got.StaleReplicas, []cluster.InstanceID{"i1"}) {
+	if got := summaryWith(cluster.ReplicaStale); !slices.Equal(got.WithoutReplica, []cluster.InstanceID{"i1"}) {
 		t.Errorf("with a stale replica, the summary is %+v", got)
 	}
 }

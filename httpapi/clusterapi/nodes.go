@@ -52,7 +52,6 @@ type Node struct {
 	Hardware
 	Networks
 	Lease
-	Servers
 }
 
 // Hardware is what a node's guests can have.
@@ -94,6 +93,8 @@ type Lease struct {
 	HAProtected     int      `json:"ha_protected"`               // same as Guarded
 	Replicated      int      `json:"replicated"`                 // same as Mirrors
 	AwaitingFencing []string `json:"awaiting_fencing,omitempty"` // same as Awaited
+
+	Servers
 }
 
 // Terms are those of a node's lease, with times as Go writes them. Dead is never less than what Formula gives.
@@ -196,7 +197,7 @@ func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
 	}
 	for in := range view.InstancesOn(n.ID) {
 		out.Instances++
-		out.Servers.add(in)
+		out.Servers.add(view, in)
 		if in.Protected() {
 			out.Guarded++
 		}

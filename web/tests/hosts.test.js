@@ -22,7 +22,11 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
   const shopAdmin = await connect(cluster, data.admin);
   const createOn = (host, name, metadata) =>
     createServer(shopAdmin, { ...data.template, name, metadata, availability_zone: `:${host}` });
-  const row = (page, name) => page.getByRole("row").filter({ has: page.getByRole("link", { name }) });
+  const row = (page, name) =>
+    page
+      .getByRole("table", { name: /^(Hosts|Servers)$/ })
+      .getByRole("row")
+      .filter({ has: page.getByRole("link", { name }) });
 
   await it("the list leads to a host's details and servers", async (t) => {
     const page = await login(t, browser, cluster.url, data.admin);
@@ -31,7 +35,7 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "hosts");
     const host = hostOf(await server(data.servers[2].id));
     await page.getByRole("link", { name: host }).click();
-    await page.getByText(/without HA would be down until the host returns/).waitFor();
+    await page.getByText(/without HA would stay down/).waitFor();
     await checkScreen(page, "host");
     await page.getByRole("link", { name: /^Servers \(/ }).click();
     await row(page, hostileName).getByRole("link", { name: "shop" }).waitFor();
@@ -131,7 +135,10 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
       .first()
       .waitFor();
     await page.getByRole("list", { name: "Problems" }).getByRole("link", { name: "node3" }).waitFor();
-    await page.getByRole("list", { name: "Problems" }).getByText("replicated cannot fail over").waitFor();
+    await page
+      .getByRole("list", { name: "Problems" })
+      .getByText("replicated should have a replica")
+      .waitFor();
     await checkScreen(page, "overview-host-down");
 
     const member = await login(t, browser, cluster.url, data.member);

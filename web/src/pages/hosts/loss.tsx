@@ -40,7 +40,7 @@ export function describeLoss(f: Forecast): string {
     ...when(f.restarted, "server", `would restart on ${f.restarted === 1 ? "another host" : "other hosts"}`),
     ...when(f.no_capacity.count, "HA server", "would stay down, because no other host has the capacity"),
     ...when(f.cannot_fail_over.count, "HA server", "could not fail over"),
-    ...when(f.waiting, "server", "without HA would be down until the host returns"),
+    ...when(f.waiting, "server", "without HA would stay down"),
     ...when(f.replicas, "replica", "would have to be rebuilt"),
   ].join("\n");
 }

@@ -39,7 +39,7 @@ export interface Host {
   vm_states?: Record<string, number>;
   ha_protected: number;
   replicated: number;
-  stale_replicas?: string[];
+  without_replica?: string[];
   used: Resources;
   limit: Resources;
   kvm: boolean;

@@ -19,7 +19,7 @@ export interface Problem {
 
 const shownAtFirst = 6;
 const mostErrors = 20;
-const mostStale = 20;
+const mostWithoutReplica = 20;
 
 /** Reads the newest servers in error, with one more than is shown. */
 export function useFailedServers(allProjects: boolean) {
@@ -109,20 +109,20 @@ function warningProblems(hosts: Host[]): Problem[] {
 }
 
 function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): Problem[] {
-  const stale = hosts.flatMap((host) => host.stale_replicas ?? []).slice(0, mostStale);
-  const found = stale.map((id) =>
+  const named = hosts.flatMap((host) => host.without_replica ?? []).slice(0, mostWithoutReplica);
+  const found = named.map((id) =>
     problem(
       id,
       "warn",
-      "stale replica",
+      "no replica",
       <ServerLink id={id} />,
-      "cannot fail over until its replica is current.",
+      "should have a replica, but it is missing, stale or still being built.",
     ),
   );
-  const missing = replicas.asked - replicas.current - stale.length;
+  const missing = replicas.asked - replicas.current - named.length;
   if (missing > 0) {
     const link = (
-      <Link to="/servers?all_projects=1">{count(missing, stale.length > 0 ? "more server" : "server")}</Link>
+      <Link to="/servers?all_projects=1">{count(missing, named.length > 0 ? "more server" : "server")}</Link>
     );
     found.push(
       problem(
