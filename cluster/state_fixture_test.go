@@ -104,7 +104,7 @@ func (w *testCluster) do(op Op) Result {
 // refuse applies an op that must be refused with that code and words, and must change nothing.
 func (w *testCluster) refuse(op Op, code Code, words string) {
 	w.t.Helper()
-	before := *w.s.View()
+	before := w.s.View()
 	r := w.apply(Command{Op: op})
 	if r.Err == nil {
 		w.t.Fatalf("%s is not refused", op.Kind())
