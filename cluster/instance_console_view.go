@@ -27,5 +27,10 @@ func (v *View) ConsoleAllowed(h Hash) *Error {
 }
 
 // ConsoleSessionAllowed is ConsoleAllowed for a session that is already open, which the token's
-// expiry does not end. The token need not be in the state any more.
-func (v *View) ConsoleSessionAllowed(t *ConsoleToken) *Error { return tablesOf(v).consoleAllowed(t) }
+// expiry does not end. The token need not be in the state any more. It takes the caller's time,
+// because the state's clock does not advance in an idle cluster.
+func (v *View) ConsoleSessionAllowed(t *ConsoleToken, now Time) *Error {
+	current := *tablesOf(v)
+	current.meta.Time = max(current.meta.Time, now)
+	return current.consoleAllowed(t)
+}

@@ -114,12 +114,10 @@ func TestConsoleSession_OutlivesItsTokenButNotItsCredential(t *testing.T) {
 	if w.s.View().ConsoleAllowed(token.Hash) == nil {
 		t.Fatal("the token has not expired")
 	}
-	if err := w.s.View().ConsoleSessionAllowed(token); err != nil {
+	if err := w.s.View().ConsoleSessionAllowed(token, w.now); err != nil {
 		t.Fatal(err)
 	}
-	w.now = w.now.Add(time.Hour)
-	w.do(someConsole("a", "3"))
-	if err := w.s.View().ConsoleSessionAllowed(token); err == nil || err.Code != Forbidden {
+	if err := w.s.View().ConsoleSessionAllowed(token, w.now.Add(time.Hour)); err == nil || err.Code != Forbidden {
 		t.Fatalf("after the credential expired: %v", err)
 	}
 }

@@ -36,6 +36,7 @@ type testCloud struct {
 
 	mu      sync.Mutex
 	changed chan struct{}
+	lag     time.Duration
 }
 
 func newTestCloud(t testing.TB, nodes int) *testCloud {
@@ -89,6 +90,13 @@ func (w *testCloud) Latest() (*cluster.View, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.Local(), w.changed
+}
+
+// Lag implements rest.Lagger.
+func (w *testCloud) Lag() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.lag
 }
 
 // DialConsole implements Dialer.
@@ -225,9 +233,9 @@ func TestToken_WithoutAQuorumOpensNothing(t *testing.T) {
 // The node lags behind the one that made the token. It asks before it says no.
 func TestToken_MadeElsewhereAMomentAgoIsKnown(t *testing.T) {
 	w := newTestCloud(t, 1)
-	w.Lag(true)
+	w.Cloud.Lag(true)
 	token := w.token(time.Minute)
-	w.Lag(false)
+	w.Cloud.Lag(false)
 	ws, _, err := w.open(0, token)
 	if err != nil {
 		t.Fatal(err)
@@ -434,6 +442,17 @@ func TestSession_OutlivesItsToken(t *testing.T) {
 	if _, err := guest.Read(make([]byte, 1)); err == nil {
 		t.Error("the guest's console stays open")
 	}
+}
+
+// A node that is cut off does not learn that a user was disabled, so its sessions must end.
+func TestSession_EndsOnANodeThatIsCutOff(t *testing.T) {
+	w := newTestCloud(t, 1)
+	ws, _ := w.session(time.Minute)
+	w.mu.Lock()
+	w.lag = maxLag + time.Second
+	w.mu.Unlock()
+	w.power(cluster.PowerRunning) // saves the wait for the next check
+	w.ends(ws, websocket.StatusGoingAway, "lost contact")
 }
 
 // Whatever takes away what the token was given for ends the session at once, and says why.

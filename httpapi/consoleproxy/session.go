@@ -8,6 +8,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // The bounds of a session.
@@ -21,6 +22,15 @@ const (
 	maxReason    = 120                    // bytes of the reason in a close frame (RFC 6455, section 5.5)
 	reasonGuest  = "The console was closed by the guest."
 	reasonClient = "The client disconnected."
+)
+
+const (
+	// recheckEvery is how often a session is checked if the state does not change.
+	recheckEvery = 10 * time.Second
+
+	// maxLag is how long a session continues on a node that cannot learn of revocations. It leaves
+	// an operator time to use a console during an outage.
+	maxLag = 10 * time.Minute
 )
 
 // session passes bytes between a client and a console.
@@ -137,10 +147,15 @@ func (s *session) ping(ctx context.Context) ending {
 
 // watch ends the session when what its token was given for holds no longer.
 func (s *session) watch(ctx context.Context) ending {
+	recheck := time.NewTicker(recheckEvery)
+	defer recheck.Stop()
 	for {
 		view, changed := s.cluster.Latest()
-		if err := view.ConsoleSessionAllowed(s.token); err != nil {
+		if err := view.ConsoleSessionAllowed(s.token, cluster.At(time.Now())); err != nil {
 			return ending{websocket.StatusPolicyViolation, err.Message}
+		}
+		if l, ok := s.cluster.(rest.Lagger); ok && l.Lag() > maxLag {
+			return ending{websocket.StatusGoingAway, "This node has lost contact with the cluster: open the console on another node."}
 		}
 		pause := time.After(watchPause)
 		for waiting := 2; waiting > 0; waiting-- { // for the pause and for a change, so that busy clusters cost no more than a look now and then
@@ -150,6 +165,8 @@ func (s *session) watch(ctx context.Context) ending {
 			case <-s.stopping:
 				return ending{websocket.StatusGoingAway, "This node is shutting down: open the console on another node."}
 			case <-changed:
+				changed = nil
+			case <-recheck.C:
 				changed = nil
 			case <-pause:
 				pause = nil
