@@ -78,8 +78,8 @@ type droppedEvents struct {
 const (
 	anyGroup = "any:"
 
-	// emptyGroups stands for all groups that have no event left, so that the number of records is
-	// limited by the number of events.
+	// emptyGroups stands for all groups that have no event left and are not an existing project, so
+	// that the number of records is limited by the number of events and projects.
 	emptyGroups = "empty:"
 )
 
@@ -156,7 +156,8 @@ func (s *State) dropEvents(group string, n int) {
 		s.t.eventsOf.Delete(group + sep + id)
 	}
 	s.t.eventGroups.count(ProjectID(group), -n)
-	if _, left := s.t.eventGroups.counts.Get(ProjectID(group)); !left {
+	_, exists := s.t.projects.Get(ProjectID(group))
+	if _, left := s.t.eventGroups.counts.Get(ProjectID(group)); !left && !exists {
 		s.t.droppedEvents.Delete(group)
 		group = emptyGroups
 	}
@@ -176,7 +177,9 @@ func (v *View) LastEventID() uint64 { return tablesOf(v).lastEventID() }
 // ActionEventsDropped, and the ID and time of the newest such event.
 func (v *View) EventsDropped(project ProjectID, after uint64) *LogEvent {
 	groups := []string{anyGroup}
-	if project != "" {
+	if _, exists := tablesOf(v).projects.Get(project); exists {
+		groups = []string{string(project)}
+	} else if project != "" {
 		groups = []string{string(project), emptyGroups}
 	}
 	var notice *LogEvent

@@ -108,11 +108,17 @@ func (s *State) audit(a *Audit, before eventObject, r *Result) bool {
 	return stored
 }
 
+// personalObjectTypes are hidden from the other users of a project.
+var personalObjectTypes = map[string]bool{
+	"application_credential": true, "credential": true, "keypair": true, "token": true, "trust": true, "user": true,
+}
+
 // auditEvent builds the event of a request and decides which project sees it.
 //
 // An administrator's request belongs to the project that owns the object, and to none if projects
 // own no such objects. Any other request belongs to the caller's project. Its event names the
 // object only if that project owns it, or a request for a guessed ID would reveal the name.
+// Requests for a user's own objects belong to no project.
 func (s *State) auditEvent(a *Audit, o eventObject) *LogEvent {
 	e := &LogEvent{
 		Action: eventText(a.Action, maxID), ObjectType: eventText(a.ObjectType, maxID), Object: eventText(o.id, maxName),
@@ -126,6 +132,8 @@ func (s *State) auditEvent(a *Audit, o eventObject) *LogEvent {
 	}
 	project := a.Project
 	switch {
+	case personalObjectTypes[a.ObjectType]:
+		project, e.ObjectName = "", o.name
 	case a.Admin && eventObjectTypes[a.ObjectType].owned:
 		project, e.ObjectName = cmp.Or(o.owner, a.Project), o.name
 	case a.Admin:

@@ -72,8 +72,10 @@ func TestAudit_IsShownToTheRightProject(t *testing.T) {
 		{Audit: Audit{Action: "server.stop", ObjectType: "server", Object: "a", Project: abroad, Admin: true}},
 		{Audit: Audit{Action: "server.stop", ObjectType: "server", Object: "a", Project: abroad}, Failed: true},
 		{Audit: Audit{Action: "node.drain", ObjectType: "node", Object: "host-n1", Project: abroad, Admin: true}},
+		{Audit: Audit{Action: "keypair.delete", ObjectType: "keypair", Object: "laptop", Project: abroad}},
 	}})
-	w.wantEvents(start, "server.stop succeeded a admin", "server.stop failed abroad", "node.drain succeeded host-n1")
+	w.wantEvents(start, "server.stop succeeded a admin", "server.stop failed abroad", "node.drain succeeded host-n1",
+		"keypair.delete succeeded")
 	if got := w.eventsAfter(abroad, 0); got != "server.stop failed abroad" {
 		t.Errorf("the other project sees %q", got)
 	}
@@ -138,8 +140,13 @@ func TestEvents_AFloodDropsOnlyItsOwnHistory(t *testing.T) {
 
 func TestEvents_ExpireAndTheirIDsAreNotReusedAfterARestore(t *testing.T) {
 	w := newTestCluster(t)
+	w.do(&PutProject{Project: Project{ID: abroad, Name: "abroad"}})
 	w.active("a")
+	w.do(&RecordEvents{Events: []ReportedEvent{{Audit: Audit{Action: "node.down"}}}})
 	w.fillEventTables()
+	if got := w.eventsAfter(abroad, 0); got != "" {
+		t.Errorf("a project that lost no event has %q", got)
+	}
 	if got := w.eventsAfter(home, 0); got != "events.dropped failed" {
 		t.Errorf("the project has %q", got)
 	}

@@ -133,6 +133,7 @@ func TestAudit_NamesActionUserProjectAndObject(t *testing.T) {
 	grant := fmt.Sprintf("/identity/v3/projects/%s/users/%s/roles/%s", a.Projs["demo"], a.Users["other"], a.Roles["reader"])
 	create := fmt.Sprintf(`{"server":{"name":"web","imageRef":%q,"flavorRef":"1","networks":[{"uuid":%q}],"min_count":2}}`,
 		a.things["/image/images/{id}"][0], a.things["/network/networks/{id}"][0])
+	subnet := fmt.Sprintf(`{"name":"twice","network_id":%q,"ip_version":4,"cidr":"10.99.0.0/24"}`, a.things["/network/networks/{id}"][0])
 	for _, c := range []struct {
 		token, method, path, body, want string
 		commands                        int
@@ -149,6 +150,10 @@ func TestAudit_NamesActionUserProjectAndObject(t *testing.T) {
 		{"demo", "PUT", volume, `{"volume":{"name":"renamed"}}`, "volume.update,succeeded,demo,demo,renamed", 1},
 		{"demo", "POST", "/network/v2.0/networks", `{"networks":[{"name":"a"},{"name":"b"}]}`,
 			"network.create,succeeded,demo,demo,a; network.create,succeeded,demo,demo,b", 2},
+		{"demo", "POST", "/network/v2.0/subnets", fmt.Sprintf(`{"subnets":[%[1]s,%[1]s]}`, subnet),
+			"subnet.create,succeeded,demo,demo,twice; subnet.create,failed,demo,demo,; subnet.delete,succeeded,demo,demo,twice", 3},
+		{"demo", "DELETE", "/compute/v2.1/os-keypairs/none", "", "keypair.delete,failed,demo,,", 1},
+		{keystone, "DELETE", "/identity/v3/OS-TRUST/trusts/none", "", "trust.delete,failed,admin,,", 1},
 		{"demo", "DELETE", "/network/v2.0/address-scopes/" + a.things["/network/address-scopes/{id}"][0], "", "address_scope.delete,succeeded,demo,demo,", 1},
 		{"admin", "POST", "/cluster/v1/nodes/node-1/drain", "", "node.drain,succeeded,admin,,node-1", 1},
 		{"demo", "POST", "/cluster/v1/nodes/node-1/drain", "", "node.drain,failed,demo,demo,", 1},

@@ -54,6 +54,7 @@ func (s *server) takeBack(r *http.Request, c creation, ids []string) {
 	defer cancel()
 	for _, id := range ids {
 		command := cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: c.undo(id)}
+		command.Audit = rest.UndoAudit(r, id)
 		if _, err := s.Backend.Propose(ctx, command); err != nil {
 			rest.Log(r).Warn("failed to roll back part of a bulk request, the resource may remain", "kind", c.name, "id", id, "err", err)
 		}

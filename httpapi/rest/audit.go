@@ -82,6 +82,21 @@ func Propose(ctx context.Context, b Backend, c cluster.Command) (cluster.Result,
 	return res, err
 }
 
+// UndoAudit returns the audit record of a command that deletes an object which the request has
+// created, or nil if the request makes no event.
+func UndoAudit(r *http.Request, id string) *cluster.Audit {
+	x := exchangeOf(r)
+	if x.audit.auditor == nil {
+		return nil
+	}
+	a := x.describe()
+	if a != nil {
+		a.Action, a.Object, a.Create = a.ObjectType+".delete", id, false
+		a.Detail = "It was removed because a later part of the request failed."
+	}
+	return a
+}
+
 // auditFor returns the audit record that a command of the request should carry, or nil.
 func (x *exchange) auditFor(op cluster.Op) *cluster.Audit {
 	t := &x.audit
