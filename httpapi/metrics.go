@@ -20,7 +20,10 @@ func MetricsHandler(b rest.Backend, tokens *identity.Tokens, log *slog.Logger, s
 		var caller *rest.Caller
 		var err error
 		if token := r.Header.Get(rest.TokenHeader); token != "" {
-			caller, err = tokens.Verify(b.Local(), token, time.Now())
+			// The public metrics need no token, so a script that sends an expired one still gets them.
+			if verified, err := tokens.Verify(b.Local(), token, time.Now()); err == nil {
+				caller = verified
+			}
 		} else {
 			caller, err = basic.Verify(r, b.Local())
 		}
