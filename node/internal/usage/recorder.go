@@ -172,12 +172,12 @@ func (r *Recorder) sampleHost(ctx context.Context) error {
 // sampleGuests records the guests that the state places on this node. The destination of a live
 // migration and foreign domains are not among them.
 func (r *Recorder) sampleGuests(ctx context.Context) error {
-	start := r.now()
 	all, err := r.cfg.Guests.GuestUsage(ctx)
 	if err != nil {
 		return err
 	}
-	now, view := start.Add(r.now().Sub(start)/2), r.cfg.Cluster.Local()
+	// The call can take seconds, and the driver reads the CPU and NIC counters at its end.
+	now, view := r.now(), r.cfg.Cluster.Local()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meters, covers := make(map[cluster.InstanceID]*meter, len(all)), r.covered(r.guestsAt, now)
