@@ -1,6 +1,7 @@
-import { Button, Dialog, Form, TextField } from "../components";
-import { loginWithPassword, logout } from "./login";
-import type { Session } from "./session";
+import { Button, Dialog, Form, Notice, TextField } from "../components";
+import { loginWithPassword } from "./login";
+import { revoke, unrevoked } from "./revocation";
+import { logout, type Session } from "./session";
 import { SsoButtons } from "./sso";
 
 export function LoginPage() {
@@ -10,6 +11,7 @@ export function LoginPage() {
       <h1 className="brand">
         <img src="/ui/icon.svg" alt="" /> Kilonova
       </h1>
+      <FailedRevocation />
       <div className="panel">
         <Form
           submitLabel="Log in"
@@ -47,10 +49,28 @@ export function LoginPage() {
   );
 }
 
+function FailedRevocation() {
+  const token = unrevoked.useValue();
+  if (!token) return null;
+  return (
+    <Notice
+      tone="bad"
+      action={
+        <Button small onClick={() => void revoke(token)}>
+          Try again
+        </Button>
+      }
+    >
+      You are logged out in this browser, but the cluster did not confirm that your token was revoked. A copy
+      of it may work until it expires.
+    </Notice>
+  );
+}
+
 /** Covers the page when the login has expired. Whatever the user has typed stays underneath. */
 export function LoginAgain({ session }: { session: Session }) {
   const { name, domain } = session.user;
-  const logOut = <Button onClick={() => void logout()}>Log out</Button>;
+  const logOut = <Button onClick={logout}>Log out</Button>;
   return (
     <Dialog title="Log in again">
       <p>Your login has expired. The page and anything that you have typed are kept.</p>

@@ -1,7 +1,7 @@
-// Logging in and out, and changing the project, with Keystone's token API.
+// Logging in and changing the project, with Keystone's token API.
 
 import { ApiError, identity, readJson, send } from "../api/http";
-import { currentSession, reportExpired, setSession, type Named, type Session } from "./session";
+import { currentSession, lastLogout, reportExpired, setSession, type Named, type Session } from "./session";
 
 const lastProjectKey = "kilonova.project";
 
@@ -18,13 +18,14 @@ async function issueToken(auth: unknown): Promise<{ token: string; body: TokenBo
 }
 
 async function enterProject(unscopedToken: string, id: string, provider?: string): Promise<void> {
+  const afterLogout = lastLogout();
   const { token, body } = await issueToken({
     identity: { methods: ["token"], token: { id: unscopedToken } },
     scope: { project: { id } },
   });
   localStorage.setItem(lastProjectKey, id);
   const roles = (body.roles ?? []).map((role) => role.name);
-  setSession({ unscopedToken, token, user: body.user, project: body.project, roles, provider });
+  setSession({ unscopedToken, token, user: body.user, project: body.project, roles, provider, afterLogout });
 }
 
 /** Completes a login from an unscoped token. It prefers the project that the user worked in last. */
@@ -60,16 +61,5 @@ export async function switchProject(id: string): Promise<void> {
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) reportExpired(session.token);
     throw error;
-  }
-}
-
-/** Forgets the login, and revokes its tokens if the node answers. */
-export async function logout(): Promise<void> {
-  const session = currentSession();
-  setSession(null);
-  if (!session || session.expired) return;
-  for (const token of [session.token, session.unscopedToken]) {
-    const headers = { "X-Auth-Token": token, "X-Subject-Token": token };
-    await send("DELETE", `${identity}/auth/tokens`, { headers }).catch(() => undefined);
   }
 }

@@ -1,6 +1,7 @@
 // The login of this tab. It lives in sessionStorage, so it ends with the tab.
 
 import { useSyncExternalStore } from "react";
+import { revoke } from "./revocation";
 
 export interface Named {
   id: string;
@@ -19,17 +20,32 @@ export interface Session {
   provider?: string;
   /** Whether a node has refused the token. The page stays as it is, under a login dialog. */
   expired?: boolean;
+  /** What lastLogout returned when the login began. Any later logout ends the login. */
+  afterLogout: string | null;
 }
 
 const storageKey = "kilonova.session";
+const logoutKey = "kilonova.logout";
 const listeners = new Set<() => void>();
+
+/** Identifies the browser's latest logout. A tab that was unloaded at the time learns of it here. */
+export function lastLogout(): string | null {
+  return localStorage.getItem(logoutKey);
+}
+
+function isLoggedOut(s: Session): boolean {
+  return s.afterLogout !== lastLogout();
+}
 
 function load(): Session | null {
   try {
-    return JSON.parse(sessionStorage.getItem(storageKey) ?? "null") as Session | null;
+    const stored = JSON.parse(sessionStorage.getItem(storageKey) ?? "null") as Session | null;
+    if (!stored || !isLoggedOut(stored)) return stored;
   } catch {
-    return null;
+    // An unreadable login is dropped too.
   }
+  sessionStorage.removeItem(storageKey);
+  return null;
 }
 
 let session = load();
@@ -39,6 +55,7 @@ export function currentSession(): Session | null {
 }
 
 export function setSession(next: Session | null): void {
+  if (next && isLoggedOut(next)) return;
   session = next;
   if (next) sessionStorage.setItem(storageKey, JSON.stringify(next));
   else sessionStorage.removeItem(storageKey);
@@ -91,11 +108,26 @@ export function useSession(): Session & { isAdmin: boolean; canWrite: boolean } 
   return { ...s, isAdmin, canWrite: isAdmin || s.roles.includes("member") };
 }
 
-// A link that is opened in a new tab gets no sessionStorage, so the tab asks the others for the login.
 const tabs = new BroadcastChannel(storageKey);
-tabs.onmessage = ({ data }: MessageEvent<"request" | Session>) => {
-  if (data === "request") {
-    if (session && !session.expired) tabs.postMessage(session);
+
+/** Ends the login of every tab. The tabs may have different tokens, so each one revokes its own. */
+export function logout(): void {
+  localStorage.setItem(logoutKey, crypto.randomUUID());
+  tabs.postMessage("logout");
+  endSession();
+}
+
+function endSession(): void {
+  if (session) void revoke(session.unscopedToken);
+  setSession(null);
+}
+
+// A link that is opened in a new tab gets no sessionStorage, so the tab asks the others for the login.
+tabs.onmessage = ({ data }: MessageEvent<"request" | "logout" | Session>) => {
+  if (data === "logout") {
+    endSession();
+  } else if (data === "request") {
+    if (session && !session.expired && !isLoggedOut(session)) tabs.postMessage(session);
   } else if (!session) {
     setSession(data);
   }

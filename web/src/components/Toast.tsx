@@ -1,4 +1,5 @@
 import { refresh } from "../api/query";
+import { currentSession, onSessionChange } from "../auth/session";
 import { messageOf } from "../format";
 import { Button } from "./Button";
 import { createStore } from "./store";
@@ -14,12 +15,16 @@ const shownForMs = 5000;
 const mostShown = 4;
 let lastId = 0;
 
+// The next user of the tab must not see these messages.
+onSessionChange(() => currentSession() || toasts.set([]));
+
 function dismiss(id: number) {
   toasts.set(toasts.get().filter((t) => t.id !== id));
 }
 
 /** Shows a short message. An error stays until it is dismissed. */
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
+  if (!currentSession()) return;
   const id = ++lastId;
   toasts.set([...toasts.get(), { id, text, tone }].slice(-mostShown));
   if (tone === "good") setTimeout(() => dismiss(id), shownForMs);

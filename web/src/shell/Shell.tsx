@@ -4,8 +4,8 @@ import { useEffect, useRef, useState } from "react";
 import { Link, NavLink, Route, Routes, useLocation, useNavigate } from "react-router";
 import { identity } from "../api/client";
 import { poll, useList } from "../api/query";
-import { logout, switchProject } from "../auth/login";
-import { useSession, type Named } from "../auth/session";
+import { switchProject } from "../auth/login";
+import { logout, useSession, type Named } from "../auth/session";
 import { Button, DialogHost, Menu, Notice, Page, perform, Toasts } from "../components";
 import { nameOf } from "../format";
 import { areas } from "./areas";
@@ -125,7 +125,7 @@ function UserMenu() {
         { label: "Light theme", run: () => applyTheme("light") },
         { label: "Dark theme", run: () => applyTheme("dark") },
         { label: "System theme", run: () => applyTheme("system") },
-        { label: "Log out", run: () => void logout() },
+        { label: "Log out", run: logout },
       ]}
     >
       <span className="clip">{nameOf(user)}</span>
