@@ -305,6 +305,20 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByText("does not answer, so the server is probably not running").waitFor();
     await checkScreen(page, "server-host-down");
 
+    // Nova's status of a disabled host is MAINTENANCE, whether or not it answers.
+    const { services } = await cluster.api(
+      "GET",
+      `/compute/v2.1/os-services?host=${victim.name}&binary=nova-compute`,
+    );
+    await cluster.api("PUT", `/compute/v2.1/os-services/${services[0].id}`, { status: "disabled" });
+    assert.equal((await show()).host_status, "MAINTENANCE");
+    await page.goto("/ui/servers?name=stranded");
+    await page
+      .getByRole("row", { name: /stranded.*host down/i })
+      .getByRole("link", { name: "stranded" })
+      .click();
+    await page.getByText("does not answer, so the server is probably not running").waitFor();
+
     await eventually("the host to be confirmed dead", () =>
       cluster.api("POST", `/cluster/v1/nodes/${victim.name}/confirm-dead`).then(() => true),
     );

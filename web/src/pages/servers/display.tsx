@@ -3,11 +3,11 @@
 import { Link } from "react-router";
 import { Badge, Status } from "../../components";
 import { nameOf } from "../../format";
-import { hostIsDown, words, type Server } from "./server";
+import { useHostIsDown, words, type Server } from "./server";
 
 export function ServerStatus({ server }: { server: Server }) {
   const task = server["OS-EXT-STS:task_state"];
-  const down = hostIsDown(server);
+  const down = useHostIsDown(server);
   return (
     <span className="row server-status">
       {down ? <Badge>{words(server.status)}</Badge> : <Status value={server.status} />}

@@ -1,6 +1,7 @@
 // A server as the Compute API shows it.
 
-import { api, compute } from "../../api/client";
+import { api, cluster, compute } from "../../api/client";
+import { useList } from "../../api/query";
 import { bytes, count, MiB } from "../../format";
 
 export interface FlavorSize {
@@ -56,8 +57,12 @@ export function act<T>(server: Server, body: object, headers?: Record<string, st
 }
 
 /** Whether the server's host does not answer. Its status is then the last one that was reported. */
-export function hostIsDown(server: Server): boolean {
-  return server.host_status === "UNKNOWN" || server.host_status === "DOWN";
+export function useHostIsDown(server: Server): boolean {
+  // A disabled or draining host has the status MAINTENANCE even if it is down. Only administrators get it.
+  const inMaintenance = server.host_status === "MAINTENANCE";
+  const nodes = useList<{ name: string; state: string }>(inMaintenance && `${cluster}/nodes`, "nodes").data;
+  const node = nodes?.find(({ name }) => name === server["OS-EXT-SRV-ATTR:host"]);
+  return server.host_status === "UNKNOWN" || server.host_status === "DOWN" || node?.state === "down";
 }
 
 export function describeSize({ vcpus, ram, disk }: FlavorSize): string {

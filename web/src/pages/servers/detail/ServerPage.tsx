@@ -8,7 +8,7 @@ import { UsageGraphs } from "../../usage/UsageGraphs";
 import { useServerActions } from "../actions";
 import { Console } from "../console/Console";
 import { ServerStatus } from "../display";
-import { hostIsDown, serverPath, type Server } from "../server";
+import { serverPath, useHostIsDown, type Server } from "../server";
 import { BootLog } from "./BootLog";
 import { History, LastFailure } from "./History";
 import { Placement } from "./Placement";
@@ -70,9 +70,10 @@ function ActionButtons({ status, actions }: { status: string; actions: Action[] 
 function Notices({ server }: { server: Server }) {
   const host = server["OS-EXT-SRV-ATTR:host"];
   const { fault } = server;
+  const hostIsDown = useHostIsDown(server);
   return (
     <>
-      {hostIsDown(server) && (
+      {hostIsDown && (
         <Notice tone="warn">
           Its host {host && <Link to={`/hosts/${encodeURIComponent(host)}`}>{host}</Link>} does not answer, so
           the server is probably not running. The status is the last one that the host reported.
