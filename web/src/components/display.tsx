@@ -1,7 +1,7 @@
 // Small pieces that show one value or message.
 
 import { useState, type ReactNode } from "react";
-import { parseTime, relativeTime } from "../format";
+import { parseTime, pasteable, relativeTime } from "../format";
 import { Button } from "./Button";
 
 export type Tone = "good" | "warn" | "bad" | "busy" | "neutral";
@@ -93,7 +93,8 @@ export function Time({ value }: { value: string }) {
 }
 
 /** Shows a command or a key, with a button that copies it. */
-export function CopyBlock({ label, text }: { label: string; text: string }) {
+export function CopyBlock({ label, text: source }: { label: string; text: string }) {
+  const text = pasteable(source);
   const [copied, setCopied] = useState<string>();
   return (
     <div className="copy-block">

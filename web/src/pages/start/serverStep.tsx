@@ -14,7 +14,7 @@ import {
   type FormValues,
 } from "../../components";
 import { DialogButton, ObjectLink, optionsOf } from "../../components/objects";
-import { nameOf, shellWord } from "../../format";
+import { nameOf, printable, shellWord } from "../../format";
 import { sizeOf, type Flavor } from "../compute/lists";
 import { isBootable, leastDisk, loginUser } from "../images/image";
 import { AddFloatingIpDialog } from "../networks/floatingIpDialogs";
@@ -91,8 +91,8 @@ function FirstServerDialog({ facts }: { facts: Facts }) {
 function SshCommand({ server, facts, address }: { server: Server; facts: Facts; address: string }) {
   const image = facts.images.find(({ id }) => server.image && id === server.image.id);
   const user = image && loginUser(image);
-  // The user's name comes from the image, and must not be read as an option.
-  const known = user && !user.startsWith("-");
+  // The user's name comes from the image, and must not be read as an option or a keystroke.
+  const known = user && !user.startsWith("-") && user === printable(user);
   return (
     <>
       <CopyBlock label="Command to log in" text={`ssh ${shellWord(`${known ? user : "USER"}@${address}`)}`} />

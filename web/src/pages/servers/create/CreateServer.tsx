@@ -51,8 +51,11 @@ function offerOf(catalog: Catalog, project: string): Catalog {
 }
 
 function defaultOrder(offer: Catalog, params: URLSearchParams): Order {
-  const imageId = params.get("image") ?? offer.images[0]?.id ?? "";
-  const image = offer.images.find(({ id }) => id === imageId);
+  // A link can come from anybody, so only the IDs that the form offers are taken from it.
+  const image = params.has("image")
+    ? offer.images.find(({ id }) => id === params.get("image"))
+    : offer.images[0];
+  const volume = offer.volumes.find(({ id }) => id === params.get("volume"));
   const minDisk = Math.max(image?.min_disk ?? 0, 1);
   const flavor = offer.flavors.find((f) => f.disk >= minDisk && f.ram >= (image?.min_ram ?? 0));
   const net = offer.networks.find((n) => !n["router:external"]) ?? offer.networks[0];
@@ -60,9 +63,9 @@ function defaultOrder(offer: Catalog, params: URLSearchParams): Order {
     name: "",
     count: "1",
     source: params.has("volume") ? "volume" : "image",
-    image: imageId,
+    image: image?.id ?? "",
     volumeSize: String(Math.max(minDisk, 20)),
-    volume: params.get("volume") ?? "",
+    volume: volume?.id ?? "",
     flavor: flavor?.id ?? "",
     networks: net ? [net.id] : [],
     securityGroups: [],

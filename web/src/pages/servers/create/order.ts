@@ -1,7 +1,7 @@
 // What the create form asks for, as a request and as the equivalent command.
 
 import type { Named } from "../../../auth/session";
-import { printable, shellWord } from "../../../format";
+import { pasteable, printable, shellWord } from "../../../format";
 import type { Flavor, Image, Network, Shareable, Volume } from "../choices";
 import { haKey, replicasKey } from "../server";
 
@@ -83,7 +83,7 @@ export function requestOf(order: Order) {
       networks: connected ? order.networks.map((uuid) => ({ uuid })) : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],
       key_name: order.key || undefined,
-      user_data: btoa(String.fromCharCode(...userData)) || undefined,
+      user_data: base64(userData) || undefined,
       metadata: metadataOf(order),
       min_count: countOf(order),
       max_count: countOf(order),
@@ -99,6 +99,15 @@ function reference(all: Named[], id: string): string {
   return unique && name === printable(name) && !/^(none$|auto$|-|$)/.test(name) ? name : id;
 }
 
+/** Returns a placeholder for text that is empty, or that a command cannot hold. */
+function orPlaceholder(text: string, placeholder: string): string {
+  return text && text === printable(text) ? text : placeholder;
+}
+
+function base64(data: Uint8Array): string {
+  return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
+}
+
 function flag(name: string, value: string): string {
   return `--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
 }
@@ -106,7 +115,7 @@ function flag(name: string, value: string): string {
 /** Returns the shell command that does the same. Boot volumes and server groups need "openstack". */
 export function commandOf(order: Order, catalog: Catalog): string {
   const openstack = order.source !== "image" || !!order.serverGroup;
-  const name = order.name.trim() || "NAME";
+  const name = orPlaceholder(order.name.trim(), "NAME");
   const count = countOf(order);
   const connected = order.networks.length > 0;
   const userData = userDataOf(order);
@@ -124,7 +133,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
     ...(connected
       ? order.securityGroups.map((id) => flag("security-group", reference(catalog.securityGroups, id)))
       : [openstack ? "--nic none" : "--network none"]),
-    order.key && flag("key-name", order.key),
+    order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
     ...Object.entries(metadataOf(order)).map(([key, value]) => flag("property", `${key}=${value}`)),
     order.serverGroup && flag("hint", `group=${order.serverGroup}`),
     count > 1 && (openstack ? `--min ${count} --max ${count}` : `--count ${count}`),
@@ -132,7 +141,9 @@ export function commandOf(order: Order, catalog: Catalog): string {
     (name.startsWith("-") ? "-- " : "") + shellWord(name),
   ];
   let command = lines.filter(Boolean).join(" \\\n  ");
-  if (userData) {
+  if (userData !== pasteable(userData)) {
+    command = `echo ${base64(new TextEncoder().encode(userData))} | base64 -d | ${command}`;
+  } else if (userData) {
     let end = "EOF";
     while (userData.includes(end)) end += "_";
     command += ` <<'${end}'\n${userData}${end}`;
