@@ -12,7 +12,7 @@ import {
   TextField,
   type FormValues,
 } from "../../components";
-import { byName, DialogButton, Lines, lookUp, ObjectLink, useDeleteAction } from "../../components/objects";
+import { byName, DialogButton, Lines, ObjectLink, useDeleteAction } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useServerNames } from "./lists";
 
@@ -68,7 +68,7 @@ function policyOf({ policy, rules: { max_server_per_host: most } }: ServerGroup)
 
 export default function ServerGroups() {
   const { canWrite } = useSession();
-  const servers = useServerNames().data;
+  const servers = new Map(useServerNames().data?.map((server) => [server.id, server]));
   const deleteAction = useDeleteAction("server group", "server-groups");
   return (
     <Page
@@ -98,7 +98,7 @@ export default function ServerGroups() {
                 cell: (g) => (
                   <Lines
                     items={g.members.map((id) => (
-                      <ObjectLink area="servers" object={lookUp(servers, id)} />
+                      <ObjectLink area="servers" object={servers.get(id) ?? { id }} />
                     ))}
                   />
                 ),

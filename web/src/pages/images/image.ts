@@ -29,7 +29,7 @@ export interface Image {
 }
 
 export function useImages(every?: number) {
-  return useList<Image>(imagesUrl, "images", { every });
+  return useList<Image>(`${imagesUrl}?limit=1000`, "images", { every });
 }
 
 /** Whether a server can boot from the image. Kernels and ramdisks are only parts of an image. */
