@@ -149,8 +149,10 @@ export async function submitDialog(page, values = {}) {
 
 async function screenshot(page, name) {
   const dir = process.env.KILONOVA_SCREENSHOTS;
-  if (dir)
-    await page.screenshot({ path: path.join(dir, `${name.replace(/\W+/g, "-")}.png`), fullPage: true });
+  if (!dir) return;
+  // In a scrolled page, the sticky header would be drawn in the middle of the picture.
+  await page.evaluate(() => window.scrollTo(0, 0));
+  await page.screenshot({ path: path.join(dir, `${name.replace(/\W+/g, "-")}.png`), fullPage: true });
 }
 
 async function seriousFindings(page, options) {
