@@ -2,6 +2,7 @@
 
 import { validToken, reportExpired } from "../auth/session";
 import { ApiError, readJson, send, withQuery, type RequestOptions } from "./http";
+import { beginWrite, retryAdvice } from "./idempotency";
 
 export * from "./http";
 
@@ -22,25 +23,33 @@ export async function request(method: string, path: string, options: RequestOpti
   }
 }
 
-// The idempotency keys of writes whose outcome is unknown. When the user submits the same write again,
-// it gets the same key, and so takes effect once. The cluster remembers a key for 15 minutes.
-const unsettled = new Map<string, string>();
+/** A write that may have taken effect although it failed. The message says what the user can do. */
+export class UnknownOutcome extends ApiError {
+  constructor(
+    readonly failure: ApiError,
+    advice: string,
+  ) {
+    super(failure.status, `${failure.message} The change may have been made. ${advice}`);
+  }
+}
 
 async function write<T>(method: string, path: string, body: unknown, headers = {}): Promise<T> {
-  const fingerprint = JSON.stringify([method, path, body]);
-  const key = unsettled.get(fingerprint) ?? crypto.randomUUID();
-  unsettled.delete(fingerprint);
+  const attempt = beginWrite(method, path, body);
   try {
-    return await readJson<T>(
-      await request(method, path, { body, headers: { "Idempotency-Key": key, ...headers } }),
+    const result = await readJson<T>(
+      await request(method, path, { body, headers: { "Idempotency-Key": attempt.key, ...headers } }),
     );
+    attempt.end("done");
+    return result;
   } catch (error) {
-    if (!(error instanceof ApiError) || !error.outcomeUnknown) throw error;
-    unsettled.set(fingerprint, key);
-    throw new ApiError(
-      error.status,
-      `${error.message} The change may have been made. It is safe to submit it again.`,
-    );
+    if (!(error instanceof ApiError)) throw error;
+    if (error.outcomeUnknown) {
+      attempt.end("unknown");
+      throw new UnknownOutcome(error, retryAdvice(path));
+    }
+    // An overloaded node has not looked at the request, so an earlier attempt stays unsettled.
+    if (error.status !== 429) attempt.end("refused");
+    throw error;
   }
 }
 

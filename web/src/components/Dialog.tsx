@@ -1,7 +1,8 @@
 import { createContext, useContext, useEffect, useId, useLayoutEffect, useRef, type ReactNode } from "react";
 import { useLocation } from "react-router";
+import { messageOf } from "../format";
 import { Button } from "./Button";
-import { Form, type FormProps } from "./Form";
+import { Form, type FormProps, type FormValues } from "./Form";
 import { createStore } from "./store";
 import { toast } from "./Toast";
 
@@ -70,8 +71,10 @@ export function DialogHost() {
   );
 }
 
-interface FormDialogProps extends Omit<FormProps, "secondary"> {
+interface FormDialogProps extends Omit<FormProps, "secondary" | "onSubmit"> {
   title: string;
+  /** Makes the change. One that takes many requests must stop when the dialog is no longer open. */
+  onSubmit: (values: FormValues, isOpen: () => boolean) => Promise<unknown>;
   /** The message to show after the change. */
   success?: string;
   wide?: boolean;
@@ -80,13 +83,23 @@ interface FormDialogProps extends Omit<FormProps, "secondary"> {
 /** A form that closes when its change has succeeded. */
 export function FormDialog({ title, success, wide, onSubmit, ...form }: FormDialogProps) {
   const close = useCloseDialog();
+  const open = useRef(false);
+  useLayoutEffect(() => {
+    open.current = true;
+    return () => void (open.current = false);
+  }, []);
   return (
     <Dialog title={title} onClose={close} wide={wide}>
       <Form
         {...form}
         secondary={<Button onClick={close}>Cancel</Button>}
         onSubmit={async (values) => {
-          await onSubmit(values);
+          try {
+            await onSubmit(values, () => open.current);
+          } catch (error) {
+            if (!open.current) toast(`${title}: ${messageOf(error)}`, "bad");
+            throw error;
+          }
           close();
           if (success) toast(success);
         }}

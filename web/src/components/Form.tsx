@@ -8,7 +8,7 @@ import { Notice } from "./display";
 export class FormValues {
   private readonly data: FormData;
 
-  constructor(form: HTMLFormElement) {
+  constructor(private readonly form: HTMLFormElement) {
     this.data = new FormData(form);
   }
 
@@ -39,6 +39,18 @@ export class FormValues {
   /** Returns the values of all checked boxes with this name. */
   all(name: string): string[] {
     return this.data.getAll(name).filter((value) => typeof value === "string");
+  }
+
+  /** Whether the user has changed a text field. The browser's own changes to line breaks do not count. */
+  edited(name: string): boolean {
+    const field = this.form.elements.namedItem(name) as HTMLInputElement | HTMLTextAreaElement;
+    return field.value !== field.defaultValue.replace(/\r\n?/g, "\n");
+  }
+
+  /** Keeps the values whose text fields, named by the keys, were edited. Without any, it returns undefined. */
+  edits<T extends object>(values: T): Partial<T> | undefined {
+    const kept = Object.entries(values).filter(([name]) => this.edited(name));
+    return kept.length > 0 ? (Object.fromEntries(kept) as Partial<T>) : undefined;
   }
 
   file(name: string): File | undefined {

@@ -24,6 +24,11 @@ function Field({ label, hint, control }: Labelled & { control: (ids: ControlIds)
 }
 
 export function TextField({ label, hint, ...props }: Labelled & ComponentProps<"input">) {
+  // An input would drop the line breaks of a value that was set through the API.
+  if (typeof props.defaultValue === "string" && /[\r\n]/.test(props.defaultValue)) {
+    const { name, defaultValue, required, readOnly, maxLength } = props;
+    return <TextAreaField {...{ label, hint, name, defaultValue, required, readOnly, maxLength }} />;
+  }
   const control = (ids: ControlIds) => <input autoComplete="off" spellCheck={false} {...ids} {...props} />;
   return <Field label={label} hint={hint} control={control} />;
 }

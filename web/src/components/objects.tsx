@@ -2,9 +2,9 @@
 
 import type { ComponentProps, ReactNode } from "react";
 import { Link, useLocation, useNavigate, useParams } from "react-router";
-import { api } from "../api/client";
+import { api, ApiError, UnknownOutcome } from "../api/client";
 import { useSession } from "../auth/session";
-import { nameOf } from "../format";
+import { messageOf, nameOf } from "../format";
 import { Button, LinkButton } from "./Button";
 import { confirmDelete, FormDialog, openDialog } from "./Dialog";
 import { TextField, type Option } from "./fields";
@@ -106,7 +106,10 @@ export function editAction(kind: string, key: string, url: string, object: ApiOb
     <FormDialog
       title={`Edit ${kind}`}
       submitLabel="Save"
-      onSubmit={(v) => api.put(url, { [key]: { name: v.text("name"), description: v.text("description") } })}
+      onSubmit={async (v) => {
+        const changes = v.edits({ name: v.text("name"), description: v.text("description") });
+        if (changes) await api.put(url, { [key]: changes });
+      }}
     >
       <TextField label="Name" name="name" defaultValue={object.name ?? ""} />
       <TextField label="Description" name="description" defaultValue={object.description ?? ""} />
@@ -132,13 +135,30 @@ export function useDeleteAction(kind: string, area: string) {
   };
 }
 
-/** Completes an object that was just created at a URL. If that fails, it deletes the object. */
-export async function completeOrDelete(url: string, complete: () => Promise<unknown>): Promise<void> {
+/**
+ * Completes an object that was just created at a URL. If that fails, it deletes the object. Submitting
+ * the form again creates another object, so the error says whether the first one is left.
+ */
+export async function completeOrDelete(
+  kind: string,
+  url: string,
+  complete: () => Promise<unknown>,
+): Promise<void> {
   try {
     await complete();
   } catch (error) {
-    await api.delete(url).catch(() => undefined);
-    throw error;
+    const unknown = error instanceof UnknownOutcome;
+    const reason = messageOf(unknown ? error.failure : error).replace(/(?<![.!?])$/, ".");
+    const deleted = await api.delete(url).then(
+      () => true,
+      (failure: unknown) => failure instanceof ApiError && failure.status === 404,
+    );
+    throw new Error(
+      deleted
+        ? `${reason} The ${kind} was not created.`
+        : `The ${kind} was created but ${unknown ? "may be" : "is"} incomplete. ${reason} Deleting it failed too. Complete or delete it from the list: submitting this form again would create a second one.`,
+      { cause: error },
+    );
   }
 }
 

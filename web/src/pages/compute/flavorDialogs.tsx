@@ -36,7 +36,7 @@ export function CreateFlavorDialog() {
         "os-flavor-access:is_public": !v.checked("private"),
       },
     });
-    await completeOrDelete(flavorUrl(flavor), async () => {
+    await completeOrDelete("flavor", flavorUrl(flavor), async () => {
       await changeSpecs(flavor, specs);
       if (v.checked("private"))
         await api.post(`${flavorUrl(flavor)}/action`, { addTenantAccess: { tenant: project.id } });

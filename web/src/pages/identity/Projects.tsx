@@ -47,7 +47,10 @@ function ProjectDialog({ project }: { project?: Entry }) {
       submitLabel={project ? "Save" : "Create"}
       onSubmit={async (values) => {
         const fields = { name: values.text("name"), description: values.text("description") };
-        if (project) return api.patch(routeOf("project", project.id), { project: fields });
+        if (project) {
+          const changes = values.edits(fields);
+          return changes && api.patch(routeOf("project", project.id), { project: changes });
+        }
         const body = { project: { ...fields, domain_id: values.optional("domain") } };
         const made = await api.post<{ project: Entry }>(`${identity}/projects`, body);
         await navigate(`/projects/${made.project.id}`);

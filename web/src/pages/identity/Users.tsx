@@ -39,9 +39,8 @@ function UserDialog({ user }: { user?: User }) {
         const name = values.text("name");
         const [email, description] = [values.optional("email"), values.optional("description")];
         if (user) {
-          return api.patch(routeOf("user", user.id), {
-            user: { name, email: email ?? null, description: description ?? null },
-          });
+          const changes = values.edits({ name, email: email ?? null, description: description ?? null });
+          return changes && api.patch(routeOf("user", user.id), { user: changes });
         }
         const domain_id = values.optional("domain");
         return api.post(`${identity}/users`, {

@@ -43,20 +43,23 @@ export function useImageActions(): (image: Image) => Actions {
 /** Returns the JSON patch for the fields that the user has changed. */
 function patchFrom(v: FormValues, image: Image) {
   const { set, removed } = keyValueChanges(v.raw("properties"), propertiesOf(image));
+  const texts = v.edits({ name: v.text("name"), description: v.text("description") });
   const fields: [keyof Image, string | number | boolean][] = [
-    ["name", v.text("name")],
-    ["description", v.text("description")],
-    ["os_admin_user", v.text("user")],
     ["visibility", v.text("visibility")],
     ["min_disk", v.number("disk") ?? 0],
     ["min_ram", v.number("ram") ?? 0],
     ["protected", v.checked("protected")],
   ];
   const changed = fields.filter(([key, value]) => value !== (image[key] ?? ""));
+  if (v.edited("user")) changed.push(["os_admin_user", v.text("user")]);
   const pointer = (key: string) => `/${key.replaceAll("~", "~0").replaceAll("/", "~1")}`;
   return [
     ...removed.map((key) => ({ op: "remove", path: pointer(key) })),
-    ...[...set, ...changed].map(([key, value]) => ({ op: "add", path: pointer(key), value })),
+    ...[...set, ...Object.entries(texts ?? {}), ...changed].map(([key, value]) => ({
+      op: "add",
+      path: pointer(key),
+      value,
+    })),
   ];
 }
 

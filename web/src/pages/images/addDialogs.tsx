@@ -103,7 +103,9 @@ export function UploadDialog() {
 
 async function startImport(attributes: object, uri: string) {
   const url = `${imagesUrl}/${(await api.post<Image>(imagesUrl, attributes)).id}`;
-  await completeOrDelete(url, () => api.post(`${url}/import`, { method: { name: "web-download", uri } }));
+  await completeOrDelete("image", url, () =>
+    api.post(`${url}/import`, { method: { name: "web-download", uri } }),
+  );
 }
 
 const importStarted = "The import has started. You can leave this page.";

@@ -119,7 +119,7 @@ async function createNetwork(v: FormValues, attributes: object, isPrivate: boole
   const { id } = (
     await api.post<{ network: Network }>(networksUrl, { network: { name: v.text("name"), ...attributes } })
   ).network;
-  await completeOrDelete(`${networksUrl}/${id}`, () => createSubnet(v, id, isPrivate));
+  await completeOrDelete("network", `${networksUrl}/${id}`, () => createSubnet(v, id, isPrivate));
 }
 
 export function CreateNetworkDialog({ name }: { name?: string }) {

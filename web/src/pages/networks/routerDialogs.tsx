@@ -59,7 +59,7 @@ export function CreateRouterDialog({ name, connect }: { name?: string; connect?:
   const submit = async (v: FormValues) => {
     const attributes = { name: v.text("name"), external_gateway_info: gatewayFrom(v) ?? undefined };
     const { id } = (await api.post<{ router: Router }>(routersUrl, { router: attributes })).router;
-    if (v.text("subnet")) await completeOrDelete(`${routersUrl}/${id}`, () => addInterface(id, v));
+    if (v.text("subnet")) await completeOrDelete("router", `${routersUrl}/${id}`, () => addInterface(id, v));
   };
   return (
     <FormDialog title="Create router" submitLabel="Create" onSubmit={submit} disabled={!networking.data}>

@@ -20,25 +20,51 @@ const bulkActions: BulkAction[] = [
 ];
 
 const parallelRequests = 4;
+const mostNamed = 8;
 
-/** Sends the action to every server, and returns the message of each that failed. */
-async function sendToAll(action: BulkAction, servers: Server[]): Promise<Map<Server, string>> {
+/** Sends the action to the servers while the dialog is open. It returns the message of each failure. */
+async function sendToAll(action: BulkAction, servers: Server[], isOpen: () => boolean) {
+  const accepted: Server[] = [];
   const failures = new Map<Server, string>();
   const queue = servers.values();
   const work = async () => {
     for (const server of queue) {
-      await action.send(server).catch((error: unknown) => failures.set(server, messageOf(error)));
+      if (!isOpen()) return;
+      await action.send(server).then(
+        () => accepted.push(server),
+        (error: unknown) => failures.set(server, messageOf(error)),
+      );
     }
   };
   await Promise.all(Array.from({ length: parallelRequests }, work));
-  return failures;
+  return { accepted, failures };
+}
+
+function listNames(servers: Server[]): string {
+  const names = servers.slice(0, mostNamed).map(nameOf).join(", ");
+  return servers.length > mostNamed ? `${names} and ${servers.length - mostNamed} more` : names;
+}
+
+/** Says what was done before the user closed the dialog. */
+function describeCancelled(verb: string, total: number, accepted: Server[], failed: Server[]): string {
+  const left = total - accepted.length - failed.length;
+  return [
+    left > 0 ? `Cancelled for ${left} of ${count(total, "server")}.` : "It was too late to cancel.",
+    accepted.length > 0 && `${verb} was already requested for ${listNames(accepted)}.`,
+    failed.length > 0 && `The request failed or got no answer for ${listNames(failed)}.`,
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: () => void }) {
   const confirm = (action: BulkAction) => {
     const title = `${action.verb} ${count(servers.length, "server")}`;
-    const run = async () => {
-      const failures = await sendToAll(action, servers);
+    const run = async (_: unknown, isOpen: () => boolean) => {
+      const { accepted, failures } = await sendToAll(action, servers, isOpen);
+      if (!isOpen()) {
+        return toast(describeCancelled(action.verb, servers.length, accepted, [...failures.keys()]), "bad");
+      }
       onDone();
       if (failures.size === 0) return toast(`${title}: requested.`);
       openDialog(

@@ -45,10 +45,10 @@ export function ActionDialog({ server, verb, children, fields, ...form }: Action
 }
 
 export function Rename({ server }: Props) {
-  const save = (v: FormValues) =>
-    api.put(serverPath(server.id), {
-      server: { name: v.text("name"), description: v.optional("description") ?? null },
-    });
+  const save = async (v: FormValues) => {
+    const changes = v.edits({ name: v.text("name"), description: v.optional("description") ?? null });
+    if (changes) await api.put(serverPath(server.id), { server: changes });
+  };
   return (
     <FormDialog title="Rename server" submitLabel="Save" onSubmit={save}>
       <TextField

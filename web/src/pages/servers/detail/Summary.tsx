@@ -168,7 +168,10 @@ function Metadata({ server }: Props) {
       <FormDialog
         title={key ? "Edit metadata" : "Add metadata"}
         submitLabel="Save"
-        onSubmit={(v) => api.post(path, { metadata: { [key ?? v.text("key")]: v.raw("value") } })}
+        onSubmit={async (v) => {
+          if (!key || v.edited("value"))
+            await api.post(path, { metadata: { [key ?? v.text("key")]: v.raw("value") } });
+        }}
       >
         <TextField label="Key" name="key" defaultValue={key} readOnly={!!key} required maxLength={255} />
         <TextField label="Value" name="value" defaultValue={key && server.metadata[key]} maxLength={255} />
