@@ -59,5 +59,14 @@ suite("first steps", { size: 1, empty: true }, async (it, { cluster, browser }) 
       "ingress tcp 22",
     ]);
     await checkScreen(page, "start-done");
+
+    // The API allows line breaks in a property, but a command must not get them.
+    await cluster.api(
+      "PATCH",
+      `/image/v2/images/${servers[0].image.id}`,
+      [{ op: "add", path: "/os_admin_user", value: "x\necho injected\n" }],
+      { "Content-Type": "application/openstack-images-v2.1-json-patch" },
+    );
+    await page.getByText(`ssh USER@${floating.addr}`, { exact: true }).waitFor();
   });
 });
