@@ -17,7 +17,8 @@ export function verdictOf(f: Forecast): Verdict {
   if (!f.quorum) return { rank: 3, tone: "bad", label: "quorum loss" };
   if (stranded(f) > 0) return { rank: 2, tone: "bad", label: "HA at risk" };
   if (f.waiting > 0) return { rank: 1, tone: "warn", label: "downtime" };
-  return { rank: 0, tone: "good", label: "safe" };
+  // The forecast does not cover detached volumes, so the label speaks only of servers.
+  return { rank: 0, tone: "good", label: f.restarted > 0 ? "failover" : "no servers" };
 }
 
 export function LossBadge({ forecast }: { forecast: Forecast }) {

@@ -75,10 +75,10 @@ function problemsOf(host: Host): Problem[] {
   const found: Problem[] = [];
   const add = (tone: Problem["tone"], label: string, text: string) =>
     found.push(problem(host.id, tone, label, <HostLink name={host.name} />, text));
-  if (host.state === "down") {
+  if (host.state === "down" || host.lost) {
     const dead = host.lost && `was ${host.lost.confirmed ? "confirmed" : "declared"} dead`;
     const left = host.instances > 0 ? `, and still has ${count(host.instances, "server")}` : "";
-    add("bad", "host down", `${dead ?? "does not answer"}${left}.`);
+    add("bad", host.state === "down" ? "host down" : "host dead", `${dead ?? "does not answer"}${left}.`);
   } else if (host.status === "not ready") {
     add("warn", "not ready", `cannot run servers${host.why ? `: ${host.why}` : "."}`);
   }
