@@ -95,8 +95,16 @@ func (c claims) checkBearer() error {
 	return nil
 }
 
+// distributes reports whether the claim has to be fetched from another source (OpenID Connect Core,
+// section 5.6.2).
+func (c claims) distributes(name string) bool {
+	names, _ := c["_claim_names"].(map[string]any)
+	return names[name] != nil
+}
+
 // user reads the user from verified claims. It asks the UserInfo endpoint for a name or groups that
-// they lack.
+// they lack. It refuses the login if the groups cannot be read, because a login without groups takes
+// all roles from the user.
 func (c *call) user(ctx context.Context, stated claims, accessToken string) (User, error) {
 	p := c.config
 	u := User{
@@ -107,9 +115,10 @@ func (c *call) user(ctx context.Context, stated claims, accessToken string) (Use
 		return User{}, refused("The token has no subject.")
 	}
 	now, hasGroups := time.Now().Truncate(time.Second), stated.find(p.GroupsClaim) != nil
-	if u.Name == "" || !hasGroups {
-		info, err := c.userInfo(ctx, accessToken)
-		if err != nil {
+	var info claims
+	if c.UserInfo != "" && (u.Name == "" || !hasGroups) {
+		var err error
+		if info, err = c.userInfo(ctx, accessToken); err != nil {
 			return User{}, err
 		}
 		if info != nil && info.text("sub") != u.Subject {
@@ -124,20 +133,20 @@ func (c *call) user(ctx context.Context, stated claims, accessToken string) (Use
 		u.Stated = now
 	}
 	u.Name, u.Email = cluster.OneLine(cmp.Or(u.Name, u.Email, u.Subject)), cluster.OneLine(u.Email)
-	if names, _ := stated["_claim_names"].(map[string]any); len(u.Groups) == 0 && names[p.GroupsClaim] != nil {
+	if len(u.Groups) == 0 && (stated.distributes(p.GroupsClaim) || info.distributes(p.GroupsClaim)) {
 		return u, refused("The identity provider left the groups out of the token, usually because there are too many. " +
 			"Ask an administrator to limit the groups that it sends.")
+	}
+	if !hasGroups && c.UserInfo != "" && info == nil {
+		return u, refused("The user's groups could not be read: the token has no claim %q, and the identity provider's "+
+			"UserInfo endpoint refused the token. Use an access token with the scope openid.", p.GroupsClaim)
 	}
 	return u, nil
 }
 
-// userInfo returns nil if the provider has no such endpoint or does not accept the token there,
-// which is usual for an ID token. A failure is an error, so that it takes no role from the user.
+// userInfo returns nil if the endpoint does not accept the token, which is usual for an ID token.
 func (c *call) userInfo(ctx context.Context, accessToken string) (claims, error) {
 	const action = "read the user's claims"
-	if c.UserInfo == "" {
-		return nil, nil
-	}
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.UserInfo, nil)
 	if err != nil {
 		return nil, unavailable(action, err)
@@ -156,7 +165,7 @@ func (c *call) userInfo(ctx context.Context, accessToken string) (claims, error)
 		}
 	}
 	var info claims
-	if json.Unmarshal(body, &info) != nil {
+	if json.Unmarshal(body, &info) != nil || info == nil {
 		return nil, unavailable(action, errors.New("the reply is not a JSON object"))
 	}
 	return info, nil
