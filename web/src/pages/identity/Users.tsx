@@ -78,7 +78,7 @@ function userActions(user: User, self: boolean): Actions {
   const remove = () => api.delete(routeOf("user", user.id));
   return [
     { label: "Edit", run: () => openDialog(<UserDialog user={user} />) },
-    { label: "Set password", run: () => openDialog(<PasswordDialog user={user} />) },
+    !user.federated && { label: "Set password", run: () => openDialog(<PasswordDialog user={user} />) },
     {
       ...toggleAction("user", user, "They cannot log in or use their credentials until they are enabled."),
       disabled,

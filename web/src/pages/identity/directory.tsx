@@ -23,6 +23,8 @@ export interface Entry extends Named {
 
 export interface User extends Entry {
   email?: string | null;
+  /** Only users of an identity provider have this. They cannot have a password. */
+  federated?: { idp_id: string }[];
 }
 
 export interface Assignment {
