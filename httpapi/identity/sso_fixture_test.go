@@ -38,7 +38,7 @@ const (
 type claimSet = map[string]any
 
 // sso is a cloud with the provider "corp". The provider is go-oidc's test server behind TLS, with
-// added endpoints for introspection and UserInfo.
+// added endpoints for tokens, introspection and UserInfo.
 type sso struct {
 	*api
 	server   *httptest.Server
@@ -50,6 +50,7 @@ type sso struct {
 	key     *ecdsa.PrivateKey
 	opaque  map[string]claimSet // the replies of introspection, by token
 	info    claimSet            // the reply of UserInfo; nil: 401
+	token   http.HandlerFunc    // the token endpoint
 	replace http.HandlerFunc    // serves every request instead, if set
 }
 
@@ -114,7 +115,10 @@ func (s *sso) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "/.well-known/openid-configuration":
 		rest.Reply(w, http.StatusOK, claimSet{
 			"issuer": at, "jwks_uri": at + "/keys", "introspection_endpoint": at + "/introspect", "userinfo_endpoint": at + "/userinfo",
+			"authorization_endpoint": at + "/authorize", "token_endpoint": at + "/token",
 		})
+	case "/token":
+		s.token(w, r)
 	case "/introspect":
 		if id, secret, _ := r.BasicAuth(); id != "kilonova" || secret != "s3cret%2Bof%2Fthe+client" {
 			w.WriteHeader(http.StatusUnauthorized)

@@ -21,8 +21,10 @@ const (
 	// methodOpenID is both the name of the federation protocol and the method in a token.
 	methodOpenID = "openid"
 
-	// callbackPath is the page of the web UI to which a provider sends the browser back.
-	callbackPath = "/ui/sso"
+	// callbackPrefix and a provider's ID are the page of the web UI to which that provider sends the
+	// browser back. The path tells the browser which provider answered, which prevents a mix-up
+	// attack (RFC 9700, section 4.4.2).
+	callbackPrefix = "/ui/sso/"
 
 	maxBearerToken = 32 << 10 // bytes
 )
@@ -75,10 +77,12 @@ func askProvider(r *http.Request, p *cluster.IdentityProvider, call func() error
 	})
 }
 
-func checkRedirectURI(uri string) error {
+// checkRedirectURI accepts only the callback page of the provider that the request's path names.
+func checkRedirectURI(r *http.Request, uri string) error {
+	path := callbackPrefix + chi.URLParam(r, "idp")
 	u, err := url.Parse(uri)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || uri != u.Scheme+"://"+u.Host+callbackPath {
-		return invalid("redirect_uri", "It must be the address of the web UI's page "+callbackPath)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || uri != u.Scheme+"://"+u.Host+path {
+		return invalid("redirect_uri", "It must be the address of the web UI's page "+cluster.OneLine(path))
 	}
 	return nil
 }
@@ -87,7 +91,7 @@ func (s *server) beginLogin(w http.ResponseWriter, r *http.Request) error {
 	in, err := rest.Decode[struct {
 		RedirectURI string `json:"redirect_uri"`
 	}](r)
-	if err := cmp.Or(err, checkRedirectURI(in.RedirectURI)); err != nil {
+	if err := cmp.Or(err, checkRedirectURI(r, in.RedirectURI)); err != nil {
 		return err
 	}
 	p, err := s.enabledProvider(r)
@@ -108,7 +112,7 @@ func (s *server) beginLogin(w http.ResponseWriter, r *http.Request) error {
 
 func (s *server) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	answer, err := rest.Decode[openid.Answer](r)
-	if err := cmp.Or(err, checkRedirectURI(answer.RedirectURI)); err != nil {
+	if err := cmp.Or(err, checkRedirectURI(r, answer.RedirectURI)); err != nil {
 		return err
 	}
 	if answer.Code == "" || answer.Verifier == "" {
@@ -137,6 +141,7 @@ func (s *server) loginWithBearer(w http.ResponseWriter, r *http.Request) error {
 
 // loginThroughProvider issues an unscoped token to the user that verify returns. Failures are
 // limited for each secret, so a script with an expired token does not lock out its neighbours.
+// Many users can share an address, so its limit applies only after the verification has failed.
 func (s *server) loginThroughProvider(w http.ResponseWriter, r *http.Request, secret string,
 	verify func(*cluster.IdentityProvider) (openid.User, error)) error {
 	p, err := s.enabledProvider(r)
@@ -144,8 +149,8 @@ func (s *server) loginThroughProvider(w http.ResponseWriter, r *http.Request, se
 		return err
 	}
 	who := clientOf(r, fmt.Sprintf("sso %x", sha256.Sum256([]byte(secret))))
-	if err := s.limiter.allow(who, time.Now()); err != nil {
-		return err
+	if s.limiter.clients.full(who, time.Now()) {
+		return errSlowDown
 	}
 	var user openid.User
 	err = askProvider(r, p, func() (err error) {
@@ -159,7 +164,12 @@ func (s *server) loginThroughProvider(w http.ResponseWriter, r *http.Request, se
 	if !ok || refusal.Code != cluster.Unauthorized && refusal.Code != cluster.Forbidden {
 		return err
 	}
-	s.limiter.failed(who, time.Now())
+	if refusal.Code == cluster.Unauthorized {
+		if err := s.limiter.allow(who, time.Now()); err != nil {
+			return err
+		}
+		s.limiter.failed(who, time.Now())
+	}
 	rest.ClaimUser(r, "", cmp.Or(user.Name, "(unknown)")+"@"+p.ID)
 	rest.Log(r).Info("single sign-on refused", "provider", p.ID, "user_name", user.Name, "why", refusal.Message, "from", r.RemoteAddr)
 	if refusal.Code == cluster.Forbidden {

@@ -86,6 +86,7 @@ func TestSSO_RolesFollowTheLatestLogin(t *testing.T) {
 	s.want(http.StatusUnauthorized, "POST", "/v3/auth/tokens", "", withCredential)
 
 	s.exchange(http.StatusForbidden, "sent these groups: sales", s.jwt(claimSet{"groups": []string{"sales"}}))
+	s.change(func() { s.info = claimSet{"sub": "2"} })
 	s.exchange(http.StatusForbidden, "sent no groups", s.jwt(claimSet{"sub": "2", "preferred_username": "bob", "groups": nil}))
 	if !strings.Contains(s.log.String(), "user_name=bob") {
 		t.Errorf("the log does not name the refused user: %s", &s.log)
@@ -230,7 +231,7 @@ func TestSSO_OnlyAdministratorsManageProvidersAndNobodyReadsTheSecret(t *testing
 
 // The browser's flow against mockoidc. One node begins the login, and another one finishes it.
 func TestSSO_AuthorizationCodeIsExchangedByAnyNode(t *testing.T) {
-	const redirect = "https://node-1:8774/ui/sso"
+	const redirect = "https://node-1:8774/ui/sso/corp"
 	s := &sso{api: newAPI(t)}
 	s.restart()
 	provider, err := mockoidc.NewServer(nil)

@@ -51,6 +51,7 @@ var ssoListColumns = []column[ssoProvider]{
 
 var ssoColumns = append(ssoListColumns[:len(ssoListColumns):len(ssoListColumns)], []column[ssoProvider]{
 	{"Display name", "display_name", func(p ssoProvider) any { return p.DisplayName }},
+	{"Redirect path", "redirect_path", func(p ssoProvider) any { return "/ui/sso/" + p.ID }},
 	{"Client secret", "has_client_secret", func(p ssoProvider) any { return p.HasSecret }},
 	{"Own CA", "has_ca_certificate", func(p ssoProvider) any { return p.CA != "" }},
 	{"Audiences", "audiences", func(p ssoProvider) any { return p.Audiences }},
@@ -108,8 +109,8 @@ func newSSOAddCommand(f *cloudFlags) *cobra.Command {
 			return printOne(c.out, ssoColumns, reply.Provider)
 		})
 	cmd.Long = `Adds an OpenID Connect provider, and a domain of the same name for its users. First register a
-client at the provider, with the redirect URI https://ADDRESS:8774/ui/sso for each address at
-which users open the web UI.`
+client at the provider, with the redirect URI https://ADDRESS:8774/ui/sso/NAME for each address
+at which users open the web UI.`
 	cmd.Example = `  kilonova sso add corp --issuer https://login.example.org --client-id kilonova \
       --client-secret-file secret.txt --map developers=web:member`
 	o.add(cmd)

@@ -24,6 +24,9 @@ func TestSSO_ProviderIsAddedChangedAndRemoved(t *testing.T) {
 	if got := fmt.Sprint(added["mappings"], added["has_client_secret"]); got != "[cn=dev,o=corp=admin:member] true" || strings.Contains(fmt.Sprint(added), "the-secret") {
 		t.Errorf("the provider is %v", added)
 	}
+	if got := added["redirect_path"]; got != "/ui/sso/corp" {
+		t.Errorf("the redirect path is %v", got)
+	}
 	c.must("sso set corp --map urn:audit=admin:reader")
 	c.fails("no such mapping", "sso set corp --unmap dev=admin:member")
 	c.must("sso set corp --unmap cn=dev,o=corp=admin:member --unset audiences --authorization-ttl 12h --disable")

@@ -1,7 +1,7 @@
 import { queryClient } from "./api/query";
 import { LoginAgain, LoginPage } from "./auth/LoginPage";
 import { currentSession, onSessionChange, scopeOf, useOptionalSession } from "./auth/session";
-import { callbackPath, SsoCallback } from "./auth/sso";
+import { callbackPrefix, SsoCallback } from "./auth/sso";
 import { Shell } from "./shell/Shell";
 
 // Data that was read for one user or project must never be shown for another.
@@ -17,7 +17,7 @@ onSessionChange(() => {
 
 export function App() {
   const session = useOptionalSession();
-  if (location.pathname === callbackPath) return <SsoCallback />;
+  if (location.pathname.startsWith(callbackPrefix)) return <SsoCallback />;
   if (!session) return <LoginPage />;
   return (
     <>

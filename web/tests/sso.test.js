@@ -40,6 +40,8 @@ async function scenarios(it, { cluster, browser, data }, provider, groups) {
     const page = await login(t, browser, cluster.url, cluster.admin);
     await page.goto("/ui/settings/sso");
     await page.getByRole("button", { name: "Add a provider" }).click();
+    await page.getByRole("dialog").getByLabel("Name", { exact: true }).fill("corp");
+    await page.getByText(`${cluster.url}/ui/sso/corp`, { exact: true }).waitFor();
     await checkScreen(page, "sso-add-provider");
     await submitDialog(page, {
       Name: "corp",
@@ -88,11 +90,45 @@ async function scenarios(it, { cluster, browser, data }, provider, groups) {
     assert.equal(await name.inputValue(), "half-typed");
   });
 
+  await it("no page offers a password to a user of the provider", async (t) => {
+    const page = await newPage(t, browser, cluster.url);
+    await page.goto("/ui/account");
+    await signIn(page, "alice");
+    await page.getByText("User ID").waitFor();
+    assert.equal(await page.getByRole("button", { name: "Change password" }).count(), 0);
+
+    const admin = await login(t, browser, cluster.url, cluster.admin);
+    await admin.goto("/ui/users");
+    const row = admin.getByRole("row").filter({ hasText: "alice" }).filter({ hasText: "corp" });
+    await row.getByRole("button", { name: "Actions for" }).click();
+    await admin.getByRole("menuitem", { name: "Edit" }).waitFor();
+    assert.equal(await admin.getByRole("menuitem", { name: "Set password" }).count(), 0);
+  });
+
+  await it("an answer at another provider's path is not exchanged", async (t) => {
+    const page = await newPage(t, browser, cluster.url);
+    const requests = [];
+    page.on("request", (request) => requests.push(request.url()));
+    await page.goto("/ui/");
+    const opened = page.context().waitForEvent("page");
+    const begun = page.waitForResponse(/\/begin$/);
+    await page.getByRole("button", { name: `Log in with ${displayName}` }).click();
+    const { state } = (await (await begun).json()).authorization;
+    const popup = await opened;
+    await popup.getByLabel("Account").waitFor();
+    await popup.goto(`${cluster.url}/ui/sso/other?code=of-other&state=${state}`, { waitUntil: "commit" });
+    await page.getByText("The answer did not come from").waitFor();
+    assert.deepEqual(
+      requests.filter((url) => url.endsWith("/finish")),
+      [],
+    );
+  });
+
   await it("an answer that no page asked for logs nobody in", async (t) => {
     const page = await newPage(t, browser, cluster.url);
-    await page.goto("/ui/sso?code=planted&state=guessed");
+    await page.goto("/ui/sso/corp?code=planted&state=guessed");
     await page.getByText("No page is waiting for this login.").waitFor();
-    assert.equal(page.url(), `${cluster.url}/ui/sso`);
+    assert.equal(page.url(), `${cluster.url}/ui/sso/corp`);
     await checkScreen(page, "sso-callback");
   });
 
@@ -110,7 +146,7 @@ async function scenarios(it, { cluster, browser, data }, provider, groups) {
 
 suite("single sign-on", { size: 1 }, async (it, context) => {
   const groups = { alice: ["developers"], bob: ["sales"] };
-  const provider = await startProvider(`${context.cluster.url}/ui/sso`, groups);
+  const provider = await startProvider(`${context.cluster.url}/ui/sso/corp`, groups);
   try {
     await scenarios(it, context, provider, groups);
   } finally {

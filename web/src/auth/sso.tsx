@@ -19,13 +19,16 @@ type Answer = Partial<Record<"state" | "code" | "iss" | "error" | "error_descrip
 
 // A channel works even when the provider's pages cut the popup off from its opener.
 const channelName = "kilonova.sso";
-type Message = { answer: Answer } | { received: string };
+type Message = { answer: Answer; path: string } | { received: string };
 
-export const callbackPath = "/ui/sso";
-export const redirectUri = location.origin + callbackPath;
+export const callbackPrefix = "/ui/sso/";
+export const redirectUriOf = (provider: string) => location.origin + callbackPrefix + provider;
 
-/** Waits for the answer with the given state. Answers to other logins are ignored. */
-function answerTo(state: string, signal: AbortSignal): Promise<Answer> {
+/**
+ * Waits for the answer with the given state. Answers to other logins are ignored. An answer at another
+ * provider's path is refused, because its code must not be sent to this provider (a mix-up attack).
+ */
+function answerTo(provider: Provider, state: string, signal: AbortSignal): Promise<Answer> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const channel = new BroadcastChannel(channelName);
@@ -37,7 +40,9 @@ function answerTo(state: string, signal: AbortSignal): Promise<Answer> {
       if (!("answer" in data) || data.answer.state !== state) return;
       channel.postMessage({ received: state } satisfies Message);
       channel.close();
-      resolve(data.answer);
+      if (data.path === callbackPrefix + provider.id) resolve(data.answer);
+      else
+        reject(new Error(`The answer did not come from ${provider.display_name}, so the login was stopped.`));
     };
   });
 }
@@ -48,12 +53,13 @@ async function loginThrough(provider: Provider, signal: AbortSignal): Promise<vo
   if (!popup) throw new Error("The browser blocked the login window. Allow pop-ups for this site.");
   popup.opener = null;
   const base = `${identity}/auth/sso/${encodeURIComponent(provider.id)}`;
+  const redirectUri = redirectUriOf(provider.id);
   try {
     const { authorization } = await readJson<{
       authorization: { url: string; state: string; code_verifier: string };
     }>(await send("POST", `${base}/begin`, { body: { redirect_uri: redirectUri }, signal }));
     popup.location.replace(authorization.url);
-    const { code, iss, error, error_description } = await answerTo(authorization.state, signal);
+    const { code, iss, error, error_description } = await answerTo(provider, authorization.state, signal);
     if (!code) {
       throw new Error(
         `${provider.display_name} refused the login: ${error_description ?? error ?? "no code"}`,
@@ -122,7 +128,8 @@ export function SsoCallback() {
   const [answer] = useState<Answer>(() => Object.fromEntries(new URLSearchParams(location.search)));
   const [status, setStatus] = useState<"waiting" | "received" | "unclaimed">("waiting");
   useEffect(() => {
-    history.replaceState(null, "", callbackPath); // keeps the code out of the browser's history
+    const path = location.pathname;
+    history.replaceState(null, "", path); // keeps the code out of the browser's history
     const channel = new BroadcastChannel(channelName);
     const timer = setTimeout(() => setStatus("unclaimed"), 5000);
     channel.onmessage = ({ data }: MessageEvent<Message>) => {
@@ -131,7 +138,7 @@ export function SsoCallback() {
       setStatus("received");
       window.close();
     };
-    channel.postMessage({ answer } satisfies Message);
+    channel.postMessage({ answer, path } satisfies Message);
     return () => {
       clearTimeout(timer);
       channel.close();

@@ -1,9 +1,10 @@
 // The OpenID Connect providers, and the mappings from their groups to roles.
 
+import { useState } from "react";
 import { api, identity } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Named } from "../../auth/session";
-import { redirectUri } from "../../auth/sso";
+import { redirectUriOf } from "../../auth/sso";
 import {
   Button,
   CheckField,
@@ -122,6 +123,7 @@ function AdvancedFields({ provider }: { provider?: Provider }) {
 }
 
 function ProviderDialog({ provider }: { provider?: Provider }) {
+  const [name, setName] = useState(provider?.id ?? "");
   return (
     <FormDialog
       title={provider ? `Edit identity provider ${provider.id}` : "Add identity provider"}
@@ -133,11 +135,17 @@ function ProviderDialog({ provider }: { provider?: Provider }) {
           : api.post(providersPath, { provider: { id: values.text("id"), ...settingsOf(values) } })
       }
     >
-      <p>Register Kilonova as a client at the provider, with this redirect URI:</p>
-      <CopyBlock label="Redirect URI" text={redirectUri} />
       {!provider && (
-        <TextField label="Name" name="id" required hint="Also the name of the domain for its users." />
+        <TextField
+          label="Name"
+          name="id"
+          required
+          hint="Part of the redirect URI, and the name of the domain for its users."
+          onChange={(event) => setName(event.target.value.trim())}
+        />
       )}
+      <p>Register Kilonova as a client at the provider, with this redirect URI:</p>
+      <CopyBlock label="Redirect URI" text={redirectUriOf(name || "NAME")} />
       <TextField
         label="Display name"
         name="display_name"
