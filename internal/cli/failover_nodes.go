@@ -40,8 +40,11 @@ type route struct {
 type nodeSet struct {
 	origin route           // that of auth_url
 	direct *http.Transport // has the user's TLS settings
+	ca     []byte          // the subject of the cluster's CA; nil if those settings do not tell it
 	listed []string        // the addresses in clouds.yaml
 	path   string          // of the cache; empty if there is none
+
+	searchTimeout time.Duration
 
 	mu         sync.Mutex
 	cache      nodeCache
@@ -59,6 +62,7 @@ func newNodeSet(creds credentials, direct *http.Transport) *nodeSet {
 	s := &nodeSet{
 		origin: route{at.Host, at.Hostname()}, direct: direct, listed: apiAddresses(creds.Nodes()), path: nodeCachePath(at.Host),
 	}
+	s.ca, s.searchTimeout = soleClusterCA(direct.TLSClientConfig.RootCAs), searchTimeout
 	s.cache, s.inUse, s.transports = readNodeCache(s.path), s.origin, map[route]*http.Transport{s.origin: direct}
 	if left := time.Until(s.cache.Until); left > 0 && left <= fallbackLife && slices.Contains(s.routes(nil), s.cache.Fallback) {
 		s.inUse = s.cache.Fallback
@@ -81,8 +85,8 @@ func apiAddresses(texts []string) []string {
 }
 
 // routes lists the routes to the addresses that are not excluded. A node must show a certificate
-// for auth_url's host. One for its own address is enough only if the user has named the CA, because
-// a public CA would also certify whoever gets that address next.
+// for auth_url's host. One for its own address is enough only if it is from this cluster's CA,
+// because any other CA may also certify whoever gets that address next.
 func (s *nodeSet) routes(excluded []string) []route {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +99,7 @@ func (s *nodeSet) routes(excluded []string) []route {
 	add(s.origin)
 	for _, address := range slices.Concat(s.cache.Nodes, s.listed) {
 		add(route{address, s.origin.Name})
-		if s.direct.TLSClientConfig.RootCAs != nil {
+		if s.ca != nil {
 			add(route{address, (&url.URL{Host: address}).Hostname()})
 		}
 	}
@@ -127,6 +131,9 @@ func (s *nodeSet) transport(r route) *http.Transport {
 	if s.transports[r] == nil {
 		t := s.direct.Clone()
 		t.TLSClientConfig.ServerName = r.Name
+		if r.Name != s.origin.Name {
+			t.TLSClientConfig.VerifyConnection = issuedBy(s.ca)
+		}
 		s.transports[r] = t
 	}
 	return s.transports[r]
@@ -171,7 +178,7 @@ func (s *nodeSet) find(ctx context.Context, excluded []string, mustBeReady bool)
 	defer wg.Wait()
 	defer cancel()
 	for _, r := range routes {
-		wg.Go(func() { answers <- answer{r, s.probe(ctx, r, "/readyz", searchTimeout)} })
+		wg.Go(func() { answers <- answer{r, s.probe(ctx, r, "/readyz", s.searchTimeout)} })
 	}
 	for range routes {
 		switch a := <-answers; a.status {

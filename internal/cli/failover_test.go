@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 
@@ -39,6 +40,7 @@ func failoverClient(t *testing.T, first *httptest.Server, other string) *http.Cl
 	config.RootCAs.AddCert(first.Certificate())
 	nodes := newNodeSet(credentialsFor(first.URL, config), &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true})
 	nodes.listed, nodes.path = []string{strings.TrimPrefix(other, "https://")}, ""
+	nodes.searchTimeout = time.Minute
 	t.Cleanup(nodes.close)
 	return &http.Client{Transport: &retryTransport{next: &failoverTransport{nodes: nodes, notes: io.Discard}, notes: io.Discard}}
 }
@@ -88,7 +90,11 @@ func TestFailover_RepeatsAWriteUnderItsKey(t *testing.T) {
 // The API ignores the idempotency key of a request for a join token, so no second node may get it.
 func TestFailover_DoesNotRepeatWhatMustBeSentOnce(t *testing.T) {
 	var asked atomic.Bool
-	second := fakeNode(t, func(http.ResponseWriter, *http.Request) { asked.Store(true) })
+	second := fakeNode(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost { // A slow first node also makes the client probe this one.
+			asked.Store(true)
+		}
+	})
 	first := fakeNode(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	l := &clusterClient{base: first.URL, http: failoverClient(t, first, second.URL)}
 	if err := l.call(sendOnce(t.Context()), http.MethodPost, "/tokens", attributes{}, nil); err == nil || asked.Load() {
