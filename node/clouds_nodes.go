@@ -63,7 +63,7 @@ func (n *node) maintainClouds(ctx context.Context) {
 	}
 }
 
-// saveNodeList updates the list in a file, and keeps the file's owner and mode. It leaves a file
+// saveNodeList updates the list in a file, and keeps the file's owner, mode and ACL. It leaves a file
 // alone that the operator has deleted or made read-only.
 func saveNodeList(path string, addresses []string) error {
 	path, err := filepath.EvalSymlinks(path)
@@ -93,13 +93,29 @@ func saveNodeList(path string, addresses []string) error {
 	if owner, ok := info.Sys().(*syscall.Stat_t); ok {
 		err = errors.Join(err, tmp.Chown(int(owner.Uid), int(owner.Gid)))
 	}
-	if err := errors.Join(err, tmp.Chmod(info.Mode().Perm()), tmp.Sync(), tmp.Close()); err != nil {
+	if err := errors.Join(err, tmp.Chmod(info.Mode().Perm()), copyACL(path, tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
 	if now, err := os.ReadFile(path); err != nil || string(now) != string(before) {
 		return errors.Join(errors.New("the file was changed by another program"), err)
 	}
 	return durable.Rename(tmp.Name(), path)
+}
+
+// aclAttribute is the extended attribute that holds a file's POSIX ACL.
+const aclAttribute = "system.posix_acl_access"
+
+// copyACL gives a file the ACL of another. Without it, the group bits of the mode, which are the
+// ACL's mask, would open the file to its owning group.
+func copyACL(from string, to *os.File) error {
+	acl := make([]byte, 64<<10) // the largest extended attribute
+	n, err := syscall.Getxattr(from, aclAttribute, acl)
+	if errors.Is(err, syscall.ENODATA) || errors.Is(err, syscall.ENOTSUP) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return syscall.Setxattr(to.Name(), aclAttribute, acl[:n], 0)
 }
 
 // withNodeList returns the text of a clouds.yaml with one line added or replaced. All other bytes
