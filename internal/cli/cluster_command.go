@@ -18,7 +18,8 @@ const clusterAccessHelp = `The commands that query or change a running cluster r
   2. On a node, or if a data directory is named, through the node's local socket. Only root can
      open it. It needs no credentials, so OS_CLOUD and the other OS_* variables are ignored.
   3. Through the API, with the credentials that the other commands use: OS_CLOUD, OS_AUTH_URL or
-     clouds.yaml. This also applies to users of a node who are not root.
+     clouds.yaml. On a node, "node" and "cluster" commands never do so without
+     --os-cloud, so that a forgotten sudo cannot change another cluster.
 
 The API requires an administrator's credentials, except for events. Logging in needs a quorum, so
 use the local socket of a node to examine a cluster that has none.`
@@ -119,7 +120,7 @@ func connectCluster(cmd *cobra.Command) (*clusterClient, error) {
 			return nil, err
 		}
 		named := cmd.Flags().Changed("data-dir") || os.Getenv(envPrefix+"DATA_DIR") != "" || dir != defaultDataDir
-		if named || isOwnNode(dir) {
+		if named || isOwnNode(dir) || administersNodes(cmd) && errors.Is(socketError(dir), os.ErrPermission) {
 			return newLocal(dir), nil
 		}
 	}
@@ -135,6 +136,14 @@ func connectCluster(cmd *cobra.Command) (*clusterClient, error) {
 		return nil, err
 	}
 	return c.cluster()
+}
+
+// administersNodes reports whether cmd is below "kilonova node" or "kilonova cluster".
+func administersNodes(cmd *cobra.Command) bool {
+	for cmd.HasParent() && cmd.Parent().HasParent() {
+		cmd = cmd.Parent()
+	}
+	return cmd.Name() == "node" || cmd.Name() == "cluster"
 }
 
 // defaultDataDir is where a node is looked for. Tests change it.

@@ -10,13 +10,18 @@ import (
 	"github.com/kilonova/kilonova/node"
 )
 
-// lookForNodeIn makes dir the default data directory, and names no other.
+// lookForNodeIn makes dir the default data directory, and hides this machine's own settings.
 func lookForNodeIn(t *testing.T, dir string) {
 	t.Helper()
 	before := defaultDataDir
 	t.Cleanup(func() { defaultDataDir = before })
 	defaultDataDir = dir
 	t.Setenv("KILONOVA_DATA_DIR", "")
+	empty := filepath.Join(t.TempDir(), "empty.yaml")
+	if err := os.WriteFile(empty, []byte("{}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KILONOVA_CONFIG", empty)
 }
 
 // An administrator uses the node and cluster commands from a laptop, and asks for JSON. On the node
@@ -24,7 +29,8 @@ func lookForNodeIn(t *testing.T, dir string) {
 func TestCLI_ClusterCommandsFromAnotherMachine(t *testing.T) {
 	c := startNode(t)
 	lookForNodeIn(t, t.TempDir())
-	c.fails("To use the API instead: no credentials found", "node list")
+	t.Setenv("OS_CLIENT_CONFIG_FILE", os.Getenv("KILONOVA_CONFIG")) // an empty file, in place of this machine's clouds
+	c.fails("To use the API instead", "node list")
 	t.Setenv("OS_CLIENT_CONFIG_FILE", node.CloudsFile(c.dir))
 	t.Setenv("OS_CLOUD", "kilonova")
 
@@ -42,6 +48,9 @@ func TestCLI_ClusterCommandsFromAnotherMachine(t *testing.T) {
 	}
 	if s := c.one("cluster settings --placement pack"); s["placement"] != "pack" {
 		t.Errorf("cluster settings: %v", s)
+	}
+	if _, _, err := c.run("cluster", "settings", "--api-address", ""); err != nil {
+		t.Errorf("removing the API address: %v", err)
 	}
 	token := c.one("node token create")
 	if text, _ := token["token"].(string); !strings.HasPrefix(text, "kn1.") {

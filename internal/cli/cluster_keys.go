@@ -204,7 +204,7 @@ func newShowCommand() *cobra.Command {
 			for _, r := range res.Keys {
 				printRow(w, keysetName(r.Keys)+" key", rotationLine(r))
 			}
-			printRow(w, "leader-name", orNone(o.LeaderName))
+			printRow(w, "led-by", orNone(o.LeaderName))
 			if o.APIAddress != "" {
 				printRow(w, "api-address", apiAddressLine(o))
 			}

@@ -43,9 +43,11 @@ func emptyFlag(flags *pflag.FlagSet) (err error) {
 }
 
 // mayBeEmpty reports whether the empty string is a value of its own for a flag. It is for a
-// description, and for a saved setting of a node that is unset by default, which it resets.
+// description, an email address and the cluster's API address, and for a saved setting of a node that
+// is unset by default, which it resets.
 func mayBeEmpty(flags *pflag.FlagSet, f *pflag.Flag) bool {
 	runsNode := flags.Lookup(configSetting) != nil
 	saved := runsNode && !slices.Contains(notRemembered, f.Name) && !slices.Contains(notSettings, f.Name)
-	return f.Name == "description" || saved && f.DefValue == ""
+	clears := f.Name == "description" || f.Name == "email" || f.Name == "api-address" && !runsNode
+	return clears || saved && f.DefValue == ""
 }

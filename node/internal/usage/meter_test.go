@@ -13,11 +13,11 @@ func TestMeter_ResetsGiveNoSpikes(t *testing.T) {
 	disk := func(name string, in uint64) virt.DeviceUsage {
 		return virt.DeviceUsage{Name: name, In: in, Out: 2 * in}
 	}
-	reading := func(run int64, cpuSeconds time.Duration, disks ...virt.DeviceUsage) virt.Usage {
-		return virt.Usage{Run: run, CPUs: 2, CPUTime: cpuSeconds * time.Second, Disks: disks, DisksUnknown: disks == nil}
+	reading := func(run int64, cpu time.Duration, disks ...virt.DeviceUsage) virt.Usage {
+		return virt.Usage{Run: run, CPUs: 2, CPUTime: cpu * time.Second, Disks: disks, DisksUnknown: disks == nil}
 	}
-	partial := func(cpuSeconds time.Duration) virt.Usage {
-		u := reading(2, cpuSeconds)
+	partial := func(cpu time.Duration) virt.Usage {
+		u := reading(2, cpu)
 		u.Partial = true
 		return u
 	}
