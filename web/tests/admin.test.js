@@ -105,7 +105,10 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
       response.end();
     });
     await once(receiver.listen(0, receiverAddress), "listening");
-    t.after(() => receiver.close().closeAllConnections());
+    t.after(() => {
+      receiver.close();
+      receiver.closeAllConnections();
+    });
     const site = `http://${receiverAddress}:${receiver.address().port}`;
 
     const page = await login(t, browser, cluster.url, data.admin);

@@ -24,7 +24,10 @@ async function serveImage(t) {
     else response.writeHead(404).end();
   });
   await once(server.listen(0, source), "listening");
-  t.after(() => server.close().closeAllConnections());
+  t.after(() => {
+    server.close();
+    server.closeAllConnections();
+  });
   return `http://${source}:${server.address().port}`;
 }
 
