@@ -16,9 +16,12 @@ import (
 
 // configureNamespace writes the settings that do not belong to the link.
 func configureNamespace(ns *netns.Namespace, s *spec.Balancer) error {
-	forward := "ipv4/ip_forward=1"
+	// The redirects that the rules drop would use up the kernel's allowance of ICMP errors for a
+	// client, and its datagrams would then time out instead of being refused. The limit for all
+	// clients together still applies.
+	forward, unlimited := "ipv4/ip_forward=1", "ipv4/icmp_ratelimit=0"
 	if s.Address.Addr().Is6() {
-		forward = "ipv6/conf/all/forwarding=1"
+		forward, unlimited = "ipv6/conf/all/forwarding=1", "ipv6/icmp/ratelimit=0"
 	}
 	return ns.Sysctl(
 		// A packet of an unknown connection is invalid, and is answered with a reset. A late
@@ -26,7 +29,7 @@ func configureNamespace(ns *netns.Namespace, s *spec.Balancer) error {
 		"netfilter/nf_conntrack_tcp_loose=0", "netfilter/nf_conntrack_tcp_be_liberal=1",
 		"ipv4/ping_group_range=0 2147483647", // for PING monitors
 		"ipv4/conf/all/accept_redirects=0",
-		forward,
+		forward, unlimited,
 	)
 }
 
