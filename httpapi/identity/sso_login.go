@@ -82,7 +82,7 @@ func checkRedirectURI(r *http.Request, uri string) error {
 	path := callbackPrefix + chi.URLParam(r, "idp")
 	u, err := url.Parse(uri)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || uri != u.Scheme+"://"+u.Host+path {
-		return invalid("redirect_uri", "It must be the address of the web UI's page "+cluster.OneLine(path))
+		return invalid("redirect_uri", "It must be the address of the web UI's page %s", cluster.OneLine(path))
 	}
 	return nil
 }
