@@ -38,9 +38,14 @@ func runScript(t *testing.T, prefix []string, name string, env ...string) {
 	if _, err := os.Stat(filepath.Join(testsDir, "../node_modules/playwright-core")); err != nil {
 		testenv.Missing(t, "the web UI's packages are not installed: run scripts/ui install")
 	}
+	dir, err := os.MkdirTemp("", "kn") // t.TempDir is too long for the paths of the nodes' sockets.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
 	argv := slices.Concat(prefix, []string{"node", "--test-reporter=spec", filepath.Join(testsDir, name)})
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "TMPDIR="+t.TempDir())
+	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "TMPDIR="+dir)
 	cmd.Env = append(cmd.Env, env...)
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

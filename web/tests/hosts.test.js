@@ -121,8 +121,12 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     const doomed = await createOn("node3", "doomed");
     // While node2 is drained, only node3 can hold the replica.
     await api("POST", "/cluster/v1/nodes/node2/drain");
-    await createOn("node1", "replicated", { "kilonova:replicas": "2" });
-    await eventually("the replica", async () => (await node("node1")).replicated === 1);
+    const { id } = await createOn("node1", "replicated", { "kilonova:replicas": "2" });
+    await eventually("the replica", async () => {
+      const state = await api("GET", `/cluster/v1/instances/${id}/replica`);
+      assert.equal(state.replica?.state, "current", JSON.stringify(state));
+      return true;
+    });
     const page = await login(t, browser, cluster.url, data.admin);
     await page.getByText("3 of 3 hosts up").waitFor();
     await cluster.nodes[2].kill();

@@ -112,7 +112,7 @@ class Node {
 export async function startCluster({ size = 3, flags = [], bridges = ["lan=br0"] } = {}) {
   const { KILONOVA_BIN, KILONOVA_LOOPBACK } = process.env;
   if (!KILONOVA_BIN || !KILONOVA_LOOPBACK) throw new Error('run these tests with "make test-ui"');
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), "kilonova-ui-"));
+  const root = fs.mkdtempSync(path.join(os.tmpdir(), "ui-"));
   const nodes = Array.from(
     { length: size },
     (_, i) =>
