@@ -4,8 +4,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/harness"
@@ -47,6 +49,10 @@ func runScript(t *testing.T, prefix []string, name string, env ...string) {
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "KILONOVA_BIN="+testenv.Binary(t), "TMPDIR="+dir)
 	cmd.Env = append(cmd.Env, env...)
+	// The script and its nodes end if this test is killed. The signal is tied to this thread.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
