@@ -23,7 +23,7 @@ type layer[T any] interface {
 type resources[T any] struct {
 	kind   string     // for errors
 	prefix string     // of their namespaces
-	layers []layer[T] // in the order in which they apply
+	layers []layer[T] // the first creates what the others build on
 
 	mu      sync.Mutex
 	wanted  map[string]*T
@@ -71,13 +71,18 @@ func (r *resources[T]) take() map[string]*T {
 	return batch
 }
 
-// apply builds the wanted resources of a batch.
+// apply builds the wanted resources of a batch. The layers after the first work at the same time,
+// because each mostly waits for nft. They also do if the first has failed: one port that fails must
+// not freeze the fence and the services.
 func (r *resources[T]) apply(ctx context.Context, batch map[string]*T) {
 	r.each(ctx, batch, true, func(id string) error {
-		var errs []error
-		for _, l := range r.layers { // one port that fails must not freeze the fence and the services
-			errs = append(errs, l.Apply(ctx, batch[id]))
+		errs := make([]error, len(r.layers))
+		errs[0] = r.layers[0].Apply(ctx, batch[id])
+		var others sync.WaitGroup
+		for i := 1; i < len(r.layers); i++ {
+			others.Go(func() { errs[i] = r.layers[i].Apply(ctx, batch[id]) })
 		}
+		others.Wait()
 		return errors.Join(errs...)
 	})
 }
