@@ -80,7 +80,13 @@ export function readCloud(file) {
 
 class Node {
   constructor(name, address, root, flags) {
-    Object.assign(this, { name, address, flags, url: `https://${address}:8774`, dir: path.join(root, name) });
+    Object.assign(this, {
+      name,
+      address,
+      flags,
+      url: `https://${address}:8774`,
+      dir: path.join(root, name.at(-1)),
+    });
   }
 
   /** Runs "kilonova node ARGS" as a daemon that ends with this process. */
@@ -112,7 +118,8 @@ class Node {
 export async function startCluster({ size = 3, flags = [], bridges = ["lan=br0"] } = {}) {
   const { KILONOVA_BIN, KILONOVA_LOOPBACK } = process.env;
   if (!KILONOVA_BIN || !KILONOVA_LOOPBACK) throw new Error('run these tests with "make test-ui"');
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), "ui-"));
+  // A data directory's path can have 30 characters before the paths of its sockets get too long.
+  const root = fs.mkdtempSync(os.tmpdir() + path.sep);
   const nodes = Array.from(
     { length: size },
     (_, i) =>
