@@ -22,7 +22,7 @@ const namesOn = (page) => page.locator('tbody a[href^="/ui/servers/"]').allTextC
 
 function expectNames(page, names) {
   return eventually(`the list to show ${names}`, async () => {
-    assert.deepEqual((await namesOn(page)).sort(), names.toSorted());
+    assert.deepEqual((await namesOn(page)).sort(), [...names].sort());
     return true;
   });
 }
