@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
@@ -49,11 +51,7 @@ func newRig(t *testing.T, d *daemon, uri string) *rig {
 	}
 	first := r.list(t)
 	t.Cleanup(func() {
-		for u, dom := range r.list(t) {
-			if _, before := first[u]; !before {
-				r.wipe(t, dom)
-			}
-		}
+		r.wipeAllBut(t, first)
 		r.behind.close()
 	})
 	r.Backend = &virttest.Backend{
@@ -141,6 +139,28 @@ func (r *rig) list(t *testing.T) map[rpc.UUID]rpc.Domain {
 		found[d.UUID] = d
 	}
 	return found
+}
+
+// wipeAllBut removes every other domain, and checks that it is gone. The tests share a libvirtd, so
+// one that stayed would fail later tests.
+func (r *rig) wipeAllBut(t *testing.T, kept map[rpc.UUID]rpc.Domain) {
+	t.Helper()
+	const attempts = 10
+	for attempt := 1; ; attempt++ {
+		left := r.list(t)
+		maps.DeleteFunc(left, func(u rpc.UUID, _ rpc.Domain) bool { _, ok := kept[u]; return ok })
+		if len(left) == 0 {
+			return
+		}
+		if attempt > attempts {
+			t.Errorf("these domains could not be removed: %v", left)
+			return
+		}
+		time.Sleep(time.Duration(attempt-1) * 200 * time.Millisecond)
+		for _, dom := range left {
+			r.wipe(t, dom)
+		}
+	}
 }
 
 // wipe ends a domain and its definition; whether it was active or defined at all does not matter.
