@@ -170,6 +170,8 @@ func (r *rig) wipe(t *testing.T, dom rpc.Domain) {
 	_ = tell(ctx, r.behind, "destroy", func(l *rpc.Libvirt) error { return l.DomainDestroy(dom) })
 	_ = tell(ctx, r.behind, "forget its memory", func(l *rpc.Libvirt) error { return l.DomainManagedSaveRemove(dom, 0) }) // else it is not undefined
 	_ = tell(ctx, r.behind, "undefine", func(l *rpc.Libvirt) error { return l.DomainUndefine(dom) })
+	// A UEFI guest needs this flag, which the test driver of libvirt refuses.
+	_ = tell(ctx, r.behind, "undefine", func(l *rpc.Libvirt) error { return l.DomainUndefineFlags(dom, rpc.DomainUndefineKeepNvram) })
 }
 
 // guest gives one that boots from the suite's boot sector.
