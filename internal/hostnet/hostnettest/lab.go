@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -190,6 +191,11 @@ func Configure(t testing.TB, ns *netns.Namespace, name string, addresses ...neti
 	for _, a := range addresses {
 		address, err := netlink.ParseAddr(a.String())
 		Must(t, err)
+		if a.Addr().Is6() {
+			// Otherwise the address is tentative until a kernel worker has run, and a connection that is
+			// opened before then gets the source ::1, which every router drops.
+			address.Flags |= unix.IFA_F_NODAD
+		}
 		Must(t, ns.AddrReplace(link, address))
 	}
 }
