@@ -54,6 +54,12 @@ type Op interface {
 //	350-359  events and webhooks
 //	360-364  the virtual API address
 //	365-379  identity providers
+//	380-399  backup targets and backups
+//	400-409  restores from backups
+//	410-419  backup schedules
+//	420-439  volume groups, and reverting and moving snapshots
+//	440-449  Ceph pools
+//	450-459  fencing in Ceph
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 13
+const CommandVersion uint32 = 14
 
 // Version 3 added leases and automatic failover.
 const (
@@ -191,6 +191,21 @@ const (
 
 	// FederationCommands gates identity providers and the users that log in through them.
 	FederationCommands uint32 = 13
+)
+
+// Version 14 added backups to a target, volume groups, reverting to snapshots and Ceph RBD.
+const (
+	// BackupCommands gates backup targets, backups, restores and backup schedules.
+	BackupCommands uint32 = 14
+
+	// SnapshotCommands gates reverting a volume to a snapshot and moving snapshots between nodes.
+	SnapshotCommands uint32 = 14
+
+	// VolumeGroupCommands gates volume groups and group snapshots.
+	VolumeGroupCommands uint32 = 14
+
+	// CephCommands gates Ceph pools, the volumes in them and fencing by Ceph's blocklist.
+	CephCommands uint32 = 14
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
