@@ -36,7 +36,7 @@ func newCluster(t *testing.T, nodes, mounted int) (*harness.Cluster, *cephFS) {
 	small := harness.BuildSmall(t)
 	fs := &cephFS{mounts: map[string]*ceph.Mount{}}
 	prepare := func(ctx context.Context, c *cloud.Cloud) (err error) {
-		if fs.Cluster, err = ceph.Start(ctx, c.Lab); err != nil {
+		if fs.Cluster, err = ceph.Start(ctx, c.Lab, 1); err != nil {
 			return err
 		}
 		err = fs.CreateFS(ctx)

@@ -110,12 +110,13 @@ var layers = map[string][]string{
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet"},
-	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv"},
+	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/cephtest"},
 	"packaging":              {},
 	"scripts":                {},
 	"internal/abandon":       {},
 	"internal/backoff":       {},
 	"internal/catalog":       {},
+	"internal/cephtest":      {"internal/testenv"},
 	"internal/dhcpoption":    {},
 	"internal/hostnet":       {},
 	"internal/loopback":      {},
@@ -131,7 +132,7 @@ var layers = map[string][]string{
 var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
-var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/lab", "e2e/guest", "httpapi/identity", "internal/testenv", "internal/loopback"}
+var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/lab", "e2e/guest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
 
 func TestImports_ArrowsPointDown(t *testing.T) {
 	for _, s := range sources(t) {

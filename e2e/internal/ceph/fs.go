@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/kilonova/kilonova/e2e/lab"
+	"github.com/kilonova/kilonova/internal/cephtest"
 )
 
 const fsName = "fs"
@@ -21,10 +22,10 @@ func (c *Cluster) CreateFS(ctx context.Context) error {
 	if _, err := c.Command(ctx, "fs", "new", fsName, "fs-meta", "fs-data"); err != nil {
 		return err
 	}
-	if err := c.daemon("ceph-mds", "a"); err != nil {
+	if err := c.StartDaemon("mds", "a"); err != nil {
 		return err
 	}
-	return await(ctx, func() error {
+	return cephtest.Await(ctx, func() error {
 		state, err := c.Command(ctx, "mds", "stat")
 		if err == nil && !strings.Contains(state, "up:active") {
 			err = fmt.Errorf("the metadata server is not active: %s", state)
@@ -39,7 +40,7 @@ func (c *Cluster) AddSquashedUser(ctx context.Context, user string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(c.keyring, os.O_APPEND|os.O_WRONLY, 0)
+	f, err := os.OpenFile(c.Keyring, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (c *Cluster) Mount(ctx context.Context, h *lab.Host, dir, user string) (*Mo
 	if err != nil {
 		return nil, err
 	}
-	err = await(ctx, func() error {
+	err = cephtest.Await(ctx, func() error {
 		_, err := h.Run(ctx, "mountpoint", dir)
 		return err
 	})
@@ -76,7 +77,7 @@ func (c *Cluster) Mount(ctx context.Context, h *lab.Host, dir, user string) (*Mo
 
 // Unmount unmounts the file system as soon as nothing uses it, and waits until its client has ended.
 func (m *Mount) Unmount(ctx context.Context) error {
-	err := await(ctx, func() error {
+	err := cephtest.Await(ctx, func() error {
 		_, err := m.host.Run(ctx, "umount", m.dir)
 		return err
 	})
