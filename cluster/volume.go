@@ -259,6 +259,9 @@ type SnapshotFile struct {
 	Format string `json:"format,omitempty"` // of the file: raw or qcow2; "": it is not made yet
 	Remove bool   `json:"remove,omitempty"` // as VolumeFile.Remove
 	Shared bool   `json:"shared,omitempty"` // in the directory that nodes share
+
+	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
+	RevertPlace uint64 `json:"revert_place,omitempty"`
 }
 
 // Clone returns a copy that may be changed, as Volume.Clone does.

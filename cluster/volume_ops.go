@@ -154,6 +154,7 @@ type SnapshotReport struct {
 	Format     string     `json:"format,omitempty"` // its file is there, safely
 	Gone       bool       `json:"gone,omitempty"`
 	Error      string     `json:"error,omitempty"`
+	Reverted   uint64     `json:"reverted,omitempty"` // the copy for a revert is complete at this place
 }
 
 // AttachmentReport is what the node of an instance says about one of its volumes. View.ReportOn begins one.

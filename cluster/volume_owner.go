@@ -125,7 +125,7 @@ func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
 		}
 	}
 	for n := range v.SnapshotsOn(on) {
-		if !n.Backend().NeedsOwner() || n.Status != SnapshotCreating && n.Status != SnapshotDeleting {
+		if !n.Backend().NeedsOwner() || n.Status != SnapshotCreating && n.Status != SnapshotDeleting && n.Status != SnapshotRestoring {
 			continue
 		}
 		if o := of(tablesOf(v).snapshotUsers(n)); o != nil {

@@ -23,6 +23,9 @@ func drawVolumeOp(t *rapid.T, v *View) Op {
 		return &CreateVolumeSnapshot{Force: rapid.Bool().Draw(t, "force"),
 			Snapshot: VolumeSnapshot{ID: snapshot, Volume: VolumeID(id), Project: home, User: root}}
 	case 8:
+		if n, ok := v.Snapshot(snapshot); ok && rapid.Bool().Draw(t, "revert") {
+			return &RevertVolume{ID: n.Volume, Snapshot: snapshot}
+		}
 		return &DeleteVolumeSnapshot{ID: snapshot, Force: rapid.Bool().Draw(t, "force")}
 	case 9:
 		o := &CaptureVolumes{ID: instance, What: pick(t, "what", OpSnapshot, OpBackup), Together: rapid.Bool().Draw(t, "together"),
@@ -102,7 +105,7 @@ func drawVolumeReport(t *rapid.T, v *View) Op {
 	for s := range v.SnapshotsOn(node) {
 		one := SnapshotReport{ID: s.ID, Generation: s.Generation, Gone: s.File.Remove, Error: why}
 		if why == "" {
-			one.Format = "raw"
+			one.Format, one.Reverted = "raw", s.File.RevertPlace
 		}
 		r.Snapshots = append(r.Snapshots, one)
 	}
@@ -144,6 +147,9 @@ func volumeRoom(t *rapid.T, after *View, room map[NodeID]Resources) {
 		count(s.Project, Usage{Snapshots: 1, GiB: s.SizeGiB})
 		if s.File.Node != "" && !s.Backend().ClusterWide() {
 			room[s.File.Node] = room[s.File.Node].Add(Resources{DiskGiB: s.SizeGiB})
+			if s.Status == SnapshotRestoring {
+				room[s.File.Node] = room[s.File.Node].Add(Resources{DiskGiB: s.SizeGiB})
+			}
 		}
 	}
 	for _, p := range []ProjectID{home, abroad} {

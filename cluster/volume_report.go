@@ -73,6 +73,8 @@ func (v *Volume) proceed() {
 	switch v.Status {
 	case VolumeDeleting, VolumeError, VolumeErrorDeleting, VolumeErrorExtending, VolumeMaintenance, VolumeReserved:
 		return
+	case VolumeReverting:
+		return
 	}
 	v.Status = v.flow()
 }
@@ -100,6 +102,10 @@ func (v *Volume) hear(r *VolumeReport) {
 func (s *State) snapshotSaid(node NodeID, r *SnapshotReport) {
 	old, ok := s.t.snapshots.Get(r.ID)
 	if !ok || old.File.Node != node {
+		return
+	}
+	if old.File.RevertPlace != 0 {
+		s.revertReported(old, r)
 		return
 	}
 	if r.Gone {

@@ -73,6 +73,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindWithdrawVolume, "WithdrawVolume", (*State).withdrawVolume),
 		op(KindAcceptVolume, "AcceptVolume", (*State).acceptVolume),
 		op(KindCopyVolume, "CopyVolume", (*State).copyVolume),
+		op(KindRevertVolume, "RevertVolume", (*State).revertVolume),
 		op(KindRetypeVolume, "RetypeVolume", (*State).retypeVolume),
 		op(KindRecordSharedDir, "RecordSharedDir", (*State).recordSharedDir),
 	}

@@ -41,6 +41,7 @@ func (c *verifier) volumes() {
 			}
 		}
 	}
+	c.reverts()
 	for n := range values(&t.snapshots) {
 		if _, ok := t.nodes.Get(n.File.Node); n.File.Node != "" && !ok {
 			c.fail("snapshot %s is on node %s, which is not there", n.ID, n.File.Node)

@@ -90,6 +90,7 @@ func (s *State) unindexVolume(v *Volume) {
 // saveVolume stores a changed volume.
 func (s *State) saveVolume(v *Volume) {
 	s.settleRetype(v)
+	s.settleRevertOfVolume(v)
 	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {
 		s.discardCapture(old.Upload.Image) // which is active if all went well
 	}
@@ -115,6 +116,9 @@ func (s *State) dropOrphanedFile(r *OrphanedFile) {
 func (n *VolumeSnapshot) taken() Resources {
 	if n.Backend().ClusterWide() || n.File.Node == "" {
 		return Resources{}
+	}
+	if n.File.RevertPlace != 0 { // The volume's new file is beside it.
+		return Resources{DiskGiB: 2 * n.SizeGiB}
 	}
 	return Resources{DiskGiB: n.SizeGiB}
 }
@@ -149,6 +153,7 @@ func (s *State) unindexSnapshot(n *VolumeSnapshot) {
 }
 
 func (s *State) saveSnapshot(n *VolumeSnapshot) {
+	s.settleRevertOfSnapshot(n)
 	n.Revision, n.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putSnapshot(n)
 }

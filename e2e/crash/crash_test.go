@@ -36,6 +36,8 @@ var unmet = map[string]string{
 	"volumes/upload-volume/after":    "as before it",
 	"volumes/retype-volume/before":   "a retype is a single step of a volume's life, not of an instance's",
 	"volumes/retype-volume/after":    "as before it",
+	"volumes/revert-volume/before":   "a revert is a single step of a volume's life, not of an instance's",
+	"volumes/revert-volume/after":    "as before it",
 	"volumes/make-snapshot/before":   "a snapshot of one volume by itself is a step of the volume's life, not of an instance's",
 	"volumes/make-snapshot/after":    "as before it",
 	"volumes/remove-snapshot/before": "a snapshot is deleted by itself, not by an operation of an instance",

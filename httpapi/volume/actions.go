@@ -35,7 +35,7 @@ var actions = map[string]action{
 	"os-force_detach":          (*call).forceDetach,
 	"os-retype":                (*call).retype,
 	"os-migrate_volume":        (*call).migrate,
-	"revert":                   refused("reverting a volume to its snapshot"),
+	"revert":                   (*call).revert,
 	"os-unmanage":              refused("unmanaging a volume"),
 	"os-reimage":               (*call).reimage,
 	"os-initialize_connection": refused("connections from outside the cluster"),

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ var volumeSnapshotColumns = []column[snapshots.Snapshot]{
 
 func newVolumeSnapshotCommand(f *cloudFlags) *cobra.Command {
 	cmd := &cobra.Command{Use: "snapshot", Short: "Manage snapshots of volumes"}
-	cmd.AddCommand(newVolumeSnapshotCreateCommand(f),
+	cmd.AddCommand(newVolumeSnapshotCreateCommand(f), newVolumeSnapshotRevertCommand(f),
 		f.command("list", "List volume snapshots", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 			all, err := c.volumeSnapshots(cmd.Context())
 			if err != nil {
@@ -78,13 +79,43 @@ func newVolumeSnapshotCreateCommand(f *cloudFlags) *cobra.Command {
 		}
 		return printOne(c.out, volumeSnapshotColumns, *made)
 	})
-	cmd.Long = `Creates a snapshot of a volume, which may be attached. To use a snapshot, create a volume from it.`
+	cmd.Long = `Creates a snapshot of a volume, which may be attached. To use a snapshot, create a volume from it,
+or revert its volume to it.`
 	cmd.Example = `  kilonova volume snapshot create before-upgrade --volume data --wait
   kilonova volume create data-copy --snapshot before-upgrade`
 	cmd.Flags().StringVar(&volume, "volume", "", "volume, by name or ID")
 	cmd.Flags().StringVar(&description, "description", "", "description of the snapshot")
 	required(cmd, "volume")
 	f.completeFlags(cmd, map[string]string{"volume": "VOLUME"})
+	w.add(cmd)
+	return cmd
+}
+
+// revertVersion is the microversion of the volume API that has the revert action.
+const revertVersion = "3.40"
+
+func newVolumeSnapshotRevertCommand(f *cloudFlags) *cobra.Command {
+	var w waitFlags
+	cmd := f.command("revert SNAPSHOT", "Revert a volume to its latest snapshot", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		ctx := cmd.Context()
+		snap, err := c.findVolumeSnapshot(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		v, err := c.findVolume(ctx, snap.VolumeID)
+		if err != nil {
+			return err
+		}
+		body := attributes{"revert": attributes{"snapshot_id": snap.ID}}
+		if err := atVersion(c.volume, revertVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil); err != nil || !w.wait {
+			return doing("revert to snapshot "+args[0], err)
+		}
+		_, err = c.awaitVolume(ctx, v, w.limit, nil)
+		return err
+	})
+	cmd.Long = `Gives a volume the content of its latest snapshot. Everything that was written to the volume since
+then is lost. The volume must be detached, and must have the size of the snapshot. The snapshot stays.`
+	cmd.Example = `  kilonova volume snapshot revert before-upgrade --wait`
 	w.add(cmd)
 	return cmd
 }

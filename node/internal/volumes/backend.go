@@ -42,6 +42,13 @@ type Backend interface {
 	// returns their formats. It fails if a member is on a backend that it cannot include.
 	SnapshotGroup(ctx context.Context, g Group) (formats []string, err error)
 
+	// Revert creates the volume to, of the given size, with the content of a snapshot on this backend.
+	// to is a new name for the volume of which the snapshot was taken, and has the same passphrase. If
+	// it exists, it is left alone. The data under the old name must not change, because the revert may
+	// still be cancelled. The caller later removes one of the two names, and every snapshot must
+	// survive that. The new volume must in turn survive the removal of the snapshot.
+	Revert(ctx context.Context, to Ref, n SnapshotRef, bytes int64) error
+
 	// Read returns the content of a volume at one point in time. purpose tells concurrent readers
 	// apart. After a success the caller calls release when it has finished.
 	Read(ctx context.Context, v Ref, purpose string, live LiveCopy) (from Source, release func(), err error)

@@ -48,6 +48,7 @@ func testBackend(t *testing.T, open func(*testing.T) Backend) {
 		"remove is idempotent":       testRemove,
 		"former owner is refused":    testFormerOwner,
 		"snapshot is independent":    testSnapshot,
+		"revert keeps snapshots":     testRevert,
 		"volume in use is copied":    testInUse,
 		"group is all or nothing":    testGroup,
 		"export writes image file":   testExport,
@@ -214,6 +215,47 @@ func testSnapshot(s subject) {
 	if got, err := s.readSnapshot("n", format); err == nil {
 		s.Errorf("the removed snapshot holds %q", got)
 	}
+}
+
+// A volume with two snapshots is reverted twice. The old data stays until it is removed, and the
+// snapshots and the new volume outlive each other.
+func testRevert(s subject) {
+	v := s.create("v", "first")
+	snapshot := func(name string) SnapshotRef {
+		format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: name}, notInUse)
+		s.must(err)
+		return SnapshotRef{Name: name, Format: format}
+	}
+	rewrite := func(text string) {
+		v.Edition++
+		s.must(s.b.Create(s.Context(), v, s.image(text), mib))
+	}
+	first := snapshot("first")
+	rewrite("second")
+	second := snapshot("second")
+	rewrite("third")
+
+	late := Ref{Name: "v-1", Edition: v.Edition, Owner: Ownership{Token: "n1-1", Check: func(context.Context) error { return errSuperseded }}}
+	if err := s.b.Revert(s.Context(), late, second, mib); !errors.Is(err, errSuperseded) {
+		s.Errorf("revert by a former owner: %v", err)
+	}
+	s.wantMissing(late)
+
+	reverted := Ref{Name: "v-2", Edition: v.Edition}
+	for range 2 {
+		s.must(s.b.Revert(s.Context(), reverted, second, mib))
+	}
+	s.want(v, "third", mib)
+	s.must(s.b.Remove(s.Context(), v.Name, Ownership{}))
+	s.wantSnapshot(second.Name, second.Format, "second")
+	s.must(s.b.Remove(s.Context(), second.Name, Ownership{}))
+	s.want(reverted, "second", mib)
+
+	again := Ref{Name: "v-3", Edition: v.Edition}
+	s.must(s.b.Revert(s.Context(), again, first, mib))
+	s.must(s.b.Remove(s.Context(), reverted.Name, Ownership{}))
+	s.want(again, "first", mib)
+	s.wantSnapshot(first.Name, first.Format, "first")
 }
 
 func testInUse(s subject) {

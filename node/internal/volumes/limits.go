@@ -58,7 +58,7 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 		for r := range view.OrphanedFiles(self) {
 			shared = shared || r.Folder() == what.id && r.Shared
 		}
-	case createSnapshot, createSnapshotGroup, removeSnapshot:
+	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume:
 		for _, n := range snapshotsOf(view, what) {
 			shared, sizeGiB = shared || n.Backend().ClusterWide(), sizeGiB+n.SizeGiB
 		}

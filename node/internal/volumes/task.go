@@ -25,6 +25,7 @@ const (
 	createSnapshot      taskKind = "make snapshot"
 	createSnapshotGroup taskKind = "make snapshots" // of the volumes of an instance, at one moment
 	removeSnapshot      taskKind = "remove snapshot"
+	revertVolume        taskKind = "revert volume" // the task of the snapshot, on its node
 )
 
 // doneMessages are the log messages for tasks that succeeded.
@@ -40,6 +41,7 @@ var doneMessages = map[taskKind]string{
 	createSnapshot:      "created snapshot",
 	createSnapshotGroup: "created snapshot group",
 	removeSnapshot:      "deleted snapshot",
+	revertVolume:        "copied snapshot to revert its volume",
 }
 
 // task is one operation that the state asks of this node. It is comparable, and another generation
@@ -114,6 +116,8 @@ func dueSnapshot(view *cluster.View, n *cluster.VolumeSnapshot) taskKind {
 		if n.Status == cluster.SnapshotDeleting && !view.SnapshotCopied(n.ID) {
 			return removeSnapshot
 		}
+	case n.Status == cluster.SnapshotRestoring:
+		return revertVolume
 	case n.File.Format != "" || n.Status != cluster.SnapshotCreating:
 	case n.For != nil && n.For.Together:
 		return createSnapshotGroup
@@ -128,7 +132,7 @@ func (e task) failed(why string) cluster.ReportVolumes {
 	switch e.kind {
 	case removeObsoleteCopy:
 		return cluster.ReportVolumes{} // nobody waits for it
-	case createSnapshot, createSnapshotGroup, removeSnapshot:
+	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume:
 		return cluster.ReportVolumes{Snapshots: []cluster.SnapshotReport{{ID: cluster.SnapshotID(e.id), Generation: e.generation, Error: why}}}
 	}
 	return cluster.ReportVolumes{Volumes: []cluster.VolumeReport{{
@@ -154,7 +158,7 @@ func (l *Loop) runTask(ctx context.Context, what task) error {
 		return err
 	}
 	switch what.kind {
-	case createSnapshot, createSnapshotGroup, removeSnapshot:
+	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume:
 		n, ok := view.Snapshot(cluster.SnapshotID(what.id))
 		if !ok || n.File.Node != l.cfg.Node || n.Generation != what.generation || dueSnapshot(view, n) != what.kind {
 			return nil
@@ -223,6 +227,8 @@ func (l *Loop) runSnapshotTask(ctx context.Context, view *cluster.View, n *clust
 	case removeSnapshot:
 		ref := l.snapshotRef(n)
 		err, r[0].Gone = b.Remove(ctx, ref.Name, ref.Owner), true
+	case revertVolume:
+		err, r[0].Reverted = l.revert(ctx, view, b, n), n.File.RevertPlace
 	case createSnapshotGroup:
 		r, err = l.snapshotGroup(ctx, view, b, n)
 	default:
