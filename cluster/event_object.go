@@ -91,6 +91,8 @@ var eventObjectTypes = map[string]eventObjectType{
 		func(x *VolumeGroupType) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 	"qos_spec": objectType(false, func(t *tables, id string) (*Qos, bool) { return t.qos.Get(id) },
 		func(x *Qos) (string, string, ProjectID) { return x.ID, x.Name, "" }),
+	"ceph_pool": objectType(false, (*tables).cephPool,
+		func(x *CephPool) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 	"volume_transfer":   {true, (*tables).describeTransfer},
 	"volume_attachment": {true, (*tables).describeAttachment},
 

@@ -155,6 +155,7 @@ func (s *State) updateNode(o *UpdateNode) ([]string, *Error) {
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(&n)
 	s.heardOf(n.ID)
+	s.adoptOwnerless(&n)
 	return []string{string(n.ID)}, nil
 }
 

@@ -54,6 +54,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&BeginRotation{Keys: KeysGossip, GossipKey: []byte("new")})
 	w.do(&PutQos{Qos: Qos{ID: "slow", Name: "slow", Consumer: FrontEnd}})
 	w.volumeExtras()
+	w.do(someCephPool("ceph"))
 	w.do(&PutMetadefs{Metadefs: Metadefs{Name: "words"}})
 	w.do(&PutDomain{Domain: Domain{ID: "d", Name: "company"}})
 	w.do(&PutUserGroup{Group: UserGroup{ID: "g", Name: "staff", Domain: "d"}})

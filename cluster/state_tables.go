@@ -48,6 +48,7 @@ type tables struct {
 	aggregateTables
 	volumeTables
 	qosTables
+	cephPoolTables
 	volumeNoteTables
 	volumeGroupTypeTables
 	defaultTypeTables

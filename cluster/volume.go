@@ -78,6 +78,7 @@ type VolumeTraits struct {
 	Multiattach bool   `json:"multiattach,omitempty"` // several instances may have it at once
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	Shared      bool   `json:"shared,omitempty"` // in the directory that nodes share
+	Pool        string `json:"pool,omitempty"`   // name of the CephPool that holds it; see CephCommands
 }
 
 // VolumeSource is what a volume begins as. Root, when set, is the image's blob whose bytes it gets, also when the
@@ -259,6 +260,7 @@ type SnapshotFile struct {
 	Format string `json:"format,omitempty"` // of the file: raw or qcow2; "": it is not made yet
 	Remove bool   `json:"remove,omitempty"` // as VolumeFile.Remove
 	Shared bool   `json:"shared,omitempty"` // in the directory that nodes share
+	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
 
 	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
 	RevertPlace uint64 `json:"revert_place,omitempty"`

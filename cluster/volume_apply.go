@@ -18,6 +18,9 @@ func invalidVolume(format string, args ...any) *Error {
 
 func (s *State) createVolume(o *CreateVolume) ([]string, *Error) {
 	v, err := s.makeVolume(&o.Volume)
+	if err == nil {
+		err = s.assignPoolOwner(v, nil)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -88,8 +91,8 @@ func (s *State) checkVolumeFits(v *Volume, id NodeID) *Error {
 	switch {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
-	case v.Backend().Name() == BackendShared && !n.SharesVolumes():
-		return Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
+	case !n.ReachesBackend(v.Backend()):
+		return unreachable(n, v.Backend())
 	}
 	return s.checkDisk(n, v.Backend().ClusterWide(), v.SizeGiB)
 }

@@ -50,22 +50,22 @@ func (s *State) hasSnapshots(id VolumeID) bool {
 // isCopied tells whether the file of a volume, or of a snapshot, is being copied to a new volume or snapshot.
 func (t *tables) isCopied(id VolumeID, snapshot SnapshotID) bool {
 	var node NodeID
-	shared := false
+	var b VolumeBackend
 	if v, ok := t.volumes.Get(id); ok {
-		node, shared = v.File.Node, v.Backend().ClusterWide()
+		node, b = v.File.Node, v.Backend()
 		for n := range resolved(&t.snapshotsOf, &t.snapshots, string(id)+sep) {
 			if n.Status == SnapshotCreating && n.File.Format == "" && !t.leftBehind(n, node) {
 				return true
 			}
 		}
 	} else if n, ok := t.snapshots.Get(snapshot); ok {
-		node, shared = n.File.Node, n.Backend().ClusterWide()
+		node, b = n.File.Node, n.Backend()
 	}
-	if !shared {
+	if !b.ClusterWide() {
 		return node != "" && t.isCopiedOn(node, id, snapshot)
 	}
 	for n := range values(&t.nodes) { // whoever tends the copy
-		if n.SharesVolumes() && t.isCopiedOn(n.ID, id, snapshot) {
+		if (b.Pool() != "" || n.SharesVolumes()) && t.isCopiedOn(n.ID, id, snapshot) {
 			return true
 		}
 	}
@@ -101,17 +101,17 @@ func (s *State) endVolume(v *Volume) {
 	}
 	c := v.Clone()
 	if c.File.Node == "" {
-		c.File.Node = s.chooseOwner("")
+		c.File.Node = s.chooseOwner(v.Backend(), "")
 	}
 	c.File.Remove, c.Status, c.Upload, c.Transfer, c.Fault = true, VolumeDeleting, nil, nil, ""
 	c.Generation++
 	s.saveVolume(c)
 }
 
-// chooseOwner is a node other than but that can do what a shared volume needs done; "" when there is none.
-func (s *State) chooseOwner(but NodeID) NodeID {
+// chooseOwner is a node other than but that can work on a backend; "" when there is none.
+func (s *State) chooseOwner(b VolumeBackend, but NodeID) NodeID {
 	for n := range values(&s.t.nodes) {
-		if n.ID != but && n.SharesVolumes() && n.Host.Ready {
+		if n.ID != but && n.ReachesBackend(b) && n.Host.Ready {
 			return n.ID
 		}
 	}
@@ -119,11 +119,11 @@ func (s *State) chooseOwner(but NodeID) NodeID {
 }
 
 // successor tends what a node did that is being removed; "": nobody can.
-func (s *State) successor(node NodeID) NodeID {
-	if !s.t.allKnow(Version8Commands) && s.chooseOwner("") == node {
+func (s *State) successor(b VolumeBackend, node NodeID) NodeID {
+	if !s.t.allKnow(Version8Commands) && s.chooseOwner(b, "") == node {
 		return "" // so earlier builds have it
 	}
-	return s.chooseOwner(node)
+	return s.chooseOwner(b, node)
 }
 
 // removeVolumesFrom takes a node that is removed from what is known of volumes and snapshots. What was only there is lost.
@@ -142,7 +142,7 @@ func (s *State) removeVolumesFrom(n *Node) {
 		c := v.Clone()
 		switch {
 		case v.Backend().NeedsOwner():
-			c.File.Node = s.successor(n.ID)
+			c.File.Node = s.successor(v.Backend(), n.ID)
 		case v.File.Remove:
 			s.dropVolume(v)
 			continue
@@ -156,7 +156,7 @@ func (s *State) removeVolumesFrom(n *Node) {
 		c := old.Clone()
 		switch {
 		case old.Backend().NeedsOwner():
-			c.File.Node = s.successor(n.ID)
+			c.File.Node = s.successor(old.Backend(), n.ID)
 		case old.File.Remove:
 			s.dropSnapshot(old)
 			continue

@@ -49,6 +49,9 @@ func (s *State) scheduleVolume(o *ScheduleVolume) ([]string, *Error) {
 			return nil, err
 		}
 	}
+	if err := s.assignPoolOwner(v, o.Silent); err != nil {
+		return nil, err
+	}
 	s.putVolume(v)
 	return []string{string(v.ID)}, nil
 }
@@ -122,6 +125,8 @@ func (s *State) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 		return err
 	case len(o.Hints.SameHost) > 0 && len(same) == 0:
 		return unsatisfiable("no volume in same_host is on the backend %s.", v.Backend().Name())
+	case v.Backend().Pool() != "" && len(different) > 0:
+		return unsatisfiable("different_host names volume %s, which is in the same Ceph pool.", different[0].ID)
 	case v.Backend().ClusterWide() && len(different) > 0:
 		return unsatisfiable("different_host names volume %s, and all shared volumes are in one directory.", different[0].ID)
 	case v.Backend().ClusterWide() && o.Hints.Instance == "":
@@ -210,7 +215,7 @@ func (p *hintPlan) try(v *Volume, n *Node, same, different []*Volume) bool {
 // reserve counts a volume against a node, if the node can hold it.
 func (p *hintPlan) reserve(v *Volume, n *Node) bool {
 	if v.Backend().ClusterWide() {
-		return n.SharesVolumes()
+		return n.ReachesBackend(v.Backend())
 	}
 	inZone := v.Traits.Zone == "" || v.Traits.Zone == p.state.t.zoneOf(n)
 	if !inZone || p.added[n.ID]+v.SizeGiB > p.state.freeDiskGiB(n) {

@@ -78,7 +78,7 @@ func (s *State) checkRestorable(v *Volume) *Error {
 		v.File.Node = n.File.Node
 		return s.checkVolumeFits(v, v.File.Node)
 	}
-	if node, ok := s.t.nodes.Get(v.File.Node); ok && n.Backend().ClusterWide() && node.SharesVolumes() {
+	if node, ok := s.t.nodes.Get(v.File.Node); ok && n.Backend().ClusterWide() && node.ReachesBackend(n.Backend()) {
 		return nil
 	}
 	return Errorf(Conflict, "Volume %s is on node %s, which cannot read snapshot %s on node %s. Migrate the volume or its server there first.",

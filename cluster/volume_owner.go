@@ -9,7 +9,7 @@ const maxTended = 256
 // those that a guest uses on a node other than To. It returns the IDs of those that it reassigned.
 type ReassignVolumes struct {
 	From      NodeID       `json:"from"`
-	To        NodeID       `json:"to"` // Conflict when it does not have the directory
+	To        NodeID       `json:"to"` // Conflict when it reaches no cluster-wide backend
 	Volumes   []VolumeID   `json:"volumes,omitempty"`
 	Snapshots []SnapshotID `json:"snapshots,omitempty"`
 }
@@ -18,14 +18,14 @@ type ReassignVolumes struct {
 func (*ReassignVolumes) Kind() Kind { return KindReassignVolumes }
 
 func (s *State) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
-	n, ok := s.t.nodes.Get(o.To)
+	to, ok := s.t.nodes.Get(o.To)
 	switch {
 	case !ok:
 		return nil, missing("Node", string(o.To))
 	case o.From == o.To:
 		return nil, s.t.wording.errorf(Invalid, "Source and target node must differ")
-	case !n.SharesVolumes():
-		return nil, Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
+	case !to.SharesVolumes() && s.t.cephPools.Len() == 0:
+		return nil, Errorf(Conflict, "The node %s does not have the directory for shared volumes", to.Name)
 	}
 	if err := checkAmount("The number of volumes and snapshots", int64(len(o.Volumes)+len(o.Snapshots)), 1, maxTended); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (s *State) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
 	var changed []string
 	for _, id := range o.Volumes {
 		v, ok := s.t.volumes.Get(id)
-		if !ok || !v.Backend().NeedsOwner() || v.File.Node != o.From || !s.t.mayOwn(o.To, s.t.volumeUsers(v)) {
+		if !ok || !v.Backend().NeedsOwner() || v.File.Node != o.From || !s.t.mayOwn(o.To, s.t.volumeUsers(v)) || !s.t.canTakeOver(to, v) {
 			continue
 		}
 		c := v.Clone()
@@ -44,7 +44,7 @@ func (s *State) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
 	}
 	for _, id := range o.Snapshots {
 		n, ok := s.t.snapshots.Get(id)
-		if !ok || !n.Backend().NeedsOwner() || n.File.Node != o.From || !s.t.mayOwn(o.To, s.t.snapshotUsers(n)) {
+		if !ok || !n.Backend().NeedsOwner() || n.File.Node != o.From || !s.t.mayOwn(o.To, s.t.snapshotUsers(n)) || !to.ReachesBackend(n.Backend()) {
 			continue
 		}
 		c := n.Clone()
@@ -100,10 +100,20 @@ func (t *tables) attachedOn(v *Volume) []NodeID {
 // Stranded lists, by the node that can do it, what is to be done to shared volumes and snapshots that a node tends which does not answer.
 // Whichever of helpers has a guest with the volume does it, else the first. It is what ReassignVolumes would take over.
 func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
+	return v.stranded(on, helpers, func(VolumeBackend) bool { return true })
+}
+
+// Unreached is Stranded for a node that answers. It lists only the work on backends that the node
+// does not reach.
+func (v *View) Unreached(on *Node, helpers []NodeID) []*ReassignVolumes {
+	return v.stranded(on.ID, helpers, func(b VolumeBackend) bool { return !on.ReachesBackend(b) })
+}
+
+func (v *View) stranded(on NodeID, helpers []NodeID, lost func(VolumeBackend) bool) []*ReassignVolumes {
 	var all []*ReassignVolumes
-	of := func(users []NodeID) *ReassignVolumes {
+	of := func(users []NodeID, able func(*Node) bool) *ReassignVolumes {
 		for _, to := range helpers {
-			if to == on || !tablesOf(v).mayOwn(to, users) {
+			if n, ok := v.Node(to); !ok || !able(n) || to == on || !tablesOf(v).mayOwn(to, users) {
 				continue
 			}
 			for _, o := range all {
@@ -117,18 +127,19 @@ func (v *View) Stranded(on NodeID, helpers []NodeID) []*ReassignVolumes {
 		return nil
 	}
 	for vol := range v.VolumesOn(on) {
-		if !vol.Backend().NeedsOwner() || !vol.underWay() {
+		if !vol.Backend().NeedsOwner() || !vol.underWay() || !lost(vol.Backend()) {
 			continue
 		}
-		if o := of(tablesOf(v).volumeUsers(vol)); o != nil {
+		if o := of(tablesOf(v).volumeUsers(vol), func(n *Node) bool { return tablesOf(v).canTakeOver(n, vol) }); o != nil {
 			o.Volumes = append(o.Volumes, vol.ID)
 		}
 	}
 	for n := range v.SnapshotsOn(on) {
-		if !n.Backend().NeedsOwner() || n.Status != SnapshotCreating && n.Status != SnapshotDeleting && n.Status != SnapshotRestoring {
+		pending := n.Status == SnapshotCreating || n.Status == SnapshotDeleting || n.Status == SnapshotRestoring
+		if !n.Backend().NeedsOwner() || !pending || !lost(n.Backend()) {
 			continue
 		}
-		if o := of(tablesOf(v).snapshotUsers(n)); o != nil {
+		if o := of(tablesOf(v).snapshotUsers(n), func(to *Node) bool { return to.ReachesBackend(n.Backend()) }); o != nil {
 			o.Snapshots = append(o.Snapshots, n.ID)
 		}
 	}

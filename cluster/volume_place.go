@@ -51,6 +51,7 @@ type OrphanedFile struct {
 	Whole   bool     `json:"whole,omitempty"` // it was the file until a copy elsewhere became it
 	Created Time     `json:"created"`
 	Shared  bool     `json:"shared,omitempty"` // it is in the shared directory; see VolumeRetypeCommands
+	Pool    string   `json:"pool,omitempty"`   // as VolumeTraits.Pool
 }
 
 // Folder names the directory that the node removes.

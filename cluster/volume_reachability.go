@@ -26,9 +26,13 @@ func (s *State) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
 	case apart && (s.t.leavesFiles(in, r) || !s.t.allKnow(VolumeMoveCommands)):
 		return Errorf(Conflict, "Instance %s has a local volume on node %s, so it cannot be on node %s", in.ID, s.nodeName(needs.Node), n.Name)
-	case needs.Shared && !n.SharesVolumes():
-		return Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
-	case !apart:
+	}
+	for _, b := range needs.Backends() {
+		if !n.ReachesBackend(b) {
+			return unreachable(n, b)
+		}
+	}
+	if !apart {
 		return nil
 	}
 	for _, v := range s.volumesOf(in.ID) {

@@ -40,10 +40,11 @@ type VolumeRetype struct {
 	Shared bool   `json:"shared,omitempty"`
 	Secret []byte `json:"secret,omitempty"` // of the copy; nil: it is not encrypted
 	Place  uint64 `json:"place"`            // of the copy
+	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
 }
 
 // Backend returns the storage that holds the copy.
-func (r *VolumeRetype) Backend() VolumeBackend { return storedBackend(r.Shared, "") }
+func (r *VolumeRetype) Backend() VolumeBackend { return recordedBackend(r.Pool, r.Shared, "") }
 
 // retypeTaken is the room that the copy of a retype takes on the node of the volume's file.
 func (v *Volume) retypeTaken() Resources {
@@ -62,7 +63,7 @@ func (s *State) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 	if !ok {
 		return nil, missingType(o.Type)
 	}
-	r := &VolumeRetype{Type: t.reference(), Shared: t.Backend().Name() == BackendShared}
+	r := &VolumeRetype{Type: t.reference(), Shared: t.Backend().Name() == BackendShared, Pool: t.Pool}
 	if t.Encrypted() {
 		if r.Secret = old.Secret; len(r.Secret) == 0 {
 			r.Secret = o.Secret
@@ -197,6 +198,9 @@ func (s *State) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
 			return n.ID, nil
 		}
 	}
+	if v.Backend().Pool() != "" || r.Pool != "" {
+		return "", invalidVolume("No enabled node reaches the backends %s and %s and has room for volume %s.", v.Backend().Name(), r.Backend().Name(), v.ID)
+	}
 	return "", invalidVolume("No enabled node has both the shared directory and free space for volume %s.", v.ID)
 }
 
@@ -205,7 +209,11 @@ func (s *State) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Error {
 	switch {
 	case !ok || s.t.isDead(id):
 		return invalidVolume("The node that has volume %s is down.", v.ID)
-	case (v.Backend().ClusterWide() || r.Backend().ClusterWide()) && !n.SharesVolumes():
+	case v.Backend().Pool() != "" && !n.ReachesBackend(v.Backend()):
+		return invalidVolume("The node that has volume %s cannot reach the Ceph pool %s.", v.ID, v.Backend().Pool())
+	case r.Pool != "" && !n.ReachesBackend(r.Backend()):
+		return invalidVolume("The node that has volume %s cannot reach the Ceph pool %s.", v.ID, r.Pool)
+	case !n.ReachesBackend(v.Backend()) || !n.ReachesBackend(r.Backend()):
 		return invalidVolume("The node that has volume %s does not have the directory for shared volumes.", v.ID)
 	case s.checkDisk(n, r.Backend().ClusterWide(), v.SizeGiB) != nil:
 		return invalidVolume("The node that has volume %s does not have %d GiB of free disk space for the copy.", v.ID, v.SizeGiB)
@@ -266,8 +274,8 @@ func (s *State) cancelRetype(v *Volume, node NodeID, why string) {
 
 // orphanFile permits a node to remove a volume's file at a place in a backend.
 func (s *State) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
-	r := &OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, Shared: b.ClusterWide(), Created: s.t.meta.Time}
-	if !r.Shared {
+	r := &OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, Shared: b.Name() == BackendShared, Pool: b.Pool(), Created: s.t.meta.Time}
+	if !b.ClusterWide() {
 		r.SizeGiB = v.SizeGiB
 	}
 	if s.hasNode(at.Node) {
@@ -279,11 +287,11 @@ func (s *State) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
 
 // handOverOrphan has another node remove a shared file that a removed node was to remove.
 func (s *State) handOverOrphan(r *OrphanedFile) {
-	if !r.Shared {
+	if !r.Backend().ClusterWide() {
 		return
 	}
 	c := *r
-	if c.Node = s.chooseOwner(r.Node); c.Node != "" {
+	if c.Node = s.chooseOwner(r.Backend(), r.Node); c.Node != "" {
 		s.putOrphanedFile(&c)
 	}
 }

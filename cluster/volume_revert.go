@@ -43,7 +43,7 @@ func (s *State) revertVolume(o *RevertVolume) ([]string, *Error) {
 		return []string{string(v.ID)}, nil
 	}
 	if n.Backend().NeedsOwner() && s.t.isDead(n.File.Node) {
-		n.File.Node = s.chooseOwner(n.File.Node)
+		n.File.Node = s.chooseOwner(n.Backend(), n.File.Node)
 	}
 	node, ok := s.t.nodes.Get(n.File.Node)
 	if !ok || s.t.isDead(node.ID) {

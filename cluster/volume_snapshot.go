@@ -124,7 +124,7 @@ func (s *State) endSnapshot(n *VolumeSnapshot) {
 	}
 	c := n.Clone()
 	if c.File.Node == "" {
-		c.File.Node = s.chooseOwner("")
+		c.File.Node = s.chooseOwner(n.Backend(), "")
 	}
 	c.File.Remove, c.Status, c.Fault = true, SnapshotDeleting, ""
 	c.Generation++

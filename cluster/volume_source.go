@@ -52,6 +52,9 @@ func (t *tables) copySnapshot(v *Volume, id SnapshotID) *Error {
 		return Errorf(Invalid, "Invalid input received: Volume size '%dGB' cannot be smaller than the snapshot size %dGB. "+
 			"They must be >= original snapshot size.", v.SizeGiB, n.SizeGiB)
 	}
+	if err := t.checkOwned(n.Backend(), n.File.Node); err != nil && n.File.Format != "" {
+		return err
+	}
 	v.Traits.Bootable = n.Bootable
 	v.ImageMetadata = maps.Clone(n.ImageMeta)
 	source := VolumeSource{Snapshot: id}
@@ -81,7 +84,7 @@ func (t *tables) copyVolume(v *Volume, id VolumeID) *Error {
 	v.ImageMetadata = maps.Clone(from.ImageMetadata)
 	source := VolumeSource{Volume: id}
 	if from.File.SizeGiB > 0 {
-		return t.copyFrom(v, source, at, nil)
+		return firstOf(t.checkOwned(from.Backend(), at), t.copyFrom(v, source, at, nil))
 	}
 	return t.copyFrom(v, source, "", from.Source)
 }

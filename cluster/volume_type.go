@@ -23,6 +23,9 @@ type VolumeType struct {
 	// ScopedSpecs says that a spec with the prefix "capabilities:" counts like one without. Apply
 	// sets it, except on a type whose volumes were created without it. See RequestFieldCommands.
 	ScopedSpecs bool `json:"scoped_specs,omitempty"`
+
+	// Pool is the name of the CephPool that SpecBackend names, if that is registered. Apply sets it.
+	Pool string `json:"pool,omitempty"`
 }
 
 // TypeEncryption is how volumes of a type are encrypted, as Cinder describes it.
@@ -37,13 +40,14 @@ type TypeEncryption struct {
 // The extra specs that decide where volumes are. Others are kept, and nobody looks at them, except that one that asks for another storage
 // than there is matches nothing, as with Cinder's capabilities filter.
 const (
-	SpecBackend     = "volume_backend_name" // BackendLocal or BackendShared
+	SpecBackend     = "volume_backend_name" // BackendLocal, BackendShared or the name of a CephPool
 	SpecMultiattach = "multiattach"         // SpecTrue: several instances may have such a volume at once
-	SpecProtocol    = "storage_protocol"    // StorageProtocol
+	SpecProtocol    = "storage_protocol"    // StorageProtocol or CephProtocol
 	SpecVendor      = "vendor_name"         // StorageVendor
 
 	SpecTrue        = "<is> True"
 	StorageProtocol = "file"
+	CephProtocol    = "ceph"
 	StorageVendor   = "Kilonova"
 )
 
@@ -85,6 +89,12 @@ func (t *VolumeType) capability(key string) (value string, asked bool) {
 // MissingCapability tells why no backend matches the type's extra specs; "": one does.
 func (t *VolumeType) MissingCapability() string {
 	for _, s := range capabilities {
+		switch {
+		case t.Pool != "" && s.key == SpecBackend:
+			continue
+		case t.Pool != "" && s.key == SpecProtocol:
+			s.fits = []string{CephProtocol}
+		}
 		if value, asked := t.capability(s.key); asked && !slices.Contains(s.fits, value) {
 			return "No valid backend was found: no storage has the " + s.key + " that the volume type asks for."
 		}

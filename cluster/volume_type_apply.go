@@ -47,6 +47,7 @@ func (s *State) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 	}
 	t.Created = s.t.meta.Time
 	t.ScopedSpecs = before.ScopedSpecs || s.t.allKnow(RequestFieldCommands) && !s.t.typeInUse(t.ID)
+	t.Pool = s.t.poolOf(t)
 	if exists {
 		t.Created, t.Updated = before.Created, s.t.meta.Time
 		kind := before.Backend() != t.Backend() || before.Multiattach() != t.Multiattach() || !sameEncryption(before.Encryption, t.Encryption)

@@ -81,6 +81,20 @@ type VolumeNeeds struct {
 	// of room besides.
 	Bound   bool
 	ComeGiB int64
+
+	Pools NameList // the Ceph pools that the node must reach
+}
+
+// Backends returns the cluster-wide backends that the node must reach.
+func (n VolumeNeeds) Backends() []VolumeBackend {
+	var all []VolumeBackend
+	if n.Shared {
+		all = append(all, backendNamed(BackendShared))
+	}
+	for _, name := range n.Pools.Names() {
+		all = append(all, poolBackend(name))
+	}
+	return all
 }
 
 func (t *tables) add(n *VolumeNeeds, v *Volume) {
@@ -88,7 +102,11 @@ func (t *tables) add(n *VolumeNeeds, v *Volume) {
 		n.ComeGiB += v.SizeGiB
 		n.Bound = n.Bound || len(v.Attachments) > 1 || t.isDead(v.File.Node)
 	}
-	switch {
+	switch pool := v.Backend().Pool(); {
+	case pool != "":
+		if !n.Pools.Has(pool) {
+			n.Pools = NewNameList(append(n.Pools.Names(), pool)...)
+		}
 	case v.Backend().ClusterWide():
 		n.Shared = true
 	case v.File.Node == "":

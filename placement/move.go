@@ -75,9 +75,7 @@ func ForReplica(v *cluster.View, in *cluster.Instance) Request {
 	copied.Spec.Scheduling.Host, copied.Spec.Scheduling.Forced = "", false
 	r := withoutVolumes(v, &copied)
 	r.Resources.DiskGiB = v.ReplicaGiB(in)
-	if v.VolumeNeeds(in.ID).Shared {
-		r.require(cluster.TraitSharedVolumes)
-	}
+	r.requireBackends(v.VolumeNeeds(in.ID))
 	r.Avoid = []cluster.NodeID{in.Node}
 	if w := r.wishes; w != nil {
 		w.together, w.same = false, nil

@@ -13,9 +13,7 @@ func (r Request) withVolumes(v *cluster.View, n cluster.VolumeNeeds) Request {
 		return r
 	}
 	r.Resources.DiskGiB += n.DiskGiB
-	if n.Shared {
-		r.require(cluster.TraitSharedVolumes)
-	}
+	r.requireBackends(n)
 	if !n.Split && n.Node == "" {
 		return r
 	}
@@ -35,6 +33,13 @@ func (r Request) withVolumes(v *cluster.View, n cluster.VolumeNeeds) Request {
 		r.require(traitVolumesElsewhere)
 	}
 	return r
+}
+
+// requireBackends asks for a node that reaches the cluster-wide backends of an instance's volumes.
+func (r *Request) requireBackends(n cluster.VolumeNeeds) {
+	for _, b := range n.Backends() {
+		r.require(b.Trait())
+	}
 }
 
 // require asks for one more trait.

@@ -2,6 +2,8 @@ package lead
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -12,31 +14,53 @@ import (
 // over. The old owner need not be dead: whatever it does later has no effect.
 const ownerTimeout = 30 * time.Second
 
-// transferOwnership reassigns pending work on shared volumes from nodes that are silent or have
-// lost the shared directory.
+// transferOwnership reassigns pending work on cluster-wide volumes from nodes that are silent or no
+// longer reach their backend.
 func (l *Leader) transferOwnership(ctx context.Context, view *cluster.View) {
 	hints := l.Hints()
+	helpers := sync.OnceValue(func() []cluster.NodeID { return eligibleOwners(view, hints) })
+	backends := reachedBackends(view)
 	for n := range view.Nodes() {
-		if !ownerUnavailable(n, hints[n.ID]) {
-			continue
+		var ops []*cluster.ReassignVolumes
+		switch {
+		case ownerUnavailable(n, hints[n.ID]):
+			ops = view.Stranded(n.ID, helpers())
+		case slices.ContainsFunc(backends, func(b cluster.VolumeBackend) bool { return !n.ReachesBackend(b) }):
+			ops = view.Unreached(n, helpers())
 		}
-		for _, op := range view.Stranded(n.ID, eligibleOwners(view, hints)) {
+		for _, op := range ops {
 			transfer := newTask("transfer ownership of shared volumes", "node", n.ID, "to", op.To)
 			l.attempt(ctx, transfer, func() error { return l.propose(ctx, op) })
 		}
 	}
 }
 
-// ownerUnavailable reports whether a node cannot be expected to work on its shared volumes soon.
-func ownerUnavailable(n *cluster.Node, h placement.Hint) bool {
-	return n.Lost != nil || !n.SharesVolumes() || h.Silent && h.SilentFor >= ownerTimeout
+// reachedBackends returns the cluster-wide backends that at least one node reaches.
+func reachedBackends(view *cluster.View) []cluster.VolumeBackend {
+	all := cluster.VolumeNeeds{Shared: true}.Backends()
+	for p := range view.CephPools() {
+		all = append(all, p.Backend())
+	}
+	return slices.DeleteFunc(all, func(b cluster.VolumeBackend) bool {
+		for n := range view.Nodes() {
+			if n.ReachesBackend(b) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
-// eligibleOwners returns the nodes that respond and have the shared directory.
+// ownerUnavailable reports whether a node cannot be expected to work on its shared volumes soon.
+func ownerUnavailable(n *cluster.Node, h placement.Hint) bool {
+	return n.Lost != nil || h.Silent && h.SilentFor >= ownerTimeout
+}
+
+// eligibleOwners returns the nodes that respond.
 func eligibleOwners(view *cluster.View, hints map[cluster.NodeID]placement.Hint) []cluster.NodeID {
 	var all []cluster.NodeID
 	for n := range view.Nodes() {
-		if !hints[n.ID].Silent && n.Lost == nil && n.Host.Ready && n.SharesVolumes() {
+		if !hints[n.ID].Silent && n.Lost == nil && n.Host.Ready {
 			all = append(all, n.ID)
 		}
 	}
