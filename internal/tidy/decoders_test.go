@@ -104,6 +104,7 @@ var decoders = map[string]string{
 	"virt/libvirt.parseID":                             "uuid.Parse",
 	"virt/libvirt.parseView":                           "FuzzParseView",
 	"virt/sim.decodeDisk":                              "FuzzDecodeQCOW2",
+	"internal/nbd.request.decodeChunk":                 "FuzzPeer",
 	"virt/sim.parseEntry":                              "FuzzParseJournal",
 	"virt/sim.parseJournal":                            "FuzzParseJournal",
 	"virt/sim.parseNotes":                              "FuzzParseNotes",

@@ -120,6 +120,7 @@ var layers = map[string][]string{
 	"internal/dhcpoption":    {},
 	"internal/hostnet":       {},
 	"internal/loopback":      {},
+	"internal/nbd":           {"virt"},
 	"internal/rbd":           {},
 	"internal/testenv":       {"internal/loopback"},
 	"internal/usertext":      {},
@@ -130,7 +131,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/nbd"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/lab", "e2e/guest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

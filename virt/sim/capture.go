@@ -107,6 +107,7 @@ func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce boo
 	if err := d.endMirror(id, &r); err != nil {
 		return nil, err
 	}
+	d.interruptBackup(id, "a snapshot of the server was started")
 	runs := r.Power == virt.PowerRunning || r.Power == virt.PowerPaused
 	if quiet := r.Machine.Agent && r.Power == virt.PowerRunning; runs && !quiet && slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Quiesced }) {
 		return nil, fmt.Errorf("capture %s: no guest agent is responding: %w", id, virt.ErrUnsupported)

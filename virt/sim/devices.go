@@ -106,6 +106,7 @@ func (d *Driver) ResizeDisk(ctx context.Context, id cluster.InstanceID, disk vir
 				return false, fmt.Errorf("disk %s: %w", disk, err)
 			}
 			r.unmirror(disk)
+			d.diskChanged(id, disk, "resized")
 			r.say(now, "sim: disk %s has %d bytes", disk, bytes)
 			return r.up(), nil
 		}
@@ -119,6 +120,7 @@ func (d *Driver) ResizeDisk(ctx context.Context, id cluster.InstanceID, disk vir
 			return false, nil
 		}
 		f.Bytes = bytes
+		d.diskChanged(id, disk, "resized")
 		r.unmirror(disk)
 		r.say(now, "sim: disk %s has %d bytes", disk, bytes)
 		return true, nil

@@ -32,6 +32,10 @@ func (d *Driver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 		return fmt.Errorf("migrate %s: %w", id, err)
 	}
 	if first {
+		d.mu.Lock()
+		d.interruptBackup(id, "a migration of the server was started")
+		delete(d.backups.checkpoints, id)
+		d.mu.Unlock()
 		v := d.nextFault(OpMigrate)
 		f := &migrationSender{driver: d, job: j, id: id, landing: l, options: o, callFault: v, progress: progress}
 		err := f.fly(ctx)

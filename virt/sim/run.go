@@ -50,7 +50,9 @@ func (d *Driver) put(id cluster.InstanceID, r record) error {
 			return fmt.Errorf("record %s: %w", id, err)
 		}
 	}
+	old := d.records[id]
 	d.records[id] = r
+	d.followBackup(id, &old, &r)
 	d.followMirrors(id, &r)
 	d.expect(r)
 	if !r.Defined || !r.up() {

@@ -83,6 +83,7 @@ type Driver struct {
 	closed bool
 
 	counters hostCounters
+	backups  backups
 
 	consoles map[net.Conn]cluster.InstanceID                // the guests' ends of the connections
 	jobs     map[cluster.InstanceID]*job                    // migrations from here

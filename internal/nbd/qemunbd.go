@@ -1,0 +1,175 @@
+package nbd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	dialInterval   = 5 * time.Millisecond
+	maxStderrBytes = 4 << 10
+
+	// maxTempDir leaves enough of the 107 bytes of a socket's path for the names below it.
+	maxTempDir = 64
+)
+
+// qemuNBD is a qemu-nbd process with its only client.
+type qemuNBD struct {
+	client *Client
+	cmd    *exec.Cmd
+	stderr stderrHead
+	exited chan struct{}
+}
+
+// socketDir creates a private directory whose path is short enough for a socket.
+func socketDir() (string, error) {
+	parent := os.TempDir()
+	if len(parent) > maxTempDir || !filepath.IsAbs(parent) {
+		parent = "/tmp"
+	}
+	return os.MkdirTemp(parent, "kilonova-nbd-")
+}
+
+func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error) {
+	program, err := exec.LookPath("qemu-nbd")
+	if err != nil {
+		return nil, errors.New("qemu-nbd is not installed: install the Debian package qemu-utils")
+	}
+	dir, err := socketDir()
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir) // the connection outlives the socket's name
+	socket := filepath.Join(dir, "s")
+
+	p := &qemuNBD{exited: make(chan struct{}), cmd: exec.Command(program, "--read-only", "--socket="+socket)}
+	options := "driver=" + driver + ",file.filename=" + strings.ReplaceAll(s.Path, ",", ",,")
+	if len(s.Secret) > 0 {
+		secret, err := secretFile(s.Secret)
+		if err != nil {
+			return nil, fmt.Errorf("pass the passphrase to qemu-nbd: %w", err)
+		}
+		defer secret.Close()
+		p.cmd.ExtraFiles = []*os.File{secret}
+		p.cmd.Args = append(p.cmd.Args, "--object", "secret,id=sec0,file=/proc/self/fd/3")
+		options += ",key-secret=sec0"
+	}
+	p.cmd.Args = append(p.cmd.Args, "--image-opts", "--", options)
+	if err := p.start(); err != nil {
+		return nil, err
+	}
+	if err := p.connect(ctx, socket); err != nil {
+		p.close()
+		return nil, p.explain(err)
+	}
+	return p, nil
+}
+
+// secretFile returns a file that holds the secret, exists only in memory and has no name.
+func secretFile(secret []byte) (*os.File, error) {
+	fd, err := unix.MemfdCreate("secret", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	f := os.NewFile(uintptr(fd), "secret")
+	if _, err := f.Write(secret); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (p *qemuNBD) start() error {
+	p.cmd.Env = append(os.Environ(), "LC_ALL=C", "MALLOC_ARENA_MAX=2")
+	p.cmd.Stderr = &p.stderr
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	started := make(chan error)
+	go func() {
+		// The kernel sends Pdeathsig when the parent thread ends, so the thread has to stay.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		defer close(p.exited)
+		err := p.cmd.Start()
+		started <- err
+		if err == nil {
+			_ = p.cmd.Wait() // its standard error says more than its status
+		}
+	}()
+	return <-started
+}
+
+// connect waits until the process listens, and connects.
+func (p *qemuNBD) connect(ctx context.Context, socket string) (err error) {
+	for {
+		p.client, err = Dial(ctx, socket, "", "")
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) {
+			return err
+		}
+		select {
+		case <-p.exited:
+			return errors.New("qemu-nbd exited")
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(dialInterval):
+		}
+	}
+}
+
+// ReadAt implements io.ReaderAt.
+func (p *qemuNBD) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := p.client.ReadAt(b, offset)
+	if err != nil && err != io.EOF {
+		err = p.explain(err)
+	}
+	return n, err
+}
+
+// explain adds what the process has printed to an error.
+func (p *qemuNBD) explain(err error) error {
+	if text := p.stderr.String(); text != "" {
+		return fmt.Errorf("%s (%w)", text, err)
+	}
+	return err
+}
+
+// close returns when the process has exited, and so has released its lock on the image.
+func (p *qemuNBD) close() error {
+	_ = p.cmd.Process.Kill() // it may have exited already
+	if p.client != nil {
+		p.client.Close()
+	}
+	<-p.exited
+	return nil
+}
+
+// stderrHead keeps the start of a process's standard error.
+type stderrHead struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (h *stderrHead) Write(p []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.text = append(h.text, p[:min(len(p), maxStderrBytes-len(h.text))]...)
+	return len(p), nil
+}
+
+func (h *stderrHead) String() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return strings.Join(strings.Fields(string(h.text)), " ")
+}

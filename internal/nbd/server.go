@@ -1,0 +1,233 @@
+package nbd
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"sort"
+	"sync"
+	"sync/atomic"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+const (
+	// serverReads is how many reads of one connection run at a time, the most that QEMU sends.
+	serverReads = 16
+
+	sectorBytes = 512
+
+	// allocationID is the server's ID for the context base:allocation.
+	allocationID = 1
+)
+
+// Server offers one disk read-only on a UNIX socket that only this user can reach.
+type Server struct {
+	disk     io.ReaderAt
+	size     int64
+	data     []virt.Extent
+	listener net.Listener
+	socket   string
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	readErr  atomic.Pointer[error] // the first one
+	buffers  sync.Pool             // of *[]byte
+}
+
+// Serve offers size bytes of disk until Close. data lists the ranges that may hold data, ascending.
+// The rest must read as zeros, and qemu-img skips it. disk is read concurrently.
+func Serve(disk io.ReaderAt, size int64, data []virt.Extent) (*Server, error) {
+	var aligned extentList // qemu-img counts in sectors
+	end := int64(0)
+	for _, e := range data {
+		if e.Offset < end || e.Length < 0 || e.Length > size-e.Offset {
+			return nil, fmt.Errorf("serve a disk of %d bytes: the range of %d bytes at offset %d is out of order or past the end",
+				size, e.Length, e.Offset)
+		}
+		end = e.Offset + e.Length
+		start := e.Offset &^ (sectorBytes - 1)
+		aligned.add(start, min((end+sectorBytes-1)&^(sectorBytes-1), size)-start)
+	}
+	dir, err := socketDir()
+	if err != nil {
+		return nil, fmt.Errorf("serve a disk: %w", err)
+	}
+	s := &Server{disk: disk, size: size, data: aligned.extents, socket: filepath.Join(dir, "s")}
+	if s.listener, err = net.Listen("unix", s.socket); err != nil {
+		return nil, errors.Join(fmt.Errorf("serve a disk: %w", err), os.RemoveAll(dir))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel = cancel
+	s.wg.Go(func() { s.accept(ctx) })
+	return s, nil
+}
+
+// Socket returns the path of the server's socket.
+func (s *Server) Socket() string { return s.socket }
+
+// URI returns the name under which qemu-img opens the disk. Its format is raw.
+func (s *Server) URI() string {
+	return "nbd+unix:///?socket=" + (&url.URL{Path: s.socket}).EscapedPath()
+}
+
+// Err returns the first error of a read from the disk, or nil. A client sees only "Input/output
+// error", so this is the error to report when qemu-img fails.
+func (s *Server) Err() error {
+	if err := s.readErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Close disconnects the clients, waits for the reads that are under way and removes the socket. It
+// returns Err, if there is one.
+func (s *Server) Close() error {
+	s.cancel()
+	s.listener.Close()
+	s.wg.Wait()
+	return errors.Join(s.Err(), os.RemoveAll(filepath.Dir(s.socket)))
+}
+
+func (s *Server) accept(ctx context.Context) {
+	defer s.listener.Close() // after an error, clients are refused rather than left waiting
+	for {
+		conn, err := s.listener.Accept()
+		if err != nil {
+			return
+		}
+		s.wg.Go(func() {
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			s.serve(conn)
+		})
+	}
+}
+
+// serve answers one client until it disconnects or violates the protocol.
+func (s *Server) serve(conn net.Conn) {
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	if s.negotiate(in, conn) != nil {
+		return
+	}
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	slots := make(chan struct{}, serverReads)
+	for {
+		var h requestHeader
+		if binary.Read(in, be, &h) != nil || h.Magic != magicRequest {
+			return
+		}
+		valid := h.Length > 0 && h.Offset < uint64(s.size) && uint64(h.Length) <= uint64(s.size)-h.Offset
+		// A failed write needs no handling: the next read of the connection fails, too.
+		switch {
+		case h.Command != cmdRead && h.Command != cmdBlockStatus:
+			return // a disconnect, or a write to a read-only export
+		case !valid || h.Command == cmdRead && h.Length > maxReadBytes:
+			_, _ = conn.Write(errorReply(h, errnoInvalid))
+		case h.Command == cmdBlockStatus:
+			_, _ = conn.Write(s.statusReply(h))
+		default:
+			slots <- struct{}{}
+			reads.Go(func() {
+				s.read(conn, h)
+				<-slots
+			})
+		}
+	}
+}
+
+// negotiate performs the handshake. Any export name is accepted.
+func (s *Server) negotiate(in io.Reader, out io.Writer) error {
+	if _, err := out.Write(appendFixed(nil, greeting{magicGreeting, magicOption, flagFixedNewstyle | flagNoZeroes})); err != nil {
+		return err
+	}
+	var clientFlags uint32
+	if err := binary.Read(in, be, &clientFlags); err != nil {
+		return err
+	}
+	for structured := false; ; {
+		var h optionHeader
+		if err := binary.Read(in, be, &h); err != nil {
+			return err
+		}
+		if _, err := readPayload(in, h.Length, maxOptionBytes); err != nil {
+			return err
+		}
+		if h.Magic != magicOption || h.Option == optAbort {
+			return errProtocol
+		}
+		var replies []byte
+		reply := func(kind uint32, data []byte) {
+			replies = append(appendFixed(replies, optionReplyHeader{magicOptionReply, h.Option, kind, uint32(len(data))}), data...)
+		}
+		switch {
+		case h.Option == optStructured:
+			structured = true
+			reply(repAck, nil)
+		case h.Option == optSetContext && structured: // every client that we serve asks for this one
+			reply(repContext, append(be.AppendUint32(nil, allocationID), contextAllocation...))
+			reply(repAck, nil)
+		case h.Option == optGo && structured:
+			info := be.AppendUint64(be.AppendUint16(nil, infoExport), uint64(s.size))
+			reply(repInfo, be.AppendUint16(info, exportHasFlags|exportReadOnly))
+			reply(repAck, nil)
+		default:
+			reply(repUnsupported, nil)
+		}
+		if _, err := out.Write(replies); err != nil || h.Option == optGo && structured {
+			return err
+		}
+	}
+}
+
+func errorReply(h requestHeader, errno uint32) []byte {
+	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkError, h.Cookie, 6})
+	return be.AppendUint16(be.AppendUint32(reply, errno), 0)
+}
+
+// read answers a read request with a single write, so that concurrent replies do not interleave.
+func (s *Server) read(conn net.Conn, h requestHeader) {
+	buffer, _ := s.buffers.Get().(*[]byte)
+	if buffer == nil {
+		buffer = new([]byte)
+	}
+	defer s.buffers.Put(buffer)
+	header := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkData, h.Cookie, 8 + h.Length})
+	header = be.AppendUint64(header, h.Offset)
+	length := len(header) + int(h.Length)
+	if cap(*buffer) < length {
+		*buffer = make([]byte, length)
+	}
+	reply := (*buffer)[:length]
+	if n, err := s.disk.ReadAt(reply[copy(reply, header):], int64(h.Offset)); n < int(h.Length) {
+		if err == nil || err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+		s.readErr.CompareAndSwap(nil, &err)
+		reply = errorReply(h, errnoIO)
+	}
+	_, _ = conn.Write(reply)
+}
+
+// statusReply describes the first extent of the requested range, which is all that QEMU asks for.
+func (s *Server) statusReply(h requestHeader) []byte {
+	start := int64(h.Offset)
+	end, flags := start+int64(h.Length), uint32(stateHole|stateZero)
+	i := sort.Search(len(s.data), func(i int) bool { return s.data[i].Offset+s.data[i].Length > start })
+	switch {
+	case i == len(s.data):
+	case s.data[i].Offset > start:
+		end = min(end, s.data[i].Offset)
+	default:
+		end, flags = min(end, s.data[i].Offset+s.data[i].Length), 0
+	}
+	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkStatus, h.Cookie, 12})
+	return be.AppendUint32(be.AppendUint32(be.AppendUint32(reply, allocationID), uint32(end-start)), flags)
+}

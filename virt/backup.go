@@ -1,0 +1,89 @@
+package virt
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// ErrBackupInterrupted says that the disks of an open backup can no longer be read as they were at
+// its moment. The error that wraps it gives the cause. A new backup may succeed.
+var ErrBackupInterrupted = errors.New("the backup was interrupted")
+
+// Backups is a hypervisor that reads the disks of an instance as they were at one moment. Not every
+// Driver is one. Unlike most calls of a Driver, OpenBackup may be made while another call for the
+// instance is under way.
+//
+// An open backup never blocks another operation. A start, stop, save, removal, migration or
+// capture, a detach or resize of one of its disks, and a new mirror interrupt it instead. A mirror
+// that is already running is not affected.
+type Backups interface {
+	// OpenBackup opens disks of a domain that is running, paused, saved or off. An instance has one
+	// open backup at a time, so the call waits until the previous one is closed. ctx limits only the
+	// call, and the caller must close the result. The error is ErrNotFound if the domain or one of
+	// the disks does not exist.
+	OpenBackup(ctx context.Context, id cluster.InstanceID, r BackupRequest) (*Backup, error)
+}
+
+// BackupRequest says what OpenBackup reads.
+type BackupRequest struct {
+	// Disks are the instance's own disks and attached volumes that are files. The list may be empty.
+	Disks []BackupDisk
+
+	// Quiesce freezes the file systems of a running guest for the moment, if its agent answers.
+	Quiesce bool
+
+	// RequireQuiesce makes it an error that a running guest cannot be frozen. The error is
+	// ErrUnsupported if the guest has no agent.
+	RequireQuiesce bool
+
+	// Series and Name make the driver track the writes after this moment, so that a later request of
+	// the same series can give Name as BackupDisk.Since. A series is a sequence of backups that build
+	// on each other, such as those of one server on one target. Name must never identify the contents
+	// of any other moment. Each request forgets all names of its series except Name and Since. With
+	// an empty Name, nothing is tracked. Series must not contain a slash.
+	Series, Name string
+
+	// AtMoment, if not nil, is called once at the moment, while a running guest is frozen or paused.
+	// It is for the state that the driver does not read: snapshots of a storage backend, UEFI
+	// variables and the TPM. It must be quick, and of the driver it may call only FirmwareFiles. Its
+	// error fails OpenBackup.
+	AtMoment func(ctx context.Context) error
+}
+
+// BackupDisk is one disk of a BackupRequest.
+type BackupDisk struct {
+	ID     DiskID
+	Secret []byte // passphrase of a LUKS volume; nil: it is not encrypted
+	Since  string // Name of the committed backup from which changes count; "": none
+}
+
+// Backup is a set of disks as they were at one moment.
+type Backup struct {
+	Disks    []DiskReader  // in the order of the request
+	Quiesced bool          // the guest's file systems were frozen at the moment
+	Paused   time.Duration // how long the driver paused the guest's processors
+
+	// Close releases everything. It may be called more than once, and while reads are under way,
+	// which then fail. Its error concerns only the cleanup, which the driver retries by itself:
+	// whatever was read without an error is correct.
+	Close func() error
+}
+
+// DiskReader reads the bytes that the guest sees on one disk, so the plaintext of a LUKS volume. It
+// is safe for concurrent use. A read either returns the data of the moment or fails.
+type DiskReader struct {
+	io.ReaderAt
+
+	ID   DiskID
+	Size int64    // in bytes
+	Data []Extent // the ranges that may hold data, ascending; the rest reads as zeros
+
+	// Changed covers everything that was written or discarded since BackupDisk.Since, ascending.
+	// It counts only if ChangesKnown is set. Otherwise any part of the disk may have changed.
+	Changed      []Extent
+	ChangesKnown bool
+}

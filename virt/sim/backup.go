@@ -1,0 +1,239 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// The operations of a backup that can be made to fail.
+const (
+	OpOpenBackup Op = "open-backup"
+	OpReadBackup Op = "read-backup" // each read of an open backup
+)
+
+var _ virt.Backups = (*Driver)(nil)
+
+// backups is the driver's state of backups. Driver.mu protects it.
+type backups struct {
+	open        map[cluster.InstanceID]*openBackup
+	checkpoints map[cluster.InstanceID]map[checkpointKey]blockSums
+}
+
+// openBackup holds copies of the disks, so its data stays correct whatever the guest does.
+type openBackup struct {
+	ctx       context.Context // its cause says why the backup can no longer be read
+	interrupt context.CancelCauseFunc
+	disks     []virt.BackupDisk
+	copies    []*nbd.Disk
+	closed    chan struct{}
+}
+
+// OpenBackup implements virt.Backups. The data of a volume is what its file holds.
+func (d *Driver) OpenBackup(ctx context.Context, id cluster.InstanceID, r virt.BackupRequest) (*virt.Backup, error) {
+	b, err := d.claimBackup(ctx, id, r)
+	if err != nil {
+		return nil, fmt.Errorf("open disks of %s for a backup: %w", id, err)
+	}
+	out := &virt.Backup{Close: sync.OnceValue(func() error {
+		b.interrupt(errors.New("the backup is closed"))
+		for _, c := range b.copies {
+			c.Close()
+		}
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.backups.open, id)
+		close(b.closed)
+		return nil
+	})}
+	err = d.copyDisks(ctx, id, r, b, out)
+	for i := 0; err == nil && i < len(out.Disks); i++ {
+		err = d.trackChanges(id, r, b, &out.Disks[i], r.Disks[i].Since)
+		out.Disks[i].ReaderAt = backupReader{d, b, out.Disks[i].ReaderAt}
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("open disks of %s for a backup: %w", id, err), out.Close())
+	}
+	return out, nil
+}
+
+// claimBackup waits until the instance has no open backup, and registers a new one.
+func (d *Driver) claimBackup(ctx context.Context, id cluster.InstanceID, r virt.BackupRequest) (*openBackup, error) {
+	if _, err := d.injectFault(ctx, OpOpenBackup); err != nil {
+		return nil, err
+	}
+	for {
+		d.mu.Lock()
+		b, taken := d.backups.open[id]
+		if !taken {
+			b = &openBackup{disks: r.Disks, closed: make(chan struct{})}
+			b.ctx, b.interrupt = context.WithCancelCause(context.Background())
+			if d.backups.open == nil {
+				d.backups.open = map[cluster.InstanceID]*openBackup{}
+			}
+			d.backups.open[id] = b
+		}
+		d.mu.Unlock()
+		if !taken {
+			return b, nil
+		}
+		select {
+		case <-b.closed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// copyDisks copies the disks while no guest writes to any.
+func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.BackupRequest, b *openBackup, out *virt.Backup) error {
+	d.writes.Lock()
+	defer d.writes.Unlock()
+	r, err := locked(d, OpOpenBackup, func() (record, error) {
+		r := d.records[id]
+		running := r.Power == virt.PowerRunning
+		out.Quiesced = (req.Quiesce || req.RequireQuiesce) && running && r.Machine.Agent
+		switch {
+		case !r.Defined:
+			return r, virt.ErrNotFound
+		case d.jobs[id] != nil:
+			return r, fmt.Errorf("%w: the server is being migrated", virt.ErrBackupInterrupted)
+		case req.RequireQuiesce && r.up() && !out.Quiesced:
+			return r, fmt.Errorf("no guest agent is responding: %w", virt.ErrUnsupported)
+		case out.Quiesced:
+			r.say(d.cfg.Now(), "sim: file systems frozen and thawed")
+			return r, d.put(id, r)
+		}
+		return r, nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, want := range req.Disks {
+		reader := virt.DiskReader{ID: want.ID}
+		if f := r.Storage.own(want.ID); f != nil {
+			content := f.Notes.bytes()
+			reader.Size = max(f.Bytes, minVirtualBytes)
+			reader.ReaderAt = io.NewSectionReader(zeroPadded(content), 0, reader.Size)
+			if len(content) > 0 {
+				reader.Data = []virt.Extent{{Length: maxNotes}}
+			}
+		} else if i := r.Storage.volume(want.ID); i >= 0 {
+			c, err := openCopy(ctx, r.Storage.Volumes[i], want.Secret)
+			if err != nil {
+				return fmt.Errorf("disk %s: %w", want.ID, err)
+			}
+			b.copies = append(b.copies, c)
+			reader.ReaderAt, reader.Size, reader.Data = c, c.Size, c.Data
+		} else {
+			return fmt.Errorf("disk %s: %w", want.ID, virt.ErrNotFound)
+		}
+		out.Disks = append(out.Disks, reader)
+	}
+	if req.AtMoment != nil {
+		return req.AtMoment(ctx)
+	}
+	return nil
+}
+
+// openCopy opens a copy of a volume's file that has no name.
+func openCopy(ctx context.Context, v volume, secret []byte) (*nbd.Disk, error) {
+	f, err := os.Open(v.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	extents, err := disk.Extents(f)
+	if err != nil {
+		return nil, err
+	}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "kilonova-sim-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "copy")
+	if err := disk.WriteSparse(ctx, path, size, f, extents, nil); err != nil {
+		return nil, err
+	}
+	return nbd.Open(ctx, nbd.Source{Path: path, Format: v.Format, Secret: secret})
+}
+
+// zeroPadded is a disk that starts with these bytes and has no end.
+type zeroPadded []byte
+
+func (z zeroPadded) ReadAt(p []byte, offset int64) (int, error) {
+	clear(p[copy(p, z[min(offset, int64(len(z))):]):])
+	return len(p), nil
+}
+
+// backupReader fails once its backup is interrupted.
+type backupReader struct {
+	driver *Driver
+	backup *openBackup
+	disk   io.ReaderAt
+}
+
+func (r backupReader) ReadAt(p []byte, offset int64) (int, error) {
+	_, err := r.driver.injectFault(r.backup.ctx, OpReadBackup)
+	if cause := context.Cause(r.backup.ctx); cause != nil {
+		err = cause
+	}
+	if err != nil {
+		return 0, err
+	}
+	return r.disk.ReadAt(p, offset)
+}
+
+// interruptBackup makes the reads of the instance's open backup fail. The lock is held.
+func (d *Driver) interruptBackup(id cluster.InstanceID, why string) {
+	if b := d.backups.open[id]; b != nil {
+		b.interrupt(fmt.Errorf("%w: %s", virt.ErrBackupInterrupted, why))
+	}
+}
+
+// followBackup interrupts a backup and forgets checkpoints as a change of the record requires. The
+// lock is held.
+func (d *Driver) followBackup(id cluster.InstanceID, old, r *record) {
+	switch {
+	case !r.Defined || old.up() && !r.up():
+		d.interruptBackup(id, "the server was stopped")
+		delete(d.backups.checkpoints, id)
+	case !old.up() && r.up():
+		d.interruptBackup(id, "the server was started")
+	case len(r.Mirrors) > len(old.Mirrors):
+		d.interruptBackup(id, "a new replica of the server's disks was started")
+	}
+	for _, v := range old.Storage.Volumes {
+		if r.Storage.volume(v.ID) < 0 {
+			d.diskChanged(id, v.ID, "detached")
+		}
+	}
+}
+
+// diskChanged forgets the checkpoints of a disk, and interrupts a backup of it. The lock is held.
+func (d *Driver) diskChanged(id cluster.InstanceID, which virt.DiskID, how string) {
+	b := d.backups.open[id]
+	if b != nil && slices.ContainsFunc(b.disks, func(o virt.BackupDisk) bool { return o.ID == which }) {
+		d.interruptBackup(id, fmt.Sprintf("disk %s was %s", which, how))
+	}
+	for key := range d.backups.checkpoints[id] {
+		if key.disk == which {
+			delete(d.backups.checkpoints[id], key)
+		}
+	}
+}
