@@ -134,7 +134,7 @@ func (s *State) auditEvent(a *Audit, o eventObject) *LogEvent {
 	switch {
 	case personalObjectTypes[a.ObjectType]:
 		project, e.ObjectName = "", o.name
-	case a.Admin && eventObjectTypes[a.ObjectType].owned:
+	case a.Admin && s.t.ownedObjectType(a.ObjectType):
 		project, e.ObjectName = cmp.Or(o.owner, a.Project), o.name
 	case a.Admin:
 		project, e.ObjectName = "", o.name

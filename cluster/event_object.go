@@ -96,6 +96,11 @@ var eventObjectTypes = map[string]eventObjectType{
 	"volume_transfer":   {true, (*tables).describeTransfer},
 	"volume_attachment": {true, (*tables).describeAttachment},
 
+	"backup": objectType(true, func(t *tables, id BackupID) (*Backup, bool) { return t.backups.Get(id) },
+		func(x *Backup) (BackupID, string, ProjectID) { return x.ID, x.Name, x.Project }),
+	"backup_target": objectType(false, (*tables).backupTarget,
+		func(x *BackupTarget) (string, string, ProjectID) { return x.ID, x.Name, "" }),
+
 	"project": objectType(true, func(t *tables, id ProjectID) (*Project, bool) { return t.projects.Get(id) },
 		func(x *Project) (ProjectID, string, ProjectID) { return x.ID, x.Name, x.ID }),
 	"user": objectType(false, func(t *tables, id UserID) (*User, bool) { return t.users.Get(id) },
@@ -113,6 +118,18 @@ var eventObjectTypes = map[string]eventObjectType{
 		func(x *Node) (NodeID, string, ProjectID) { return x.ID, x.Name, "" }),
 	"webhook": objectType(false, (*tables).webhook,
 		func(x *Webhook) (string, string, ProjectID) { return x.ID, x.Name, "" }),
+}
+
+// objectTypeGates has the version gates of the owned types that came after EventCommands.
+var objectTypeGates = map[string]uint32{
+	"backup": BackupCommands,
+}
+
+// ownedObjectType reports whether objects of a type belong to projects. Older nodes do not know that
+// of a new type, and they apply the events of refused requests too.
+func (t *tables) ownedObjectType(name string) bool {
+	gate, gated := objectTypeGates[name]
+	return eventObjectTypes[name].owned && (!gated || t.allKnow(gate))
 }
 
 func (t *tables) aggregateNumbered(number string) (*Aggregate, bool) {

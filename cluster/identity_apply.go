@@ -53,7 +53,7 @@ func (s *State) deleteProject(o *DeleteProject) ([]string, *Error) {
 func (s *State) checkProjectEmpty(id ProjectID) *Error {
 	u, _ := s.t.usage.Get(id)
 	if u == (Usage{}) {
-		return s.t.checkNothingShared(id)
+		return firstOf(s.t.checkNothingShared(id), s.t.checkNoBackups(id))
 	}
 	if !s.t.allKnow(Version8Commands) { // refusals are remembered, in everybody's words
 		return Errorf(Conflict, "Project %s still owns %d instances, %d ports, %d subnets, %d networks and %d images",

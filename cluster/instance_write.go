@@ -14,6 +14,7 @@ func (s *State) putInstance(in *Instance) {
 		s.t.byNode.Delete(nodeKey(old.Node, old.ID))
 		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
 	}
+	s.touchBackupsOfInstance(in.ID)
 	s.portsMoved(old, in)
 	s.underWay(old, in)
 	s.listProtected(old, in)
@@ -53,6 +54,7 @@ func (s *State) dropInstance(in *Instance) {
 	s.t.byProject.Delete(projectKey(in.Project, in))
 	s.t.byProject.Delete(projectKey("", in))
 	s.t.byNode.Delete(nodeKey(in.Node, in.ID))
+	s.touchBackupsOfInstance(in.ID)
 	s.underWay(in, nil)
 	s.listProtected(in, nil)
 	s.account(in, nil)

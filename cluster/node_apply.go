@@ -227,6 +227,7 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 	s.withdrawImages(o.ID)
 	s.withdrawHost(o.ID)
 	s.removeVolumesFrom(n)
+	s.removeBackupsFrom(n.ID)
 	s.dropNode(n)
 	s.putRemoval(removal{Node: o.ID, At: s.t.meta.Time})
 	s.moveRoutersOff(o.ID)

@@ -40,10 +40,12 @@ const (
 
 	QuotaVolumeSize QuotaName = "per_volume_gigabytes" // GiB of each volume
 
-	// These are kept for the volume service, which shows them, and limit nothing: there are none.
+	// These count the backups of volumes and servers that no schedule made.
 	QuotaBackups         QuotaName = "backups"
 	QuotaBackupGigabytes QuotaName = "backup_gigabytes"
-	QuotaVolumeGroups    QuotaName = "groups"
+
+	// This is kept for the volume service, which shows it, and limits nothing: there are none.
+	QuotaVolumeGroups QuotaName = "groups"
 )
 
 // Unlimited is the value of a limit that does not limit.
@@ -79,8 +81,8 @@ var DefaultQuota = map[QuotaName]int64{
 	QuotaSnapshots:          10,
 	QuotaGigabytes:          1000,
 	QuotaVolumeSize:         Unlimited,
-	QuotaBackups:            0,
-	QuotaBackupGigabytes:    0,
+	QuotaBackups:            10,
+	QuotaBackupGigabytes:    1000,
 	QuotaVolumeGroups:       0,
 }
 

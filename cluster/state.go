@@ -17,6 +17,9 @@ type State struct {
 	// droppedTargets are ports that the present command replaced or deleted; see settleFloatingIPs.
 	droppedTargets []PortID
 
+	// unsettledBackups are backups whose sources the present command changed; see settleBackups.
+	unsettledBackups []BackupID
+
 	// announced are the events that the present command has caused so far; see announce.
 	announced []*LogEvent
 }

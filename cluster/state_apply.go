@@ -54,6 +54,7 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 		s.ageTouched()
 		s.settleCopies()
 	}
+	s.settleBackups()
 	r := Result{Index: s.t.meta.Index, Err: refusal, IDs: ids}
 	if logged && s.t.logsEvents() { // the command itself may have added, upgraded or removed a node
 		r.Audited = s.logCommand(c, object, &r)

@@ -24,6 +24,7 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	now, index := s.t.meta.Time, s.t.meta.Index
 	s.t.meta.Restored = &Restoration{From: o.From, Index: index, At: now}
 	s.t.meta.Term = ""
+	s.forgetUnfinishedBackups()
 	s.leaveFormerNodes()
 	for _, t := range collect(values(&s.t.joinTokens)) {
 		s.t.joinTokens.Delete(t.ID)
@@ -62,6 +63,7 @@ func (s *State) leaveFormerNodes() {
 		s.withdrawImages(n.ID)
 		s.withdrawHost(n.ID)
 		s.removeVolumesFrom(n)
+		s.removeBackupsFrom(n.ID)
 		s.dropNode(n)
 		s.putRemoval(removal{Node: n.ID, At: s.t.meta.Time})
 		s.moveRoutersOff(n.ID)

@@ -56,6 +56,8 @@ type tables struct {
 	requestTables
 	eventTables
 	webhookTables
+	backupTargetTables
+	backupTables
 }
 
 // meta is what belongs to no table.

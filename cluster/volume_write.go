@@ -24,6 +24,7 @@ func (s *State) putVolume(v *Volume) {
 		s.unindexVolume(old)
 	}
 	s.touch(v)
+	s.touchBackupsOfVolume(v)
 	if v.Source.Copies() {
 		s.touchOriginal(v.Source.Volume)
 	}
@@ -65,6 +66,7 @@ func (s *State) dropVolume(v *Volume) {
 }
 
 func (s *State) unindexVolume(v *Volume) {
+	s.touchBackupsOfVolume(v)
 	s.touch(v)
 	s.t.volumesIn.Delete(bornKey(v.Project, v.Times.Created, string(v.ID)))
 	s.t.volumesIn.Delete(bornKey("", v.Times.Created, string(v.ID)))
@@ -144,6 +146,7 @@ func (s *State) dropSnapshot(n *VolumeSnapshot) {
 }
 
 func (s *State) unindexSnapshot(n *VolumeSnapshot) {
+	s.touchBackupsOf(string(n.Volume))
 	s.t.snapshotsIn.Delete(bornKey(n.Project, n.Times.Created, string(n.ID)))
 	s.t.snapshotsIn.Delete(bornKey("", n.Times.Created, string(n.ID)))
 	s.t.snapshotsOn.Delete(key(string(n.File.Node), string(n.ID)))

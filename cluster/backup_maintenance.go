@@ -1,0 +1,237 @@
+package cluster
+
+import (
+	"iter"
+	"slices"
+)
+
+// This file applies the commands about the work of a target's collector.
+
+// AbandonedManifest names the manifest that a failed attempt may have written. Only this record, or
+// a backup that is being deleted, permits the removal of a manifest.
+type AbandonedManifest struct {
+	Target   string    `json:"target"`
+	Manifest string    `json:"manifest"`
+	Project  ProjectID `json:"project,omitempty"`
+	At       Time      `json:"at"`
+}
+
+// VerifyBackup asks the collector to verify one backup.
+type VerifyBackup struct {
+	ID BackupID `json:"id"`
+}
+
+// ReportBackupVerified records the result of a verification. A damaged backup goes to error, and
+// one that is intact again becomes available. It is Stale unless Node is the target's collector.
+type ReportBackupVerified struct {
+	ID     BackupID `json:"id"`
+	Node   NodeID   `json:"node"`
+	Damage string   `json:"damage,omitempty"`
+}
+
+// ReportBackupDeleted records that the manifest of a backup that is being deleted is gone, or why it
+// could not be removed.
+type ReportBackupDeleted struct {
+	ID    BackupID `json:"id"`
+	Error string   `json:"error,omitempty"`
+}
+
+func (*VerifyBackup) Kind() Kind         { return KindVerifyBackup }
+func (*ReportBackupVerified) Kind() Kind { return KindReportBackupVerified }
+func (*ReportBackupDeleted) Kind() Kind  { return KindReportBackupDeleted }
+
+// AbandonedManifests yields the abandoned manifests of a target.
+func (v *View) AbandonedManifests(target string) iter.Seq[*AbandonedManifest] {
+	return prefixed(&tablesOf(v).abandonedManifests, target+sep)
+}
+
+// ManifestAbandoned reports whether a manifest belongs to a failed attempt and may be removed.
+func (v *View) ManifestAbandoned(target, manifest string) bool {
+	_, ok := tablesOf(v).abandonedManifests.Get(key(target, manifest))
+	return ok
+}
+
+// BackupsToDelete yields the backups of a target whose manifests its collector has to remove.
+func (v *View) BackupsToDelete(target string) iter.Seq[*Backup] {
+	return resolved(&tablesOf(v).backupWork, &tablesOf(v).backups, key(workDelete, target, ""))
+}
+
+// BackupsToVerify yields the backups of a target for which VerifyBackup is unanswered.
+func (v *View) BackupsToVerify(target string) iter.Seq[*Backup] {
+	return resolved(&tablesOf(v).backupWork, &tablesOf(v).backups, key(workVerify, target, ""))
+}
+
+// Verifiable reports whether the backup has a manifest that is meant to stay.
+func (b *Backup) Verifiable() bool { return b.Stored.Manifest != "" && b.Status != BackupDeleting }
+
+func (s *State) putAbandonedManifest(m *AbandonedManifest) {
+	s.t.abandonedManifests.Set(key(m.Target, m.Manifest), m)
+}
+
+func (s *State) maintainBackupTarget(o *MaintainBackupTarget) ([]string, *Error) {
+	old, ok := s.t.backupTargets.Get(o.ID)
+	if !ok {
+		return nil, missingBackupTarget(o.ID)
+	}
+	t := *old
+	if o.Verify {
+		t.Health.VerifyRequested = s.t.meta.Time
+	}
+	if o.Collect {
+		t.Health.CollectRequested = s.t.meta.Time
+	}
+	s.saveBackupTarget(t)
+	return []string{t.ID}, nil
+}
+
+func (s *State) assignBackupCollector(o *AssignBackupCollector) ([]string, *Error) {
+	old, ok := s.t.backupTargets.Get(o.ID)
+	switch {
+	case !ok:
+		return nil, missingBackupTarget(o.ID)
+	case old.Collector != o.From:
+		return nil, Errorf(Stale, "The backup target %s has another collector.", old.Name)
+	case !s.hasNode(o.To):
+		return nil, missing("Node", clip(string(o.To), maxID))
+	}
+	t := *old
+	t.Collector = o.To
+	s.saveBackupTarget(t)
+	s.touchBackupsOn(o.From)
+	s.touchBackupsOn("")
+	return []string{t.ID}, nil
+}
+
+func (t *tables) collectedBy(target string, node NodeID) (*BackupTarget, *Error) {
+	found, ok := t.backupTargets.Get(target)
+	if !ok {
+		return nil, missingBackupTarget(target)
+	}
+	if node == "" || found.Collector != node {
+		return nil, Errorf(Stale, "The backup target %s has another collector.", found.Name)
+	}
+	return found, nil
+}
+
+func (s *State) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
+	old, err := s.t.collectedBy(o.ID, o.Node)
+	if err != nil {
+		return nil, err
+	}
+	t := *old
+	h := &t.Health
+	switch h.Fault = eventText(o.Fault, maxBackupFault); {
+	case h.Fault != "" && old.Health.Fault == "":
+		s.announceBackupTarget(&t, "backup_target.failed", true, "%s", h.Fault)
+	case h.Fault == "" && old.Health.Fault != "":
+		s.announceBackupTarget(&t, "backup_target.recovered", false, "")
+	}
+	if o.Verified != 0 {
+		if h.LastVerified = o.Verified; h.VerifyRequested <= o.Verified {
+			h.VerifyRequested = 0
+		}
+		s.announceBackupTarget(&t, "backup_target.verified", false, "")
+	}
+	if o.Collected != 0 {
+		if h.LastCollected, h.StoredBytes = o.Collected, o.StoredBytes; h.CollectRequested <= o.Collected {
+			h.CollectRequested = 0
+		}
+		s.announceBackupTarget(&t, "backup_target.collected", false, "Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
+	}
+	if o.CollectError != "" {
+		s.announceBackupTarget(&t, "backup_target.collected", true, "%s", o.CollectError)
+	}
+	for _, manifest := range o.Removed {
+		s.t.abandonedManifests.Delete(key(t.ID, manifest))
+	}
+	s.saveBackupTarget(t)
+	return []string{t.ID}, nil
+}
+
+func (s *State) verifyBackup(o *VerifyBackup) ([]string, *Error) {
+	old, ok := s.t.backups.Get(o.ID)
+	if !ok {
+		return nil, missingBackup(o.ID)
+	}
+	if !old.Verifiable() {
+		return nil, Errorf(Conflict, "Backup %s has no data to verify: its status is %s.", o.ID, old.Status)
+	}
+	b := *old
+	b.Stored.VerifyRequested = true
+	s.saveBackup(&b)
+	return []string{string(b.ID)}, nil
+}
+
+func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error) {
+	old, ok := s.t.backups.Get(o.ID)
+	if !ok {
+		return nil, missingBackup(o.ID)
+	}
+	target, err := s.t.collectedBy(old.Target, o.Node)
+	if err != nil {
+		return nil, err
+	}
+	if !old.Verifiable() {
+		return nil, Errorf(Stale, "Backup %s is being deleted.", o.ID)
+	}
+	b := *old
+	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
+	switch {
+	case b.Stored.Damaged:
+		b.Status, b.Fault = BackupError, eventText("The backup is damaged: "+o.Damage, maxBackupFault)
+		if !old.Stored.Damaged {
+			t := *target
+			t.Health.LastDamage = s.t.meta.Time
+			s.saveBackupTarget(t)
+			s.announceBackup(&b, "backup.damaged", true, b.Fault)
+		}
+	case old.Stored.Damaged && b.Status == BackupError: // A later backup stored the chunks again.
+		b.Status, b.Fault = BackupAvailable, ""
+		s.announceBackup(&b, "backup.verified", false, "The backup is intact again.")
+	case old.Stored.VerifyRequested:
+		s.announceBackup(&b, "backup.verified", false, "")
+	}
+	s.saveBackup(&b)
+	return []string{string(b.ID)}, nil
+}
+
+func (s *State) reportBackupDeleted(o *ReportBackupDeleted) ([]string, *Error) {
+	old, ok := s.t.backups.Get(o.ID)
+	switch {
+	case !ok:
+		return nil, missingBackup(o.ID)
+	case old.Status != BackupDeleting:
+		return nil, Errorf(Stale, "Backup %s is not being deleted.", o.ID)
+	case o.Error == "":
+		s.announceBackup(old, "backup.deleted", false, "")
+		s.dropBackup(old)
+	default:
+		b := *old
+		b.Status, b.Fault = BackupError, eventText("The backup could not be deleted: "+o.Error, maxBackupFault)
+		s.announceBackup(&b, "backup.deleted", true, b.Fault)
+		s.saveBackup(&b)
+	}
+	return []string{string(o.ID)}, nil
+}
+
+// BackupParents returns the backups from which a new one may take the unchanged parts of its disks:
+// the newest available one of each of the given servers and volumes on the target, newest first.
+//
+// Backups share chunks, so after damage was found, only those count that were verified or begun
+// since then.
+func (v *View) BackupParents(target *BackupTarget, project ProjectID, sources ...string) []*Backup {
+	var parents []*Backup
+	for _, source := range sources {
+		for b := range v.Backups(BackupQuery{Source: source, Project: project, Target: target.ID, Status: BackupAvailable}) {
+			if b.Source.Snapshot != "" || b.Stored.Damaged {
+				continue
+			}
+			if max(b.Times.Data, b.Times.Verified) > target.Health.LastDamage {
+				parents = append(parents, b)
+			}
+			break
+		}
+	}
+	slices.SortStableFunc(parents, func(a, b *Backup) int { return b.Times.Data.Std().Compare(a.Times.Data.Std()) })
+	return parents
+}

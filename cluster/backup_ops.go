@@ -1,0 +1,290 @@
+package cluster
+
+import "maps"
+
+// The kinds of the commands for backups. They all need BackupCommands.
+const (
+	KindCreateBackup         Kind = 386
+	KindUpdateBackup         Kind = 387
+	KindDeleteBackup         Kind = 388
+	KindStartBackup          Kind = 389
+	KindReportBackup         Kind = 390
+	KindExpireBackup         Kind = 391
+	KindVerifyBackup         Kind = 392
+	KindReportBackupVerified Kind = 393
+	KindReportBackupDeleted  Kind = 394
+)
+
+// CreateBackup asks for a backup of a volume, of a server or of the cluster's state. Exactly one of
+// Volume, Server and Cluster is set. The backup belongs to the project of its source, so the
+// proposer checks that the caller may use the source.
+type CreateBackup struct {
+	ID       BackupID   `json:"id"`
+	User     UserID     `json:"user,omitempty"`
+	Target   string     `json:"target,omitempty"` // an ID or a name; empty means the default
+	Schedule string     `json:"schedule,omitempty"`
+	Volume   VolumeID   `json:"volume,omitempty"`
+	Snapshot SnapshotID `json:"snapshot,omitempty"` // of Volume, to be read in its place
+	Server   InstanceID `json:"server,omitempty"`
+	Cluster  bool       `json:"cluster,omitempty"`
+
+	Name        string            `json:"name,omitempty"`
+	Description string            `json:"description,omitempty"`
+	Metadata    map[string]string `json:"metadata,omitempty"`
+
+	// These are Cinder's parameters.
+	Force       bool   `json:"force,omitempty"` // the volume may be in use
+	Incremental bool   `json:"incremental,omitempty"`
+	Container   string `json:"container,omitempty"`
+	Zone        string `json:"zone,omitempty"`
+}
+
+// UpdateBackup changes the fields that are set.
+type UpdateBackup struct {
+	ID          BackupID           `json:"id"`
+	Name        *string            `json:"name,omitempty"`
+	Description *string            `json:"description,omitempty"`
+	Metadata    *map[string]string `json:"metadata,omitempty"`
+
+	// Status resets the status to available or error. Only a backup that was completed can become
+	// available. Error cancels one that is being created.
+	Status BackupStatus `json:"status,omitempty"`
+}
+
+// DeleteBackup deletes a backup that is available or in error, and has no dependent backups. Force
+// lifts both conditions, and cancels a backup that is being created. A backup that a restore reads is
+// never deleted.
+type DeleteBackup struct {
+	ID    BackupID `json:"id"`
+	Force bool     `json:"force,omitempty"`
+}
+
+func (*CreateBackup) Kind() Kind { return KindCreateBackup }
+func (*UpdateBackup) Kind() Kind { return KindUpdateBackup }
+func (*DeleteBackup) Kind() Kind { return KindDeleteBackup }
+
+func missingBackup(id BackupID) *Error { return missing("Backup", clip(string(id), maxID)) }
+
+func invalidBackup(format string, args ...any) *Error {
+	return Errorf(Invalid, "Invalid backup: "+format, args...)
+}
+
+// checkBackup validates the attributes that a user chooses.
+func checkBackup(b *Backup) *Error {
+	return firstOf(
+		checkID("Backup", b.ID),
+		checkOptionalID("User", b.User),
+		checkOptionalID("Schedule", b.Schedule),
+		checkText("The backup's name", b.Name),
+		checkLines("The backup's description", b.Description, maxText),
+		checkMap("The backup's metadata", b.Metadata, maxListed, maxText),
+		checkText("The backup's container", b.Cinder.Container),
+		checkText("The backup's availability zone", b.Cinder.Zone),
+	)
+}
+
+func (s *State) createBackup(o *CreateBackup) ([]string, *Error) {
+	now := s.t.meta.Time
+	b := &Backup{
+		ID: o.ID, User: o.User, Schedule: o.Schedule, Name: o.Name, Description: o.Description, Metadata: maps.Clone(o.Metadata),
+		Cinder: CinderBackup{Container: o.Container, Zone: o.Zone}, Status: BackupCreating,
+		Run: BackupRun{Since: now}, Times: BackupTimes{Created: now, Data: now},
+	}
+	if err := firstOf(s.t.checkBackupGate(), checkBackup(b), s.t.resolveBackupSource(b, o)); err != nil {
+		return nil, err
+	}
+	if _, exists := s.t.backups.Get(b.ID); exists {
+		return nil, Errorf(Conflict, "Backup %s exists already.", b.ID)
+	}
+	target, ok := s.t.backupTarget(o.Target)
+	if !ok {
+		return nil, missingBackupTarget(o.Target)
+	}
+	b.Target = target.ID
+	plan := s.t.planBackup(b)
+	switch {
+	case plan.failure != "":
+		return nil, Errorf(Conflict, "The backup cannot be taken: %s.", plan.failure)
+	case s.t.meta.Restored.Held():
+		return nil, Errorf(Conflict, "No backup can be taken until the restore of the cluster is confirmed.")
+	}
+	b.SizeGiB, b.Run.Node, b.Run.Waiting = plan.sizeGiB, plan.Node, plan.wait
+	if err := s.checkBackupQuota(b); err != nil {
+		return nil, err
+	}
+	if o.Incremental {
+		if err := s.t.chooseIncrementalParent(b); err != nil {
+			return nil, err
+		}
+	}
+	s.saveBackup(b)
+	return []string{string(b.ID)}, nil
+}
+
+// resolveBackupSource sets the kind, the project and the source of a new backup.
+func (t *tables) resolveBackupSource(b *Backup, o *CreateBackup) *Error {
+	switch {
+	case o.Volume != "" && o.Server == "" && !o.Cluster:
+		return t.resolveBackupVolume(b, o)
+	case o.Volume != "" || o.Snapshot != "" || o.Incremental || o.Cluster == (o.Server != ""):
+		return Errorf(Invalid, "A backup needs exactly one source: a volume, a server or the cluster.")
+	case o.Cluster && t.authority == nil:
+		return Errorf(NotFound, "There is no cluster yet")
+	case o.Cluster:
+		b.Kind, b.Source = BackupOfCluster, BackupSource{ID: t.authority.ClusterID}
+		return nil
+	}
+	in, ok := t.instances.Get(o.Server)
+	if !ok {
+		return missingInstance(o.Server)
+	}
+	b.Kind, b.Project, b.Source = BackupOfServer, in.Project, BackupSource{ID: string(in.ID), Name: in.Spec.Name}
+	return nil
+}
+
+func (t *tables) resolveBackupVolume(b *Backup, o *CreateBackup) *Error {
+	v, ok := t.volumes.Get(o.Volume)
+	if !ok {
+		return missingVolume(o.Volume)
+	}
+	b.Kind, b.Project = BackupOfVolume, v.Project
+	b.Source = BackupSource{ID: string(v.ID), Name: v.Name, Snapshot: o.Snapshot}
+	if o.Snapshot == "" {
+		switch {
+		case v.Status != VolumeAvailable && v.Status != VolumeInUse:
+			return invalidVolume("Volume to be backed up must be available or in-use, but the current status is %q.", v.Status)
+		case v.Status == VolumeInUse && !o.Force:
+			return invalidVolume("Backing up an in-use volume must use the force flag.")
+		}
+		return nil
+	}
+	n, ok := t.snapshots.Get(o.Snapshot)
+	switch {
+	case !ok || n.Project != v.Project:
+		return missingSnapshot(o.Snapshot)
+	case n.Volume != v.ID:
+		return invalidVolume("Snapshot %s is not a snapshot of volume %s.", n.ID, v.ID)
+	case n.Status != SnapshotAvailable:
+		return Errorf(Invalid, "Invalid snapshot: Snapshot to be backed up must be available, but the current status is %q.", n.Status)
+	}
+	b.Times.Data = n.Times.Created
+	return nil
+}
+
+// chooseIncrementalParent names the available backup with the newest data that is not newer than b's.
+func (t *tables) chooseIncrementalParent(b *Backup) *Error {
+	var parent *Backup
+	for other := range t.findBackups(BackupQuery{Source: b.Source.ID, Project: b.Project, Status: BackupAvailable}) {
+		if other.Times.Data <= b.Times.Data && (parent == nil || other.Times.Data > parent.Times.Data) {
+			parent = other
+		}
+	}
+	if parent == nil {
+		return invalidBackup("No backups available to do an incremental backup.")
+	}
+	b.Cinder.Parent = parent.ID
+	return nil
+}
+
+// checkBackupQuota refuses a backup that is not stored yet and does not fit its project's quotas.
+func (s *State) checkBackupQuota(b *Backup) *Error {
+	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(b.Project)))
+	switch {
+	case !b.charged():
+	case s.exceeds(b.Project, QuotaBackups, used.Backups, 1):
+		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.limit(b.Project, QuotaBackups))
+	case s.exceeds(b.Project, QuotaBackupGigabytes, used.GiB, b.SizeGiB):
+		return Errorf(OverQuota, "VolumeBackupSizeExceedsAvailableQuota: Requested backup exceeds allowed Backup gigabytes quota. "+
+			"Requested %dG, quota is %dG and %dG has been consumed.", b.SizeGiB, s.limit(b.Project, QuotaBackupGigabytes), used.GiB)
+	}
+	return nil
+}
+
+// checkNoBackups refuses the deletion of a project that has backups.
+func (t *tables) checkNoBackups(p ProjectID) *Error {
+	for range t.findBackups(BackupQuery{Project: p}) {
+		return Errorf(Conflict, "Project %s still owns backups", p)
+	}
+	return nil
+}
+
+// checkBackupUnused refuses to delete or forget a backup that a restore reads.
+func (t *tables) checkBackupUnused(b *Backup) *Error {
+	if b.Status == BackupRestoring {
+		return invalidBackup("Backup %s is being restored.", b.ID)
+	}
+	return nil
+}
+
+func (s *State) updateBackup(o *UpdateBackup) ([]string, *Error) {
+	old, ok := s.t.backups.Get(o.ID)
+	if !ok {
+		return nil, missingBackup(o.ID)
+	}
+	b := *old
+	set(&b.Name, o.Name)
+	set(&b.Description, o.Description)
+	if o.Metadata != nil {
+		b.Metadata = maps.Clone(*o.Metadata)
+	}
+	if err := checkBackup(&b); err != nil {
+		return nil, err
+	}
+	if o.Status != "" {
+		if err := firstOf(oneOf("Backup status", o.Status, BackupAvailable, BackupError), s.t.checkBackupUnused(old)); err != nil {
+			return nil, err
+		}
+	}
+	const reset = "An administrator reset the status."
+	switch {
+	case o.Status == "" || o.Status == b.Status:
+	case o.Status == BackupAvailable && !b.Verifiable():
+		return nil, invalidBackup("Backup %s is incomplete or being deleted, so it cannot become available.", b.ID)
+	case o.Status == BackupAvailable:
+		b.Status, b.Fault = BackupAvailable, ""
+	case b.Status == BackupDeleting:
+		return nil, invalidBackup("Backup %s is being deleted.", b.ID)
+	case b.Status == BackupCreating:
+		s.failBackup(&b, reset)
+	default:
+		b.Status, b.Fault = BackupError, reset
+	}
+	s.saveBackup(&b)
+	return []string{string(b.ID)}, nil
+}
+
+func (s *State) deleteBackup(o *DeleteBackup) ([]string, *Error) {
+	old, ok := s.t.backups.Get(o.ID)
+	if !ok {
+		return nil, missingBackup(o.ID)
+	}
+	if err := s.t.checkBackupUnused(old); err != nil {
+		return nil, err
+	}
+	b := *old
+	switch {
+	case b.Status == BackupDeleting:
+	case !o.Force && b.Status == BackupCreating:
+		return nil, invalidBackup("Backup status must be available or error")
+	case !o.Force && s.t.hasDependentBackups(b.ID):
+		return nil, invalidBackup("Incremental backups exist for this backup.")
+	case b.Stored.Manifest == "":
+		s.abandonAttempt(&b)
+		s.dropBackup(old)
+	default:
+		b.Status, b.Fault = BackupDeleting, ""
+		s.saveBackup(&b)
+	}
+	return []string{string(b.ID)}, nil
+}
+
+func (s *State) announceBackup(b *Backup, action string, failed bool, message string) {
+	e := &LogEvent{
+		Action: action, Failed: failed, Message: message, ObjectType: "backup", Object: string(b.ID), ObjectName: b.Name,
+	}
+	if b.Status == BackupCreating && b.Run.Node != "" {
+		e.Node = s.nodeName(b.Run.Node)
+	}
+	s.setEventProject(e, b.Project)
+	s.announce(e)
+}

@@ -1,0 +1,342 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"log/slog"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/tidwall/btree"
+)
+
+// The kinds of the commands for backup targets. They all need BackupCommands.
+const (
+	KindCreateBackupTarget    Kind = 380
+	KindUpdateBackupTarget    Kind = 381
+	KindDeleteBackupTarget    Kind = 382
+	KindMaintainBackupTarget  Kind = 383
+	KindAssignBackupCollector Kind = 384
+	KindReportBackupTarget    Kind = 385
+)
+
+// Limits of backup targets.
+const (
+	MaxBackupTargets  = 64
+	maxBackupLocation = 2048
+	maxBackupFault    = 1024
+)
+
+// BackupTarget is a directory or an S3 bucket that holds one backup repository. The record holds
+// secrets, so it prints and logs as its name only.
+type BackupTarget struct {
+	ID          string    `json:"id"`
+	Revision    uint64    `json:"revision,omitempty"`
+	Name        string    `json:"name"` // unique
+	Default     bool      `json:"default,omitempty"`
+	Dir         string    `json:"dir,omitempty"` // an absolute path, the same on every node
+	S3          *BackupS3 `json:"s3,omitempty"`  // nil for a directory
+	RecoveryKey string    `json:"recovery_key"`  // in the form that an operator is shown
+	Repository  string    `json:"repository"`    // the ID of the repository
+	Created     Time      `json:"created,omitempty"`
+
+	// Home is the node that tried the target when it was added, and so is known to reach it.
+	Home NodeID `json:"home,omitempty"`
+
+	// Collector is the one node that deletes, verifies and collects garbage. It also takes the
+	// backups that need no particular node. It is empty until the leader replaces a removed one.
+	Collector NodeID `json:"collector,omitempty"`
+
+	Health BackupTargetHealth `json:"health,omitzero"`
+}
+
+// BackupS3 locates a bucket, or a prefix in one.
+type BackupS3 struct {
+	URL       string `json:"url"`
+	Region    string `json:"region,omitempty"`
+	AccessKey string `json:"access_key"`
+	SecretKey string `json:"secret_key"`
+	CACert    string `json:"ca_cert,omitempty"` // PEM; empty means the host's CAs
+}
+
+// BackupTargetHealth is the state of a target and of its maintenance.
+type BackupTargetHealth struct {
+	Fault       string `json:"fault,omitempty"`        // why the collector cannot use the target
+	StoredBytes int64  `json:"stored_bytes,omitempty"` // at the last collection, plus later uploads
+	LastBackup  Time   `json:"last_backup,omitempty"`  // when the newest backup became available
+	LastDamage  Time   `json:"last_damage,omitempty"`  // when a verification last found damage
+
+	// These are the times at which the last complete runs began.
+	LastVerified  Time `json:"last_verified,omitempty"`
+	LastCollected Time `json:"last_collected,omitempty"`
+
+	// These are the times of the requests that no run has answered yet, or 0.
+	VerifyRequested  Time `json:"verify_requested,omitempty"`
+	CollectRequested Time `json:"collect_requested,omitempty"`
+}
+
+// String returns the name, which keeps the secrets out of formatted text.
+func (t BackupTarget) String() string { return t.Name }
+
+// LogValue returns the name, which keeps the secrets out of logs.
+func (t BackupTarget) LogValue() slog.Value { return slog.StringValue(t.Name) }
+
+// CreateBackupTarget adds a target whose repository exists. The first target becomes the default.
+// Target.Home should name the node that tried it. Apply sets Collector, Created and Health.
+type CreateBackupTarget struct {
+	Target BackupTarget `json:"target"`
+}
+
+// UpdateBackupTarget changes the fields that are set. A new location must hold the same repository,
+// which the proposer checks.
+type UpdateBackupTarget struct {
+	ID      string    `json:"id"`
+	Name    string    `json:"name,omitempty"`
+	Default bool      `json:"default,omitempty"` // makes it the default
+	Dir     string    `json:"dir,omitempty"`
+	S3      *BackupS3 `json:"s3,omitempty"`
+}
+
+// DeleteBackupTarget removes a target from the catalog, and never changes its repository. It is
+// refused while the target has backups or schedules. With Force, they are forgotten too.
+type DeleteBackupTarget struct {
+	ID    string `json:"id"`
+	Force bool   `json:"force,omitempty"`
+}
+
+// MaintainBackupTarget asks the collector to verify all backups, to collect garbage, or both.
+type MaintainBackupTarget struct {
+	ID      string `json:"id"`
+	Verify  bool   `json:"verify,omitempty"`
+	Collect bool   `json:"collect,omitempty"`
+}
+
+// AssignBackupCollector replaces a target's collector. It is Stale unless From is the collector.
+type AssignBackupCollector struct {
+	ID   string `json:"id"`
+	From NodeID `json:"from,omitempty"`
+	To   NodeID `json:"to"`
+}
+
+// ReportBackupTarget is the collector's report. It is Stale from any other node.
+type ReportBackupTarget struct {
+	ID    string `json:"id"`
+	Node  NodeID `json:"node"`
+	Fault string `json:"fault,omitempty"` // empty: the target works
+
+	// Verified and Collected are the state's times at which a complete run began, or 0.
+	Verified  Time `json:"verified,omitempty"`
+	Collected Time `json:"collected,omitempty"`
+
+	// These go with Collected. Removed lists abandoned manifests that are gone for good.
+	StoredBytes int64    `json:"stored_bytes,omitempty"`
+	FreedBytes  int64    `json:"freed_bytes,omitempty"`
+	Removed     []string `json:"removed,omitempty"`
+
+	CollectError string `json:"collect_error,omitempty"` // why a collection failed
+}
+
+func (*CreateBackupTarget) Kind() Kind    { return KindCreateBackupTarget }
+func (*UpdateBackupTarget) Kind() Kind    { return KindUpdateBackupTarget }
+func (*DeleteBackupTarget) Kind() Kind    { return KindDeleteBackupTarget }
+func (*MaintainBackupTarget) Kind() Kind  { return KindMaintainBackupTarget }
+func (*AssignBackupCollector) Kind() Kind { return KindAssignBackupCollector }
+func (*ReportBackupTarget) Kind() Kind    { return KindReportBackupTarget }
+
+type backupTargetTables struct {
+	backupTargets btree.Map[string, *BackupTarget]
+}
+
+func (backupTargetTables) commands() []commandDef {
+	return []commandDef{
+		op(KindCreateBackupTarget, "CreateBackupTarget", (*State).createBackupTarget),
+		op(KindUpdateBackupTarget, "UpdateBackupTarget", (*State).updateBackupTarget),
+		op(KindDeleteBackupTarget, "DeleteBackupTarget", (*State).deleteBackupTarget),
+		op(KindMaintainBackupTarget, "MaintainBackupTarget", (*State).maintainBackupTarget),
+		op(KindAssignBackupCollector, "AssignBackupCollector", (*State).assignBackupCollector),
+		op(KindReportBackupTarget, "ReportBackupTarget", (*State).reportBackupTarget),
+	}
+}
+
+func (backupTargetTables) tables() []tableDef {
+	return []tableDef{
+		stored(153, func(t *tables) *btree.Map[string, *BackupTarget] { return &t.backupTargets }, (*State).putBackupTarget),
+	}
+}
+
+// BackupTarget finds a target by its ID or its name. The empty string finds the default target.
+func (v *View) BackupTarget(idOrName string) (*BackupTarget, bool) {
+	return tablesOf(v).backupTarget(idOrName)
+}
+
+// BackupTargets yields all targets in the order of their IDs.
+func (v *View) BackupTargets() iter.Seq[*BackupTarget] { return values(&tablesOf(v).backupTargets) }
+
+func (t *tables) backupTarget(idOrName string) (*BackupTarget, bool) {
+	if target, ok := t.backupTargets.Get(idOrName); ok {
+		return target, true
+	}
+	for target := range values(&t.backupTargets) {
+		if target.Name == idOrName || idOrName == "" && target.Default {
+			return target, true
+		}
+	}
+	return nil, false
+}
+
+func (s *State) putBackupTarget(t *BackupTarget) { s.t.backupTargets.Set(t.ID, t) }
+
+func (s *State) saveBackupTarget(t BackupTarget) {
+	t.Revision = s.t.meta.Index
+	s.putBackupTarget(&t)
+}
+
+func missingBackupTarget(id string) *Error {
+	if id == "" {
+		return Errorf(Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
+	}
+	return missing("Backup target", clip(id, maxName))
+}
+
+func (t *tables) checkBackupGate() *Error {
+	if !t.allKnow(BackupCommands) {
+		return Errorf(Conflict, "Backups cannot be used until all nodes are upgraded.")
+	}
+	return nil
+}
+
+// checkBackupTarget validates a target. Its errors quote no secret and no URL.
+func (s *State) checkBackupTarget(t *BackupTarget) *Error {
+	if err := firstOf(
+		checkID("Backup target", t.ID),
+		checkName("The backup target's name", t.Name),
+		checkName("The recovery key", t.RecoveryKey),
+		checkName("The repository's ID", t.Repository),
+		checkRunes("The directory", t.Dir, maxBackupLocation, unicode.IsControl),
+	); err != nil {
+		return err
+	}
+	for other := range values(&s.t.backupTargets) {
+		switch {
+		case other.ID == t.ID:
+		case other.Name == t.Name || other.ID == t.Name:
+			return Errorf(Conflict, "The backup target %s exists already.", t.Name)
+		case other.Repository == t.Repository:
+			return Errorf(Conflict, "The backup target %s has this repository already.", other.Name)
+		}
+	}
+	switch {
+	case strings.Contains(t.Name, "/"):
+		return Errorf(Invalid, "The backup target's name must not contain a slash.")
+	case (t.Dir == "") == (t.S3 == nil):
+		return Errorf(Invalid, "A backup target needs either a directory or an S3 URL.")
+	case t.S3 == nil && !path.IsAbs(t.Dir):
+		return Errorf(Invalid, "The backup target's directory must be an absolute path.")
+	case t.S3 == nil:
+		return nil
+	case t.S3.URL == "":
+		return Errorf(Invalid, "The S3 URL must not be empty.")
+	}
+	return firstOf(
+		checkRunes("The S3 URL", t.S3.URL, maxBackupLocation, unicode.IsControl),
+		checkText("The S3 region", t.S3.Region),
+		checkText("The S3 access key", t.S3.AccessKey),
+		checkText("The S3 secret key", t.S3.SecretKey),
+		checkLines("The CA certificate", t.S3.CACert, maxLongText),
+	)
+}
+
+func (s *State) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
+	t := o.Target
+	if err := firstOf(s.t.checkBackupGate(), s.checkBackupTarget(&t)); err != nil {
+		return nil, err
+	}
+	if _, exists := s.t.backupTarget(t.ID); exists {
+		return nil, Errorf(Conflict, "The backup target %s exists already.", t.ID)
+	}
+	if s.t.backupTargets.Len() >= MaxBackupTargets {
+		return nil, Errorf(Conflict, "A cluster can have at most %d backup targets.", MaxBackupTargets)
+	}
+	if !s.hasNode(t.Home) {
+		t.Home = ""
+	}
+	if t.Default = t.Default || s.t.backupTargets.Len() == 0; t.Default {
+		s.clearDefaultBackupTarget()
+	}
+	t.Created, t.Collector, t.Health = s.t.meta.Time, t.Home, BackupTargetHealth{}
+	s.saveBackupTarget(t)
+	return []string{t.ID}, nil
+}
+
+func (s *State) clearDefaultBackupTarget() {
+	if old, ok := s.t.backupTarget(""); ok {
+		t := *old
+		t.Default = false
+		s.saveBackupTarget(t)
+	}
+}
+
+func (s *State) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
+	old, ok := s.t.backupTargets.Get(o.ID)
+	if !ok {
+		return nil, missingBackupTarget(o.ID)
+	}
+	t := *old
+	t.Name, t.Default = cmp.Or(o.Name, t.Name), t.Default || o.Default
+	if o.Dir != "" || o.S3 != nil {
+		t.Dir, t.S3 = o.Dir, o.S3
+	}
+	if err := s.checkBackupTarget(&t); err != nil {
+		return nil, err
+	}
+	if o.Default {
+		s.clearDefaultBackupTarget()
+	}
+	s.saveBackupTarget(t)
+	return []string{t.ID}, nil
+}
+
+func (s *State) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
+	t, ok := s.t.backupTargets.Get(o.ID)
+	if !ok {
+		return nil, missingBackupTarget(o.ID)
+	}
+	backups := collect(s.t.findBackups(BackupQuery{Target: t.ID}))
+	if len(backups) > 0 && !o.Force {
+		return nil, Errorf(Conflict, "The backup target %s has %d backups. Delete them first, or force the removal, "+
+			"which forgets them and leaves their data in place.", t.Name, len(backups))
+	}
+	for _, b := range backups {
+		if err := s.t.checkBackupUnused(b); err != nil {
+			return nil, err
+		}
+	}
+	for _, b := range backups {
+		s.dropBackup(b)
+	}
+	for _, m := range collect(prefixed(&s.t.abandonedManifests, t.ID+sep)) {
+		s.t.abandonedManifests.Delete(key(m.Target, m.Manifest))
+	}
+	s.t.backupTargets.Delete(t.ID)
+	var oldest *BackupTarget
+	for other := range values(&s.t.backupTargets) {
+		if oldest == nil || other.Created < oldest.Created {
+			oldest = other
+		}
+	}
+	if t.Default && oldest != nil {
+		next := *oldest
+		next.Default = true
+		s.saveBackupTarget(next)
+	}
+	return []string{t.ID}, nil
+}
+
+func (s *State) announceBackupTarget(t *BackupTarget, action string, failed bool, format string, args ...any) {
+	s.announce(&LogEvent{
+		Action: action, Failed: failed, Message: fmt.Sprintf(format, args...), Node: s.nodeName(t.Collector),
+		ObjectType: "backup_target", Object: t.ID, ObjectName: t.Name,
+	})
+}
