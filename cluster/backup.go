@@ -178,6 +178,7 @@ const (
 	backupsByTarget   = "t"
 	backupsBySchedule = "c"
 	backupsByParent   = "i"
+	damagedBackups    = "x"
 
 	workTake   = "n" // by node
 	workSource = "s" // by the server or volume that is being saved
@@ -258,6 +259,9 @@ func (s *State) countBackup(b *Backup, times int64) {
 	keys := []string{key(backupsByTarget, b.Target, string(b.Kind), string(b.Status))}
 	if b.charged() {
 		keys = append(keys, key(backupsByProject, string(b.Project)))
+	}
+	if b.Stored.Damaged {
+		keys = append(keys, damagedBackups)
 	}
 	for _, k := range keys {
 		total, _ := s.t.backupTotals.Get(k)

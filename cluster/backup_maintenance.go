@@ -167,8 +167,7 @@ func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 	if !ok {
 		return nil, missingBackup(o.ID)
 	}
-	target, err := s.t.collectedBy(old.Target, o.Node)
-	if err != nil {
+	if _, err := s.t.collectedBy(old.Target, o.Node); err != nil {
 		return nil, err
 	}
 	if !old.Verifiable() {
@@ -180,9 +179,7 @@ func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 	case b.Stored.Damaged:
 		b.Status, b.Fault = BackupError, eventText("The backup is damaged: "+o.Damage, maxBackupFault)
 		if !old.Stored.Damaged {
-			t := *target
-			t.Health.LastDamage = s.t.meta.Time
-			s.saveBackupTarget(t)
+			s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastDamage = s.t.meta.Time })
 			s.announceBackup(&b, "backup.damaged", true, b.Fault)
 		}
 	case old.Stored.Damaged && b.Status == BackupError: // A later backup stored the chunks again.

@@ -43,9 +43,9 @@ func (v *View) PlanBackup(b *Backup) BackupPlan { return tablesOf(v).planBackup(
 type backupPlanner struct {
 	BackupPlan
 	t      *tables
-	facts  []byte    // the input of the fingerprint
-	shared []*Volume // of which a cluster-wide backend holds data that is read without a guest
-	owner  NodeID    // of that data
+	facts  []byte          // the input of the fingerprint
+	shared []VolumeBackend // the cluster-wide backends that hold data to be read
+	owner  NodeID          // of that data
 }
 
 func (t *tables) planBackup(b *Backup) BackupPlan {
@@ -99,7 +99,9 @@ func (p *backupPlanner) chooseNode(b *Backup) {
 	}
 	target, _ := lookup(&p.t.backupTargets, b.Target)
 	fits := func(n *Node) bool {
-		return n.ID != b.Run.Avoid && !p.t.isDead(n.ID) && (len(p.shared) == 0 || n.SharesVolumes())
+		return n.ID != b.Run.Avoid && !p.t.isDead(n.ID) && !slices.ContainsFunc(p.shared, func(b VolumeBackend) bool {
+			return !n.ReachesBackend(b)
+		})
 	}
 	for _, id := range []NodeID{p.owner, target.Collector} {
 		if n, ok := p.t.nodes.Get(id); ok && fits(n) {
@@ -244,7 +246,7 @@ func (p *backupPlanner) addVolume(v *Volume) {
 	d := PlannedDisk{Name: string(v.ID), Bytes: cmp.Or(v.File.SizeGiB, v.SizeGiB) * gib, Volume: v}
 	switch {
 	case v.File.SizeGiB > 0:
-		p.readData(v, v.Backend(), v.File.Node)
+		p.readData(v.Backend(), v.File.Node)
 	case v.File.Node != "" || p.Instance != "":
 		p.waitFor("volume %s is being created", v.ID)
 	default:
@@ -259,7 +261,7 @@ func (p *backupPlanner) planSnapshot(v *Volume, id SnapshotID) {
 		p.fail("the snapshot was deleted")
 		return
 	}
-	if n.Status != SnapshotAvailable {
+	if n.Status != SnapshotAvailable && n.Status != SnapshotRestoring {
 		p.fail("the snapshot is %s", n.Status)
 	}
 	p.note(n.ID, n.File.Node, n.File.Format)
@@ -267,15 +269,15 @@ func (p *backupPlanner) planSnapshot(v *Volume, id SnapshotID) {
 	if n.File.Format == "" {
 		p.readOrigin(&d, n.Source)
 	} else {
-		p.readData(v, n.Backend(), n.File.Node)
+		p.readData(n.Backend(), n.File.Node)
 	}
 	p.Disks = append(p.Disks, d)
 }
 
 // readData notes where the data of a volume, or of its snapshot, can be read.
-func (p *backupPlanner) readData(v *Volume, backend VolumeBackend, node NodeID) {
+func (p *backupPlanner) readData(backend VolumeBackend, node NodeID) {
 	if backend.ClusterWide() {
-		p.shared, p.owner = append(p.shared, v), cmp.Or(p.owner, node)
+		p.shared, p.owner = append(p.shared, backend), cmp.Or(p.owner, node)
 	} else {
 		p.requireNode(node)
 	}

@@ -154,10 +154,16 @@ func (s *State) completeBackup(b *Backup, o *ReportBackup) {
 	b.Stored = StoredBackup{Manifest: b.Run.Manifest, Project: b.Project, Disks: o.Disks, Quiesced: o.Quiesced}
 	b.Status, b.Times.Finished = BackupAvailable, s.t.meta.Time
 	b.Run = BackupRun{Attempts: b.Run.Attempts, Progress: progress}
-	if old, ok := s.t.backupTargets.Get(b.Target); ok {
+	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) {
+		h.LastBackup = s.t.meta.Time
+		h.StoredBytes += progress.UploadedBytes
+	})
+}
+
+func (s *State) changeBackupHealth(target string, change func(*BackupTargetHealth)) {
+	if old, ok := s.t.backupTargets.Get(target); ok {
 		t := *old
-		t.Health.LastBackup = s.t.meta.Time
-		t.Health.StoredBytes += progress.UploadedBytes
+		change(&t.Health)
 		s.saveBackupTarget(t)
 	}
 }
@@ -187,6 +193,7 @@ func (s *State) failBackup(b *Backup, why string) {
 	s.announceBackup(b, "backup.failed", true, "Could not save "+b.subject()+". "+b.Fault)
 	b.Status, b.Saved, b.Times.Finished = BackupError, nil, s.t.meta.Time
 	b.Run = BackupRun{Attempts: b.Run.Attempts}
+	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastFailure = s.t.meta.Time })
 }
 
 func (s *State) expireBackup(o *ExpireBackup) ([]string, *Error) {

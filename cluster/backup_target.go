@@ -66,6 +66,7 @@ type BackupTargetHealth struct {
 	Fault       string `json:"fault,omitempty"`        // why the collector cannot use the target
 	StoredBytes int64  `json:"stored_bytes,omitempty"` // at the last collection, plus later uploads
 	LastBackup  Time   `json:"last_backup,omitempty"`  // when the newest backup became available
+	LastFailure Time   `json:"last_failure,omitempty"` // when a backup last failed
 	LastDamage  Time   `json:"last_damage,omitempty"`  // when a verification last found damage
 
 	// These are the times at which the last complete runs began.

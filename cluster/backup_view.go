@@ -17,6 +17,12 @@ func (v *View) BackupTotal(target string, kind BackupKind, status BackupStatus) 
 	return total
 }
 
+// DamagedBackups returns how many backups failed their last verification.
+func (v *View) DamagedBackups() int64 {
+	total, _ := tablesOf(v).backupTotals.Get(damagedBackups)
+	return total.Backups
+}
+
 // Backup finds a backup by its ID.
 func (v *View) Backup(id BackupID) (*Backup, bool) { return tablesOf(v).backups.Get(id) }
 

@@ -205,7 +205,7 @@ func (c *call) volumeItems(detailed bool) []item {
 // volumeValues are the attributes of a volume that lists filter and sort by.
 func (c *call) volumeValues(v *cluster.Volume) map[string]string {
 	values := map[string]string{
-		"id": string(v.ID), "name": v.Name, "display_name": v.Name, "description": v.Description, "status": string(v.Status),
+		"id": string(v.ID), "name": v.Name, "display_name": v.Name, "description": v.Description, "status": string(c.View.ShownVolumeStatus(v)),
 		"size": strconv.FormatInt(v.SizeGiB, 10), "availability_zone": c.View.ZoneOfVolume(v), "user_id": string(v.User),
 		"project_id": string(v.Project), "volume_type": c.View.VolumeTypeName(v.Type), "volume_type_id": v.Type,
 		"bootable": strconv.FormatBool(v.Traits.Bootable), "encrypted": strconv.FormatBool(v.Traits.Encrypted),

@@ -61,6 +61,10 @@ func (q *quota) used(v *cluster.View, p cluster.ProjectID) int64 {
 		return u.Snapshots
 	case cluster.QuotaGigabytes:
 		return u.GiB
+	case cluster.QuotaBackups:
+		return v.BackupUsage(p).Backups
+	case cluster.QuotaBackupGigabytes:
+		return v.BackupUsage(p).GiB
 	}
 	return 0
 }
@@ -275,12 +279,12 @@ func (c *call) showLimits() error {
 	if q := c.R.URL.Query(); c.Version >= limitsOfOthers && c.Caller.Admin() {
 		p = cmp.Or(cluster.ProjectID(q.Get("project_id")), cluster.ProjectID(q.Get("tenant_id")), p)
 	}
-	u := c.View.Usage(p)
+	u, backups := c.View.Usage(p), c.View.BackupUsage(p)
 	return c.reply(http.StatusOK, map[string]any{"limits": map[string]any{"rate": []any{}, "absolute": map[string]int64{
 		"maxTotalVolumes": c.View.Limit(p, cluster.QuotaVolumes), "maxTotalSnapshots": c.View.Limit(p, cluster.QuotaSnapshots),
 		"maxTotalVolumeGigabytes": c.View.Limit(p, cluster.QuotaGigabytes), "maxTotalBackups": c.View.Limit(p, cluster.QuotaBackups),
 		"maxTotalBackupGigabytes": c.View.Limit(p, cluster.QuotaBackupGigabytes),
-		"totalVolumesUsed":        u.Volumes, "totalGigabytesUsed": u.GiB, "totalSnapshotsUsed": u.Snapshots, "totalBackupsUsed": 0,
-		"totalBackupGigabytesUsed": 0,
+		"totalVolumesUsed":        u.Volumes, "totalGigabytesUsed": u.GiB, "totalSnapshotsUsed": u.Snapshots,
+		"totalBackupsUsed": backups.Backups, "totalBackupGigabytesUsed": backups.GiB,
 	}}})
 }

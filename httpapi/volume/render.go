@@ -12,7 +12,7 @@ const defaultZone = "nova"
 func (c *call) render(v *cluster.Volume, detailed bool) map[string]any {
 	path := "/volumes/" + string(v.ID)
 	out := map[string]any{
-		"id": v.ID, "status": v.Status, "size": v.SizeGiB, "availability_zone": c.View.ZoneOfVolume(v),
+		"id": v.ID, "status": c.View.ShownVolumeStatus(v), "size": v.SizeGiB, "availability_zone": c.View.ZoneOfVolume(v),
 		"created_at": stamp(v.Times.Created), "updated_at": stamp(v.Times.Updated),
 		"name": orNull(v.Name), "description": orNull(v.Description), "volume_type": c.View.VolumeTypeName(v.Type),
 		"snapshot_id": nil, "source_volid": nil, "metadata": orObject(v.Metadata), "links": c.links(path), "user_id": v.User,

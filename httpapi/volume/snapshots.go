@@ -24,7 +24,8 @@ func (c *call) snapshot(view *cluster.View, text string) (*cluster.VolumeSnapsho
 func (c *call) renderSnapshot(n *cluster.VolumeSnapshot, detailed bool) map[string]any {
 	out := map[string]any{
 		"id": n.ID, "created_at": stamp(n.Times.Created), "updated_at": stamp(n.Times.Updated), "name": orNull(n.Name),
-		"description": orNull(n.Description), "volume_id": n.Volume, "status": n.Status, "size": n.SizeGiB, "metadata": orObject(n.Metadata),
+		"description": orNull(n.Description), "volume_id": n.Volume, "status": c.View.ShownSnapshotStatus(n), "size": n.SizeGiB,
+		"metadata": orObject(n.Metadata),
 	}
 	if detailed {
 		progress := cmp.Or(c.View.VolumeNote(string(n.ID)).Progress, "0%")
@@ -50,7 +51,8 @@ func listSnapshots(detailed bool) func(*call) error {
 		var items []item
 		for n := range c.View.SnapshotsIn(c.scope()) {
 			values := map[string]string{
-				"id": string(n.ID), "name": n.Name, "status": string(n.Status), "volume_id": string(n.Volume), "description": n.Description,
+				"id": string(n.ID), "name": n.Name, "status": string(c.View.ShownSnapshotStatus(n)),
+				"volume_id": string(n.Volume), "description": n.Description,
 				"size": strconv.FormatInt(n.SizeGiB, 10), "project_id": string(n.Project), "display_name": n.Name,
 				"user_id": string(n.User), "consumes_quota": "true", "availability_zone": "",
 			}

@@ -33,6 +33,7 @@ var decoders = map[string]string{
 	"cluster.Hash.UnmarshalBinary":                "FuzzDecodeEntry", "cluster.parsePools": "addresses that Apply has checked",
 	"cluster.DecodeCommand": "FuzzDecodeEntry", "cluster.DecodeEntry": "FuzzDecodeEntry", "cluster.DecodeResult": "FuzzDecodeResult",
 	"cluster.decode": "FuzzDecodeEntry", "cluster.decodeRecord": "FuzzReadState",
+	"cluster.DecodeBackupDescription":                  "FuzzDecodeBackupDescription",
 	"raftfsm.decodeFrame":                              "FuzzDecodeFrame",
 	"internal/hostnet/vswitch.decodeConnections":       "FuzzDecodeConnections",
 	"node/internal/apicert.decodeBlocks":               "FuzzParsePair",
