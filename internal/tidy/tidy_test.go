@@ -115,6 +115,7 @@ var layers = map[string][]string{
 	"scripts":                {},
 	"internal/abandon":       {},
 	"internal/backoff":       {},
+	"internal/backup":        {"durable"},
 	"internal/catalog":       {},
 	"internal/cephtest":      {"internal/testenv"},
 	"internal/dhcpoption":    {},
@@ -126,7 +127,7 @@ var layers = map[string][]string{
 	"internal/usertext":      {},
 	"internal/cloudconfig":   {"internal/usertext"},
 	"internal/tidy":          {},
-	"internal/cli":           {"cluster", "durable", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext"},
+	"internal/cli":           {"cluster", "durable", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext", "internal/backup"},
 	".":                      {"internal/cli"},
 }
 
@@ -192,7 +193,8 @@ var owners = map[string][]string{
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
 	"github.com/miekg/dns":                {"internal/hostnet", "e2e/lab"},
-	"github.com/klauspost/compress":       {"virt/image"},
+	"github.com/klauspost/compress":       {"virt/image", "internal/backup/repository"},
+	"github.com/minio/minio-go":           {"internal/backup/store"},
 	"github.com/mikelolasagasti/xz":       {"virt/image"},
 	"github.com/anishathalye/porcupine":   {"e2e/audit"},
 }

@@ -1,0 +1,255 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/internal/backup/store"
+)
+
+const manifestPrefix = "backups/"
+
+// Info is what the caller says about a backup.
+type Info struct {
+	ID          string          `json:"id"`      // up to 64 letters, digits, dashes and underscores
+	Project     string          `json:"project"` // may be empty
+	Kind        string          `json:"kind"`
+	Name        string          `json:"name"`
+	Time        time.Time       `json:"time"`
+	Description json.RawMessage `json:"description,omitempty"`
+}
+
+// Manifest describes a complete backup.
+type Manifest struct {
+	Info
+	Disks         []Disk
+	ReadBytes     int64 // read from the disks to make it
+	UploadedBytes int64 // of chunks that the store did not have, compressed
+
+	object string
+}
+
+// Disk describes one disk of a backup.
+type Disk struct {
+	Name      string
+	Size      int64
+	DataBytes int64 // in chunks that are not all zeros
+
+	index []segment
+}
+
+// Disk returns the disk with a name.
+func (m *Manifest) Disk(name string) (Disk, bool) {
+	i := slices.IndexFunc(m.Disks, func(d Disk) bool { return d.Name == name })
+	if i < 0 {
+		return Disk{}, false
+	}
+	return m.Disks[i], true
+}
+
+// segment returns the part of the index with a number, or false if that part has no data.
+func (d Disk) segment(number int64) (segment, bool) {
+	i, ok := slices.BinarySearchFunc(d.index, number, func(s segment, n int64) int { return cmp.Compare(s.Number, n) })
+	if !ok {
+		return segment{}, false
+	}
+	return d.index[i], true
+}
+
+type storedManifest struct {
+	Format int `json:"format"`
+	Info
+	ReadBytes     int64        `json:"read_bytes"`
+	UploadedBytes int64        `json:"uploaded_bytes"`
+	Disks         []storedDisk `json:"disks"`
+}
+
+type storedDisk struct {
+	Name      string    `json:"name"`
+	Size      int64     `json:"size"`
+	DataBytes int64     `json:"data_bytes"`
+	Index     []segment `json:"index"`
+}
+
+var validID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+
+func checkDisk(name string, size int64) error {
+	switch {
+	case name == "" || len(name) > 255:
+		return errors.New("a disk's name must have 1 to 255 bytes")
+	case size < 0 || size > MaxDiskSize:
+		return fmt.Errorf("disk %q has %d bytes, and the limit is %d TiB", name, size, MaxDiskSize>>40)
+	}
+	return nil
+}
+
+func encodeManifest(m *Manifest) ([]byte, error) {
+	stored := storedManifest{Format, m.Info, m.ReadBytes, m.UploadedBytes, nil}
+	for _, d := range m.Disks {
+		stored.Disks = append(stored.Disks, storedDisk{d.Name, d.Size, d.DataBytes, d.index})
+	}
+	data, err := json.Marshal(stored)
+	if err == nil && len(data) > maxRecordBytes {
+		err = fmt.Errorf("the manifest has %d bytes, and the limit is %d", len(data), maxRecordBytes)
+	}
+	return data, err
+}
+
+func decodeManifest(data []byte) (*Manifest, error) {
+	if err := checkFormat(data); err != nil {
+		return nil, err
+	}
+	var stored storedManifest
+	if err := json.Unmarshal(data, &stored); err != nil || !validID.MatchString(stored.ID) {
+		return nil, fmt.Errorf("it is %w: it is not a manifest", ErrDamaged)
+	}
+	m := &Manifest{Info: stored.Info, ReadBytes: stored.ReadBytes, UploadedBytes: stored.UploadedBytes}
+	for _, d := range stored.Disks {
+		if err := checkDisk(d.Name, d.Size); err != nil {
+			return nil, fmt.Errorf("it is %w: %v", ErrDamaged, err)
+		}
+		previous := int64(-1)
+		for _, s := range d.Index {
+			if s.Number <= previous || s.Number > chunksIn(d.Size)/segmentChunks {
+				return nil, fmt.Errorf("it is %w: the index of disk %q is out of order", ErrDamaged, d.Name)
+			}
+			previous = s.Number
+		}
+		m.Disks = append(m.Disks, Disk{d.Name, d.Size, d.DataBytes, d.Index})
+	}
+	return m, nil
+}
+
+// A manifest's name is backups/ID.ATTEMPT. Each attempt to write a backup has a name of its own, so
+// a stalled writer cannot replace or remove the manifest of its successor. The last attempt counts.
+func idOfManifest(name string) string {
+	id, _, _ := strings.Cut(strings.TrimPrefix(name, manifestPrefix), ".")
+	return id
+}
+
+// manifestNames returns the sorted names of the manifests of one backup, or of all if id is empty.
+func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, error) {
+	prefix := manifestPrefix
+	if id != "" {
+		prefix += id + "."
+	}
+	objects, err := r.list(ctx, prefix)
+	var names []string
+	for _, o := range objects {
+		names = append(names, o.Name)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (r *Repository) readManifest(ctx context.Context, name string) (*Manifest, error) {
+	data, err := r.getRecord(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("read manifest: %w", err)
+	}
+	m, err := decodeManifest(data)
+	if err != nil {
+		return nil, fmt.Errorf("read manifest %s: %w", name, err)
+	}
+	m.object = name
+	return m, nil
+}
+
+// attemptName matches the names that a writer gives to manifests.
+var attemptName = regexp.MustCompile(`^` + manifestPrefix + `[A-Za-z0-9_-]{1,64}\.[0-9a-f]{32}$`)
+
+// Manifest returns the manifest of a backup, or ErrNotFound.
+func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error) {
+	notFound := fmt.Errorf("backup %.64q was %w in %s", id, ErrNotFound, r.store)
+	if !validID.MatchString(id) {
+		return nil, notFound
+	}
+	names, err := r.manifestNames(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if names = lastAttempts(names); len(names) == 0 {
+		return nil, notFound
+	}
+	m, err := r.readManifest(ctx, names[len(names)-1])
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, notFound
+	}
+	return m, err
+}
+
+// lastAttempts keeps the manifest that counts for each backup. The names are sorted.
+func lastAttempts(names []string) (last []string) {
+	for _, name := range names {
+		switch {
+		case !attemptName.MatchString(name):
+		case len(last) > 0 && idOfManifest(last[len(last)-1]) == idOfManifest(name):
+			last[len(last)-1] = name
+		default:
+			last = append(last, name)
+		}
+	}
+	return last
+}
+
+// Problem says why a backup cannot be read.
+type Problem struct {
+	ID  string
+	Err error
+}
+
+// List returns all backups, newest first, and separately those whose manifests are damaged or too
+// new. It fails only if the store does.
+func (r *Repository) List(ctx context.Context) (backups []*Manifest, unreadable []Problem, err error) {
+	names, err := r.manifestNames(ctx, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	names = lastAttempts(names)
+	manifests, errs := make([]*Manifest, len(names)), make([]error, len(names))
+	err = inParallel(ctx, len(names), func(ctx context.Context, i int) error {
+		manifests[i], errs[i] = r.readManifest(ctx, names[i])
+		if ctx.Err() != nil || errors.Is(errs[i], store.ErrUnavailable) {
+			return errs[i]
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, name := range names {
+		if errs[i] == nil {
+			backups = append(backups, manifests[i])
+		} else if !errors.Is(errs[i], store.ErrNotFound) {
+			unreadable = append(unreadable, Problem{idOfManifest(name), errs[i]})
+		}
+	}
+	slices.SortStableFunc(backups, func(a, b *Manifest) int { return b.Time.Compare(a.Time) })
+	return backups, unreadable, nil
+}
+
+// Delete removes a backup, even a damaged one, and makes a running attempt to write it fail. Collect
+// frees its chunks. Deleting a backup that does not exist is not an error.
+func (r *Repository) Delete(ctx context.Context, id string) error {
+	if !validID.MatchString(id) {
+		return fmt.Errorf("%.64q is not a valid backup ID", id)
+	}
+	if err := r.CheckOwner(ctx); err != nil {
+		return err
+	}
+	if _, err := r.revokeLeases(ctx, id); err != nil {
+		return err
+	}
+	names, err := r.manifestNames(ctx, id)
+	for i := 0; err == nil && i < len(names); i++ {
+		err = r.store.Delete(ctx, names[i])
+	}
+	return err
+}

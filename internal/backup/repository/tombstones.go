@@ -1,0 +1,63 @@
+package repository
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kilonova/kilonova/internal/backup/store"
+)
+
+// A collector publishes tombstones/PROJECT/RANDOM, the fingerprints of the chunks that it may
+// delete, before it deletes any. Writers neither use nor store these chunks. Only the collector
+// itself removes the list, once it knows that none of its deletions can still arrive.
+const tombstonePrefix = "tombstones/"
+
+func encodeTombstones(chunks []garbage) []byte {
+	var out []byte
+	for _, g := range chunks {
+		out = binary.BigEndian.AppendUint64(out, g.chunk.fingerprint())
+	}
+	return out
+}
+
+func decodeTombstones(data []byte, into map[uint64]bool) error {
+	if len(data)%8 != 0 {
+		return errors.New("it has the wrong length")
+	}
+	for raw := range slices.Chunk(data, 8) {
+		into[binary.BigEndian.Uint64(raw)] = true
+	}
+	return nil
+}
+
+func (r *Repository) writeTombstones(ctx context.Context, name string, chunks []garbage) error {
+	return r.store.Put(ctx, name, r.records.seal(nil, name, encodeTombstones(chunks)))
+}
+
+// readTombstones returns the tombstones of a project.
+func (r *Repository) readTombstones(ctx context.Context, dir string) (map[uint64]bool, error) {
+	lists, err := r.list(ctx, tombstonePrefix+dir+"/")
+	if err != nil {
+		return nil, err
+	}
+	tombstones := map[uint64]bool{}
+	for _, o := range lists {
+		data, err := r.getRecord(ctx, o.Name)
+		if errors.Is(err, store.ErrNotFound) {
+			continue // Its collector has finished.
+		} else if err == nil {
+			if err = decodeTombstones(data, tombstones); err != nil {
+				err = fmt.Errorf("%s is %w: %v", o.Name, ErrDamaged, err)
+			}
+		}
+		if errors.Is(err, ErrDamaged) {
+			return nil, fmt.Errorf("%w; remove it when no garbage collection is running", err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return tombstones, nil
+}

@@ -1,0 +1,198 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"sync"
+
+	"github.com/kilonova/kilonova/internal/backup/store"
+)
+
+// A damage mark, damaged/PROJECT/CHUNK, tells writers to store a chunk again.
+const damagePrefix = "damaged/"
+
+func damageMark(dir string, c ref) string { return damagePrefix + dir + "/" + c.String() }
+
+func (p *project) damagedChunks(ctx context.Context) (map[ref]bool, error) {
+	damaged := map[ref]bool{}
+	err := p.store.List(ctx, damagePrefix+p.dir+"/", func(o store.Object) error {
+		var c ref
+		if c.UnmarshalText([]byte(path.Base(o.Name))) == nil {
+			damaged[c] = true
+		}
+		return nil
+	})
+	return damaged, err
+}
+
+// VerifyOptions select what Verify reads.
+type VerifyOptions struct {
+	IDs      []string       // the backups to verify; all if empty
+	Progress func(Progress) // optional; called often and never concurrently
+}
+
+// VerifyReport is the result of a verification.
+type VerifyReport struct {
+	Intact []string // IDs
+	// Damaged has the first fault of each backup that cannot be restored whole. It wraps ErrDamaged,
+	// ErrNewerFormat or, for a backup that was asked for by ID, ErrNotFound.
+	Damaged       []Problem
+	Chunks        int64 // that were read
+	DamagedChunks int64
+	ReadBytes     int64 // of content
+	// MarkErr says why damaged chunks could not be marked, so that later backups may still use them.
+	MarkErr error
+}
+
+// verifier remembers the chunks that it has read.
+type verifier struct {
+	owner bool
+	meter meter
+
+	mu     sync.Mutex
+	seen   map[[16]byte]bool // by the end of the ref
+	faults map[ref]error
+	report VerifyReport
+}
+
+// Verify reads every chunk of the chosen backups once, and checks it against its hash. If the
+// repository was opened by its owner, damaged chunks are marked, and the next backup that has their
+// content stores them again, which also repairs the older backups. Damage is reported in the
+// result; an error means that the verification could not be completed.
+func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport, error) {
+	err := r.CheckOwner(ctx)
+	if err != nil && !errors.Is(err, ErrNotOwner) {
+		return VerifyReport{}, err
+	}
+	v := &verifier{owner: err == nil, meter: meter{report: o.Progress}, seen: map[[16]byte]bool{}, faults: map[ref]error{}}
+	var manifests []*Manifest
+	if manifests, v.report.Damaged, err = r.manifests(ctx, o.IDs); err != nil {
+		return VerifyReport{}, err
+	}
+	var total int64
+	for _, m := range manifests {
+		for _, d := range m.Disks {
+			total += d.DataBytes
+		}
+	}
+	v.meter.add(Progress{Total: total})
+	for _, m := range manifests {
+		fault, err := v.checkBackup(ctx, r.project(m.Project), m)
+		if err != nil {
+			return VerifyReport{}, err
+		}
+		if fault == nil {
+			v.report.Intact = append(v.report.Intact, m.ID)
+			continue
+		}
+		// A backup that was deleted and collected in the meantime is not damaged.
+		if _, err := r.store.Stat(ctx, m.object); errors.Is(err, store.ErrNotFound) {
+			if len(o.IDs) == 0 {
+				continue
+			}
+			fault = fmt.Errorf("backup %s was %w any more", m.ID, ErrNotFound)
+		}
+		v.report.Damaged = append(v.report.Damaged, Problem{m.ID, fault})
+	}
+	v.report.ReadBytes = v.meter.sum.Read
+	return v.report, nil
+}
+
+// manifests returns the manifests of the given backups, or of all.
+func (r *Repository) manifests(ctx context.Context, ids []string) (found []*Manifest, problems []Problem, err error) {
+	if len(ids) == 0 {
+		return r.List(ctx)
+	}
+	for _, id := range ids {
+		switch m, err := r.Manifest(ctx, id); {
+		case err == nil:
+			found = append(found, m)
+		case unusable(err):
+			problems = append(problems, Problem{id, err})
+		default:
+			return nil, nil, err
+		}
+	}
+	return found, problems, nil
+}
+
+// unusable reports whether an error is about one backup, and not about the store.
+func unusable(err error) bool {
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewerFormat)
+}
+
+// checkBackup returns the first fault of a backup. It reads on after a fault, to mark all damage.
+func (v *verifier) checkBackup(ctx context.Context, p *project, m *Manifest) (fault, err error) {
+	for _, d := range m.Disks {
+		for _, s := range d.index {
+			entries, err := p.readSegment(ctx, s, d.Size)
+			if errors.Is(err, ErrDamaged) {
+				v.noteDamage(ctx, p, s.Chunk, err)
+			} else if err != nil {
+				return nil, err
+			} else if err := v.checkEntries(ctx, p, entries, d.Size); err != nil {
+				return nil, err
+			}
+			for i := 0; err == nil && i < len(entries); i++ {
+				err = v.faults[entries[i].chunk]
+			}
+			if fault == nil && err != nil {
+				fault = fmt.Errorf("disk %s: %w", d.Name, err)
+			}
+		}
+	}
+	return fault, nil
+}
+
+// checkEntries reads the chunks that were not read before.
+func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry, diskSize int64) error {
+	var unread []entry
+	var skipped int64
+	for _, e := range entries {
+		key := [16]byte(e.chunk[len(e.chunk)-16:])
+		if v.seen[key] {
+			skipped += chunkLength(e.position, diskSize)
+			continue
+		}
+		v.seen[key] = true
+		unread = append(unread, e)
+	}
+	v.report.Chunks += int64(len(unread))
+	v.meter.add(Progress{Done: skipped})
+	return inParallel(ctx, len(unread), func(ctx context.Context, i int) error {
+		e := unread[i]
+		err := withBuffers(func(b *buffers) error {
+			data, err := p.readEntry(ctx, e, diskSize, b)
+			if err == nil && p.refFor(data).hash() != e.chunk.hash() {
+				err = fmt.Errorf("%s is %w: its content does not match its hash", chunkName(p.dir, e.chunk), ErrDamaged)
+			}
+			return err
+		})
+		if errors.Is(err, ErrDamaged) {
+			v.noteDamage(ctx, p, e.chunk, err)
+		} else if err != nil {
+			return err
+		}
+		length := chunkLength(e.position, diskSize)
+		v.meter.add(Progress{Done: length, Read: length})
+		return nil
+	})
+}
+
+func (v *verifier) noteDamage(ctx context.Context, p *project, c ref, fault error) {
+	var err error
+	if v.owner {
+		err = p.store.Put(ctx, damageMark(p.dir, c), []byte("This chunk must be stored again.\n"))
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.faults[c] == nil {
+		v.faults[c] = fault
+		v.report.DamagedChunks++
+	}
+	if err != nil {
+		v.report.MarkErr = err
+	}
+}
