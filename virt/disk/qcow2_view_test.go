@@ -1,0 +1,76 @@
+package disk
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+// qemu-img must find the view of a raw disk consistent, and equal to that disk.
+func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img")
+	for name, c := range map[string]struct {
+		size    int64
+		extents []Extent
+	}{
+		"empty":              {1 << 30, nil},
+		"partial cluster":    {100 << 10, []Extent{{512, 512}, {2048, 100<<10 - 2048}}},
+		"across L2 tables":   {2 << 30, []Extent{{0, 4096}, {qcow2PerL1 - 70000, 200000}, {2<<30 - 512, 512}}},
+		"second L1 cluster":  {5 << 40, []Extent{{1 << 20, 1 << 20}, {5<<40 - 1<<20, 4096}}},
+		"extents that touch": {8 << 20, []Extent{{0, 1000}, {1000, 65536}, {2 * 65536, 10}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			raw, err := os.Create(filepath.Join(t.TempDir(), "raw"))
+			if err == nil {
+				defer raw.Close()
+				err = raw.Truncate(c.size)
+			}
+			for _, e := range c.extents {
+				if err == nil {
+					_, err = io.CopyN(io.NewOffsetWriter(raw, e.Offset), rand.Reader, e.Length)
+				}
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			view, err := NewQCOW2View(raw, c.size, c.extents)
+			if err != nil {
+				t.Fatal(err)
+			}
+			image := raw.Name() + ".qcow2"
+			if err := WriteSparse(t.Context(), image, view.Size(), view, []Extent{{0, view.Size()}}, nil); err != nil {
+				t.Fatal(err)
+			}
+			for _, args := range [][]string{{"check", image}, {"compare", "-f", "raw", "-F", "qcow2", raw.Name(), image}} {
+				if out, err := exec.Command("qemu-img", args...).CombinedOutput(); err != nil {
+					t.Errorf("qemu-img %s: %v\n%s", args[0], err, out)
+				}
+			}
+		})
+	}
+}
+
+// An image with more than 2 GiB of data needs several refcount blocks. Only its tables are written.
+func TestQCOW2View_CountsEveryClusterOfALargeImage(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img")
+	view, err := NewQCOW2View(bytes.NewReader(nil), 8<<30, []Extent{{1 << 20, 5 << 30}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	image := filepath.Join(t.TempDir(), "image")
+	if err := WriteSparse(t.Context(), image, view.Size(), view, []Extent{{0, view.data * qcow2Cluster}}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("qemu-img", "check", image).CombinedOutput(); err != nil {
+		t.Errorf("qemu-img check: %v\n%s", err, out)
+	}
+	if _, err := view.ReadAt(make([]byte, 1), view.Size()-1); err != io.ErrUnexpectedEOF {
+		t.Errorf("reading beyond the end of the raw disk: %v", err)
+	}
+}
