@@ -210,7 +210,7 @@ func (t *tables) checkNoBackups(p ProjectID) *Error {
 
 // checkBackupUnused refuses to delete or forget a backup that a restore reads.
 func (t *tables) checkBackupUnused(b *Backup) *Error {
-	if b.Status == BackupRestoring {
+	if t.isRestored(b.ID) {
 		return invalidBackup("Backup %s is being restored.", b.ID)
 	}
 	return nil
@@ -270,6 +270,8 @@ func (s *State) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 		return nil, invalidBackup("Incremental backups exist for this backup.")
 	case b.Stored.Manifest == "":
 		s.abandonAttempt(&b)
+		s.dropBackup(old)
+	case s.t.sharesManifest(old):
 		s.dropBackup(old)
 	default:
 		b.Status, b.Fault = BackupDeleting, ""

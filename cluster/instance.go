@@ -64,6 +64,11 @@ type Mode struct {
 
 	// Unclaimed is the epoch for which its node has yet to claim it; see WithdrawInstances.
 	Unclaimed uint64 `json:"unclaimed,omitempty"`
+
+	// Restore is the ID of the BackupRestore that is writing its disks. Restored is the epoch for which
+	// the last successful one made them.
+	Restore  string `json:"restore,omitempty"`
+	Restored uint64 `json:"restored,omitempty"`
 }
 
 // away tells whether an instance is put away, and can be brought back.

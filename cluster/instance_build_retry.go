@@ -56,7 +56,7 @@ func (v *View) Unplaced() iter.Seq[*Instance] {
 // triesElsewhere tells whether an instance that its node could not build may be built on another one: a volume on the node's own disk, or a wish for that host, keeps it.
 func (s *State) triesElsewhere(in *Instance) bool {
 	switch {
-	case !s.t.allKnow(BuildRetryCommands), in.Status.VM != VMBuilding, in.Op != nil, in.Mode.Error:
+	case !s.t.allKnow(BuildRetryCommands), in.Status.VM != VMBuilding, in.Op != nil, in.Mode.Error, in.Mode.Restored != 0:
 		return false
 	case in.Spec.Scheduling.Host != "", len(in.Mode.Refusals)+1 >= maxBuilds, s.t.nodes.Len() < 2:
 		return false

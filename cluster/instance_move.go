@@ -59,6 +59,9 @@ func (s *State) checkMove(o *BeginMove, in *Instance) *Error {
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
 		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}
+	if err := s.t.checkRebuildable(in); err != nil && o.What == OpEvacuate {
+		return err
+	}
 	if err := firstOf(
 		checkID("Operation", o.Operation),
 		checkText("The host", o.Host),
@@ -186,6 +189,8 @@ func (s *State) takeIn(in *Instance, replica *Replica, answers bool) {
 	s.arrive(in)
 	if replica != nil {
 		in.Epochs.Disk, in.Replica = replica.Epoch, nil
+	} else {
+		s.t.rebuildFromImage(in)
 	}
 	switch {
 	case m.Stopped:

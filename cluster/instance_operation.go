@@ -162,7 +162,7 @@ func (i *Instance) Executor() NodeID {
 // the domain, or that the instance may still run elsewhere: then nothing at all is to be done to it by anybody else.
 func (i *Instance) Desired() (wanted Power, hold bool) {
 	if i.Op == nil || i.Mode.Await != "" {
-		return i.Wanted, i.Mode.Await != "" || i.Refused()
+		return i.Wanted, i.Mode.Await != "" || i.Refused() || i.Mode.Restore != ""
 	}
 	switch i.Op.Step {
 	case StepStopping, StepCopying:

@@ -51,6 +51,7 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 	if refusal != nil {
 		ids = nil
 	} else {
+		s.settleRestores()
 		s.ageTouched()
 		s.settleCopies()
 	}

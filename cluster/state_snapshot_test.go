@@ -69,6 +69,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(someBalancer("web"))
 	w.fillSharingTables()
 	w.fillBackupTables()
+	w.fillRestoreTables()
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

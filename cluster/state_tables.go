@@ -58,6 +58,7 @@ type tables struct {
 	webhookTables
 	backupTargetTables
 	backupTables
+	backupRestoreTables
 }
 
 // meta is what belongs to no table.

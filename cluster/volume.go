@@ -43,6 +43,8 @@ type Volume struct {
 	// See VolumeRetypeCommands.
 	Retype          *VolumeRetype `json:"retype,omitempty"`           // under way
 	MigrationStatus string        `json:"migration_status,omitempty"` // of the last retype that needed a migration
+
+	Restore string `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
 }
 
 // VolumeFile is where a volume's bytes are. What stands there is always the newest: a copy that is being made elsewhere is Next, and becomes
@@ -92,6 +94,8 @@ type VolumeSource struct {
 	Empty    bool       `json:"empty,omitempty"` // what it copies was empty
 
 	Container string `json:"container,omitempty"` // of the blob; see BootImage.Container
+
+	Backup BackupID `json:"backup,omitempty"` // only a restore gives such a volume its data
 }
 
 // Copies tells whether the bytes come from the file of a snapshot or of another volume, which are on the same node.
@@ -196,6 +200,10 @@ func (v *Volume) flow() VolumeStatus {
 		return slices.ContainsFunc(v.Attachments, func(a Attachment) bool { return a.Shown() == s })
 	}
 	switch {
+	case v.Restore != "":
+		return VolumeRestoring
+	case v.Unrestored():
+		return VolumeErrorRestoring
 	case v.File.Old != 0: // whatever becomes of it: that is for an administrator
 		return VolumeError
 	case v.Retype != nil:

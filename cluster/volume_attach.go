@@ -70,7 +70,7 @@ const (
 func (s *State) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume, *Error) {
 	_, twice := v.AttachmentTo(in.ID)
 	promised := v.Status == VolumeReserved || v.Status == VolumeAttaching && len(v.Attachments) == 0
-	free := v.Status == VolumeAvailable || promised || v.Traits.Multiattach && (v.Status == VolumeInUse || v.Status == VolumeAttaching)
+	free := v.Status == VolumeAvailable || v.SurvivedRestore() || promised || v.Traits.Multiattach && (v.Status == VolumeInUse || v.Status == VolumeAttaching)
 	have := s.volumesOf(in.ID)
 	switch {
 	case v.Project != in.Project:

@@ -81,7 +81,7 @@ func (v *View) VolumeLeaves(vol *Volume, in *Instance) bool { return in.takesAlo
 func (v *View) OrphanedFiles(id NodeID) iter.Seq[*OrphanedFile] {
 	return func(yield func(*OrphanedFile) bool) {
 		for r := range prefixed(&tablesOf(v).orphanedFiles, string(id)+sep) {
-			if !tablesOf(v).reserved(r) && !yield(r) {
+			if !tablesOf(v).reserved(r) && !tablesOf(v).restoreWrites(r) && !yield(r) {
 				return
 			}
 		}

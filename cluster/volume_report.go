@@ -71,7 +71,7 @@ func (s *State) volumeSaid(node NodeID, r *VolumeReport) {
 // proceed sets the status that follows from what a volume has, unless somebody or a fault said otherwise.
 func (v *Volume) proceed() {
 	switch v.Status {
-	case VolumeDeleting, VolumeError, VolumeErrorDeleting, VolumeErrorExtending, VolumeMaintenance, VolumeReserved:
+	case VolumeDeleting, VolumeError, VolumeErrorDeleting, VolumeErrorExtending, VolumeErrorRestoring, VolumeMaintenance, VolumeReserved:
 		return
 	case VolumeReverting:
 		return

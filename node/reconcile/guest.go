@@ -75,6 +75,9 @@ func bootFrom(g *virt.Guest, in *cluster.Instance, images Images) error {
 	var err error
 	g.Root, g.Kernel, err = boot(in.Images, in.Spec.Boot.Properties[cmdlineProperty], images)
 	g.Root.SizeGiB = in.Spec.Flavor.DiskGiB
+	if g.Root.Base == "" && in.Mode.Restored != 0 { // A restored disk has no image to take its size from.
+		g.Root.SizeGiB = cmp.Or(g.Root.SizeGiB, in.Spec.Boot.MinDiskGiB)
+	}
 	if err != nil || in.Mode.Rescue == nil {
 		return err
 	}

@@ -95,7 +95,7 @@ func dueVolume(view *cluster.View, v *cluster.Volume) taskKind {
 		if v.Status == cluster.VolumeDeleting && !view.VolumeCopied(v.ID) {
 			return removeVolume
 		}
-	case v.Status == cluster.VolumeError:
+	case v.Status == cluster.VolumeError, v.Restore != "", v.Unrestored():
 	case v.Retype != nil:
 		return retypeVolume
 	case v.File.SizeGiB == 0:

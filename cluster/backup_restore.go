@@ -1,0 +1,321 @@
+package cluster
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/tidwall/btree"
+)
+
+// This file follows a restore from its beginning to its end.
+//
+// One node writes every disk to a place that nothing else uses: a new place of each volume, and a
+// new epoch of a server's own disks. One command then switches to all of them. Until then the old
+// data is untouched, so a restore can be abandoned at any time, and any command that changes its
+// server or its volumes abandons it.
+
+// The kinds of the commands for restores. They all need BackupCommands.
+const (
+	KindRestoreVolumeBackup Kind = 400
+	KindRestoreServerBackup Kind = 401
+	KindReplaceServer       Kind = 402
+	KindReportBackupRestore Kind = 403
+	KindImportBackup        Kind = 404
+	KindForgetBackup        Kind = 405
+)
+
+// maxRestores limits the restores in progress, because every command checks them all.
+const maxRestores = 512
+
+// BackupRestore is a restore in progress, or an abandoned one whose node has yet to clean up.
+type BackupRestore struct {
+	ID      string           `json:"id"`
+	Backup  BackupID         `json:"backup"`
+	Node    NodeID           `json:"node,omitempty"` // empty while the server waits for one
+	Volumes []RestoredVolume `json:"volumes,omitempty"`
+	Server  RestoredServer   `json:"server,omitzero"`
+	RoomGiB int64            `json:"room_gib,omitempty"` // reserved on Node
+
+	// Abandoned permits Node to delete the server's new disks. The new places of the volumes are
+	// orphaned files, which stay until Node reports that it has stopped writing.
+	Abandoned bool `json:"abandoned,omitempty"`
+}
+
+// RestoredVolume is a volume that a restore writes.
+type RestoredVolume struct {
+	Disk   string   `json:"disk"` // the name in the backup
+	Volume VolumeID `json:"volume"`
+	Place  uint64   `json:"place"`
+
+	New    bool         `json:"new,omitempty"`    // the restore created it
+	Lost   bool         `json:"lost,omitempty"`   // it was in error before
+	Attach AttachmentID `json:"attach,omitempty"` // its server gets it at the end
+
+	// These give the storage of Place, even after the volume is deleted.
+	SizeGiB int64  `json:"size_gib"`
+	Shared  bool   `json:"shared,omitempty"`
+	Pool    string `json:"pool,omitempty"`
+}
+
+// RestoredServer is the server that a restore writes. It is zero in the restore of a volume.
+type RestoredServer struct {
+	ID    InstanceID `json:"id,omitempty"`
+	Epoch uint64     `json:"epoch,omitempty"` // that its own disks are made for
+
+	// Replaces is the epoch of a server that keeps running on its old disks meanwhile. It is 0 for
+	// one that has no disks: a new server, or one whose node was removed.
+	Replaces uint64 `json:"replaces,omitempty"`
+
+	// These are what the server boots with afterwards.
+	Image  ImageID     `json:"image,omitempty"`
+	Boot   *BootSource `json:"boot,omitempty"`
+	Images []BootImage `json:"images,omitempty"`
+}
+
+// RestoreRequest is what all commands that begin a restore have in common.
+type RestoreRequest struct {
+	ID     string   `json:"id"` // of the restore
+	Backup BackupID `json:"backup"`
+	By     By       `json:"by,omitzero"`
+
+	// AnyProject permits a destination outside the backup's project. It is for administrators.
+	AnyProject bool `json:"any_project,omitempty"`
+}
+
+// ReportBackupRestore is the report of a restore's node. It is Stale if the restore has ended, and if
+// it was abandoned and Discarded is not set.
+type ReportBackupRestore struct {
+	ID      string `json:"id"`
+	Node    NodeID `json:"node"`
+	Percent int    `json:"percent,omitempty"`
+	Error   string `json:"error,omitempty"` // abandons the restore
+
+	// Done says that all disks are complete and durable. Firmware goes with it.
+	Done     bool          `json:"done,omitempty"`
+	Firmware FirmwareState `json:"firmware,omitzero"`
+
+	// Discarded says that the node has stopped writing and has deleted the server's new disks.
+	Discarded bool `json:"discarded,omitempty"`
+}
+
+// Kind implements Op.
+func (*ReportBackupRestore) Kind() Kind { return KindReportBackupRestore }
+
+type backupRestoreTables struct {
+	backupRestores btree.Map[string, *BackupRestore]
+	restoresOn     btree.Map[string, string] // by node
+}
+
+func (backupRestoreTables) commands() []commandDef {
+	return []commandDef{
+		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", (*State).restoreVolumeBackup),
+		op(KindRestoreServerBackup, "RestoreServerBackup", (*State).restoreServerBackup),
+		op(KindReplaceServer, "ReplaceServer", (*State).replaceServer),
+		op(KindReportBackupRestore, "ReportBackupRestore", (*State).reportBackupRestore),
+		op(KindImportBackup, "ImportBackup", (*State).importBackup),
+		op(KindForgetBackup, "ForgetBackup", (*State).forgetBackup),
+	}
+}
+
+func (backupRestoreTables) tables() []tableDef {
+	return []tableDef{
+		stored(160, func(t *tables) *btree.Map[string, *BackupRestore] { return &t.backupRestores }, (*State).putBackupRestore),
+		derived("restores by node", func(t *tables) *btree.Map[string, string] { return &t.restoresOn }),
+	}
+}
+
+// BackupRestore finds a restore by its ID.
+func (v *View) BackupRestore(id string) (*BackupRestore, bool) {
+	return tablesOf(v).backupRestores.Get(id)
+}
+
+// BackupRestoresOn yields the restores that a node has to carry out or to clean up.
+func (v *View) BackupRestoresOn(node NodeID) iter.Seq[*BackupRestore] {
+	return resolved(&tablesOf(v).restoresOn, &tablesOf(v).backupRestores, string(node)+sep)
+}
+
+func (s *State) putBackupRestore(r *BackupRestore) {
+	if old, had := s.t.backupRestores.Get(r.ID); had {
+		s.dropBackupRestore(old)
+	}
+	s.t.backupRestores.Set(r.ID, r)
+	s.t.restoresOn.Set(key(string(r.Node), r.ID), r.ID)
+	s.allocate(r.Node, Resources{DiskGiB: r.RoomGiB})
+}
+
+func (s *State) dropBackupRestore(r *BackupRestore) {
+	s.t.backupRestores.Delete(r.ID)
+	s.t.restoresOn.Delete(key(string(r.Node), r.ID))
+	s.allocate(r.Node, Resources{DiskGiB: -r.RoomGiB})
+}
+
+// isRestored reports whether a restore reads the backup.
+func (t *tables) isRestored(id BackupID) bool {
+	for r := range values(&t.backupRestores) {
+		if r.Backup == id && !r.Abandoned {
+			return true
+		}
+	}
+	return false
+}
+
+// restoreWrites reports whether the node of an abandoned restore may still write to an orphaned file.
+func (t *tables) restoreWrites(f *OrphanedFile) bool {
+	for r := range resolved(&t.restoresOn, &t.backupRestores, string(f.Node)+sep) {
+		if slices.ContainsFunc(r.Volumes, func(d RestoredVolume) bool { return d.Volume == f.Volume && d.Place == f.Place }) {
+			return true
+		}
+	}
+	return false
+}
+
+// restorableBackup returns the backup of a request if it can be restored into the project.
+func (t *tables) restorableBackup(o *RestoreRequest, kind BackupKind, into ProjectID) (*Backup, *Error) {
+	if err := firstOf(t.checkBackupGate(), checkID("Restore", o.ID), checkText("The request", o.By.Request)); err != nil {
+		return nil, err
+	}
+	b, ok := t.backups.Get(o.Backup)
+	_, exists := t.backupRestores.Get(o.ID)
+	switch {
+	case !ok || b.Project != into && !o.AnyProject:
+		return nil, missingBackup(o.Backup)
+	case b.Kind != kind:
+		return nil, invalidBackup("Backup %s is the backup of a %s, not of a %s.", b.ID, b.Kind, kind)
+	case b.Status != BackupAvailable && b.Status != BackupRestoring || b.Saved == nil:
+		return nil, invalidBackup("Backup status must be available")
+	case exists:
+		return nil, Errorf(Conflict, "Restore %s exists already.", o.ID)
+	case t.meta.Restored.Held():
+		return nil, Errorf(Conflict, "No backup can be restored until the restore of the cluster is confirmed.")
+	case t.backupRestores.Len() >= maxRestores:
+		return nil, Errorf(Conflict, "%d restores are in progress, which is the limit. Try again later.", maxRestores)
+	}
+	return b, nil
+}
+
+// beginRestore stores a restore whose volumes and server are marked already.
+func (s *State) beginRestore(r *BackupRestore, backup *Backup) {
+	s.putBackupRestore(r)
+	b := *backup
+	b.Status, b.Fault, b.Run.Progress.Percent = BackupRestoring, "", 0
+	s.saveBackup(&b)
+}
+
+// endRestore updates the backup of a restore that was just completed or abandoned.
+func (s *State) endRestore(r *BackupRestore, failure string) {
+	old, ok := s.t.backups.Get(r.Backup)
+	if !ok {
+		return
+	}
+	b := *old
+	destination := "server " + string(r.Server.ID)
+	if r.Server.ID == "" {
+		destination = "volume " + string(r.Volumes[0].Volume)
+	}
+	message := "Restored to " + destination + "."
+	if failure != "" {
+		message = eventText("The restore to "+destination+" failed: "+failure, maxBackupFault)
+		if b.Status != BackupError {
+			b.Fault = message
+		}
+	}
+	if !s.t.isRestored(b.ID) {
+		if b.Run.Progress.Percent = 100; b.Status == BackupRestoring {
+			b.Status = BackupAvailable
+		}
+	}
+	s.announceBackup(&b, "backup.restored", failure != "", message)
+	s.saveBackup(&b)
+}
+
+func (s *State) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
+	r, ok := s.t.backupRestores.Get(o.ID)
+	if !ok || r.Node == "" || r.Node != o.Node || r.Abandoned != o.Discarded {
+		return nil, Errorf(Stale, "Restore %.64s has ended.", o.ID)
+	}
+	switch {
+	case o.Discarded:
+		s.dropBackupRestore(r)
+	case o.Error != "":
+		s.abandonRestore(r, o.Error)
+	case o.Done:
+		if err := checkRestoredFirmware(&o.Firmware); err != nil {
+			s.abandonRestore(r, err.Message)
+			break
+		}
+		s.dropBackupRestore(r)
+		s.switchVolumes(r)
+		s.switchServer(r, o.Firmware)
+		s.endRestore(r, "")
+	default:
+		s.showRestoreProgress(r, min(max(o.Percent, 0), 99))
+	}
+	return []string{r.ID}, nil
+}
+
+func (s *State) showRestoreProgress(r *BackupRestore, percent int) {
+	if old, ok := s.t.backups.Get(r.Backup); ok {
+		b := *old
+		b.Run.Progress.Percent = percent
+		s.putBackup(&b)
+	}
+	if old, ok := s.t.instances.Get(r.Server.ID); ok {
+		in := old.Clone()
+		in.Status.Progress = percent
+		s.saveInstance(in)
+	}
+}
+
+// abandonRestore ends a restore without success. Its server and volumes keep what they had.
+func (s *State) abandonRestore(old *BackupRestore, why string) {
+	why = eventText(why, maxBackupFault)
+	r := *old
+	r.Abandoned = true
+	s.releaseRestoredServer(&r, why)
+	for _, d := range r.Volumes {
+		s.releaseRestoredVolume(&r, d, why)
+		if r.Node == "" {
+			continue
+		}
+		backend := recordedBackend(d.Pool, d.Shared, "")
+		s.orphanFile(&Volume{ID: d.Volume, SizeGiB: d.SizeGiB}, VolumePlace{r.Node, d.Place}, backend)
+		if !backend.ClusterWide() { // The orphaned file reserves the space from here on.
+			r.RoomGiB = max(0, r.RoomGiB-d.SizeGiB)
+		}
+	}
+	if s.dropBackupRestore(old); s.hasNode(r.Node) {
+		s.putBackupRestore(&r)
+	}
+	s.endRestore(&r, why)
+}
+
+// settleRestores runs after each command. It abandons the restores whose premises the command has
+// changed, so that no other command needs to know of restores.
+func (s *State) settleRestores() {
+	if s.t.backupRestores.Len() == 0 {
+		return
+	}
+	for _, r := range collect(values(&s.t.backupRestores)) {
+		if r.Abandoned {
+			if !s.hasNode(r.Node) {
+				s.dropBackupRestore(r)
+			}
+		} else if why := s.t.restoreObstacle(r); why != "" {
+			s.abandonRestore(r, why)
+		} else if r.Node == "" {
+			s.followPlacement(r)
+		}
+	}
+}
+
+// restoreObstacle says why a restore cannot continue, or returns "".
+func (t *tables) restoreObstacle(r *BackupRestore) string {
+	if _, ok := t.backups.Get(r.Backup); !ok {
+		return "the backup was removed from the catalog"
+	}
+	if r.Node != "" && t.isDead(r.Node) {
+		return "its host is down or was removed"
+	}
+	return cmp.Or(t.serverObstacle(r), t.volumeObstacle(r))
+}

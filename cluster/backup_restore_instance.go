@@ -1,0 +1,166 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+)
+
+// This file follows the instance of a restore. Mode.Restore keeps its node's reconciler from building
+// or changing its domain until the restore ends.
+
+func (t *tables) serverObstacle(r *BackupRestore) string {
+	if r.Server.ID == "" {
+		return ""
+	}
+	in, ok := t.instances.Get(r.Server.ID)
+	waits := ok && in.Status.VM == VMBuilding && (in.Status.Task == TaskScheduling || in.Status.Task == TaskSpawning)
+	switch {
+	case !ok || in.Wanted == WantDeleted || in.Mode.Reclaim != 0:
+		return "the server was deleted"
+	case r.Server.Replaces == 0 && in.Status.Fault != nil:
+		return in.Status.Fault.Message
+	case in.Op != nil, in.Mode.Restore != r.ID,
+		r.Node != "" && (in.Node != r.Node || in.Epoch != cmp.Or(r.Server.Replaces, r.Server.Epoch)),
+		r.Server.Replaces == 0 && !waits,
+		r.Server.Replaces != 0 && in.Status.Task != replaceTransition.task:
+		return "another operation on the server interrupted it"
+	}
+	return ""
+}
+
+// followPlacement assigns a restore to the node that its server was given, if it has one by now.
+func (s *State) followPlacement(old *BackupRestore) {
+	placed, _ := s.t.instances.Get(old.Server.ID)
+	if placed.Node == "" {
+		return
+	}
+	r, in := *old, placed.Clone()
+	r.Node, r.Server.Epoch = in.Node, in.Epoch
+	for _, d := range r.Volumes { // A volume without a file has its space on the node already.
+		if v, _ := s.t.volumes.Get(d.Volume); !v.Backend().ClusterWide() && (v.File.SizeGiB > 0 || v.File.Node != r.Node) {
+			r.RoomGiB += v.SizeGiB
+		}
+	}
+	s.putBackupRestore(&r)
+	in.Mode.Unclaimed = 0 // Another node would not have the disks.
+	n, _ := s.t.nodes.Get(in.Node)
+	b, _ := s.t.backups.Get(r.Backup)
+	if was := b.Saved.Server.Platform; was.Machine != "" && n.Host.Platform.Machines.Has(was.Machine) {
+		in.Platform.Requested, in.Platform.Machine = was.Requested, was.Machine
+	}
+	s.saveInstance(in)
+}
+
+func checkRestoredFirmware(f *FirmwareState) *Error {
+	return firstOf(
+		checkText("The firmware's path", f.Loader),
+		checkAmount("The size of the UEFI variables", int64(len(f.Variables)), 0, MaxFirmwarePartBytes),
+		checkAmount("The size of the TPM state", int64(len(f.TPM)), 0, MaxFirmwarePartBytes),
+	)
+}
+
+// switchServer lets the server of a restore start from its new disks. Its volumes have theirs already.
+func (s *State) switchServer(r *BackupRestore, firmware FirmwareState) {
+	old, ok := s.t.instances.Get(r.Server.ID)
+	if !ok {
+		return
+	}
+	in := old.Clone()
+	if r.Server.Replaces != 0 { // From here on it is like a rebuild.
+		r.Server.applyTo(in)
+		through := max(in.Epoch, in.Epochs.Given)
+		in.Epoch, in.Epochs.Disk = in.newEpoch(), r.Server.Epoch
+		s.protectNext(in, old)
+		s.entomb(in, in.Node, through, r.Server.Epoch, Resources{DiskGiB: old.Resources().DiskGiB})
+		if in.Wanted != WantOff {
+			in.Wanted = WantOn
+		}
+		in.Mode.Rescue, in.Status.Fault = nil, nil
+	}
+	in.Mode.Restore, in.Mode.Restored, in.Status.Progress = "", r.Server.Epoch, 0
+	in.Generation++
+	if s.t.firmware.Delete(in.ID); in.HasFirmwareState() {
+		s.putFirmware(&firmwareRecord{Instance: in.ID, State: firmware})
+	}
+	s.attachRestoredVolumes(r, in)
+	s.saveInstance(in)
+}
+
+// attachRestoredVolumes gives a server the new volumes that stand for those which it no longer had.
+func (s *State) attachRestoredVolumes(r *BackupRestore, in *Instance) {
+	b, _ := s.t.backups.Get(r.Backup)
+	for _, d := range r.Volumes {
+		saved, ok := b.Saved.Volume(VolumeID(d.Disk))
+		if d.Attach == "" || !ok {
+			continue
+		}
+		v, _ := s.t.volumes.Get(d.Volume)
+		bound, err := s.bindVolume(v, in, saved.NewAttachment(d.Attach))
+		if err != nil { // Other volumes were attached meanwhile.
+			bound = v.Clone()
+			bound.Fault = clip("The volume was restored, but could not be attached: "+err.Message, maxText)
+		} else {
+			s.t.meta.AttachmentCount++
+		}
+		s.saveVolume(bound)
+	}
+}
+
+// NewAttachment returns the request for an attachment like the saved one.
+func (v *SavedVolume) NewAttachment(id AttachmentID) Attachment {
+	a := cmp.Or(v.Attachment, &Attachment{})
+	return Attachment{
+		ID: id, Tag: a.Tag, Boot: a.Boot, BootIndex: a.BootIndex, Bus: a.Bus, CDROM: a.CDROM, DeleteOnTermination: a.DeleteOnTermination,
+	}
+}
+
+// releaseRestoredServer takes a server out of a restore that failed. One that has no disks also loses
+// its node, so that nothing can start it with empty ones.
+func (s *State) releaseRestoredServer(r *BackupRestore, why string) {
+	old, ok := s.t.instances.Get(r.Server.ID)
+	if !ok || old.Mode.Restore != r.ID {
+		return
+	}
+	in := old.Clone()
+	in.Mode.Restore, in.Status.Progress = "", 0
+	why = clip("The restore failed: "+why, maxText)
+	switch {
+	case in.Wanted == WantDeleted:
+	case r.Server.Replaces == 0:
+		s.dropOperation(in)
+		if in.Node != "" {
+			s.entomb(in, in.Node, max(in.Epoch, in.Epochs.Given), 0, in.Resources())
+		}
+		in.Node, in.Epoch, in.Epochs.Disk = "", in.newEpoch(), 0
+		in.Generation++
+		in.Status = Status{VM: VMError, Fault: &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}}
+		s.endActions(in, resultError, why)
+	case in.Op == nil && in.Status.Task == replaceTransition.task:
+		in.Status.Task = TaskNone
+		s.endActions(in, resultError, why)
+	}
+	s.saveInstance(in)
+}
+
+// rootIsRestored reports whether the instance's root disk came from a backup, and lies on no image.
+func (i *Instance) rootIsRestored() bool {
+	return i.Mode.Restored != 0 && !i.Spec.Boot.Volume && (i.Spec.Boot.Layout == nil || !i.Spec.Boot.Layout.ISO) &&
+		!slices.ContainsFunc(i.Images, func(b BootImage) bool { return b.Part == BootDisk })
+}
+
+// checkRebuildable refuses to evacuate a restored server that would come up with an empty root disk.
+func (t *tables) checkRebuildable(in *Instance) *Error {
+	if img, ok := t.images.Get(in.Spec.Image); !in.rootIsRestored() || in.CurrentReplica() != nil || ok && img.Data != nil {
+		return nil
+	}
+	return Errorf(Conflict, "Instance %s cannot be evacuated: it was restored from a backup, and has neither a replica nor "+
+		"its image. Restore the backup again.", in.ID)
+}
+
+// rebuildFromImage has a restored server that is evacuated without its disks start from its image, as
+// any other does.
+func (t *tables) rebuildFromImage(in *Instance) {
+	if img, ok := t.images.Get(in.Spec.Image); ok && img.Data != nil && in.rootIsRestored() {
+		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootDisk, img))
+	}
+}

@@ -1,0 +1,329 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+)
+
+// RestoreServerBackup creates a server from a backup. The leader then places it like any other. The
+// result names the server.
+type RestoreServerBackup struct {
+	Restore RestoreRequest `json:"restore"`
+	Project ProjectID      `json:"project"`
+
+	// Spec's image and boot source are replaced by those of the backup.
+	Spec Spec `json:"spec"`
+
+	// Server has a new volume for each of the backup's, in the same order, and no node.
+	Server NewInstance `json:"server"`
+}
+
+// ReplaceServer gives the server that a backup saved the disks of that backup. Its flavor, ports and
+// metadata stay, and so do volumes that the backup does not have. The guest runs on its old disks
+// until the new ones are complete. The result names the server.
+type ReplaceServer struct {
+	Restore RestoreRequest `json:"restore"`
+
+	// Volumes has a new volume for each saved one that View.ReplacedVolume does not find, by the
+	// saved one's ID. Of its attachment only the ID counts.
+	Volumes map[VolumeID]NewVolume `json:"volumes,omitempty"`
+}
+
+// Kind of each op.
+func (*RestoreServerBackup) Kind() Kind { return KindRestoreServerBackup }
+func (*ReplaceServer) Kind() Kind       { return KindReplaceServer }
+
+var replaceTransition = transition{
+	action: "restoreBackup", words: "restore", event: "compute_restore_backup", task: TaskRebuilding, unplaced: true,
+	from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended, VMRescued, VMError}, during: []TaskState{TaskNone},
+}
+
+// MACInUse reports whether a new port on the network could not have the MAC address.
+func (v *View) MACInUse(network NetworkID, mac string) bool {
+	t := tablesOf(v)
+	_, taken := t.macs.Get(t.macKey(&Port{Network: network, MAC: mac}))
+	return taken
+}
+
+// ReplacedVolume returns the volume of a server that ReplaceServer overwrites with a saved one: the
+// same volume if it is still attached, or for a boot volume the present one.
+func (v *View) ReplacedVolume(id InstanceID, saved *SavedVolume) (*Volume, bool) {
+	return tablesOf(v).replacedVolume(id, saved)
+}
+
+func (t *tables) replacedVolume(id InstanceID, saved *SavedVolume) (*Volume, bool) {
+	boots := saved.Attachment != nil && saved.Attachment.Boot
+	for v := range resolved(&t.volumesOf, &t.volumes, string(id)+sep) {
+		if a, _ := v.AttachmentTo(id); a.Boot == boots && (boots || v.ID == saved.ID) {
+			return v, true
+		}
+	}
+	return nil, false
+}
+
+// planRestoredServer works out what a server with the given spec boots with after a restore. present
+// are the images that it has now.
+func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, present []BootImage) (RestoredServer, *Error) {
+	saved := b.Saved.Server
+	boot := saved.Spec.Boot
+	plan := RestoredServer{ID: id, Image: saved.Spec.Image, Boot: &boot}
+	for _, img := range saved.Images {
+		switch {
+		case img.Part == BootDisk: // The restored root disk stands alone.
+		case t.hasImageData(img) || slices.Contains(present, img):
+			plan.Images = append(plan.Images, img)
+		case img.Part == BootCDROM && boot.Layout != nil:
+			layout := *boot.Layout
+			layout.ISO = false
+			boot.Layout = &layout
+		default:
+			return plan, Errorf(Conflict, "The server boots with the %s in image %s, which is not part of the backup and is "+
+				"no longer available. Upload the same file again with that ID.", img.Part, img.Image)
+		}
+	}
+	after := *spec
+	after.Boot = boot
+	if root, ok := b.Disk(RootDiskID); ok && !boot.Volume {
+		need := giBFor(root.Bytes)
+		if have := spec.Flavor.DiskGiB; have != 0 && have < need {
+			return plan, Errorf(Invalid, "Flavor %s has a root disk of %d GiB, and the backup needs %d GiB.", spec.Flavor.Name, have, need)
+		}
+		boot.MinDiskGiB = max(boot.MinDiskGiB, need)
+	} else if !boot.Volume {
+		return plan, invalidBackup("Backup %s has no root disk.", b.ID)
+	}
+	sizes := after.LocalDisks(&spec.Flavor).EphemeralGiB
+	for i := range MaxEphemeral {
+		d, ok := b.Disk(EphemeralDiskID(i))
+		if ok && (i >= len(sizes) || sizes[i]*gib < d.Bytes) || after.EphemeralGiB() > spec.Flavor.Ephemeral {
+			return plan, Errorf(Invalid, "Flavor %s has too little space for the backup's ephemeral disks.", spec.Flavor.Name)
+		}
+	}
+	return plan, checkSpec(&after)
+}
+
+// hasImageData reports whether the image exists with the same data, and some node has that.
+func (t *tables) hasImageData(want BootImage) bool {
+	img, ok := t.images.Get(want.Image)
+	return ok && img.Status == ImageActive && img.Data != nil && img.Data.Root == want.Root && len(img.Data.Nodes) > 0
+}
+
+func (p *RestoredServer) applyTo(in *Instance) {
+	in.Spec.Image, in.Spec.Boot, in.Images = p.Image, *p.Boot, p.Images
+}
+
+// RestoredDisks returns the server's own disks that a restore writes, with the sizes that they get.
+// Swap space of another size is left out, and the driver creates it like any other missing disk.
+func (r *BackupRestore) RestoredDisks(in *Instance, b *Backup) []BackupDisk {
+	spec := in.Spec
+	spec.Boot = *r.Server.Boot
+	var disks []BackupDisk
+	if !spec.Boot.Volume {
+		disks = append(disks, BackupDisk{RootDiskID, spec.rootGiB(&spec.Flavor) * gib})
+	}
+	local := spec.LocalDisks(&spec.Flavor)
+	for i, size := range local.EphemeralGiB {
+		if _, ok := b.Disk(EphemeralDiskID(i)); ok {
+			disks = append(disks, BackupDisk{EphemeralDiskID(i), size * gib})
+		}
+	}
+	if swap, ok := b.Disk(SwapDiskID); ok && swap.Bytes == local.SwapMiB<<20 {
+		disks = append(disks, swap)
+	}
+	return disks
+}
+
+func (s *State) restoreServerBackup(o *RestoreServerBackup) ([]string, *Error) {
+	b, err := s.t.restorableBackup(&o.Restore, BackupOfServer, o.Project)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := s.t.planRestoredServer(b, o.Server.ID, &o.Spec, nil)
+	if err != nil {
+		return nil, err
+	}
+	by := o.Restore.By
+	create := &CreateInstances{Request: by.Request, Project: o.Project, User: by.User, Spec: o.Spec, Items: []NewInstance{o.Server}}
+	create.Spec.Image, create.Spec.Boot = "", *plan.Boot // The images may be gone.
+	create.Spec.Boot.Kernel, create.Spec.Boot.Ramdisk = "", ""
+	create.Spec.Boot.SwapMiB = min(plan.Boot.SwapMiB, o.Spec.Flavor.SwapMiB)
+	create.Items[0].Node, create.Items[0].Explanation = "", nil
+	if len(o.Server.Volumes) != len(b.Saved.Volumes) {
+		return nil, Errorf(Invalid, "The server needs one new volume for each of the backup's %d.", len(b.Saved.Volumes))
+	}
+	for i, nv := range o.Server.Volumes {
+		if err := checkNewRestoredVolume(b, b.Saved.Volumes[i].ID, nv); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := s.createInstances(create); err != nil {
+		return nil, err
+	}
+	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Server: plan}
+	for i, nv := range o.Server.Volumes {
+		made, _ := s.t.volumes.Get(nv.New.ID)
+		v, saved := made.Clone(), &b.Saved.Volumes[i]
+		v.Traits.ReadOnly, v.Traits.ModeSaid = saved.Traits.ReadOnly, saved.Traits.ModeSaid
+		s.markRestored(r, v, RestoredVolume{Disk: string(saved.ID), New: true})
+	}
+	made, _ := s.t.instances.Get(o.Server.ID)
+	in := made.Clone()
+	r.Server.Boot.Layout = in.Spec.Boot.Layout // It has the names of the disks by now.
+	r.Server.applyTo(in)
+	in.Mode.Restore = r.ID
+	s.saveInstance(in)
+	s.beginRestore(r, b)
+	return []string{string(in.ID)}, nil
+}
+
+func checkNewRestoredVolume(b *Backup, saved VolumeID, nv NewVolume) *Error {
+	if nv.New == nil || nv.New.Source != nil {
+		return Errorf(Invalid, "The saved volume %s needs a new volume without a source.", saved)
+	}
+	return firstOf(checkID("Attachment", nv.Attachment.ID), checkRestoredSize(b, saved, nv.New))
+}
+
+func (s *State) replaceServer(o *ReplaceServer) ([]string, *Error) {
+	b, old, err := s.replaceable(o)
+	if err != nil {
+		return nil, err
+	}
+	in := old.Clone()
+	var present []BootImage
+	if in.Node != "" {
+		present = in.Images
+	}
+	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Node: in.Node}
+	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present); err != nil {
+		return nil, err
+	}
+	volumes, disks, err := s.replacedVolumes(o, b, in)
+	if err != nil {
+		return nil, err
+	}
+	after := in.Clone()
+	r.Server.applyTo(after)
+	if in.Node != "" {
+		if r.RoomGiB, err = s.replacementRoom(after, volumes); err != nil {
+			return nil, err
+		}
+		r.Server.Replaces, r.Server.Epoch = in.Epoch, in.newEpoch()
+		in.Status.Task, in.Status.Note, in.Status.Progress = replaceTransition.task, "", 0
+	} else { // Its node was removed, so it is built like a new server.
+		in = after
+		in.Wanted, in.Placement, in.Status = WantOn, nil, Status{VM: VMBuilding, Task: TaskScheduling}
+		in.Mode.Rescue, in.Mode.Refusals, in.Spec.Scheduling.Host, in.Spec.Scheduling.Forced = nil, nil, "", false
+		in.Generation++
+	}
+	for i, v := range volumes {
+		s.markRestored(r, v, disks[i])
+	}
+	in.Mode.Restore = r.ID
+	s.began(in, &replaceTransition, o.Restore.By)
+	s.saveInstance(in)
+	s.beginRestore(r, b)
+	return []string{string(in.ID)}, nil
+}
+
+// replaceable returns the backup and its server, if one may replace the other now.
+func (s *State) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) {
+	named, _ := lookup(&s.t.backups, o.Restore.Backup)
+	in, ok := lookup(&s.t.instances, InstanceID(named.Source.ID))
+	b, err := s.t.restorableBackup(&o.Restore, BackupOfServer, cmp.Or(in.Project, named.Project))
+	if err != nil {
+		return nil, nil, err
+	}
+	if !ok {
+		return nil, nil, Errorf(Conflict, "Server %s no longer exists. Restore the backup as a new server.", b.Source.ID)
+	}
+	if _, err := s.permitted(in.ID, &replaceTransition); err != nil {
+		return nil, nil, err
+	}
+	switch {
+	case in.Spec.Locked != "":
+		err = Errorf(Conflict, "Instance %s is locked", in.ID)
+	case in.Op != nil || in.Mode.Await != "" || in.Mode.away() || in.Mode.Reclaim != 0:
+		err = Errorf(Conflict, "Instance %s is in another operation", in.ID)
+	case in.Node != "" && s.serves(in.Node) != nil:
+		err = Errorf(Conflict, "The host of server %s is down. Restore the backup as a new server, or have an administrator "+
+			"remove the host first.", in.ID)
+	case in.Spec.Boot.Volume != b.Saved.Server.Spec.Boot.Volume:
+		err = Errorf(Conflict, "Only one of server %s and its backup boots from a volume. Restore the backup as a new server.", in.ID)
+	}
+	for range s.t.creatingFrom(string(in.ID)) {
+		err = firstOf(err, Errorf(Conflict, "Server %s is being backed up.", in.ID))
+	}
+	return b, in, err
+}
+
+// replacedVolumes returns the volumes that replace those of the backup. None is stored.
+func (s *State) replacedVolumes(o *ReplaceServer, b *Backup, in *Instance) (volumes []*Volume, disks []RestoredVolume, err *Error) {
+	var made []*Volume
+	defer func() { // Each was stored only so that quotas count it against the next.
+		for _, v := range made {
+			s.dropVolume(v)
+		}
+	}()
+	for i := range b.Saved.Volumes {
+		saved := &b.Saved.Volumes[i]
+		d := RestoredVolume{Disk: string(saved.ID)}
+		v, attached := s.t.replacedVolume(in.ID, saved)
+		if attached {
+			err = firstOf(s.t.checkReplacedVolume(v, in), checkRestoredSize(b, saved.ID, v))
+		} else if v, err = s.makeReplacement(b, saved.ID, o.Volumes[saved.ID], in); err == nil {
+			s.putVolume(v)
+			made, d.New, d.Attach = append(made, v), true, o.Volumes[saved.ID].Attachment.ID
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		volumes, disks = append(volumes, v.Clone()), append(disks, d)
+	}
+	if limit := in.Spec.volumeLimit(); len(s.volumesOf(in.ID))+len(made) > limit {
+		return nil, nil, Errorf(Forbidden, tooManyDisks, limit)
+	}
+	return volumes, disks, nil
+}
+
+func (s *State) makeReplacement(b *Backup, saved VolumeID, nv NewVolume, in *Instance) (*Volume, *Error) {
+	if nv.New == nil {
+		return nil, Errorf(Stale, "The volumes of server %s were changed in the meantime.", in.ID)
+	}
+	if err := checkNewRestoredVolume(b, saved, nv); err != nil {
+		return nil, err
+	}
+	asked := nv.New.Clone()
+	asked.Project = in.Project
+	return s.makeVolume(asked)
+}
+
+func (t *tables) checkReplacedVolume(v *Volume, in *Instance) *Error {
+	a, _ := v.AttachmentTo(in.ID)
+	switch {
+	case len(v.Attachments) > 1:
+		return Errorf(Conflict, "Volume %s is also attached to other servers, which would lose its data.", v.ID)
+	case v.Status == VolumeError, v.Status == VolumeErrorRestoring:
+	case v.Status != VolumeInUse || a.State != Attached:
+		return Errorf(Conflict, "Volume %s cannot be restored while it is %s.", v.ID, v.Status)
+	}
+	return t.checkOverwritable(v)
+}
+
+// replacementRoom returns the space that a server's node needs for the new disks beside the old ones.
+func (s *State) replacementRoom(in *Instance, volumes []*Volume) (int64, *Error) {
+	n, _ := s.t.nodes.Get(in.Node)
+	room := in.Resources().DiskGiB
+	for _, v := range volumes {
+		if !n.ReachesBackend(v.Backend()) {
+			return 0, Errorf(Conflict, "The host of server %s does not reach the backend %s.", in.ID, v.Backend().Name())
+		}
+		if !v.Backend().ClusterWide() {
+			room += v.SizeGiB
+		}
+	}
+	if s.checkDisk(n, false, room) != nil {
+		return 0, Errorf(Conflict, "The host of server %s does not have %d GiB free for the restored disks beside the "+
+			"present ones. Restore the backup as a new server.", in.ID, room)
+	}
+	return room, nil
+}
