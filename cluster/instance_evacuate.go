@@ -158,6 +158,7 @@ func (s *State) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
 			s.notArrived(in, s.t.wording.text("The source and destination nodes are both down."))
 		}
 		in.Mode.Await = ""
+		s.fenceWriter(in.ID, o.Node)
 		s.noteWord(in, o.Node, true, false)
 		s.awaitHeard(in)
 		s.saveInstance(in)

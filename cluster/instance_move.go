@@ -179,6 +179,9 @@ func (s *State) placeMove(o *PlaceMove) ([]string, *Error) {
 func (s *State) takeIn(in *Instance, replica *Replica, answers bool) {
 	m := in.Op.Move
 	s.entomb(in, m.From, m.WasEpoch, 0, in.Resources())
+	if !in.isOff() {
+		s.fenceWriter(in.ID, m.From)
+	}
 	if answers {
 		s.await(in, m.From)
 	}

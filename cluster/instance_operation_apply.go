@@ -34,6 +34,7 @@ func (s *State) advanceOperation(o *AdvanceOperation) ([]string, *Error) {
 	if o.Await && old.Op.Step == StepMigrating && in.Op == nil {
 		s.await(in, old.Op.Move.To)
 	}
+	s.fenceAfterMigration(old, in)
 	s.saveInstance(in)
 	return []string{string(in.ID)}, nil
 }

@@ -210,6 +210,7 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 			return nil, err
 		}
 	}
+	s.fenceRemoved(o.ID, placed)
 	s.withdrawOperations(o.ID)
 	s.withdrawReplicas(o.ID)
 	var graves []*Tombstone

@@ -29,6 +29,7 @@ func (s *State) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 		unheard := func(id NodeID) bool { return s.expelled(id) || slices.Contains(o.Silent, id) }
 		s.doubtCopies(unheard)
 		s.doubtReplicas(unheard)
+		s.fenceUnknown(unheard)
 	}
 	s.assumeClaimed()
 	s.announceRewind("cluster.recovered", o.Leader, "The cluster recovered from the loss of its quorum. Later events may be lost.")

@@ -26,6 +26,7 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	s.t.meta.Term = ""
 	s.forgetUnfinishedBackups()
 	s.leaveFormerNodes()
+	s.fenceUnknown(s.t.departed)
 	for _, t := range collect(values(&s.t.joinTokens)) {
 		s.t.joinTokens.Delete(t.ID)
 	}

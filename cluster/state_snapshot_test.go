@@ -55,6 +55,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&PutQos{Qos: Qos{ID: "slow", Name: "slow", Consumer: FrontEnd}})
 	w.volumeExtras()
 	w.do(someCephPool("ceph"))
+	w.do(&RecordCephAddresses{Ceph: "pool-ceph", Node: first, Addresses: []string{"192.0.2.1"}})
 	w.do(&PutMetadefs{Metadefs: Metadefs{Name: "words"}})
 	w.do(&PutDomain{Domain: Domain{ID: "d", Name: "company"}})
 	w.do(&PutUserGroup{Group: UserGroup{ID: "g", Name: "staff", Domain: "d"}})

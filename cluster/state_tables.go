@@ -49,6 +49,7 @@ type tables struct {
 	volumeTables
 	qosTables
 	cephPoolTables
+	cephClientTables
 	volumeNoteTables
 	volumeGroupTypeTables
 	defaultTypeTables

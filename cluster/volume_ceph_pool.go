@@ -36,6 +36,8 @@ type CephPool struct {
 	User     string   `json:"user"`     // the cephx user, without the prefix "client."
 	Key      string   `json:"key"`      // the user's key in base64; never shown, never logged
 	Created  Time     `json:"created"`
+
+	FSID string `json:"fsid,omitempty"` // the ID of the Ceph cluster; never changes
 }
 
 // Clone returns a copy that may be changed.
@@ -185,6 +187,9 @@ func (s *State) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	case !exists && s.t.cephPools.Len() >= MaxCephPools:
 		return nil, Errorf(Conflict, "A cluster can have at most %d Ceph pools.", MaxCephPools)
 	}
+	if err := s.t.checkCephCluster(p, old); err != nil {
+		return nil, err
+	}
 	p.Revision, p.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
 	s.putCephPool(p)
 	s.linkTypesToPools()
@@ -198,6 +203,9 @@ func (s *State) deleteCephPool(o *DeleteCephPool) ([]string, *Error) {
 	}
 	if user := s.t.poolUser(p.Name); user != "" {
 		return nil, Errorf(Conflict, "The Ceph pool %s cannot be removed, because it holds %s.", p.Name, user)
+	}
+	if err := s.forgetCephClients(p); err != nil {
+		return nil, err
 	}
 	s.t.cephPools.Delete(p.ID)
 	s.linkTypesToPools()
