@@ -13,6 +13,15 @@ var decoderName = regexp.MustCompile(`^(Unmarshal\w+|[dD]ecode\w*|[pP]arse\w*|[u
 
 // decoders names, for every function of that kind, the fuzz test that reaches it, or, in words, why what it reads is nobody's but ours.
 var decoders = map[string]string{
+	"internal/backup/store.parseS3URL":             "FuzzParseS3URL",
+	"internal/backup/repository.ParseKey":          "FuzzParseKey",
+	"internal/backup/repository.decodeConfig":      "FuzzDecodeRecords",
+	"internal/backup/repository.decodeManifest":    "FuzzDecodeRecords",
+	"internal/backup/repository.decodeSegment":     "FuzzDecodeRecords",
+	"internal/backup/repository.decodeTombstones":  "FuzzDecodeRecords",
+	"internal/backup/repository.ref.UnmarshalText": "FuzzDecodeRecords",
+	"internal/backup/repository.sealer.unseal":     "FuzzUnsealObject",
+
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
 	"httpapi/compute.optionalText.UnmarshalJSON":  "as flexText",

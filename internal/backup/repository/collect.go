@@ -14,6 +14,8 @@ import (
 const (
 	// sweepChunks limits one list of tombstones, which stays for good if its collector crashes.
 	sweepChunks = 16384
+	// smallSweepChunks is for a full target: the list fits in the space of a deleted manifest.
+	smallSweepChunks = 16
 	// confirmEvery is the number of deletions after which a collector checks its rights again.
 	confirmEvery = 256
 	// tempFileAge is the age at which a temporary file counts as left by a crash.
@@ -95,13 +97,27 @@ func (c *collector) run(ctx context.Context) error {
 		return err
 	}
 	for dir, chunks := range unused {
-		for part := range slices.Chunk(chunks, sweepChunks) {
-			if err := c.sweep(ctx, dir, part); err != nil {
-				return err
-			}
+		if err := c.sweepProject(ctx, dir, chunks); err != nil {
+			return err
 		}
 	}
 	return c.removeUnusedMarks(ctx)
+}
+
+func (c *collector) sweepProject(ctx context.Context, dir string, chunks []garbage) error {
+	for len(chunks) > 0 {
+		n := min(len(chunks), sweepChunks)
+		err := c.sweep(ctx, dir, chunks[:n])
+		if errors.Is(err, store.ErrFull) && n > smallSweepChunks {
+			n = smallSweepChunks
+			err = c.sweep(ctx, dir, chunks[:n])
+		}
+		if err != nil {
+			return err
+		}
+		chunks = chunks[n:]
+	}
+	return nil
 }
 
 func (c *collector) confirm(ctx context.Context) error {
@@ -122,7 +138,7 @@ func (c *collector) mark(ctx context.Context) error {
 			continue
 		}
 		if err := c.markManifest(ctx, name); err != nil {
-			if _, gone := c.store.Stat(ctx, name); errors.Is(gone, store.ErrNotFound) {
+			if c.deleted(ctx, name) {
 				continue // The backup was deleted in the meantime.
 			}
 			if unusable(err) {
@@ -187,7 +203,7 @@ func (c *collector) sweep(ctx context.Context, dir string, chunks []garbage) err
 	if err != nil {
 		return err
 	}
-	chunks = slices.DeleteFunc(chunks, func(g garbage) bool { return c.used[g.chunk.fingerprint()] })
+	chunks = slices.DeleteFunc(slices.Clone(chunks), func(g garbage) bool { return c.used[g.chunk.fingerprint()] })
 	if busy {
 		for _, g := range chunks {
 			c.report.DeferredBytes += g.size

@@ -229,6 +229,13 @@ func (r *Repository) list(ctx context.Context, prefix string) (objects []store.O
 	return objects, err
 }
 
+// deleted reports whether an object is certainly gone. It asks for a list, because a proxy in front
+// of S3 may answer 404 for reasons of its own.
+func (r *Repository) deleted(ctx context.Context, name string) bool {
+	objects, err := r.list(ctx, name)
+	return err == nil && len(objects) == 0
+}
+
 // getRecord reads an object that is not a chunk. It passes store.ErrNotFound on.
 func (r *Repository) getRecord(ctx context.Context, name string) ([]byte, error) {
 	data, err := r.store.Get(ctx, name, nil, maxRecordBytes+sealOverhead)

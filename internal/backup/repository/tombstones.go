@@ -46,7 +46,7 @@ func (r *Repository) readTombstones(ctx context.Context, dir string) (map[uint64
 	tombstones := map[uint64]bool{}
 	for _, o := range lists {
 		data, err := r.getRecord(ctx, o.Name)
-		if errors.Is(err, store.ErrNotFound) {
+		if errors.Is(err, store.ErrNotFound) && r.deleted(ctx, o.Name) {
 			continue // Its collector has finished.
 		} else if err == nil {
 			if err = decodeTombstones(data, tombstones); err != nil {

@@ -88,7 +88,7 @@ func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport,
 			continue
 		}
 		// A backup that was deleted and collected in the meantime is not damaged.
-		if _, err := r.store.Stat(ctx, m.object); errors.Is(err, store.ErrNotFound) {
+		if r.deleted(ctx, m.object) {
 			if len(o.IDs) == 0 {
 				continue
 			}

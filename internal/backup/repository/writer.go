@@ -48,7 +48,8 @@ type Writer struct {
 var errWriterDone = errors.New("the backup is already committed or closed")
 
 // Begin starts a backup. An earlier attempt with the same ID that is still running will fail. If
-// one has succeeded, Begin returns ErrExists. A zero info.Time means now.
+// one has left a manifest, Begin returns ErrExists; that does not prove that its Commit succeeded.
+// A zero info.Time means now.
 func (r *Repository) Begin(ctx context.Context, info Info) (*Writer, error) {
 	switch {
 	case !validID.MatchString(info.ID):

@@ -7,8 +7,6 @@
 //
 // An operation that returned an error may still take effect later, and may still use the buffer
 // that it was given. The caller must not reuse that buffer.
-//
-// Package storetest has the conformance test that every store passes.
 package store
 
 import (
