@@ -51,6 +51,9 @@ func (s *State) deleteProject(o *DeleteProject) ([]string, *Error) {
 
 // checkProjectEmpty refuses to remove a project that owns something.
 func (s *State) checkProjectEmpty(id ProjectID) *Error {
+	if n := s.t.volumeGroupCount(id); n > 0 {
+		return Errorf(Conflict, "Project %s still owns resources (volume groups: %d)", id, n)
+	}
 	u, _ := s.t.usage.Get(id)
 	if u == (Usage{}) {
 		return firstOf(s.t.checkNothingShared(id), s.t.checkNoBackups(id))

@@ -69,7 +69,7 @@ func (t *tables) hasLocal(id InstanceID) bool {
 // copyable tells whether a volume is its instance's for good, and nothing but its guest has to do with the file.
 func (t *tables) copyable(v *Volume, in *Instance) bool {
 	a, ok := v.AttachmentTo(in.ID)
-	return ok && a.State == Attached && v.File.Node == in.Node && v.File.Next.Node == "" && v.File.Old == 0 && t.atRest(v)
+	return ok && a.State == Attached && v.File.Node == in.Node && v.File.Next.Node == "" && v.File.Old == 0 && t.mirrorable(v)
 }
 
 // barred tells whether an instance can have no replica as long as it has the volumes that it has.

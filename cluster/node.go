@@ -113,6 +113,9 @@ type HostFacts struct {
 	Confinement string `json:"confinement,omitempty"` // what keeps guests from the host: "apparmor", "selinux" or "none"; "": not known
 	Watchdog    bool   `json:"watchdog,omitempty"`    // hardware restarts the host when its kernel hangs
 
+	// Reflinks says that local volumes can be copied with reflinks while in use. See SnapshotCommands.
+	Reflinks bool `json:"reflinks,omitempty"`
+
 	Platform HostPlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Network  HostNetwork  `json:"network,omitzero"`  // see NetworkingCommands
 }

@@ -194,6 +194,9 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 		return nil, Errorf(Conflict, "The node %s has %d instances; move or delete them first", n.Name, len(placed))
 	}
 	if lost := s.countVolumesOn(o.ID); lost > 0 && !o.Force {
+		if s.t.allKnow(SnapshotCommands) {
+			return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it; drain it first", n.Name, lost)
+		}
 		return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it", n.Name, lost)
 	}
 	if kept := s.t.volumesServedBy(o.ID); kept > 0 && !o.Force {

@@ -44,7 +44,6 @@ const (
 	QuotaBackups         QuotaName = "backups"
 	QuotaBackupGigabytes QuotaName = "backup_gigabytes"
 
-	// This is kept for the volume service, which shows it, and limits nothing: there are none.
 	QuotaVolumeGroups QuotaName = "groups"
 )
 
@@ -83,7 +82,7 @@ var DefaultQuota = map[QuotaName]int64{
 	QuotaVolumeSize:         Unlimited,
 	QuotaBackups:            10,
 	QuotaBackupGigabytes:    1000,
-	QuotaVolumeGroups:       0,
+	QuotaVolumeGroups:       10,
 }
 
 // Quota is what an administrator set for a project, or for one user in it; a name that is absent has its default.

@@ -52,6 +52,7 @@ type tables struct {
 	cephClientTables
 	volumeNoteTables
 	volumeGroupTypeTables
+	volumeGroupTables
 	defaultTypeTables
 	quotaTables
 	requestTables

@@ -44,7 +44,8 @@ type Volume struct {
 	Retype          *VolumeRetype `json:"retype,omitempty"`           // under way
 	MigrationStatus string        `json:"migration_status,omitempty"` // of the last retype that needed a migration
 
-	Restore string `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
+	Restore string        `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
+	Group   VolumeGroupID `json:"group,omitempty"`   // see VolumeGroupCommands
 }
 
 // VolumeFile is where a volume's bytes are. What stands there is always the newest: a copy that is being made elsewhere is Next, and becomes
@@ -95,7 +96,8 @@ type VolumeSource struct {
 
 	Container string `json:"container,omitempty"` // of the blob; see BootImage.Container
 
-	Backup BackupID `json:"backup,omitempty"` // only a restore gives such a volume its data
+	Backup  BackupID `json:"backup,omitempty"`  // only a restore gives such a volume its data
+	Reflink bool     `json:"reflink,omitempty"` // as SnapshotFile.Reflink, of a clone
 }
 
 // Copies tells whether the bytes come from the file of a snapshot or of another volume, which are on the same node.
@@ -260,6 +262,11 @@ type SnapshotPurpose struct {
 	Rotation int        `json:"rotation,omitempty"` // backups to keep
 	Together bool       `json:"together,omitempty"` // all of them are copied at one moment
 	Action   int64      `json:"action,omitempty"`   // number of the instance's action that asked; 0: nobody is told there of a failure
+
+	// GroupSnapshot is set instead of Image for a part of a group snapshot. Snapshots with an equal
+	// purpose and Together are copied at one moment. Backend separates those that cannot be.
+	GroupSnapshot GroupSnapshotID `json:"group_snapshot,omitempty"`
+	Backend       string          `json:"backend,omitempty"`
 }
 
 // SnapshotFile is where a snapshot's bytes are.
@@ -272,6 +279,13 @@ type SnapshotFile struct {
 
 	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
 	RevertPlace uint64 `json:"revert_place,omitempty"`
+
+	// Next is the node to which the file is being moved; see MoveSnapshot.
+	Next NodeID `json:"next,omitempty"`
+
+	// Reflink says that the node copies a volume in use with a reflink or not at all, so the replica
+	// of the volume's instance stays current. See SnapshotCommands.
+	Reflink bool `json:"reflink,omitempty"`
 }
 
 // Clone returns a copy that may be changed, as Volume.Clone does.

@@ -34,7 +34,7 @@ func (s *State) makeVolume(asked *Volume) (*Volume, *Error) {
 	if _, exists := s.t.volumes.Get(v.ID); exists {
 		return nil, Errorf(Conflict, "Volume %s exists already", v.ID)
 	}
-	if err := firstOf(s.checkVolume(v), s.checkProjectIs(v.Project), s.t.resolveSource(v)); err != nil {
+	if err := firstOf(s.checkVolume(v), s.checkProjectIs(v.Project), s.t.resolveSource(v), s.t.checkNewMember(v)); err != nil {
 		return nil, err
 	}
 	if err := firstOf(s.checkVolumeSize(v.Project, v.SizeGiB), s.checkStorage(v.Project, v.charge())); err != nil {

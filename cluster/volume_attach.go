@@ -341,7 +341,7 @@ func (s *State) releaseVolumes(id InstanceID) {
 		a, _ := v.AttachmentTo(id)
 		goes := a.DeleteOnTermination
 		c := s.unbindVolume(v, id)
-		if goes && len(c.Attachments) == 0 && !s.hasSnapshots(c.ID) {
+		if goes && len(c.Attachments) == 0 && !s.hasSnapshots(c.ID) && c.Group == "" {
 			s.endVolume(c)
 		}
 	}

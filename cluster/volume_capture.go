@@ -98,6 +98,7 @@ func (s *State) snapshotAll(in *Instance, o *CaptureVolumes) ([]*VolumeSnapshot,
 		}
 		made = append(made, n)
 	}
+	s.alignReflinks(made)
 	return made, nil
 }
 

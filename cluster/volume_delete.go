@@ -18,6 +18,15 @@ func (s *State) deleteVolume(o *DeleteVolume) ([]string, *Error) {
 	}
 	others := slices.ContainsFunc(snapshots, func(n *VolumeSnapshot) bool { return n.Project != v.Project })
 	blocked := len(snapshots) > 0 && !v.File.Remove && (!o.Cascade || others && !o.Force)
+	if !o.Force && !v.File.Remove {
+		err := v.checkUngrouped("deleted")
+		for _, n := range snapshots {
+			err = firstOf(err, n.checkUngrouped("deleted with its volume"))
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case len(v.Attachments) > 0 || blocked || !o.Force && !slices.Contains(deletable, v.Status):
 		return nil, invalidVolume("Volume status must be available or error or error_restoring or error_extending or error_managing and must " +
@@ -49,12 +58,17 @@ func (s *State) hasSnapshots(id VolumeID) bool {
 
 // isCopied tells whether the file of a volume, or of a snapshot, is being copied to a new volume or snapshot.
 func (t *tables) isCopied(id VolumeID, snapshot SnapshotID) bool {
+	return t.isCopiedBy(id, snapshot, true)
+}
+
+// isCopiedBy is isCopied, which counts reflinks only if asked to.
+func (t *tables) isCopiedBy(id VolumeID, snapshot SnapshotID, reflinks bool) bool {
 	var node NodeID
 	var b VolumeBackend
 	if v, ok := t.volumes.Get(id); ok {
 		node, b = v.File.Node, v.Backend()
 		for n := range resolved(&t.snapshotsOf, &t.snapshots, string(id)+sep) {
-			if n.Status == SnapshotCreating && n.File.Format == "" && !t.leftBehind(n, node) {
+			if n.Status == SnapshotCreating && n.File.Format == "" && !t.leftBehind(n, node) && (reflinks || !n.File.Reflink) {
 				return true
 			}
 		}
@@ -62,10 +76,10 @@ func (t *tables) isCopied(id VolumeID, snapshot SnapshotID) bool {
 		node, b = n.File.Node, n.Backend()
 	}
 	if !b.ClusterWide() {
-		return node != "" && t.isCopiedOn(node, id, snapshot)
+		return node != "" && t.isCopiedOn(node, id, snapshot, reflinks)
 	}
 	for n := range values(&t.nodes) { // whoever tends the copy
-		if (b.Pool() != "" || n.SharesVolumes()) && t.isCopiedOn(n.ID, id, snapshot) {
+		if (b.Pool() != "" || n.SharesVolumes()) && t.isCopiedOn(n.ID, id, snapshot, reflinks) {
 			return true
 		}
 	}
@@ -77,10 +91,10 @@ func (t *tables) leftBehind(n *VolumeSnapshot, file NodeID) bool {
 	return !n.Backend().ClusterWide() && n.File.Node != file && t.allKnow(Version9Commands)
 }
 
-func (t *tables) isCopiedOn(node NodeID, id VolumeID, snapshot SnapshotID) bool {
+func (t *tables) isCopiedOn(node NodeID, id VolumeID, snapshot SnapshotID, reflinks bool) bool {
 	for v := range resolved(&t.volumesOn, &t.volumes, string(node)+sep) {
 		making := v.Source.Copies() && v.File.SizeGiB == 0 && !v.File.Remove && v.Fault == ""
-		if making && v.Source.Volume == id && v.Source.Snapshot == snapshot {
+		if making && v.Source.Volume == id && v.Source.Snapshot == snapshot && (reflinks || !v.Source.Reflink) {
 			return true
 		}
 	}
@@ -128,6 +142,7 @@ func (s *State) successor(b VolumeBackend, node NodeID) NodeID {
 
 // removeVolumesFrom takes a node that is removed from what is known of volumes and snapshots. What was only there is lost.
 func (s *State) removeVolumesFrom(n *Node) {
+	s.recallSnapshotsFrom(n.ID)
 	for _, v := range collect(resolved(&s.t.volumesTo, &s.t.volumes, string(n.ID)+sep)) {
 		c := v.Clone()
 		s.recallVolume(c)

@@ -105,6 +105,9 @@ func (s *State) saveVolumeGroupType(o *PutVolumeGroupType) ([]string, *Error) {
 }
 
 func (s *State) deleteVolumeGroupType(o *DeleteVolumeGroupType) ([]string, *Error) {
+	if s.t.anyVolumeGroup(func(g *VolumeGroup) bool { return g.Type == o.ID }) {
+		return nil, Errorf(Invalid, "Group type %s cannot be deleted while there are groups of that type.", o.ID)
+	}
 	if _, ok := s.t.volumeGroupTypes.Delete(o.ID); !ok {
 		return nil, missing("Group type", o.ID)
 	}

@@ -63,7 +63,7 @@ func (s *State) createFailedVolume(o *ScheduleVolume, t *VolumeType) ([]string, 
 	if _, exists := s.t.volumes.Get(v.ID); exists {
 		return nil, Errorf(Conflict, "Volume %s exists already", v.ID)
 	}
-	if err := firstOf(s.checkVolume(v), checkText("The request", o.Request), s.checkProjectIs(v.Project)); err != nil {
+	if err := firstOf(s.checkVolume(v), checkText("The request", o.Request), s.checkProjectIs(v.Project), s.t.checkNewMember(v)); err != nil {
 		return nil, err
 	}
 	if v.Source != nil { // it must not become an empty volume when an administrator resets its status
@@ -74,7 +74,7 @@ func (s *State) createFailedVolume(o *ScheduleVolume, t *VolumeType) ([]string, 
 	}
 	failed := &Volume{
 		ID: v.ID, Revision: s.t.meta.Index, Generation: 1, Project: v.Project, User: v.User,
-		Name: v.Name, Description: v.Description, SizeGiB: v.SizeGiB, Type: v.Type, Metadata: v.Metadata,
+		Name: v.Name, Description: v.Description, SizeGiB: v.SizeGiB, Type: v.Type, Metadata: v.Metadata, Group: v.Group,
 		Traits: VolumeTraits{Zone: v.Traits.Zone, Multiattach: t.Multiattach(), Encrypted: t.Encrypted()},
 		Secret: v.Secret, Status: VolumeError, Fault: t.MissingCapability(), Times: VolumeTimes{Created: s.t.meta.Time},
 	}

@@ -11,6 +11,9 @@ func (w *testCluster) volumeExtras() {
 	failed := hinted("failed", VolumeHints{})
 	failed.Volume.Type = "nowhere"
 	w.do(failed)
+	w.group("vg", "gt")
+	w.do(groupVolume("member", "vg"))
+	w.do(groupSnapshot("gs", "vg", 1))
 }
 
 func hinted(id string, h VolumeHints) *ScheduleVolume {

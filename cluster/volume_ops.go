@@ -155,6 +155,7 @@ type SnapshotReport struct {
 	Gone       bool       `json:"gone,omitempty"`
 	Error      string     `json:"error,omitempty"`
 	Reverted   uint64     `json:"reverted,omitempty"` // the copy for a revert is complete at this place
+	Came       bool       `json:"came,omitempty"`     // the node that it is moving to has the whole file
 }
 
 // AttachmentReport is what the node of an instance says about one of its volumes. View.ReportOn begins one.

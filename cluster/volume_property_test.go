@@ -20,6 +20,9 @@ func drawVolumeOp(t *rapid.T, v *View) Op {
 	case 6:
 		return &DetachVolume{Volume: VolumeID(id), Instance: instance}
 	case 7:
+		if rapid.Bool().Draw(t, "about groups") {
+			return drawVolumeGroupOp(t, VolumeID(id))
+		}
 		return &CreateVolumeSnapshot{Force: rapid.Bool().Draw(t, "force"),
 			Snapshot: VolumeSnapshot{ID: snapshot, Volume: VolumeID(id), Project: home, User: root}}
 	case 8:
@@ -35,6 +38,9 @@ func drawVolumeOp(t *rapid.T, v *View) Op {
 		}
 		return o
 	case 11:
+		if _, ok := v.Snapshot(snapshot); ok && rapid.Bool().Draw(t, "the snapshot") {
+			return &MoveSnapshot{ID: snapshot, Node: pick(t, "to", first, "n2", "n3")}
+		}
 		if rapid.Bool().Draw(t, "copy") {
 			return &CopyVolume{ID: VolumeID(id), Node: pick(t, "to", first, "n2", "n3")}
 		}
@@ -109,6 +115,9 @@ func drawVolumeReport(t *rapid.T, v *View) Op {
 		}
 		r.Snapshots = append(r.Snapshots, one)
 	}
+	for s := range v.SnapshotsComing(node) {
+		r.Snapshots = append(r.Snapshots, SnapshotReport{ID: s.ID, Generation: s.Generation, Came: why == "", Error: why})
+	}
 	for in := range v.InstancesOn(node) {
 		for vol, a := range v.VolumesOf(in.ID) {
 			r.Attachments = append(r.Attachments, AttachmentReport{Volume: vol.ID, Instance: in.ID, Epoch: in.Epoch,
@@ -147,6 +156,9 @@ func volumeRoom(t *rapid.T, after *View, room map[NodeID]Resources) {
 		count(s.Project, Usage{Snapshots: 1, GiB: s.SizeGiB})
 		if s.File.Node != "" && !s.Backend().ClusterWide() {
 			room[s.File.Node] = room[s.File.Node].Add(Resources{DiskGiB: s.SizeGiB})
+			if to := s.File.Next; to != "" {
+				room[to] = room[to].Add(Resources{DiskGiB: s.SizeGiB})
+			}
 			if s.Status == SnapshotRestoring {
 				room[s.File.Node] = room[s.File.Node].Add(Resources{DiskGiB: s.SizeGiB})
 			}

@@ -101,6 +101,10 @@ func (v *Volume) hear(r *VolumeReport) {
 
 func (s *State) snapshotSaid(node NodeID, r *SnapshotReport) {
 	old, ok := s.t.snapshots.Get(r.ID)
+	if ok && old.File.Next == node {
+		s.snapshotMoveReported(old, r)
+		return
+	}
 	if !ok || old.File.Node != node {
 		return
 	}

@@ -85,6 +85,8 @@ func (s *State) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 // checkRetype refuses what no retype allows, whether or not it copies data.
 func (s *State) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
 	switch {
+	case v.Group != "":
+		return v.checkUngrouped("retyped")
 	case v.Status != VolumeAvailable && v.Status != VolumeInUse:
 		return invalidVolume("Volume %s status must be available or in-use to retype, it is %s.", v.ID, v.Status)
 	case t.Multiattach() != v.Traits.Multiattach && len(v.Attachments) > 0:

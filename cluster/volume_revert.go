@@ -99,6 +99,8 @@ func (t *tables) checkRevert(v *Volume, n *VolumeSnapshot) *Error {
 	case v.Backend() != n.Backend() || !bytes.Equal(v.Secret, n.Secret):
 		return Errorf(Invalid, "Volume %s was retyped to another backend or encryption after snapshot %s was taken. "+
 			"Create a volume from the snapshot instead.", v.ID, n.ID)
+	case t.backingUp(v.ID, "") || t.backingUp(v.ID, n.ID):
+		return Errorf(Conflict, "Invalid volume: Volume %s or its snapshot is being backed up.", v.ID)
 	case v.File.Next.Node != "" || t.isCopied(v.ID, ""):
 		return Errorf(Conflict, "Invalid volume: Volume %s is being moved or copied.", v.ID)
 	}

@@ -42,6 +42,7 @@ type volumeTables struct {
 	snapshots     btree.Map[SnapshotID, *VolumeSnapshot]
 	snapshotsIn   btree.Map[string, SnapshotID] // as volumesIn
 	snapshotsOn   btree.Map[string, SnapshotID] // node, ID
+	snapshotsTo   btree.Map[string, SnapshotID] // node, ID: those that are being moved there
 	snapshotsOf   btree.Map[string, SnapshotID] // volume, ID
 	volumeTypes   btree.Map[string, *VolumeType]
 	typeByName    btree.Map[string, string]   // to the ID
@@ -73,6 +74,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindWithdrawVolume, "WithdrawVolume", (*State).withdrawVolume),
 		op(KindAcceptVolume, "AcceptVolume", (*State).acceptVolume),
 		op(KindCopyVolume, "CopyVolume", (*State).copyVolume),
+		op(KindMoveSnapshot, "MoveSnapshot", (*State).moveSnapshot),
 		op(KindRevertVolume, "RevertVolume", (*State).revertVolume),
 		op(KindRetypeVolume, "RetypeVolume", (*State).retypeVolume),
 		op(KindRecordSharedDir, "RecordSharedDir", (*State).recordSharedDir),
@@ -94,6 +96,7 @@ func (volumeTables) tables() []tableDef {
 		derived("replicated volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.asking }),
 		derived("snapshots of projects", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsIn }),
 		derived("snapshots on nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsOn }),
+		derived("snapshots moving to nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsTo }),
 		derived("snapshots of volumes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsOf }),
 		derived("volume types by name", func(t *tables) *btree.Map[string, string] { return &t.typeByName }),
 		derived("volumes by transfer", func(t *tables) *btree.Map[string, VolumeID] { return &t.transfers }),

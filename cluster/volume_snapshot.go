@@ -50,7 +50,7 @@ func (s *State) createSnapshot(o *CreateVolumeSnapshot) ([]string, *Error) {
 			return nil, err
 		}
 	}
-	n.File.Node, n.Status = at, SnapshotCreating
+	n.File.Node, n.File.Reflink, n.Status = at, s.t.reflinks(v, at), SnapshotCreating
 	s.putSnapshot(n)
 	return []string{string(n.ID)}, nil
 }
@@ -106,6 +106,8 @@ func (s *State) deleteSnapshot(o *DeleteVolumeSnapshot) ([]string, *Error) {
 	}
 	fit := []SnapshotStatus{SnapshotAvailable, SnapshotError, SnapshotErrorDeleting, SnapshotDeleting}
 	switch {
+	case !o.Force && !n.File.Remove && n.GroupSnapshot() != "":
+		return nil, n.checkUngrouped("deleted by itself")
 	case !o.Force && !slices.Contains(fit, n.Status):
 		return nil, Errorf(Invalid, "Invalid snapshot: Snapshot status must be available or error, but current status is: %s.", n.Status)
 	case s.t.isCopied("", n.ID):

@@ -84,6 +84,7 @@ func (t *tables) copyVolume(v *Volume, id VolumeID) *Error {
 	v.ImageMetadata = maps.Clone(from.ImageMetadata)
 	source := VolumeSource{Volume: id}
 	if from.File.SizeGiB > 0 {
+		source.Reflink = t.reflinks(from, at)
 		return firstOf(t.checkOwned(from.Backend(), at), t.copyFrom(v, source, at, nil))
 	}
 	return t.copyFrom(v, source, "", from.Source)

@@ -52,9 +52,15 @@ func (s *State) offerVolume(o *OfferVolume) ([]string, *Error) {
 	if old.Status != VolumeAvailable || len(old.Attachments) > 0 {
 		return nil, invalidVolume("status must be available")
 	}
+	if err := old.checkUngrouped("transferred"); err != nil {
+		return nil, err
+	}
 	t := o.Transfer
 	t.Created = s.t.meta.Time
 	for _, n := range s.goAlong(old, &t) {
+		if err := n.checkUngrouped("transferred"); err != nil {
+			return nil, err
+		}
 		if n.Status != SnapshotAvailable {
 			return nil, Errorf(Invalid, "Invalid snapshot: snapshot: %s status must be available", n.ID)
 		}

@@ -133,7 +133,7 @@ func (s *State) withdrawProjects(gone map[ProjectID]bool) {
 	}
 }
 
-// typeInUse tells whether a volume or a snapshot is of a type. It looks at all of them: types seldom change.
+// typeInUse tells whether a volume, a snapshot or a volume group has a type. It looks at all of them: types seldom change.
 func (t *tables) typeInUse(id string) bool {
 	for v := range values(&t.volumes) {
 		if v.Type == id || v.Retype != nil && v.Retype.Type == id {
@@ -145,7 +145,7 @@ func (t *tables) typeInUse(id string) bool {
 			return true
 		}
 	}
-	return false
+	return t.anyVolumeGroup(func(g *VolumeGroup) bool { return slices.Contains(g.VolumeTypes, id) })
 }
 
 func (s *State) putVolumeType(t *VolumeType) {
@@ -162,6 +162,8 @@ func (s *State) retype(v *Volume, name string) *Error {
 	switch {
 	case !ok:
 		return missingType(name)
+	case v.Group != "":
+		return v.checkUngrouped("retyped")
 	case v.Status != VolumeAvailable && v.Status != VolumeInUse:
 		return invalidVolume("Volume %s status must be available or in-use to retype, it is %s.", v.ID, v.Status)
 	case t.Backend() != v.Backend(), t.Encrypted() || v.Traits.Encrypted:

@@ -42,7 +42,9 @@ func (c *verifier) volumes() {
 		}
 	}
 	c.reverts()
+	c.volumeGroups()
 	for n := range values(&t.snapshots) {
+		c.snapshotPlaces(n)
 		if _, ok := t.nodes.Get(n.File.Node); n.File.Node != "" && !ok {
 			c.fail("snapshot %s is on node %s, which is not there", n.ID, n.File.Node)
 		}
@@ -104,7 +106,7 @@ func (c *verifier) copies(in *Instance) {
 		c.copied[place] = in.ID
 	}
 	for v := range tablesOf(c.v).local(in.ID) {
-		if _, copied := r.Copy(v.ID); copied && in.givenUp() && in.CurrentReplica() != nil && !tablesOf(c.v).atRest(v) {
+		if _, copied := r.Copy(v.ID); copied && in.givenUp() && in.CurrentReplica() != nil && !tablesOf(c.v).mirrorable(v) {
 			c.fail("volume %s is %s, %+v, but instance %s is about to fail over to the replica that includes it", v.ID, v.Status, v.File, in.ID)
 		}
 	}

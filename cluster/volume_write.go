@@ -54,6 +54,9 @@ func (s *State) putVolume(v *Volume) {
 	if v.Transfer != nil {
 		s.t.transfers.Set(string(v.Transfer.ID), v.ID)
 	}
+	if v.Group != "" {
+		s.t.groupVolumes.Set(key(string(v.Group), string(v.ID)), v.ID)
+	}
 	s.store(v.Project, v.charge(), 1)
 	s.allocate(v.File.Node, v.taken().Add(v.retypeTaken()))
 	s.allocate(v.File.Next.Node, v.taken())
@@ -63,6 +66,7 @@ func (s *State) dropVolume(v *Volume) {
 	s.t.volumes.Delete(v.ID)
 	s.t.volumeNotes.Delete(string(v.ID))
 	s.unindexVolume(v)
+	s.settleVolumeGroup(v.Group)
 }
 
 func (s *State) unindexVolume(v *Volume) {
@@ -71,6 +75,7 @@ func (s *State) unindexVolume(v *Volume) {
 	s.t.volumesIn.Delete(bornKey(v.Project, v.Times.Created, string(v.ID)))
 	s.t.volumesIn.Delete(bornKey("", v.Times.Created, string(v.ID)))
 	s.t.volumesOn.Delete(key(string(v.File.Node), string(v.ID)))
+	s.t.groupVolumes.Delete(key(string(v.Group), string(v.ID)))
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
 		s.t.copiesOn.Delete(key(string(to), string(v.ID)))
@@ -98,6 +103,7 @@ func (s *State) saveVolume(v *Volume) {
 	}
 	v.Revision, v.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putVolume(v)
+	s.settleVolumeGroup(v.Group)
 }
 
 func (r *OrphanedFile) taken() Resources { return Resources{DiskGiB: r.SizeGiB} }
@@ -135,6 +141,13 @@ func (s *State) putSnapshot(n *VolumeSnapshot) {
 	s.t.snapshotsIn.Set(bornKey("", n.Times.Created, string(n.ID)), n.ID)
 	s.t.snapshotsOn.Set(key(string(n.File.Node), string(n.ID)), n.ID)
 	s.t.snapshotsOf.Set(key(string(n.Volume), string(n.ID)), n.ID)
+	if n.File.Next != "" {
+		s.t.snapshotsTo.Set(key(string(n.File.Next), string(n.ID)), n.ID)
+		s.allocate(n.File.Next, Resources{DiskGiB: n.SizeGiB})
+	}
+	if id := n.GroupSnapshot(); id != "" {
+		s.t.groupedSnapshots.Set(key(string(id), string(n.ID)), n.ID)
+	}
 	s.store(n.Project, n.charge(), 1)
 	s.allocate(n.File.Node, n.taken())
 }
@@ -143,6 +156,7 @@ func (s *State) dropSnapshot(n *VolumeSnapshot) {
 	s.t.snapshots.Delete(n.ID)
 	s.t.volumeNotes.Delete(string(n.ID))
 	s.unindexSnapshot(n)
+	s.settleGroupSnapshot(n.GroupSnapshot())
 }
 
 func (s *State) unindexSnapshot(n *VolumeSnapshot) {
@@ -151,14 +165,21 @@ func (s *State) unindexSnapshot(n *VolumeSnapshot) {
 	s.t.snapshotsIn.Delete(bornKey("", n.Times.Created, string(n.ID)))
 	s.t.snapshotsOn.Delete(key(string(n.File.Node), string(n.ID)))
 	s.t.snapshotsOf.Delete(key(string(n.Volume), string(n.ID)))
+	if n.File.Next != "" {
+		s.t.snapshotsTo.Delete(key(string(n.File.Next), string(n.ID)))
+		s.allocate(n.File.Next, Resources{DiskGiB: -n.SizeGiB})
+	}
+	s.t.groupedSnapshots.Delete(key(string(n.GroupSnapshot()), string(n.ID)))
 	s.store(n.Project, n.charge(), -1)
 	s.allocate(n.File.Node, Resources{}.Sub(n.taken()))
 }
 
 func (s *State) saveSnapshot(n *VolumeSnapshot) {
 	s.settleRevertOfSnapshot(n)
+	s.settleSnapshotMove(n)
 	n.Revision, n.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putSnapshot(n)
+	s.settleGroupSnapshot(n.GroupSnapshot())
 }
 
 // volumesOf gives an instance's volumes, in the order in which they were attached. Unlike the view's it may be written through.

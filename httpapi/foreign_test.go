@@ -130,6 +130,7 @@ func (e *estate) furnish() {
 	policy := e.mine("/network/v2.0/rbac-policies",
 		fmt.Sprintf(`{"rbac_policy":{"object_type":"network","object_id":%q,"action":"access_as_shared","target_tenant":"third"}}`, net))
 	e.Must(&cluster.AllocateTopology{Project: demo, Seed: "seed"})
+	volumeGroup, groupSnapshot := e.volumeGroup()
 	closed, rules := cluster.DefaultSecurityGroup(demo)
 	e.things = map[string][]string{
 		"/compute/servers/{server}": {vm}, "/compute/os-volumes_boot/{server}": {vm}, "/compute/os-server-groups/{group}": {group}, "/compute/images/{image}": {string(img)},
@@ -144,12 +145,22 @@ func (e *estate) furnish() {
 		"/network/address-groups/{id}": {addresses}, "/network/subnetpools/{id}": {pool}, "/network/address-scopes/{id}": {scope},
 		"/network/rbac-policies/{id}": {policy}, "/network/network-ip-availabilities/{id}": {net},
 		"/network/servers/{id}": {vm}, "/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
+		"/volume/groups/{id}": {volumeGroup}, "/volume/group_snapshots/{id}": {groupSnapshot},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
 }
 
 // data is the attachment of a volume.
 const data = "0c4ac3a6-8e3c-4c2f-9e2d-3f0a5c0a7b11"
+
+// volumeGroup makes a group with a volume, and a snapshot of the group.
+func (e *estate) volumeGroup() (group, snapshot string) {
+	at := "/volume/v3/" + string(e.Projs["demo"])
+	e.Must(&cluster.PutVolumeGroupType{Type: cluster.VolumeGroupType{ID: "plain", Name: "plain"}})
+	group = e.mine(at+"/groups", `{"group":{"group_type":"plain","volume_types":["local"]}}`)
+	e.mine(at+"/volumes", fmt.Sprintf(`{"volume":{"size":1,"volume_type":"local","group_id":%q}}`, group))
+	return group, e.mine(at+"/group_snapshots", fmt.Sprintf(`{"group_snapshot":{"group_id":%q}}`, group))
+}
 
 // volume makes one that is there.
 func (e *estate) volume(name string) string {
@@ -189,8 +200,6 @@ var nobodys = map[string]string{
 	"/volume/group_types/{id}":                      "the cloud's, changed by administrators",
 	"/image/stores/{store}":                         "the cloud's; its only store gives up no image",
 	"/image/tasks/{id}":                             "for administrators",
-	"/volume/groups/{id}":                           "there are none",
-	"/volume/group_snapshots/{id}":                  "there are none",
 	"/volume/consistencygroups/{id}":                "there are none",
 	"/volume/os-volume-transfer/{id}/accept":        "for whoever was told ID and key: TestTransfers_GiveAVolumeToAnotherProject",
 	"/volume/volume-transfers/{id}/accept":          "for whoever was told ID and key: TestTransfers_GiveAVolumeToAnotherProject",
@@ -220,6 +229,8 @@ var bodies = []struct {
 	{"PUT /os-volume_attachments/{volume}", []string{`{"volumeAttachment":{"volumeId":"70a599e0-31e7-49b7-b260-868f441e862b"}}`}},
 	{"POST /volumes/{id}/action", []string{`{"os-extend":{"new_size":2}}`, `{"os-detach":{}}`, `{"os-reserve":{}}`, `{"os-volume_upload_image":{"image_name":"x"}}`, `{"os-set_bootable":{"bootable":true}}`,
 		`{"os-retype":{"new_type":"shared"}}`}},
+	{"PUT /groups/{id}", []string{`{"group":{"name":"x"}}`}},
+	{"POST /groups/{id}/action", []string{`{"delete":{"delete-volumes":true}}`}},
 	{"PUT /volumes/{id}", []string{`{"volume":{"name":"x"}}`}},
 	{"PUT /snapshots/{id}", []string{`{"snapshot":{"name":"x"}}`}},
 	{"PATCH /images/{id}", []string{`[{"op":"replace","path":"/name","value":"x"}]`}},

@@ -40,6 +40,7 @@ type inventory struct {
 	shortage   func() string        // says that the disk is nearly full
 	skew       func() time.Duration // how far this host's clock is ahead of most others'; negative: behind
 	unfed      func() bool          // the hardware watchdog is another program's
+	reflinks   bool                 // local volumes can be copied with reflinks
 	sharedDir  *shareddir.Monitor
 	networking *networking
 	customCert *apicert.Source
@@ -109,6 +110,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 		n.Host.Platform = host.Platform
 	}
 	n.Host.Network = i.networkFacts(view)
+	n.Host.Reflinks = i.reflinks && view.AllKnow(cluster.SnapshotCommands)
 	n.Host.Watchdog = hasWatchdog(watchdogs) && !i.unfed()
 	shares, unshared := i.sharedDirFacts(ctx, have)
 	if shares {

@@ -297,7 +297,7 @@ func (n *node) openHost() error {
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
 		shortage:  diskSpace{n.dir.path}.shortage,
 		skew:      n.clocks.Ahead, customCert: n.customCert,
-		unfed: board.Unfed, networking: h.networking,
+		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(),
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil

@@ -104,6 +104,10 @@ type Copy struct {
 	// Quiesced says that the copy is good for nothing unless a running guest's file systems are frozen for it. Where they cannot be, nothing is copied, and
 	// that is ErrUnsupported when there is no agent.
 	Quiesced bool
+
+	// Reflink makes the copy a reflink of the disk's raw file instead of an image in qcow2, which leaves the disk's mirror running. It
+	// is set for all copies of a capture or for none, and only where disk.Reflinks holds for the disk and the path.
+	Reflink bool
 }
 
 // ExportedDisk is one disk on its way to another node: its data, sparse.

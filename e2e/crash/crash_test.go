@@ -36,12 +36,8 @@ var unmet = map[string]string{
 	"volumes/upload-volume/after":    "as before it",
 	"volumes/retype-volume/before":   "a retype is a single step of a volume's life, not of an instance's",
 	"volumes/retype-volume/after":    "as before it",
-	"volumes/revert-volume/before":   "a revert is a single step of a volume's life, not of an instance's",
-	"volumes/revert-volume/after":    "as before it",
-	"volumes/make-snapshot/before":   "a snapshot of one volume by itself is a step of the volume's life, not of an instance's",
-	"volumes/make-snapshot/after":    "as before it",
-	"volumes/remove-snapshot/before": "a snapshot is deleted by itself, not by an operation of an instance",
-	"volumes/remove-snapshot/after":  "as before it",
+	"volumes/take-snapshot/before":   "a snapshot moves by itself in a drain, not in an operation of an instance",
+	"volumes/take-snapshot/after":    "as before it",
 }
 
 // Whoever carries out an operation of an instance dies at a place on the way, or the leader does, or something fails there: at every place that the

@@ -206,6 +206,8 @@ func volumeOperations() []operation {
 			done: active, undone: active, memory: true},
 		{name: "copy-volume", action: "detach_volume", before: []step{{makeVolume, ""}, attach, {volumeAttached, ""}}, do: step{detachVolume, "ACTIVE"},
 			also: volumeCopied, done: active, undone: active, memory: true, copied: true},
+		{name: "revert-volume", action: "detach_volume", before: []step{{makeVolume, ""}, attach, {volumeAttached, ""}, detach, {volumeFree, ""}},
+			do: step{revertVolume, "ACTIVE"}, done: active, undone: active, memory: true},
 		{name: "extend-volume", action: "extend_volume", before: []step{{makeVolume, ""}, attach, {volumeAttached, ""}}, do: step{extendVolume, "ACTIVE"},
 			done: active, undone: active, memory: true},
 		{name: "attach-port", action: "attach_interface", do: step{attachPort, "ACTIVE"}, done: active, undone: active, memory: true},

@@ -142,7 +142,7 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 			continue
 		}
 		d.Volumes++
-		if !v.Leaves() {
+		if !v.Leaves() && v.Status != cluster.VolumeReverting { // That ends by itself.
 			held(string(v.ID), "this volume is "+string(v.Status))
 		} else if !view.AllKnow(cluster.VolumeMoveCommands) {
 			held(string(v.ID), "this volume cannot be moved until all nodes are upgraded")
@@ -164,6 +164,28 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 			continue
 		}
 		d.Volumes++
-		held(string(n.ID), "volume snapshots cannot be moved: delete this one, after creating a volume from it if the data is needed")
+		if why := s.snapshotStays(view, n); why != "" {
+			held(string(n.ID), why)
+		}
 	}
+}
+
+// snapshotStays says why a local snapshot cannot leave its node; "": it is leaving, or will by itself.
+func (s *server) snapshotStays(view *cluster.View, n *cluster.VolumeSnapshot) string {
+	switch {
+	case !view.AllKnow(cluster.SnapshotCommands):
+		return "this snapshot cannot be moved until all nodes are upgraded"
+	case n.Status == cluster.SnapshotCreating, n.Status == cluster.SnapshotRestoring:
+		return ""
+	case !n.Movable():
+		return "this snapshot failed and has no data: delete it"
+	case n.Fault != "":
+		return n.Fault + " (will retry)"
+	case n.File.Next != "", view.SnapshotAwaitsVolume(n):
+		return ""
+	}
+	if why := s.Placer.NoPlaceForVolume(view.SnapshotAsVolume(n)); why != "" {
+		return "this snapshot cannot be moved: " + why
+	}
+	return ""
 }

@@ -12,7 +12,9 @@ type Removal struct {
 	GoOn    []AffectedInstance `json:"go_on"`   // instances that are started elsewhere; with a reason: not before somebody has said that the node is down
 	Lost    []AffectedInstance `json:"lost"`    // instances that end in error, and why
 	Copies  []AffectedInstance `json:"copies"`  // instances on other nodes whose only current copy is here
-	Volumes []string           `json:"volumes"` // volumes that are here alone, by ID; their snapshots go with them
+	Volumes []string           `json:"volumes"` // volumes that are here alone, by ID
+
+	Snapshots []string `json:"snapshots"` // volume snapshots that are here, by ID; they have no second copy
 
 	// These repeat fields above under clearer names.
 	Failover     []AffectedInstance `json:"failover"`      // same as GoOn
@@ -31,7 +33,7 @@ func (s *server) removal(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := Removal{GoOn: []AffectedInstance{}, Lost: []AffectedInstance{}, Copies: []AffectedInstance{}, Volumes: []string{}}
+	out := Removal{GoOn: []AffectedInstance{}, Lost: []AffectedInstance{}, Copies: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
 	knows := view.AllKnow(cluster.ReplicaDrainCommands)
 	for in := range view.InstancesOn(n.ID) {
 		if in.Wanted == cluster.WantDeleted {
@@ -49,6 +51,11 @@ func (s *server) removal(r *http.Request) (any, error) {
 	for v := range view.VolumesOn(n.ID) {
 		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) {
 			out.Volumes = append(out.Volumes, string(v.ID))
+		}
+	}
+	for snapshot := range view.SnapshotsOn(n.ID) {
+		if !snapshot.Backend().ClusterWide() && !snapshot.File.Remove {
+			out.Snapshots = append(out.Snapshots, string(snapshot.ID))
 		}
 	}
 	out.Failover, out.ReplicasLost = out.GoOn, out.Copies

@@ -55,6 +55,7 @@ var pathRewrites = [][2]string{
 	{"users/{user}/application_credentials", "application_credentials"},
 	{"users/{user}/credentials", "users/{user}/ec2_credentials"},
 	{"pools/{pool}/members/", "pool_members/"},
+	{"groups/action", "groups"},
 	{"settings", "clusters/settings"},
 	{"confirm-restore", "clusters/confirm-restore"},
 	{"recovery", "clusters/recover"},
@@ -105,7 +106,7 @@ var bodyActions = func() map[string]string {
 		os-attach os-detach os-force_detach os-begin_detaching os-roll_detaching os-reserve os-unreserve os-complete
 		os-extend os-retype os-reimage revert os-reset_status os-force_delete os-unmanage os-set_bootable
 		os-update_readonly_flag os-set_image_metadata os-unset_image_metadata os-show_image_metadata
-		os-initialize_connection os-terminate_connection os-update_snapshot_status`) {
+		os-initialize_connection os-terminate_connection os-update_snapshot_status delete reset_status`) {
 		all[name] = ""
 	}
 	return all

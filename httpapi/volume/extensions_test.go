@@ -25,7 +25,7 @@ var extensionParts = map[string][]string{
 }
 
 // coreRoutes belong to the API itself or to a microversion, and so to no extension.
-var coreRoutes = []string{"/extensions", "/attachments", "/messages", "/group_types", "/default-types", "/resource_filters", "/volume-transfers"}
+var coreRoutes = []string{"/extensions", "/attachments", "/messages", "/group_types", "/groups", "/group_snapshots", "/default-types", "/resource_filters", "/volume-transfers"}
 
 func TestExtensions_AgreeWithTheRoutes(t *testing.T) {
 	var served []string

@@ -21,11 +21,14 @@ var filters = map[string][]string{
 		"multiattach", "migration_status", "availability_zone", "group_id", "size", "volume_type", "volume_type_id", "user_id",
 		"host", "snapshot_id", "source_volid", "created_at", "updated_at", "consumes_quota"},
 	"snapshot": {"id", "name", "display_name", "description", "status", "volume_id", "metadata", "availability_zone", "size",
-		"user_id", "consumes_quota"},
-	"attachment":  {"id", "volume_id", "status", "instance_id", "attach_status"},
-	"message":     {"id", "resource_uuid", "resource_type", "event_id", "request_id", "message_level"},
-	"pool":        {"name", "volume_type"},
-	"volume_type": {"id", "name", "is_public", "extra_specs"},
+		"user_id", "consumes_quota", "group_snapshot_id"},
+	"group": {"id", "name", "description", "status", "availability_zone", "group_type_id", "group_snapshot_id", "source_group_id",
+		"user_id"},
+	"group_snapshot": {"id", "name", "description", "status", "group_id", "group_type_id", "user_id"},
+	"attachment":     {"id", "volume_id", "status", "instance_id", "attach_status"},
+	"message":        {"id", "resource_uuid", "resource_type", "event_id", "request_id", "message_level"},
+	"pool":           {"name", "volume_type"},
+	"volume_type":    {"id", "name", "is_public", "extra_specs"},
 }
 
 // listFilters says what lists can be filtered by.

@@ -26,7 +26,7 @@ type item struct {
 
 // notFilters choose a part of a list, or are asked for by clients without meaning.
 var notFilters = []string{"limit", "marker", "offset", "sort", "sort_key", "sort_dir", "all_tenants", "with_count", "fields",
-	"project_id", "tenant_id"}
+	"project_id", "tenant_id", "list_volume"}
 
 // scope is the project whose things are listed: the caller's; for administrators who ask so, all ("") or another.
 func (c *call) scope() cluster.ProjectID {
@@ -210,7 +210,7 @@ func (c *call) volumeValues(v *cluster.Volume) map[string]string {
 		"project_id": string(v.Project), "volume_type": c.View.VolumeTypeName(v.Type), "volume_type_id": v.Type,
 		"bootable": strconv.FormatBool(v.Traits.Bootable), "encrypted": strconv.FormatBool(v.Traits.Encrypted),
 		"multiattach": strconv.FormatBool(v.Traits.Multiattach), "consumes_quota": "true",
-		"group_id": "", "migration_status": "", "snapshot_id": "", "source_volid": "", "host": "",
+		"group_id": string(v.Group), "migration_status": "", "snapshot_id": "", "source_volid": "", "host": "",
 	}
 	if t, ok := c.View.VolumeType(v.Type); ok {
 		values["volume_type_id"] = t.ID

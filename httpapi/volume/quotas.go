@@ -59,6 +59,8 @@ func (q *quota) used(v *cluster.View, p cluster.ProjectID) int64 {
 		return u.Volumes
 	case cluster.QuotaSnapshots:
 		return u.Snapshots
+	case cluster.QuotaVolumeGroups:
+		return v.VolumeGroupCount(p)
 	case cluster.QuotaGigabytes:
 		return u.GiB
 	case cluster.QuotaBackups:

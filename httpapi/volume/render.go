@@ -63,7 +63,7 @@ func (c *call) versioned(v *cluster.Volume, out map[string]any) {
 	if t, ok := c.View.VolumeType(v.Type); ok {
 		typeID = t.ID
 	}
-	add(13, "group_id", nil)
+	add(13, "group_id", orNull(string(v.Group)))
 	add(21, "provider_id", nil)
 	add(48, "shared_targets", false)
 	add(48, "service_uuid", nil)

@@ -35,7 +35,7 @@ func (c *call) renderSnapshot(n *cluster.VolumeSnapshot, detailed bool) map[stri
 		out["os-extended-snapshot-attributes:progress"], out["os-extended-snapshot-attributes:project_id"] = progress, n.Project
 	}
 	if c.Version >= 14 {
-		out["group_snapshot_id"] = nil
+		out["group_snapshot_id"] = orNull(string(n.GroupSnapshot()))
 	}
 	if c.Version >= 41 {
 		out["user_id"] = n.User
@@ -55,6 +55,7 @@ func listSnapshots(detailed bool) func(*call) error {
 				"volume_id": string(n.Volume), "description": n.Description,
 				"size": strconv.FormatInt(n.SizeGiB, 10), "project_id": string(n.Project), "display_name": n.Name,
 				"user_id": string(n.User), "consumes_quota": "true", "availability_zone": "",
+				"group_snapshot_id": string(n.GroupSnapshot()),
 			}
 			if v, ok := c.View.Volume(n.Volume); ok {
 				values["availability_zone"] = c.View.ZoneOfVolume(v)

@@ -94,8 +94,8 @@ func (c *call) ordered(body *createBody) (*cluster.Volume, error) {
 	switch {
 	case orEmpty(w.Backup) != "":
 		return nil, unsupported("volumes from backups")
-	case orEmpty(w.Group) != "" || orEmpty(w.OldGroup) != "":
-		return nil, unsupported("groups of volumes")
+	case orEmpty(w.OldGroup) != "":
+		return nil, unsupported("consistency groups. Use a generic volume group and group_id")
 	}
 	v := &cluster.Volume{
 		ID: cluster.VolumeID(rest.NewUUID()), Project: c.Caller.ProjectID(), User: c.Caller.User.ID,
@@ -107,6 +107,9 @@ func (c *call) ordered(body *createBody) (*cluster.Volume, error) {
 	v.Traits.Zone, v.Traits.Multiattach = orEmpty(w.Zone), bool(w.Many)
 	if v.Traits.Zone != "" && !c.hasZone(v.Traits.Zone) {
 		return nil, bad("Availability zone '%s' is invalid.", clip(v.Traits.Zone))
+	}
+	if err := c.joinGroup(v, orEmpty(w.Group)); err != nil {
+		return nil, err
 	}
 	standard, err := c.source(v, orEmpty(cmp.Or(w.ImageID, w.Image)), orEmpty(w.Snapshot), orEmpty(w.Source))
 	if err != nil {

@@ -77,6 +77,9 @@ func removalText(node string, r *clusterapi.Removal) string {
 	if len(r.Volumes) > 0 {
 		fmt.Fprintf(&b, "Volumes that will be lost with %s, including their snapshots:%s\n", node, indented(r.Volumes))
 	}
+	if len(r.Snapshots) > 0 {
+		fmt.Fprintf(&b, "Volume snapshots that will be lost with %s, unless a drain moves them first:%s\n", node, indented(r.Snapshots))
+	}
 	return b.String()
 }
 

@@ -43,6 +43,7 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 			latest, _ := l.Cluster.Latest() // with what has begun to leave other nodes
 			l.drainNode(ctx, latest, n.ID)
 			l.drainVolumes(ctx, view, n.ID)
+			l.drainSnapshots(ctx, view, n.ID)
 		}
 	}
 	for id, try := range l.drains {

@@ -152,6 +152,9 @@ func (s *Source) take(ctx context.Context, m peer.Move) (disks []virt.ExportedDi
 
 // allowed gives the way to open what is asked for, if a view says that the asker copies it from here right now.
 func (s *Source) allowed(view *cluster.View, m peer.Move) (export func(context.Context) ([]virt.ExportedDisk, error), err error) {
+	if n, ok := view.Snapshot(cluster.SnapshotID(m.Volume)); ok {
+		return s.allowedSnapshot(n, m)
+	}
 	if m.Volume != "" {
 		return s.allowedVolume(view, m)
 	}

@@ -97,7 +97,8 @@ func create(ctx context.Context, path string, sizeBytes int64, base string, base
 }
 
 // Convert writes the image at from, which is in format as, to path in format to. The result stands alone. If
-// path exists, the error wraps fs.ErrExist and the file is left alone.
+// path exists, the error wraps fs.ErrExist and the file is left alone. A raw copy of a raw image is a reflink
+// where the file system has them.
 func Convert(ctx context.Context, from string, as Format, path string, to Format) error {
 	err := checkPaths(from, path)
 	switch {
@@ -106,6 +107,9 @@ func Convert(ctx context.Context, from string, as Format, path string, to Format
 		err = fmt.Errorf("conversion from %q to %q is not supported", as, to)
 	default:
 		err = whole(path, func(temp string) error {
+			if as == Raw && to == Raw && reflinkIdle(from, temp) {
+				return nil
+			}
 			return runConvert(ctx, from, as, temp, "-f", string(as), "-O", string(to), "--", from, temp)
 		})
 	}

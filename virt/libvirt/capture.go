@@ -43,6 +43,7 @@ func (d *Driver) Capture(ctx context.Context, id cluster.InstanceID, copies []vi
 type captureLocks struct {
 	copies  instanceLocks
 	freezes instanceLocks // while its file systems are frozen, or may be
+	pauses  instanceLocks // while it is paused for reflinks
 }
 
 // copying is a disk that is copied.
@@ -67,6 +68,9 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 		return err
 	}
 	all, err := copiesOf(f, at, copies)
+	if err == nil && slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink }) {
+		return d.captureReflinks(ctx, id, f, all, quiesce)
+	}
 	if err == nil {
 		copied := func(id virt.DiskID) bool {
 			return slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Disk == id })

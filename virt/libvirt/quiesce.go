@@ -136,6 +136,7 @@ func (d *Driver) thawForgotten(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+		d.resumeForgotten(ctx)
 		found, err := filepath.Glob(filepath.Join(d.store.root, "*", frozenFile))
 		if err != nil {
 			continue

@@ -78,7 +78,7 @@ func (d *Driver) still(ctx context.Context, id cluster.InstanceID, copies []virt
 			continue
 		}
 		all[i].temp = copies[i].Path + ".volume"
-		err = copyVolume(ctx, path, all[i].temp, copies[i].Secret != nil)
+		err = copyVolume(ctx, path, all[i].temp, copies[i].Secret != nil || copies[i].Reflink)
 	}
 	if err == nil {
 		return all, nil
@@ -104,8 +104,10 @@ func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce boo
 		}
 		from[i] = r.Storage.Volumes[n].Path
 	}
-	if err := d.endMirror(id, &r); err != nil {
-		return nil, err
+	if !slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink }) {
+		if err := d.endMirror(id, &r); err != nil {
+			return nil, err
+		}
 	}
 	d.interruptBackup(id, "a snapshot of the server was started")
 	runs := r.Power == virt.PowerRunning || r.Power == virt.PowerPaused
@@ -119,11 +121,11 @@ func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce boo
 	return from, nil
 }
 
-func copyVolume(ctx context.Context, from, to string, encrypted bool) error {
+func copyVolume(ctx context.Context, from, to string, raw bool) error {
 	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if encrypted { // the container itself is copied
+	if raw { // of an encrypted volume, the container itself is copied
 		return disk.Convert(ctx, from, disk.Raw, to, disk.Raw)
 	}
 	return disk.Convert(ctx, from, disk.Raw, to, disk.QCOW2)

@@ -5,8 +5,8 @@
 // A volume is one sparse raw file, or a LUKS container if it is encrypted. It is never a chain of
 // overlays. A raw file has no metadata that a crash could corrupt, flushed writes are in place, and
 // growing it takes one system call. The format is always stated, so guest data is never mistaken for
-// an image header. The cost is that a snapshot copies the data, though not the holes. In return each
-// snapshot is independent: losing or deleting one file affects no other.
+// an image header. The cost is that a snapshot copies the data, though not the holes, unless the file
+// system has reflinks. In return each snapshot is independent: deleting one file affects no other.
 //
 // Each volume and snapshot has a directory named after its ID, below the node's data directory or the
 // shared directory.
@@ -18,9 +18,9 @@
 // may call only for a committed deletion. Make deletes earlier editions of the volume, and Await
 // replaces the target of a copy.
 //
-// Copies are made with qemu-img, which respects QEMU's locks: it does not read a file that a guest
-// writes to, and QEMU does not write to a file that is being copied. A disk that a guest has open is
-// copied by the hypervisor driver instead.
+// Copies are made with a reflink or with qemu-img, and respect QEMU's locks: they do not read a file
+// that a guest writes to, and QEMU does not write to a file that is being copied. A disk that a guest
+// has open is copied by the hypervisor driver instead.
 //
 // # The shared directory
 //

@@ -91,6 +91,9 @@ func makePassable(dir string) error {
 	return os.Chmod(dir, info.Mode().Perm()|0o011)
 }
 
+// Reflinks reports whether local volumes can be copied with reflinks while they are in use.
+func (s *Store) Reflinks() bool { return disk.Reflinks(s.local) }
+
 func (s *Store) sharedFolder() string { return filepath.Join(s.share.dir, folder) }
 
 // Volume names a volume, and where its file is.

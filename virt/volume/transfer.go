@@ -22,14 +22,27 @@ const writeLock = 100 + 1
 // Open opens a volume's file, for another node that copies it. It is refused while a QEMU of this host may write to it, whatever the cluster
 // believes.
 func (s *Store) Open(v Volume) (virt.ExportedDisk, error) {
-	out := virt.ExportedDisk{ID: virt.DiskID(v.ID), Format: string(disk.Raw)}
 	path, err := s.Path(v)
 	if err != nil {
-		return out, err
+		return virt.ExportedDisk{}, err
 	}
+	return openFile("volume", path, virt.ExportedDisk{ID: virt.DiskID(v.ID), Format: string(disk.Raw)})
+}
+
+// OpenSnapshot opens a snapshot's file, for another node that copies it.
+func (s *Store) OpenSnapshot(n Snapshot) (virt.ExportedDisk, error) {
+	path, err := s.SnapshotPath(n)
+	if err != nil {
+		return virt.ExportedDisk{}, err
+	}
+	return openFile("snapshot", path, virt.ExportedDisk{ID: virt.DiskID(n.ID), Format: n.Format})
+}
+
+// openFile completes out with the file of a volume or a snapshot.
+func openFile(kind, path string, out virt.ExportedDisk) (virt.ExportedDisk, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return out, fmt.Errorf("open volume %s: %w", v.ID, err)
+		return out, fmt.Errorf("open %s %s: %w", kind, out.ID, err)
 	}
 	found, err := disk.Extents(f)
 	if err == nil {
@@ -39,7 +52,7 @@ func (s *Store) Open(v Volume) (virt.ExportedDisk, error) {
 		err = unwritten(f)
 	}
 	if err != nil {
-		return out, fmt.Errorf("open volume %s: %w", v.ID, errors.Join(err, f.Close()))
+		return out, fmt.Errorf("open %s %s: %w", kind, out.ID, errors.Join(err, f.Close()))
 	}
 	for _, e := range found {
 		out.Extents = append(out.Extents, virt.Extent(e))
@@ -65,8 +78,31 @@ func unwritten(f *os.File) error {
 func (s *Store) Take(ctx context.Context, v Volume, from virt.ExportedDisk) error {
 	path, err := s.Path(v)
 	if err == nil {
-		err = prepare(path)
+		err = receive(ctx, path, v.By, from)
 	}
+	if err != nil {
+		return fmt.Errorf("receive volume %s: %w", v.ID, err)
+	}
+	return nil
+}
+
+// TakeSnapshot is Take for the file of a snapshot.
+func (s *Store) TakeSnapshot(ctx context.Context, n Snapshot, from virt.ExportedDisk) error {
+	path, err := s.SnapshotPath(n)
+	if err == nil {
+		if _, missing := os.Stat(path); missing == nil {
+			from = virt.ExportedDisk{} // It needs no more space.
+		}
+		err = receive(ctx, path, n.By, from)
+	}
+	if err != nil {
+		return fmt.Errorf("receive snapshot %s: %w", n.ID, err)
+	}
+	return nil
+}
+
+func receive(ctx context.Context, path string, by Ownership, from virt.ExportedDisk) error {
+	err := prepare(path)
 	extents, bytes := make([]disk.Extent, len(from.Extents)), int64(0)
 	for i, x := range from.Extents {
 		extents[i] = disk.Extent(x)
@@ -76,17 +112,14 @@ func (s *Store) Take(ctx context.Context, v Volume, from virt.ExportedDisk) erro
 		err = disk.CheckFreeSpace(filepath.Dir(path), bytes)
 	}
 	if err == nil {
-		err = v.By.produce(ctx, path, workMode, func(temp string) error {
+		err = by.produce(ctx, path, workMode, func(temp string) error {
 			return disk.WriteSparse(ctx, temp, from.Bytes, from.File, extents, nil)
 		})
 	}
 	if err == nil || errors.Is(err, fs.ErrExist) {
 		err = finish(path)
 	}
-	if err != nil {
-		return fmt.Errorf("receive volume %s: %w", v.ID, err)
-	}
-	return nil
+	return err
 }
 
 // Has tells whether a volume's file is here.

@@ -80,6 +80,13 @@ type Movable interface {
 
 	// Reset replaces the volume with an empty one, into which a hypervisor mirrors the data.
 	Reset(ctx context.Context, v Ref, bytes int64) error
+
+	// OpenSnapshot opens a snapshot for another node to copy. It fails with fs.ErrNotExist if the
+	// complete snapshot is not on this node.
+	OpenSnapshot(n SnapshotRef) (virt.ExportedDisk, error)
+
+	// ReceiveSnapshot stores a snapshot that another node has opened, unless it is here already.
+	ReceiveSnapshot(ctx context.Context, n SnapshotRef, from virt.ExportedDisk) error
 }
 
 var (
@@ -97,6 +104,7 @@ type Ref struct {
 	Edition uint64 // increases each time the volume is reimaged
 	Secret  []byte // LUKS passphrase; nil if the volume is not encrypted
 	Owner   Ownership
+	Reflink bool // the LiveCopy that is passed with it makes a reflink; see virt.Copy
 }
 
 // SnapshotRef identifies a snapshot in a backend.

@@ -333,6 +333,19 @@ func testMove(s, to subject) {
 	}
 	s.must(target.Receive(s.Context(), v, virt.ExportedDisk{}))
 	to.want(v, "data", mib)
+
+	format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+	s.must(err)
+	n := SnapshotRef{Name: "n", Format: format}
+	if _, err := target.OpenSnapshot(n); !errors.Is(err, fs.ErrNotExist) {
+		s.Errorf("the other node has the snapshot before the move: %v", err)
+	}
+	from, err = source.OpenSnapshot(n)
+	s.must(err)
+	s.must(errors.Join(target.ReceiveSnapshot(s.Context(), n, from), from.Close()))
+	s.must(target.ReceiveSnapshot(s.Context(), n, virt.ExportedDisk{}))
+	to.wantSnapshot(n.Name, n.Format, "data")
+
 	s.must(target.Reset(s.Context(), v, 2*mib))
 	to.want(v, "", 2*mib)
 }

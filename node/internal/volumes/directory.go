@@ -61,7 +61,7 @@ func storeError(err error) error {
 
 // liveFormat is the format of the hypervisor's copy of a volume. See virt.Copy.
 func liveFormat(v Ref) string {
-	if v.Secret != nil {
+	if v.Secret != nil || v.Reflink {
 		return string(disk.Raw)
 	}
 	return string(disk.QCOW2)
@@ -94,7 +94,7 @@ func (d *directory) Disk(v Ref) (virt.Disk, error) {
 	return virt.Disk{Path: path, Format: string(disk.Raw), SharedStorage: d.shared, Buffered: d.shared && d.store.ShareBuffered()}, storeError(err)
 }
 
-// Snapshot implements Backend. The snapshot is a full copy.
+// Snapshot implements Backend. The snapshot is a reflink or a full copy.
 func (d *directory) Snapshot(ctx context.Context, of Ref, n SnapshotRef, live LiveCopy) (string, error) {
 	file := d.snapshotFile(n, liveFormat(of))
 	if path, err := d.store.SnapshotPath(file); err == nil {

@@ -31,7 +31,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		case v.Status == cluster.VolumeError && v.File.SizeGiB == 0:
 			return nil, fmt.Errorf("boot volume %s could not be created: %s", v.ID, v.Fault)
 		}
-		if !here || v.File.SizeGiB == 0 || a.State == cluster.Attaching && view.VolumeCopied(v.ID) {
+		if !here || v.File.SizeGiB == 0 || a.State == cluster.Attaching && (view.VolumeCopied(v.ID) || view.VolumeAwaitsGroupSnapshot(v.ID)) {
 			return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not ready on this node yet", v.ID)
 		}
 		d, err := l.disk(v, ref)

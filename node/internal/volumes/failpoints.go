@@ -19,7 +19,7 @@ func Points() []string {
 	all := []string{PointAttachments, PointAttachmentsTold}
 	for _, k := range []taskKind{
 		createVolume, growVolume, uploadVolume, retypeVolume, removeVolume, moveVolume, replicateVolume, removeObsoleteCopy,
-		createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume,
+		createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot,
 	} {
 		all = append(all, volumePoint(k, "before"), volumePoint(k, "after"))
 	}

@@ -58,7 +58,7 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 		for r := range view.OrphanedFiles(self) {
 			shared = shared || r.Folder() == what.id && r.Shared
 		}
-	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume:
+	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		for _, n := range snapshotsOf(view, what) {
 			shared, sizeGiB = shared || n.Backend().ClusterWide(), sizeGiB+n.SizeGiB
 		}
@@ -87,7 +87,7 @@ func snapshotsOf(view *cluster.View, what task) []*cluster.VolumeSnapshot {
 	}
 	var all []*cluster.VolumeSnapshot
 	for n := range view.SnapshotsIn(one.Project) {
-		if n.For != nil && n.For.Image == one.For.Image {
+		if n.For != nil && *n.For == *one.For {
 			all = append(all, n)
 		}
 	}

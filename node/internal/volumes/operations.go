@@ -59,15 +59,17 @@ func (l *Loop) source(ctx context.Context, view *cluster.View, vol *cluster.Volu
 	if err != nil {
 		return from, release, err
 	}
-	return l.read(ctx, b, original, string(vol.ID))
+	return l.read(ctx, b, original, string(vol.ID), s.Reflink)
 }
 
 // read returns the content of a volume at one point in time, whether or not a guest has it.
-func (l *Loop) read(ctx context.Context, b Backend, vol *cluster.Volume, purpose string) (Source, func(), error) {
-	return b.Read(ctx, l.localRef(vol), purpose, func(paths []string) error {
+func (l *Loop) read(ctx context.Context, b Backend, vol *cluster.Volume, purpose string, reflink bool) (Source, func(), error) {
+	ref := l.localRef(vol)
+	ref.Reflink = reflink
+	return b.Read(ctx, ref, purpose, func(paths []string) error {
 		var captured bool
 		err := l.withSingleWriter(ctx, []*cluster.Volume{vol}, func() (err error) {
-			captured, err = l.capture(ctx, vol, paths[0])
+			captured, err = l.capture(ctx, vol, paths[0], reflink)
 			return err
 		})
 		if err == nil && !captured {
@@ -116,7 +118,7 @@ func (l *Loop) removeTemporaryOf(view *cluster.View, shared bool) (reached bool)
 
 // capture has the hypervisor copy a volume that a guest has. It is false when no guest here has it: then the file may be read, and QEMU's
 // own locks see to it that none gets it meanwhile. Of several servers that have it, the one is asked first whose guest may write to it.
-func (l *Loop) capture(ctx context.Context, vol *cluster.Volume, path string) (bool, error) {
+func (l *Loop) capture(ctx context.Context, vol *cluster.Volume, path string, reflink bool) (bool, error) {
 	view, err := l.cfg.Cluster.Read(ctx)
 	if err != nil {
 		return false, err
@@ -124,7 +126,7 @@ func (l *Loop) capture(ctx context.Context, vol *cluster.Volume, path string) (b
 	asked := slices.Clone(vol.Attachments)
 	slices.SortStableFunc(asked, func(a, b cluster.Attachment) int { return idle(view, a) - idle(view, b) })
 	for _, a := range asked {
-		err := l.cfg.Driver.Capture(ctx, a.Instance, []virt.Copy{{Disk: virt.DiskID(vol.ID), Path: path, Secret: vol.Secret}}, true, nil)
+		err := l.cfg.Driver.Capture(ctx, a.Instance, []virt.Copy{{Disk: virt.DiskID(vol.ID), Path: path, Secret: vol.Secret, Reflink: reflink}}, true, nil)
 		switch {
 		case err == nil:
 			return true, nil
@@ -164,7 +166,7 @@ func (l *Loop) grow(ctx context.Context, view *cluster.View, b Backend, vol *clu
 
 // upload makes an image of a volume.
 func (l *Loop) upload(ctx context.Context, b Backend, vol *cluster.Volume) error {
-	from, release, err := l.read(ctx, b, vol, string(vol.ID)+"-upload")
+	from, release, err := l.read(ctx, b, vol, string(vol.ID)+"-upload", false)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,13 @@ func (l *Loop) localRef(vol *cluster.Volume) Ref {
 	return refOf(vol)
 }
 
+// originalRef is localRef for the volume of a snapshot that is being taken.
+func (l *Loop) originalRef(vol *cluster.Volume, n *cluster.VolumeSnapshot) Ref {
+	ref := l.localRef(vol)
+	ref.Reflink = n.File.Reflink
+	return ref
+}
+
 // snapshotRef identifies a snapshot for an operation that creates or deletes it.
 func (l *Loop) snapshotRef(n *cluster.VolumeSnapshot) SnapshotRef {
 	return SnapshotRef{Name: string(n.ID), Owner: l.ownership(n.Backend(), n.Generation, func(now *cluster.View) bool {

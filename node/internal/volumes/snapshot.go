@@ -15,9 +15,9 @@ func (l *Loop) snapshot(ctx context.Context, view *cluster.View, b Backend, n *c
 	if !ok {
 		return "", fmt.Errorf("volume %s no longer exists", n.Volume)
 	}
-	return b.Snapshot(ctx, l.localRef(vol), l.snapshotRef(n), func(paths []string) error {
+	return b.Snapshot(ctx, l.originalRef(vol, n), l.snapshotRef(n), func(paths []string) error {
 		return l.withSingleWriter(ctx, []*cluster.Volume{vol}, func() error {
-			captured, err := l.capture(ctx, vol, paths[0])
+			captured, err := l.capture(ctx, vol, paths[0], n.File.Reflink)
 			if err == nil && !captured {
 				return ErrNotInUse
 			}
@@ -38,7 +38,7 @@ func (l *Loop) snapshotGroup(ctx context.Context, view *cluster.View, b Backend,
 	in, ok := view.Instance(one.For.Instance)
 	quiesced := ok && in.Spec.MustQuiesce()
 	for n := range view.SnapshotsIn(one.Project) {
-		if n.For == nil || n.For.Image != one.For.Image || dueSnapshot(view, n) != createSnapshotGroup {
+		if n.For == nil || *n.For != *one.For || dueSnapshot(view, n) != createSnapshotGroup {
 			continue
 		}
 		vol, ok := view.Volume(n.Volume)
@@ -57,8 +57,8 @@ func (l *Loop) snapshotGroup(ctx context.Context, view *cluster.View, b Backend,
 		}
 		reports = append(reports, cluster.SnapshotReport{ID: n.ID, Generation: n.Generation})
 		all = append(all, vol)
-		group.Members = append(group.Members, GroupMember{backend, l.localRef(vol), l.snapshotRef(n)})
-		copies = append(copies, virt.Copy{Disk: virt.DiskID(vol.ID), Secret: vol.Secret, Quiesced: quiesced})
+		group.Members = append(group.Members, GroupMember{backend, l.originalRef(vol, n), l.snapshotRef(n)})
+		copies = append(copies, virt.Copy{Disk: virt.DiskID(vol.ID), Secret: vol.Secret, Quiesced: quiesced, Reflink: n.File.Reflink})
 	}
 	group.Unchanged = func() error { return l.checkUnchanged(ctx, all) }
 	group.Live = func(paths []string) error {

@@ -25,6 +25,7 @@ const (
 	createSnapshot      taskKind = "make snapshot"
 	createSnapshotGroup taskKind = "make snapshots" // of the volumes of an instance, at one moment
 	removeSnapshot      taskKind = "remove snapshot"
+	moveSnapshot        taskKind = "take snapshot"
 	revertVolume        taskKind = "revert volume" // the task of the snapshot, on its node
 )
 
@@ -41,6 +42,7 @@ var doneMessages = map[taskKind]string{
 	createSnapshot:      "created snapshot",
 	createSnapshotGroup: "created snapshot group",
 	removeSnapshot:      "deleted snapshot",
+	moveSnapshot:        "moved snapshot to this node",
 	revertVolume:        "copied snapshot to revert its volume",
 }
 
@@ -74,14 +76,19 @@ func dueTasks(view *cluster.View, self cluster.NodeID, now cluster.Time) []task 
 	for r := range view.OrphanedFiles(self) {
 		all = append(all, task{kind: removeObsoleteCopy, id: r.Folder()})
 	}
-	begun := map[cluster.ImageID]bool{}
+	for n := range view.SnapshotsComing(self) {
+		if view.SnapshotMayCome(n) {
+			all = append(all, task{moveSnapshot, string(n.ID), n.Generation})
+		}
+	}
+	begun := map[cluster.SnapshotPurpose]bool{}
 	for n := range view.SnapshotsOn(self) {
 		kind := dueSnapshot(view, n)
-		if kind == "" || kind == createSnapshotGroup && begun[n.For.Image] { // the first one stands for all
+		if kind == "" || kind == createSnapshotGroup && begun[*n.For] { // the first one stands for all
 			continue
 		}
 		if kind == createSnapshotGroup {
-			begun[n.For.Image] = true
+			begun[*n.For] = true
 		}
 		all = append(all, task{kind, string(n.ID), n.Generation})
 	}
@@ -132,7 +139,7 @@ func (e task) failed(why string) cluster.ReportVolumes {
 	switch e.kind {
 	case removeObsoleteCopy:
 		return cluster.ReportVolumes{} // nobody waits for it
-	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume:
+	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		return cluster.ReportVolumes{Snapshots: []cluster.SnapshotReport{{ID: cluster.SnapshotID(e.id), Generation: e.generation, Error: why}}}
 	}
 	return cluster.ReportVolumes{Volumes: []cluster.VolumeReport{{
@@ -164,6 +171,8 @@ func (l *Loop) runTask(ctx context.Context, what task) error {
 			return nil
 		}
 		return l.runSnapshotTask(ctx, view, n, what.kind)
+	case moveSnapshot:
+		return l.moveSnapshot(ctx, view, what)
 	case moveVolume:
 		return l.move(ctx, view, what)
 	case replicateVolume:
