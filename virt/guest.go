@@ -91,6 +91,10 @@ type Disk struct {
 
 	SharedStorage bool // Path is on a file system that other hosts use, too
 	Buffered      bool // with SharedStorage: that file system has no direct I/O
+
+	// RBD is set for a volume in a Ceph pool. Path is then the URI by which qemu-img opens it on this
+	// node. While the guest is off, ResizeDisk and Capture may refuse such a disk with ErrNotRunning.
+	RBD *RBDImage
 }
 
 // MadeDisk is an empty disk that Build makes with the root disk and that goes with it.

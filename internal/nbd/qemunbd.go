@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const (
@@ -56,7 +58,7 @@ func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error
 	socket := filepath.Join(dir, "s")
 
 	p := &qemuNBD{exited: make(chan struct{}), cmd: exec.Command(program, "--read-only", "--socket="+socket)}
-	options := "driver=" + driver + ",file.filename=" + strings.ReplaceAll(s.Path, ",", ",,")
+	options := "driver=" + driver + "," + disk.FileOptions(s.Path)
 	if len(s.Secret) > 0 {
 		secret, err := secretFile(s.Secret)
 		if err != nil {

@@ -100,7 +100,7 @@ func create(ctx context.Context, path string, sizeBytes int64, base string, base
 // path exists, the error wraps fs.ErrExist and the file is left alone. A raw copy of a raw image is a reflink
 // where the file system has them.
 func Convert(ctx context.Context, from string, as Format, path string, to Format) error {
-	err := checkPaths(from, path)
+	err := errors.Join(checkSource(from), checkPaths(path))
 	switch {
 	case err != nil:
 	case !readable(as) || !writable(to):

@@ -110,7 +110,7 @@ func Export(ctx context.Context, from string, as Format, path string, to Format)
 	if !foreign {
 		return Convert(ctx, from, as, path, to)
 	}
-	err := checkPaths(from, path)
+	err := errors.Join(checkSource(from), checkPaths(path))
 	if err == nil && !writable(as) {
 		err = fmt.Errorf("source format %q is not supported", as)
 	}

@@ -30,7 +30,7 @@ func Stat(ctx context.Context, path string, format Format) (Info, error) {
 }
 
 func stat(ctx context.Context, path string, format Format) (Info, error) {
-	if err := checkPaths(path); err != nil {
+	if err := checkSource(path); err != nil {
 		return Info{}, err
 	}
 	if !readable(format) {

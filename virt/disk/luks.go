@@ -57,7 +57,7 @@ func formatLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []
 // ConvertToLUKS writes the image at from, which is in format as, to an encrypted disk at path that has room for sizeBytes, which must not
 // be less than the image. If path exists, the error wraps fs.ErrExist and the file is left alone.
 func ConvertToLUKS(ctx context.Context, from string, as Format, path string, sizeBytes int64, passphrase []byte) error {
-	err := errors.Join(checkPaths(from, path), checkSize(sizeBytes))
+	err := errors.Join(checkSource(from), checkPaths(path), checkSize(sizeBytes))
 	if err == nil && !readable(as) {
 		err = fmt.Errorf("source format %q is not supported", as)
 	}
@@ -103,7 +103,7 @@ func ResizeLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []
 
 // SizeLUKS is how many bytes an encrypted disk has room for. It needs no passphrase.
 func SizeLUKS(ctx context.Context, path string) (int64, error) {
-	if err := checkPaths(path); err != nil {
+	if err := checkSource(path); err != nil {
 		return 0, err
 	}
 	out, err := run(ctx, quick, "info", "--output=json", "-U", "-f", string(LUKS), "--", path)

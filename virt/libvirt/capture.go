@@ -115,6 +115,9 @@ func copiesOf(f deviceChange, at place, copies []virt.Copy) ([]copying, error) {
 // copyOff copies the disks of a guest that is off. QEMU's locks keep it off meanwhile.
 func copyOff(ctx context.Context, all []copying) error {
 	for _, c := range all {
+		if c.disk.remote() {
+			return fmt.Errorf("disk %s is in a Ceph pool: %w", c.Disk, virt.ErrNotRunning)
+		}
 		to := disk.QCOW2
 		if c.Secret != nil { // the container itself is copied
 			to = disk.Raw

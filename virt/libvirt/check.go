@@ -109,7 +109,7 @@ func checkDisk(d virt.Disk) error {
 		return fmt.Errorf("%d MiB: want 1 to %d", d.Make.SizeMiB, maxDiskGiB<<10)
 	case made && d.Make.Use != useSwap && d.Make.Use != useEphemeral:
 		return fmt.Errorf("use %q: want %s or %s", d.Make.Use, useSwap, useEphemeral)
-	case !made && !plainPath(d.Path):
+	case !made && d.RBD == nil && !plainPath(d.Path):
 		return fmt.Errorf("%q: want an absolute path", d.Path)
 	case !made && d.Format != "raw" && d.Format != "qcow2":
 		return fmt.Errorf("format %q: want raw or qcow2", d.Format)
@@ -117,6 +117,8 @@ func checkDisk(d virt.Disk) error {
 		return fmt.Errorf("bus %q: want one of %s", d.Bus, strings.Join(diskBuses, ", "))
 	case !serialPattern.MatchString(d.Serial):
 		return errors.New("the serial number is too long or has characters that libvirt does not accept")
+	case d.RBD != nil:
+		return checkRBD(d.RBD)
 	}
 	return nil
 }

@@ -144,7 +144,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err != nil {
 		return err
 	}
-	return d.attach(ctx, f, plug{l.alias, l.path}, string(text), f.flags(live, defined))
+	return d.attach(ctx, f, plug{l.alias, plugPath(disk)}, string(text), f.flags(live, defined))
 }
 
 // AttachedVolumes implements virt.VolumeLister.
@@ -216,6 +216,9 @@ func (d *Driver) resizeDisk(ctx context.Context, id cluster.InstanceID, which vi
 	dv, there := f.live.disk(which)
 	if !there {
 		return virt.ErrNotFound
+	}
+	if !f.on && dv.remote() {
+		return virt.ErrNotRunning
 	}
 	if !f.on {
 		return disk.Resize(ctx, dv.Source.File, disk.Format(dv.Driver.Type), bytes)

@@ -215,11 +215,15 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 		return d
 	}
 	d.Driver.Discard = "unmap"
-	cacheAndLabel(&d, l.Disk, p)
+	if l.RBD != nil {
+		d.Source, d.Driver.Cache = rbdSource(l.RBD), "none" // A write is in Ceph when the guest sees it done.
+	} else {
+		cacheAndLabel(&d, l.Disk, p)
+	}
 	if l.Shared {
 		d.Driver.Cache = "none" // another host's cache would be as old as its last look: where there is no direct I/O, QEMU refuses the disk
 	}
-	if d.Driver.Cache == "none" && p.domainType != mockDomain {
+	if d.Driver.Cache == "none" && l.RBD == nil && p.domainType != mockDomain {
 		d.Driver.IO = "native" // needs direct I/O
 	}
 	d.IOTune = ioTune(l.Bounds)

@@ -233,7 +233,7 @@ func landDevices(devices *libvirtxml.DomainDeviceList, l virt.Landing) error {
 }
 
 func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
-	if d.Alias == nil || d.Source == nil || d.Source.File == nil {
+	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil {
 		return errors.New("the domain has a disk that Kilonova does not manage")
 	}
 	path := l.Config
@@ -244,7 +244,9 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
 	if path == "" {
 		return fmt.Errorf("the destination does not expect disk %q", d.Alias.Name)
 	}
-	d.Source.File.File = path
+	if d.Source.File != nil { // An RBD image has the same source on both hosts.
+		d.Source.File.File = path
+	}
 	d.Source.Index = 0
 	d.BackingStore = nil // that of the other host is found there
 	return nil

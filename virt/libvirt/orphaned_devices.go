@@ -174,7 +174,7 @@ func (d *Driver) closeFile(ctx context.Context, dom rpc.Domain, path string) err
 	}
 	for _, storage := range nodes {
 		stem, ok := strings.CutSuffix(storage.Name, "storage")
-		if !ok || storage.File != path {
+		if !ok || !storage.opens(path) {
 			continue
 		}
 		if slices.ContainsFunc(nodes, func(n blockNode) bool { return n.Name == stem+"format" }) {

@@ -19,10 +19,17 @@ var secretSpace = uuid.MustParse("6f9a52b0-61a4-4c0e-8d0b-0c5e6a6d2f11")
 // secretID names the passphrase of a disk.
 func secretID(disk virt.DiskID) string { return uuid.NewSHA1(secretSpace, []byte(disk)).String() }
 
-// keepSecrets gives libvirt the passphrases of encrypted disks. It keeps them in its memory alone and gives them to
+// keepSecrets gives libvirt the passphrases of encrypted disks and the keys of Ceph pools. It keeps them in its memory alone and gives them to
 // nobody but QEMU; they are gone when libvirtd ends.
 func (d *Driver) keepSecrets(ctx context.Context, disks []virt.Disk) error {
+	pools := map[string]bool{}
 	for _, disk := range disks {
+		if disk.RBD != nil && !pools[disk.RBD.KeyID] {
+			pools[disk.RBD.KeyID] = true
+			if err := d.keepCephKey(ctx, disk.RBD); err != nil {
+				return err
+			}
+		}
 		if disk.Secret == nil {
 			continue
 		}
@@ -55,10 +62,13 @@ type secrets struct {
 	known map[string]bool
 }
 
-// lacks tells whether libvirtd has forgotten the passphrase of one of a domain's disks, so that it cannot be started.
+// lacks tells whether libvirtd has forgotten the passphrase or the Ceph key of one of a domain's disks, so that it cannot be started.
 func (d *Driver) lacks(ctx context.Context, v domainView, s *secrets) (bool, error) {
+	var ids []string
 	for _, disk := range v.Disks {
-		id := disk.Source.Encryption.Secret.UUID
+		ids = append(ids, disk.Source.Encryption.Secret.UUID, disk.Source.Auth.Secret.UUID)
+	}
+	for _, id := range ids {
 		if id == "" {
 			continue
 		}

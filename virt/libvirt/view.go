@@ -53,6 +53,8 @@ type diskView struct {
 	} `xml:"driver"`
 	Source struct {
 		File       string      `xml:"file,attr"`
+		Protocol   string      `xml:"protocol,attr"`
+		Auth       encryption  `xml:"auth"` // it names its secret in the same way
 		Encryption encryption  `xml:"encryption"`
 		Labels     []labelView `xml:"seclabel"`
 	} `xml:"source"`

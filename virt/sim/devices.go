@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -128,6 +129,9 @@ func (d *Driver) ResizeDisk(ctx context.Context, id cluster.InstanceID, disk vir
 }
 
 func growVolume(v volume, bytes int64) error {
+	if !filepath.IsAbs(v.Path) {
+		return nil // The backend extends an RBD image.
+	}
 	info, err := os.Stat(v.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) || v.Format != formatRaw:

@@ -169,7 +169,7 @@ func checkVolume(d virt.Disk) error {
 		return fmt.Errorf("%q is not a valid volume ID", d.ID)
 	case d.Make != virt.MadeDisk{}:
 		return fmt.Errorf("disk %s has both a path and a size to create", d.ID)
-	case !filepath.IsAbs(d.Path) || filepath.Clean(d.Path) != d.Path:
+	case d.RBD == nil && (!filepath.IsAbs(d.Path) || filepath.Clean(d.Path) != d.Path):
 		return fmt.Errorf("disk %s: %q is not a clean absolute path", d.ID, d.Path)
 	case d.Format != formatRaw && d.Format != formatQCOW2:
 		return fmt.Errorf("disk %s: unknown format %q", d.ID, d.Format)

@@ -23,7 +23,7 @@ func (s *Store) Convert(ctx context.Context, v Volume, from string, secret []byt
 	if err == nil {
 		err = v.By.produce(ctx, path, workMode, func(temp string) error {
 			if !v.Shared {
-				if err := checkRoom(filepath.Dir(path), from, (secret == nil) != (v.Secret == nil)); err != nil {
+				if err := checkRoom(ctx, filepath.Dir(path), from, (secret == nil) != (v.Secret == nil)); err != nil {
 					return err
 				}
 			}
@@ -43,7 +43,10 @@ func (s *Store) Convert(ctx context.Context, v Volume, from string, secret []byt
 }
 
 // checkRoom verifies that dir has room for a copy of a file. Encrypting and decrypting fill its holes.
-func checkRoom(dir, file string, fillsHoles bool) error {
+func checkRoom(ctx context.Context, dir, file string, fillsHoles bool) error {
+	if disk.IsRBD(file) {
+		return checkRoomForRBD(ctx, dir, file, fillsHoles)
+	}
 	var st unix.Stat_t
 	if err := unix.Stat(file, &st); err != nil {
 		return &fs.PathError{Op: "stat", Path: file, Err: err}
@@ -53,4 +56,15 @@ func checkRoom(dir, file string, fillsHoles bool) error {
 	}
 	const blockBytes = 512 // stat(2)
 	return disk.CheckFreeSpace(dir, min(st.Size, st.Blocks*blockBytes))
+}
+
+func checkRoomForRBD(ctx context.Context, dir, uri string, fillsHoles bool) error {
+	info, err := disk.Stat(ctx, uri, disk.Raw)
+	if err == nil && !fillsHoles {
+		info.VirtualSize, err = disk.DataBytes(ctx, uri)
+	}
+	if err != nil {
+		return err
+	}
+	return disk.CheckFreeSpace(dir, info.VirtualSize)
 }

@@ -1,0 +1,88 @@
+package libvirt
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	rpc "github.com/digitalocean/go-libvirt"
+	"libvirt.org/go/libvirtxml"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+// checkRBD refuses an image that libvirt could not open.
+func checkRBD(r *virt.RBDImage) error {
+	if r.Monitors == "" || r.Pool == "" || r.Image == "" || r.User == "" || r.KeyID == "" || r.Key == "" {
+		return errors.New("an RBD image needs monitors, a pool, a name, a user and a key")
+	}
+	return nil
+}
+
+// cephSecretID names the key of a pool among libvirt's secrets.
+func cephSecretID(r *virt.RBDImage) string { return secretID(virt.DiskID("ceph/" + r.KeyID)) }
+
+// rbdSource renders the source of a disk in a Ceph pool.
+func rbdSource(r *virt.RBDImage) *libvirtxml.DomainDiskSource {
+	source := &libvirtxml.DomainDiskSourceNetwork{Protocol: "rbd", Name: r.Pool + "/" + r.Image,
+		Auth: &libvirtxml.DomainDiskAuth{Username: r.User, Secret: &libvirtxml.DomainDiskSecret{Type: "ceph", UUID: cephSecretID(r)}}}
+	for _, monitor := range r.Monitors.Names() {
+		host, port, err := net.SplitHostPort(monitor)
+		if err != nil { // Without a port, Ceph tries both of its default ports.
+			host, port = monitor, ""
+		}
+		source.Hosts = append(source.Hosts, libvirtxml.DomainDiskSourceHost{Name: host, Port: port})
+	}
+	return &libvirtxml.DomainDiskSource{Network: source}
+}
+
+// keepCephKey gives libvirt the key of a pool, in its memory only. All disks in the pool share the
+// secret, so it is not deleted with a disk.
+func (d *Driver) keepCephKey(ctx context.Context, r *virt.RBDImage) error {
+	key, err := base64.StdEncoding.DecodeString(r.Key)
+	if err != nil {
+		return errors.New("the Ceph key is not in base64")
+	}
+	text, err := xml.Marshal(libvirtxml.Secret{
+		Ephemeral: "yes", Private: "yes", UUID: cephSecretID(r), Description: "Ceph pool of Kilonova",
+		Usage: &libvirtxml.SecretUsage{Type: "ceph", Name: "kilonova-" + r.KeyID},
+	})
+	if err != nil {
+		return err
+	}
+	err = tell(ctx, d.rpc, "define secret", func(l *rpc.Libvirt) error {
+		s, err := l.SecretDefineXML(string(text), 0)
+		if err != nil {
+			return err
+		}
+		return l.SecretSetValue(s, key, 0)
+	})
+	if err != nil {
+		return fmt.Errorf("store the key of Ceph pool %s: %w", r.Pool, err)
+	}
+	return nil
+}
+
+// plugPath identifies a disk's storage in the record of an attachment that is under way.
+func plugPath(disk virt.Disk) string {
+	if disk.RBD != nil {
+		return "rbd:" + disk.RBD.Image
+	}
+	return disk.Path
+}
+
+// opens reports whether a node is the storage that a plugPath names. QEMU names an RBD image by its
+// options, in JSON.
+func (n blockNode) opens(path string) bool {
+	if image, ok := strings.CutPrefix(path, "rbd:"); ok {
+		return strings.Contains(n.File, `"image": "`+image+`"`)
+	}
+	return n.File == path
+}
+
+// remote reports whether the disk is in a Ceph pool. The driver reaches it only through its guest.
+func (v diskView) remote() bool { return v.Source.Protocol != "" }
