@@ -18,17 +18,18 @@ func (c *call) rebuildOnVolume(op *cluster.RebuildInstance, in *cluster.Instance
 		}
 	}
 	snapshot, ofVolumes := image.RootSnapshot()
+	keeps := c.Version < rebuildVolume && flavorRoot(c.View, in) == nil
 	switch {
 	case root == nil:
 		return cluster.Errorf(cluster.Conflict, "Server %s has no volume to boot from.", in.ID)
-	case c.Version < rebuildVolume && root.ImageMetadata["image_id"] != string(image.ID) && (!ofVolumes || root.Source == nil || root.Source.Snapshot != snapshot):
+	case keeps && root.ImageMetadata["image_id"] != string(image.ID) && (!ofVolumes || root.Source == nil || root.Source.Snapshot != snapshot):
 		return bad("Image %s is unacceptable: Unable to rebuild with a different image for a volume-backed server.", image.ID)
 	case in.Spec.Flavor.MemoryMiB < image.Format.MinRAMMiB:
 		return bad("Flavor's memory is too small for requested image.")
 	case root.SizeGiB < image.Format.MinDiskGiB:
 		return bad("Volume is smaller than the minimum size specified in image metadata. Volume size is %d bytes, minimum size is %d bytes.",
 			root.SizeGiB*gib, image.Format.MinDiskGiB*gib)
-	case c.Version < rebuildVolume:
+	case keeps:
 		return nil
 	case !c.View.AllKnow(cluster.ConsistentSnapshotCommands):
 		return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot reimage volumes: upgrade it first.")

@@ -33,13 +33,13 @@ func rescueServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	if err := c.allowedIn(in, "rescue", states); err != nil {
 		return err
 	}
-	if in.Spec.Boot.Volume && c.Version < rescueOfVolumes {
+	if in.Spec.Boot.Volume && c.Version < rescueOfVolumes && flavorRoot(c.View, in) == nil {
 		return bad("Instance %s cannot be rescued: Cannot rescue a volume-backed instance", in.ID)
 	}
 	op := &cluster.RescueInstance{ID: in.ID, By: c.by(), AdminPass: chosenOr(body.Pass)}
 	ref := body.Image
 	if ref == "" {
-		ref = string(in.Spec.Image)
+		ref = string(imageOfServer(c.View, in))
 	}
 	if ref == "" {
 		return bad("Instance %s cannot be rescued: Cannot rescue a volume-backed instance without an image", in.ID)

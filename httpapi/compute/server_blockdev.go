@@ -30,6 +30,8 @@ type blockDevice struct {
 	Encrypted   osapi.FlexBool     `json:"encrypted"`
 
 	image *cluster.Image // the image without data whose mapping the entry comes from, if any
+
+	flavorRoot bool // the volume stands for the flavor's root disk
 }
 
 func (d *blockDevice) boots() bool { return d.Boot != nil && *d.Boot == 0 && !bool(d.None) }
@@ -75,7 +77,9 @@ func (o *order) readDevices() error {
 	if err != nil {
 		return err
 	}
-	devices = o.mappedDevices(devices)
+	if devices, err = o.withFlavorRoot(devices, o.mappedDevices(devices)); err != nil {
+		return err
+	}
 	for i := range devices {
 		d := &devices[i]
 		boots := d.boots()
@@ -268,6 +272,9 @@ func (o *order) volumes(server string) []cluster.NewVolume {
 			nv.Existing = cluster.VolumeID(d.UUID)
 		} else {
 			nv.New = o.newVolume(d, server)
+		}
+		if d.flavorRoot {
+			nv.New.Name, nv.New.Metadata = server, map[string]string{keyFlavorRoot: string(nv.Attachment.ID)}
 		}
 		all = append(all, nv)
 	}

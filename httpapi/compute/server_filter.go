@@ -250,7 +250,7 @@ type field struct {
 
 // serverFields are the filters by exact value. Those that the caller may not use are ignored, as in Nova.
 var serverFields = map[string]field{
-	"image":             {anyone, func(_ *call, in *cluster.Instance) string { return string(in.Spec.Image) }},
+	"image":             {anyone, func(c *call, in *cluster.Instance) string { return string(imageOfServer(c.View, in)) }},
 	"image_ref":         {admin, func(_ *call, in *cluster.Instance) string { return string(in.Spec.Image) }},
 	"flavor":            {anyone, func(_ *call, in *cluster.Instance) string { return string(in.Spec.Flavor.ID) }},
 	"reservation_id":    {anyone, func(_ *call, in *cluster.Instance) string { return in.Spec.Reservation }},

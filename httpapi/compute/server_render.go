@@ -92,12 +92,13 @@ func diskConfig(in *cluster.Instance) string {
 }
 
 func (p *renderer) image(j *writer, in *cluster.Instance) {
-	if in.Spec.Image == "" {
+	id := string(imageOfServer(p.c.View, in))
+	if id == "" {
 		j.field("image", "")
 		return
 	}
-	j.key("image").open('{').field("id", string(in.Spec.Image)).key("links").open('[')
-	writeLink(j, "bookmark", p.c.links.bookmark, "/images/", string(in.Spec.Image))
+	j.key("image").open('{').field("id", id).key("links").open('[')
+	writeLink(j, "bookmark", p.c.links.bookmark, "/images/", id)
 	j.close(']').close('}')
 }
 

@@ -1,0 +1,118 @@
+package compute
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+const (
+	// specRootVolumeType is the flavor extra spec that names the volume type of root disks. A server
+	// that boots from an image then gets a boot volume instead of a local disk: its flavor root.
+	specRootVolumeType = "kilonova:root_volume_type"
+
+	// keyFlavorRoot marks a flavor root in the volume's metadata. Its value is the ID of the attachment,
+	// so the mark does not apply to a later server that boots from the same volume.
+	keyFlavorRoot = "kilonova:root_disk"
+)
+
+// withFlavorRoot replaces the local root disk of a request with a volume, if the flavor asks for it.
+// requested are the request's own devices, and devices includes those that its image names.
+func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice, error) {
+	f, err := o.usableFlavor(string(o.want.Flavor))
+	if err != nil || f.ExtraSpecs[specRootVolumeType] == "" {
+		return devices, nil // chooseFlavor refuses a flavor that cannot be used.
+	}
+	if slices.ContainsFunc(requested, func(d blockDevice) bool { return d.boots() && d.Destination == "volume" }) {
+		return devices, nil
+	}
+	at := slices.IndexFunc(devices, func(d blockDevice) bool { return d.boots() })
+	if at < 0 && o.want.Image != "" {
+		at, devices = 0, slices.Insert(devices, 0, blockDevice{UUID: o.want.Image, Source: "image", Destination: "local", Boot: new(osapi.OptionalInt)})
+	}
+	if at < 0 {
+		return devices, nil
+	}
+	root := &devices[at]
+	if root.Source == "snapshot" { // The image of a volume-backed server keeps its own type.
+		root.Size, root.Delete, root.flavorRoot = max(root.Size, osapi.OptionalInt(f.DiskGiB)), true, true
+	}
+	if root.Source != "image" || root.Destination != "local" || o.want.Image != "" && o.want.Image != root.UUID {
+		return devices, nil
+	}
+	if err := root.checkFields(); err != nil {
+		return nil, err
+	}
+	return devices, o.makeFlavorRoot(root, f)
+}
+
+// makeFlavorRoot turns a local disk from an image into a volume.
+func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor) error {
+	image, boot, err := o.bootImage(root.UUID)
+	if err != nil {
+		return err
+	}
+	t, ok := o.View.VolumeType(f.ExtraSpecs[specRootVolumeType])
+	switch {
+	case !ok || !o.Caller.Admin() && !t.OpenTo(o.Caller.ProjectID()):
+		return bad("Flavor %s cannot be used: the volume type in its extra spec %s could not be found.", f.Name, specRootVolumeType)
+	case isISO(image):
+		return bad("Flavor %s keeps root disks in volumes, and cannot boot an ISO image. Use another flavor, or map the image to a cdrom volume.", f.Name)
+	case f.DiskGiB > 0:
+		if err := o.fits(f, image); err != nil {
+			return err
+		}
+	}
+	root.UUID, root.Destination, root.Type, root.Delete, root.flavorRoot = string(image.ID), "volume", t.ID, true, true
+	root.Size = osapi.OptionalInt(max(f.DiskGiB, boot.MinDiskGiB, 1))
+	return nil
+}
+
+// flavorRoot returns the volume that a server has as the root disk of its flavor, or nil.
+func flavorRoot(view *cluster.View, in *cluster.Instance) *cluster.Volume {
+	if !in.Spec.Boot.Volume || in.Spec.Flavor.ExtraSpecs[specRootVolumeType] == "" {
+		return nil
+	}
+	for v, a := range view.VolumesOf(in.ID) {
+		if a.Boot && v.Metadata[keyFlavorRoot] == string(a.ID) {
+			return v
+		}
+	}
+	return nil
+}
+
+// imageOfServer returns the image that a server's root disk was made from. It is "" for a server
+// that boots from a volume of the user's own.
+func imageOfServer(view *cluster.View, in *cluster.Instance) cluster.ImageID {
+	if root := flavorRoot(view, in); root != nil {
+		return cluster.ImageID(root.ImageMetadata["image_id"])
+	}
+	return in.Spec.Image
+}
+
+// resizeFlavorRoot extends a flavor root for a resize, and refuses a flavor that would have the root
+// disk elsewhere. A volume cannot shrink, so it keeps its new size if the resize is reverted.
+func (c *call) resizeFlavorRoot(in *cluster.Instance, f *cluster.Flavor) error {
+	root, wanted := flavorRoot(c.View, in), f.ExtraSpecs[specRootVolumeType]
+	switch {
+	case !c.first() || root == nil && (in.Spec.Boot.Volume || wanted == ""):
+		return nil
+	case root == nil || c.View.VolumeTypeName(wanted) != c.View.VolumeTypeName(in.Spec.Flavor.ExtraSpecs[specRootVolumeType]):
+		return bad("Server disk was unable to be resized because: flavor %s has another %s, and a resize does not move the root disk to other storage.",
+			f.Name, specRootVolumeType)
+	case f.DiskGiB != 0 && f.DiskGiB < in.Spec.Flavor.DiskGiB:
+		return bad("Server disk was unable to be resized because: Resize down is not possible: the disks of flavor %s are smaller.", f.Name)
+	case f.DiskGiB <= root.SizeGiB:
+		return nil
+	}
+	// The request's idempotency key and its event belong to the resize.
+	res, err := c.Backend.Propose(c.R.Context(), cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()),
+		Op: &cluster.ExtendVolume{ID: root.ID, SizeGiB: f.DiskGiB, InUse: true, By: c.by()}})
+	if err == nil && res.Err != nil {
+		return res.Err
+	}
+	return err
+}

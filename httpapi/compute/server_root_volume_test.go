@@ -1,0 +1,76 @@
+package compute_test
+
+import (
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+func (l *lab) rootVolumeFlavor(id string, diskGiB int64, volumeType string) {
+	l.t.Helper()
+	l.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: cluster.FlavorID(id), Name: id, VCPUs: 1, MemoryMiB: 64, DiskGiB: diskGiB, RxTxFactor: 1,
+		ExtraSpecs: map[string]string{"kilonova:root_volume_type": volumeType}}})
+}
+
+func (l *lab) bootVolume(id cluster.InstanceID) (*cluster.Volume, *cluster.Attachment) {
+	l.t.Helper()
+	for v, a := range l.Local().VolumesOf(id) {
+		if a.Boot {
+			return v, a
+		}
+	}
+	l.t.Fatalf("server %s has no boot volume", id)
+	return nil, nil
+}
+
+// A flavor names a volume type. Its servers boot from a volume, and behave like servers from an image.
+func TestFlavorRoot_BehavesLikeAnImageBoot(t *testing.T) {
+	l := newLab(t)
+	l.rootVolumeFlavor("two", 2, "local-encrypted")
+	l.rootVolumeFlavor("three", 3, "local-encrypted")
+	l.rootVolumeFlavor("one", 1, "local-encrypted")
+	booted := func(name string, more object) cluster.InstanceID {
+		id := l.server("demo", name, more)
+		l.settle()
+		return id
+	}
+	id := booted("s", object{"flavorRef": "two"})
+	if v, a := l.bootVolume(id); v.SizeGiB != 2 || v.Type != "local-encrypted" || v.Source.Image != l.image || !a.DeleteOnTermination {
+		t.Errorf("the root disk is %+v, attached as %+v", v, a)
+	}
+	if got := l.do("demo", "2.1", "GET", "/servers/"+string(id), nil).want(200).text("server", "image", "id"); got != string(l.image) {
+		t.Errorf("the server shows the image %q", got)
+	}
+	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": nano}}).fails(400, "does not move the root disk")
+	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": "one"}}).fails(400, "Resize down")
+	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": "three"}}).want(202)
+	if v, _ := l.bootVolume(id); v.SizeGiB != 3 {
+		t.Errorf("after a resize the root disk has %d GiB", v.SizeGiB)
+	}
+
+	other := l.addImage("other", l.Projs["admin"], cluster.Public)
+	id = booted("rebuilt", object{"flavorRef": "two", "block_device_mapping_v2": []object{
+		{"uuid": l.image, "boot_index": 0, "source_type": "image", "destination_type": "local"}}})
+	l.act("demo", "2.1", id, object{"rebuild": object{"imageRef": other}}).want(202)
+	if v, _ := l.bootVolume(id); v.File.Edition != 1 || v.Source.Image != other {
+		t.Errorf("after a rebuild the root disk is %+v", v)
+	}
+	l.act("demo", "2.1", booted("rescued", object{"flavorRef": "two"}), object{"rescue": object{}}).want(200)
+	l.act("demo", "2.1", booted("local", nil), object{"resize": object{"flavorRef": "two"}}).fails(400, "does not move the root disk")
+}
+
+// A boot volume that the user asks for is left alone, so an old client's rebuild does not erase it.
+func TestFlavorRoot_OnlyReplacesALocalDisk(t *testing.T) {
+	l := newLab(t)
+	l.rootVolumeFlavor("two", 2, "local-encrypted")
+	l.rootVolumeFlavor("broken", 2, "missing")
+	id := l.server("demo", "s", object{"flavorRef": "two", "imageRef": nil, "block_device_mapping_v2": []object{
+		{"uuid": l.image, "boot_index": 0, "source_type": "image", "destination_type": "volume", "volume_size": 1}}})
+	l.settle()
+	l.act("demo", "2.1", id, object{"rebuild": object{"imageRef": l.image}}).want(202)
+	if v, a := l.bootVolume(id); v.SizeGiB != 1 || v.Type != "local" || v.File.Edition != 0 || a.DeleteOnTermination {
+		t.Errorf("the boot volume is %+v, attached as %+v", v, a)
+	}
+	l.do("demo", "2.90", "POST", "/servers", l.request("s", object{"flavorRef": "broken"})).fails(400, "kilonova:root_volume_type")
+	l.do("demo", "2.90", "POST", "/servers", l.request("s", object{"flavorRef": "two", "imageRef": l.addISO()})).fails(400, "ISO image")
+}
