@@ -14,6 +14,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/internal/apicert"
+	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/node/internal/printable"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/virt"
@@ -42,6 +43,7 @@ type inventory struct {
 	unfed      func() bool          // the hardware watchdog is another program's
 	reflinks   bool                 // local volumes can be copied with reflinks
 	sharedDir  *shareddir.Monitor
+	cephPools  *cephpools.Monitor
 	networking *networking
 	customCert *apicert.Source
 	log        *slog.Logger
@@ -116,10 +118,12 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	if shares {
 		n.Host.Traits = slices.Sorted(slices.Values(append(n.Host.Traits, cluster.TraitSharedVolumes)))
 	}
+	pools, unreached := i.cephPoolFacts(view, have)
+	n.Host.Traits = orNil(slices.Compact(slices.Sorted(slices.Values(append(n.Host.Traits, pools...)))))
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string
 	n.Bridges, bridgeless = bridges(i.cfg.Bridges, host)
-	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, wrongClock(i.skew()), badCert), maxTrouble) // the worst first
+	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, unreached, wrongClock(i.skew()), badCert), maxTrouble) // the worst first
 	n.Open = orNil(i.cfg.Open)
 	return n
 }

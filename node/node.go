@@ -21,6 +21,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/firewall"
 	"github.com/kilonova/kilonova/node/internal/apicert"
+	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/lognames"
@@ -262,8 +263,9 @@ func (n *node) openHost() error {
 		return err
 	}
 	n.openImages(h)
+	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log})
 	h.volumes = volumes.New(volumes.Config{
-		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log),
+		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log).WithPools(pools, n.cfg.Log),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.client, Log: n.cfg.Log,
 		Replicating: func(id cluster.VolumeID) bool { return h.replicas.receiver.Makes(id) },
 	})
@@ -297,7 +299,7 @@ func (n *node) openHost() error {
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
 		shortage:  diskSpace{n.dir.path}.shortage,
 		skew:      n.clocks.Ahead, customCert: n.customCert,
-		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(),
+		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(), cephPools: pools,
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil
@@ -364,6 +366,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.replicas.run(ctx) })
 	wg.Go(func() { n.host.inventory.run(ctx) })
 	wg.Go(func() { n.host.inventory.sharedDir.Run(ctx) })
+	wg.Go(func() { n.host.inventory.cephPools.Run(ctx) })
 	wg.Go(func() { n.host.volumes.Run(ctx) })
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })

@@ -20,13 +20,14 @@ func (i *inventory) sharedDirFacts(ctx context.Context, have *cluster.Node) (usa
 	return s.Usable, s.Trouble
 }
 
-// wait is pause, but also ends when the state of the shared directory changes.
+// wait is pause, but also ends when the state of the shared directory or of a Ceph pool changes.
 func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-i.sharedDir.Changed():
+	case <-i.cephPools.Changed():
 	case <-i.networking.changed:
 	case <-ctx.Done():
 		return false

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -32,7 +33,7 @@ func (c *call) listServices() error {
 	q := c.R.URL.Query()
 	all := []any{}
 	for n := range c.View.Hypervisors() {
-		for _, host := range backends(n) {
+		for _, host := range c.backends(n) {
 			if want := q.Get("host"); want != "" && want != host && want != n.Name {
 				continue
 			}
@@ -45,18 +46,36 @@ func (c *call) listServices() error {
 	return c.reply(http.StatusOK, map[string]any{"services": all})
 }
 
-// backendsOf returns the names of the backends that a node has.
-func backendsOf(n *cluster.Node) []string {
+// backendsOf returns the names of the backends that a node has. Every node has each Ceph pool.
+func (c *call) backendsOf(n *cluster.Node) []string {
+	all := []string{cluster.BackendLocal}
 	if n.SharesVolumes() {
-		return []string{cluster.BackendLocal, cluster.BackendShared}
+		all = append(all, cluster.BackendShared)
 	}
-	return []string{cluster.BackendLocal}
+	for p := range c.View.CephPools() {
+		all = append(all, p.Name)
+	}
+	return all
+}
+
+// reaches reports whether a node can use one of its backends at the moment.
+func (c *call) reaches(n *cluster.Node, backend string) bool {
+	p, isPool := c.View.CephPool(backend)
+	return !isPool || n.ReachesBackend(p.Backend())
+}
+
+// protocolOf returns the storage protocol of a backend.
+func (c *call) protocolOf(backend string) string {
+	if p, isPool := c.View.CephPool(backend); isPool {
+		return p.Backend().Protocol()
+	}
+	return cluster.StorageProtocol
 }
 
 // backends returns the names of a node's volume services.
-func backends(n *cluster.Node) []string {
+func (c *call) backends(n *cluster.Node) []string {
 	var all []string
-	for _, backend := range backendsOf(n) {
+	for _, backend := range c.backendsOf(n) {
 		all = append(all, n.Name+"@"+backend)
 	}
 	return all
@@ -64,7 +83,7 @@ func backends(n *cluster.Node) []string {
 
 func (c *call) serviceOf(n *cluster.Node, host string) map[string]any {
 	state, status := "up", "enabled"
-	if !c.isUp(n) {
+	if !c.isUp(n) || !c.reaches(n, strings.TrimPrefix(host, n.Name+"@")) {
 		state = "down"
 	}
 	if n.Service.Disabled {
@@ -76,11 +95,8 @@ func (c *call) serviceOf(n *cluster.Node, host string) map[string]any {
 	}
 }
 
-// What the volume service calls itself.
-const (
-	vendor   = "Kilonova"
-	protocol = "file"
-)
+// vendor is what the volume service calls itself.
+const vendor = "Kilonova"
 
 // nothing replies with an empty list of what there is none of.
 func nothing(name string) func(*call) error {

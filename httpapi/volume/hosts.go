@@ -14,7 +14,7 @@ import (
 func (c *call) backend(name string) (n *cluster.Node, backend string, err error) {
 	host, _, _ := strings.Cut(name, "#")
 	for n := range c.View.Hypervisors() {
-		for _, b := range backends(n) {
+		for _, b := range c.backends(n) {
 			if b == host {
 				return n, strings.TrimPrefix(b, n.Name+"@"), nil
 			}
@@ -33,7 +33,7 @@ func (c *call) listHosts() error {
 		if zone := c.R.URL.Query().Get("zone"); zone != "" && zone != c.View.ZoneOf(n) {
 			continue
 		}
-		for _, host := range backends(n) {
+		for _, host := range c.backends(n) {
 			s := c.serviceOf(n, host)
 			status := "available"
 			if s["state"] != "up" {
@@ -108,7 +108,7 @@ func (c *call) showCapabilities() error {
 	}
 	return c.reply(http.StatusOK, map[string]any{
 		"namespace": "OS::Storage::Capabilities::" + name, "vendor_name": vendor, "volume_backend_name": backend, "pool_name": backend,
-		"driver_version": n.Version, "storage_protocol": protocol, "display_name": nil, "description": nil, "visibility": nil,
+		"driver_version": n.Version, "storage_protocol": c.protocolOf(backend), "display_name": nil, "description": nil, "visibility": nil,
 		"replication_targets": []any{}, "properties": map[string]any{},
 	})
 }

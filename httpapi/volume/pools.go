@@ -6,8 +6,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// listPools shows the storage of each node. The capacity of the shared directory is not in the
-// state, and Cinder's word for that is "unknown".
+// listPools shows the storage of each node. The capacity of the shared directory and of a Ceph pool
+// is not in the state, and Cinder's word for that is "unknown".
 func (c *call) listPools() error {
 	if err := c.admin("scheduler_extension:scheduler_stats:get_pools"); err != nil {
 		return err
@@ -20,10 +20,10 @@ func (c *call) listPools() error {
 	t, typed := c.View.VolumeType(q.Get("volume_type"))
 	all := []any{}
 	for n := range c.View.Hypervisors() {
-		for _, backend := range backendsOf(n) {
+		for _, backend := range c.backendsOf(n) {
 			name := poolName(n, backend)
 			holdsType := typed && t.Backend().Name() == backend && t.MissingCapability() == ""
-			if q.Has("name") && q.Get("name") != name || q.Has("volume_type") && !holdsType {
+			if q.Has("name") && q.Get("name") != name || q.Has("volume_type") && !holdsType || !c.reaches(n, backend) {
 				continue
 			}
 			pool := map[string]any{"name": name}
@@ -41,7 +41,7 @@ func poolName(n *cluster.Node, backend string) string { return n.Name + "@" + ba
 func (c *call) poolCapabilities(n *cluster.Node, backend string) map[string]any {
 	out := map[string]any{
 		"pool_name": backend, "volume_backend_name": backend, "total_capacity_gb": "unknown", "free_capacity_gb": "unknown",
-		"storage_protocol": protocol, "driver_version": n.Version, "vendor_name": vendor,
+		"storage_protocol": c.protocolOf(backend), "driver_version": n.Version, "vendor_name": vendor,
 		"QoS_support": false, "multiattach": true, "thin_provisioning_support": true, "reserved_percentage": 0,
 	}
 	if backend == cluster.BackendLocal {

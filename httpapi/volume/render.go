@@ -75,8 +75,8 @@ func (c *call) versioned(v *cluster.Volume, out map[string]any) {
 	add(65, "consumes_quota", true)
 }
 
-// hostOf names a volume's place as Cinder does: host@backend#pool. Every node with the shared
-// directory serves a shared volume, so one without an owner is shown on the first of them. Any other
+// hostOf names a volume's place as Cinder does: host@backend#pool. Every node that reaches a
+// cluster-wide backend serves its volumes, so one without an owner is shown on the first of them. Any other
 // volume has no host, "", until it has a file. If its type asks for a backend by name, it shows that
 // backend on a placeholder host, because this field is where Cinder's clients look for it.
 func (c *call) hostOf(v *cluster.Volume) string {
@@ -89,7 +89,7 @@ func (c *call) hostOf(v *cluster.Volume) string {
 	}
 	if backend.ClusterWide() {
 		for n := range c.View.Hypervisors() {
-			if n.SharesVolumes() && !c.View.DeclaredDead(n.ID) {
+			if n.ReachesBackend(backend) && !c.View.DeclaredDead(n.ID) {
 				return poolName(n, backend.Name())
 			}
 		}

@@ -69,7 +69,7 @@ func (c *call) upload(v *cluster.Volume, raw json.RawMessage) error {
 	return c.reply(http.StatusAccepted, map[string]any{"os-volume_upload_image": out})
 }
 
-// uploader is the node that makes an image of a volume that is on none: this one, or, for a shared volume, one that has the directory. A witness
+// uploader is the node that makes an image of a volume that is on none: this one, or, for a cluster-wide backend, one that reaches it. A witness
 // has no volumes.
 func (c *call) uploader(v *cluster.Volume) cluster.NodeID {
 	best := c.Node
@@ -77,7 +77,7 @@ func (c *call) uploader(v *cluster.Volume) cluster.NodeID {
 		return best
 	}
 	for n := range c.View.Hypervisors() {
-		if n.Host.Ready && (v.Backend().Name() != cluster.BackendShared || n.SharesVolumes()) {
+		if n.Host.Ready && n.ReachesBackend(v.Backend()) {
 			best = n.ID
 			if n.ID == c.Node {
 				break

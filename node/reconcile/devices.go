@@ -43,7 +43,7 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 	return nil
 }
 
-// volumes sees that a guest that is off can have its volumes. Of one that was saved it tells the hypervisor the passphrases of the encrypted ones, which that has forgotten
+// volumes sees that a guest that is off can have its volumes. Of one that was saved it tells the hypervisor their passphrases and keys, which that has forgotten
 // if it was started anew since: any other guest is built before, and brings them with it.
 func (j *job) volumes(ctx context.Context, have virt.Domain) error {
 	if have.Disks == "" || j.loop.Volumes == nil {
@@ -55,7 +55,7 @@ func (j *job) volumes(ctx context.Context, have virt.Domain) error {
 	}
 	has := split(have.Disks)
 	for _, d := range disks {
-		if _, there := has[string(d.ID)]; there && d.Secret != nil {
+		if _, there := has[string(d.ID)]; there && d.NeedsSecrets() {
 			if err := j.loop.Driver.AttachDisk(ctx, j.id, d); err != nil {
 				return err
 			}

@@ -48,3 +48,16 @@ func (l *Loop) volumesCame(view *cluster.View, id cluster.InstanceID, m *memory)
 	m.unready = err != nil
 	return !m.unready
 }
+
+// usesCeph reports whether the instance has a volume in a Ceph pool.
+func (j *job) usesCeph() bool { return j.view.VolumeNeeds(j.id).Pools != "" }
+
+// checkCephAnswers postpones a pause or a save while a pool of the guest is unusable. QEMU would
+// wait for its pending writes, and keep one of libvirtd's few workers until Ceph is back.
+func (j *job) checkCephAnswers(kind virt.ActionKind) error {
+	if kind != virt.ActionPause && kind != virt.ActionSave || j.loop.Volumes == nil || !j.usesCeph() {
+		return nil
+	}
+	_, err := disksOf(j.loop.Volumes, j.view, j.in, j.loop.Node)
+	return err
+}

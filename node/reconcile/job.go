@@ -108,6 +108,9 @@ func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
 	case virt.ActionRefresh:
 		return j.bounded(ctx, func(ctx context.Context) error { return j.refresh(ctx, a, o) })
 	}
+	if err := j.checkCephAnswers(a.Kind); err != nil {
+		return err
+	}
 	timeout := callTimeout
 	if a.Kind == virt.ActionSave {
 		timeout = saveTimeout
@@ -253,9 +256,13 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 
 // bounded runs one of the costly actions in its turn.
 func (j *job) bounded(ctx context.Context, f func(context.Context) error) error {
+	slots := j.loop.slots
+	if j.usesCeph() {
+		slots = j.loop.cephSlots
+	}
 	select {
-	case j.loop.slots <- struct{}{}:
-		defer func() { <-j.loop.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

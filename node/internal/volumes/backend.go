@@ -65,6 +65,13 @@ type Backend interface {
 	RemoveTemporary(v Ref)
 }
 
+// ImageCloner is a Backend that stores each Glance image once, and creates volumes as clones of it.
+type ImageCloner interface {
+	// CreateFromImage is Create for a volume that is not encrypted. It calls fetch, which brings the
+	// image to this node, only if the backend does not have the image yet.
+	CreateFromImage(ctx context.Context, v Ref, img cluster.BootImage, fetch func() (Source, error), bytes int64) error
+}
+
 // Movable is a Backend whose volumes can be copied between nodes, to follow an instance or as a
 // replica. A backend that is not cluster-wide must implement it.
 type Movable interface {
@@ -105,6 +112,10 @@ type Ref struct {
 	Secret  []byte // LUKS passphrase; nil if the volume is not encrypted
 	Owner   Ownership
 	Reflink bool // the LiveCopy that is passed with it makes a reflink; see virt.Copy
+
+	// Quiesce calls take while the file systems of the volume's guest are frozen, if they can be. It
+	// is for a backend that takes a snapshot without a LiveCopy, and may be nil.
+	Quiesce func(ctx context.Context, take func(context.Context) error) error
 }
 
 // SnapshotRef identifies a snapshot in a backend.
@@ -142,6 +153,10 @@ type Group struct {
 	Members []GroupMember
 	Live    LiveCopy // takes one path for each member, in order
 
+	// LiveAt is Live for a group with members whose backend takes the snapshots itself. Their paths
+	// are empty. It calls take at the moment of the copies, unless it returns ErrNotInUse.
+	LiveAt func(paths []string, take func(context.Context) error) error
+
 	// Unchanged returns an error if a volume was attached elsewhere since the group was formed. A
 	// backend that copies idle volumes one after the other calls it before it keeps the copies.
 	Unchanged func() error
@@ -154,14 +169,23 @@ type GroupMember struct {
 	Snapshot SnapshotRef
 }
 
-// Backends maps the name of each cluster.VolumeBackend to its implementation on this node.
-type Backends map[string]Backend
+// Backends has the implementation of each cluster.VolumeBackend on this node.
+type Backends struct {
+	builtIn map[string]Backend // by name
+	pools   *Pools             // may be nil
+}
 
 // named is the one place where a backend is chosen.
 func (all Backends) named(name string) (Backend, error) {
-	b, ok := all[name]
-	if !ok {
+	if b, ok := all.builtIn[name]; ok {
+		return b, nil
+	}
+	if all.pools == nil {
 		return nil, fmt.Errorf("%w: this node has no backend %q", ErrBackendUnavailable, name)
+	}
+	b, err := all.pools.backend(name)
+	if err != nil {
+		return nil, err
 	}
 	return b, nil
 }

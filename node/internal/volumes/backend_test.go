@@ -24,7 +24,7 @@ const mib = 1 << 20
 func TestBackend_Conformance(t *testing.T) {
 	for _, name := range []string{cluster.BackendLocal, cluster.BackendShared} {
 		t.Run(name, func(t *testing.T) {
-			testBackend(t, func(t *testing.T) Backend { return directories(t, t.TempDir())[name] })
+			testBackend(t, func(t *testing.T) Backend { return directories(t, t.TempDir()).builtIn[name] })
 		})
 	}
 }
@@ -65,6 +65,8 @@ type subject struct {
 }
 
 func notInUse([]string) error { return ErrNotInUse }
+
+func notInUseAt([]string, func(context.Context) error) error { return ErrNotInUse }
 
 func (s subject) must(err error) {
 	s.Helper()
@@ -278,7 +280,7 @@ func testInUse(s subject) {
 
 func testGroup(s subject) {
 	changed := errors.New("a volume changed")
-	g := Group{Live: notInUse, Unchanged: func() error { return nil }}
+	g := Group{Live: notInUse, LiveAt: notInUseAt, Unchanged: func() error { return nil }}
 	for _, name := range []string{"a", "b"} {
 		g.Members = append(g.Members, GroupMember{s.b, s.create(name, name), SnapshotRef{Name: "n-" + name}})
 	}
@@ -354,7 +356,7 @@ func testMove(s, to subject) {
 // only if neither volume changed while they were copied.
 func TestDirectories_GroupSpansBoth(t *testing.T) {
 	all, changed := directories(t, t.TempDir()), errors.New("a volume changed")
-	local, shared := subject{t, all[cluster.BackendLocal]}, subject{t, all[cluster.BackendShared]}
+	local, shared := subject{t, all.builtIn[cluster.BackendLocal]}, subject{t, all.builtIn[cluster.BackendShared]}
 	g := Group{Live: notInUse, Unchanged: func() error { return changed }, Members: []GroupMember{
 		{local.b, local.create("a", "local"), SnapshotRef{Name: "n-a"}},
 		{shared.b, shared.create("b", "shared"), SnapshotRef{Name: "n-b"}},
@@ -373,7 +375,7 @@ func TestDirectories_GroupSpansBoth(t *testing.T) {
 func TestBackends_MissingStorageIsTemporary(t *testing.T) {
 	all := directories(t, "")
 	_, unknown := all.named("rbd")
-	for _, err := range []error{unknown, all[cluster.BackendShared].Create(t.Context(), Ref{Name: "v"}, Source{}, mib)} {
+	for _, err := range []error{unknown, all.builtIn[cluster.BackendShared].Create(t.Context(), Ref{Name: "v"}, Source{}, mib)} {
 		if !temporary(err) {
 			t.Errorf("not temporary: %v", err)
 		}

@@ -33,10 +33,10 @@ var _ Movable = (*directory)(nil)
 
 // Directories returns the backends for the local and the shared directory of a store.
 func Directories(store *volume.Store, node cluster.NodeID, log *slog.Logger) Backends {
-	return Backends{
+	return Backends{builtIn: map[string]Backend{
 		cluster.BackendLocal:  &directory{store: store, node: node, log: log},
 		cluster.BackendShared: &directory{store: store, node: node, log: log, shared: true},
-	}
+	}}
 }
 
 func (d *directory) file(v Ref) volume.Volume {
@@ -118,7 +118,7 @@ func (d *directory) SnapshotGroup(ctx context.Context, g Group) ([]string, error
 	for _, m := range g.Members {
 		dir, ok := m.Backend.(*directory)
 		if !ok {
-			return nil, fmt.Errorf("volume %s cannot be in one snapshot group with volumes in a directory", m.Volume.Name)
+			return m.Backend.SnapshotGroup(ctx, g) // It passes the files back to this method.
 		}
 		formats = append(formats, liveFormat(m.Volume))
 		originals = append(originals, dir.file(m.Volume))

@@ -7,11 +7,11 @@
 //
 // # Backends
 //
-// A Backend stores the data. Directories returns the two that exist, for the node's own directory and
-// for the shared one. To add another, declare its cluster.VolumeBackend, implement Backend, add it to
-// Config.Backends in package node, and run the tests of backend_test.go on it. A backend that is not
-// cluster-wide also implements Movable. virt.Disk describes only files so far, so a network backend
-// also needs a field there and support in the drivers.
+// A Backend stores the data. Directories returns two, for the node's own directory and
+// for the shared one, and WithPools adds one for each Ceph pool. To add another, declare its
+// cluster.VolumeBackend, implement Backend, add it to Backends, and run the tests of backend_test.go
+// on it. A backend that is not cluster-wide also implements Movable. A backend whose volumes are not
+// files also needs a field in virt.Disk and support in the drivers.
 //
 // # Guarantees
 //
@@ -20,7 +20,7 @@
 // confirmed again just before a change becomes visible. Data is deleted only when the committed state
 // asks for it. A task's time limit follows the size of its data. Temporary errors are reported to the
 // user after an hour, an exceeded time limit at once, and other errors after three attempts. Tasks on
-// shared storage have their own slots, so a file system that hangs delays no local volume.
+// the shared directory and on Ceph have their own slots, so storage that hangs delays no local volume.
 //
 // # Concurrency
 //
@@ -30,5 +30,5 @@
 // # Testing
 //
 // The tests run the loop and the reconciler with the simulated hypervisor, an in-memory cluster and
-// real files. They need qemu-img and prlimit.
+// real files. They need qemu-img and prlimit. TestRBD needs Ceph; "make test-ceph" runs it.
 package volumes

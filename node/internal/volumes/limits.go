@@ -28,13 +28,26 @@ type pool int
 const (
 	localPool pool = iota
 	sharedPool
+	cephPool
 	replicaPool
 )
+
+// poolOf returns the pool for the tasks on a backend. A task on two backends is in the greater one.
+func poolOf(b cluster.VolumeBackend) pool {
+	switch {
+	case b.Pool() != "":
+		return cephPool
+	case b.ClusterWide():
+		return sharedPool
+	}
+	return localPool
+}
 
 // newSlots returns a semaphore for each pool.
 func newSlots() map[pool]chan struct{} {
 	return map[pool]chan struct{}{
 		localPool: make(chan struct{}, maxTasks), sharedPool: make(chan struct{}, maxTasks), replicaPool: make(chan struct{}, maxReplicaTasks),
+		cephPool: make(chan struct{}, maxTasks),
 	}
 }
 
@@ -48,7 +61,7 @@ type demand struct {
 // the size of its data. It is pure.
 func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 	var (
-		shared  bool
+		slots   pool
 		sizeGiB int64
 	)
 	switch what.kind {
@@ -56,24 +69,26 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 		return demand{pool: replicaPool}
 	case removeObsoleteCopy:
 		for r := range view.OrphanedFiles(self) {
-			shared = shared || r.Folder() == what.id && r.Shared
+			if r.Folder() == what.id {
+				slots = poolOf(r.Backend())
+			}
 		}
 	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		for _, n := range snapshotsOf(view, what) {
-			shared, sizeGiB = shared || n.Backend().ClusterWide(), sizeGiB+n.SizeGiB
+			slots, sizeGiB = max(slots, poolOf(n.Backend())), sizeGiB+n.SizeGiB
 		}
 	default:
 		if v, ok := view.Volume(cluster.VolumeID(what.id)); ok {
-			shared = v.Backend().ClusterWide() || what.kind == createVolume && sourceIsShared(view, v.Source) ||
-				v.Retype != nil && v.Retype.Shared
-			sizeGiB = v.SizeGiB
+			slots, sizeGiB = poolOf(v.Backend()), v.SizeGiB
+			if what.kind == createVolume {
+				slots = max(slots, poolOfSource(view, v.Source))
+			}
+			if v.Retype != nil {
+				slots = max(slots, poolOf(v.Retype.Backend()))
+			}
 		}
 	}
-	d := demand{pool: localPool, limit: copiesPerTask * disk.CopyTime(sizeGiB*bytesPerGiB)}
-	if shared {
-		d.pool = sharedPool
-	}
-	return d
+	return demand{pool: slots, limit: copiesPerTask * disk.CopyTime(sizeGiB*bytesPerGiB)}
 }
 
 // snapshotsOf returns the snapshots that a task works on.
@@ -94,15 +109,17 @@ func snapshotsOf(view *cluster.View, what task) []*cluster.VolumeSnapshot {
 	return all
 }
 
-func sourceIsShared(view *cluster.View, s *cluster.VolumeSource) bool {
+func poolOfSource(view *cluster.View, s *cluster.VolumeSource) pool {
 	if !s.Copies() {
-		return false
+		return localPool
 	}
 	if n, ok := view.Snapshot(s.Snapshot); ok {
-		return n.Backend().ClusterWide()
+		return poolOf(n.Backend())
 	}
-	v, ok := view.Volume(s.Volume)
-	return ok && v.Backend().ClusterWide()
+	if v, ok := view.Volume(s.Volume); ok {
+		return poolOf(v.Backend())
+	}
+	return localPool
 }
 
 // within runs do with a time limit. Exceeding it is a failure with disk.ErrTimeLimit.

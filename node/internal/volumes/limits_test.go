@@ -68,9 +68,9 @@ func TestRun_IsNotHeldUpByHungSharedStorage(t *testing.T) {
 	h.shareDir()
 	h.stop()
 	backends := directories(t, h.shared)
-	hung := hungBackend{backends[cluster.BackendShared], make(chan struct{}, maxTasks+1), make(chan struct{})}
+	hung := hungBackend{backends.builtIn[cluster.BackendShared], make(chan struct{}, maxTasks+1), make(chan struct{})}
 	defer close(hung.release)
-	backends[cluster.BackendShared] = hung
+	backends.builtIn[cluster.BackendShared] = hung
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {

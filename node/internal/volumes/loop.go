@@ -13,7 +13,7 @@ import (
 
 // Limits and intervals of the loop.
 const (
-	maxTasks        = 4 // tasks that run at the same time on local storage, and as many on shared storage
+	maxTasks        = 4 // tasks that run at the same time on local storage, and as many on shared storage and on Ceph
 	maxReplicaTasks = 1 // replica tasks, which have their own limit because they can take hours
 
 	// The pause after a pass is pacingFactor times the duration of the pass, but at most maxPacing.
@@ -83,6 +83,9 @@ func (l *Loop) Run(ctx context.Context) {
 	defer l.awaitShared(&sharedWorkers)
 	defer workers.Wait()
 	workers.Go(func() { l.watchGuests(ctx) })
+	if l.cfg.Backends.pools != nil {
+		sharedWorkers.Go(func() { l.sweepPools(ctx) })
+	}
 	l.removeTemporary(ctx, false)
 	slots := newSlots()
 	for range maxTasks { // No task may use shared storage while its temporary files are being removed.
@@ -100,7 +103,7 @@ func (l *Loop) Run(ctx context.Context) {
 		wait := l.pass(view, func(what task) context.CancelFunc {
 			bounded, cancel := context.WithCancel(ctx)
 			needs, group := demandOf(view, l.cfg.Node, what), &workers
-			if needs.pool == sharedPool {
+			if needs.pool == sharedPool || needs.pool == cephPool {
 				group = &sharedWorkers
 			}
 			group.Go(func() {
@@ -127,7 +130,7 @@ func (l *Loop) awaitShared(workers *sync.WaitGroup) {
 	ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 	defer cancel()
 	if abandon.On(ctx, func() error { workers.Wait(); return nil }) != nil {
-		l.cfg.Log.Warn("volume tasks are blocked on the shared directory, stopping without them; they will run again after the restart")
+		l.cfg.Log.Warn("volume tasks are blocked on shared storage, stopping without them; they will run again after the restart")
 	}
 }
 

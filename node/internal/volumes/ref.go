@@ -35,7 +35,9 @@ func (l *Loop) localRef(vol *cluster.Volume) Ref {
 	if c := &vol.File.Copy; c.Node == l.cfg.Node && c.Serves() {
 		return refAt(vol, c.Place)
 	}
-	return refOf(vol)
+	ref := refOf(vol)
+	ref.Quiesce = l.quiescer(vol)
+	return ref
 }
 
 // originalRef is localRef for the volume of a snapshot that is being taken.

@@ -13,7 +13,7 @@ import (
 // repeated, as after a crash.
 func TestConvert_KeepsTheContent(t *testing.T) {
 	all := directories(t, t.TempDir())
-	local, shared := subject{t, all[cluster.BackendLocal]}, subject{t, all[cluster.BackendShared]}
+	local, shared := subject{t, all.builtIn[cluster.BackendLocal]}, subject{t, all.builtIn[cluster.BackendShared]}
 	const text = "the guest's data"
 	on, v := local, local.create("v", text)
 	for _, next := range []struct {

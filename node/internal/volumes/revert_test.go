@@ -74,7 +74,7 @@ func TestVolumes_RevertSurvivesARestart(t *testing.T) {
 // An encrypted volume is reverted to a container that the same passphrase opens.
 func TestRevert_KeepsTheEncryption(t *testing.T) {
 	testenv.Slow(t)
-	s := subject{t, directories(t, "")[cluster.BackendLocal]}
+	s := subject{t, directories(t, "").builtIn[cluster.BackendLocal]}
 	v, reverted := Ref{Name: "v", Secret: []byte("key")}, Ref{Name: "v-1", Secret: []byte("key")}
 	s.must(s.b.Create(t.Context(), v, s.image("before"), mib))
 	format, err := s.b.Snapshot(t.Context(), v, SnapshotRef{Name: "n"}, notInUse)

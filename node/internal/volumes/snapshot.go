@@ -61,15 +61,21 @@ func (l *Loop) snapshotGroup(ctx context.Context, view *cluster.View, b Backend,
 		copies = append(copies, virt.Copy{Disk: virt.DiskID(vol.ID), Secret: vol.Secret, Quiesced: quiesced, Reflink: n.File.Reflink})
 	}
 	group.Unchanged = func() error { return l.checkUnchanged(ctx, all) }
-	group.Live = func(paths []string) error {
-		for i := range copies {
-			copies[i].Path = paths[i]
-		}
-		err := l.withSingleWriter(ctx, all, func() error { return l.cfg.Driver.Capture(ctx, one.For.Instance, copies, true, nil) })
+	live := func(capture func() error) error {
+		err := l.withSingleWriter(ctx, all, capture)
 		if in, there := view.Instance(one.For.Instance); errors.Is(err, virt.ErrNotFound) && (!there || in.Node == "") {
 			return ErrNotInUse
 		}
 		return err
+	}
+	group.Live = func(paths []string) error {
+		for i := range copies {
+			copies[i].Path = paths[i]
+		}
+		return live(func() error { return l.cfg.Driver.Capture(ctx, one.For.Instance, copies, true, nil) })
+	}
+	group.LiveAt = func(paths []string, take func(context.Context) error) error {
+		return live(func() error { return l.captureAt(ctx, one.For.Instance, copies, paths, take) })
 	}
 	formats, err := b.SnapshotGroup(ctx, group)
 	if err != nil {

@@ -150,11 +150,7 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 	if vol, ok := view.Volume(all[at].Volume); ok {
 		ctx = withinVolume(ctx, view, vol)
 	}
-	backend := cluster.BackendLocal
-	if all[at].Shared {
-		backend = cluster.BackendShared
-	}
-	b, err := l.cfg.Backends.named(backend)
+	b, err := l.cfg.Backends.named(all[at].Backend().Name())
 	if err != nil {
 		return err
 	}
