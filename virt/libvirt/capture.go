@@ -32,7 +32,7 @@ func (d *Driver) Capture(ctx context.Context, id cluster.InstanceID, copies []vi
 	if progress == nil {
 		progress = func(int) {}
 	}
-	if err := d.capture(ctx, id, copies, quiesce, progress); err != nil {
+	if err := d.capture(ctx, id, copies, captureOptions{quiesce: quiesce, progress: progress}); err != nil {
 		return fmt.Errorf("capture %d disks of %s: %w", len(copies), id, err)
 	}
 	return nil
@@ -53,7 +53,14 @@ type copying struct {
 	temp string // QEMU writes here: nowhere but in the instance's own directory is sure to be open to its user
 }
 
-func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool, progress func(int)) error {
+// captureOptions are the arguments of Capture and CaptureAt besides the copies.
+type captureOptions struct {
+	quiesce  bool
+	progress func(int)
+	moment   *virt.Moment // may be nil
+}
+
+func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, o captureOptions) error {
 	at, err := d.store.at(id)
 	if err != nil {
 		return err
@@ -69,7 +76,7 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 	}
 	all, err := copiesOf(f, at, copies)
 	if err == nil && slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink }) {
-		return d.captureReflinks(ctx, id, f, all, quiesce)
+		return d.captureReflinks(ctx, id, f, all, o.quiesce)
 	}
 	if err == nil {
 		copied := func(id virt.DiskID) bool {
@@ -82,9 +89,9 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 	}
 	defer at.clearCaptures()
 	if f.on {
-		err = d.backup(ctx, id, f, all, quiesce, progress)
+		err = d.backup(ctx, id, f, all, o)
 	} else {
-		err = copyOff(ctx, all)
+		err = d.atMoment(ctx, id, f, o.moment, func() error { return copyOff(ctx, all) })
 	}
 	for _, c := range all {
 		if err == nil {
@@ -92,7 +99,7 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 		}
 	}
 	if err == nil {
-		progress(100)
+		o.progress(100)
 	}
 	return err
 }
@@ -130,7 +137,7 @@ func copyOff(ctx context.Context, all []copying) error {
 }
 
 // backup lets QEMU copy the disks, and waits for it.
-func (d *Driver) backup(ctx context.Context, id cluster.InstanceID, f deviceChange, all []copying, quiesce bool, progress func(int)) error {
+func (d *Driver) backup(ctx context.Context, id cluster.InstanceID, f deviceChange, all []copying, o captureOptions) error {
 	text, err := backupXML(f.live, all)
 	if err != nil {
 		return err
@@ -145,14 +152,14 @@ func (d *Driver) backup(ctx context.Context, id cluster.InstanceID, f deviceChan
 		return err
 	}
 	thaw := func() error { return nil }
-	if quiesce {
+	if o.quiesce {
 		if thaw, err = d.quiet(ctx, id, f, all); err != nil {
 			return err
 		}
 	}
-	err = errors.Join(d.beginBackup(ctx, f.dom, text, flags), thaw())
+	err = errors.Join(d.atMoment(ctx, id, f, o.moment, func() error { return d.beginBackup(ctx, f.dom, text, flags) }), thaw())
 	if err == nil {
-		err = d.awaitBackup(ctx, f.dom, all, progress)
+		err = d.awaitBackup(ctx, f.dom, all, o.progress)
 	}
 	if err != nil {
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)

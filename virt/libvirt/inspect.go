@@ -30,6 +30,9 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 		state, reason := stateOf(r.Params)
 		dom := virt.Domain{ID: instanceID(r.Dom.UUID), Name: r.Dom.Name}
 		dom.Power, dom.Reason = power(state, reason)
+		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedUser && d.pausedForCapture(dom.ID) {
+			dom.Power = virt.PowerRunning
+		}
 		dom.Moving = moving(state, reason)
 		dom.Halted = state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedIoerror
 		if dom.Halted { // the event may have been lost

@@ -55,7 +55,7 @@ func TestDirectory_SharesBlocksWhereItCan(t *testing.T) {
 			if err != nil || store.Reflinks() != shares {
 				t.Fatalf("the store has reflinks: %t, %v", !shares, err)
 			}
-			s := subject{t, Directories(store, "n1", slog.New(slog.DiscardHandler))[cluster.BackendLocal]}
+			s := subject{t, Directories(store, "n1", slog.New(slog.DiscardHandler)).builtIn[cluster.BackendLocal]}
 			v, clone, reverted := Ref{Name: "v"}, Ref{Name: "clone"}, Ref{Name: "v-1"}
 			text := string(bytes.Repeat([]byte("data"), size/4))
 			image := filepath.Join(t.TempDir(), "image")
