@@ -54,6 +54,7 @@ type Backup struct {
 	User        UserID            `json:"user,omitempty"`
 	Target      string            `json:"target"`             // the ID of a BackupTarget
 	Schedule    string            `json:"schedule,omitempty"` // the ID of the schedule that made it
+	Charged     bool              `json:"charged,omitempty"`  // that schedule is a member's; see charged
 	Name        string            `json:"name,omitempty"`
 	Description string            `json:"description,omitempty"`
 	Metadata    map[string]string `json:"metadata,omitempty"`
@@ -251,9 +252,9 @@ func (s *State) saveBackup(b *Backup) {
 	s.putBackup(b)
 }
 
-// charged reports whether the backup counts towards its project's quotas. A schedule's backups do
-// not, because its retention limits them.
-func (b *Backup) charged() bool { return b.Project != "" && b.Schedule == "" }
+// charged reports whether the backup counts towards its project's quotas. Those of a schedule that
+// an administrator created do not.
+func (b *Backup) charged() bool { return b.Project != "" && (b.Schedule == "" || b.Charged) }
 
 func (s *State) countBackup(b *Backup, times int64) {
 	keys := []string{key(backupsByTarget, b.Target, string(b.Kind), string(b.Status))}

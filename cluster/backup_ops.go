@@ -100,7 +100,7 @@ func (s *State) createBackup(o *CreateBackup) ([]string, *Error) {
 	if !ok {
 		return nil, missingBackupTarget(o.Target)
 	}
-	b.Target = target.ID
+	b.Target, b.Charged = target.ID, s.t.chargesBackups(o.Schedule)
 	plan := s.t.planBackup(b)
 	switch {
 	case plan.failure != "":

@@ -158,6 +158,7 @@ func (s *State) completeBackup(b *Backup, o *ReportBackup) {
 		h.LastBackup = s.t.meta.Time
 		h.StoredBytes += progress.UploadedBytes
 	})
+	s.endScheduledBackup(b)
 }
 
 func (s *State) changeBackupHealth(target string, change func(*BackupTargetHealth)) {
@@ -194,6 +195,7 @@ func (s *State) failBackup(b *Backup, why string) {
 	b.Status, b.Saved, b.Times.Finished = BackupError, nil, s.t.meta.Time
 	b.Run = BackupRun{Attempts: b.Run.Attempts}
 	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastFailure = s.t.meta.Time })
+	s.endScheduledBackup(b)
 }
 
 func (s *State) expireBackup(o *ExpireBackup) ([]string, *Error) {

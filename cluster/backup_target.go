@@ -208,8 +208,18 @@ func (t *tables) checkBackupGate() *Error {
 	return nil
 }
 
+// CheckBackupTarget makes the checks of Apply on a new or changed target whose repository may not
+// have been opened yet.
+func (v *View) CheckBackupTarget(t BackupTarget) error {
+	t.RecoveryKey, t.Repository = "unchecked", cmp.Or(t.Repository, "unknown")
+	if err := tablesOf(v).checkBackupTarget(&t); err != nil {
+		return err
+	}
+	return nil
+}
+
 // checkBackupTarget validates a target. Its errors quote no secret and no URL.
-func (s *State) checkBackupTarget(t *BackupTarget) *Error {
+func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 	if err := firstOf(
 		checkID("Backup target", t.ID),
 		checkName("The backup target's name", t.Name),
@@ -219,7 +229,10 @@ func (s *State) checkBackupTarget(t *BackupTarget) *Error {
 	); err != nil {
 		return err
 	}
-	for other := range values(&s.t.backupTargets) {
+	if _, exists := all.backupTargets.Get(t.ID); !exists && all.backupTargets.Len() >= MaxBackupTargets {
+		return Errorf(Conflict, "A cluster can have at most %d backup targets.", MaxBackupTargets)
+	}
+	for other := range values(&all.backupTargets) {
 		switch {
 		case other.ID == t.ID:
 		case other.Name == t.Name || other.ID == t.Name:
@@ -251,14 +264,11 @@ func (s *State) checkBackupTarget(t *BackupTarget) *Error {
 
 func (s *State) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
 	t := o.Target
-	if err := firstOf(s.t.checkBackupGate(), s.checkBackupTarget(&t)); err != nil {
+	if err := firstOf(s.t.checkBackupGate(), s.t.checkBackupTarget(&t)); err != nil {
 		return nil, err
 	}
 	if _, exists := s.t.backupTarget(t.ID); exists {
 		return nil, Errorf(Conflict, "The backup target %s exists already.", t.ID)
-	}
-	if s.t.backupTargets.Len() >= MaxBackupTargets {
-		return nil, Errorf(Conflict, "A cluster can have at most %d backup targets.", MaxBackupTargets)
 	}
 	if !s.hasNode(t.Home) {
 		t.Home = ""
@@ -289,7 +299,7 @@ func (s *State) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
 	if o.Dir != "" || o.S3 != nil {
 		t.Dir, t.S3 = o.Dir, o.S3
 	}
-	if err := s.checkBackupTarget(&t); err != nil {
+	if err := s.t.checkBackupTarget(&t); err != nil {
 		return nil, err
 	}
 	if o.Default {
@@ -309,6 +319,11 @@ func (s *State) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 		return nil, Errorf(Conflict, "The backup target %s has %d backups. Delete them first, or force the removal, "+
 			"which forgets them and leaves their data in place.", t.Name, len(backups))
 	}
+	schedules := s.t.schedulesTo(t.ID)
+	if len(schedules) > 0 && !o.Force {
+		return nil, Errorf(Conflict, "The backup schedule %s writes to the target %s. Change or delete the schedule first, "+
+			"or force the removal, which deletes it.", schedules[0].Name, t.Name)
+	}
 	for _, b := range backups {
 		if err := s.t.checkBackupUnused(b); err != nil {
 			return nil, err
@@ -320,6 +335,7 @@ func (s *State) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 	for _, m := range collect(prefixed(&s.t.abandonedManifests, t.ID+sep)) {
 		s.t.abandonedManifests.Delete(key(m.Target, m.Manifest))
 	}
+	s.dropBackupSchedules(schedules)
 	s.t.backupTargets.Delete(t.ID)
 	var oldest *BackupTarget
 	for other := range values(&s.t.backupTargets) {

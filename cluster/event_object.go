@@ -102,6 +102,8 @@ var eventObjectTypes = map[string]eventObjectType{
 
 	"backup": objectType(true, func(t *tables, id BackupID) (*Backup, bool) { return t.backups.Get(id) },
 		func(x *Backup) (BackupID, string, ProjectID) { return x.ID, x.Name, x.Project }),
+	"backup_schedule": objectType(true, func(t *tables, id string) (*BackupSchedule, bool) { return t.backupSchedules.Get(id) },
+		func(x *BackupSchedule) (string, string, ProjectID) { return x.ID, x.Name, x.Project }),
 	"backup_target": objectType(false, (*tables).backupTarget,
 		func(x *BackupTarget) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 
@@ -126,7 +128,8 @@ var eventObjectTypes = map[string]eventObjectType{
 
 // objectTypeGates has the version gates of the owned types that came after EventCommands.
 var objectTypeGates = map[string]uint32{
-	"backup": BackupCommands,
+	"backup":          BackupCommands,
+	"backup_schedule": BackupCommands,
 }
 
 // ownedObjectType reports whether objects of a type belong to projects. Older nodes do not know that

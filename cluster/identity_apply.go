@@ -90,6 +90,7 @@ func (s *State) removeProjects(all ...*Project) {
 		s.dropGroups(p.ID)
 		s.dropSecurityGroups(p.ID)
 		s.dropAddressGroups(p.ID)
+		s.dropBackupSchedules(collect(s.t.backupSchedulesOf(p.ID)))
 		s.dropProject(p)
 	}
 }

@@ -40,7 +40,7 @@ const (
 
 	QuotaVolumeSize QuotaName = "per_volume_gigabytes" // GiB of each volume
 
-	// These count the backups of volumes and servers that no schedule made.
+	// These count the backups of volumes and servers, except those of an administrator's schedule.
 	QuotaBackups         QuotaName = "backups"
 	QuotaBackupGigabytes QuotaName = "backup_gigabytes"
 

@@ -70,6 +70,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(someBalancer("web"))
 	w.fillSharingTables()
 	w.fillBackupTables()
+	w.do(someBackupSchedule(ScheduledSources{Project: true}))
 	w.fillRestoreTables()
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {

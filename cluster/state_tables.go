@@ -61,6 +61,7 @@ type tables struct {
 	backupTargetTables
 	backupTables
 	backupRestoreTables
+	backupScheduleTables
 }
 
 // meta is what belongs to no table.

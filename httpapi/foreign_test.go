@@ -131,6 +131,8 @@ func (e *estate) furnish() {
 		fmt.Sprintf(`{"rbac_policy":{"object_type":"network","object_id":%q,"action":"access_as_shared","target_tenant":"third"}}`, net))
 	e.Must(&cluster.AllocateTopology{Project: demo, Seed: "seed"})
 	volumeGroup, groupSnapshot := e.volumeGroup()
+	e.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "t", Name: "t", Dir: "/t", RecoveryKey: "k", Repository: "r"}})
+	backup := e.mine(at+"/backups", fmt.Sprintf(`{"backup":{"volume_id":%q}}`, e.volume("saved")))
 	closed, rules := cluster.DefaultSecurityGroup(demo)
 	e.things = map[string][]string{
 		"/compute/servers/{server}": {vm}, "/compute/os-volumes_boot/{server}": {vm}, "/compute/os-server-groups/{group}": {group}, "/compute/images/{image}": {string(img)},
@@ -146,6 +148,7 @@ func (e *estate) furnish() {
 		"/network/rbac-policies/{id}": {policy}, "/network/network-ip-availabilities/{id}": {net},
 		"/network/servers/{id}": {vm}, "/network/routers/{id}": {router}, "/network/floatingips/{id}": {floating},
 		"/volume/groups/{id}": {volumeGroup}, "/volume/group_snapshots/{id}": {groupSnapshot},
+		"/volume/backups/{id}":  {backup},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
 }
@@ -193,7 +196,6 @@ var nobodys = map[string]string{
 	"/volume/os-services/{action}":                  "the cloud's, for administrators",
 	"/volume/os-hosts/{host}":                       "the cloud's, for administrators",
 	"/volume/capabilities/{host}":                   "the cloud's, for administrators",
-	"/volume/backups/{id}":                          "there are none",
 	"/volume/cgsnapshots/{id}":                      "there are none",
 	"/volume/clusters/{id}":                         "there are none",
 	"/volume/extensions/{id}":                       "the same for all",
@@ -232,6 +234,7 @@ var bodies = []struct {
 	{"PUT /groups/{id}", []string{`{"group":{"name":"x"}}`}},
 	{"POST /groups/{id}/action", []string{`{"delete":{"delete-volumes":true}}`}},
 	{"PUT /volumes/{id}", []string{`{"volume":{"name":"x"}}`}},
+	{"PUT /backups/{id}", []string{`{"backup":{"name":"x"}}`}},
 	{"PUT /snapshots/{id}", []string{`{"snapshot":{"name":"x"}}`}},
 	{"PATCH /images/{id}", []string{`[{"op":"replace","path":"/name","value":"x"}]`}},
 	{"POST /images/{id}/members", []string{`{"member":"x"}`}},

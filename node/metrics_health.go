@@ -55,6 +55,7 @@ func (*healthCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		hasLeaderDesc, leaseDesc, protectedDesc, readyDesc,
 		nodeUpDesc, nodeDeadDesc, quorumDesc, outcomeDesc, reserveDesc, replicasDesc, replicasReadyDesc,
+		scheduleFailuresDesc, scheduleLastRunDesc,
 	} {
 		out <- d
 	}
@@ -93,6 +94,7 @@ func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
 	w.flag(readyDesc, ok && (self.Witness || self.Host.Ready))
 	if n.state.raft.IsLeader() {
 		c.collectCluster(w, view)
+		collectSchedules(w, view)
 	}
 }
 

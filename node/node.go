@@ -25,6 +25,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/lognames"
+	"github.com/kilonova/kilonova/node/internal/schedules"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/node/lead"
@@ -330,6 +331,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.grantLeases(ctx) })
 	wg.Go(func() { n.yieldWhenFull(ctx) })
 	wg.Go(func() { n.leadEvents(ctx) })
+	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{

@@ -32,10 +32,11 @@ type api struct {
 	fates    map[cluster.InstanceID]cluster.NodeID
 	crowded  string // why no node can take a copy
 	mintedAs string // "uses life zone" of the last token
+	stored   repositories
 }
 
 func newAPI(t testing.TB) *api {
-	a := &api{Cloud: resttest.NewCloud(t), t: t}
+	a := &api{Cloud: resttest.NewCloud(t), t: t, stored: repositories{}}
 	a.members = map[cluster.NodeID]clusterapi.Member{a.Node.ID: {Leader: true, Voter: true, InRaft: true, Up: true}}
 	r := chi.NewRouter()
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: slog.New(slog.DiscardHandler)}.Wrap(clusterapi.Router(a.config())))
@@ -44,7 +45,7 @@ func newAPI(t testing.TB) *api {
 }
 
 func (a *api) config() clusterapi.Config {
-	return clusterapi.Config{Backend: a.Cloud, Verifier: a.Cloud, Self: a.Node.ID, Version: "v9", Members: a, Minter: a, Placer: a, Keysmith: a}
+	return clusterapi.Config{Backend: a.Cloud, Verifier: a, Repositories: a.stored, Self: a.Node.ID, Version: "v9", Members: a, Minter: a, Placer: a, Keysmith: a}
 }
 
 // Members implements clusterapi.Members.

@@ -26,10 +26,13 @@
 //	GET    /cluster/v1/events[?follow=true]       the event log, also for members and readers
 //	GET    /cluster/v1/webhooks                   webhooks; POST creates one
 //	DELETE /cluster/v1/webhooks/{webhook}
+//	GET    /cluster/v1/backup-targets             where backups are stored; see backupRoutes
+//	GET    /cluster/v1/backups                    backups on those targets, also for members and readers
+//	GET    /cluster/v1/backup-schedules           their schedules, also for members and readers
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a
 // socket that only root can open, so that `kilonova node ...` works on every node without a
-// password. Only LocalRouter serves backup and recovery. Errors have Nova's format, and times
+// password. Only LocalRouter serves /backup and /recovery. Errors have Nova's format, and times
 // follow RFC 3339.
 //
 // Some responses carry one value under two keys: the original key, which existing clients read, and

@@ -35,6 +35,8 @@ type Config struct {
 	Log      *slog.Logger    // of LocalRouter; nil: slog's default
 
 	Addresses AddressChecker // nil: a virtual API address is not checked against this node's subnet
+
+	Repositories BackupRepositories // nil: backup targets cannot be added
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -151,6 +153,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/events", s.events)
+		s.backupRoutes(r)
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))

@@ -87,6 +87,7 @@ var actionRenames = map[string]string{
 	"group.set_user":                  "group.add_user",
 	"role.set_imply":                  "role.add_implied_role",
 	"role.remove_imply":               "role.remove_implied_role",
+	"backup_target.recovery_key":      "backup_target.read_recovery_key",
 	"node.delete":                     "node.remove",
 }
 

@@ -43,6 +43,9 @@ func (c *call) listServices() error {
 			all = append(all, c.serviceOf(n, host))
 		}
 	}
+	if want := q.Get("binary"); want == "" || want == backupBinary {
+		all = append(all, c.backupServices(q.Get("host"))...)
+	}
 	return c.reply(http.StatusOK, map[string]any{"services": all})
 }
 

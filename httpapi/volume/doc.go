@@ -1,6 +1,6 @@
 // Package volume serves OpenStack's Block Storage API v3 (Cinder) with microversions 3.0 to 3.70.
 // It covers what the openstack client, gophercloud, Terraform and Nova's users need: volumes,
-// snapshots, attachments, types, quotas and limits. Unsupported resources (backups, groups and
+// snapshots, backups, attachments, types, quotas and limits. Unsupported resources (groups and
 // consistency groups) are listed as empty, and creating one is refused.
 //
 // The package only decodes, validates and renders. The cluster's Apply makes the decisions, and the

@@ -8,6 +8,7 @@ type extension struct{ alias, name, description string }
 // extensions are the parts that are served, and no others.
 var extensions = []extension{
 	{"OS-SCH-HNT", "SchedulerHints", "The hints same_host, different_host and local_to_instance."},
+	{"backups", "Backups", "Back up volumes to a backup target, and restore them."},
 	{"capabilities", "Capabilities", "What a backend can do."},
 	{"encryption", "VolumeTypeEncryption", "Encryption settings of volume types."},
 	{"os-admin-actions", "AdminActions", "Reset the status of a volume, migrate it, or force its deletion."},

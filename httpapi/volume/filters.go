@@ -22,6 +22,8 @@ var filters = map[string][]string{
 		"host", "snapshot_id", "source_volid", "created_at", "updated_at", "consumes_quota"},
 	"snapshot": {"id", "name", "display_name", "description", "status", "volume_id", "metadata", "availability_zone", "size",
 		"user_id", "consumes_quota", "group_snapshot_id"},
+	"backup": {"id", "name", "display_name", "description", "status", "volume_id", "snapshot_id", "metadata", "container",
+		"availability_zone", "size", "user_id"},
 	"group": {"id", "name", "description", "status", "availability_zone", "group_type_id", "group_snapshot_id", "source_group_id",
 		"user_id"},
 	"group_snapshot": {"id", "name", "description", "status", "group_id", "group_type_id", "user_id"},

@@ -133,7 +133,7 @@ func hasAll(have map[string]string, want string) bool {
 
 // sortKeys are what lists are sorted by.
 var sortKeys = []string{"id", "status", "size", "availability_zone", "created_at", "updated_at", "name", "display_name", "bootable",
-	"project_id", "user_id", "volume_id", "volume_type_id", "host", "description"}
+	"project_id", "user_id", "volume_id", "volume_type_id", "host", "description", "data_timestamp"}
 
 // page sorts, newest first unless the query says otherwise, and cuts.
 func (c *call) page(items []item, q url.Values) ([]item, bool, error) {

@@ -5,7 +5,7 @@ import "slices"
 // routes are the resources below /v3.
 func routes() []route {
 	return slices.Concat(volumeRoutes(), snapshotRoutes(), transferRoutes(), messageRoutes(), catalogRoutes(),
-		qosRoutes(), groupTypeRoutes(), groupRoutes(), defaultTypeRoutes(), attachmentRoutes(), absentRoutes())
+		qosRoutes(), groupTypeRoutes(), groupRoutes(), defaultTypeRoutes(), attachmentRoutes(), backupRoutes(), absentRoutes())
 }
 
 func volumeRoutes() []route {
@@ -106,8 +106,7 @@ func absentRoutes() []route {
 		refuse := never("managing existing storage")
 		all = append(all, route{"GET", path, refuse}, route{"GET", path + "/detail", refuse}, route{"POST", path, refuse})
 	}
-	for path, what := range map[string]string{"backups": "Backup",
-		"consistencygroups": "ConsistencyGroup", "cgsnapshots": "CgSnapshot", "clusters": "Cluster"} {
+	for path, what := range map[string]string{"consistencygroups": "ConsistencyGroup", "cgsnapshots": "CgSnapshot", "clusters": "Cluster"} {
 		all = append(all, route{"GET", "/" + path, nothing(path)}, route{"GET", "/" + path + "/detail", nothing(path)},
 			route{"POST", "/" + path, never(path)}, route{"GET", "/" + path + "/{id}", noneOf(what)},
 			route{"PUT", "/" + path + "/{id}", noneOf(what)}, route{"DELETE", "/" + path + "/{id}", noneOf(what)})

@@ -331,7 +331,7 @@ func TestBadInput_IsRefused(t *testing.T) {
 		{"POST /volumes/ID/action", `{"os-detach": {"attachment_id": "x"}}`, 400}, {"POST /volumes/ID/action", `{"os-attach": {"instance_uuid": "x"}}`, 400},
 		{"POST /volumes/ID/action", `{"os-volume_upload_image": {"image_name": "x", "disk_format": "ploop"}}`, 400},
 		{"POST /volumes/ID/action", `{"os-set_bootable": {"bootable": "maybe"}}`, 400},
-		{"POST /backups", `{"backup": {}}`, 501}, {"GET /backups/x", ``, 404}, {"GET /nowhere", ``, 404}, {"POST /types", `{}`, 403},
+		{"POST /backups", `{"backup": {}}`, 400}, {"GET /backups/x", ``, 404}, {"GET /nowhere", ``, 404}, {"POST /types", `{}`, 403},
 		{"POST /snapshots", `{"snapshot": {"volume_id": "none"}}`, 404}, {"GET /attachments", ``, 404},
 	} {
 		s.get(x.status, "demo", x.what, x.body)

@@ -1,0 +1,253 @@
+package cluster
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// The kinds of the commands for backup schedules. They all need BackupCommands.
+const (
+	KindPutBackupSchedule     Kind = 410
+	KindDeleteBackupSchedule  Kind = 411
+	KindBeginScheduledRun     Kind = 412
+	KindAdvanceScheduledRun   Kind = 413
+	KindPruneScheduledBackups Kind = 414
+)
+
+// Limits of backup schedules.
+const (
+	MaxBackupSchedules = 100  // of one project, and of the cluster's state
+	MaxBackupsKept     = 1000 // by one rule of a retention
+	MaxScheduledBatch  = 32   // backups that one command creates or deletes
+)
+
+// BackupSchedule creates backups at set times and deletes old ones. Apply never reads Calendar and
+// TimeZone, because the hosts' time zone databases may differ: commands carry the times.
+type BackupSchedule struct {
+	ID       string           `json:"id"`
+	Revision uint64           `json:"revision,omitempty"` // of the settings; runs do not change it
+	Name     string           `json:"name"`               // unique in its project
+	Project  ProjectID        `json:"project,omitempty"`  // empty if it saves the cluster's state
+	User     UserID           `json:"user,omitempty"`
+	Target   string           `json:"target"` // the ID of a BackupTarget
+	Of       ScheduledSources `json:"of"`
+	Calendar string           `json:"calendar"`
+	TimeZone string           `json:"time_zone,omitempty"`
+	Keep     BackupRetention  `json:"keep,omitzero"`
+	Disabled bool             `json:"disabled,omitempty"`
+	Created  Time             `json:"created,omitempty"`
+
+	// Managed says that an administrator created it. Members cannot change it, and its backups do not
+	// count towards the project's quotas.
+	Managed bool `json:"managed,omitempty"`
+
+	NextRun Time         `json:"next_run,omitempty"` // 0 if it is disabled
+	Run     ScheduledRun `json:"run,omitzero"`       // the last one
+
+	// Unpruned counts the events since the retention was last applied that may have expired a backup.
+	Unpruned uint64 `json:"unpruned,omitempty"`
+}
+
+// ScheduledSources says what a schedule saves. Exactly one field is set.
+type ScheduledSources struct {
+	Server  InstanceID `json:"server,omitempty"`
+	Tag     string     `json:"tag,omitempty"`     // the project's servers that have it
+	Project bool       `json:"project,omitempty"` // its servers, and its volumes that none of them has
+	Cluster bool       `json:"cluster,omitempty"`
+}
+
+// BackupRetention is how many backups of each source a schedule keeps. The zero value keeps all.
+type BackupRetention struct {
+	Last    int `json:"last,omitempty"`
+	Daily   int `json:"daily,omitempty"`
+	Weekly  int `json:"weekly,omitempty"`
+	Monthly int `json:"monthly,omitempty"`
+}
+
+// PutBackupSchedule creates a schedule, or replaces its settings if Revision is the stored one.
+// NextRun is used only if the schedule is new, is being enabled or gets other times.
+type PutBackupSchedule struct {
+	Schedule BackupSchedule `json:"schedule"`
+}
+
+// DeleteBackupSchedule deletes a schedule. Its backups stay until they are deleted by hand.
+type DeleteBackupSchedule struct {
+	ID string `json:"id"`
+}
+
+func (*PutBackupSchedule) Kind() Kind    { return KindPutBackupSchedule }
+func (*DeleteBackupSchedule) Kind() Kind { return KindDeleteBackupSchedule }
+
+type backupScheduleTables struct {
+	backupSchedules btree.Map[string, *BackupSchedule]
+	scheduleNames   btree.Map[string, string] // by project and name
+	schedulesDue    btree.Map[string, string] // by BackupSchedule.Due
+}
+
+func (backupScheduleTables) commands() []commandDef {
+	return []commandDef{
+		op(KindPutBackupSchedule, "PutBackupSchedule", (*State).saveBackupSchedule),
+		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", (*State).deleteBackupSchedule),
+		op(KindBeginScheduledRun, "BeginScheduledRun", (*State).beginScheduledRun),
+		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", (*State).advanceScheduledRun),
+		op(KindPruneScheduledBackups, "PruneScheduledBackups", (*State).pruneScheduledBackups),
+	}
+}
+
+func (backupScheduleTables) tables() []tableDef {
+	return []tableDef{
+		stored(163, func(t *tables) *btree.Map[string, *BackupSchedule] { return &t.backupSchedules }, (*State).putBackupSchedule),
+		derived("names of backup schedules", func(t *tables) *btree.Map[string, string] { return &t.scheduleNames }),
+		derived("due backup schedules", func(t *tables) *btree.Map[string, string] { return &t.schedulesDue }),
+	}
+}
+
+// Due returns when the leader next has work for the schedule, or 0 if it has none.
+func (b *BackupSchedule) Due() Time {
+	if b.Run.Open || b.Unpruned > 0 {
+		return b.Created
+	}
+	return b.NextRun
+}
+
+func (b *BackupSchedule) nameKey() string { return key(string(b.Project), b.Name) }
+func (b *BackupSchedule) dueKey() string  { return key(sortable(uint64(b.Due())), b.ID) }
+
+// BackupSchedule finds a schedule by its ID.
+func (v *View) BackupSchedule(id string) (*BackupSchedule, bool) {
+	return tablesOf(v).backupSchedules.Get(id)
+}
+
+// BackupSchedules yields all schedules, by project and name.
+func (v *View) BackupSchedules() iter.Seq[*BackupSchedule] {
+	return resolved(&tablesOf(v).scheduleNames, &tablesOf(v).backupSchedules, "")
+}
+
+// BackupSchedulesOf yields a project's schedules by name. The empty project has those that save the
+// cluster's state.
+func (v *View) BackupSchedulesOf(p ProjectID) iter.Seq[*BackupSchedule] {
+	return tablesOf(v).backupSchedulesOf(p)
+}
+
+func (t *tables) backupSchedulesOf(p ProjectID) iter.Seq[*BackupSchedule] {
+	return resolved(&t.scheduleNames, &t.backupSchedules, string(p)+sep)
+}
+
+// BackupSchedulesDue yields the schedules that have a Due time, earliest first.
+func (v *View) BackupSchedulesDue() iter.Seq[*BackupSchedule] {
+	return resolved(&tablesOf(v).schedulesDue, &tablesOf(v).backupSchedules, "")
+}
+
+func (s *State) putBackupSchedule(b *BackupSchedule) {
+	if old, had := s.t.backupSchedules.Get(b.ID); had {
+		s.dropBackupSchedule(old)
+	}
+	s.t.backupSchedules.Set(b.ID, b)
+	s.t.scheduleNames.Set(b.nameKey(), b.ID)
+	if b.Due() != 0 {
+		s.t.schedulesDue.Set(b.dueKey(), b.ID)
+	}
+}
+
+func (s *State) dropBackupSchedule(b *BackupSchedule) {
+	s.t.backupSchedules.Delete(b.ID)
+	s.t.scheduleNames.Delete(b.nameKey())
+	s.t.schedulesDue.Delete(b.dueKey())
+}
+
+func missingBackupSchedule(id string) *Error { return missing("Backup schedule", clip(id, maxID)) }
+
+func checkBackupSchedule(b *BackupSchedule) *Error {
+	of := b.Of
+	switch {
+	case of == ScheduledSources{}, of != ScheduledSources{Server: of.Server} && of != ScheduledSources{Tag: of.Tag} &&
+		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true}:
+		return Errorf(Invalid, "A backup schedule needs exactly one source: a server, a tag, a project or the cluster.")
+	case of.Cluster != (b.Project == ""):
+		return Errorf(Invalid, "A backup schedule has a project unless it saves the cluster's state.")
+	case strings.Contains(b.Name, "/"):
+		return Errorf(Invalid, "The backup schedule's name must not contain a slash.")
+	}
+	return firstOf(
+		checkID("Backup schedule", b.ID),
+		checkOptionalID("User", b.User),
+		checkName("The backup schedule's name", b.Name),
+		checkText("The tag", of.Tag),
+		checkName("The schedule", b.Calendar),
+		checkText("The time zone", b.TimeZone),
+		checkAmount("The number of last backups to keep", int64(b.Keep.Last), 0, MaxBackupsKept),
+		checkAmount("The number of daily backups to keep", int64(b.Keep.Daily), 0, MaxBackupsKept),
+		checkAmount("The number of weekly backups to keep", int64(b.Keep.Weekly), 0, MaxBackupsKept),
+		checkAmount("The number of monthly backups to keep", int64(b.Keep.Monthly), 0, MaxBackupsKept),
+	)
+}
+
+// checkScheduleReferences checks what a schedule names. old is empty for a new schedule.
+func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
+	if old.ID != "" && b.Project != old.Project {
+		return Errorf(Invalid, "The project of a backup schedule cannot be changed.")
+	}
+	if _, ok := t.projects.Get(b.Project); !ok && b.Project != "" {
+		return missingProject(b.Project)
+	}
+	if _, ok := t.backupTargets.Get(b.Target); !ok {
+		return missingBackupTarget(b.Target)
+	}
+	if id := b.Of.Server; id != "" && id != old.Of.Server {
+		if in, ok := t.instances.Get(id); !ok || in.Project != b.Project {
+			return missingInstance(id)
+		}
+	}
+	if id, taken := t.scheduleNames.Get(b.nameKey()); taken && id != b.ID {
+		return Errorf(Conflict, "The backup schedule %s exists already.", b.Name)
+	}
+	if old.ID == "" && len(collect(t.backupSchedulesOf(b.Project))) >= MaxBackupSchedules {
+		return Errorf(OverQuota, "A project can have at most %d backup schedules.", MaxBackupSchedules)
+	}
+	return nil
+}
+
+func (s *State) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
+	b := o.Schedule
+	old, exists := lookup(&s.t.backupSchedules, b.ID)
+	if err := firstOf(
+		s.t.checkBackupGate(),
+		checkBackupSchedule(&b),
+		revised("Backup schedule", b.ID, b.Revision, old.Revision, exists),
+		s.t.checkScheduleReferences(&b, old),
+	); err != nil {
+		return nil, err
+	}
+	b.Revision, b.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
+	b.Run, b.Unpruned = old.Run, old.Unpruned
+	switch {
+	case b.Disabled:
+		b.NextRun = 0
+	case old.NextRun != 0 && b.Calendar == old.Calendar && b.TimeZone == old.TimeZone:
+		b.NextRun = old.NextRun
+	}
+	s.putBackupSchedule(&b)
+	return []string{b.ID}, nil
+}
+
+func (s *State) deleteBackupSchedule(o *DeleteBackupSchedule) ([]string, *Error) {
+	b, ok := s.t.backupSchedules.Get(o.ID)
+	if !ok {
+		return nil, missingBackupSchedule(o.ID)
+	}
+	s.dropBackupSchedule(b)
+	return []string{b.ID}, nil
+}
+
+func (s *State) dropBackupSchedules(all []*BackupSchedule) {
+	for _, b := range all {
+		s.dropBackupSchedule(b)
+	}
+}
+
+// schedulesTo returns the schedules that write to a target.
+func (t *tables) schedulesTo(target string) []*BackupSchedule {
+	return chosen(&t.backupSchedules, func(b *BackupSchedule) bool { return b.Target == target })
+}

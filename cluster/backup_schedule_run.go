@@ -1,0 +1,279 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// This file applies the runs of backup schedules and their retention. The leader proposes each
+// step. Apply accepts a step only from the state that it was planned for, so no step happens twice.
+
+// ScheduledRun is one run of a schedule. It requests a backup of each source, in the order of their
+// IDs.
+type ScheduledRun struct {
+	Number uint64 `json:"number,omitempty"`
+	Began  Time   `json:"began,omitempty"`
+	Open   bool   `json:"open,omitempty"`  // not all backups have been requested
+	After  string `json:"after,omitempty"` // the ID of the last source that was handled
+
+	Failures int    `json:"failures,omitempty"` // backups that were refused or failed since the run began
+	Fault    string `json:"fault,omitempty"`    // the first of them
+}
+
+// Summary describes the run's failures, or returns "" if it has none.
+func (r *ScheduledRun) Summary() string {
+	if r.Failures > 1 {
+		return fmt.Sprintf("%d backups failed. %s", r.Failures, r.Fault)
+	}
+	return r.Fault
+}
+
+// BeginScheduledRun begins a run. For a run on request, only ID is set. Otherwise the command is
+// Stale unless Due and Revision are the schedule's NextRun and Revision, and Next replaces NextRun.
+type BeginScheduledRun struct {
+	ID       string `json:"id"`
+	Revision uint64 `json:"revision,omitempty"`
+	Due      Time   `json:"due,omitempty"`
+	Next     Time   `json:"next,omitempty"`
+	Fault    string `json:"fault,omitempty"` // why there is no next time
+}
+
+// AdvanceScheduledRun requests the backups of a run's next sources. It is Stale unless Number and
+// After are those of the open run, and Revision is the schedule's.
+type AdvanceScheduledRun struct {
+	ID       string            `json:"id"`
+	Revision uint64            `json:"revision"`
+	Number   uint64            `json:"number"`
+	After    string            `json:"after,omitempty"`
+	Name     string            `json:"name,omitempty"` // of the backups
+	Backups  []ScheduledBackup `json:"backups,omitempty"`
+	Done     bool              `json:"done,omitempty"`
+}
+
+// ScheduledBackup is a source of a schedule, and the ID for its backup.
+type ScheduledBackup struct {
+	ID     BackupID   `json:"id,omitempty"`
+	Kind   BackupKind `json:"kind"`
+	Source string     `json:"source"`
+}
+
+// PruneScheduledBackups deletes backups that a schedule's retention does not keep. It is Stale unless
+// Revision is the schedule's. It skips a backup that the schedule did not make, that cannot be
+// deleted now, or whose source has no newer available backup from the schedule.
+type PruneScheduledBackups struct {
+	ID       string     `json:"id"`
+	Revision uint64     `json:"revision"`
+	Backups  []BackupID `json:"backups,omitempty"`
+
+	// Unpruned is the schedule's count that the last command of a pass answers, and otherwise 0.
+	Unpruned uint64 `json:"unpruned,omitempty"`
+}
+
+func (*BeginScheduledRun) Kind() Kind     { return KindBeginScheduledRun }
+func (*AdvanceScheduledRun) Kind() Kind   { return KindAdvanceScheduledRun }
+func (*PruneScheduledBackups) Kind() Kind { return KindPruneScheduledBackups }
+
+// PendingSources returns the sources that a schedule's open run has not handled, in order.
+func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
+	var all []ScheduledBackup
+	add := func(kind BackupKind, id string) {
+		if source := (ScheduledBackup{Kind: kind, Source: id}); id > b.Run.After && tablesOf(v).schedules(b, source) {
+			all = append(all, source)
+		}
+	}
+	switch {
+	case b.Of.Cluster:
+		add(BackupOfCluster, v.Authority().ClusterID)
+	case b.Of.Server != "":
+		add(BackupOfServer, string(b.Of.Server))
+	default:
+		for in := range v.InstancesOf(b.Project, nil) {
+			add(BackupOfServer, string(in.ID))
+		}
+		for vol := range v.VolumesIn(b.Project) {
+			add(BackupOfVolume, string(vol.ID))
+		}
+	}
+	slices.SortFunc(all, func(a, b ScheduledBackup) int { return cmp.Compare(a.Source, b.Source) })
+	return all
+}
+
+// schedules reports whether a schedule saves a source. A tag and a project omit the servers and
+// volumes that are deleted or never had data.
+func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
+	switch source.Kind {
+	case BackupOfServer:
+		in, ok := t.instances.Get(InstanceID(source.Source))
+		if !ok || in.Project != b.Project || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 {
+			return false
+		}
+		return in.ID == b.Of.Server || in.Times.Launched != 0 && (b.Of.Project || b.Of.Tag != "" && slices.Contains(in.Spec.Tags, b.Of.Tag))
+	case BackupOfVolume:
+		v, ok := t.volumes.Get(VolumeID(source.Source))
+		if !ok || !b.Of.Project || v.Project != b.Project ||
+			slices.Contains([]VolumeStatus{VolumeCreating, VolumeDeleting, VolumeErrorDeleting}, v.Status) ||
+			v.Status == VolumeError && v.File.SizeGiB == 0 {
+			return false
+		}
+		return !slices.ContainsFunc(v.Attachments, func(a Attachment) bool {
+			return t.schedules(b, ScheduledBackup{Kind: BackupOfServer, Source: string(a.Instance)})
+		})
+	}
+	return source.Kind == BackupOfCluster && b.Of.Cluster
+}
+
+// scheduleToChange returns a copy of a schedule that satisfies is.
+func (t *tables) scheduleToChange(id string, is func(*BackupSchedule) bool) (*BackupSchedule, *Error) {
+	old, ok := t.backupSchedules.Get(id)
+	switch {
+	case !ok:
+		return nil, missingBackupSchedule(id)
+	case t.meta.Restored.Held():
+		return nil, Errorf(Conflict, "No backup schedule runs until the restore of the cluster is confirmed.")
+	case !is(old):
+		return nil, Errorf(Stale, "The backup schedule %s was changed in the meantime.", old.Name)
+	}
+	return new(*old), nil
+}
+
+func (s *State) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) {
+	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool {
+		return o.Due == 0 || o.Due == b.NextRun && o.Revision == b.Revision && !b.Run.Open
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case b.Run.Open:
+		return nil, Errorf(Conflict, "The backup schedule %s is running already.", b.Name)
+	case o.Next != 0 && o.Next <= o.Due:
+		return nil, Errorf(Invalid, "The next run of a backup schedule must follow the present one.")
+	case o.Due != 0:
+		b.NextRun = o.Next
+	}
+	b.Run = ScheduledRun{Number: b.Run.Number + 1, Began: s.t.meta.Time, Open: true}
+	if o.Fault != "" {
+		s.failScheduledRun(b, o.Fault)
+	}
+	s.putBackupSchedule(b)
+	return []string{b.ID}, nil
+}
+
+func (s *State) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
+	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool {
+		return b.Revision == o.Revision && b.Run.Open && b.Run.Number == o.Number && b.Run.After == o.After
+	})
+	if err := firstOf(err, checkAmount("The number of backups", int64(len(o.Backups)), 0, MaxScheduledBatch)); err != nil {
+		return nil, err
+	}
+	for _, next := range o.Backups {
+		if next.Source > b.Run.After && checkID("Source", next.Source) == nil {
+			b.Run.After = next.Source
+			s.requestScheduledBackup(b, next, o.Name)
+		}
+	}
+	b.Run.Open = !o.Done
+	switch {
+	case b.Run.Open || b.Run.After != "":
+	case b.Of.Server != "":
+		s.failScheduledRun(b, fmt.Sprintf("The server %s was deleted.", b.Of.Server))
+	case b.Of.Tag != "":
+		s.failScheduledRun(b, fmt.Sprintf("No server of the project has the tag %s.", b.Of.Tag))
+	}
+	if o.Done {
+		b.Unpruned++ // a lower retention may make room in the quota even if no backup completes
+	}
+	s.putBackupSchedule(b)
+	return []string{b.ID}, nil
+}
+
+// requestScheduledBackup creates one backup of a run, unless the source's last one is under way. The
+// new backup replaces the schedule's failed ones. The caller stores b.
+func (s *State) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, name string) {
+	if !s.t.schedules(b, next) {
+		return
+	}
+	for _, earlier := range collect(s.t.findBackups(BackupQuery{Source: next.Source, Schedule: b.ID})) {
+		switch {
+		case earlier.Status == BackupCreating:
+			s.announceSchedule(b, "backup_schedule.skipped", false, "The previous backup of "+earlier.subject()+" is still under way.")
+			return
+		case earlier.Status == BackupError && earlier.Stored.Manifest == "":
+			s.dropBackup(earlier)
+		}
+	}
+	o := &CreateBackup{ID: next.ID, User: b.User, Target: b.Target, Schedule: b.ID, Name: clip(name, maxName), Force: true}
+	switch next.Kind {
+	case BackupOfServer:
+		o.Server = InstanceID(next.Source)
+	case BackupOfVolume:
+		o.Volume = VolumeID(next.Source)
+	default:
+		o.Cluster = true
+	}
+	if _, err := s.createBackup(o); err != nil {
+		source := cmp.Or(s.t.describeObject(string(next.Kind), next.Source).name, next.Source)
+		s.failScheduledRun(b, fmt.Sprintf("The backup of %s %s was refused. %s", next.Kind, source, err.Message))
+	}
+}
+
+// failScheduledRun records a failure. Only a run's first one is an event, so that a large project
+// over its quota does not flood the log. The caller stores b.
+func (s *State) failScheduledRun(b *BackupSchedule, fault string) {
+	if b.Run.Failures++; b.Run.Failures == 1 {
+		b.Run.Fault = eventText(fault, maxBackupFault)
+		s.announceSchedule(b, "backup_schedule.failed", true, fault)
+	}
+}
+
+func (s *State) announceSchedule(b *BackupSchedule, action string, failed bool, message string) {
+	e := &LogEvent{Action: action, Failed: failed, Message: message, ObjectType: "backup_schedule", Object: b.ID, ObjectName: b.Name}
+	s.setEventProject(e, b.Project)
+	s.announce(e)
+}
+
+// endScheduledBackup tells its schedule, if it has one, that a backup has completed or failed.
+func (s *State) endScheduledBackup(ended *Backup) {
+	old, ok := s.t.backupSchedules.Get(ended.Schedule)
+	if !ok {
+		return
+	}
+	b := *old
+	if ended.Status == BackupAvailable {
+		b.Unpruned++
+	} else {
+		s.failScheduledRun(&b, "The backup of "+ended.subject()+" failed. "+ended.Fault)
+	}
+	s.putBackupSchedule(&b)
+}
+
+// chargesBackups reports whether a schedule's backups count towards the quotas of its project.
+func (t *tables) chargesBackups(schedule string) bool {
+	b, ok := t.backupSchedules.Get(schedule)
+	return ok && !b.Managed
+}
+
+func (s *State) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, *Error) {
+	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool { return b.Revision == o.Revision })
+	if err := firstOf(err, checkAmount("The number of backups", int64(len(o.Backups)), 0, MaxScheduledBatch)); err != nil {
+		return nil, err
+	}
+	for _, id := range o.Backups {
+		if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && s.t.hasNewerGoodBackup(expired) {
+			_, _ = s.deleteBackup(&DeleteBackup{ID: id}) // the next pass tries a refused one again
+		}
+	}
+	if o.Unpruned == b.Unpruned {
+		b.Unpruned = 0
+		s.putBackupSchedule(b)
+	}
+	return []string{b.ID}, nil
+}
+
+// hasNewerGoodBackup reports whether the same schedule has a newer available backup of b's source.
+func (t *tables) hasNewerGoodBackup(b *Backup) bool {
+	for newest := range t.findBackups(BackupQuery{Source: b.Source.ID, Schedule: b.Schedule, Status: BackupAvailable}) {
+		return newest.age() < b.age()
+	}
+	return false
+}

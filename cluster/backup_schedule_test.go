@@ -1,0 +1,154 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func someBackupSchedule(of ScheduledSources) *PutBackupSchedule {
+	return &PutBackupSchedule{Schedule: BackupSchedule{
+		ID: "s", Name: "nightly", Project: home, Target: "t", Of: of, Calendar: "daily", NextRun: Time(time.Hour),
+	}}
+}
+
+func (w *testCluster) backupSchedule() *BackupSchedule {
+	w.t.Helper()
+	s, ok := w.s.View().BackupSchedule("s")
+	if !ok {
+		w.t.Fatal("the schedule is missing")
+	}
+	return s
+}
+
+// runSchedule does one run. A backup's ID is that of its source followed by suffix.
+func (w *testCluster) runSchedule(suffix string) *AdvanceScheduledRun {
+	w.t.Helper()
+	w.do(&BeginScheduledRun{ID: "s"})
+	s := w.backupSchedule()
+	step := &AdvanceScheduledRun{ID: "s", Revision: s.Revision, Number: s.Run.Number, Backups: w.s.View().PendingSources(s), Done: true}
+	for i := range step.Backups {
+		step.Backups[i].ID = BackupID(step.Backups[i].Source + suffix)
+	}
+	w.do(step)
+	return step
+}
+
+func (w *testCluster) wantScheduled(want string) {
+	w.t.Helper()
+	var got []string
+	for b := range w.s.View().Backups(BackupQuery{Schedule: "s"}) {
+		got = append(got, string(b.ID)+":"+string(b.Status))
+	}
+	if strings.Join(got, " ") != want {
+		w.t.Fatalf("the schedule's backups are %q, want %q", got, want)
+	}
+}
+
+// Two leaders propose the same due time and the same step of its run. Each takes effect once.
+func TestBackupSchedule_EachDueTimeRunsOnce(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.do(someBackupTarget("t"))
+	w.do(someBackupSchedule(ScheduledSources{Server: "a"}))
+	s := w.backupSchedule()
+	begin := &BeginScheduledRun{ID: "s", Revision: s.Revision, Due: s.NextRun, Next: s.NextRun.Add(Day)}
+	w.do(begin)
+	w.refuse(begin, Stale, "changed")
+	w.refuse(&BeginScheduledRun{ID: "s"}, Conflict, "running already")
+	step := &AdvanceScheduledRun{ID: "s", Revision: s.Revision, Number: 1, Backups: []ScheduledBackup{{"a1", BackupOfServer, "a"}}}
+	w.do(step)
+	w.refuse(step, Stale, "changed")
+	w.do(&AdvanceScheduledRun{ID: "s", Revision: s.Revision, Number: 1, After: "a", Done: true})
+	w.do(&PutBackupSchedule{Schedule: *s}) // an edit that was read before the run
+	if got := w.backupSchedule().NextRun; got != begin.Next {
+		t.Errorf("the next run is at %d, want %d", got, begin.Next)
+	}
+	w.refuse(begin, Stale, "changed")
+	w.wantScheduled("a1:creating")
+}
+
+// A project's schedule saves its servers and its detached volumes, and skips a source whose last
+// backup is under way. A failed backup is reported, and replaced by the next one.
+func TestBackupSchedule_OfAProject(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.has("v")
+	w.free("x")
+	w.do(someBackupTarget("t"))
+	w.do(someBackupSchedule(ScheduledSources{Project: true}))
+	w.runSchedule("1")
+	w.wantScheduled("x1:creating a1:creating")
+	w.do(&ReportBackup{ID: "x1", Manifest: w.startBackup("x1").Manifest, Error: "The target is full."})
+	if fault := w.backupSchedule().Run.Summary(); !strings.Contains(fault, "target is full") {
+		t.Errorf("the fault is %q", fault)
+	}
+	w.runSchedule("2")
+	w.wantScheduled("x2:creating a1:creating")
+	if fault := w.backupSchedule().Run.Summary(); fault != "" {
+		t.Errorf("the fault is still %q", fault)
+	}
+}
+
+func TestBackupSchedule_CountsTowardsQuotasUnlessManaged(t *testing.T) {
+	for _, managed := range []bool{false, true} {
+		w := newTestCluster(t)
+		w.active("a")
+		w.do(someBackupTarget("t"))
+		w.do(&PutQuota{Quota: Quota{Project: home, Limits: map[QuotaName]int64{QuotaBackups: 0}}})
+		put := someBackupSchedule(ScheduledSources{Server: "a"})
+		put.Schedule.Managed = managed
+		w.do(put)
+		w.runSchedule("1")
+		if managed {
+			w.wantScheduled("a1:creating")
+			continue
+		}
+		w.wantScheduled("")
+		for e := range w.s.View().Events(home, w.s.View().LastEventID()-1) {
+			if e.Action != "backup_schedule.failed" || !strings.Contains(e.Message, "BackupLimitExceeded") {
+				t.Errorf("the last event is %+v", e)
+			}
+		}
+		if w.backupSchedule().Run.Failures != 1 {
+			t.Errorf("the run is %+v", w.backupSchedule().Run)
+		}
+	}
+}
+
+// A leader asks to delete everything. The newest good backup and a manual one stay.
+func TestPruneScheduledBackups_SparesTheNewestAndManualOnes(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.do(someBackupTarget("t"))
+	w.takeBackup(&CreateBackup{ID: "manual", Server: "a"})
+	w.do(someBackupSchedule(ScheduledSources{Server: "a"}))
+	for _, suffix := range []string{"1", "2"} {
+		w.do(w.startBackup(w.runSchedule(suffix).Backups[0].ID))
+	}
+	w.runSchedule("3")
+	s := w.backupSchedule()
+	w.do(&PruneScheduledBackups{ID: "s", Revision: s.Revision, Backups: []BackupID{"a3", "a2", "a1", "manual"}, Unpruned: s.Unpruned})
+	w.wantScheduled("a3:creating a2:available a1:deleting")
+	if w.backup("manual").Status != BackupAvailable || w.backupSchedule().Due() != s.NextRun {
+		t.Errorf("the manual backup is %s, and the schedule %+v", w.backup("manual").Status, w.backupSchedule())
+	}
+}
+
+func TestBackupSchedule_FollowsItsProjectAndTarget(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.do(someBackupTarget("t"))
+	w.do(&PutProject{Project: Project{ID: "p2", Name: "two"}})
+	put := someBackupSchedule(ScheduledSources{Server: "a"})
+	put.Schedule.Project = "p2"
+	w.refuse(put, NotFound, "could not be found")
+	put.Schedule.Of = ScheduledSources{Tag: "prod"}
+	w.do(put)
+	if w.runSchedule("1"); !strings.Contains(w.backupSchedule().Run.Fault, "has the tag") {
+		t.Errorf("a run without sources is %+v", w.backupSchedule().Run)
+	}
+	w.refuse(&DeleteBackupTarget{ID: "t"}, Conflict, "nightly")
+	w.do(&DeleteProject{ID: "p2"})
+	w.do(&DeleteBackupTarget{ID: "t"})
+}

@@ -1,0 +1,225 @@
+package clusterapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
+func (s *server) backupRoutes(r chi.Router) {
+	r.Get("/backup-targets", s.forBackups(http.StatusOK, (*backupCall).listTargets))
+	r.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
+	r.Get("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).showTarget))
+	r.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))
+	r.Delete("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).deleteTarget))
+	r.Get("/backup-targets/{target}/recovery-key", func(w http.ResponseWriter, r *http.Request) {
+		rest.AuditRead(r)
+		w.Header().Set("Cache-Control", "no-store")
+		s.forBackups(http.StatusOK, (*backupCall).showRecoveryKey)(w, r)
+	})
+	r.Post("/backup-targets/{target}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyTarget))
+	r.Post("/backup-targets/{target}/collect", s.forBackups(http.StatusAccepted, (*backupCall).collectTarget))
+
+	r.Get("/backups", s.forBackups(http.StatusOK, (*backupCall).listBackups))
+	r.Post("/backups", s.forBackups(http.StatusAccepted, (*backupCall).createBackup))
+	r.Get("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).showBackup))
+	r.Delete("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).deleteBackup))
+	r.Post("/backups/{backup}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyBackup))
+
+	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))
+	r.Post("/backup-schedules", s.forBackups(http.StatusCreated, (*backupCall).createSchedule))
+	r.Get("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).showSchedule))
+	r.Patch("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).updateSchedule))
+	r.Delete("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).deleteSchedule))
+	r.Post("/backup-schedules/{schedule}/run", s.forBackups(http.StatusAccepted, (*backupCall).runSchedule))
+}
+
+// backupCall is one request about backups.
+type backupCall struct {
+	*server
+	r       *http.Request
+	view    *cluster.View
+	admin   bool              // an administrator, or root on the local socket
+	project cluster.ProjectID // of the caller's token; empty on the local socket
+	user    cluster.UserID
+}
+
+// forBackups serves a route for readers if it reads, and for members if it writes.
+func (s *server) forBackups(status int, do func(*backupCall) (any, error)) http.HandlerFunc {
+	return reply(status, func(r *http.Request) (_ any, err error) {
+		c := &backupCall{server: s, r: r, user: s.by(r).User}
+		if c.admin, c.project, err = s.scope(r); err != nil {
+			return nil, err
+		}
+		writes := r.Method != http.MethodGet
+		if writes && !c.admin {
+			if err := rest.CallerFrom(r.Context()).RequireMember(); err != nil {
+				return nil, err
+			}
+		}
+		if c.view, err = rest.View(r, s.Backend); err != nil {
+			return nil, err
+		}
+		if writes && !c.view.AllKnow(cluster.BackupCommands) {
+			return nil, cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
+		}
+		return do(c)
+	})
+}
+
+// change commits a command and returns the ID of its object. The view then includes the change.
+func (c *backupCall) change(op cluster.Op) (string, error) {
+	res, err := rest.Change(c.r, c.Backend, op)
+	if err != nil {
+		return "", err
+	}
+	c.view = c.Backend.Local()
+	return res.IDs[0], nil
+}
+
+// unlessRepeated drops the error of a lookup if the request is a retry of the deletion that caused it.
+func (c *backupCall) unlessRepeated(err error) error {
+	if cluster.CodeOf(err) == cluster.NotFound && rest.Repeats(c.r, c.view) {
+		return nil
+	}
+	return err
+}
+
+func (c *backupCall) sees(p cluster.ProjectID) bool { return c.admin || p != "" && p == c.project }
+
+func (c *backupCall) requireAdmin() error {
+	if c.admin {
+		return nil
+	}
+	return rest.CallerFrom(c.r.Context()).RequireAdmin()
+}
+
+// requireUnrestrictedAdmin also refuses tokens that an administrator has delegated with limits. It
+// guards what reveals a secret or decides where data goes.
+func (c *backupCall) requireUnrestrictedAdmin() error {
+	if err := c.requireAdmin(); err != nil || c.socket {
+		return err
+	}
+	caller := rest.CallerFrom(c.r.Context())
+	credential, ok := c.view.Credential(caller.Credential)
+	if caller.Trust != "" || caller.Credential != "" && (!ok || !credential.Unrestricted) {
+		return cluster.Errorf(cluster.Forbidden, "A trust or a restricted application credential cannot be used for this request.")
+	}
+	return nil
+}
+
+// flag reads a boolean query parameter, which is false if it is absent.
+func (c *backupCall) flag(name string) (bool, error) {
+	text := c.r.URL.Query().Get(name)
+	value, err := strconv.ParseBool(text)
+	if text != "" && err != nil {
+		return false, cluster.Errorf(cluster.Invalid, "The parameter %s must be true or false.", name)
+	}
+	return value, nil
+}
+
+// findProject finds a project that the caller sees by its ID or its name.
+func (c *backupCall) findProject(text string) (cluster.ProjectID, error) {
+	if p, ok := c.view.Project(cluster.ProjectID(text)); ok && c.sees(p.ID) {
+		return p.ID, nil
+	}
+	if p, ok := c.view.Project(c.project); ok && p.Name == text {
+		return p.ID, nil
+	}
+	if p, ok := c.view.ProjectNamed(text); ok && c.sees(p.ID) {
+		return p.ID, nil
+	}
+	return "", notFound("Project", text)
+}
+
+// listedProject returns the project whose objects a list shows, or "" for all projects.
+func (c *backupCall) listedProject() (cluster.ProjectID, error) {
+	all, err := c.flag("all_projects")
+	switch text := c.r.URL.Query().Get("project_id"); {
+	case err != nil:
+		return "", err
+	case text != "":
+		return c.findProject(text)
+	case all && c.admin:
+		return "", nil
+	}
+	return c.project, nil
+}
+
+// findServer finds a server by its ID, or by its name in a project. An empty project means all.
+func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluster.Instance, error) {
+	id, _ := rest.CanonicalUUID(text)
+	if in, ok := c.view.Instance(cluster.InstanceID(id)); ok && c.sees(in.Project) {
+		return in, nil
+	}
+	var found []*cluster.Instance
+	for in := range c.view.InstancesOf(project, nil) {
+		if in.Spec.Name == text && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
+			found = append(found, in)
+		}
+	}
+	return only("Server", text, found, func(in *cluster.Instance) string { return string(in.ID) })
+}
+
+// findVolume finds a volume by its ID, or by its name in the caller's project.
+func (c *backupCall) findVolume(text string) (*cluster.Volume, error) {
+	id, _ := rest.CanonicalUUID(text)
+	if v, ok := c.view.Volume(cluster.VolumeID(id)); ok && c.sees(v.Project) {
+		return v, nil
+	}
+	var found []*cluster.Volume
+	for v := range c.view.VolumesIn(c.project) {
+		if v.Name == text {
+			found = append(found, v)
+		}
+	}
+	return only("Volume", text, found, func(v *cluster.Volume) string { return string(v.ID) })
+}
+
+// maxListedIDs is how many IDs the error about an ambiguous name lists.
+const maxListedIDs = 5
+
+// only returns the one object that has a name.
+func only[T any](what, name string, found []*T, id func(*T) string) (*T, error) {
+	switch len(found) {
+	case 0:
+		return nil, notFound(what, name)
+	case 1:
+		return found[0], nil
+	}
+	var ids []string
+	for _, x := range found[:min(len(found), maxListedIDs)] {
+		ids = append(ids, id(x))
+	}
+	return nil, cluster.Errorf(cluster.Conflict, "%d %ss are named %.64q. Use an ID, such as %s.",
+		len(found), strings.ToLower(what), name, strings.Join(ids, ", "))
+}
+
+func notFound(what, name string) error {
+	return cluster.Errorf(cluster.NotFound, "%s %.64q could not be found.", what, name)
+}
+
+// optionalTime returns nil, which is null in JSON, for the zero time.
+func optionalTime(t cluster.Time) *time.Time {
+	if t == 0 {
+		return nil
+	}
+	return new(t.Std())
+}
+
+// countTrue counts the conditions that hold.
+func countTrue(conditions ...bool) (n int) {
+	for _, holds := range conditions {
+		if holds {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,265 @@
+package clusterapi
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/backup/schedule"
+)
+
+// BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project and Cluster
+// is set.
+type BackupSchedule struct {
+	ID        string     `json:"id"`
+	Name      string     `json:"name"`
+	ProjectID string     `json:"project_id"`
+	TargetID  string     `json:"target_id"`
+	Server    string     `json:"server,omitempty"` // an ID
+	Tag       string     `json:"tag,omitempty"`
+	Project   bool       `json:"project,omitempty"`
+	Cluster   bool       `json:"cluster,omitempty"`
+	Schedule  string     `json:"schedule"`
+	TimeZone  string     `json:"time_zone"`
+	Keep      BackupKeep `json:"keep"`
+	Enabled   bool       `json:"enabled"`
+	Managed   bool       `json:"managed"` // an administrator created it, and members cannot change it
+	Running   bool       `json:"running"` // the last run has not requested all of its backups yet
+	NextRun   *time.Time `json:"next_run"`
+	LastRun   *time.Time `json:"last_run"`
+	LastFault string     `json:"last_fault"`
+	Created   time.Time  `json:"created"`
+}
+
+// BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept.
+type BackupKeep struct {
+	Last    int `json:"last"`
+	Daily   int `json:"daily"`
+	Weekly  int `json:"weekly"`
+	Monthly int `json:"monthly"`
+}
+
+// BackupScheduleRequest is the body of a request to create or change a schedule, below the key
+// "backup_schedule". A change leaves the empty fields as they are. ProjectID, TargetID and Server
+// are names or IDs.
+type BackupScheduleRequest struct {
+	Name      string         `json:"name,omitempty"`
+	ProjectID string         `json:"project_id,omitempty"`
+	TargetID  string         `json:"target_id,omitempty"`
+	Target    string         `json:"target,omitempty"` // the same as TargetID, as in NewBackup
+	Server    string         `json:"server,omitempty"`
+	Tag       string         `json:"tag,omitempty"`
+	Project   bool           `json:"project,omitempty"`
+	Cluster   bool           `json:"cluster,omitempty"`
+	Schedule  string         `json:"schedule,omitempty"`
+	TimeZone  string         `json:"time_zone,omitempty"`
+	Keep      map[string]int `json:"keep,omitempty"` // by the keys of BackupKeep
+	Enabled   *bool          `json:"enabled,omitempty"`
+}
+
+type backupScheduleBody struct {
+	Schedule BackupScheduleRequest `json:"backup_schedule"`
+}
+
+func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
+	return BackupSchedule{
+		ID: s.ID, Name: s.Name, ProjectID: string(s.Project), TargetID: s.Target,
+		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
+		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
+		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began), LastFault: s.Run.Summary(),
+		Created: s.Created.Std(),
+	}
+}
+
+// findSchedule finds a schedule by its ID or its name. An administrator's own project comes first.
+func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) {
+	if s, ok := c.view.BackupSchedule(text); ok && c.sees(s.Project) {
+		return s, nil
+	}
+	var found []*cluster.BackupSchedule
+	for s := range c.view.BackupSchedules() {
+		switch {
+		case s.Name != text || !c.sees(s.Project):
+		case c.project != "" && s.Project == c.project:
+			return s, nil
+		default:
+			found = append(found, s)
+		}
+	}
+	return only("Backup schedule", text, found, func(s *cluster.BackupSchedule) string { return s.ID })
+}
+
+// scheduleID resolves a filter, which may be the ID of a deleted schedule.
+func (c *backupCall) scheduleID(text string) (string, error) {
+	s, err := c.findSchedule(text)
+	if err == nil {
+		return s.ID, nil
+	}
+	if id, ok := rest.CanonicalUUID(text); ok {
+		return id, nil
+	}
+	return "", err
+}
+
+// scheduleToChange returns the schedule that the path names, if the caller may change and run it.
+func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
+	s, err := c.findSchedule(rest.Param(c.r, "schedule"))
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Of.Cluster:
+		return s, c.requireUnrestrictedAdmin()
+	case s.Managed && !c.admin:
+		return nil, cluster.Errorf(cluster.Forbidden, "An administrator created this schedule, so only administrators can change or run it.")
+	}
+	return s, nil
+}
+
+func (c *backupCall) replySchedule(id string, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	s, err := c.findSchedule(id)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"backup_schedule": c.renderSchedule(s)}, nil
+}
+
+func (c *backupCall) showSchedule() (any, error) {
+	return c.replySchedule(rest.Param(c.r, "schedule"), nil)
+}
+
+func (c *backupCall) listSchedules() (any, error) {
+	project, err := c.listedProject()
+	if err != nil {
+		return nil, err
+	}
+	schedules, all := c.view.BackupSchedules(), []BackupSchedule{}
+	if project != "" {
+		schedules = c.view.BackupSchedulesOf(project)
+		if c.admin && !c.r.URL.Query().Has("project_id") {
+			for s := range c.view.BackupSchedulesOf("") {
+				all = append(all, c.renderSchedule(s))
+			}
+		}
+	}
+	for s := range schedules {
+		all = append(all, c.renderSchedule(s))
+	}
+	return map[string]any{"backup_schedules": all}, nil
+}
+
+func (c *backupCall) createSchedule() (any, error) {
+	body, err := rest.DecodeStrict[backupScheduleBody](c.r)
+	if err != nil {
+		return nil, err
+	}
+	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC"}
+	if err := c.editSchedule(&s, &body.Schedule); err != nil {
+		return nil, err
+	}
+	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
+}
+
+func (c *backupCall) updateSchedule() (any, error) {
+	if _, err := c.scheduleToChange(); err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[backupScheduleBody](c.r)
+	if err != nil {
+		return nil, err
+	}
+	res, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		c.view = view
+		old, err := c.scheduleToChange()
+		if err != nil {
+			return nil, err
+		}
+		op := &cluster.PutBackupSchedule{Schedule: *old}
+		return op, c.editSchedule(&op.Schedule, &body.Schedule)
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.view = c.Backend.Local()
+	return c.replySchedule(res.IDs[0], nil)
+}
+
+// editSchedule applies a request to a new or an existing schedule.
+func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleRequest) error {
+	if err := c.editScheduleSources(s, req); err != nil {
+		return err
+	}
+	target, err := c.findTarget(cmp.Or(req.TargetID, req.Target, s.Target))
+	if err != nil {
+		return err
+	}
+	s.Name, s.Target = cmp.Or(req.Name, s.Name), target.ID
+	s.Calendar, s.TimeZone = cmp.Or(req.Schedule, s.Calendar), cmp.Or(req.TimeZone, s.TimeZone)
+	if req.Enabled != nil {
+		s.Disabled = !*req.Enabled
+	}
+	rules := map[string]*int{"last": &s.Keep.Last, "daily": &s.Keep.Daily, "weekly": &s.Keep.Weekly, "monthly": &s.Keep.Monthly}
+	for name, n := range req.Keep {
+		if rules[name] == nil {
+			return cluster.Errorf(cluster.Invalid, "The keys of keep are last, daily, weekly and monthly, not %.64q.", name)
+		}
+		*rules[name] = n
+	}
+	calendar, err := schedule.Parse(s.Calendar, s.TimeZone)
+	if err != nil {
+		return cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
+	}
+	s.NextRun = cluster.At(calendar.Next(time.Now()))
+	return nil
+}
+
+// editScheduleSources sets what a schedule saves, and its project.
+func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupScheduleRequest) (err error) {
+	if req.ProjectID != "" {
+		if s.Project, err = c.findProject(req.ProjectID); err != nil {
+			return err
+		}
+	}
+	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.Cluster); {
+	case n == 0 && s.Revision != 0:
+		return nil
+	case n != 1:
+		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project and cluster.")
+	}
+	s.Of = cluster.ScheduledSources{Tag: req.Tag, Project: req.Project, Cluster: req.Cluster}
+	switch {
+	case req.Cluster:
+		return c.requireUnrestrictedAdmin()
+	case req.Server != "":
+		in, err := c.findServer(req.Server, cmp.Or(s.Project, c.project))
+		if err != nil {
+			return err
+		}
+		s.Of.Server, s.Project = in.ID, cmp.Or(s.Project, in.Project)
+	default:
+		if s.Project = cmp.Or(s.Project, c.project); s.Project == "" {
+			return cluster.Errorf(cluster.Invalid, "Name the schedule's project with project_id (--project), because the request has none.")
+		}
+	}
+	return nil
+}
+
+func (c *backupCall) deleteSchedule() (any, error) {
+	s, err := c.scheduleToChange()
+	if err != nil {
+		return nil, c.unlessRepeated(err)
+	}
+	_, err = c.change(&cluster.DeleteBackupSchedule{ID: s.ID})
+	return nil, err
+}
+
+func (c *backupCall) runSchedule() (any, error) {
+	s, err := c.scheduleToChange()
+	if err != nil {
+		return nil, err
+	}
+	return c.replySchedule(c.change(&cluster.BeginScheduledRun{ID: s.ID}))
+}

@@ -1,0 +1,292 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// BackupRepositories reaches the repositories of backup targets from this node. Its errors have a
+// code, and quote no secret.
+type BackupRepositories interface {
+	// Prepare creates the repository of a new target, or with adopt takes over the one that is there.
+	// It sets the fields of t that identify the repository. undo reverses it.
+	Prepare(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) (undo func(context.Context), err error)
+
+	// Try checks that this cluster can use the repository of an existing target at t's location.
+	// With adopt, it takes the repository back from another cluster.
+	Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error
+}
+
+// BackupTarget is a backup target as administrators see it. Others see only id, name and default.
+type BackupTarget struct {
+	ID            string     `json:"id"`
+	Name          string     `json:"name"`
+	Default       bool       `json:"default"`
+	Dir           string     `json:"dir,omitempty"`
+	S3            *BackupS3  `json:"s3,omitempty"`
+	Status        string     `json:"status"` // "available" or "error"
+	Fault         string     `json:"fault"`
+	StoredBytes   int64      `json:"stored_bytes"`
+	Collector     string     `json:"collector"`  // the name of the node that verifies and collects garbage
+	Verifying     bool       `json:"verifying"`  // a requested verification has not ended
+	Collecting    bool       `json:"collecting"` // a requested garbage collection has not ended
+	LastVerified  *time.Time `json:"last_verified"`
+	LastCollected *time.Time `json:"last_collected"`
+	Created       time.Time  `json:"created"`
+
+	RecoveryKey string `json:"recovery_key,omitempty"` // only in the response that creates the target
+}
+
+// BackupS3 locates a bucket. SecretKey and CACert are only in requests.
+type BackupS3 struct {
+	URL       string  `json:"url,omitempty"`
+	Region    string  `json:"region,omitempty"`
+	AccessKey string  `json:"access_key,omitempty"`
+	SecretKey string  `json:"secret_key,omitempty"`
+	CACert    *string `json:"ca_cert,omitempty"` // PEM; an empty string removes it
+}
+
+// BackupTargetRequest is the body of a request to create or change a target, below the key
+// "backup_target". A change leaves the empty fields as they are.
+type BackupTargetRequest struct {
+	Name    string    `json:"name,omitempty"`
+	Default *bool     `json:"default,omitempty"`
+	Dir     string    `json:"dir,omitempty"`
+	S3      *BackupS3 `json:"s3,omitempty"`
+
+	// Adopt takes a repository over from another cluster. A new target needs RecoveryKey for that.
+	RecoveryKey string `json:"recovery_key,omitempty"`
+	Adopt       bool   `json:"adopt,omitempty"`
+}
+
+type backupTargetBody struct {
+	Target BackupTargetRequest `json:"backup_target"`
+}
+
+// over returns the location that results from changing old, which may be nil.
+func (s *BackupS3) over(old *cluster.BackupS3) *cluster.BackupS3 {
+	if s == nil {
+		return nil
+	}
+	old = cmp.Or(old, &cluster.BackupS3{})
+	next := &cluster.BackupS3{
+		URL: cmp.Or(s.URL, old.URL), Region: cmp.Or(s.Region, old.Region), AccessKey: cmp.Or(s.AccessKey, old.AccessKey),
+		SecretKey: cmp.Or(s.SecretKey, old.SecretKey), CACert: old.CACert,
+	}
+	if s.CACert != nil {
+		next.CACert = *s.CACert
+	}
+	return next
+}
+
+func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
+	h := &t.Health
+	out := BackupTarget{
+		ID: t.ID, Name: t.Name, Default: t.Default, Dir: t.Dir, Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
+		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0,
+		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
+	}
+	if t.S3 != nil {
+		out.S3 = &BackupS3{URL: t.S3.URL, Region: t.S3.Region, AccessKey: t.S3.AccessKey}
+	}
+	if h.Fault != "" {
+		out.Status = "error"
+	}
+	if n, ok := c.view.Node(t.Collector); ok {
+		out.Collector = n.Name
+	}
+	return out
+}
+
+func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
+	if !c.admin {
+		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default}
+	}
+	return c.describeTarget(t)
+}
+
+// findTarget finds a target by its ID or its name, or the default target if text is empty.
+func (c *backupCall) findTarget(text string) (*cluster.BackupTarget, error) {
+	t, ok := c.view.BackupTarget(text)
+	switch {
+	case ok:
+		return t, nil
+	case text == "":
+		return nil, cluster.Errorf(cluster.Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
+	}
+	return nil, notFound("Backup target", text)
+}
+
+// pathTarget returns the target that the path names, if allowed lets the caller through.
+func (c *backupCall) pathTarget(allowed func() error) (*cluster.BackupTarget, error) {
+	if err := allowed(); err != nil {
+		return nil, err
+	}
+	return c.findTarget(rest.Param(c.r, "target"))
+}
+
+func (c *backupCall) replyTarget(id string, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	t, err := c.findTarget(id)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"backup_target": c.renderTarget(t)}, nil
+}
+
+func (c *backupCall) listTargets() (any, error) {
+	all := []any{}
+	for _, t := range slices.SortedFunc(c.view.BackupTargets(), func(a, b *cluster.BackupTarget) int { return cmp.Compare(a.Name, b.Name) }) {
+		all = append(all, c.renderTarget(t))
+	}
+	return map[string]any{"backup_targets": all}, nil
+}
+
+func (c *backupCall) showTarget() (any, error) { return c.replyTarget(rest.Param(c.r, "target"), nil) }
+
+func (c *backupCall) createTarget() (any, error) {
+	if err := c.requireUnrestrictedAdmin(); err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[backupTargetBody](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req := &body.Target
+	if req.Adopt != (req.RecoveryKey != "") {
+		return nil, cluster.Errorf(cluster.Invalid, "Taking over an existing repository needs both adopt and recovery_key. A new repository needs neither.")
+	}
+	t := cluster.BackupTarget{
+		ID: rest.NewUUID(), Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir, S3: req.S3.over(nil),
+		RecoveryKey: req.RecoveryKey, Home: c.Self,
+	}
+	var undo func(context.Context)
+	if !rest.Repeats(c.r, c.view) {
+		err := c.reachTarget(&t, req.Adopt, func(ctx context.Context) (err error) {
+			undo, err = c.Repositories.Prepare(ctx, c.view, &t, req.Adopt)
+			if cluster.CodeOf(err) == cluster.Conflict && !req.Adopt {
+				return errRepositoryExists
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	id, err := c.change(&cluster.CreateBackupTarget{Target: t})
+	if err != nil {
+		if code := cluster.CodeOf(err); undo != nil && (code == cluster.Conflict || code == cluster.Invalid) {
+			ctx, cancel := context.WithTimeout(c.r.Context(), targetTimeout)
+			defer cancel()
+			undo(ctx)
+		}
+		return nil, err
+	}
+	created, err := c.findTarget(id)
+	if err != nil {
+		return nil, err
+	}
+	out := c.describeTarget(created)
+	out.RecoveryKey = created.RecoveryKey
+	return map[string]any{"backup_target": out}, nil
+}
+
+// targetTimeout is how long a request waits for a target's storage.
+const targetTimeout = 20 * time.Second
+
+var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. To take it over "+
+	"with its backups, send adopt and its recovery_key (--adopt --recovery-key-file FILE). Otherwise use an empty location.")
+
+// reachTarget runs a call to BackupRepositories. It first makes the checks of Apply, so that a
+// request that is going to be refused changes nothing on the target.
+func (c *backupCall) reachTarget(t *cluster.BackupTarget, adopt bool, call func(context.Context) error) error {
+	switch {
+	case c.Repositories == nil:
+		return cluster.Errorf(cluster.Unsupported, "This node does not support backup targets.")
+	case adopt && c.view.Restored().Held():
+		return cluster.Errorf(cluster.Conflict, "No backup target can be adopted until the restore of the cluster is confirmed.")
+	}
+	if err := c.view.CheckBackupTarget(*t); err != nil {
+		return err
+	}
+	return rest.WaitOutside(c.r, func() error {
+		ctx, cancel := context.WithTimeoutCause(c.r.Context(), targetTimeout, errors.New("it does not answer"))
+		defer cancel()
+		return call(ctx)
+	})
+}
+
+func (c *backupCall) updateTarget() (any, error) {
+	old, err := c.pathTarget(c.requireUnrestrictedAdmin)
+	if err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[backupTargetBody](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req := &body.Target
+	switch {
+	case req.RecoveryKey != "":
+		return nil, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
+	case req.Default != nil && !*req.Default && old.Default:
+		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
+	}
+	op := &cluster.UpdateBackupTarget{ID: old.ID, Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir, S3: req.S3.over(old.S3)}
+	next, moves := *old, op.Dir != "" || op.S3 != nil
+	if next.Name = cmp.Or(op.Name, old.Name); moves {
+		next.Dir, next.S3 = op.Dir, op.S3
+	}
+	if moves || req.Adopt {
+		try := func(ctx context.Context) error { return c.Repositories.Try(ctx, c.view, &next, req.Adopt) }
+		if err := c.reachTarget(&next, req.Adopt, try); err != nil {
+			return nil, err
+		}
+	}
+	return c.replyTarget(c.change(op))
+}
+
+func (c *backupCall) deleteTarget() (any, error) {
+	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
+	if err != nil {
+		return nil, c.unlessRepeated(err)
+	}
+	force, err := c.flag("force")
+	if err == nil {
+		_, err = c.change(&cluster.DeleteBackupTarget{ID: t.ID, Force: force})
+	}
+	return nil, err
+}
+
+func (c *backupCall) showRecoveryKey() (any, error) {
+	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"recovery_key": t.RecoveryKey}, nil
+}
+
+func (c *backupCall) verifyTarget() (any, error) {
+	return c.maintainTarget(&cluster.MaintainBackupTarget{Verify: true})
+}
+
+func (c *backupCall) collectTarget() (any, error) {
+	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true})
+}
+
+func (c *backupCall) maintainTarget(op *cluster.MaintainBackupTarget) (any, error) {
+	t, err := c.pathTarget(c.requireAdmin)
+	if err != nil {
+		return nil, err
+	}
+	op.ID = t.ID
+	return c.replyTarget(c.change(op))
+}

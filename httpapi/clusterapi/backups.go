@@ -1,0 +1,243 @@
+package clusterapi
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Backup is a backup on a target, as the API shows it.
+type Backup struct {
+	ID         string       `json:"id"`
+	Name       string       `json:"name"`
+	Kind       string       `json:"kind"` // "server", "volume" or "cluster"
+	ProjectID  string       `json:"project_id"`
+	TargetID   string       `json:"target_id"`
+	ScheduleID string       `json:"schedule_id"`
+	Source     BackupSource `json:"source"`
+	BackupState
+	SizeBytes     int64        `json:"size_bytes"`
+	ReadBytes     int64        `json:"read_bytes"`
+	UploadedBytes int64        `json:"uploaded_bytes"`
+	Quiesced      bool         `json:"quiesced"`
+	Disks         []BackupDisk `json:"disks"`
+	Created       time.Time    `json:"created"`
+	Finished      *time.Time   `json:"finished"`
+	Verified      *time.Time   `json:"verified"`
+}
+
+// BackupState is what is happening to a backup.
+type BackupState struct {
+	Status    string `json:"status"`
+	Progress  int    `json:"progress"` // percent
+	Waiting   string `json:"waiting"`  // why a backup that is being created has not begun
+	Fault     string `json:"fault"`
+	Verifying bool   `json:"verifying"` // a requested verification has not ended
+	Damaged   bool   `json:"damaged"`   // according to the last verification
+}
+
+// BackupSource is the server, the volume or the cluster that was saved, with its name at the time.
+type BackupSource struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+// BackupDisk is one disk of a backup.
+type BackupDisk struct {
+	Name      string `json:"name"`
+	SizeBytes int64  `json:"size_bytes"`
+}
+
+// Backups is a page of backups, newest first.
+type Backups struct {
+	Backups    []Backup `json:"backups"`
+	NextMarker string   `json:"next_marker,omitempty"` // set if there is another page
+}
+
+// NewBackup is the body of a request to create a backup, below the key "backup". Exactly one of
+// Server, Volume and Cluster is set. Server, Volume and Target are names or IDs.
+type NewBackup struct {
+	Server  string `json:"server,omitempty"`
+	Volume  string `json:"volume,omitempty"`
+	Cluster bool   `json:"cluster,omitempty"`
+	Name    string `json:"name,omitempty"`
+	Target  string `json:"target,omitempty"`
+}
+
+func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
+	out := Backup{
+		ID: string(b.ID), Name: b.Name, Kind: string(b.Kind), ProjectID: string(b.Project), TargetID: b.Target, ScheduleID: b.Schedule,
+		Source: BackupSource{ID: b.Source.ID, Name: b.Source.Name},
+		BackupState: BackupState{
+			Status: string(b.Status), Progress: b.Run.Progress.Percent, Waiting: b.Run.Waiting, Fault: b.Fault,
+			Verifying: b.Stored.VerifyRequested, Damaged: b.Stored.Damaged,
+		},
+		SizeBytes: b.Bytes(), ReadBytes: b.Run.Progress.ReadBytes, UploadedBytes: b.Run.Progress.UploadedBytes,
+		Quiesced: b.Stored.Quiesced, Disks: []BackupDisk{},
+		Created: b.Times.Created.Std(), Finished: optionalTime(b.Times.Finished), Verified: optionalTime(b.Times.Verified),
+	}
+	for _, d := range b.Stored.Disks {
+		out.Disks = append(out.Disks, BackupDisk{Name: d.Name, SizeBytes: d.Bytes})
+	}
+	return out
+}
+
+// findBackup finds a backup that the caller sees by its ID.
+func (c *backupCall) findBackup(text string) (*cluster.Backup, error) {
+	id, _ := rest.CanonicalUUID(text)
+	if b, ok := c.view.Backup(cluster.BackupID(id)); ok && c.sees(b.Project) {
+		return b, nil
+	}
+	return nil, notFound("Backup", text)
+}
+
+func (c *backupCall) replyBackup(id string, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	b, err := c.findBackup(id)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"backup": c.renderBackup(b)}, nil
+}
+
+func (c *backupCall) showBackup() (any, error) { return c.replyBackup(rest.Param(c.r, "backup"), nil) }
+
+// backupFilter selects backups. The names have no index.
+type backupFilter struct {
+	cluster.BackupQuery
+	name, sourceName string
+}
+
+var (
+	backupKinds    = []cluster.BackupKind{"", cluster.BackupOfServer, cluster.BackupOfVolume, cluster.BackupOfCluster}
+	backupStatuses = []cluster.BackupStatus{
+		"", cluster.BackupCreating, cluster.BackupAvailable, cluster.BackupRestoring, cluster.BackupDeleting, cluster.BackupError,
+	}
+)
+
+func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
+	q := c.r.URL.Query()
+	f.Kind, f.Status, f.name = cluster.BackupKind(q.Get("kind")), cluster.BackupStatus(q.Get("status")), q.Get("name")
+	if !slices.Contains(backupKinds, f.Kind) {
+		return f, cluster.Errorf(cluster.Invalid, "The parameter kind must be server, volume or cluster.")
+	}
+	if !slices.Contains(backupStatuses, f.Status) {
+		return f, cluster.Errorf(cluster.Invalid, "The parameter status must be creating, available, restoring, deleting or error.")
+	}
+	for _, kind := range []cluster.BackupKind{cluster.BackupOfServer, cluster.BackupOfVolume} {
+		text := q.Get(string(kind))
+		if text == "" {
+			continue
+		}
+		if f.Kind != "" && f.Kind != kind {
+			return f, cluster.Errorf(cluster.Invalid, "The parameters kind, server and volume contradict each other.")
+		}
+		if id, ok := rest.CanonicalUUID(text); ok {
+			f.Kind, f.Source = kind, id
+		} else {
+			f.Kind, f.sourceName = kind, text
+		}
+	}
+	if text := q.Get("target"); text != "" {
+		t, err := c.findTarget(text)
+		if err != nil {
+			return f, err
+		}
+		f.Target = t.ID
+	}
+	if text := q.Get("schedule"); text != "" {
+		if f.Schedule, err = c.scheduleID(text); err != nil {
+			return f, err
+		}
+	}
+	if c.admin && !q.Has("project_id") && (f.Kind == cluster.BackupOfCluster || f.Source != "" || f.Schedule != "") {
+		return f, nil // the filter decides the project
+	}
+	f.Project, err = c.listedProject()
+	return f, err
+}
+
+func (c *backupCall) listBackups() (any, error) {
+	f, err := c.readBackupFilter()
+	if err != nil {
+		return nil, err
+	}
+	page, err := rest.ParsePage(c.r, true)
+	if err != nil {
+		return nil, err
+	}
+	if page.Marker != "" {
+		if f.After, err = c.findBackup(page.Marker); err != nil {
+			return nil, cluster.Errorf(cluster.Invalid, "The marker %.64q is not the ID of a backup.", page.Marker)
+		}
+	}
+	limit, out := cmp.Or(page.Limit, rest.MaxPage), Backups{Backups: []Backup{}}
+	for b := range c.view.Backups(f.BackupQuery) {
+		if f.name != "" && f.name != b.Name || f.sourceName != "" && f.sourceName != b.Source.Name {
+			continue
+		}
+		if len(out.Backups) == limit {
+			out.NextMarker = out.Backups[limit-1].ID
+			break
+		}
+		out.Backups = append(out.Backups, c.renderBackup(b))
+	}
+	return out, nil
+}
+
+func (c *backupCall) createBackup() (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Backup NewBackup `json:"backup"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req := &body.Backup
+	op := &cluster.CreateBackup{ID: cluster.BackupID(rest.NewUUID()), User: c.user, Target: req.Target, Name: req.Name, Cluster: req.Cluster}
+	switch {
+	case countTrue(req.Server != "", req.Volume != "", req.Cluster) != 1:
+		return nil, cluster.Errorf(cluster.Invalid, "A backup needs exactly one of server, volume and cluster.")
+	case req.Cluster:
+		if err := c.requireUnrestrictedAdmin(); err != nil {
+			return nil, err
+		}
+	case req.Server != "":
+		in, err := c.findServer(req.Server, c.project)
+		if err != nil {
+			return nil, err
+		}
+		op.Server = in.ID
+	default:
+		v, err := c.findVolume(req.Volume)
+		if err != nil {
+			return nil, err
+		}
+		op.Volume, op.Force = v.ID, true
+	}
+	return c.replyBackup(c.change(op))
+}
+
+func (c *backupCall) deleteBackup() (any, error) {
+	b, err := c.findBackup(rest.Param(c.r, "backup"))
+	if err != nil {
+		return nil, c.unlessRepeated(err)
+	}
+	force, err := c.flag("force")
+	if err == nil {
+		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force})
+	}
+	return nil, err
+}
+
+func (c *backupCall) verifyBackup() (any, error) {
+	b, err := c.findBackup(rest.Param(c.r, "backup"))
+	if err != nil {
+		return nil, err
+	}
+	return c.replyBackup(c.change(&cluster.VerifyBackup{ID: b.ID}))
+}

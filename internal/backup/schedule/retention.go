@@ -1,0 +1,40 @@
+package schedule
+
+import "time"
+
+// Retention says which backups of one source are kept. The rules are those of restic's --keep-*
+// options: each looks at all backups, and a backup is kept if any rule keeps it. The zero value
+// keeps every backup.
+type Retention struct {
+	Last int // the newest backups
+
+	// For each of the last so many days, ISO weeks and months that have a backup, its newest one.
+	Daily, Weekly, Monthly int
+}
+
+// Expired returns the indexes of the backups that no rule keeps. created must be sorted with the
+// newest first, and days begin at midnight in zone. The newest backup is always kept.
+func (r Retention) Expired(created []time.Time, zone *time.Location) []int {
+	if max(r.Last, r.Daily, r.Weekly, r.Monthly) <= 0 {
+		return nil
+	}
+	left := [...]int{r.Last, r.Daily, r.Weekly, r.Monthly}
+	previous := [len(left)][2]int{} // the period in which each rule last kept a backup
+	var expired []int
+	for i, t := range created {
+		t = t.In(zone)
+		weekYear, week := t.ISOWeek()
+		periods := [len(left)][2]int{{i, 1}, {t.Year(), t.YearDay()}, {weekYear, week}, {t.Year(), int(t.Month())}}
+		kept := false
+		for rule, period := range periods {
+			if left[rule] > 0 && period != previous[rule] {
+				left[rule]--
+				previous[rule], kept = period, true
+			}
+		}
+		if !kept {
+			expired = append(expired, i)
+		}
+	}
+	return expired
+}

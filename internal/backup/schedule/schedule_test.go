@@ -1,0 +1,120 @@
+package schedule
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func at(t *testing.T, text string) time.Time {
+	t.Helper()
+	when, err := time.Parse(time.RFC3339, text+":00Z")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return when
+}
+
+// Each row lists a start and the times that follow it, in UTC. Berlin's clocks go forward on
+// 2026-03-29 at 01:00 UTC and back on 2026-10-25 at 01:00 UTC.
+func TestCalendar_GivesTheNextTimes(t *testing.T) {
+	for _, c := range []struct{ expression, zone, times string }{
+		{"hourly", "", "2026-01-01T10:00 2026-01-01T11:00 2026-01-01T12:00"},
+		{" Daily\n", "Asia/Kolkata", "2026-01-01T10:00 2026-01-01T18:30 2026-01-02T18:30"},
+		{"@weekly", "UTC", "2026-01-01T10:00 2026-01-04T00:00 2026-01-11T00:00"},
+		{"monthly", "", "2026-01-31T10:00 2026-02-01T00:00 2026-03-01T00:00"},
+		{"0 3 * * 7", "", "2026-01-01T10:00 2026-01-04T03:00"},
+		{"0 0 13 * fri", "", "2026-01-08T10:00 2026-01-09T00:00 2026-01-13T00:00"},
+		{"0 0 29 2 *", "", "2026-01-01T10:00 2028-02-29T00:00"},
+		{"30 2 * * *", "Europe/Berlin", "2026-03-28T01:30 2026-03-29T01:30 2026-03-30T00:30"},
+		{"30 2 * * *", "Europe/Berlin", "2026-10-24T00:30 2026-10-25T01:30 2026-10-26T01:30"},
+		{"30 1 * * *", "America/New_York", "2026-10-31T05:30 2026-11-01T05:30 2026-11-02T06:30"},
+		{"hourly", "Europe/Berlin", "2026-10-24T23:00 2026-10-25T01:00 2026-10-25T02:00"},
+		{"daily", "America/Santiago", "2026-09-05T04:00 2026-09-06T04:00 2026-09-07T03:00"}, // midnight is skipped
+	} {
+		calendar, err := Parse(c.expression, c.zone)
+		if err != nil {
+			t.Errorf("%q: %v", c.expression, err)
+			continue
+		}
+		times := strings.Fields(c.times)
+		for i := 1; i < len(times); i++ {
+			if got := calendar.Next(at(t, times[i-1])); !got.Equal(at(t, times[i])) {
+				t.Errorf("%q in %q after %s: %s, want %s", c.expression, c.zone, times[i-1], got.UTC(), times[i])
+			}
+		}
+	}
+}
+
+func TestParse_RefusesBadInput(t *testing.T) {
+	for _, c := range [][3]string{
+		{"", "", "five cron fields"}, {"nightly", "", "five cron fields"}, {"* * * * * *", "", "five cron fields"},
+		{"@every 1s", "", "five cron fields"}, {"TZ=UTC * * * *", "", "five cron fields"}, {"61 * * * *", "", "not valid"},
+		{"0 0 30 2 *", "", "does not exist"}, {"daily", "Mars/Olympus", "time zone"}, {"daily", "Local", "time zone"},
+		{"daily", "../passwd", "time zone"}, {strings.Repeat("1,", 200), "", "at most"},
+	} {
+		if _, err := Parse(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
+			t.Errorf("%q in %q: %v, want %q", c[0], c[1], err, c[2])
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("*/5 1-3 * jan mon", "Europe/Berlin")
+	f.Add("daily", "")
+	f.Fuzz(func(t *testing.T, expression, zone string) {
+		now := time.Date(2026, 10, 25, 0, 30, 0, 0, time.UTC)
+		if c, err := Parse(expression, zone); err == nil {
+			if next := c.Next(now); !next.IsZero() && !next.After(now) {
+				t.Errorf("%s is not after %s", next, now)
+			}
+		}
+	})
+}
+
+func TestRetention_KeepsWhatAnyRuleKeeps(t *testing.T) {
+	var created []time.Time
+	for text := range strings.FieldsSeq(`2026-01-05T20:00 2026-01-05T08:00 2026-01-04T23:30 2026-01-01T08:00
+		2025-12-29T08:00 2025-12-28T08:00 2025-10-01T08:00`) {
+		created = append(created, at(t, text))
+	}
+	east := time.FixedZone("", 3600)
+	for _, c := range []struct {
+		keep    Retention
+		zone    *time.Location
+		expired []int
+	}{
+		{Retention{}, time.UTC, nil},
+		{Retention{Last: 2}, time.UTC, []int{2, 3, 4, 5, 6}},
+		{Retention{Daily: 3}, time.UTC, []int{1, 4, 5, 6}}, // days without a backup do not count
+		{Retention{Daily: 3}, east, []int{1, 2, 5, 6}},
+		{Retention{Weekly: 3}, time.UTC, []int{1, 3, 4, 6}}, // 29 December is in week 1
+		{Retention{Monthly: 12}, time.UTC, []int{1, 2, 3, 5}},
+		{Retention{Last: 2, Daily: 2, Monthly: 2}, time.UTC, []int{3, 5, 6}},
+	} {
+		if got := c.keep.Expired(created, c.zone); !slices.Equal(got, c.expired) {
+			t.Errorf("%+v: %v expired, want %v", c.keep, got, c.expired)
+		}
+	}
+}
+
+// Backups are pruned after each of 800 daily runs. The same ones must be left as when they are
+// pruned once at the end, or a rule would lose the backup that it needs later.
+func TestRetention_PruningAfterEachRunLosesNothing(t *testing.T) {
+	keep := Retention{Last: 2, Daily: 7, Weekly: 4, Monthly: 12}
+	prune := func(created []time.Time) []time.Time {
+		for _, i := range slices.Backward(keep.Expired(created, time.UTC)) {
+			created = slices.Delete(created, i, i+1)
+		}
+		return created
+	}
+	var all, left []time.Time
+	for day := range 800 {
+		now := at(t, "2026-01-01T02:00").AddDate(0, 0, day)
+		all, left = slices.Insert(all, 0, now), prune(slices.Insert(left, 0, now))
+	}
+	if want := prune(all); !slices.Equal(left, want) || len(left) < 12 {
+		t.Errorf("left %v, want %v", left, want)
+	}
+}

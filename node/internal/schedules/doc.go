@@ -1,0 +1,9 @@
+// Package schedules runs backup schedules and applies their retention, on the leader.
+//
+// The loop keeps no state of its own. It plans commands from a view, and Apply accepts each only
+// from the state that it was planned for. A due time therefore runs once, whichever leader proposes
+// it, and a new leader continues a run where the last one stopped. All times that a schedule missed
+// while the cluster had no leader make one run.
+//
+// Run returns when its context ends, and starts no goroutine.
+package schedules

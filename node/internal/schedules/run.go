@@ -1,0 +1,80 @@
+package schedules
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+const (
+	// maxWait limits how late a run is after the wall clock has jumped, which timers do not notice.
+	maxWait = time.Minute
+
+	// restAfterWork lets the backups that complete meanwhile share one pass of the retention.
+	restAfterWork = 250 * time.Millisecond
+
+	// retryDelay follows a command that failed.
+	retryDelay = 5 * time.Second
+)
+
+// Cluster is the replicated state.
+type Cluster interface {
+	// Propose commits a command. It returns a refusal as an error.
+	Propose(ctx context.Context, c cluster.Command) (cluster.Result, error)
+
+	// Latest returns the newest view, and a channel that is closed when there is a newer one.
+	Latest() (*cluster.View, <-chan struct{})
+}
+
+// Run runs the schedules until ctx ends. Call it on the leader.
+func Run(ctx context.Context, c Cluster, log *slog.Logger) {
+	timer := time.NewTimer(maxWait)
+	defer timer.Stop()
+	for {
+		view, changed := c.Latest()
+		wait, worked := pass(ctx, c, view, time.Now(), log)
+		if worked {
+			changed = nil
+		}
+		timer.Reset(wait)
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-timer.C:
+		}
+	}
+}
+
+// pass does the work that is due at a time, and returns how long to wait for the next pass.
+func pass(ctx context.Context, c Cluster, view *cluster.View, now time.Time, log *slog.Logger) (wait time.Duration, worked bool) {
+	if view.Restored().Held() {
+		return maxWait, false
+	}
+	rest := restAfterWork
+	wait = maxWait
+	for s := range view.BackupSchedulesDue() {
+		if !s.Run.Open && s.Unpruned == 0 && s.NextRun > cluster.At(now) {
+			wait = min(wait, s.NextRun.Std().Sub(now))
+			break
+		}
+		worked = true
+		for _, op := range plan(view, s, now) {
+			_, err := c.Propose(ctx, cluster.Command{Time: cluster.At(now), Op: op})
+			if err == nil {
+				continue
+			}
+			if code := cluster.CodeOf(err); code != cluster.Stale && code != cluster.NotFound && ctx.Err() == nil {
+				log.Warn("failed to run backup schedule, will retry", "schedule", s.ID, "name", s.Name, "err", err)
+				rest = retryDelay
+			}
+			break
+		}
+	}
+	if worked {
+		return rest, true
+	}
+	return wait, false
+}
