@@ -40,6 +40,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
 	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks)
+	root.AddCommand(newOfflineBackupCommand())
 	eachCommand(root, explainLocalOnly)
 	return root
 }

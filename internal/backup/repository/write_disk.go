@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -159,8 +158,6 @@ func (d *diskWriter) writeChunks(ctx context.Context, number int64) ([]entry, er
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.chunk == ref{} }), err
 }
 
-var zeros [ChunkSize]byte
-
 // writeChunk returns the chunk at a position, given the parent's. The zero ref stands for zeros.
 func (d *diskWriter) writeChunk(ctx context.Context, position int64, previous ref) (c ref, err error) {
 	length := chunkLength(position, d.Size)
@@ -185,7 +182,7 @@ func (d *diskWriter) writeChunk(ctx context.Context, position int64, previous re
 			}
 			return fmt.Errorf("read the disk at offset %d: %w", position*ChunkSize, err)
 		}
-		if !bytes.Equal(plain, zeros[:length]) {
+		if !isZero(plain) {
 			if c, err = d.store(ctx, plain, previous, b); err != nil {
 				return err
 			}

@@ -1,0 +1,43 @@
+package repository
+
+import (
+	"bytes"
+	"context"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// holeBytes is the size of the smallest run of zeros that becomes a hole.
+const holeBytes = 64 << 10
+
+// CopyToFile makes an empty regular file a sparse copy of the disk. The caller syncs the file.
+func (d *DiskReader) CopyToFile(ctx context.Context, f *os.File, progress func(Progress)) error {
+	if err := f.Truncate(d.disk.Size); err != nil {
+		return err
+	}
+	return d.CopyTo(ctx, sparseFile{f}, progress)
+}
+
+// sparseFile writes chunks to a file that reads as zeros, and leaves out their zeros.
+type sparseFile struct{ file *os.File }
+
+func (s sparseFile) WriteAt(p []byte, offset int64) (int, error) {
+	for start, end := 0, 0; start < len(p); start = end + holeBytes {
+		end = start
+		for end < len(p) && !isZero(p[end:min(end+holeBytes, len(p))]) {
+			end = min(end+holeBytes, len(p))
+		}
+		if _, err := s.file.WriteAt(p[start:end], offset+int64(start)); err != nil {
+			return start, err
+		}
+	}
+	// Writeback starts now, so that the sync has little to wait for. The sync reports errors.
+	_ = unix.SyncFileRange(int(s.file.Fd()), offset, int64(len(p)), unix.SYNC_FILE_RANGE_WRITE)
+	return len(p), nil
+}
+
+var zeros [ChunkSize]byte
+
+// isZero takes at most a chunk.
+func isZero(p []byte) bool { return bytes.Equal(p, zeros[:len(p)]) }

@@ -1,0 +1,235 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
+)
+
+// The variables that stand in for flags of the offline commands.
+const (
+	recoveryKeyVariable = "KILONOVA_RECOVERY_KEY"
+	s3AccessKeyVariable = "KILONOVA_S3_ACCESS_KEY"
+	s3SecretKeyVariable = "KILONOVA_S3_SECRET_KEY"
+)
+
+// offlineTarget is a backup target that a command reads directly, without a cluster.
+type offlineTarget struct {
+	dir, url, region, accessKey string
+	secretKeyFile, caFile       string
+	recoveryKeyFile             string
+}
+
+// offlineCommand is the variant of a backup command that runs when --dir or --s3 is given.
+type offlineCommand struct {
+	args   cobra.PositionalArgs
+	help   string
+	flags  *pflag.FlagSet // that only this variant has
+	shared []string       // flags of the online variant that apply to this one, too
+	run    func(cmd *cobra.Command, repo *repository.Repository, out printer, args []string) error
+}
+
+// attach adds the variant to the online command, and returns that command.
+func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
+	var t offlineTarget
+	own := cmp.Or(o.flags, pflag.NewFlagSet("", pflag.ContinueOnError))
+	own.StringVar(&t.dir, "dir", "", "read the backup target in this directory, without a cluster")
+	own.StringVar(&t.url, "s3", "", "read the backup target at this URL, https://HOST/BUCKET[/PREFIX], without a cluster")
+	own.StringVar(&t.recoveryKeyFile, "recovery-key-file", "", "file with the target's recovery key, or - for standard input (default: $"+recoveryKeyVariable+")")
+	own.StringVar(&t.region, "region", "", "S3 region (default: ask the server)")
+	own.StringVar(&t.accessKey, "access-key", "", "S3 access key ID (default: $"+s3AccessKeyVariable+")")
+	own.StringVar(&t.secretKeyFile, "secret-key-file", "", "file with the S3 secret key, or - for standard input (default: $"+s3SecretKeyVariable+")")
+	own.StringVar(&t.caFile, "ca-cert", "", "PEM file with the CA of the S3 server (default: the system's CAs)")
+	cmd.Flags().AddFlagSet(own)
+	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + "\n\n" + o.help
+
+	onlineArgs, online := cmd.Args, cmd.RunE
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if t.dir == "" && t.url == "" {
+			return onlineArgs(cmd, args)
+		}
+		return o.args(cmd, args)
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		offline := t.dir != "" || t.url != ""
+		if err := o.checkFlags(cmd, own, offline); err != nil {
+			return err
+		}
+		if !offline {
+			return online(cmd, args)
+		}
+		output := cmd.Flag("output").Value.String()
+		if err := checkOutput(output); err != nil {
+			return err
+		}
+		st, key, err := t.open(cmd.InOrStdin())
+		if err != nil {
+			return err
+		}
+		defer st.Close()
+		repo, err := repository.Open(cmd.Context(), st, key, repository.Owner{})
+		if err != nil {
+			return err
+		}
+		return o.run(cmd, repo, printer{to: cmd.OutOrStdout(), json: output == asJSON}, args)
+	}
+	return cmd
+}
+
+// checkFlags refuses the flags of the variant that does not run, which would be ignored.
+func (o offlineCommand) checkFlags(cmd *cobra.Command, own *pflag.FlagSet, offline bool) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		switch isOwn := own.Lookup(f.Name) != nil; {
+		case isOwn && !offline:
+			err = usagef("--%s needs --dir or --s3", f.Name)
+		case !isOwn && offline && f.Name != "output" && !slices.Contains(o.shared, f.Name):
+			err = usagef("--%s needs a cluster, and cannot be used with --dir or --s3", f.Name)
+		}
+	})
+	return err
+}
+
+func (t offlineTarget) open(stdin io.Reader) (st store.Store, key repository.Key, err error) {
+	var c store.Config
+	switch {
+	case t.dir != "" && t.url != "":
+		err = usagef("give either --dir or --s3")
+	case t.recoveryKeyFile == "-" && t.secretKeyFile == "-":
+		err = usagef("only one key can come from standard input")
+	case t.url != "":
+		c.S3, err = t.s3(stdin)
+	case t.region+t.accessKey+t.secretKeyFile+t.caFile != "":
+		err = usagef("--region, --access-key, --secret-key-file and --ca-cert need --s3")
+	default:
+		c.Dir, err = filepath.Abs(t.dir)
+	}
+	if err == nil {
+		key, err = t.recoveryKey(stdin)
+	}
+	if err == nil {
+		st, err = store.Open(c)
+	}
+	return st, key, err
+}
+
+func (t offlineTarget) s3(stdin io.Reader) (*store.S3Config, error) {
+	c := &store.S3Config{URL: t.url, Region: t.region,
+		AccessKey: cmp.Or(t.accessKey, strings.TrimSpace(os.Getenv(s3AccessKeyVariable))),
+		SecretKey: strings.TrimSpace(os.Getenv(s3SecretKeyVariable))}
+	var err error
+	if t.secretKeyFile != "" {
+		if c.SecretKey, err = readSecret(stdin, t.secretKeyFile); err != nil {
+			return nil, keyFileError("--secret-key-file", err)
+		}
+	}
+	switch {
+	case c.AccessKey == "":
+		return nil, usagef("give --access-key, or set %s", s3AccessKeyVariable)
+	case c.SecretKey == "":
+		return nil, usagef("give --secret-key-file, or set %s", s3SecretKeyVariable)
+	case t.caFile != "":
+		if c.CACert, err = readAtMost(stdin, t.caFile, 1<<20); err != nil {
+			return nil, fmt.Errorf("read --ca-cert: %w", err)
+		}
+	}
+	return c, nil
+}
+
+func (t offlineTarget) recoveryKey(stdin io.Reader) (key repository.Key, err error) {
+	text, source := os.Getenv(recoveryKeyVariable), recoveryKeyVariable
+	if t.recoveryKeyFile != "" {
+		source = "--recovery-key-file"
+		text, err = readAtMost(stdin, t.recoveryKeyFile, repository.MaxKeyText)
+	} else if text == "" {
+		return key, usagef("give --recovery-key-file, or set %s", recoveryKeyVariable)
+	}
+	if err == nil {
+		key, err = repository.ParseKey(text)
+	}
+	return key, keyFileError(source, err)
+}
+
+// keyFileError leaves out the file's name, in whose place somebody may have given the key itself.
+func keyFileError(source string, err error) error {
+	if pathErr := new(os.PathError); errors.As(err, &pathErr) {
+		err = pathErr.Err
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", source, err)
+	}
+	return nil
+}
+
+// readAtMost reads a file, or standard input for "-".
+func readAtMost(stdin io.Reader, path string, limit int) (string, error) {
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer f.Close()
+		stdin = f
+	}
+	b, err := io.ReadAll(io.LimitReader(stdin, int64(limit)+1))
+	if len(b) > limit {
+		err = fmt.Errorf("the file is larger than %d KiB", limit>>10)
+	}
+	return string(b), err
+}
+
+// findOfflineBackup returns the backup with an ID, or the only one with a name.
+func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID string) (*repository.Manifest, error) {
+	m, missing := repo.Manifest(cmd.Context(), nameOrID)
+	if !errors.Is(missing, repository.ErrNotFound) {
+		return m, missing
+	}
+	all, _, err := repo.List(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(m *repository.Manifest) bool { return m.Name != nameOrID })
+	switch len(all) {
+	case 0:
+		return nil, missing
+	case 1:
+		return all[0], nil
+	}
+	var ids []string
+	for _, m := range all {
+		ids = append(ids, m.ID+"  "+cell(m.Time))
+	}
+	return nil, fmt.Errorf("%d backups have the name %q; give the ID of one:%s", len(all), nameOrID, indented(ids))
+}
+
+// offlineProgress returns a callback that draws a bar if w is a terminal, and a function that ends
+// the bar.
+func offlineProgress(w io.Writer, label string) (report func(repository.Progress), end func()) {
+	if !isTerminal(w) {
+		return nil, func() {}
+	}
+	var p *progress
+	report = func(now repository.Progress) {
+		if p == nil && now.Total > 0 {
+			p = newProgress(w, label, now.Total)
+		}
+		if p != nil {
+			_ = p.bar.Set64(now.Done) // A terminal that is gone does not end the work.
+		}
+	}
+	return report, func() {
+		if p != nil {
+			p.close()
+		}
+	}
+}
