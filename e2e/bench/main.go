@@ -26,6 +26,8 @@ type options struct {
 	creates  int
 	kills    int // of leaders, in one run
 	loops    int // that keep processors busy meanwhile
+
+	backupMiB int // of data on the disk that is backed up
 }
 
 func main() {
@@ -47,6 +49,9 @@ func command(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == streamVerb {
 		return streams(ctx, args[1:], os.Stdout)
 	}
+	if len(args) == 2 && args[0] == backupVerb {
+		return runBackupJob(ctx, args[1], os.Stdout)
+	}
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.binary, "kilonova", "bin/kilonova", "path of the kilonova binary")
@@ -60,6 +65,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.creates, "creates", 1000, "number of creates per run")
 	flags.IntVar(&o.kills, "kills", 10, "number of leaders to kill per failover run")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
+	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -68,6 +74,9 @@ func command(ctx context.Context, args []string) error {
 	}
 	if o.runs < 1 || o.creates < 1 || o.kills < 1 {
 		return errors.New("--runs, --creates and --kills must be above 0")
+	}
+	if o.backupMiB < 100 {
+		return errors.New("--backup-mib must be at least 100")
 	}
 	chosen, err := choose(o.only)
 	if err != nil {
@@ -138,6 +147,7 @@ func measurements() []measurement {
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
+		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
