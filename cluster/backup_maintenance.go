@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"iter"
-	"slices"
-)
+import "iter"
 
 // This file applies the commands about the work of a target's collector.
 
@@ -120,7 +117,10 @@ func (s *State) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 	}
 	t := *old
 	h := &t.Health
-	switch h.Fault = eventText(o.Fault, maxBackupFault); {
+	if o.Checked {
+		h.Fault = eventText(o.Fault, maxBackupFault)
+	}
+	switch {
 	case h.Fault != "" && old.Health.Fault == "":
 		s.announceBackupTarget(&t, "backup_target.failed", true, "%s", h.Fault)
 	case h.Fault == "" && old.Health.Fault != "":
@@ -133,19 +133,26 @@ func (s *State) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 		s.announceBackupTarget(&t, "backup_target.verified", false, "")
 	}
 	if o.Collected != 0 {
-		if h.LastCollected, h.StoredBytes = o.Collected, o.StoredBytes; h.CollectRequested <= o.Collected {
-			h.CollectRequested = 0
-		}
-		s.announceBackupTarget(&t, "backup_target.collected", false, "Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
-	}
-	if o.CollectError != "" {
-		s.announceBackupTarget(&t, "backup_target.collected", true, "%s", o.CollectError)
+		s.recordCollection(&t, o)
 	}
 	for _, manifest := range o.Removed {
 		s.t.abandonedManifests.Delete(key(t.ID, manifest))
 	}
 	s.saveBackupTarget(t)
 	return []string{t.ID}, nil
+}
+
+func (s *State) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
+	h := &t.Health
+	if h.CollectRequested <= o.Collected {
+		h.CollectRequested = 0
+	}
+	if h.CollectFault = eventText(o.CollectError, maxBackupFault); h.CollectFault != "" {
+		s.announceBackupTarget(t, "backup_target.collected", true, "%s", h.CollectFault)
+		return
+	}
+	h.LastCollected, h.StoredBytes = o.Collected, o.StoredBytes
+	s.announceBackupTarget(t, "backup_target.collected", false, "Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
 }
 
 func (s *State) verifyBackup(o *VerifyBackup) ([]string, *Error) {
@@ -211,24 +218,16 @@ func (s *State) reportBackupDeleted(o *ReportBackupDeleted) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-// BackupParents returns the backups from which a new one may take the unchanged parts of its disks:
-// the newest available one of each of the given servers and volumes on the target, newest first.
-//
-// Backups share chunks, so after damage was found, only those count that were verified or begun
-// since then.
-func (v *View) BackupParents(target *BackupTarget, project ProjectID, sources ...string) []*Backup {
-	var parents []*Backup
-	for _, source := range sources {
-		for b := range v.Backups(BackupQuery{Source: source, Project: project, Target: target.ID, Status: BackupAvailable}) {
-			if b.Source.Snapshot != "" || b.Stored.Damaged {
-				continue
-			}
-			if max(b.Times.Data, b.Times.Verified) > target.Health.LastDamage {
-				parents = append(parents, b)
-			}
-			break
+// BackupParent returns the backup from which b may take the unchanged parts of its disks: the newest
+// available one of the same server or volume on the same target. Backups share chunks, so after
+// damage was found, it must have been begun or verified since then.
+func (v *View) BackupParent(b *Backup) (*Backup, bool) {
+	target, _ := lookup(&tablesOf(v).backupTargets, b.Target)
+	for other := range v.Backups(BackupQuery{Source: b.Source.ID, Project: b.Project, Target: b.Target}) {
+		usable := other.Status == BackupAvailable || other.Status == BackupRestoring
+		if usable && other.Source.Snapshot == "" && !other.Stored.Damaged {
+			return other, max(other.Times.Data, other.Times.Verified) > target.Health.LastDamage
 		}
 	}
-	slices.SortStableFunc(parents, func(a, b *Backup) int { return b.Times.Data.Std().Compare(a.Times.Data.Std()) })
-	return parents
+	return nil, false
 }

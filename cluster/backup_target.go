@@ -36,10 +36,11 @@ type BackupTarget struct {
 	Revision    uint64    `json:"revision,omitempty"`
 	Name        string    `json:"name"` // unique
 	Default     bool      `json:"default,omitempty"`
-	Dir         string    `json:"dir,omitempty"` // an absolute path, the same on every node
-	S3          *BackupS3 `json:"s3,omitempty"`  // nil for a directory
-	RecoveryKey string    `json:"recovery_key"`  // in the form that an operator is shown
-	Repository  string    `json:"repository"`    // the ID of the repository
+	Dir         string    `json:"dir,omitempty"`         // an absolute path, the same on every node
+	S3          *BackupS3 `json:"s3,omitempty"`          // nil for a directory
+	RecoveryKey string    `json:"recovery_key"`          // in the form that an operator is shown
+	Repository  string    `json:"repository"`            // the ID of the repository
+	OwnerToken  string    `json:"owner_token,omitempty"` // with the cluster's ID, names the repository's only writer
 	Created     Time      `json:"created,omitempty"`
 
 	// Home is the node that tried the target when it was added, and so is known to reach it.
@@ -68,6 +69,8 @@ type BackupTargetHealth struct {
 	LastBackup  Time   `json:"last_backup,omitempty"`  // when the newest backup became available
 	LastFailure Time   `json:"last_failure,omitempty"` // when a backup last failed
 	LastDamage  Time   `json:"last_damage,omitempty"`  // when a verification last found damage
+
+	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
 
 	// These are the times at which the last complete runs began.
 	LastVerified  Time `json:"last_verified,omitempty"`
@@ -123,20 +126,23 @@ type AssignBackupCollector struct {
 
 // ReportBackupTarget is the collector's report. It is Stale from any other node.
 type ReportBackupTarget struct {
-	ID    string `json:"id"`
-	Node  NodeID `json:"node"`
-	Fault string `json:"fault,omitempty"` // empty: the target works
+	ID   string `json:"id"`
+	Node NodeID `json:"node"`
 
-	// Verified and Collected are the state's times at which a complete run began, or 0.
+	// Checked says that the collector has tried the target. Fault is then empty if it works.
+	Checked bool   `json:"checked,omitempty"`
+	Fault   string `json:"fault,omitempty"`
+
+	// Verified and Collected are the times at which a run began, or 0.
 	Verified  Time `json:"verified,omitempty"`
 	Collected Time `json:"collected,omitempty"`
 
-	// These go with Collected. Removed lists abandoned manifests that are gone for good.
-	StoredBytes int64    `json:"stored_bytes,omitempty"`
-	FreedBytes  int64    `json:"freed_bytes,omitempty"`
-	Removed     []string `json:"removed,omitempty"`
+	// These go with Collected.
+	StoredBytes  int64  `json:"stored_bytes,omitempty"`
+	FreedBytes   int64  `json:"freed_bytes,omitempty"`
+	CollectError string `json:"collect_error,omitempty"` // why it failed
 
-	CollectError string `json:"collect_error,omitempty"` // why a collection failed
+	Removed []string `json:"removed,omitempty"` // abandoned manifests that are gone for good
 }
 
 func (*CreateBackupTarget) Kind() Kind    { return KindCreateBackupTarget }
@@ -225,6 +231,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 		checkName("The backup target's name", t.Name),
 		checkName("The recovery key", t.RecoveryKey),
 		checkName("The repository's ID", t.Repository),
+		checkText("The owner token", t.OwnerToken),
 		checkRunes("The directory", t.Dir, maxBackupLocation, unicode.IsControl),
 	); err != nil {
 		return err

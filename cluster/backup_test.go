@@ -294,12 +294,14 @@ func TestBackup_FollowsCindersRules(t *testing.T) {
 }
 
 // Backups share chunks, so after damage none is a parent until it has been verified.
-func TestBackupParents_ExcludeWhatMayBeDamaged(t *testing.T) {
+func TestBackupParent_ExcludesWhatMayBeDamaged(t *testing.T) {
 	w := withBackups(t)
 	parents := func() []*Backup {
 		w.now = w.now.Add(time.Second)
-		target, _ := w.s.View().BackupTarget("t")
-		return w.s.View().BackupParents(target, home, "v")
+		if b, ok := w.s.View().BackupParent(&Backup{Target: "t", Project: home, Source: BackupSource{ID: "v"}}); ok {
+			return []*Backup{b}
+		}
+		return nil
 	}
 	for _, id := range []BackupID{"1", "2"} {
 		w.takeBackup(&CreateBackup{ID: id, Volume: "v"})

@@ -280,3 +280,11 @@ func (d *dataDir) authorities() (pki.Trusted, error) {
 	}
 	return pki.ParseTrusted(ders)
 }
+
+// absolute makes a path that does not depend on where the node was started.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}

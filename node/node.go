@@ -8,7 +8,6 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"net/netip"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"time"
@@ -21,6 +20,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/firewall"
 	"github.com/kilonova/kilonova/node/internal/apicert"
+	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
@@ -84,6 +84,7 @@ type host struct {
 	replicas        replicas
 	inventory       *inventory
 	volumes         *volumes.Loop
+	backups         *backups.Loop
 }
 
 // Run runs the node of an enrolled data directory until ctx ends, or until it cannot go on. Instances go on running.
@@ -294,7 +295,7 @@ func (n *node) openHost() error {
 			}
 		},
 	})
-	h.operations = n.openOperations(h)
+	h.operations, h.backups = n.openOperations(h), n.openBackups(h)
 	h.inventory = &inventory{
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
@@ -332,6 +333,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.yieldWhenFull(ctx) })
 	wg.Go(func() { n.leadEvents(ctx) })
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
+	wg.Go(func() { backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{
@@ -370,6 +372,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.inventory.sharedDir.Run(ctx) })
 	wg.Go(func() { n.host.inventory.cephPools.Run(ctx) })
 	wg.Go(func() { n.host.volumes.Run(ctx) })
+	wg.Go(func() { n.host.backups.Run(ctx) })
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
@@ -391,12 +394,4 @@ func (n *node) run(ctx context.Context) error {
 		n.transferLeadership()
 		return nil
 	}
-}
-
-// absolute makes a path that does not depend on where the node was started.
-func absolute(path string) string {
-	if abs, err := filepath.Abs(path); err == nil {
-		return abs
-	}
-	return path
 }

@@ -1,0 +1,321 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/printable"
+)
+
+// attempt is one try at taking a backup.
+type attempt struct {
+	*Loop
+	queued   *cluster.Backup // as the loop found it
+	manifest string
+	started  atomic.Uint64 // the index of a view that has the attempt; 0 before
+
+	mu       sync.Mutex
+	progress cluster.BackupProgress
+	advanced time.Time // when progress was last made
+}
+
+// retryable marks the failure of one attempt, after which another may succeed. Any other error, such
+// as one of the target, whose store has retried already, fails the backup.
+type retryable struct{ error }
+
+func (r retryable) Unwrap() error { return r.error }
+
+// hang records that a target did not answer.
+type hang struct {
+	at  time.Time
+	err error
+}
+
+func (l *Loop) newAttempt(b *cluster.Backup) *attempt {
+	a := &attempt{Loop: l, queued: b, manifest: string(b.ID)}
+	if b.Run.Attempts > 0 {
+		a.manifest += "-" + strings.ToLower(rand.Text()[:8])
+	}
+	return a
+}
+
+// endedIn reports whether a view shows that the attempt was abandoned.
+func (a *attempt) endedIn(view *cluster.View) bool {
+	if started := a.started.Load(); started == 0 || view.Index() < started {
+		return false
+	}
+	b, ok := view.Backup(a.queued.ID)
+	return !ok || b.Run.Manifest != a.manifest && b.Stored.Manifest != a.manifest
+}
+
+// run makes the attempt and reports its end. Its error concerns only the reporting.
+func (a *attempt) run(ctx context.Context) error {
+	id := a.queued.ID
+	if orphan := a.queued.Run.Manifest; orphan != "" { // No task of this process has it.
+		return propose(ctx, a.cfg.Cluster, &cluster.ReportBackup{ID: id, Manifest: orphan, Retry: true, Error: "its node was restarted"})
+	}
+	start := &cluster.StartBackup{ID: id, Node: a.cfg.Node, Attempts: a.queued.Run.Attempts, Manifest: a.manifest}
+	err := untilAnswered(ctx, func() error { return propose(ctx, a.cfg.Cluster, start) })
+	view, _ := a.cfg.Cluster.Latest()
+	b, ok := view.Backup(id)
+	if !ok || b.Run.Manifest != a.manifest || b.Run.Node != a.cfg.Node { // A repeated command may be refused although the first was applied.
+		return err
+	}
+	a.started.Store(view.Index())
+	a.cfg.Metrics.running.Inc()
+	defer a.cfg.Metrics.running.Dec()
+
+	disks := a.newCapture(view, b)
+	defer disks.prune(ctx)
+	report, err := a.supervise(ctx, b, func(ctx context.Context) (*cluster.ReportBackup, error) { return a.save(ctx, view, disks) })
+	if ctx.Err() != nil {
+		a.cfg.Metrics.attempts.WithLabelValues(resultInterrupted).Inc()
+		return nil
+	}
+	if err != nil {
+		report = a.failure(view, b, err)
+	}
+	if err := untilAnswered(ctx, func() error { return propose(ctx, a.cfg.Cluster, report) }); err != nil || !report.Done {
+		return err
+	}
+	a.cfg.Metrics.attempts.WithLabelValues(resultCompleted).Inc()
+	a.cfg.Log.Info("completed backup", "backup", id, "kind", b.Kind, "source", b.Source.ID,
+		"read", report.Progress.ReadBytes, "uploaded", report.Progress.UploadedBytes)
+	return failpoint.Hit(ctx, PointReported)
+}
+
+// failure logs an error and returns its report.
+func (a *attempt) failure(view *cluster.View, b *cluster.Backup, err error) *cluster.ReportBackup {
+	report := &cluster.ReportBackup{ID: b.ID, Manifest: a.manifest, Retry: errors.As(err, &retryable{})}
+	report.Error = printable.Text(err.Error(), maxErrorBytes)
+	if report.Retry && b.Run.Attempts < cluster.MaxBackupAttempts {
+		a.cfg.Metrics.attempts.WithLabelValues(resultInterrupted).Inc()
+		a.cfg.Log.Warn("failed to take a backup, will retry", "backup", b.ID, "source", b.Source.ID, "err", err)
+		return report
+	}
+	if !report.Retry {
+		report.Error = fmt.Sprintf("The backup failed on node %s: %s.", nodeName(view, a.cfg.Node), report.Error)
+	}
+	a.cfg.Metrics.attempts.WithLabelValues(resultFailed).Inc()
+	a.cfg.Log.Error("failed to take a backup, it goes to error", "backup", b.ID, "source", b.Source.ID, "err", err)
+	return report
+}
+
+func nodeName(view *cluster.View, id cluster.NodeID) string {
+	if n, ok := view.Node(id); ok {
+		return n.Name
+	}
+	return string(id)
+}
+
+// supervise runs work, reports its progress, and ends it if it stalls or is too slow. Work that does
+// not return after that, because a read hangs, is left behind.
+func (a *attempt) supervise(ctx context.Context, b *cluster.Backup, work func(context.Context) (*cluster.ReportBackup, error)) (*cluster.ReportBackup, error) {
+	limit := time.Hour + time.Duration(min(b.Bytes(), repository.MaxDiskSize)/minBytesPerSecond)*time.Second
+	ctx, stop := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was not complete after %v", limit))
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	var reporter sync.WaitGroup
+	defer reporter.Wait()
+	defer cancel(nil)
+	a.advance(func(*cluster.BackupProgress) {})
+	reporter.Go(func() { a.reportProgress(ctx) })
+
+	type result struct {
+		report *cluster.ReportBackup
+		err    error
+	}
+	results := make(chan result, 1)
+	go func() {
+		report, err := work(ctx)
+		results <- result{report, err}
+	}()
+	for {
+		a.mu.Lock()
+		left := a.timing.stall - time.Since(a.advanced)
+		a.mu.Unlock()
+		if left <= 0 {
+			cancel(fmt.Errorf("it made no progress for %v; the target or the disk hangs", a.timing.stall))
+		}
+		select {
+		case r := <-results:
+			if r.err != nil {
+				r.err = cmp.Or(context.Cause(ctx), r.err)
+			}
+			return r.report, r.err
+		case <-time.After(left):
+		case <-ctx.Done():
+			select {
+			case <-results:
+			case <-time.After(a.timing.linger):
+			}
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// advance changes the progress, and returns it.
+func (a *attempt) advance(change func(*cluster.BackupProgress)) cluster.BackupProgress {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before := a.progress
+	change(&a.progress)
+	a.advanced = time.Now()
+	a.cfg.Metrics.read.Add(float64(a.progress.ReadBytes - before.ReadBytes))
+	a.cfg.Metrics.uploaded.Add(float64(a.progress.UploadedBytes - before.UploadedBytes))
+	return a.progress
+}
+
+// reportProgress commits the progress whenever its percentage has changed, but not too often.
+func (a *attempt) reportProgress(ctx context.Context) {
+	for reported := 0; ; {
+		if sleep(ctx, a.timing.progress); ctx.Err() != nil {
+			return
+		}
+		a.mu.Lock()
+		report := &cluster.ReportBackup{ID: a.queued.ID, Manifest: a.manifest, Progress: a.progress}
+		a.mu.Unlock()
+		if report.Progress.Percent != reported && propose(ctx, a.cfg.Cluster, report) == nil {
+			reported = report.Progress.Percent
+		}
+	}
+}
+
+// openTarget opens the repository. A backup that was already queued when another one found the target
+// hung fails at once, so that a long queue does not hold up the backups to other targets.
+func (a *attempt) openTarget(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) (*Repository, error) {
+	if h, ok := a.hung.Load(t.ID); ok {
+		if h := h.(hang); a.queued.Times.Created.Std().Before(h.at) && time.Since(h.at) < a.timing.open {
+			return nil, h.err
+		}
+	}
+	r, err := openWithin(ctx, view, t, a.timing.open)
+	if errors.Is(err, errNoAnswer) {
+		a.hung.Store(t.ID, hang{time.Now(), err})
+	}
+	return r, err
+}
+
+// save writes the backup, and returns the report that makes it available.
+func (a *attempt) save(ctx context.Context, view *cluster.View, c *capture) (*cluster.ReportBackup, error) {
+	if err := hit(ctx, PointStarted); err != nil {
+		return nil, err
+	}
+	b := *c.backup
+	r, err := a.openTarget(ctx, view, c.target)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	w, err := r.Begin(ctx, repository.Info{
+		ID: a.manifest, Project: string(b.Project), Kind: string(b.Kind), Name: cmp.Or(b.Name, b.Source.Name), Time: b.Times.Data.Std(),
+	})
+	if errors.Is(err, repository.ErrExists) { // The entries about that attempt were lost with a quorum.
+		return nil, retryable{err}
+	} else if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	if err := a.writeDisks(ctx, w, c); err != nil {
+		return nil, err
+	}
+	b.Stored = cluster.StoredBackup{Manifest: a.manifest, Project: b.Project, Quiesced: c.quiesced}
+	for _, d := range c.disks {
+		if d.Name != cluster.BackupFirmwareDisk {
+			b.Stored.Disks = append(b.Stored.Disks, cluster.BackupDisk{Name: d.Name, Bytes: d.Size})
+		}
+	}
+	b.Times.Finished = cluster.At(time.Now())
+	description, err := cluster.EncodeBackupDescription(&b)
+	if err != nil {
+		return nil, err
+	}
+	w.SetDescription(description)
+	if err := a.confirm(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := w.Commit(ctx); err != nil {
+		return nil, err
+	}
+	return &cluster.ReportBackup{
+		ID: b.ID, Manifest: a.manifest, Done: true, Disks: b.Stored.Disks, Quiesced: c.quiesced,
+		Progress: a.advance(func(*cluster.BackupProgress) {}),
+	}, hit(ctx, PointStored)
+}
+
+// writeDisks opens the disks at one moment, uploads them and closes them.
+func (a *attempt) writeDisks(ctx context.Context, w *repository.Writer, c *capture) error {
+	defer c.close()
+	if err := c.open(ctx); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, c.close)() // This ends the reads that are under way.
+	if err := hit(ctx, PointOpened); err != nil {
+		return err
+	}
+	var total, done int64
+	for _, d := range c.disks {
+		total += dataBytes(d)
+	}
+	for _, d := range c.disks {
+		before, weight := a.advance(func(*cluster.BackupProgress) {}), dataBytes(d)
+		d.Progress = func(p repository.Progress) {
+			share := float64(done) + float64(weight)*float64(p.Done)/float64(max(p.Total, 1))
+			a.advance(func(sum *cluster.BackupProgress) {
+				sum.Percent = int(100 * share / float64(max(total, 1)))
+				sum.ReadBytes, sum.UploadedBytes = before.ReadBytes+p.Read, before.UploadedBytes+p.Uploaded
+			})
+		}
+		if _, err := w.WriteDisk(ctx, d); err != nil {
+			return err
+		}
+		if err := hit(ctx, PointDisk); err != nil {
+			return err
+		}
+		done += weight
+	}
+	return nil
+}
+
+func dataBytes(d repository.Source) (sum int64) {
+	for _, r := range d.Data {
+		sum += r.Length
+	}
+	return sum
+}
+
+// confirm asks the cluster whether the attempt is still in progress. If it is, nothing has been
+// allowed to write to the disks since it began, so that even a reader with no catalog never finds a
+// manifest with torn content.
+func (a *attempt) confirm(ctx context.Context) error {
+	var view *cluster.View
+	err := untilAnswered(ctx, func() (err error) {
+		view, err = a.cfg.Cluster.Read(ctx)
+		return err
+	})
+	if err == nil && a.endedIn(view) {
+		err = errSuperseded
+	}
+	if err != nil {
+		return retryable{err}
+	}
+	return hit(ctx, PointConfirmed)
+}
+
+// hit passes a failpoint, whose error ends only the attempt.
+func hit(ctx context.Context, point string) error {
+	if err := failpoint.Hit(ctx, point); err != nil {
+		return retryable{err}
+	}
+	return nil
+}

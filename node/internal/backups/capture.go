@@ -1,0 +1,345 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/node/internal/volumes"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// pruneTimeout limits the removal of a backup's checkpoints.
+const pruneTimeout = time.Minute
+
+// capture opens the disks of one attempt at one moment.
+type capture struct {
+	cfg    *Config
+	view   *cluster.View
+	backup *cluster.Backup
+	target *cluster.BackupTarget
+	plan   cluster.BackupPlan
+	series string // of the backups that build on each other
+	parent string // the manifest of the previous backup of the series, or empty
+
+	// These are the results of open.
+	disks    []repository.Source
+	quiesced bool
+	firmware cluster.FirmwareState
+
+	mu          sync.Mutex
+	checkpoints []checkpoint
+	closers     []func()
+}
+
+// checkpoint is a volume whose backend keeps the content of the moment.
+type checkpoint struct {
+	volumes.Checkpointer
+	ref  volumes.Ref
+	name string // of the disk
+}
+
+// newCapture prepares the capture of a backup whose attempt the view shows.
+func (l *Loop) newCapture(view *cluster.View, b *cluster.Backup) *capture {
+	c := &capture{cfg: &l.cfg, view: view, backup: b, plan: view.PlanBackup(b), series: b.Source.ID + "_" + b.Target}
+	c.target, _ = view.BackupTarget(b.Target)
+	if parent, ok := view.BackupParent(b); ok {
+		c.parent = parent.Stored.Manifest
+	}
+	return c
+}
+
+// open sets c.disks. The caller calls close, also after an error.
+func (c *capture) open(ctx context.Context) error {
+	if c.backup.Kind == cluster.BackupOfCluster {
+		var state bytes.Buffer
+		if _, err := c.view.WriteBackup(&state, c.cfg.Version, c.backup.Times.Data); err != nil {
+			return err
+		}
+		c.addBytes(cluster.BackupClusterDisk, state.Bytes())
+		return nil
+	}
+	err := c.openDisks(ctx)
+	if err != nil && !errors.Is(err, virt.ErrUnsupported) {
+		return retryable{err}
+	}
+	return err
+}
+
+func (c *capture) openDisks(ctx context.Context) error {
+	var attached []virt.BackupDisk
+	for _, d := range c.plan.Disks {
+		switch kept, err := c.planCheckpoint(ctx, d); {
+		case err != nil:
+			return err
+		case kept:
+		case c.plan.Instance != "":
+			attached = append(attached, c.attachedDisk(d))
+		default:
+			if err := c.openIdle(ctx, d); err != nil {
+				return err
+			}
+		}
+	}
+	if err := c.takeMoment(ctx, attached); err != nil {
+		return err
+	}
+	for _, p := range c.checkpoints {
+		if err := c.openCheckpoint(ctx, p); err != nil {
+			return err
+		}
+	}
+	position := func(s repository.Source) int {
+		return slices.IndexFunc(c.plan.Disks, func(d cluster.PlannedDisk) bool { return d.Name == s.Name })
+	}
+	slices.SortFunc(c.disks, func(a, b repository.Source) int { return position(a) - position(b) })
+	if len(c.firmware.Variables)+len(c.firmware.TPM) == 0 {
+		return nil
+	}
+	data, err := json.Marshal(c.firmware)
+	c.addBytes(cluster.BackupFirmwareDisk, data)
+	return err
+}
+
+// planCheckpoint reports whether a disk is read from a checkpoint. It removes those of failed attempts.
+func (c *capture) planCheckpoint(ctx context.Context, d cluster.PlannedDisk) (bool, error) {
+	if d.Volume == nil || d.Snapshot != nil || d.Image != nil || d.Empty {
+		return false, nil
+	}
+	backend, ref, err := c.cfg.Volumes.Checkpoints(d.Volume)
+	if err != nil || backend == nil {
+		return false, err
+	}
+	c.mu.Lock()
+	c.checkpoints = append(c.checkpoints, checkpoint{backend, ref, d.Name})
+	c.mu.Unlock()
+	return true, backend.PruneCheckpoints(ctx, ref, c.series, func(name string) bool { return name == c.parent })
+}
+
+func (c *capture) attachedDisk(d cluster.PlannedDisk) virt.BackupDisk {
+	disk := virt.BackupDisk{ID: virt.DiskID(d.Name), Since: c.parent}
+	if v := d.Volume; v != nil {
+		disk.Secret = v.Secret
+		if v.Traits.Multiattach { // The hypervisor does not see what another guest writes.
+			disk.Since = ""
+		}
+	}
+	return disk
+}
+
+// takeMoment fixes the content of the attached disks, the checkpoints and the firmware together.
+func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) error {
+	in, ok := c.view.Instance(c.plan.Instance)
+	if !ok {
+		return c.atMoment(ctx)
+	}
+	if c.cfg.Driver == nil {
+		return fmt.Errorf("read the disks of a server: %w", virt.ErrUnsupported)
+	}
+	opened, err := c.cfg.Driver.OpenBackup(ctx, in.ID, virt.BackupRequest{
+		Disks: attached, Series: c.series, Name: c.backup.Run.Manifest, AtMoment: c.atMoment,
+		Quiesce: true, RequireQuiesce: in.Spec.MustQuiesce(),
+	})
+	if err != nil {
+		return err
+	}
+	c.onClose(func() {
+		if err := opened.Close(); err != nil {
+			c.cfg.Log.Warn("failed to clean up after a backup, will retry", "backup", c.backup.ID, "instance", in.ID, "err", err)
+		}
+	})
+	c.quiesced = opened.Quiesced
+	for _, d := range opened.Disks {
+		c.add(string(d.ID), d)
+	}
+	return nil
+}
+
+// atMoment keeps what the hypervisor does not read. A running guest is frozen or paused meanwhile.
+func (c *capture) atMoment(ctx context.Context) error {
+	errs := make([]error, len(c.checkpoints))
+	var wg sync.WaitGroup
+	for i, p := range c.checkpoints {
+		wg.Go(func() { errs[i] = p.Checkpoint(ctx, p.ref, c.series, c.backup.Run.Manifest) })
+	}
+	err := c.readFirmware(ctx)
+	wg.Wait()
+	return errors.Join(append(errs, err)...)
+}
+
+// readFirmware takes the UEFI variables and the TPM from the node's files, which are newer than the
+// committed state, or else from that state.
+func (c *capture) readFirmware(ctx context.Context) error {
+	in, ok := c.view.Instance(cluster.InstanceID(c.backup.Source.ID))
+	if !ok || c.backup.Kind != cluster.BackupOfServer || !in.HasFirmwareState() {
+		return nil
+	}
+	c.firmware, _ = c.view.FirmwareState(in.ID)
+	if c.plan.Instance == "" || c.cfg.Firmware == nil {
+		return nil
+	}
+	files, err := c.cfg.Firmware.FirmwareState(ctx, in.ID, in.Epoch, in.FirmwareEpoch())
+	if err != nil && !errors.Is(err, virt.ErrNotFound) {
+		return fmt.Errorf("read the UEFI variables and the TPM: %w", err)
+	}
+	c.firmware = c.firmware.Update(files)
+	return nil
+}
+
+func (c *capture) openCheckpoint(ctx context.Context, p checkpoint) error {
+	content, err := p.ReadCheckpoint(ctx, p.ref, c.series, c.backup.Run.Manifest, c.parent)
+	if err != nil {
+		return err
+	}
+	disk, err := c.openSource(ctx, content.Source, p.ref.Secret)
+	if err != nil {
+		return err
+	}
+	if content.DataKnown {
+		disk.Data = content.Data
+	}
+	disk.Changed, disk.ChangesKnown = content.Changed, content.ChangesKnown
+	c.add(p.name, disk)
+	return nil
+}
+
+// openIdle opens a disk that no guest writes to.
+func (c *capture) openIdle(ctx context.Context, d cluster.PlannedDisk) error {
+	if d.Empty {
+		c.add(d.Name, virt.DiskReader{ReaderAt: padded{}, Size: d.Bytes})
+		return nil
+	}
+	from, release, err := c.cfg.Volumes.ReadIdle(ctx, c.view, d)
+	if err != nil {
+		return err
+	}
+	c.onClose(release)
+	var secret []byte
+	if d.Snapshot != nil {
+		secret = d.Snapshot.Secret
+	} else if d.Volume != nil {
+		secret = d.Volume.Secret
+	}
+	disk, err := c.openSource(ctx, from, secret)
+	if err != nil {
+		return err
+	}
+	if d.Image != nil { // The disk begins with the image.
+		disk.ReaderAt, disk.Size = padded{disk.ReaderAt, disk.Size}, max(disk.Size, d.Bytes)
+	}
+	c.add(d.Name, disk)
+	return nil
+}
+
+func (c *capture) openSource(ctx context.Context, from volumes.Source, secret []byte) (virt.DiskReader, error) {
+	if !from.Encrypted {
+		secret = nil
+	}
+	disk, err := nbd.Open(ctx, nbd.Source{Path: from.Location, Format: from.Format, Secret: secret})
+	if err != nil {
+		return virt.DiskReader{}, err
+	}
+	c.onClose(func() { _ = disk.Close() })
+	return virt.DiskReader{ReaderAt: disk, Size: disk.Size, Data: disk.Data}, nil
+}
+
+func (c *capture) add(name string, d virt.DiskReader) {
+	source := repository.Source{Name: name, Reader: diskReader{d}, Size: d.Size, Data: ranges(d.Data, d.Size), Parent: c.parent}
+	if d.ChangesKnown {
+		source.Changed = ranges(d.Changed, d.Size)
+	}
+	c.disks = append(c.disks, source)
+}
+
+func (c *capture) addBytes(name string, data []byte) {
+	size := int64(len(data))
+	c.add(name, virt.DiskReader{ReaderAt: bytes.NewReader(data), Size: size, Data: []virt.Extent{{Length: size}}})
+}
+
+// ranges converts extents. The result is never nil, which would mean that they are unknown.
+func ranges(extents []virt.Extent, size int64) []repository.Range {
+	out := make([]repository.Range, 0, len(extents))
+	for _, e := range extents {
+		if e.Offset < size && e.Length > 0 {
+			out = append(out, repository.Range{Offset: e.Offset, Length: min(e.Length, size-e.Offset)})
+		}
+	}
+	return out
+}
+
+func (c *capture) onClose(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closers = append(c.closers, f)
+}
+
+// close releases the disks. It may be called more than once, and while they are read.
+func (c *capture) close() {
+	c.mu.Lock()
+	closers := c.closers
+	c.closers = nil
+	c.mu.Unlock()
+	for _, f := range slices.Backward(closers) {
+		f()
+	}
+}
+
+// prune removes the checkpoint that the next backup does not need: the parent's if this attempt made
+// the backup available, and else its own. The next backup removes any that stays.
+func (c *capture) prune(ctx context.Context) {
+	if cause := context.Cause(ctx); cause != nil && cause != errSuperseded {
+		return // The daemon is stopping.
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pruneTimeout)
+	defer cancel()
+	obsolete := c.backup.Run.Manifest
+	view, _ := c.cfg.Cluster.Latest()
+	if b, ok := view.Backup(c.backup.ID); ok && b.Stored.Manifest == obsolete {
+		obsolete = c.parent
+	}
+	c.mu.Lock()
+	checkpoints := c.checkpoints
+	c.mu.Unlock()
+	for _, p := range checkpoints {
+		if err := p.PruneCheckpoints(ctx, p.ref, c.series, func(name string) bool { return name != obsolete }); err != nil {
+			c.cfg.Log.Warn("failed to remove the checkpoint of a backup, the next backup will retry", "volume", p.name, "err", err)
+		}
+	}
+}
+
+// diskReader marks the errors of a disk as retryable, which tells them from those of the target.
+type diskReader struct{ disk io.ReaderAt }
+
+func (r diskReader) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := r.disk.ReadAt(p, offset)
+	if err != nil && err != io.EOF {
+		err = retryable{err}
+	}
+	return n, err
+}
+
+// padded reads size bytes from a reader, followed by any number of zeros.
+type padded struct {
+	reader io.ReaderAt
+	size   int64
+}
+
+func (r padded) ReadAt(p []byte, offset int64) (int, error) {
+	inside := int(min(max(r.size-offset, 0), int64(len(p))))
+	if inside > 0 {
+		if n, err := r.reader.ReadAt(p[:inside], offset); n < inside {
+			return n, err
+		}
+	}
+	clear(p[inside:])
+	return len(p), nil
+}

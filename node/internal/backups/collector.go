@@ -1,0 +1,300 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/printable"
+)
+
+// collector maintains one target while the state names this node as its collector. Its duties run
+// independently, so that a long verification delays no deletion.
+type collector struct {
+	*Loop
+	duties []*duty
+
+	// Each of these belongs to one duty, whose due and run are never called at the same time.
+	probed      time.Time
+	removed     map[string]bool // abandoned manifests that were deleted once
+	recollectAt time.Time       // zero unless the last collection had to leave garbage
+}
+
+// duty is one kind of maintenance.
+type duty struct {
+	name string
+
+	// due reports whether there is work, and the time of the newest request for it.
+	due func(*cluster.View, *cluster.BackupTarget) (due bool, request cluster.Time)
+	run func(context.Context, *cluster.View, *cluster.BackupTarget) error
+
+	minDelay, maxDelay time.Duration // after a failure
+
+	cancel    context.CancelCauseFunc // nil unless it is running
+	request   cluster.Time
+	failures  int
+	notBefore time.Time
+}
+
+func (l *Loop) newCollector() *collector {
+	c, t := &collector{Loop: l, removed: map[string]bool{}}, &l.timing
+	c.duties = []*duty{
+		{name: "check", due: c.probeDue, run: c.probe, maxDelay: t.probe},
+		{name: "delete", due: c.deleteDue, run: c.delete, maxDelay: t.probe},
+		{name: "remove abandoned manifests", due: c.removeDue, run: c.remove, maxDelay: t.recollect},
+		{name: "verify", due: c.verifyDue, run: c.verify, maxDelay: t.recollect},
+		{name: "collect garbage", due: c.collectDue, run: c.collect, minDelay: t.recollect, maxDelay: t.recollect},
+	}
+	return c
+}
+
+func (c *collector) stop() {
+	for _, d := range c.duties {
+		if d.cancel != nil {
+			d.cancel(errSuperseded)
+		}
+	}
+}
+
+// with calls f with the target's repository.
+func (c *collector) with(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, f func(*Repository) error) error {
+	r, err := openWithin(ctx, view, t, c.timing.open)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return f(r)
+}
+
+// report commits a report about the target.
+func (c *collector) report(ctx context.Context, t *cluster.BackupTarget, report cluster.ReportBackupTarget) error {
+	report.ID, report.Node = t.ID, c.cfg.Node
+	return untilAnswered(ctx, func() error { return propose(ctx, c.cfg.Cluster, &report) })
+}
+
+func (c *collector) describe(view *cluster.View, err error) string {
+	return printable.Text(fmt.Sprintf("node %s: %v", nodeName(view, c.cfg.Node), err), maxErrorBytes)
+}
+
+func (c *collector) probeDue(_ *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
+	every := c.timing.probe
+	if t.Health.Fault != "" {
+		every = c.timing.probeFaulty
+	}
+	return time.Since(c.probed) >= every, 0
+}
+
+// probe checks that the target answers and is this cluster's, and reports when that changes.
+func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
+	err := c.with(ctx, view, t, func(r *Repository) error {
+		err := r.CheckOwner(ctx)
+		if restored := view.Restored(); restored != nil && errors.Is(err, repository.ErrNotOwner) {
+			// The operator has confirmed that the cluster is gone from which this one was restored.
+			if owner, _ := r.Owner(ctx); owner == (repository.Owner{Cluster: restored.From, Token: t.OwnerToken}) {
+				return r.Adopt(ctx)
+			}
+		}
+		return err
+	})
+	c.probed = time.Now()
+	if (err != nil) == (t.Health.Fault != "") && (err == nil || c.describe(view, err) == t.Health.Fault) || ctx.Err() != nil {
+		return nil
+	}
+	report := cluster.ReportBackupTarget{Checked: true}
+	if err != nil {
+		report.Fault = c.describe(view, err)
+		c.cfg.Log.Warn("failed to use a backup target, will retry", "target", t.Name, "err", err)
+	}
+	return c.report(ctx, t, report)
+}
+
+func (c *collector) deleteDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
+	for b := range view.BackupsToDelete(t.ID) {
+		return true, b.Times.Updated
+	}
+	return false, 0
+}
+
+// delete removes the manifests of the backups that are being deleted. Their chunks are left to the
+// next collection.
+func (c *collector) delete(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
+	r, openErr := openWithin(ctx, view, t, c.timing.open)
+	if openErr == nil {
+		defer r.Close()
+	}
+	var failed error
+	for b := range view.BackupsToDelete(t.ID) {
+		ctx := withinBackup(ctx, b)
+		err := cmp.Or(openErr, failpoint.Hit(ctx, PointDeleting))
+		if err == nil {
+			err = cmp.Or(r.Delete(ctx, b.Stored.Manifest), failpoint.Hit(ctx, PointDeleted))
+		}
+		report := &cluster.ReportBackupDeleted{ID: b.ID}
+		if err != nil && time.Since(b.Times.Updated.Std()) < c.timing.deleteWithin {
+			failed = err
+			continue
+		} else if err != nil {
+			report.Error = c.describe(view, err)
+		}
+		if err := propose(ctx, c.cfg.Cluster, report); err != nil && !superseded(err) {
+			return err
+		}
+	}
+	return failed
+}
+
+// expired reports whether the attempt that abandoned a manifest can no longer write it.
+func (c *collector) expired(m *cluster.AbandonedManifest) bool {
+	return time.Since(m.At.Std()) >= c.timing.abandonedFor
+}
+
+func (c *collector) removeDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
+	if t.Health.Fault != "" {
+		return false, 0
+	}
+	for m := range view.AbandonedManifests(t.ID) {
+		if !c.removed[m.Manifest] || c.expired(m) {
+			return true, 0
+		}
+	}
+	return false, 0
+}
+
+// remove deletes each abandoned manifest twice: at once, which also stops its writer, and again when a
+// write that was already on its way must have arrived. Only then is its record dropped.
+func (c *collector) remove(ctx context.Context, _ *cluster.View, t *cluster.BackupTarget) error {
+	view, err := c.cfg.Cluster.Read(ctx) // A node that was down must not act on what it knew before.
+	if err != nil {
+		return err
+	}
+	var gone []string
+	err = c.with(ctx, view, t, func(r *Repository) error {
+		for m := range view.AbandonedManifests(t.ID) {
+			expired := c.expired(m)
+			if c.removed[m.Manifest] && !expired {
+				continue
+			}
+			if err := r.Delete(ctx, m.Manifest); err != nil {
+				return err
+			}
+			if c.removed[m.Manifest] = true; expired {
+				gone = append(gone, m.Manifest)
+			}
+			if len(gone) == maxRemoved {
+				break
+			}
+		}
+		return nil
+	})
+	if len(gone) == 0 {
+		return err
+	}
+	for _, manifest := range gone {
+		delete(c.removed, manifest)
+	}
+	return errors.Join(err, c.report(ctx, t, cluster.ReportBackupTarget{Removed: gone}))
+}
+
+// overdue reports whether a period has passed since the last run, or else since the target was added.
+func overdue(t *cluster.BackupTarget, last cluster.Time, period time.Duration) bool {
+	return t.Health.Fault == "" && time.Since(max(last, t.Created).Std()) >= period
+}
+
+func (c *collector) verifyDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
+	for b := range view.BackupsToVerify(t.ID) {
+		return true, max(b.Times.Updated, t.Health.VerifyRequested)
+	}
+	return t.Health.VerifyRequested != 0 || overdue(t, t.Health.LastVerified, c.timing.verify), t.Health.VerifyRequested
+}
+
+// verify checks one batch of backups: those that a user has asked for, or else those that a requested
+// or periodic run has yet to check. The state records each result, so a run survives a restart.
+func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
+	due := slices.Collect(view.BackupsToVerify(t.ID))
+	if len(due) == 0 {
+		now := time.Now()
+		before := max(t.Health.VerifyRequested, cluster.At(now.Add(-c.timing.reverify)))
+		for b := range view.Backups(cluster.BackupQuery{Target: t.ID}) {
+			if b.Verifiable() && b.Times.Verified < before {
+				due = append(due, b)
+			}
+		}
+		if len(due) == 0 {
+			return c.report(ctx, t, cluster.ReportBackupTarget{Verified: cmp.Or(t.Health.VerifyRequested, cluster.At(now))})
+		}
+	}
+	slices.SortStableFunc(due, func(a, b *cluster.Backup) int { return cmp.Compare(a.Source.ID, b.Source.ID) })
+	due = due[:min(len(due), verifyBatch)]
+	return c.with(ctx, view, t, func(r *Repository) error { return c.verifyBackups(ctx, r, due) })
+}
+
+func (c *collector) verifyBackups(ctx context.Context, r *Repository, backups []*cluster.Backup) error {
+	var manifests []string
+	for _, b := range backups {
+		manifests = append(manifests, b.Stored.Manifest)
+	}
+	result, err := r.Verify(ctx, repository.VerifyOptions{IDs: manifests})
+	if err = cmp.Or(err, failpoint.Hit(ctx, PointVerified)); err != nil {
+		return err
+	}
+	if result.MarkErr != nil {
+		c.cfg.Log.Warn("failed to mark damaged chunks, new backups may use them until the next verification", "err", result.MarkErr)
+	}
+	for _, b := range backups {
+		report := &cluster.ReportBackupVerified{ID: b.ID, Node: c.cfg.Node}
+		if i := slices.IndexFunc(result.Damaged, func(p repository.Problem) bool { return p.ID == b.Stored.Manifest }); i >= 0 {
+			report.Damage = printable.Text(result.Damaged[i].Err.Error(), maxErrorBytes)
+		}
+		err := untilAnswered(ctx, func() error { return propose(ctx, c.cfg.Cluster, report) })
+		if err != nil && !superseded(err) {
+			return err
+		}
+		if err == nil && report.Damage != "" {
+			c.cfg.Log.Error("found a damaged backup, it goes to error", "backup", b.ID, "err", report.Damage)
+		}
+	}
+	return nil
+}
+
+func (c *collector) collectDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
+	if deleting, _ := c.deleteDue(view, t); deleting && t.Health.Fault == "" {
+		return false, t.Health.CollectRequested // The user expects the space of those backups back.
+	}
+	again := !c.recollectAt.IsZero() && time.Now().After(c.recollectAt)
+	return again || t.Health.CollectRequested != 0 || overdue(t, t.Health.LastCollected, c.timing.collect), t.Health.CollectRequested
+}
+
+// collect deletes the chunks that no manifest in the repository uses, whether or not the catalog knows
+// the manifest. The repository's protocol makes that safe beside backups and other collectors; asking
+// the cluster only keeps a former collector from doing needless work.
+func (c *collector) collect(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
+	began := max(cluster.At(time.Now()), t.Health.CollectRequested)
+	var result repository.CollectReport
+	err := c.with(ctx, view, t, func(r *Repository) (err error) {
+		result, err = r.Collect(ctx, repository.CollectOptions{Confirm: func(ctx context.Context) error {
+			now, err := c.cfg.Cluster.Read(ctx)
+			if err != nil {
+				return err
+			}
+			if target, ok := now.BackupTarget(t.ID); !ok || target.Collector != c.cfg.Node {
+				return errSuperseded
+			}
+			return failpoint.Hit(ctx, PointCollecting)
+		}})
+		return err
+	})
+	if err = cmp.Or(err, failpoint.Hit(ctx, PointCollected)); err != nil {
+		c.recollectAt = time.Now() // The duty's delay comes first.
+		return errors.Join(err, c.report(ctx, t, cluster.ReportBackupTarget{Collected: began, CollectError: c.describe(view, err)}))
+	}
+	if c.recollectAt = (time.Time{}); result.DeferredBytes > 0 {
+		c.recollectAt = time.Now().Add(c.timing.recollect)
+	}
+	return c.report(ctx, t, cluster.ReportBackupTarget{Collected: began, StoredBytes: result.StoredBytes, FreedBytes: result.DeletedBytes})
+}

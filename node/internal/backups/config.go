@@ -1,0 +1,116 @@
+package backups
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/volumes"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// Cluster is the replicated state as this package uses it.
+type Cluster interface {
+	// Latest returns this node's newest view and a channel that is closed when there is a newer one.
+	Latest() (*cluster.View, <-chan struct{})
+
+	// Read returns a view that includes every write acknowledged before the call.
+	Read(ctx context.Context) (*cluster.View, error)
+
+	// Propose returns once Latest includes the command. A refusal is also returned as the error.
+	Propose(ctx context.Context, c cluster.Command) (cluster.Result, error)
+}
+
+// Volumes reads volumes, snapshots and images without a hypervisor. See volumes.Loop.
+type Volumes interface {
+	Checkpoints(v *cluster.Volume) (volumes.Checkpointer, volumes.Ref, error)
+	ReadIdle(ctx context.Context, view *cluster.View, d cluster.PlannedDisk) (volumes.Source, func(), error)
+}
+
+// Config holds the dependencies of a Loop.
+type Config struct {
+	Node     cluster.NodeID
+	Version  string // of this build, for backups of the cluster's state
+	Cluster  Cluster
+	Driver   virt.Backups       // nil if the hypervisor cannot read disks
+	Firmware virt.FirmwareFiles // nil if guests have no such state
+	Volumes  Volumes
+	Metrics  *Metrics
+	Log      *slog.Logger
+}
+
+// Limits of the loop.
+const (
+	maxBackups = 2 // that one node takes at the same time
+
+	// minBytesPerSecond is the least average speed of a backup, after a grace period of one hour.
+	minBytesPerSecond = 1 << 20
+
+	maxErrorBytes = 1024 // of an error that is stored or shown
+
+	verifyBatch = 50   // backups that are verified together, which reads their shared chunks once
+	maxRemoved  = 1000 // abandoned manifests in one report
+)
+
+// timing holds the intervals of the loop, which tests shorten.
+type timing struct {
+	pace     time.Duration // between two passes
+	tick     time.Duration // between passes while nothing changes
+	open     time.Duration // for a target's first answer
+	stall    time.Duration // without progress, after which a backup fails
+	progress time.Duration // between two reports of progress
+	linger   time.Duration // for a cancelled task that may hang in a system call
+
+	attempts backoff.Policy // between the attempts of one backup
+	retries  backoff.Policy // after a failed task
+
+	probe        time.Duration // between checks of a target that works
+	probeFaulty  time.Duration // and of one that does not
+	deleteWithin time.Duration // after which a deletion that keeps failing is reported
+	abandonedFor time.Duration // during which an abandoned manifest may still appear
+	collect      time.Duration // between garbage collections
+	recollect    time.Duration // before garbage is collected that a running backup protected
+	verify       time.Duration // between runs that verify the backups that are due
+	reverify     time.Duration // after which a verified backup is due again
+}
+
+const day = 24 * time.Hour
+
+var defaultTiming = timing{
+	pace: 20 * time.Millisecond, tick: time.Second, open: 30 * time.Second, stall: 10 * time.Minute,
+	progress: 2 * time.Second, linger: 3 * time.Second,
+	attempts: backoff.Policy{Min: 3 * time.Second, Max: time.Minute},
+	retries:  backoff.Policy{Min: time.Second, Max: time.Hour},
+	probe:    time.Minute, probeFaulty: 10 * time.Second, deleteWithin: 10 * time.Minute, abandonedFor: time.Hour,
+	collect: day, recollect: time.Hour, verify: 7 * day, reverify: 30 * day,
+}
+
+// propose commits a command once.
+func propose(ctx context.Context, c Cluster, op cluster.Op) error {
+	_, err := c.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: op})
+	return err
+}
+
+// superseded reports whether a command was refused because its subject has changed or is gone.
+func superseded(err error) bool {
+	code := cluster.CodeOf(err)
+	return code == cluster.Stale || code == cluster.NotFound
+}
+
+// untilAnswered repeats a call to the cluster while its outcome is unknown, and until ctx ends.
+func untilAnswered(ctx context.Context, call func() error) error {
+	delays := backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
+	for failures := 1; ; failures++ {
+		err := call()
+		if code := cluster.CodeOf(err); err == nil || code != cluster.Unavailable && code != cluster.Internal {
+			return err
+		}
+		select {
+		case <-time.After(delays.After(failures)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

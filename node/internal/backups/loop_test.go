@@ -1,0 +1,186 @@
+package backups
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// A server with a volume is backed up twice, once with a backend that keeps checkpoints. The second
+// backup reads only what changed, and is complete all the same.
+func TestLoop_BacksUpAServerAndThenItsChanges(t *testing.T) {
+	for name, checkpoints := range map[string]bool{"hypervisor": false, "checkpoints": true} {
+		t.Run(name, func(t *testing.T) {
+			n := newTestNode(t)
+			n.checkpoints = checkpoints
+			n.addVolume("data")
+			n.run()
+			first := n.take(cluster.CreateBackup{ID: "first", Server: server})
+			n.matches(first, "root", "data")
+			n.write("data", mib+5, 100)
+			second := n.take(cluster.CreateBackup{ID: "second", Server: server, Name: "nightly"})
+			n.matches(second, "root", "data")
+			if p := second.Run.Progress; p.ReadBytes/mib != 1 || p.UploadedBytes/mib != 1 || !second.Stored.Quiesced {
+				t.Errorf("the second backup has %+v and %+v", p, second.Stored)
+			}
+
+			var firmware cluster.FirmwareState
+			n.check(json.Unmarshal(n.stored(second, cluster.BackupFirmwareDisk), &firmware))
+			m, err := n.repository().Manifest(t.Context(), "second")
+			n.check(err)
+			described, err := cluster.DecodeBackupDescription(m.Description)
+			n.check(err)
+			if string(firmware.TPM) != "the guest's keys" || described.Name != "nightly" || !slices.Equal(described.Stored.Disks, second.Stored.Disks) {
+				t.Errorf("the TPM is %q, and the description %s", firmware.TPM, m.Description)
+			}
+			n.await("only the newest checkpoint is left", func(*cluster.View) bool {
+				n.mu.Lock()
+				defer n.mu.Unlock()
+				return !checkpoints || n.moments["data@first"] == nil && n.moments["data@second"] != nil
+			})
+		})
+	}
+}
+
+// A detached volume, volumes without a file and the cluster's state are backed up without a guest.
+func TestLoop_BacksUpWhatNoGuestHas(t *testing.T) {
+	n := newTestNode(t)
+	n.addVolume("data")
+	n.detach("data")
+	n.write("image", 0, mib+100)
+	n.do(&cluster.PutImage{Image: cluster.Image{
+		ID: "image", Owner: n.Projs["demo"], Status: cluster.ImageActive, Visibility: cluster.Public,
+		Data: &cluster.ImageData{Root: cluster.Hash{1}, Size: mib + 100, Nodes: []cluster.NodeID{n.Node.ID}},
+	}})
+	n.run()
+	n.matches(n.take(cluster.CreateBackup{ID: "1", Volume: "data"}), "data")
+
+	for id, source := range map[cluster.VolumeID]*cluster.VolumeSource{"empty": nil, "bootable": {Image: "image"}} {
+		n.do(&cluster.CreateVolume{Volume: cluster.Volume{
+			ID: id, Project: n.Projs["demo"], User: "u1", SizeGiB: 1, Type: cluster.DefaultVolumeType, Source: source,
+		}})
+		want := make([]byte, 2*diskSize)
+		if source != nil {
+			copy(want, n.content("image"))
+		}
+		if b := n.take(cluster.CreateBackup{ID: cluster.BackupID(id), Volume: id}); b.Bytes() != 1<<30 || !bytes.Equal(n.stored(b, string(id)), want) {
+			t.Errorf("the backup of volume %s has %d bytes or wrong content", id, b.Bytes())
+		}
+	}
+
+	_, state, err := cluster.ReadBackup(bytes.NewReader(n.stored(n.take(cluster.CreateBackup{ID: "2", Cluster: true}), cluster.BackupClusterDisk)))
+	n.check(err)
+	if _, ok := state.View().Instance(server); !ok {
+		t.Error("the saved state has no server")
+	}
+}
+
+// The daemon stops at each step and starts again. The backup has the data of its last attempt, and no
+// other manifest stays.
+func TestLoop_FinishesABackupAfterARestartAtAnyStep(t *testing.T) {
+	for _, point := range []string{PointStarted, PointOpened, PointDisk, PointConfirmed, PointStored} {
+		t.Run(point, func(t *testing.T) {
+			n := newTestNode(t)
+			n.timing.abandonedFor = 0
+			reached, _ := n.pauseAt(point)
+			n.run()
+			n.do(&cluster.CreateBackup{ID: "b", Server: server})
+			reached()
+			n.stop()
+			if b, _ := n.Local().Backup("b"); b.Status != cluster.BackupCreating {
+				t.Fatalf("the backup is %s before its report", b.Status)
+			}
+			n.write("root", 0, 100)
+			n.run()
+			b := n.finished("b", cluster.BackupAvailable, "")
+			n.matches(b, "root")
+			n.await("the first attempt is forgotten", func(v *cluster.View) bool { return !v.ManifestAbandoned("t", "b") })
+			if all := n.manifests(); len(all) != 1 || all[0] != b.Stored.Manifest {
+				t.Errorf("the repository has %q", all)
+			}
+		})
+	}
+}
+
+// A detached volume is attached, written to and detached while it is backed up.
+func TestLoop_StartsAgainWhenTheSourceIsUsed(t *testing.T) {
+	n := newTestNode(t)
+	n.addVolume("data")
+	n.detach("data")
+	reached, resume := n.pauseAt(PointDisk)
+	n.run()
+	n.do(&cluster.CreateBackup{ID: "b", Volume: "data"})
+	reached()
+	n.write("data", 0, diskSize)
+	n.attach("data")
+	n.detach("data")
+	resume()
+	b := n.finished("b", cluster.BackupAvailable, "")
+	if n.matches(b, "data"); b.Run.Attempts < 2 {
+		t.Errorf("it took %d attempts", b.Run.Attempts)
+	}
+}
+
+// A disk that cannot be read is tried again, but not for ever.
+func TestLoop_RetriesAnInterruptedRead(t *testing.T) {
+	n := newTestNode(t)
+	var broken atomic.Bool
+	n.read = func() error {
+		if b, _ := n.Local().Backup("once"); broken.Load() || b.Run.Attempts == 1 {
+			return virt.ErrBackupInterrupted
+		}
+		return nil
+	}
+	n.run()
+	n.matches(n.take(cluster.CreateBackup{ID: "once", Server: server}), "root")
+	broken.Store(true)
+	n.write("root", 0, 100)
+	n.do(&cluster.CreateBackup{ID: "always", Server: server})
+	n.finished("always", cluster.BackupError, "failed 5 times")
+}
+
+// A read never returns. The backup fails all the same.
+func TestLoop_FailsABackupThatStalls(t *testing.T) {
+	n := newTestNode(t)
+	n.timing.stall, n.timing.linger = 50*time.Millisecond, time.Millisecond
+	release := make(chan struct{})
+	n.read = func() error { <-release; return virt.ErrBackupInterrupted }
+	n.run()
+	n.do(&cluster.CreateBackup{ID: "b", Server: server})
+	n.finished("b", cluster.BackupError, "made no progress")
+	close(release)
+	n.await("the attempt has released its lease", func(*cluster.View) bool {
+		leases, _ := os.ReadDir(filepath.Join(n.dir, "leases"))
+		return len(leases) == 0
+	})
+}
+
+// The directory is unmounted and comes back. A backup fails with the reason, nothing is written
+// to the bare mount point, and the target's health follows.
+func TestLoop_FailsClearlyWithoutItsTarget(t *testing.T) {
+	n := newTestNode(t)
+	n.timing.probe = n.timing.probeFaulty
+	marker, aside := filepath.Join(n.dir, store.Marker), filepath.Join(n.files, "marker")
+	n.check(os.Rename(marker, aside))
+	n.run()
+	n.do(&cluster.CreateBackup{ID: "unmounted", Server: server})
+	b := n.finished("unmounted", cluster.BackupError, "must have the same directory mounted")
+	n.await("the target is in error", func(*cluster.View) bool { return strings.Contains(n.target().Health.Fault, "node-1") })
+	if left, _ := os.ReadDir(n.dir); len(left) > 0 || strings.Contains(b.Fault, n.target().RecoveryKey) {
+		t.Errorf("the directory has %v, and the fault is %q", left, b.Fault)
+	}
+
+	n.check(os.Rename(aside, marker))
+	n.await("the target works", func(*cluster.View) bool { return n.target().Health.Fault == "" })
+	n.take(cluster.CreateBackup{ID: "back", Server: server})
+}

@@ -1,0 +1,162 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/node/internal/printable"
+)
+
+// errNoAnswer is the cause of an Open that took too long.
+var errNoAnswer = errors.New("it does not answer")
+
+// Repository is the open repository of a target.
+type Repository struct {
+	*repository.Repository
+	store store.Store
+}
+
+// Close releases the connections to the target.
+func (r *Repository) Close() { _ = r.store.Close() }
+
+// Open opens the repository of a target, and checks that it is the one that the target was added
+// with. It waits at most 30 seconds. The caller closes the result. Errors name the target and hold no
+// secret.
+func Open(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) (*Repository, error) {
+	return openWithin(ctx, view, t, defaultTiming.open)
+}
+
+func openWithin(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, limit time.Duration) (*Repository, error) {
+	r, err := connect(ctx, t, ownerOf(view, t), limit, repository.Open)
+	if err == nil && r.ID() != t.Repository {
+		err = fmt.Errorf("%s holds another repository", r.store)
+		r.Close()
+	}
+	elsewhere := errors.Is(err, repository.ErrNoRepository) || errors.Is(err, repository.ErrWrongKey) ||
+		errors.Is(err, store.ErrUnavailable) || r != nil
+	switch {
+	case err == nil:
+		return r, nil
+	case t.Dir != "" && elsewhere:
+		err = fmt.Errorf("%w; every node that uses the target must have the same directory mounted at %s", err, t.Dir)
+	}
+	return nil, fmt.Errorf("open backup target %s: %w", t.Name, err)
+}
+
+func ownerOf(view *cluster.View, t *cluster.BackupTarget) repository.Owner {
+	owner := repository.Owner{Token: t.OwnerToken}
+	if a := view.Authority(); a != nil {
+		owner.Cluster = a.ClusterID
+	}
+	return owner
+}
+
+// opener is repository.Open or repository.Init.
+type opener func(context.Context, store.Store, repository.Key, repository.Owner) (*repository.Repository, error)
+
+func connect(ctx context.Context, t *cluster.BackupTarget, owner repository.Owner, limit time.Duration, open opener) (*Repository, error) {
+	key, err := repository.ParseKey(t.RecoveryKey)
+	if err != nil {
+		return nil, err
+	}
+	config := store.Config{Dir: t.Dir}
+	if s := t.S3; s != nil {
+		config.S3 = &store.S3Config{URL: s.URL, Region: s.Region, AccessKey: s.AccessKey, SecretKey: s.SecretKey, CACert: s.CACert}
+	}
+	st, err := store.Open(config)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, errNoAnswer)
+	defer cancel()
+	r, err := open(ctx, st, key, owner)
+	if err != nil {
+		if context.Cause(ctx) == errNoAnswer {
+			err = fmt.Errorf("%s: %w within %v", st, errNoAnswer, limit)
+		}
+		_ = st.Close()
+		return nil, err
+	}
+	return &Repository{r, st}, nil
+}
+
+// Targets tries targets for the API. Its errors have a code, hold no secret, and are meant for an
+// administrator. The zero value is ready to use.
+type Targets struct{}
+
+// Prepare makes a new target ready for cluster.CreateBackupTarget. It creates a repository at the
+// target's location, with t.RecoveryKey or else a new key. With adopt, it instead takes over the
+// repository that is there, whose former cluster can then no longer write to it. It sets
+// t.RecoveryKey, t.Repository and t.OwnerToken.
+//
+// The caller calls undo if the command is refused, but not if its outcome is unknown.
+func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) (undo func(context.Context), err error) {
+	key := repository.NewKey()
+	if t.RecoveryKey != "" || adopt {
+		if key, err = repository.ParseKey(t.RecoveryKey); err != nil {
+			return nil, unusableTarget(err)
+		}
+	}
+	t.RecoveryKey, t.OwnerToken = key.Text(), repository.NewOwnerToken()
+	open := opener(repository.Init)
+	if adopt {
+		open = repository.Open
+	}
+	r, err := connect(ctx, t, ownerOf(view, t), defaultTiming.open, open)
+	if err != nil {
+		return nil, unusableTarget(err)
+	}
+	defer r.Close() // undo may still use it: Close only drops idle connections.
+	t.Repository = r.ID()
+	if !adopt {
+		return func(ctx context.Context) { _ = r.RemoveIfEmpty(ctx) }, nil
+	}
+	for other := range view.BackupTargets() {
+		if other.Repository == t.Repository {
+			return nil, cluster.Errorf(cluster.Conflict, "The backup target %s has this repository already.", other.Name)
+		}
+	}
+	former, err := r.Owner(ctx)
+	if err == nil {
+		err = r.Adopt(ctx)
+	}
+	if err != nil {
+		return nil, unusableTarget(err)
+	}
+	return func(ctx context.Context) {
+		if again, err := repository.Open(ctx, r.store, key, former); err == nil && r.CheckOwner(ctx) == nil {
+			_ = again.Adopt(ctx) // If this fails, the former cluster reports the fault and can adopt it back.
+		}
+	}, nil
+}
+
+// Try checks that this node can use an existing target, for example with a new location or new
+// credentials. With adopt, it first takes the repository back from whichever cluster owns it.
+func (Targets) Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error {
+	r, err := Open(ctx, view, t)
+	if err != nil {
+		return unusableTarget(err)
+	}
+	defer r.Close()
+	check := r.CheckOwner
+	if adopt {
+		check = r.Adopt
+	}
+	if err := check(ctx); err != nil {
+		return unusableTarget(err)
+	}
+	return nil
+}
+
+func unusableTarget(err error) error {
+	code := cluster.Invalid
+	if errors.Is(err, repository.ErrExists) || errors.Is(err, repository.ErrNotOwner) {
+		code = cluster.Conflict
+	}
+	return cluster.Errorf(code, "The backup target cannot be used: %s.", printable.Text(err.Error(), maxErrorBytes))
+}
