@@ -23,6 +23,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/volume"
+	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/guestio"
 	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/peernet"
@@ -136,7 +137,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 	return clusterapi.Config{
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{},
-		Addresses: n.cfg.bindInterface(),
+		Addresses: n.cfg.bindInterface(), Repositories: backups.Targets{},
 	}
 }
 

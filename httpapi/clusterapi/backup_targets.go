@@ -23,7 +23,7 @@ type BackupRepositories interface {
 	Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error
 }
 
-// BackupTarget is a backup target as administrators see it. Others see only id, name and default.
+// BackupTarget is a backup target as administrators see it. Others see only ID, Name, Default and Status.
 type BackupTarget struct {
 	ID            string     `json:"id"`
 	Name          string     `json:"name"`
@@ -33,9 +33,10 @@ type BackupTarget struct {
 	Status        string     `json:"status"` // "available" or "error"
 	Fault         string     `json:"fault"`
 	StoredBytes   int64      `json:"stored_bytes"`
-	Collector     string     `json:"collector"`  // the name of the node that verifies and collects garbage
-	Verifying     bool       `json:"verifying"`  // a requested verification has not ended
-	Collecting    bool       `json:"collecting"` // a requested garbage collection has not ended
+	Collector     string     `json:"collector"`     // the name of the node that verifies and collects garbage
+	Verifying     bool       `json:"verifying"`     // a requested verification has not ended
+	Collecting    bool       `json:"collecting"`    // a requested garbage collection has not ended
+	CollectFault  string     `json:"collect_fault"` // why the last garbage collection failed
 	LastVerified  *time.Time `json:"last_verified"`
 	LastCollected *time.Time `json:"last_collected"`
 	Created       time.Time  `json:"created"`
@@ -89,7 +90,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	h := &t.Health
 	out := BackupTarget{
 		ID: t.ID, Name: t.Name, Default: t.Default, Dir: t.Dir, Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
-		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0,
+		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
 	}
 	if t.S3 != nil {
@@ -106,7 +107,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 
 func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
 	if !c.admin {
-		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default}
+		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default, "status": c.describeTarget(t).Status}
 	}
 	return c.describeTarget(t)
 }
