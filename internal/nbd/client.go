@@ -23,11 +23,12 @@ const maxStatusBytes = 16 << 20
 
 // Client reads one export over one connection. Concurrent requests are in flight together.
 type Client struct {
-	conn     net.Conn
-	in       *bufio.Reader
-	size     int64
-	contexts map[string]uint32 // the server's ID of each metadata context
-	done     chan struct{}     // closed when receive has returned
+	conn      net.Conn
+	in        *bufio.Reader
+	size      int64
+	readFlags uint16
+	contexts  map[string]uint32 // the server's ID of each metadata context
+	done      chan struct{}     // closed when receive has returned
 
 	mu      sync.Mutex
 	pending map[uint64]*request // by cookie
@@ -97,7 +98,7 @@ func (c *Client) ReadAt(p []byte, offset int64) (int, error) {
 		if at >= c.size {
 			return n, io.EOF
 		}
-		length := int(min(int64(len(p)-n), maxReadBytes, c.size-at))
+		length := int(min(int64(len(p)-n), maxRequestBytes, c.size-at))
 		r := &request{offset: at, buffer: p[n : n+length]}
 		err := c.do(cmdRead, uint32(length), r)
 		if err == nil && r.filled != length {
@@ -126,6 +127,9 @@ func (c *Client) do(command uint16, length uint32, r *request) error {
 
 	// A net.Conn does not interleave concurrent writes.
 	header := requestHeader{magicRequest, 0, command, cookie, uint64(r.offset), length}
+	if command == cmdRead {
+		header.Flags = c.readFlags
+	}
 	if _, err := c.conn.Write(appendFixed(nil, header)); err != nil {
 		c.conn.Close() // receive then fails the request
 	}

@@ -18,29 +18,53 @@ const (
 // Data returns the ranges that may hold data, ascending. The rest reads as zeros. If ctx ends first,
 // the client is closed.
 func (c *Client) Data(ctx context.Context) ([]virt.Extent, error) {
+	return c.OverlayData(ctx, []virt.Extent{{Length: c.size}})
+}
+
+// OverlayData is Data for a server that describes only the top layer of an image. A hole that is
+// not known to be zero then shows the backing file, whose data ranges the caller gives.
+func (c *Client) OverlayData(ctx context.Context, backing []virt.Extent) ([]virt.Extent, error) {
+	var list extentList
 	if _, ok := c.contexts[contextAllocation]; !ok {
-		var all extentList
-		all.add(0, c.size)
-		return all.extents, nil
+		list.add(0, c.size)
+		return list.extents, nil
 	}
-	// A hole without the zero flag may show the data of a backing file.
-	return c.extents(ctx, contextAllocation, func(flags uint32) bool { return flags&stateZero == 0 })
+	err := c.walk(ctx, contextAllocation, func(start, end int64, flags uint32) {
+		switch flags & (stateHole | stateZero) {
+		case 0:
+			list.add(start, end-start)
+		case stateHole:
+			for len(backing) > 0 && backing[0].Offset+backing[0].Length <= start {
+				backing = backing[1:]
+			}
+			for i := 0; i < len(backing) && backing[i].Offset < end; i++ {
+				from := max(start, backing[i].Offset)
+				list.add(from, min(end, backing[i].Offset+backing[i].Length)-from)
+			}
+		}
+	})
+	return list.extents, err
 }
 
 // Changed returns the ranges that are marked in the dirty bitmap that was given to Dial, ascending.
 // If ctx ends first, the client is closed.
 func (c *Client) Changed(ctx context.Context, bitmap string) ([]virt.Extent, error) {
-	return c.extents(ctx, contextBitmap+bitmap, func(flags uint32) bool { return flags&stateDirty != 0 })
+	var list extentList
+	err := c.walk(ctx, contextBitmap+bitmap, func(start, end int64, flags uint32) {
+		if flags&stateDirty != 0 {
+			list.add(start, end-start)
+		}
+	})
+	return list.extents, err
 }
 
-// extents lists the ranges whose flags in a metadata context match.
-func (c *Client) extents(ctx context.Context, name string, match func(flags uint32) bool) ([]virt.Extent, error) {
+// walk visits the extents of a metadata context in ascending order.
+func (c *Client) walk(ctx context.Context, name string, visit func(start, end int64, flags uint32)) error {
 	id, ok := c.contexts[name]
 	if !ok {
-		return nil, fmt.Errorf("the NBD server does not offer the metadata context %q", name)
+		return fmt.Errorf("the NBD server does not offer the metadata context %q", name)
 	}
 	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
-	var list extentList
 	for at := int64(0); at < c.size; {
 		r := &request{offset: at, status: map[uint32][]byte{}}
 		err := c.do(cmdBlockStatus, uint32(min(statusStep, c.size-at)), r)
@@ -49,19 +73,17 @@ func (c *Client) extents(ctx context.Context, name string, match func(flags uint
 		}
 		for d := r.status[id]; err == nil && len(d) >= 8 && at < c.size; d = d[8:] {
 			length := min(int64(be.Uint32(d)), c.size-at)
-			if match(be.Uint32(d[4:])) {
-				list.add(at, length)
-			}
+			visit(at, at+length, be.Uint32(d[4:]))
 			at += length
 		}
 		if err == nil && at == r.offset {
 			err = errProtocol
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read block status at offset %d: %w", r.offset, err)
+			return fmt.Errorf("read block status at offset %d: %w", r.offset, err)
 		}
 	}
-	return list.extents, nil
+	return nil
 }
 
 // extentList collects ascending ranges. It stays within maxExtents by merging the closest ones, so

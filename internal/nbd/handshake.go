@@ -38,6 +38,9 @@ func (c *Client) handshake(export string, contexts []string) error {
 	err = c.option(optGo, be.AppendUint16(appendString(nil, export), 0), func(kind uint32, data []byte) {
 		if kind == repInfo && len(data) >= 12 && be.Uint16(data) == infoExport {
 			size = be.Uint64(data[2:])
+			if be.Uint16(data[10:])&exportDontFragment != 0 {
+				c.readFlags = cmdFlagDontFragment // Otherwise QEMU searches for holes at every read.
+			}
 		}
 	})
 	if err != nil {

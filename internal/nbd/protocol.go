@@ -36,8 +36,10 @@ const (
 
 	infoExport = 0
 
-	exportHasFlags = 1
-	exportReadOnly = 2
+	exportHasFlags     = 1
+	exportReadOnly     = 2
+	exportWriteZeroes  = 1 << 6
+	exportDontFragment = 1 << 7
 
 	maxOptionBytes = 64 << 10
 )
@@ -45,7 +47,11 @@ const (
 // The transmission phase.
 const (
 	cmdRead        = 0
+	cmdWrite       = 1
+	cmdWriteZeroes = 6
 	cmdBlockStatus = 7
+
+	cmdFlagDontFragment = 4
 
 	chunkFlagDone = 1
 
@@ -58,7 +64,7 @@ const (
 	errnoIO      = 5
 	errnoInvalid = 22
 
-	maxReadBytes = 32 << 20 // what every server accepts in one request
+	maxRequestBytes = 32 << 20 // what every server accepts in one request
 )
 
 // Metadata contexts, and the flags of their extents.

@@ -31,6 +31,7 @@ const (
 // Server offers one disk read-only on a UNIX socket that only this user can reach.
 type Server struct {
 	disk     io.ReaderAt
+	writer   io.WriterAt // nil: the export is read-only
 	size     int64
 	data     []virt.Extent
 	listener net.Listener
@@ -127,9 +128,13 @@ func (s *Server) serve(conn net.Conn) {
 		valid := h.Length > 0 && h.Offset < uint64(s.size) && uint64(h.Length) <= uint64(s.size)-h.Offset
 		// A failed write needs no handling: the next read of the connection fails, too.
 		switch {
+		case s.writer != nil && valid && (h.Command == cmdWrite || h.Command == cmdWriteZeroes):
+			if s.write(in, conn, h) != nil {
+				return
+			}
 		case h.Command != cmdRead && h.Command != cmdBlockStatus:
 			return // a disconnect, or a write to a read-only export
-		case !valid || h.Command == cmdRead && h.Length > maxReadBytes:
+		case !valid || h.Command == cmdRead && h.Length > maxRequestBytes:
 			_, _ = conn.Write(errorReply(h, errnoInvalid))
 		case h.Command == cmdBlockStatus:
 			_, _ = conn.Write(s.statusReply(h))
@@ -171,12 +176,16 @@ func (s *Server) negotiate(in io.Reader, out io.Writer) error {
 		case h.Option == optStructured:
 			structured = true
 			reply(repAck, nil)
-		case h.Option == optSetContext && structured: // every client that we serve asks for this one
+		case h.Option == optSetContext && structured && s.writer == nil: // every client asks for this one
 			reply(repContext, append(be.AppendUint32(nil, allocationID), contextAllocation...))
 			reply(repAck, nil)
 		case h.Option == optGo && structured:
 			info := be.AppendUint64(be.AppendUint16(nil, infoExport), uint64(s.size))
-			reply(repInfo, be.AppendUint16(info, exportHasFlags|exportReadOnly))
+			flags := uint16(exportHasFlags | exportReadOnly)
+			if s.writer != nil {
+				flags = exportHasFlags | exportWriteZeroes
+			}
+			reply(repInfo, be.AppendUint16(info, flags))
 			reply(repAck, nil)
 		default:
 			reply(repUnsupported, nil)
@@ -192,20 +201,23 @@ func errorReply(h requestHeader, errno uint32) []byte {
 	return be.AppendUint16(be.AppendUint32(reply, errno), 0)
 }
 
+// buffer returns a buffer of this length, which the caller puts back into s.buffers.
+func (s *Server) buffer(length int) *[]byte {
+	b, _ := s.buffers.Get().(*[]byte)
+	if b == nil || cap(*b) < length {
+		b = new(make([]byte, length))
+	}
+	*b = (*b)[:length]
+	return b
+}
+
 // read answers a read request with a single write, so that concurrent replies do not interleave.
 func (s *Server) read(conn net.Conn, h requestHeader) {
-	buffer, _ := s.buffers.Get().(*[]byte)
-	if buffer == nil {
-		buffer = new([]byte)
-	}
-	defer s.buffers.Put(buffer)
 	header := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkData, h.Cookie, 8 + h.Length})
 	header = be.AppendUint64(header, h.Offset)
-	length := len(header) + int(h.Length)
-	if cap(*buffer) < length {
-		*buffer = make([]byte, length)
-	}
-	reply := (*buffer)[:length]
+	buffer := s.buffer(len(header) + int(h.Length))
+	defer s.buffers.Put(buffer)
+	reply := *buffer
 	if n, err := s.disk.ReadAt(reply[copy(reply, header):], int64(h.Offset)); n < int(h.Length) {
 		if err == nil || err == io.EOF {
 			err = io.ErrUnexpectedEOF

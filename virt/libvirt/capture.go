@@ -70,6 +70,11 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 		return err
 	}
 	defer done()
+	allow, err := d.excludeBackups(ctx, id, "a snapshot of the server was started")
+	if err != nil {
+		return err
+	}
+	defer allow()
 	f, err := d.fit(ctx, id)
 	if err != nil {
 		return err

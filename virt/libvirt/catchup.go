@@ -83,17 +83,14 @@ func (d *Driver) goOn(ctx context.Context, dom rpc.Domain) (wait bool, err error
 
 // marked tells whether anything is marked in the bitmap of a mirror. Those have no name, and only refusals are recorded in them.
 func (d *Driver) marked(ctx context.Context, dom rpc.Domain) (bool, error) {
-	var nodes []struct {
-		Bitmaps []struct {
-			Name      string `json:"name"`
-			Count     int64  `json:"count"` // in bytes
-			Recording bool   `json:"recording"`
-		} `json:"dirty-bitmaps"`
-	}
-	if err := d.qmp(ctx, dom, "query-named-block-nodes", map[string]any{"flat": true}, &nodes); err != nil {
+	nodes, err := d.namedNodes(ctx, dom)
+	if err != nil {
 		return false, err
 	}
 	for _, n := range nodes {
+		if strings.HasPrefix(n.Name, backupNodePrefix) { // A backup's filter has such bitmaps, too.
+			continue
+		}
 		for _, b := range n.Bitmaps {
 			if b.Name == "" && !b.Recording && b.Count > 0 {
 				return true, nil

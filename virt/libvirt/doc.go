@@ -10,8 +10,8 @@
 // and disk.ephemeral are raw. A user alias (ua-disk-..., ua-vol-..., ua-nic-...) identifies each
 // disk and NIC in the definition, in the running domain and after a migration.
 //
-// The internal packages kvmprobe, nbd and nwfilter hold the KVM test guest, the NBD stream parsers
-// and the network filters.
+// The internal packages kvmprobe, nbd, nwfilter and scratch hold the KVM test guest, the NBD stream
+// parsers, the network filters and the scratch files of backups.
 //
 // # Guarantees
 //
@@ -26,6 +26,8 @@
 //     exited. The next Capture aborts such a copy, and the next Migrate waits for such a migration.
 //   - If libvirtd dies while attaching a device, the driver removes the orphaned device from QEMU
 //     before the next device change and before the next Stamp.
+//   - A backup never fails a guest's write. After a crash of this daemon or of libvirtd, the driver
+//     resumes a guest that a backup had paused, and removes the backup's block nodes.
 //   - Disk passphrases exist only in the memory of libvirtd and QEMU. If libvirtd has lost one, the
 //     stopped domain is reported with generation 0, so that it is rebuilt before it is started.
 //   - User input never becomes a path or an XML element. Paths are derived from validated UUIDs.

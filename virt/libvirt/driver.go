@@ -85,6 +85,7 @@ type Driver struct {
 	views         views
 	forceRequests sync.Map // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
 	captures      captureLocks
+	backups       backupState
 	clocks        guestClocks
 	chroot        string // prefix of the paths of sockets that libvirtd names; for tests
 
@@ -134,6 +135,7 @@ func New(cfg Config) (*Driver, error) {
 	d.wg.Go(func() { d.housekeep(ctx) })
 	d.wg.Go(func() { d.thawForgotten(ctx) })
 	d.wg.Go(func() { d.setClocks(ctx) })
+	d.cleanUpEarlierBackups()
 	return d, nil
 }
 
@@ -182,6 +184,7 @@ func (d *Driver) Events() <-chan virt.Event { return d.events }
 // Close ends the connections and waits for the driver's goroutines. Domains keep running.
 func (d *Driver) Close() error {
 	d.once.Do(func() {
+		d.closeBackups()
 		d.cancel()
 		d.rpc.close()
 		d.wg.Wait()

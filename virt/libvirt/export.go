@@ -39,6 +39,7 @@ func (d *Driver) export(ctx context.Context, id cluster.InstanceID, epoch uint64
 			err = errors.New("the guest is running")
 		}
 		if err == nil {
+			d.backups.interrupt(id, serverMigrated) // Its lock on a shared volume would stop the next host.
 			err = at.adopt(stamp.Epoch)
 		}
 		if err != nil {

@@ -220,7 +220,13 @@ func (d *Driver) resizeDisk(ctx context.Context, id cluster.InstanceID, which vi
 	if !f.on && dv.remote() {
 		return virt.ErrNotRunning
 	}
+	why := fmt.Sprintf("disk %s was resized", which)
 	if !f.on {
+		allow, err := d.excludeBackups(ctx, id, why, which)
+		if err != nil {
+			return err
+		}
+		defer allow()
 		return disk.Resize(ctx, dv.Source.File, disk.Format(dv.Driver.Type), bytes)
 	}
 	now, err := d.capacity(ctx, f.dom, dv.Target.Dev)
@@ -230,7 +236,15 @@ func (d *Driver) resizeDisk(ctx context.Context, id cluster.InstanceID, which vi
 	case bytes <= 0 || uint64(bytes) < now:
 		return fmt.Errorf("cannot shrink the disk to %d bytes from %d: data would be lost", bytes, now)
 	}
+	allow, err := d.excludeBackups(ctx, id, why, which)
+	if err != nil {
+		return err
+	}
+	defer allow()
 	if err := d.unmirror(ctx, id, which); err != nil {
+		return err
+	}
+	if err := d.forgetChanges(ctx, f.dom, func(one virt.DiskID) bool { return one == which }); err != nil {
 		return err
 	}
 	return tell(ctx, d.rpc, "resize disk", func(l *rpc.Libvirt) error {

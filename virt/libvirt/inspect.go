@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
@@ -14,6 +15,7 @@ import (
 
 // Domains lists every domain of this libvirtd, ours or not.
 func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
+	began := time.Now()
 	// One call for all states; none of it waits for a guest or its monitor.
 	records, err := ask(ctx, d.rpc, "list domains", func(l *rpc.Libvirt) ([]rpc.DomainStatsRecord, error) {
 		return l.ConnectGetAllDomainStats(nil, uint32(rpc.DomainStatsState), 0)
@@ -28,6 +30,9 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	list, known := make([]virt.Domain, 0, len(records)), secrets{}
 	for _, r := range records {
 		state, reason := stateOf(r.Params)
+		if d.pausedByBackup(instanceID(r.Dom.UUID), state, reason, began) {
+			state, reason = rpc.DomainRunning, int32(rpc.DomainRunningUnpaused)
+		}
 		dom := virt.Domain{ID: instanceID(r.Dom.UUID), Name: r.Dom.Name}
 		dom.Power, dom.Reason = power(state, reason)
 		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedUser && d.pausedForCapture(dom.ID) {

@@ -49,7 +49,12 @@ func (d *Driver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 	} else if under {
 		return w.adopted(ctx)
 	}
-	if err := errors.Join(d.endBackup(ctx, dom), d.endMirror(ctx, dom, everyDisk)); err != nil {
+	allow, err := d.excludeBackups(ctx, id, serverMigrated)
+	if err != nil {
+		return err
+	}
+	defer allow()
+	if err := errors.Join(d.endBackup(ctx, dom), d.endMirror(ctx, dom, everyDisk), d.forgetChanges(ctx, dom, everyDisk)); err != nil {
 		return err
 	}
 	params, flags, err := d.migrationOrder(ctx, dom, l, o)

@@ -87,14 +87,24 @@ func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[v
 	if err != nil {
 		return err
 	}
+	missing := slices.DeleteFunc(slices.Sorted(maps.Keys(sockets)), func(disk virt.DiskID) bool {
+		_, under := have[disk]
+		return under
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	// With a backup's filter in place, blockNodes would name the filter instead of the disk.
+	allow, err := d.excludeBackups(ctx, instanceID(dom.UUID), "a new replica of the server's disks was started")
+	if err != nil {
+		return err
+	}
+	defer allow()
 	nodes, err := d.blockNodes(ctx, dom)
 	if err != nil {
 		return err
 	}
-	for _, disk := range slices.Sorted(maps.Keys(sockets)) {
-		if _, under := have[disk]; under {
-			continue
-		}
+	for _, disk := range missing {
 		if nodes[disk] == "" {
 			return fmt.Errorf("%w: QEMU has no disk %s", virt.ErrUnsupported, disk)
 		}
@@ -138,24 +148,12 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 
 // blockNodes names the block nodes that the guest's disks have in QEMU now.
 func (d *Driver) blockNodes(ctx context.Context, dom rpc.Domain) (map[virt.DiskID]string, error) {
-	var all []struct {
-		Device   string `json:"qdev"`
-		Inserted struct {
-			Node string `json:"node-name"`
-		} `json:"inserted"`
-	}
-	if err := d.qmp(ctx, dom, "query-block", nil, &all); err != nil {
-		return nil, err
-	}
+	devices, err := d.blockDevices(ctx, dom)
 	nodes := map[virt.DiskID]string{}
-	for _, b := range all {
-		for _, part := range strings.Split(b.Device, "/") { // a path in QEMU's tree of devices, or a device's name
-			if id := diskOfAlias(part); id != "" {
-				nodes[id] = b.Inserted.Node
-			}
-		}
+	for id, device := range devices {
+		nodes[id] = device.node
 	}
-	return nodes, nil
+	return nodes, err
 }
 
 // Mirrored tells how far the mirroring is.

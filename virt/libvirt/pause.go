@@ -95,6 +95,11 @@ func (d *Driver) switchTo(ctx context.Context, id cluster.InstanceID, want virt.
 	if err != nil {
 		return err
 	}
+	unlock, err := d.takeOverPause(ctx, dom)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	switch now, err := d.power(ctx, dom); {
 	case err != nil || now == want:
 		return err
@@ -170,6 +175,11 @@ func (d *Driver) save(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	defer release()
+	allow, err := d.excludeBackups(ctx, id, "the server was suspended")
+	if err != nil {
+		return err
+	}
+	defer allow()
 	if err := d.endMirror(ctx, dom, everyDisk); err != nil {
 		return err
 	}

@@ -27,6 +27,11 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
+	allow, err := d.excludeBackupsForStart(ctx, dom)
+	if err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
+	defer allow()
 	d.crash.set(id, false)
 	d.crash.failed.Delete(id)
 	if err := d.mend(id); err != nil {
@@ -131,15 +136,21 @@ func (d *Driver) Stop(ctx context.Context, id cluster.InstanceID, how virt.StopM
 }
 
 func (d *Driver) shutdown(ctx context.Context, dom rpc.Domain) error {
+	allow, err := d.excludeBackups(ctx, instanceID(dom.UUID), serverStopped)
+	if err != nil {
+		return err
+	}
+	defer allow()
 	flags := rpc.DomainShutdownAcpiPowerBtn
 	if d.cfg.mock() { // has no power button
 		flags = 0
 	}
-	err := tell(ctx, d.rpc, "shut down domain", func(l *rpc.Libvirt) error { return l.DomainShutdownFlags(dom, flags) })
+	err = tell(ctx, d.rpc, "shut down domain", func(l *rpc.Libvirt) error { return l.DomainShutdownFlags(dom, flags) })
 	return d.unless(ctx, err, dom, false)
 }
 
 func (d *Driver) destroy(ctx context.Context, dom rpc.Domain) error {
+	d.backups.interrupt(instanceID(dom.UUID), serverStopped) // Fencing must not wait for the cleanup.
 	err := tell(ctx, d.rpc, "destroy domain", func(l *rpc.Libvirt) error { return l.DomainDestroyFlags(dom, 0) })
 	return d.unless(ctx, err, dom, false)
 }

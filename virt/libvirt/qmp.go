@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/kilonova/kilonova/virt"
 )
 
 // qmp sends one command to QEMU's monitor, and reads what it returns.
@@ -34,11 +37,44 @@ func (d *Driver) qmp(ctx context.Context, dom rpc.Domain, command string, argume
 type blockNode struct {
 	Name string `json:"node-name"`
 	File string `json:"file"`
+
+	Bitmaps []dirtyBitmap `json:"dirty-bitmaps"` // the newest first
 }
 
 func (d *Driver) namedNodes(ctx context.Context, dom rpc.Domain) (nodes []blockNode, err error) {
 	err = d.qmp(ctx, dom, "query-named-block-nodes", map[string]any{"flat": true}, &nodes)
 	return nodes, err
+}
+
+// blockDevice is a disk's device in QEMU.
+type blockDevice struct {
+	path string // in QEMU's tree of objects
+	node string // the top block node, which may be the filter of a mirror or of a backup
+	size int64  // in bytes
+}
+
+func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.DiskID]blockDevice, error) {
+	var all []struct {
+		Device   string `json:"qdev"` // a path, or the name of a device
+		Inserted struct {
+			Node  string `json:"node-name"`
+			Image struct {
+				Size int64 `json:"virtual-size"`
+			} `json:"image"`
+		} `json:"inserted"`
+	}
+	if err := d.qmp(ctx, dom, "query-block", nil, &all); err != nil {
+		return nil, err
+	}
+	devices := map[virt.DiskID]blockDevice{}
+	for _, b := range all {
+		below := strings.TrimPrefix(b.Device, peripherals+"/")
+		alias, _, _ := strings.Cut(below, "/")
+		if id := diskOfAlias(alias); id != "" {
+			devices[id] = blockDevice{peripherals + "/" + below, b.Inserted.Node, b.Inserted.Image.Size}
+		}
+	}
+	return devices, nil
 }
 
 // readQMP reads QEMU's answer to a command.

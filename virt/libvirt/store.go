@@ -31,6 +31,8 @@ const (
 	tornFile      = "torn"      // see Driver.tear
 	frozenFile    = "frozen"    // the guest's file systems are frozen, or may be
 	pluggingFile  = "plugging"  // see Driver.plugIn
+	backupFile    = "backup"    // QEMU may have the block nodes of a backup
+	pausedFile    = "paused"    // a backup has paused the guest, or may have
 	capturePrefix = "capture."  // and a number: the copies that QEMU is making of disks
 	removedPrefix = ".removed-" // a directory whose deletion has begun
 )
@@ -92,6 +94,8 @@ func (p place) nvram() string     { return filepath.Join(p.dir, nvramFile) }
 func (p place) torn() string      { return filepath.Join(p.dir, tornFile) }
 func (p place) frozen() string    { return filepath.Join(p.dir, frozenFile) }
 func (p place) plugging() string  { return filepath.Join(p.dir, pluggingFile) }
+func (p place) backup() string    { return filepath.Join(p.dir, backupFile) }
+func (p place) paused() string    { return filepath.Join(p.dir, pausedFile) }
 
 func (p place) capture(n int) string { return filepath.Join(p.dir, capturePrefix+strconv.Itoa(n)) }
 

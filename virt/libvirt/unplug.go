@@ -25,7 +25,11 @@ const (
 // DetachDisk takes a disk away from a domain and its definition.
 func (d *Driver) DetachDisk(ctx context.Context, id cluster.InstanceID, disk virt.DiskID) error {
 	var found []diskView
-	err := d.unmirror(ctx, id, disk)
+	allow, err := d.excludeBackups(ctx, id, fmt.Sprintf("disk %s was detached", disk), disk)
+	if err == nil {
+		defer allow()
+		err = d.unmirror(ctx, id, disk)
+	}
 	if err != nil {
 		return fmt.Errorf("detach disk %s from %s: %w", disk, id, err)
 	}

@@ -55,6 +55,7 @@ type diskView struct {
 		File       string      `xml:"file,attr"`
 		Protocol   string      `xml:"protocol,attr"`
 		Auth       encryption  `xml:"auth"` // it names its secret in the same way
+		Index      string      `xml:"index,attr"` // of a running guest: the number in the names of its block nodes
 		Encryption encryption  `xml:"encryption"`
 		Labels     []labelView `xml:"seclabel"`
 	} `xml:"source"`
@@ -62,6 +63,16 @@ type diskView struct {
 		Dev string `xml:"dev,attr"`
 		Bus string `xml:"bus,attr"`
 	} `xml:"target"`
+	Backing struct {
+		Format struct {
+			Type string `xml:"type,attr"`
+		} `xml:"format"`
+		Source struct {
+			File string `xml:"file,attr"`
+		} `xml:"source"`
+	} `xml:"backingStore"`
+	ReadOnly  *struct{} `xml:"readonly"`
+	Shareable *struct{} `xml:"shareable"`
 }
 
 type encryption struct {

@@ -13,7 +13,7 @@ type testCase struct {
 
 // Run tells every story to backends that setup makes.
 func Run(t *testing.T, setup Setup) {
-	for _, c := range slices.Concat(life, power, parts, copies, inside) {
+	for _, c := range slices.Concat(life, power, parts, copies, backups, inside) {
 		t.Run(c.name, func(t *testing.T) { c.scenario(begin(t, setup)) })
 	}
 }

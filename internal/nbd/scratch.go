@@ -1,0 +1,40 @@
+package nbd
+
+import (
+	"io"
+	"net"
+)
+
+// Scratch is temporary storage that reads as zeros at first. Each part gets only one content, so a
+// request to write zeros needs no work. WriteAt may modify the slice that it is given.
+type Scratch interface {
+	io.ReaderAt
+	io.WriterAt
+}
+
+// ServeScratch serves size bytes of scratch storage to one client, until the connection ends. It
+// closes the connection. The export offers neither flushes nor block status, so QEMU answers both
+// itself, also when the connection is lost.
+func ServeScratch(conn net.Conn, disk Scratch, size int64) {
+	(&Server{disk: disk, writer: disk, size: size}).serve(conn)
+}
+
+// write answers a request to write data or zeros. An error means that the connection is unusable.
+func (s *Server) write(in io.Reader, out io.Writer, h requestHeader) error {
+	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkNone, h.Cookie, 0})
+	if h.Command == cmdWrite {
+		if h.Length > maxRequestBytes {
+			return errProtocol
+		}
+		buffer := s.buffer(int(h.Length))
+		defer s.buffers.Put(buffer)
+		if _, err := io.ReadFull(in, *buffer); err != nil {
+			return err
+		}
+		if _, err := s.writer.WriteAt(*buffer, int64(h.Offset)); err != nil {
+			reply = errorReply(h, errnoIO)
+		}
+	}
+	_, err := out.Write(reply)
+	return err
+}

@@ -1,0 +1,179 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// backupCleanupTimeout limits one attempt to remove what a backup has left.
+const backupCleanupTimeout = 30 * time.Second
+
+// backupCleanupBackoff is short, because a guest may be paused meanwhile.
+var backupCleanupBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: time.Second}
+
+// hasBackupMarker reports whether a backup may have left something in the instance's QEMU.
+func (p place) hasBackupMarker() bool {
+	nodes, nodesErr := exists(p.backup())
+	paused, pausedErr := exists(p.paused())
+	return nodes || paused || nodesErr != nil || pausedErr != nil
+}
+
+// cleanUpEarlierBackups starts the cleanup of the backups that an earlier daemon had open.
+func (d *Driver) cleanUpEarlierBackups() {
+	entries, err := os.ReadDir(d.store.root)
+	if err != nil {
+		d.log.Warn("failed to look for interrupted backups, the next operation on each server cleans up", "err", err)
+	}
+	for _, e := range entries {
+		id := cluster.InstanceID(e.Name())
+		if at, err := d.store.at(id); err == nil && e.IsDir() && at.hasBackupMarker() {
+			d.wg.Go(func() { d.retryBackupCleanup(id) })
+		}
+	}
+}
+
+// retryBackupCleanup repeats the cleanup until it succeeds or the driver is closed.
+func (d *Driver) retryBackupCleanup(id cluster.InstanceID) {
+	for delay, warned := backupCleanupBackoff.Min, false; ; delay = backupCleanupBackoff.Next(delay) {
+		ctx, cancel := context.WithTimeout(d.lifetime, backupCleanupTimeout)
+		err := d.cleanUpBackup(ctx, id, nil)
+		cancel()
+		if err == nil || d.lifetime.Err() != nil {
+			return
+		}
+		if !warned {
+			d.log.Warn("failed to clean up after a backup, will retry", "instance", id, "err", err)
+			warned = true
+		}
+		select {
+		case <-d.lifetime.Done():
+			return
+		case <-time.After(delay):
+		}
+	}
+}
+
+// cleanUpBackup resumes a guest that a backup has paused, and removes the backup's block nodes. It
+// needs nothing but the marker files, so it also works after a crash at any step. It does nothing if
+// the instance has an open backup other than caller, because that one cleans up itself.
+func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, caller *backupSession) error {
+	at, err := d.store.at(id)
+	if err != nil {
+		return nil // No backup can have been opened for this ID.
+	}
+	unlock, err := d.backups.cleanups.take(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if d.backups.session(id) != caller || !at.hasBackupMarker() {
+		return nil
+	}
+	dom, err := d.find(ctx, id)
+	if err == nil {
+		if err = d.restoreGuest(ctx, dom); err != nil {
+			if on, lookErr := d.active(ctx, dom); lookErr == nil && !on {
+				err = nil // The nodes ended with QEMU.
+			}
+		}
+	}
+	if err != nil && !errors.Is(err, virt.ErrNotFound) {
+		return err
+	}
+	for _, name := range []string{exportSocket, scratchSocket + "*"} {
+		sockets, _ := filepath.Glob(d.seen(backupSocket(id, name)))
+		for _, path := range sockets {
+			_ = os.Remove(path) // One that stays is replaced by the next backup.
+		}
+	}
+	return errors.Join(removeFile(at.paused()), removeFile(at.backup()))
+}
+
+func (d *Driver) restoreGuest(ctx context.Context, dom rpc.Domain) error {
+	unlock, err := d.takeOverPause(ctx, dom)
+	if err != nil {
+		return err
+	}
+	unlock()
+	// This also removes the exports. QEMU refuses it if no server is running.
+	if err := d.qmp(ctx, dom, "nbd-server-stop", nil, nil); errors.Is(err, virt.ErrUnavailable) {
+		return err
+	}
+	nodes, err := d.namedNodes(ctx, dom)
+	if err != nil {
+		return err
+	}
+	// The device can write to the disk directly only when the filter has no other user.
+	if err := d.deleteNodes(ctx, dom, nodes, snapshotNode); err != nil {
+		return err
+	}
+	if err := d.bypassFilters(ctx, dom, nodes); err != nil {
+		return err
+	}
+	return d.deleteNodes(ctx, dom, nodes, filterNode, scratchNode, padNode)
+}
+
+// deleteNodes deletes the nodes whose names have these prefixes, in the order of the prefixes.
+func (d *Driver) deleteNodes(ctx context.Context, dom rpc.Domain, nodes []blockNode, prefixes ...string) error {
+	for _, prefix := range prefixes {
+		for _, n := range nodes {
+			if !strings.HasPrefix(n.Name, prefix) {
+				continue
+			}
+			if err := d.qmp(ctx, dom, "blockdev-del", qmpObject{"node-name": n.Name}, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// bypassFilters connects each device that has a backup's filter to its disk again, through the
+// mirror's filter if the disk has one. No mirror can begin meanwhile.
+func (d *Driver) bypassFilters(ctx context.Context, dom rpc.Domain, nodes []blockNode) error {
+	devices, err := d.blockDevices(ctx, dom)
+	if err != nil {
+		return err
+	}
+	view, err := d.look(ctx, dom, 0)
+	if err != nil {
+		return err
+	}
+	for id, device := range devices {
+		if !strings.HasPrefix(device.node, filterNode) {
+			continue
+		}
+		connect := func(node string) error {
+			return d.qmp(ctx, dom, "qom-set", qmpObject{"path": device.path, "property": "drive", "value": node}, nil)
+		}
+		mirror := nodeOf(mirrorFilter, id)
+		if slices.ContainsFunc(nodes, func(n blockNode) bool { return n.Name == mirror }) {
+			if err = connect(mirror); err == nil {
+				continue
+			}
+			if mirrored, lookErr := d.hasNode(ctx, dom, mirror); lookErr != nil || mirrored {
+				return err
+			}
+		}
+		disk, _ := view.disk(id)
+		base, err := baseNode(nodes, disk)
+		if err == nil {
+			err = connect(base.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
