@@ -5,11 +5,11 @@ import (
 	"net"
 )
 
-// Scratch is temporary storage that reads as zeros at first. Each part gets only one content, so a
-// request to write zeros needs no work. WriteAt may modify the slice that it is given.
+// Scratch is temporary storage. WriteAt may modify the slice that it is given.
 type Scratch interface {
 	io.ReaderAt
 	io.WriterAt
+	WriteZeroes(offset, length int64) error
 }
 
 // ServeScratch serves size bytes of scratch storage to one client, until the connection ends. It
@@ -34,6 +34,8 @@ func (s *Server) write(in io.Reader, out io.Writer, h requestHeader) error {
 		if _, err := s.writer.WriteAt(*buffer, int64(h.Offset)); err != nil {
 			reply = errorReply(h, errnoIO)
 		}
+	} else if s.writer.WriteZeroes(int64(h.Offset), int64(h.Length)) != nil {
+		reply = errorReply(h, errnoIO)
 	}
 	_, err := out.Write(reply)
 	return err

@@ -31,7 +31,7 @@ const (
 // Server offers one disk read-only on a UNIX socket that only this user can reach.
 type Server struct {
 	disk     io.ReaderAt
-	writer   io.WriterAt // nil: the export is read-only
+	writer   Scratch // nil: the export is read-only
 	size     int64
 	data     []virt.Extent
 	listener net.Listener

@@ -54,9 +54,10 @@ type backupFilter struct {
 	view   diskView
 	out    *virt.DiskReader
 
-	device blockDevice
-	base   blockNode     // the top one of libvirt's nodes
-	image  []virt.Extent // where the disk's base image may hold data
+	device  blockDevice
+	base    blockNode // the top one of libvirt's nodes
+	scratch *scratch.File
+	image   []virt.Extent // where the disk's base image may hold data
 }
 
 func (f *backupFilter) node(prefix string) string { return prefix + strconv.Itoa(f.number) }
@@ -188,6 +189,7 @@ func (s *backupSession) addScratch(ctx context.Context, f *backupFilter, at plac
 	if err != nil {
 		return fmt.Errorf("create scratch file: %w", err)
 	}
+	f.scratch = file
 	serving, stop := context.WithCancel(context.Background())
 	served := make(chan struct{})
 	socket := backupSocket(s.id, f.node(scratchSocket))
@@ -199,7 +201,6 @@ func (s *backupSession) addScratch(ctx context.Context, f *backupFilter, at plac
 	defer os.Remove(d.seen(socket))
 	go func() {
 		defer close(served)
-		defer file.Close()
 		conn, err := listener.Accept()
 		listener.Close()
 		if err == nil {
@@ -211,6 +212,7 @@ func (s *backupSession) addScratch(ctx context.Context, f *backupFilter, at plac
 		listener.Close()
 		stop()
 		<-served
+		file.Close()
 	})
 	return s.change(ctx, "blockdev-add", qmpObject{
 		"driver": "nbd", "node-name": f.node(scratchNode), "server": qmpObject{"type": "unix", "path": socket},
@@ -276,10 +278,10 @@ func (s *backupSession) export(ctx context.Context, f *backupFilter) error {
 		return err
 	}
 	s.readers = append(s.readers, client)
-	reader := newSnapshotReader(client)
+	reader := newSnapshotReader(client, f.scratch)
 	f.out.ReaderAt, f.out.Size = sessionReader{s, reader}, client.Size()
-	if f.out.Data, err = client.OverlayData(ctx, f.image); err != nil {
-		return explainSnapshotError(err)
+	if f.out.Data, err = reader.data(ctx, f.image); err != nil {
+		return err
 	}
 	if bitmap != "" {
 		if f.out.Changed, err = client.Changed(ctx, bitmap); err != nil {
@@ -287,5 +289,5 @@ func (s *backupSession) export(ctx context.Context, f *backupFilter) error {
 		}
 		f.out.ChangesKnown = true
 	}
-	return reader.checkIntact(0)
+	return nil
 }

@@ -1,6 +1,8 @@
 package libvirt
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,20 +11,26 @@ import (
 
 	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/libvirt/internal/scratch"
 )
 
-// snapshotReader reads the snapshot of a copy-before-write filter, and works around two properties
-// of that filter (block/copy-before-write.c in QEMU).
+// snapshotReader reads the snapshot of a copy-before-write filter, and works around defects of that
+// filter (block/copy-before-write.c in QEMU).
+//
+// If a request begins in saved blocks and ends in others, QEMU 7.2 answers from the disk as it is
+// now, because hbitmap_status returns the wrong value. The reader therefore takes saved blocks from
+// the scratch itself, after QEMU has answered. A block that is not saved by then has not changed.
 type snapshotReader struct {
-	client *nbd.Client
+	client  *nbd.Client
+	scratch *scratch.File
 
 	mu       sync.Mutex
 	finished *sync.Cond
 	reading  []virt.Extent
 }
 
-func newSnapshotReader(client *nbd.Client) *snapshotReader {
-	r := &snapshotReader{client: client}
+func newSnapshotReader(client *nbd.Client, saved *scratch.File) *snapshotReader {
+	r := &snapshotReader{client: client, scratch: saved}
 	r.finished = sync.NewCond(&r.mu)
 	return r
 }
@@ -36,10 +44,33 @@ func (r *snapshotReader) ReadAt(p []byte, offset int64) (int, error) {
 	if err != nil && err != io.EOF {
 		return 0, explainSnapshotError(err)
 	}
-	if err := r.checkIntact(offset); err != nil {
+	if err := errors.Join(r.checkIntact(offset), r.scratch.Overlay(p[:n], offset)); err != nil {
 		return 0, err
 	}
 	return n, err
+}
+
+// data returns the ranges that may hold data, given those of the disk's base image. No read may be
+// under way.
+func (r *snapshotReader) data(ctx context.Context, image []virt.Extent) ([]virt.Extent, error) {
+	reported, err := r.client.OverlayData(ctx, image)
+	if err != nil {
+		return nil, explainSnapshotError(err)
+	}
+	return union(reported, r.scratch.Saved(0, r.client.Size())), r.checkIntact(0)
+}
+
+func union(a, b []virt.Extent) (merged []virt.Extent) {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(x, y virt.Extent) int { return cmp.Compare(x.Offset, y.Offset) })
+	for _, e := range all {
+		if n := len(merged); n > 0 && e.Offset <= merged[n-1].Offset+merged[n-1].Length {
+			merged[n-1].Length = max(merged[n-1].Length, e.Offset+e.Length-merged[n-1].Offset)
+		} else {
+			merged = append(merged, e)
+		}
+	}
+	return merged
 }
 
 // lock waits until no other read overlaps the range. Some QEMU versions abort if two reads do.

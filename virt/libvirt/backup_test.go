@@ -162,6 +162,30 @@ func TestQEMU_BackupReadsEveryKindOfDisk(t *testing.T) {
 	}
 }
 
+// QEMU 7.2 answers from the present disk if a request begins in overwritten blocks and ends in
+// others. Neither the data nor the data ranges of a backup may show that.
+func TestQEMU_BackupIsRightWhereARequestIsPartlyOverwritten(t *testing.T) {
+	needQEMU(t)
+	volume := rawVolume(t, shortDir(t), "virtio")
+	b := newBench(t, func(g *virt.Guest) { g.Disks = []virt.Disk{volume} })
+	b.start()
+	b.guestIO(volume.ID, "write -P 1 0 2M")
+	request := backupOf(volume.ID)
+	request.AtMoment = func(context.Context) error { // This comes before the data ranges are read.
+		b.guestIO(volume.ID, "discard 0 1M")
+		return nil
+	}
+	d := b.openBackup(request).Disks[0]
+	b.guestIO(volume.ID, "write -P 2 2M 512")
+	got, want := make([]byte, 4*mib), slices.Concat(bytes.Repeat([]byte{1}, 2*mib), make([]byte, 2*mib))
+	if _, err := d.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the contents differ, or the read failed: %v", err)
+	}
+	if !slices.Equal(d.Data, []virt.Extent{{Length: 2 * mib}}) {
+		t.Errorf("the data ranges are %v", d.Data)
+	}
+}
+
 // The mirror stays ready under a backup, catches up under one, and gets every write afterwards.
 func TestQEMU_BackupKeepsTheReplicaCurrent(t *testing.T) {
 	p := newPair(t)

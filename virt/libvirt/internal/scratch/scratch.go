@@ -17,9 +17,14 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/virt"
 )
 
-const sectorBytes = 512
+const (
+	sectorBytes = 512
+	blockBytes  = 64 << 10 // QEMU copies whole blocks of this size
+)
 
 // A scratch file leaves a tenth of the file system, or at most 8 GiB, for the guests' disks to grow
 // into. That is more than the reserve for the node's Raft log.
@@ -33,16 +38,18 @@ var ErrFull = errors.New("the host's disk is almost full")
 
 var zeroSector [sectorBytes]byte
 
-// File is a scratch file. Offsets and lengths must be multiples of 512 bytes. Each part may be
-// written with only one content, which is what makes a stream cipher safe. A File is safe for
-// concurrent use.
+// File is a scratch file. Reads must cover whole sectors, and writes whole blocks of 64 KiB. Each
+// block may be written with only one content, which is what makes a stream cipher safe. A File is
+// safe for concurrent use.
 type File struct {
 	file   *os.File
+	size   int64
 	cipher cipher.Block
 	failed func(error)
 
 	mu      sync.Mutex
-	syncErr error // The kernel reports a failed writeback only once.
+	saved   []uint64 // one bit for each block that has been written
+	syncErr error    // The kernel reports a failed writeback only once.
 }
 
 // Create makes a scratch file of size bytes in dir. failed is called with every later error.
@@ -60,7 +67,7 @@ func Create(dir string, size int64, failed func(error)) (*File, error) {
 	if err := errors.Join(os.Remove(f.Name()), f.Truncate(size)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &File{file: f, cipher: block, failed: failed}, nil
+	return &File{file: f, size: size, cipher: block, failed: failed, saved: make([]uint64, size/blockBytes/64+1)}, nil
 }
 
 // Close frees the file's space.
@@ -68,17 +75,68 @@ func (f *File) Close() error { return f.file.Close() }
 
 // WriteAt implements io.WriterAt, except that it encrypts p in place.
 func (f *File) WriteAt(p []byte, offset int64) (int, error) {
-	err := errors.Join(checkAligned(p, offset), f.checkSpace(len(p)))
+	err := errors.Join(f.checkAligned(offset, int64(len(p)), blockBytes), f.checkSpace(len(p)))
 	if err == nil {
 		f.crypt(p, offset)
 		_, err = f.file.WriteAt(p, offset)
 	}
+	if err == nil {
+		f.markSaved(offset, int64(len(p)))
+	}
 	return f.result(len(p), err)
+}
+
+// WriteZeroes saves blocks of zeros, which take no space.
+func (f *File) WriteZeroes(offset, length int64) error {
+	_, err := f.result(0, f.checkAligned(offset, length, blockBytes))
+	if err == nil {
+		f.markSaved(offset, length)
+	}
+	return err
+}
+
+func (f *File) markSaved(offset, length int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for block := offset / blockBytes; block*blockBytes < offset+length; block++ {
+		f.saved[block/64] |= 1 << (block % 64)
+	}
+}
+
+// Saved returns the written blocks that overlap a range, ascending.
+func (f *File) Saved(offset, length int64) (saved []virt.Extent) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for block, end := offset/blockBytes, min(offset+length, f.size); block*blockBytes < end; block++ {
+		if f.saved[block/64]&(1<<(block%64)) == 0 {
+			continue
+		}
+		e := virt.Extent{Offset: block * blockBytes, Length: min(blockBytes, f.size-block*blockBytes)}
+		if n := len(saved); n > 0 && saved[n-1].Offset+saved[n-1].Length == e.Offset {
+			saved[n-1].Length += e.Length
+		} else {
+			saved = append(saved, e)
+		}
+	}
+	return saved
+}
+
+// Overlay replaces those parts of p, which was read at offset, that the file has saved.
+func (f *File) Overlay(p []byte, offset int64) error {
+	for _, e := range f.Saved(offset, int64(len(p))) {
+		blocks := make([]byte, e.Length)
+		if _, err := f.ReadAt(blocks, e.Offset); err != nil {
+			return err
+		}
+		start := max(offset, e.Offset)
+		copy(p[start-offset:], blocks[start-e.Offset:])
+	}
+	return nil
 }
 
 // ReadAt implements io.ReaderAt. What was never written reads as zeros.
 func (f *File) ReadAt(p []byte, offset int64) (int, error) {
-	err := checkAligned(p, offset)
+	err := f.checkAligned(offset, int64(len(p)), sectorBytes)
 	if err == nil {
 		_, err = f.file.ReadAt(p, offset)
 	}
@@ -106,9 +164,9 @@ func (f *File) result(n int, err error) (int, error) {
 	return n, nil
 }
 
-func checkAligned(p []byte, offset int64) error {
-	if len(p)%sectorBytes != 0 || offset%sectorBytes != 0 {
-		return fmt.Errorf("a request for %d bytes at offset %d is not aligned to sectors", len(p), offset)
+func (f *File) checkAligned(offset, length, unit int64) error {
+	if end := offset + length; offset%unit != 0 || length%sectorBytes != 0 || end%unit != 0 && end != f.size {
+		return fmt.Errorf("a request for %d bytes at offset %d is not aligned to %d bytes", length, offset, unit)
 	}
 	return nil
 }
