@@ -53,7 +53,7 @@ func (d *Driver) retryBackupCleanup(id cluster.InstanceID) {
 			return
 		}
 		if !warned {
-			d.log.Warn("failed to clean up after a backup, will retry", "instance", id, "err", err)
+			d.log.Warn("failed to clean up after a backup or snapshot, will retry", "instance", id, "err", err)
 			warned = true
 		}
 		select {
@@ -64,9 +64,9 @@ func (d *Driver) retryBackupCleanup(id cluster.InstanceID) {
 	}
 }
 
-// cleanUpBackup resumes a guest that a backup has paused, and removes the backup's block nodes. It
-// needs nothing but the marker files, so it also works after a crash at any step. It does nothing if
-// the instance has an open backup other than caller, because that one cleans up itself.
+// cleanUpBackup ends a brief pause that was interrupted, and removes a backup's block nodes. It
+// needs nothing but the marker files, so it also works after a crash at any step. It leaves the nodes
+// of an open backup other than caller, because that one cleans up itself.
 func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, caller *backupSession) error {
 	at, err := d.store.at(id)
 	if err != nil {
@@ -77,18 +77,28 @@ func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, calle
 		return err
 	}
 	defer unlock()
-	if d.backups.session(id) != caller || !at.hasBackupMarker() {
+	if !at.hasBackupMarker() {
 		return nil
 	}
+	inUse := d.backups.session(id) != caller // One that opens later waits for the lock.
 	dom, err := d.find(ctx, id)
-	if err == nil {
-		if err = d.restoreGuest(ctx, dom); err != nil {
+	if errors.Is(err, virt.ErrNotFound) {
+		err = removeFile(at.paused())
+	} else if err == nil {
+		var done func()
+		if done, err = d.takeOverPause(ctx, dom); err != nil {
+			return err
+		}
+		if done(); inUse {
+			return nil
+		}
+		if err = d.removeBackupNodes(ctx, dom, at); err != nil {
 			if on, lookErr := d.active(ctx, dom); lookErr == nil && !on {
 				err = nil // The nodes ended with QEMU.
 			}
 		}
 	}
-	if err != nil && !errors.Is(err, virt.ErrNotFound) {
+	if err != nil {
 		return err
 	}
 	for _, name := range []string{exportSocket, scratchSocket + "*"} {
@@ -97,15 +107,13 @@ func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, calle
 			_ = os.Remove(path) // One that stays is replaced by the next backup.
 		}
 	}
-	return errors.Join(removeFile(at.paused()), removeFile(at.backup()))
+	return removeFile(at.backup())
 }
 
-func (d *Driver) restoreGuest(ctx context.Context, dom rpc.Domain) error {
-	unlock, err := d.takeOverPause(ctx, dom)
-	if err != nil {
+func (d *Driver) removeBackupNodes(ctx context.Context, dom rpc.Domain, at place) error {
+	if marked, err := exists(at.backup()); err != nil || !marked {
 		return err
 	}
-	unlock()
 	// This also removes the exports. QEMU refuses it if no server is running.
 	if err := d.qmp(ctx, dom, "nbd-server-stop", nil, nil); errors.Is(err, virt.ErrUnavailable) {
 		return err

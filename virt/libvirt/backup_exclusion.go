@@ -30,8 +30,6 @@ type backupState struct {
 	changed  broadcast // rings when an instance may have become free
 
 	cleanups instanceLocks // held while what a backup has left is removed
-	pauses   instanceLocks // held while a guest is paused or resumed; taken after cleanups
-	resumed  sync.Map      // time.Time by cluster.InstanceID: when a backup last resumed the guest
 }
 
 // registerBackup waits until the instance is free, and makes s its open backup.

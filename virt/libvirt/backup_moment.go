@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"time"
 
-	rpc "github.com/digitalocean/go-libvirt"
-
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
 // takeMoment inserts the filters and calls AtMoment, with no write of the guest in between.
 func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter) (err error) {
 	d, r := s.driver, s.request
-	unlock, err := d.backups.pauses.take(ctx, s.id)
+	unlock, err := d.takeOverPause(ctx, s.domain.dom)
 	if err != nil {
 		return err
 	}
@@ -53,14 +48,15 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 	// switched in a pause in any case. AtMoment may be slower, so it lengthens only a necessary pause.
 	switch {
 	case running && r.AtMoment != nil && !s.result.Quiesced:
-		return s.whilePaused(ctx, func() error {
+		s.result.Paused, err = d.pauseBriefly(ctx, s.domain.dom, func() error {
 			if err := insert(); err != nil {
 				return err
 			}
 			return atMoment()
 		})
+		return err
 	case running && len(filters) > 1:
-		err = s.whilePaused(ctx, insert)
+		s.result.Paused, err = d.pauseBriefly(ctx, s.domain.dom, insert)
 	default:
 		err = insert()
 	}
@@ -106,75 +102,4 @@ func (s *backupSession) quiesce(ctx context.Context, running bool) (thaw func() 
 		}
 		return nil
 	}, nil
-}
-
-// whilePaused pauses the guest's processors for the duration of f. The caller holds the pause lock.
-func (s *backupSession) whilePaused(ctx context.Context, f func() error) error {
-	d, dom := s.driver, s.domain.dom
-	at, err := d.store.at(s.id)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(ctx.Err(), os.WriteFile(at.paused(), nil, 0o600)); err != nil {
-		return errors.Join(err, removeFile(at.paused()))
-	}
-	ctx = context.WithoutCancel(ctx) // A pause that was abandoned could begin after the resume.
-	began := time.Now()
-	err = tell(ctx, d.rpc, "suspend domain", func(l *rpc.Libvirt) error { return l.DomainSuspend(dom) })
-	if err == nil {
-		err = f()
-	}
-	err = errors.Join(err, d.resumeAfterBackup(ctx, dom))
-	s.result.Paused = time.Since(began)
-	d.log.Debug("paused guest for a backup", "instance", s.id, "took", s.result.Paused)
-	return err
-}
-
-// resumeAfterBackup resumes a guest if a backup has paused it. The caller holds the pause lock.
-func (d *Driver) resumeAfterBackup(ctx context.Context, dom rpc.Domain) error {
-	id := instanceID(dom.UUID)
-	at, err := d.store.at(id)
-	if err != nil {
-		return err
-	}
-	if marked, err := exists(at.paused()); err != nil || !marked {
-		return err
-	}
-	// The state is not read first: unlike that call, this one waits for a pause that is under way.
-	err = tell(ctx, d.rpc, "resume domain", func(l *rpc.Libvirt) error { return l.DomainResume(dom) })
-	if err != nil && !hasCode(err, rpc.ErrOperationInvalid) { // It is running or off.
-		return err
-	}
-	d.backups.resumed.Store(id, time.Now())
-	return removeFile(at.paused())
-}
-
-// takeOverPause waits until no backup is at its moment, and ends a pause that one has left behind.
-// Until unlock is called, only the caller pauses or resumes the guest.
-func (d *Driver) takeOverPause(ctx context.Context, dom rpc.Domain) (unlock func(), err error) {
-	unlock, err = d.backups.pauses.take(ctx, instanceID(dom.UUID))
-	if err != nil {
-		return nil, fmt.Errorf("%w: wait for the server's backup: %w", virt.ErrUnavailable, err)
-	}
-	if err := d.resumeAfterBackup(ctx, dom); err != nil {
-		unlock()
-		return nil, err
-	}
-	return unlock, nil
-}
-
-// pausedByBackup reports whether a state that was requested at the given time shows only a backup's
-// pause. Such a guest counts as running, so that the node neither reports nor ends the pause.
-func (d *Driver) pausedByBackup(id cluster.InstanceID, state rpc.DomainState, reason int32, requested time.Time) bool {
-	why := rpc.DomainPausedReason(reason)
-	if state != rpc.DomainPaused || why != rpc.DomainPausedUser && why != rpc.DomainPausedUnknown {
-		return false
-	}
-	if at, err := d.store.at(id); err == nil {
-		if marked, _ := exists(at.paused()); marked {
-			return true
-		}
-	}
-	resumed, ok := d.backups.resumed.Load(id)
-	return ok && resumed.(time.Time).After(requested)
 }

@@ -43,7 +43,6 @@ func (d *Driver) Capture(ctx context.Context, id cluster.InstanceID, copies []vi
 type captureLocks struct {
 	copies  instanceLocks
 	freezes instanceLocks // while its file systems are frozen, or may be
-	pauses  instanceLocks // while it is paused for reflinks
 }
 
 // copying is a disk that is copied.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -70,14 +68,4 @@ func (d *Driver) atMoment(ctx context.Context, id cluster.InstanceID, f deviceCh
 		return both()
 	}
 	return d.whilePaused(ctx, id, f.dom, both)
-}
-
-// pausedForCapture reports whether whilePaused has paused a guest. Such a guest counts as running,
-// because nobody asked for the pause and it ends by itself.
-func (d *Driver) pausedForCapture(id cluster.InstanceID) bool {
-	at, err := d.store.at(id)
-	if err == nil {
-		_, err = os.Stat(filepath.Join(at.dir, reflinkPauseFile))
-	}
-	return err == nil
 }

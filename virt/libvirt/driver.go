@@ -86,6 +86,7 @@ type Driver struct {
 	forceRequests sync.Map // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
 	captures      captureLocks
 	backups       backupState
+	pauses        briefPauses
 	clocks        guestClocks
 	chroot        string // prefix of the paths of sockets that libvirtd names; for tests
 

@@ -30,14 +30,11 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	list, known := make([]virt.Domain, 0, len(records)), secrets{}
 	for _, r := range records {
 		state, reason := stateOf(r.Params)
-		if d.pausedByBackup(instanceID(r.Dom.UUID), state, reason, began) {
+		if d.pausedBriefly(instanceID(r.Dom.UUID), state, reason, began) {
 			state, reason = rpc.DomainRunning, int32(rpc.DomainRunningUnpaused)
 		}
 		dom := virt.Domain{ID: instanceID(r.Dom.UUID), Name: r.Dom.Name}
 		dom.Power, dom.Reason = power(state, reason)
-		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedUser && d.pausedForCapture(dom.ID) {
-			dom.Power = virt.PowerRunning
-		}
 		dom.Moving = moving(state, reason)
 		dom.Halted = state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedIoerror
 		if dom.Halted { // the event may have been lost

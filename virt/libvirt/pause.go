@@ -86,11 +86,6 @@ func (d *Driver) Unpause(ctx context.Context, id cluster.InstanceID) error {
 
 // switchTo brings a domain that is on to another power state, unless it is there.
 func (d *Driver) switchTo(ctx context.Context, id cluster.InstanceID, want virt.Power, what string, f func(*rpc.Libvirt, rpc.Domain) error) error {
-	done, err := d.captures.pauses.take(ctx, id)
-	if err != nil {
-		return err
-	}
-	defer done()
 	dom, err := d.find(ctx, id)
 	if err != nil {
 		return err

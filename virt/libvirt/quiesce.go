@@ -136,7 +136,6 @@ func (d *Driver) thawForgotten(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		d.resumeForgotten(ctx)
 		found, err := filepath.Glob(filepath.Join(d.store.root, "*", frozenFile))
 		if err != nil {
 			continue

@@ -32,7 +32,7 @@ const (
 	frozenFile    = "frozen"    // the guest's file systems are frozen, or may be
 	pluggingFile  = "plugging"  // see Driver.plugIn
 	backupFile    = "backup"    // QEMU may have the block nodes of a backup
-	pausedFile    = "paused"    // a backup has paused the guest, or may have
+	pausedFile    = "paused"    // see Driver.pauseBriefly
 	capturePrefix = "capture."  // and a number: the copies that QEMU is making of disks
 	removedPrefix = ".removed-" // a directory whose deletion has begun
 )

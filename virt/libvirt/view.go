@@ -54,7 +54,7 @@ type diskView struct {
 	Source struct {
 		File       string      `xml:"file,attr"`
 		Protocol   string      `xml:"protocol,attr"`
-		Auth       encryption  `xml:"auth"` // it names its secret in the same way
+		Auth       encryption  `xml:"auth"`       // it names its secret in the same way
 		Index      string      `xml:"index,attr"` // of a running guest: the number in the names of its block nodes
 		Encryption encryption  `xml:"encryption"`
 		Labels     []labelView `xml:"seclabel"`
