@@ -28,3 +28,16 @@ func (v *View) KeyPair(u UserID, name string) (*KeyPair, bool) {
 func (v *View) KeyPairsOf(u UserID) iter.Seq[*KeyPair] {
 	return prefixed(&tablesOf(v).keyPairs, string(u)+sep)
 }
+
+// ImagesNewestFirst yields the images from first on, or all if it is nil: the newest first, and
+// then by descending ID.
+func (v *View) ImagesNewestFirst(first *Image) iter.Seq[*Image] {
+	if first == nil {
+		first = &Image{Created: latestTime}
+	}
+	return ascending(&tablesOf(v).newestImages, first, func(*Image) bool { return true })
+}
+
+func newerImage(a, b *Image) bool {
+	return a.Created > b.Created || a.Created == b.Created && a.ID > b.ID
+}

@@ -3,12 +3,16 @@ package cluster
 func (s *State) putImage(i *Image) {
 	if old, ok := s.t.images.Set(i.ID, i); ok {
 		s.use(old.Owner, Usage{Images: -1})
+		s.t.newestImages.Delete(old)
 	}
+	s.t.newestImages.Set(i)
 	s.use(i.Owner, Usage{Images: 1})
 }
 
 func (s *State) dropImage(i *Image) {
-	s.t.images.Delete(i.ID)
+	if old, ok := s.t.images.Delete(i.ID); ok {
+		s.t.newestImages.Delete(old)
+	}
 	s.use(i.Owner, Usage{Images: -1})
 }
 

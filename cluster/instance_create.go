@@ -46,9 +46,11 @@ func (s *State) createInstances(o *CreateInstances) ([]string, *Error) {
 func (s *State) newInstance(o *CreateInstances, item *NewInstance) *Instance {
 	spec := o.Spec
 	spec.Name, spec.Hostname = item.Name, item.Hostname
-	now := s.t.meta.Time
+	now, project, user := s.t.meta.Time, o.Project, o.User
+	shareText(&s.shared, &project)
+	shareText(&s.shared, &user)
 	return &Instance{
-		ID: item.ID, Revision: s.t.meta.Index, Project: o.Project, User: o.User, Spec: spec,
+		ID: item.ID, Revision: s.t.meta.Index, Project: project, User: user, Spec: spec,
 		Generation: 1, Wanted: WantOn, Placement: item.Explanation, Images: s.bootImages(&spec),
 		Status: Status{VM: VMBuilding, Task: TaskScheduling},
 		Times:  InstanceTimes{Created: now, Updated: now},
@@ -74,7 +76,7 @@ func (s *State) bootImages(spec *Spec) []BootImage {
 // build stores a new instance: on its node if it still fits there, waiting for one if it does not or none was
 // looked for yet, or in error if there is none.
 func (s *State) build(in *Instance, o *CreateInstances, item *NewInstance) {
-	by := asked{request: o.Request, project: o.Project, user: o.User}
+	by := asked{request: o.Request, project: in.Project, user: in.User}
 	switch {
 	case item.Node != "" && s.admits(in, item.Node) == nil:
 		if len(item.Volumes) > 0 { // who has a volume and is not there may still write to it; see written
@@ -89,6 +91,7 @@ func (s *State) build(in *Instance, o *CreateInstances, item *NewInstance) {
 		in.Placement = nil
 		s.begin(in, actionCreate, by, "")
 	}
+	s.shared.instance(in)
 	s.announceState(in)
 	s.putInstance(in)
 	s.leftWith(in)
@@ -110,6 +113,7 @@ func (s *State) zoneAdmits(in *Instance, node NodeID) *Error {
 
 // settle gives an instance its node.
 func (s *State) settle(in *Instance, id NodeID) {
+	shareText(&s.shared, &id)
 	in.Node = id
 	in.Epoch, in.Epochs.Disk = in.Epoch+1, 0
 	if in.Epochs.Given != 0 {
@@ -218,6 +222,7 @@ func (s *State) attach(in *Instance, np *NewPort, undo *undoPorts) *Error {
 	p := np.New.Clone()
 	p.Project, p.Device, p.DeviceOwner, p.DeviceTag, p.AutoDelete = in.Project, string(in.ID), owner, np.Tag, true
 	p.Switched = s.t.allKnow(NetworkingCommands)
+	s.shared.port(p)
 	u, _ := s.t.usage.Get(p.Project)
 	switch {
 	case s.exceeds(p.Project, QuotaPorts, u.Ports, 1):

@@ -79,7 +79,7 @@ func (s *State) storeDiskNames(in *Instance, disks []GuestDisk) {
 			l.Local = append(l.Local, entry)
 		}
 	}
-	in.Spec.Boot.Layout = &l
+	in.Spec.Boot.Layout = s.shared.layout(&l)
 	isISO := func(b BootImage) bool { return b.Part == BootDisk && b.Format == "iso" }
 	if i := slices.IndexFunc(in.Images, isISO); i >= 0 && l.ISO { // It is not the base of the root disk.
 		in.Images = slices.Clone(in.Images)

@@ -35,7 +35,6 @@ const (
 // instanceTables holds instances, their operations and their history.
 type instanceTables struct {
 	instances  btree.Map[InstanceID, *Instance]
-	byProject  btree.Map[string, InstanceID] // project, newest first, ID; and the same under "" for all projects
 	byNode     btree.Map[string, InstanceID] // node, ID; unplaced ones under ""
 	deleted    btree.Map[string, *Instance]  // instances that are gone, by time of deletion and ID; bounded
 	deletedID  btree.Map[InstanceID, string] // key in deleted
@@ -95,7 +94,6 @@ func (instanceTables) tables() []tableDef {
 		stored(22, func(t *tables) *btree.Map[string, *Action] { return &t.actions }, (*State).putAction),
 		stored(24, func(t *tables) *btree.Map[string, *Migration] { return &t.migrations }, (*State).putMigration),
 		stored(93, func(t *tables) *btree.Map[InstanceID, *firmwareRecord] { return &t.firmware }, (*State).putFirmware),
-		derived("instances of projects", func(t *tables) *btree.Map[string, InstanceID] { return &t.byProject }),
 		derived("instances of nodes", func(t *tables) *btree.Map[string, InstanceID] { return &t.byNode }),
 		derived("deleted instances by ID", func(t *tables) *btree.Map[InstanceID, string] { return &t.deletedID }),
 		derived("deleted instances of projects", func(t *tables) *btree.Map[string, InstanceID] { return &t.deletedOf }),

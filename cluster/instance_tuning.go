@@ -74,6 +74,9 @@ var tuningScopes = []string{"hw", "hw_rng", "hw_video", "quota", "os", "pci_pass
 // ReadTuning reads extra specs. It gives what it understands, and refuses, with Invalid, what it does not: whoever bounds a flavor by a
 // key that does nothing should hear of it before there are servers.
 func ReadTuning(specs map[string]string) (Tuning, error) {
+	if len(specs) == 0 {
+		return Tuning{}, nil
+	}
 	var t Tuning
 	var refusal *Error
 	numbers := t.numbers()

@@ -44,7 +44,7 @@ func (s *State) wasInstance(id InstanceID) bool {
 	if _, ok := s.t.deletedID.Get(id); ok {
 		return true
 	}
-	for range prefixed(&s.t.portOfDevice, string(id)+sep) {
+	for range s.t.portsOfDevice(string(id)) {
 		return true
 	}
 	return false

@@ -1,31 +1,12 @@
 package cluster
 
-import (
-	"iter"
-	"strings"
-)
+import "iter"
 
 // Instance finds an instance that is not gone.
 func (v *View) Instance(id InstanceID) (*Instance, bool) { return tablesOf(v).instances.Get(id) }
 
 // Instances yields every instance that is not gone, by ID.
 func (v *View) Instances() iter.Seq[*Instance] { return values(&tablesOf(v).instances) }
-
-// InstancesOf yields the instances of a project, newest first; those of all projects when it is empty. It begins behind
-// the instance after, when that is set, at the cost of a look-up, so a page costs the same wherever it is.
-func (v *View) InstancesOf(p ProjectID, after *Instance) iter.Seq[*Instance] {
-	prefix := string(p) + sep
-	from := prefix
-	if after != nil {
-		from = projectKey(p, after) + sep // the first key behind it
-	}
-	return func(yield func(*Instance) bool) {
-		tablesOf(v).byProject.Ascend(from, func(k string, id InstanceID) bool {
-			in, ok := tablesOf(v).instances.Get(id)
-			return strings.HasPrefix(k, prefix) && (!ok || yield(in))
-		})
-	}
-}
 
 // InstancesOn yields the instances placed on a node, by ID; those without a node when it is empty.
 func (v *View) InstancesOn(id NodeID) iter.Seq[*Instance] {
@@ -53,11 +34,6 @@ func (v *View) Tombstone(node NodeID, id InstanceID) (*Tombstone, bool) {
 // Actions yields what was done to an instance, oldest first. They stay as long as the instance's record does.
 func (v *View) Actions(id InstanceID) iter.Seq[*Action] {
 	return prefixed(&tablesOf(v).actions, string(id)+sep)
-}
-
-// projectKey sorts a project's instances newest first, then by ID downwards, as Nova lists them by default.
-func projectKey(p ProjectID, in *Instance) string {
-	return key(string(p), sortable(^uint64(in.Times.Created)), invert(string(in.ID)))
 }
 
 // UnderWay yields the instances with an operation under way, by ID.

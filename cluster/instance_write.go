@@ -7,14 +7,13 @@ func (s *State) putInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	old, had := s.t.instances.Set(in.ID, in)
 	if !had {
-		s.t.byProject.Set(projectKey(in.Project, in), in.ID)
-		s.t.byProject.Set(projectKey("", in), in.ID)
 		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
 	} else if old.Node != in.Node {
 		s.t.byNode.Delete(nodeKey(old.Node, old.ID))
 		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
 	}
 	s.touchBackupsOfInstance(in.ID)
+	s.indexInstance(old, in)
 	s.portsMoved(old, in)
 	s.underWay(old, in)
 	s.listProtected(old, in)
@@ -50,9 +49,10 @@ func (s *State) listProtected(old, in *Instance) {
 
 func (s *State) dropInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
-	s.t.instances.Delete(in.ID)
-	s.t.byProject.Delete(projectKey(in.Project, in))
-	s.t.byProject.Delete(projectKey("", in))
+	stored, _ := s.t.instances.Delete(in.ID)
+	if stored != nil {
+		s.indexInstance(stored, nil)
+	}
 	s.t.byNode.Delete(nodeKey(in.Node, in.ID))
 	s.touchBackupsOfInstance(in.ID)
 	s.underWay(in, nil)

@@ -55,7 +55,7 @@ func (s *State) othersOn(n *Network) bool {
 		_, named := s.t.grants.Get(key(string(n.ID), string(AccessAsShared), string(project)))
 		return project != n.Project && project != "" && !named
 	}
-	for p := range resolved(&s.t.portOf, &s.t.ports, string(n.ID)+sep) {
+	for p := range s.t.portsOn(n.ID) {
 		if loses(p.Project) {
 			return true
 		}
@@ -66,7 +66,7 @@ func (s *State) othersOn(n *Network) bool {
 // portsOn gives the IDs of the ports of a network.
 func (s *State) portsOn(id NetworkID) []string {
 	var ids []string
-	for p := range resolved(&s.t.portOf, &s.t.ports, string(id)+sep) {
+	for p := range s.t.portsOn(id) {
 		ids = append(ids, string(p.ID))
 	}
 	return ids

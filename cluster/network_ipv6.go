@@ -137,7 +137,7 @@ func (s *State) addEUI64(n *Subnet) {
 	if !n.Autoconfigured() {
 		return
 	}
-	for _, p := range collect(resolved(&s.t.portOf, &s.t.ports, string(n.Network)+sep)) {
+	for _, p := range collect(s.t.portsOn(n.Network)) {
 		if ip := (FixedIP{Subnet: n.ID, Address: eui64(n, p.MAC)}); autoconfigures(p) && !p.onSubnet(n.ID) && ip.Address != n.Gateway {
 			s.setFixedIPs(p, append(slices.Clone(p.FixedIPs), ip))
 		}

@@ -128,7 +128,7 @@ func (t *tables) checkAccessStays(gone *RBACPolicy, after []*RBACPolicy) *Error 
 // usersOf returns the sorted projects that use a policy's object in the way that its action allows.
 func (t *tables) usersOf(p *RBACPolicy) []ProjectID {
 	users, prefix := map[ProjectID]bool{}, p.Object+sep
-	ports, rules := &t.portOf, &t.rulesNaming
+	ports, rules := t.portsOn(NetworkID(p.Object)), &t.rulesNaming
 	switch {
 	case p.Action == AccessAsExternal:
 		for r := range resolved(&t.routersThrough, &t.routers, prefix) {
@@ -141,11 +141,11 @@ func (t *tables) usersOf(p *RBACPolicy) []ProjectID {
 		}
 		return slices.Sorted(maps.Keys(users))
 	case p.Type == ResourceSecurityGroup:
-		ports = &t.portsWith
+		ports = resolved(&t.portsWith, &t.ports, prefix)
 	case p.Type == ResourceAddressGroup:
 		rules = &t.rulesWithAddresses
 	}
-	for port := range resolved(ports, &t.ports, prefix) {
+	for port := range ports {
 		users[port.Project] = true
 	}
 	for r := range resolved(rules, &t.securityRules, prefix) {

@@ -20,8 +20,9 @@ type networkTables struct {
 	subnets      btree.Map[SubnetID, *Subnet]
 	subnetOf     btree.Map[string, SubnetID] // network, subnet
 	ports        btree.Map[PortID, *Port]
-	portOf       btree.Map[string, PortID] // network, port
-	portOfDevice btree.Map[string, PortID] // device, port
+	portOf       btree.BTreeG[*Port]       // by network and ID
+	portOfDevice btree.BTreeG[*Port]       // by device and ID; without those that have none
+	portsIn      btree.BTreeG[*Port]       // by project and ID
 	addresses    btree.Map[string, PortID] // subnet, address in 16-byte form
 	macs         btree.Map[string, PortID] // physical network, MAC
 	vnis         btree.Map[string, string] // VNI -> the ID of its network or router
@@ -45,8 +46,9 @@ func (networkTables) tables() []tableDef {
 		stored(17, func(t *tables) *btree.Map[SubnetID, *Subnet] { return &t.subnets }, (*State).putSubnet),
 		stored(18, func(t *tables) *btree.Map[PortID, *Port] { return &t.ports }, (*State).putPort),
 		derived("subnets of networks", func(t *tables) *btree.Map[string, SubnetID] { return &t.subnetOf }),
-		derived("ports of networks", func(t *tables) *btree.Map[string, PortID] { return &t.portOf }),
-		derived("ports of devices", func(t *tables) *btree.Map[string, PortID] { return &t.portOfDevice }),
+		ordered("ports of networks", func(t *tables) *btree.BTreeG[*Port] { return &t.portOf }, portOrder(networkOfPort)),
+		ordered("ports of projects", func(t *tables) *btree.BTreeG[*Port] { return &t.portsIn }, portOrder(projectOfPort)),
+		ordered("ports of devices", func(t *tables) *btree.BTreeG[*Port] { return &t.portOfDevice }, portOrder(deviceOfPort)),
 		derived("addresses", func(t *tables) *btree.Map[string, PortID] { return &t.addresses }),
 		derived("MACs", func(t *tables) *btree.Map[string, PortID] { return &t.macs }),
 		derived("VNIs", func(t *tables) *btree.Map[string, string] { return &t.vnis }),

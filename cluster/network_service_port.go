@@ -104,7 +104,7 @@ func (s *State) checkStaysExternal(old, n *Network) *Error {
 	if !old.External || n.External {
 		return nil
 	}
-	for p := range resolved(&s.t.portOf, &s.t.ports, string(n.ID)+sep) {
+	for p := range s.t.portsOn(n.ID) {
 		if p.DeviceOwner != OwnerRouterInterface && s.t.isServicePort(p) {
 			return Errorf(Conflict, "External network %s cannot be updated to be made non-external, since it has existing "+
 				"gateway ports or floating IPs.", n.ID)
@@ -117,7 +117,7 @@ func (s *State) checkStaysExternal(old, n *Network) *Error {
 // floating IPs that are not in use, it deletes them, as Neutron does.
 func (s *State) dropIdleFloatingIPs(id NetworkID) {
 	var idle []*FloatingIP
-	for p := range resolved(&s.t.portOf, &s.t.ports, string(id)+sep) {
+	for p := range s.t.portsOn(id) {
 		f, ok := s.t.floatingIPOfPort(p)
 		if !ok || f.Router != "" {
 			return

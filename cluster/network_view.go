@@ -31,12 +31,12 @@ func (v *View) Ports() iter.Seq[*Port] { return values(&tablesOf(v).ports) }
 
 // PortsOf yields the ports of a network, by ID.
 func (v *View) PortsOf(id NetworkID) iter.Seq[*Port] {
-	return resolved(&tablesOf(v).portOf, &tablesOf(v).ports, string(id)+sep)
+	return tablesOf(v).portsOn(id)
 }
 
 // PortsOfDevice yields the ports of an instance or other device, by ID.
 func (v *View) PortsOfDevice(device string) iter.Seq[*Port] {
-	return resolved(&tablesOf(v).portOfDevice, &tablesOf(v).ports, device+sep)
+	return tablesOf(v).portsOfDevice(device)
 }
 
 // AddressTaken tells which port has an address of a subnet, written as PutPort stores it.

@@ -49,9 +49,10 @@ func (s *State) putPort(p *Port) {
 		s.dropPort(old)
 	}
 	s.t.ports.Set(p.ID, p)
-	s.t.portOf.Set(key(string(p.Network), string(p.ID)), p.ID)
+	s.t.portOf.Set(p)
+	s.t.portsIn.Set(p)
 	if p.Device != "" {
-		s.t.portOfDevice.Set(key(p.Device, string(p.ID)), p.ID)
+		s.t.portOfDevice.Set(p)
 	}
 	for _, ip := range p.FixedIPs {
 		s.t.addresses.Set(addressKey(ip.Subnet, ip.Address), p.ID)
@@ -68,9 +69,10 @@ func (s *State) putPort(p *Port) {
 func (s *State) dropPort(p *Port) {
 	s.t.ports.Delete(p.ID)
 	s.noteDroppedPort(p.ID)
-	s.t.portOf.Delete(key(string(p.Network), string(p.ID)))
+	s.t.portOf.Delete(p)
+	s.t.portsIn.Delete(p)
 	if p.Device != "" {
-		s.t.portOfDevice.Delete(key(p.Device, string(p.ID)))
+		s.t.portOfDevice.Delete(p)
 	}
 	for _, ip := range p.FixedIPs {
 		s.t.addresses.Delete(addressKey(ip.Subnet, ip.Address))

@@ -22,10 +22,18 @@ type State struct {
 
 	// announced are the events that the present command has caused so far; see announce.
 	announced []*LogEvent
+
+	shared sharedValues
 }
 
 // NewState returns the state before the first command.
-func NewState() *State { return &State{pools: make(map[SubnetID]*subnetPools)} }
+func NewState() *State {
+	s := &State{pools: make(map[SubnetID]*subnetPools)}
+	for _, create := range schema.create {
+		create(&s.t)
+	}
+	return s
+}
 
 // View publishes an immutable picture of the state. It costs the same whatever the state holds.
 func (s *State) View() *View {

@@ -44,8 +44,9 @@ func op[T any, P interface {
 	}
 }
 
-// tableDef declares one table. Use stored, single, derived or ranked to make one.
+// tableDef declares one table. Use stored, single, derived, ordered or ranked to make one.
 type tableDef struct {
+	create  func(*tables)                            // nil if the zero value is ready for use
 	section *section                                 // nil if snapshots do not hold the table
 	freeze  func(*tables)                            // nil if the table is replaced and never changed in place
 	verify  func(c *verifier, kept, rebuilt *tables) // nil if the table is not derived from others
@@ -57,11 +58,11 @@ const endOfSections = 0
 // section is a table in a snapshot. Sections are written in the order of their numbers, which is
 // also the order in which their records are put back. A number is never reused.
 type section struct {
-	id    byte
-	count func(*tables) int
-	each  func(*tables, func(record any) bool)
-	read  func(*State, []byte) error // decodes and stores one record
-	put   func(s *State, record any) // stores one record that each yielded
+	id     byte
+	count  func(*tables) int
+	each   func(*tables, func(record any) bool)
+	decode func([]byte) (record any, err error)
+	put    func(s *State, record any) // stores one record that each yielded or decode returned
 }
 
 // optional reports whether a snapshot omits the section when it has no records.
@@ -70,19 +71,16 @@ func (s *section) optional() bool { return s.id > lastFirstSection }
 // stored declares a table that snapshots hold as the section id. put stores one record under its
 // key and updates the tables that are derived from it.
 func stored[K ~string, V any](id byte, get func(*tables) *btree.Map[K, V], put func(*State, V)) tableDef {
-	return tableDef{freeze: mapField[K, V](get).freeze, section: &section{
+	return tableDef{create: mapField[K, V](get).create, freeze: mapField[K, V](get).freeze, section: &section{
 		id:    id,
 		count: func(t *tables) int { return get(t).Len() },
 		each: func(t *tables, yield func(any) bool) {
 			get(t).Scan(func(_ K, x V) bool { return yield(x) })
 		},
-		read: func(s *State, b []byte) error {
+		decode: func(b []byte) (any, error) {
 			var x V
-			if err := decodeRecord(b, &x); err != nil {
-				return err
-			}
-			put(s, x)
-			return nil
+			err := decodeRecord(b, &x)
+			return x, err
 		},
 		put: func(s *State, x any) { put(s, x.(V)) },
 	}}
@@ -103,13 +101,9 @@ func single[T any](id byte, get func(*tables) *T, put func(*State, *T)) tableDef
 				yield(x)
 			}
 		},
-		read: func(s *State, b []byte) error {
+		decode: func(b []byte) (any, error) {
 			x := new(T)
-			if err := decodeRecord(b, x); err != nil {
-				return err
-			}
-			put(s, x)
-			return nil
+			return x, decodeRecord(b, x)
 		},
 		put: func(s *State, x any) { put(s, x.(*T)) },
 	}}
@@ -119,6 +113,7 @@ func single[T any](id byte, get func(*tables) *T, put func(*State, *T)) tableDef
 // do not hold it. View.Verify rebuilds it and reports differences under the given name.
 func derived[K ~string, V comparable](name string, get func(*tables) *btree.Map[K, V]) tableDef {
 	return tableDef{
+		create: mapField[K, V](get).create,
 		freeze: mapField[K, V](get).freeze,
 		verify: func(c *verifier, kept, rebuilt *tables) { sameTable(c, name, get(kept), get(rebuilt)) },
 	}
@@ -138,6 +133,8 @@ func ranked(name string, get func(*tables) *ranking) tableDef {
 // mapField selects one table.
 type mapField[K ~string, V any] func(*tables) *btree.Map[K, V]
 
+func (get mapField[K, V]) create(t *tables) { *get(t) = *btree.NewMap[K, V](tableDegree) }
+
 // freeze makes the table copy a tree node before it next changes one, so that a view keeps the
 // present nodes. Copy has that effect on the original. The view does not need the result, because
 // nothing writes to a view's tables.
@@ -151,6 +148,7 @@ type stateSchema struct {
 	commands []commandDef // indexed by Kind; unused numbers have the zero value
 	sections []section    // sorted by number
 	derived  []tableDef
+	create   []func(*tables)
 	freeze   []func(*tables)
 }
 
@@ -187,6 +185,9 @@ func (s *stateSchema) addCommand(def commandDef) {
 }
 
 func (s *stateSchema) addTable(def tableDef) {
+	if def.create != nil {
+		s.create = append(s.create, def.create)
+	}
 	if def.freeze != nil {
 		s.freeze = append(s.freeze, def.freeze)
 	}

@@ -141,6 +141,8 @@ type recordReader struct {
 	r   *bufio.Reader
 	sum hash.Hash
 	buf []byte
+
+	batchBytes int // the expected size of the next batch
 }
 
 func (in *recordReader) state() (*State, error) {
@@ -196,14 +198,8 @@ func (in *recordReader) section(sec *section, s *State) error {
 	if count == 0 && sec.optional() {
 		return fmt.Errorf("%w: optional section %d is empty", ErrCorrupt, sec.id)
 	}
-	for n := range count {
-		b, err := in.record()
-		if err == nil {
-			err = sec.read(s, b)
-		}
-		if err != nil {
-			return fmt.Errorf("section %d, record %d of %d: %w", sec.id, n+1, count, err)
-		}
+	if err := in.records(sec, count, s); err != nil {
+		return err
 	}
 	if got := sec.count(&s.t); uint64(got) != count {
 		return fmt.Errorf("%w: section %d declares %d records but has %d distinct ones", ErrCorrupt, sec.id, count, got)

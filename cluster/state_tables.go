@@ -43,6 +43,7 @@ type tables struct {
 	topologyTables
 	loadBalancerTables
 	instanceTables
+	instanceIndexTables
 	consoleTables
 	groupTables
 	aggregateTables

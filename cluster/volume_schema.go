@@ -39,6 +39,7 @@ type volumeTables struct {
 	volumesOf     btree.Map[string, VolumeID]      // instance, number of the attachment
 	moving        btree.Map[string, VolumeID]      // instance, volume: of attachments that are not settled
 	asking        btree.Map[string, VolumeID]      // instance, volume: of those that ask for a copy
+	multiattach   btree.Map[string, VolumeID]      // ID
 	snapshots     btree.Map[SnapshotID, *VolumeSnapshot]
 	snapshotsIn   btree.Map[string, SnapshotID] // as volumesIn
 	snapshotsOn   btree.Map[string, SnapshotID] // node, ID
@@ -94,6 +95,7 @@ func (volumeTables) tables() []tableDef {
 		derived("volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.volumesOf }),
 		derived("unsettled attachments", func(t *tables) *btree.Map[string, VolumeID] { return &t.moving }),
 		derived("replicated volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.asking }),
+		derived("multiattach volumes", func(t *tables) *btree.Map[string, VolumeID] { return &t.multiattach }),
 		derived("snapshots of projects", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsIn }),
 		derived("snapshots on nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsOn }),
 		derived("snapshots moving to nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsTo }),

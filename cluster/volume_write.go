@@ -42,6 +42,9 @@ func (s *State) putVolume(v *Volume) {
 		s.allocate(to, v.taken())
 	}
 	s.touchCopy(v)
+	if v.Traits.Multiattach {
+		s.t.multiattach.Set(string(v.ID), v.ID)
+	}
 	for i := range v.Attachments {
 		s.t.volumesOf.Set(attachmentKey(&v.Attachments[i]), v.ID)
 		if v.Attachments[i].State != Attached {
@@ -76,6 +79,7 @@ func (s *State) unindexVolume(v *Volume) {
 	s.t.volumesIn.Delete(bornKey("", v.Times.Created, string(v.ID)))
 	s.t.volumesOn.Delete(key(string(v.File.Node), string(v.ID)))
 	s.t.groupVolumes.Delete(key(string(v.Group), string(v.ID)))
+	s.t.multiattach.Delete(string(v.ID))
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
 		s.t.copiesOn.Delete(key(string(to), string(v.ID)))
