@@ -103,7 +103,7 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		}
 	}
 	s.drainVolumes(d, view, node)
-	for in := range view.Instances() {
+	for in := range view.InstancesWithReplica() {
 		if !view.CopyLeaves(in, node) {
 			continue
 		}

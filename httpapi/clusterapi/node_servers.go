@@ -10,12 +10,13 @@ type Servers struct {
 	WithoutReplica []cluster.InstanceID `json:"without_replica,omitempty"`
 }
 
-func (s *Servers) add(view *cluster.View, in *cluster.Instance) {
-	if s.VMStates == nil {
-		s.VMStates = map[cluster.VMState]int{}
+// firstWithoutReplica returns Servers.WithoutReplica for each node.
+func firstWithoutReplica(view *cluster.View) map[cluster.NodeID][]cluster.InstanceID {
+	first := map[cluster.NodeID][]cluster.InstanceID{}
+	for in := range view.InstancesLackingReplica() {
+		if len(first[in.Node]) < maxNamed && view.AsksReplica(in) {
+			first[in.Node] = append(first[in.Node], in.ID)
+		}
 	}
-	s.VMStates[in.Status.VM]++
-	if len(s.WithoutReplica) < maxNamed && in.CurrentReplica() == nil && view.AsksReplica(in) {
-		s.WithoutReplica = append(s.WithoutReplica, in.ID)
-	}
+	return first
 }

@@ -131,9 +131,8 @@ func (s *server) show(r *http.Request) (any, error) {
 			o.Leader, o.LeaderName = n.ID, n.Name
 		}
 	}
-	for range view.Instances() {
-		o.Instances++
-	}
+	counts, _ := view.CountInstances()
+	o.Instances = counts.All
 	return o, nil
 }
 
@@ -143,9 +142,9 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := []Node{}
-	members := s.Members.Members()
+	members, withoutReplica := s.Members.Members(), firstWithoutReplica(view)
 	for n := range view.Nodes() {
-		out = append(out, s.render(view, n, members[n.ID]))
+		out = append(out, s.renderWith(view, n, members[n.ID], withoutReplica))
 	}
 	slices.SortFunc(out, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
 	return map[string]any{"nodes": out}, nil
@@ -176,6 +175,11 @@ func (s *server) find(r *http.Request) (*cluster.View, *cluster.Node, error) {
 }
 
 func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
+	return s.renderWith(view, n, m, firstWithoutReplica(view))
+}
+
+// renderWith takes the result of firstWithoutReplica, which a list needs only once.
+func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, withoutReplica map[cluster.NodeID][]cluster.InstanceID) Node {
 	out := Node{
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m)}, Used: view.Allocated(n.ID), Limit: n.Capacity.Limit(),
@@ -195,16 +199,9 @@ func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
 		// tidy: the status is a value that clients compare.
 		out.Status, out.Why = "given up", "the cluster was recovered without this node, and it cannot rejoin"
 	}
-	for in := range view.InstancesOn(n.ID) {
-		out.Instances++
-		out.Servers.add(view, in)
-		if in.Protected() {
-			out.Guarded++
-		}
-		if in.CurrentReplica() != nil {
-			out.Mirrors++
-		}
-	}
+	counts, states := view.CountInstancesOn(n.ID)
+	out.Instances, out.Guarded, out.Mirrors = counts.All, counts.Protected, counts.Replicated
+	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
 	out.Warnings, out.HAProtected, out.Replicated, out.AwaitingFencing = out.Exposed, out.Guarded, out.Mirrors, out.Awaited
 	l := view.Settings().Lease
 	out.Terms = Terms{l.Stop.String(), l.Kill.String(), l.Dead.String(), "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -234,13 +235,18 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	}
 	res := Check{Nodes: []Forecast{}}
 	kept := map[cluster.NodeID]int{}
-	for in := range view.Instances() {
+	for in := range view.InstancesLackingReplica() {
 		if view.AsksReplica(in) {
 			res.Replicas.Asked++
 		}
+	}
+	for in := range view.InstancesWithReplica() {
 		if c := in.CurrentReplica(); c != nil {
 			res.Replicas.Current++
 			kept[c.Node]++
+			if view.AsksReplica(in) {
+				res.Replicas.Asked++
+			}
 		}
 	}
 	res.countVolumes(view)
@@ -278,7 +284,19 @@ func (c *Check) countVolumes(view *cluster.View) {
 func (s *server) forecast(view *cluster.View, n *cluster.Node) Forecast {
 	f := Forecast{Node: n.Name, Homeless: Named{First: []string{}}, Tied: Named{First: []string{}}}
 	fates := s.Placer.WithoutNode(n.ID)
-	for in := range view.InstancesOn(n.ID) {
+	counts, _ := view.CountInstancesOn(n.ID)
+	ids := slices.Collect(maps.Keys(fates))
+	for in := range view.ProtectedOn(n.ID) {
+		ids = append(ids, in.ID)
+	}
+	slices.Sort(ids)
+	f.Waiting = counts.All // Those that do not ask for high availability need no look.
+	for _, id := range slices.Compact(ids) {
+		in, ok := view.Instance(id)
+		if !ok || in.Node != n.ID {
+			continue
+		}
+		f.Waiting--
 		fate, asks := fates[in.ID]
 		switch {
 		case asks && fate != "":

@@ -239,12 +239,8 @@ func (c *call) capacity(n *cluster.Node) capacity {
 	}
 	k.used.MemoryMiB += n.Capacity.ReservedMemoryMiB
 	k.used.DiskGiB += n.Capacity.ReservedDiskGiB
-	for in := range c.View.InstancesOn(n.ID) {
-		k.vms++
-		if in.Status.Task != cluster.TaskNone {
-			k.tasks++
-		}
-	}
+	counts, _ := c.View.CountInstancesOn(n.ID)
+	k.vms, k.tasks = int64(counts.All), int64(counts.WithTask)
 	return k
 }
 

@@ -50,7 +50,7 @@ func (c *call) createServer() error {
 	if c.Caller.Project == nil {
 		return cluster.Errorf(cluster.Forbidden, "Policy doesn't allow os_compute_api:servers:create to be performed.")
 	}
-	body, err := osapi.Decode[createBody](c.R, createSchema(c.Version))
+	body, err := osapi.Decode[createBody](c.R, createSchemas.of(c.Version))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"iter"
 	"net/url"
 	"regexp"
 	"slices"
@@ -18,6 +19,7 @@ type serverQuery struct {
 	project cluster.ProjectID // "": of all projects
 	page    rest.Page
 	tests   []func(*cluster.Instance) bool // all must hold
+	indexes []iter.Seq[cluster.InstanceID] // each includes all matches that are not deleted
 
 	deleted        bool // only what is gone
 	both           bool // what is gone too
@@ -170,6 +172,7 @@ func (c *call) readStates(q *serverQuery, v url.Values) error {
 	}
 	if len(statuses) > 0 {
 		q.tests = append(q.tests, func(in *cluster.Instance) bool { return slices.Contains(statuses, statusOf(in)) })
+		c.indexByStatus(q, statuses)
 	}
 	return nil
 }
@@ -187,6 +190,9 @@ func (c *call) readTexts(q *serverQuery, v url.Values) error {
 			return bad("Invalid input for query parameters %s. Value: %s. '%s' is not a 'regex'", name, s, s)
 		}
 		q.tests = append(q.tests, c.textTest(name, s, re))
+		if name == "name" || name == "display_name" {
+			c.indexByName(q, re)
+		}
 	}
 	return nil
 }
@@ -320,6 +326,7 @@ func (c *call) readFields(q *serverQuery, v url.Values) error {
 			}
 		}
 		q.tests = append(q.tests, func(in *cluster.Instance) bool { return slices.Contains(want, f.text(c, in)) })
+		c.indexByField(q, name, want)
 	}
 	return nil
 }

@@ -2,9 +2,7 @@ package compute
 
 import (
 	"cmp"
-	"iter"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -89,71 +87,6 @@ func (c *call) listServers(detail bool) error {
 	}
 	j.close('}')
 	return c.send(http.StatusOK, j)
-}
-
-// pageOf finds the servers of a page. In the order of the state (newest first) it looks only at what is on the page and
-// what the filters drop on the way there; any other order needs all servers.
-func (c *call) pageOf(q *serverQuery) ([]*cluster.Instance, error) {
-	var after *cluster.Instance
-	if q.page.Marker != "" {
-		var err error
-		if after, err = c.marker(q.page.Marker); err != nil {
-			return nil, err
-		}
-	}
-	if q.page.Limit == 0 {
-		return nil, nil
-	}
-	inOrder := len(q.page.Sort) == 0 || len(q.page.Sort) == 1 && q.page.Sort[0] == rest.Sort{Key: "created_at", Descending: true}
-	if inOrder && !q.deleted && !q.both {
-		return take(c.View.InstancesOf(q.project, after), q), nil
-	}
-	var all []*cluster.Instance
-	for in := range c.View.InstancesOf(q.project, nil) {
-		if q.matches(in) {
-			all = append(all, in)
-		}
-	}
-	for in := range c.View.Deleted() {
-		if (q.project == "" || in.Project == q.project) && q.matches(in) {
-			all = append(all, in)
-		}
-	}
-	compare := c.serverOrder(q.page.Sort)
-	slices.SortFunc(all, compare)
-	if after != nil {
-		i, found := slices.BinarySearchFunc(all, after, compare)
-		if found {
-			i++
-		}
-		all = all[i:]
-	}
-	return all[:min(len(all), q.page.Limit)], nil
-}
-
-// take collects a page of what matches.
-func take(from iter.Seq[*cluster.Instance], q *serverQuery) []*cluster.Instance {
-	var page []*cluster.Instance
-	for in := range from {
-		if q.matches(in) {
-			if page = append(page, in); len(page) == q.page.Limit {
-				break
-			}
-		}
-	}
-	return page
-}
-
-// marker finds the server behind which a page begins; it may be gone by now.
-func (c *call) marker(id string) (*cluster.Instance, error) {
-	in, ok := c.View.Instance(cluster.InstanceID(id))
-	if !ok {
-		in, ok = c.View.DeletedInstance(cluster.InstanceID(id))
-	}
-	if ok && c.Caller.Sees(in.Project) {
-		return in, nil
-	}
-	return nil, bad("marker [%s] not found", id)
 }
 
 // serverOrder compares servers by the keys asked for, then newest first, then by ID downwards, as Nova does.

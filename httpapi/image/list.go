@@ -60,9 +60,17 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var images []*cluster.Image
-	for i := range view.Images() {
+	var first *cluster.Image
+	newestFirst := len(p.Sort) == 0 || slices.Equal(p.Sort, []rest.Sort{{Key: "created_at", Descending: true}})
+	if newestFirst {
+		first, _ = view.Image(cluster.ImageID(p.Marker))
+	}
+	for i := range view.ImagesNewestFirst(first) {
 		if keep(i) || string(i.ID) == p.Marker && sees(c, i) { // a page begins behind its marker, also when that was changed since
 			images = append(images, i)
+		}
+		if newestFirst && len(images) > p.Limit+1 { // the marker, the page, and one that shows a next page
+			break
 		}
 	}
 	order(images, p.Sort)

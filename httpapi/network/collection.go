@@ -117,13 +117,12 @@ func (k *collection[T]) serveList(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for x := range k.all(v) {
-		if k.sees(v, c, x) {
-			items = append(items, k.item(v, c, x))
-		}
-	}
-	return list(r, k.plural(), items)
+	return listRecords(r, k.plural(), records[*T]{
+		all:  k.all(v),
+		id:   func(x *T) string { return k.head(x).id },
+		sees: func(x *T) bool { return k.sees(v, c, x) },
+		item: func(x *T) item { return k.item(v, c, x) },
+	})
 }
 
 func (k *collection[T]) serveShow(r *http.Request) (any, error) {

@@ -106,13 +106,12 @@ func (s *server) listFloatingIPs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for f := range v.FloatingIPs() {
-		if c.Sees(f.Project) {
-			items = append(items, floatingIPItem(v, f))
-		}
-	}
-	return list(r, "floatingips", items)
+	return listRecords(r, "floatingips", records[*cluster.FloatingIP]{
+		all:  v.FloatingIPs(),
+		id:   func(x *cluster.FloatingIP) string { return string(x.ID) },
+		sees: func(x *cluster.FloatingIP) bool { return c.Sees(x.Project) },
+		item: func(x *cluster.FloatingIP) item { return floatingIPItem(v, x) },
+	})
 }
 
 // listFloatingIPPools lists the IPv4 subnets of the caller's external networks.

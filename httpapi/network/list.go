@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,33 +72,8 @@ func list(r *http.Request, name string, items []item) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	items = slices.DeleteFunc(items, func(i item) bool {
-		if i.id == q.Get("marker") { // a page begins behind it, also when it was changed since
-			return false
-		}
-		if !tagged(i, q) {
-			return true
-		}
-		if since != "" {
-			if updated, _ := i.lookup("updated_at"); len(updated) == 1 && updated[0] < since {
-				return true
-			}
-		}
-		for key, wanted := range q {
-			if slices.Contains(notFilters, key) {
-				continue
-			}
-			have, known := i.lookup(key)
-			if !known {
-				continue
-			}
-			if key == "fixed_ips" && !hasAddress(have, wanted) ||
-				key != "fixed_ips" && !slices.ContainsFunc(wanted, func(w string) bool { return matches(key, have, w) }) {
-				return true
-			}
-		}
-		return false
-	})
+	marker := q.Get("marker") // A page begins behind it, even if it no longer passes the filters.
+	items = slices.DeleteFunc(items, func(i item) bool { return i.id != marker && !i.passes(q, since) })
 	items, links, err := page(r, items)
 	if err != nil {
 		return nil, err
@@ -117,10 +93,38 @@ func list(r *http.Request, name string, items []item) (any, error) {
 	return out, nil
 }
 
+// passes reports whether the item passes the query's filters. since is from changedSince.
+func (i *item) passes(q url.Values, since string) bool {
+	if !tagged(*i, q) {
+		return false
+	}
+	if since != "" {
+		if updated, _ := i.lookup("updated_at"); len(updated) == 1 && updated[0] < since {
+			return false
+		}
+	}
+	for key, wanted := range q {
+		if slices.Contains(notFilters, key) {
+			continue
+		}
+		have, known := i.lookup(key)
+		if !known {
+			continue
+		}
+		if key == "fixed_ips" && !hasAddress(have, wanted) ||
+			key != "fixed_ips" && !slices.ContainsFunc(wanted, func(w string) bool { return matches(key, have, w) }) {
+			return false
+		}
+	}
+	return true
+}
+
 // matches compares a filter's value with an attribute's. Booleans come in the spellings of Python, too, and MACs in capitals.
 func matches(key string, have []string, want string) bool {
-	if mac, err := net.ParseMAC(want); err == nil && key == "mac_address" {
-		want = mac.String()
+	if key == "mac_address" {
+		if mac, err := net.ParseMAC(want); err == nil {
+			want = mac.String()
+		}
 	}
 	if slices.Contains(have, want) {
 		return true

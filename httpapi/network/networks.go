@@ -117,13 +117,12 @@ func (s *server) listNetworks(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for n := range v.Networks() {
-		if seesNetwork(v, c, n) {
-			items = append(items, networkItem(v, n, c))
-		}
-	}
-	return list(r, "networks", items)
+	return listRecords(r, "networks", records[*cluster.Network]{
+		all:  v.Networks(),
+		id:   func(x *cluster.Network) string { return string(x.ID) },
+		sees: func(x *cluster.Network) bool { return seesNetwork(v, c, x) },
+		item: func(x *cluster.Network) item { return networkItem(v, x, c) },
+	})
 }
 
 func (s *server) showNetwork(r *http.Request) (any, error) {

@@ -75,27 +75,6 @@ func seesPort(v *cluster.View, c *rest.Caller, p *cluster.Port) bool {
 	return c.Sees(p.Project) || ok && c.Sees(n.Project)
 }
 
-func (s *server) listPorts(r *http.Request) (any, error) {
-	v, c, err := s.reader(r)
-	if err != nil {
-		return nil, err
-	}
-	ports := v.Ports()
-	switch q := r.URL.Query(); { // the two questions that Nova's clients ask of large clouds
-	case len(q["device_id"]) == 1 && q.Get("device_id") != "": // ports without a device are in no index
-		ports = portsOfDevice(v, q.Get("device_id"))
-	case len(q["network_id"]) == 1:
-		ports = v.PortsOf(cluster.NetworkID(q.Get("network_id")))
-	}
-	var items []item
-	for p := range ports {
-		if seesPort(v, c, p) {
-			items = append(items, portItem(v, p, c))
-		}
-	}
-	return list(r, "ports", items)
-}
-
 func (s *server) showPort(r *http.Request) (any, error) {
 	v, c, err := s.reader(r)
 	if err != nil {

@@ -99,13 +99,12 @@ func (s *server) listRouters(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for router := range v.Routers() {
-		if c.Sees(router.Project) {
-			items = append(items, routerItem(v, router))
-		}
-	}
-	return list(r, "routers", items)
+	return listRecords(r, "routers", records[*cluster.Router]{
+		all:  v.Routers(),
+		id:   func(x *cluster.Router) string { return string(x.ID) },
+		sees: func(x *cluster.Router) bool { return c.Sees(x.Project) },
+		item: func(x *cluster.Router) item { return routerItem(v, x) },
+	})
 }
 
 func (s *server) showRouter(r *http.Request) (any, error) {

@@ -123,17 +123,18 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for n := range v.Subnets() {
-		if listsSubnet(v, c, n) {
-			i := subnetItem(n)
-			if network, ok := v.Network(n.Network); ok { // filters that are not attributes of the subnet itself
+	return listRecords(r, "subnets", records[*cluster.Subnet]{
+		all:  v.Subnets(),
+		id:   func(x *cluster.Subnet) string { return string(x.ID) },
+		sees: func(x *cluster.Subnet) bool { return listsSubnet(v, c, x) },
+		item: func(x *cluster.Subnet) item {
+			i := subnetItem(x)
+			if network, ok := v.Network(x.Network); ok { // filters that are not attributes of the subnet itself
 				i.values["shared"], i.values["router:external"] = flag(v.IsSharedWith(c.ProjectID(), network)), flag(network.External)
 			}
-			items = append(items, i)
-		}
-	}
-	return list(r, "subnets", items)
+			return i
+		},
+	})
 }
 
 func (s *server) showSubnet(r *http.Request) (any, error) {

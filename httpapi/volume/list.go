@@ -190,16 +190,18 @@ func (c *call) listVolumes() error { return c.list("volumes", c.volumeItems(fals
 func (c *call) listDetails() error { return c.list("volumes", c.volumeItems(true)) }
 
 func (c *call) volumeItems(detailed bool) []item {
-	var items []item
-	for v := range c.View.VolumesIn(c.scope()) {
+	volumes := c.View.VolumesIn(c.scope())
+	if marker, ok := c.View.Volume(cluster.VolumeID(c.R.URL.Query().Get("marker"))); ok && c.newestFirst() {
+		volumes = c.View.VolumesFrom(c.scope(), marker)
+	}
+	return itemsForPage(c, volumes, func(v *cluster.Volume) item {
 		show := func() any { return c.summary(v) }
 		if detailed {
 			show = func() any { return c.render(v, true) }
 		}
-		items = append(items, item{id: string(v.ID), born: v.Times.Created, updated: v.Times.Updated, values: c.volumeValues(v),
-			show: show, maps: map[string]map[string]string{"metadata": v.Metadata, "glance_metadata": v.ImageMetadata}})
-	}
-	return items
+		return item{id: string(v.ID), born: v.Times.Created, updated: v.Times.Updated, values: c.volumeValues(v),
+			show: show, maps: map[string]map[string]string{"metadata": v.Metadata, "glance_metadata": v.ImageMetadata}}
+	})
 }
 
 // volumeValues are the attributes of a volume that lists filter and sort by.

@@ -48,8 +48,7 @@ func (c *call) renderSnapshot(n *cluster.VolumeSnapshot, detailed bool) map[stri
 
 func listSnapshots(detailed bool) func(*call) error {
 	return func(c *call) error {
-		var items []item
-		for n := range c.View.SnapshotsIn(c.scope()) {
+		items := itemsForPage(c, c.View.SnapshotsIn(c.scope()), func(n *cluster.VolumeSnapshot) item {
 			values := map[string]string{
 				"id": string(n.ID), "name": n.Name, "status": string(c.View.ShownSnapshotStatus(n)),
 				"volume_id": string(n.Volume), "description": n.Description,
@@ -60,10 +59,10 @@ func listSnapshots(detailed bool) func(*call) error {
 			if v, ok := c.View.Volume(n.Volume); ok {
 				values["availability_zone"] = c.View.ZoneOfVolume(v)
 			}
-			items = append(items, item{id: string(n.ID), born: n.Times.Created, updated: n.Times.Updated, values: values,
+			return item{id: string(n.ID), born: n.Times.Created, updated: n.Times.Updated, values: values,
 				show: func() any { return c.renderSnapshot(n, detailed) },
-				maps: map[string]map[string]string{"metadata": n.Metadata}})
-		}
+				maps: map[string]map[string]string{"metadata": n.Metadata}}
+		})
 		return c.list("snapshots", items)
 	}
 }
