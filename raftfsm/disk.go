@@ -148,6 +148,16 @@ func (d *disk) logBytes(dir string) int64 {
 type cachedLog struct {
 	*raft.LogCache
 	store *logStore
+
+	beforeStore func([]*raft.Log) // may be nil
+}
+
+// StoreLogs implements raft.LogStore.
+func (c *cachedLog) StoreLogs(logs []*raft.Log) error {
+	if c.beforeStore != nil {
+		c.beforeStore(logs)
+	}
+	return c.LogCache.StoreLogs(logs)
 }
 
 // StageCommitIndex implements raft.CommitTrackingLogStore.

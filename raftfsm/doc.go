@@ -34,6 +34,15 @@
 // waiting. Clients that were just answered are about to propose again, and closing the entry early
 // would spend a disk write on one command.
 //
+// # Early append
+//
+// Raft sends an entry only after the leader has stored it, so a commit would wait for two disks in a
+// row. The leader therefore sends a small entry to the voters that are up to date just before it
+// stores it. The answers are ignored. When Raft sends the entry itself, the followers have it and
+// confirm it at once. So an entry still counts towards a majority only through Raft's own
+// replication, which begins after the leader's write. If the leader crashes in between, the entry
+// may be committed by its successor, like any other whose outcome is unknown.
+//
 // # Early commit notice
 //
 // Followers learn that an entry is committed from the leader's next message. If no entry is

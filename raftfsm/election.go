@@ -72,12 +72,8 @@ func (r *Raft) listen() {
 
 // lookNow has a follower look whether its leader is still heard of: a shorter heartbeat makes raft do so.
 func (r *Raft) lookNow() {
-	timing := r.raft.ReloadableConfig()
 	for _, t := range []time.Duration{r.cfg.Timing.Heartbeat - 1, r.cfg.Timing.Heartbeat} {
-		timing.HeartbeatTimeout = t
-		if err := r.raft.ReloadConfig(timing); err != nil {
-			r.cfg.Log.Debug("raft: failed to trigger a leader check", "err", err)
-		}
+		r.reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout = t })
 	}
 }
 

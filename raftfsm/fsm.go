@@ -18,6 +18,9 @@ type fsm struct {
 	index  uint64 // of the last command entry in state
 	fault  *fault
 	latest atomic.Pointer[published]
+
+	backlog    backlog
+	onSnapshot func(entries, bytes int64) // receives the backlog that a snapshot ends; may be nil
 }
 
 // published is one step of the state's history.
@@ -29,7 +32,7 @@ type published struct {
 }
 
 func newFSM(f *fault) *fsm {
-	m := &fsm{state: cluster.NewState(), fault: f}
+	m := &fsm{state: cluster.NewState(), fault: f, backlog: backlog{large: make(chan struct{}, 1)}}
 	m.latest.Store(&published{view: m.state.View(), pace: pace{at: time.Now()}, changed: make(chan struct{})})
 	return m
 }
@@ -89,6 +92,7 @@ func (m *fsm) applyAll(logs []entry) []any {
 			continue
 		}
 		answers[i], applied, m.index = results, true, l.Index
+		m.backlog.add(l.Log)
 	}
 	switch {
 	case m.fault.get() != nil:
@@ -112,7 +116,10 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := m.fault.get(); err != nil {
 		return nil, err
 	}
-	return snapshot{m.latest.Load().view}, nil
+	if entries, bytes := m.backlog.reset(); m.onSnapshot != nil {
+		m.onSnapshot(entries, bytes)
+	}
+	return snapshot{m.latest.Load().view, &m.backlog.snapshotBytes}, nil
 }
 
 // Restore implements raft.FSM. A snapshot that cannot be read ends this replica. One that is older than the state,
@@ -129,18 +136,24 @@ func (m *fsm) Restore(r io.ReadCloser) error {
 		return nil
 	}
 	m.state, m.index = state, view.Index()
+	m.backlog.reset()
 	m.publish(view, view.Index())
 	return nil
 }
 
 // snapshot is a view on its way to the disk.
-type snapshot struct{ view *cluster.View }
+type snapshot struct {
+	view *cluster.View
+	size *atomic.Int64 // receives the number of bytes
+}
 
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	if _, err := s.view.WriteTo(sink); err != nil {
+	size, err := s.view.WriteTo(sink)
+	if err != nil {
 		return errors.Join(fmt.Errorf("write snapshot at %d: %w", s.view.Index(), err), sink.Cancel())
 	}
+	s.size.Store(size)
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("write snapshot at %d: %w", s.view.Index(), err)
 	}

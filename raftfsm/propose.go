@@ -233,6 +233,7 @@ func (r *Raft) agree(batch []*proposal) ([]cluster.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.early.expect(entry)
 	f := r.raft.Apply(entry, enqueueTimeout)
 	if err := f.Error(); err != nil {
 		return nil, r.translate(err)

@@ -34,6 +34,8 @@ type Raft struct {
 	coalescerDone chan struct{}
 	notice        *notifier
 	reads         *readIndex
+	early         earlyAppend
+	reloading     sync.Mutex
 	life
 }
 
@@ -84,6 +86,7 @@ func Open(cfg Config) (*Raft, error) {
 	}
 	r.fault = newFault(r.fatal)
 	r.fsm = newFSM(r.fault)
+	r.fsm.onSnapshot, r.early.r = r.snapshotBegins, r
 	r.terms = newTerms(r)
 	r.leaderWatch = newLeaderWatch()
 	r.diskProbe = newDiskProbe(r)
@@ -102,6 +105,7 @@ func Open(cfg Config) (*Raft, error) {
 	r.loops.Go(r.diskProbe.run)
 	r.loops.Go(r.watchLeaderExit)
 	r.loops.Go(r.listen)
+	r.loops.Go(r.watchBacklog)
 	r.loops.Go(r.follower.run)
 	r.standAlone()
 	if err := errors.Join(r.metrics.register(), r.fault.arm()); err != nil {
@@ -120,6 +124,7 @@ func (r *Raft) start() (err error) {
 		return errors.Join(fmt.Errorf("open raft: %w", err), r.cfg.Stream.Close(), r.disk.close())
 	}
 	r.trans = newTransport(r.cfg, r.peers)
+	r.disk.cached.beforeStore = r.early.send
 	r.raft, err = r.newRaft()
 	if err == nil {
 		r.leaderWatch.follow(r.raft)
@@ -217,6 +222,7 @@ func (r *Raft) close() error {
 	err := errors.Join(r.trans.Close(), gone.Error()) // without connections raft's goroutines end soon
 	r.terms.stop()
 	r.loops.Wait()
+	r.early.sent.Wait()
 	r.trans.wait()
 	r.metrics.unregister()
 	return errors.Join(err, r.disk.close())

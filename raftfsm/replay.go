@@ -84,5 +84,6 @@ func (m *fsm) restoreNewest(snaps *snapshots) (uint64, error) {
 	if err := errors.Join(m.Restore(source), source.Close()); err != nil {
 		return 0, fmt.Errorf("snapshot %s: %w", all[0].ID, err)
 	}
+	m.backlog.snapshotBytes.Store(meta.Size)
 	return meta.Index, nil
 }

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -61,5 +62,5 @@ func (d *disk) writeSnapshot(cfg Config, view *cluster.View, term uint64) error 
 	if err != nil {
 		return fmt.Errorf("write snapshot at %d: %w", view.Index(), err)
 	}
-	return snapshot{view}.Persist(sink)
+	return snapshot{view, new(atomic.Int64)}.Persist(sink)
 }
