@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -66,21 +67,32 @@ func operatorDecides() bool { return os.Getenv("GOGC") != "" }
 // tuneGC keeps the collector from running all the time under load, and gives memory back afterwards: hashing one password takes
 // 19 MiB, which Go would keep for minutes. It returns when ctx ends.
 func (n *node) tuneGC(ctx context.Context) {
-	percent := 0
+	if !operatorDecides() {
+		followHeap(ctx, 0)
+	}
 	for before := readHeap(); ; {
 		now := readHeap()
-		plan := planHeap(before, now)
-		if plan.percent != percent && !operatorDecides() {
-			percent = plan.percent
-			debug.SetGCPercent(percent)
-		}
-		if plan.trim {
+		if planHeap(before, now).trim {
 			debug.FreeOSMemory()
 		}
 		if before = now; !pause(ctx, trimEvery) {
 			return
 		}
 	}
+}
+
+// followHeap sets the collector's percentage, now and after every collection until ctx ends. A
+// percentage that suits a small heap would let a growing one take many times its size.
+func followHeap(ctx context.Context, percent int) {
+	if ctx.Err() != nil {
+		return
+	}
+	now := readHeap()
+	next := planHeap(now, now).percent
+	if next != percent {
+		debug.SetGCPercent(next)
+	}
+	runtime.AddCleanup(new(*byte), func(percent int) { followHeap(ctx, percent) }, next)
 }
 
 // readHeap does not stop the program, as runtime.ReadMemStats would.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"net/http"
 	"strconv"
 	"time"
@@ -133,17 +134,14 @@ func (c stateCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(nodesDesc, up, "up")
 	gauge(nodesDesc, max(0, all-up), "down")
-	states, here := map[cluster.VMState]int64{cluster.VMActive: 0, cluster.VMError: 0}, int64(0)
-	for in := range view.Instances() {
-		states[in.Status.VM]++
-		if in.Node == self {
-			here++
-		}
-	}
+	states := map[cluster.VMState]int{cluster.VMActive: 0, cluster.VMError: 0}
+	_, counted := view.CountInstances()
+	maps.Copy(states, counted)
 	for state, n := range states {
-		gauge(instancesDesc, n, string(state))
+		gauge(instancesDesc, int64(n), string(state))
 	}
-	gauge(hereDesc, here)
+	here, _ := view.CountInstancesOn(self)
+	gauge(hereDesc, int64(here.All))
 	removals := int64(0)
 	for range view.TombstonesOn(self) {
 		removals++

@@ -218,7 +218,7 @@ func (l *Leader) forget(ctx context.Context, view *cluster.View) {
 		}
 		n, ok := view.Node(id)
 		givenUp := ok && n.Dead() && n.Lost != nil // what can be started elsewhere is on its way by then
-		for in := range view.InstancesOn(id) {
+		for in := range view.InstancesInTransitionOn(id) {
 			if in.Wanted == cluster.WantDeleted {
 				l.attempt(ctx, newTask("finish deleting instance on an unreachable node", "instance", in.ID), func() error {
 					return l.propose(ctx, &cluster.ForgetInstance{ID: in.ID})

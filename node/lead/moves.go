@@ -142,15 +142,16 @@ func (l *Leader) confirm(ctx context.Context, in *cluster.Instance) {
 	})
 }
 
-// reclaim deletes for good what was deleted softly long enough ago. It looks at every instance, so not at each change.
+// reclaim deletes for good what was deleted softly long enough ago.
 func (l *Leader) reclaim(ctx context.Context, view *cluster.View) {
 	if time.Since(l.reclaimed) < reclaimEvery {
 		return
 	}
 	l.reclaimed = time.Now()
 	now := cluster.At(l.reclaimed)
-	for in := range view.Instances() {
-		if in.Mode.Reclaim == 0 || in.Mode.Reclaim > now || in.Wanted == cluster.WantDeleted {
+	for id := range view.InstancesInTransition() {
+		in, ok := view.Instance(id)
+		if !ok || in.Mode.Reclaim == 0 || in.Mode.Reclaim > now || in.Wanted == cluster.WantDeleted {
 			continue
 		}
 		l.attempt(ctx, newTask("reclaim soft-deleted instance", "instance", in.ID), func() error {

@@ -43,11 +43,11 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 		}
 	}
 	stay := view
-	for in := range view.Instances() {
+	for in := range view.InstancesWithReplica() {
 		if len(l.retired) >= relocationsAtOnce || ctx.Err() != nil {
 			return
 		}
-		if in.Replica == nil || !view.MayMoveReplica(in) {
+		if !view.MayMoveReplica(in) {
 			continue
 		}
 		if anyhow := drained[in.Replica.Node] || view.ReplicaMisses(in) != ""; anyhow || view.ReplicaStrays(in, in.Replica.Node) != "" {

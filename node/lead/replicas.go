@@ -18,8 +18,7 @@ const (
 	replicaLongest = 2 * time.Minute
 )
 
-// replicas finds places for the replicas that are asked for and not there, and ends those that nobody asks for any more. It looks at every
-// instance, so not at each change.
+// replicas finds places for the replicas that are asked for and not there, and ends those that nobody asks for any more.
 func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || !view.AllKnow(cluster.ReplicaCommands) {
 		return
@@ -27,7 +26,7 @@ func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 	l.mirrored, l.allCopied = time.Now(), view
 	useless := map[cluster.InstanceID]uselessReplica{}
 	defer func() { l.useless = useless }()
-	for in := range view.Instances() {
+	for in := range view.InstancesLackingReplica() {
 		if ctx.Err() != nil {
 			return
 		}

@@ -99,8 +99,10 @@ func (r *reserve) follow(view *cluster.View) {
 		for n := range view.Nodes() {
 			r.weigh(view, n.ID)
 		}
-		for in := range view.Instances() {
-			r.look(view, in.ID)
+		for n := range view.Nodes() {
+			for in := range view.ProtectedOn(n.ID) {
+				r.look(view, in.ID)
+			}
 		}
 	}
 	r.seen = view

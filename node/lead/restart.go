@@ -122,7 +122,7 @@ func (c *Chooser) WithoutNode(node cluster.NodeID) map[cluster.InstanceID]cluste
 	defer c.mu.Unlock()
 	view := c.refresh()
 	var leaving []*cluster.Instance
-	for in := range view.InstancesOn(node) {
+	for in := range view.ProtectedOn(node) {
 		if in.HA() && view.Stays(in) == "" { // what is left there takes no room from the others
 			leaving = append(leaving, in)
 		}

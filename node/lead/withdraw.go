@@ -25,7 +25,7 @@ func (l *Leader) withdrawUnclaimed(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		var unclaimed []*cluster.Instance
-		for in := range view.InstancesOn(n.ID) {
+		for in := range view.InstancesInTransitionOn(n.ID) {
 			if len(unclaimed) < cluster.MaxWithdrawals && view.Withdrawable(in) {
 				unclaimed = append(unclaimed, in)
 			}

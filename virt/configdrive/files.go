@@ -27,6 +27,9 @@ const (
 	withDedicatedCPUs = "2020-10-14"
 )
 
+// metaDataChanges are the versions whose meta_data.json may differ from that of the one before.
+var metaDataChanges = []string{withRandomSeed, withNetworkData, withDevices, withTrustedNICs, withDedicatedCPUs}
+
 // latest is the name of the newest version.
 const latest = "latest"
 
@@ -37,28 +40,34 @@ func Files(m Meta) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("render network data of instance %s: %w", m.UUID, err)
 	}
-	out := map[string][]byte{}
+	// Versions with the same content share its bytes.
+	out := make(map[string][]byte, 6*len(Versions))
+	networkJSON, ec2JSON := encode(network), encode(EC2(m))
+	var metaJSON []byte
 	for _, v := range append(slices.Clone(Versions), latest) {
 		base := "openstack/" + v + "/"
-		out[base+"meta_data.json"] = encode(metaData(m, v))
+		if metaJSON == nil || slices.Contains(metaDataChanges, v) {
+			metaJSON = encode(metaData(m, v))
+		}
+		out[base+"meta_data.json"] = metaJSON
 		if m.UserData != nil {
 			out[base+"user_data"] = m.UserData
 		}
 		if v >= withVendorData { // "latest" sorts after every date
-			out[base+"vendor_data.json"] = encode(struct{}{})
+			out[base+"vendor_data.json"] = []byte(`{}`)
 		}
 		if v >= withNetworkData {
-			out[base+"network_data.json"] = encode(network)
+			out[base+"network_data.json"] = networkJSON
 		}
 		if v >= withVendorData2 {
-			out[base+"vendor_data2.json"] = encode(map[string]any{"static": struct{}{}})
+			out[base+"vendor_data2.json"] = []byte(`{"static":{}}`)
 		}
 	}
 	for i, f := range m.Personality {
 		out["openstack"+contentPath(i)] = f.Content
 	}
 	for _, v := range []string{"2009-04-04", latest} {
-		out["ec2/"+v+"/meta-data.json"] = encode(EC2(m))
+		out["ec2/"+v+"/meta-data.json"] = ec2JSON
 		if m.UserData != nil {
 			out["ec2/"+v+"/user-data"] = m.UserData
 		}

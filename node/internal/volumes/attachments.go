@@ -79,9 +79,10 @@ type guestVolume struct {
 func (l *Loop) resizeMultiattach(ctx context.Context, view *cluster.View, told map[guestVolume]int64) error {
 	var errs []error
 	have := map[guestVolume]bool{}
-	for in := range view.InstancesOn(l.cfg.Node) {
-		for vol, a := range view.VolumesOf(in.ID) {
-			if !vol.Traits.Multiattach || vol.File.Node == l.cfg.Node || a.State != cluster.Attached {
+	for vol := range view.MultiattachVolumes() {
+		for _, a := range vol.Attachments {
+			in, ok := view.Instance(a.Instance)
+			if !ok || in.Node != l.cfg.Node || vol.File.Node == l.cfg.Node || a.State != cluster.Attached {
 				continue
 			}
 			h := guestVolume{in.ID, vol.ID}
