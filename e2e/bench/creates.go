@@ -143,16 +143,28 @@ func newLoad(admin *client, urls []string) *load {
 // run makes n servers, each client one after the other and at its nodes in turn, and says how long all took. Every one must be
 // acknowledged.
 func (l *load) run(ctx context.Context, s *resources, n int) (time.Duration, error) {
+	return concurrently(ctx, n, func(ctx context.Context, client, turn, _ int) error {
+		nodes, name := l.clients[client], fmt.Sprintf("bench-%d", l.names.Add(1))
+		return nodes[turn%len(nodes)].post(ctx, "/compute/v2.1/servers", s.server(name, 1), nil)
+	})
+}
+
+// concurrently has 64 clients make n requests in all, and returns how long they took. turn counts a
+// client's own requests, starting at its index, and number counts all of them.
+func concurrently(ctx context.Context, n int, request func(ctx context.Context, client, turn, number int) error) (time.Duration, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var taken atomic.Int64
 	var wg sync.WaitGroup
 	start := time.Now()
-	for i, nodes := range l.clients {
+	for client := range creators {
 		wg.Go(func() {
-			for turn := i; taken.Add(1) <= int64(n) && ctx.Err() == nil; turn++ {
-				name := fmt.Sprintf("bench-%d", l.names.Add(1))
-				if err := nodes[turn%len(nodes)].post(ctx, "/compute/v2.1/servers", s.server(name, 1), nil); err != nil {
+			for turn := client; ctx.Err() == nil; turn++ {
+				number := int(taken.Add(1))
+				if number > n {
+					return
+				}
+				if err := request(ctx, client, turn, number); err != nil {
 					cancel(err)
 				}
 			}
@@ -172,11 +184,15 @@ func (l *load) close() {
 
 // profile begins to write a CPU profile of each node, if that was asked for. The function that it returns waits for them.
 func (b *bench) profile(ctx context.Context, t *testCluster) (wait func()) {
+	return b.profileNodes(ctx, t.Nodes...)
+}
+
+func (b *bench) profileNodes(ctx context.Context, nodes ...*localcluster.Node) (wait func()) {
 	var wg sync.WaitGroup
 	if b.profiles == "" {
 		return wg.Wait
 	}
-	for _, p := range t.Nodes {
+	for _, p := range nodes {
 		wg.Go(func() {
 			if err := profile(ctx, p, filepath.Join(b.profiles, p.Name+".pprof")); err != nil {
 				b.note("profile %s: %v", p.Name, err)

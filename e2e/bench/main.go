@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // options is what the command line says.
@@ -24,8 +25,11 @@ type options struct {
 	link     string // the speed of the link that cold migrations go over, in the notation of tc(8)
 	runs     int
 	creates  int
-	kills    int // of leaders, in one run
-	loops    int // that keep processors busy meanwhile
+	kills    int           // of leaders, in one run
+	servers  int           // in the cluster of scale/servers
+	nodes    int           // in the cluster of scale/nodes
+	idle     time.Duration // for which that cluster is watched
+	loops    int           // that keep processors busy meanwhile
 
 	backupMiB int // of data on the disk that is backed up
 }
@@ -64,6 +68,9 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.runs, "runs", 5, "number of runs of each measurement")
 	flags.IntVar(&o.creates, "creates", 1000, "number of creates per run")
 	flags.IntVar(&o.kills, "kills", 10, "number of leaders to kill per failover run")
+	flags.IntVar(&o.servers, "servers", 100_000, "number of servers for scale/servers")
+	flags.IntVar(&o.nodes, "nodes", 200, "number of nodes for scale/nodes, which needs 50 MiB for each")
+	flags.DurationVar(&o.idle, "idle", 10*time.Minute, "how long scale/nodes watches the idle cluster")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
 	if err := flags.Parse(args); err != nil {
@@ -72,8 +79,8 @@ func command(ctx context.Context, args []string) error {
 	if flags.NArg() > 0 {
 		return fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
-	if o.runs < 1 || o.creates < 1 || o.kills < 1 {
-		return errors.New("--runs, --creates and --kills must be above 0")
+	if o.runs < 1 || o.creates < 1 || o.kills < 1 || o.servers < 1 || o.nodes < 1 || o.idle <= 0 {
+		return errors.New("--runs, --creates, --kills, --servers, --nodes and --idle must be above 0")
 	}
 	if o.backupMiB < 100 {
 		return errors.New("--backup-mib must be at least 100")
@@ -136,6 +143,10 @@ func measurements() []measurement {
 		{"ui", "the web UI with 10,000 servers", measureWebUI},
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
+		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
+		{"scale/lists", "lists at ten times the records", measureListGrowth},
+		{"scale/servers", "a cluster with very many servers", measureManyServers},
+		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},
 		{"start", "from the request to the start of a real domain", measureStart},
 		{"usage", "sampling the usage of real guests", measureUsage},
 		{"operations", "server operations, compared with virsh", measureOperations},

@@ -4,7 +4,8 @@
 // It needs no root. Each cluster reserves its own addresses, so several can run at once. The
 // processes die with the process that started them.
 //
-// A Node's methods are safe for concurrent use. New, Form and Close are called from one goroutine.
+// A Node's methods are safe for concurrent use. New, Form, Grow and Close are called from one
+// goroutine.
 package localcluster
 
 import (
@@ -24,8 +25,10 @@ import (
 )
 
 const (
-	// Size is the number of nodes in a cluster.
+	// Size is the number of nodes in a new cluster.
 	Size = 3
+
+	maxNodes = 254
 
 	// readyTimeout is long enough for a machine that runs other suites, too.
 	readyTimeout = 3 * time.Minute
@@ -47,13 +50,13 @@ type Options struct {
 type Cluster struct {
 	Nodes []*Node
 
-	binary string
-	subnet *loopback.Subnet // nil if the caller chose the addresses
+	options Options
+	subnet  *loopback.Subnet // nil if the caller chose the addresses
 }
 
 // New gives the nodes their addresses and directories.
 func New(o Options) (*Cluster, error) {
-	c := &Cluster{binary: o.Binary}
+	c := &Cluster{}
 	if o.Loopback == "" {
 		subnet, err := loopback.Reserve()
 		if err != nil {
@@ -61,16 +64,46 @@ func New(o Options) (*Cluster, error) {
 		}
 		c.subnet, o.Loopback = subnet, subnet.Prefix()
 	}
-	for i := 1; i <= Size; i++ {
-		name := o.Name + strconv.Itoa(i)
-		n := &Node{Name: name, Addr: o.Loopback + "." + strconv.Itoa(i), Dir: filepath.Join(o.Dir, name)}
-		n.binary, n.flags = o.Binary, o.Flags
-		if err := os.MkdirAll(n.Dir, 0o700); err != nil {
+	c.options = o
+	for range Size {
+		if _, err := c.addNode(); err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
-		c.Nodes = append(c.Nodes, n)
 	}
 	return c, nil
+}
+
+func (c *Cluster) addNode() (*Node, error) {
+	number := len(c.Nodes) + 1
+	if number > maxNodes {
+		return nil, fmt.Errorf("a cluster on one loopback subnet has at most %d nodes", maxNodes)
+	}
+	o, suffix := c.options, strconv.Itoa(number)
+	n := &Node{Name: o.Name + suffix, Addr: o.Loopback + "." + suffix, Dir: filepath.Join(o.Dir, o.Name+suffix)}
+	n.binary, n.flags = o.Binary, o.Flags
+	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	c.Nodes = append(c.Nodes, n)
+	return n, nil
+}
+
+// Grow starts one more node, which joins the formed cluster. It does not wait for the join.
+func (c *Cluster) Grow(ctx context.Context) (*Node, error) {
+	n, err := c.addNode()
+	if err != nil {
+		return nil, err
+	}
+	return n, c.join(ctx, n)
+}
+
+func (c *Cluster) join(ctx context.Context, n *Node) error {
+	out, err := c.admin(ctx, "token", "create")
+	if err != nil {
+		return err
+	}
+	_, err = n.Start("join", c.Nodes[0].Addr, "--token", joinToken.FindString(out))
+	return err
 }
 
 // Form bootstraps the cluster on the first node, joins the others, and waits until all accept
@@ -84,11 +117,7 @@ func (c *Cluster) Form(ctx context.Context) error {
 		return err
 	}
 	for _, n := range c.Nodes[1:] {
-		out, err := c.admin(ctx, "token", "create")
-		if err != nil {
-			return err
-		}
-		if _, err := n.Start("join", first.Addr, "--token", joinToken.FindString(out)); err != nil {
+		if err := c.join(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -100,7 +129,7 @@ func (c *Cluster) CloudsFile() string { return filepath.Join(c.Nodes[0].Dir, "cl
 
 // admin runs "kilonova node ..." against the first node.
 func (c *Cluster) admin(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, c.binary, append(append([]string{"node"}, args...), "--data-dir", c.Nodes[0].Dir)...)
+	cmd := exec.CommandContext(ctx, c.options.Binary, append(append([]string{"node"}, args...), "--data-dir", c.Nodes[0].Dir)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
