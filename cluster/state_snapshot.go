@@ -128,7 +128,13 @@ var encodingTo = must(cbor.CoreDetEncOptions().UserBufferEncMode())
 // ReadState reads a snapshot to its end. What is cut short, changed or followed by anything gives an error that
 // wraps ErrCorrupt, and one of a newer layout ErrUnknownCommand; never a part of a state.
 func ReadState(r io.Reader) (*State, error) {
-	in := &recordReader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sha256.New()}
+	return ReadStateWith(r, func(decode func()) { decode() })
+}
+
+// ReadStateWith is like ReadState, and has run call the functions that decode the records. run may
+// call them on other goroutines. They have all finished when ReadStateWith returns.
+func ReadStateWith(r io.Reader, run func(decode func())) (*State, error) {
+	in := &recordReader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sha256.New(), run: run}
 	s, err := in.state()
 	if err != nil {
 		return nil, fmt.Errorf("read snapshot: %w", err)
@@ -142,6 +148,7 @@ type recordReader struct {
 	sum hash.Hash
 	buf []byte
 
+	run        func(decode func())
 	batchBytes int // the expected size of the next batch
 }
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// A large section is decoded in batches, on other goroutines than the one that stores its records.
-// Storing stays in the order of the snapshot, so the result does not depend on their timing.
+// A section is decoded in batches, which may run on other goroutines; see ReadStateWith. Records
+// are stored in the order of the snapshot, so the result does not depend on their timing.
 const (
 	loadBatchRecords = 512
 	loadBatchBytes   = 1 << 20
@@ -66,7 +66,7 @@ func (in *recordReader) startBatch(sec *section, first, count uint64) (b *loadBa
 	}
 	in.batchBytes = len(data) + len(data)/8
 	b = &loadBatch{first: first, done: make(chan struct{})}
-	decode := func() {
+	in.run(func() {
 		defer close(b.done)
 		b.records = slices.Grow(b.records, len(ends))
 		start := 0
@@ -77,11 +77,6 @@ func (in *recordReader) startBatch(sec *section, first, count uint64) (b *loadBa
 			}
 			b.records, start = append(b.records, record), end
 		}
-	}
-	if n == count {
-		decode()
-	} else {
-		go decode()
-	}
+	})
 	return b, n, nil
 }

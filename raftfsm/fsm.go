@@ -125,7 +125,7 @@ func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 // Restore implements raft.FSM. A snapshot that cannot be read ends this replica. One that is older than the state,
 // which replay may have brought beyond it, changes nothing. Raft closes r.
 func (m *fsm) Restore(r io.ReadCloser) error {
-	state, err := cluster.ReadState(r)
+	state, err := cluster.ReadStateWith(r, func(decode func()) { go decode() })
 	if err != nil {
 		err = fmt.Errorf("read snapshot: %w", err)
 		m.fault.fail(err)
