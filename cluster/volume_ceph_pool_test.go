@@ -130,6 +130,15 @@ func TestCephPool_OnlyNodesThatReachItUseIt(t *testing.T) {
 	if v := w.volume("s"); v.File.Node != first {
 		t.Errorf("the owner is %s", v.File.Node)
 	}
+
+	w.made("s")
+	w.reachPool("n2", "slow", true)
+	w.reachPool(first, "slow", false)
+	clone := poolVolume("clone", "slow")
+	clone.Volume.SizeGiB, clone.Volume.Source = 2, &VolumeSource{Volume: "s"}
+	if w.do(clone); w.volume("clone").File.Node != "n2" {
+		t.Errorf("the clone is made on %s", w.volume("clone").File.Node)
+	}
 }
 
 // The only node that reaches a pool is removed. A copy must not come out empty, and the next node

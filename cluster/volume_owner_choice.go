@@ -53,6 +53,21 @@ func (s *State) adoptOwnerless(n *Node) {
 	}
 }
 
+// poolReader returns the node that copies idle data: its owner, unless the data is in a Ceph pool
+// and another node has to stand in because the owner is dead or does not reach the pool.
+func (t *tables) poolReader(b VolumeBackend, owner NodeID) NodeID {
+	able := func(n *Node) bool { return n.ReachesBackend(b) && !t.isDead(n.ID) }
+	if n, ok := t.nodes.Get(owner); !ok || b.Pool() == "" || able(n) {
+		return owner
+	}
+	for n := range values(&t.nodes) {
+		if n.Host.Ready && able(n) {
+			return n.ID
+		}
+	}
+	return owner
+}
+
 // checkOwned refuses to copy cluster-wide data that has no owner. The copy would be empty.
 func (t *tables) checkOwned(b VolumeBackend, owner NodeID) *Error {
 	if owner == "" && b.NeedsOwner() && t.allKnow(CephCommands) {

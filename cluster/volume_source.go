@@ -58,7 +58,7 @@ func (t *tables) copySnapshot(v *Volume, id SnapshotID) *Error {
 	v.Traits.Bootable = n.Bootable
 	v.ImageMetadata = maps.Clone(n.ImageMeta)
 	source := VolumeSource{Snapshot: id}
-	return t.copyFrom(v, source, n.File.Node, n.Source)
+	return t.copyFrom(v, source, t.poolReader(n.Backend(), n.File.Node), n.Source)
 }
 
 func (t *tables) copyVolume(v *Volume, id VolumeID) *Error {
@@ -83,6 +83,9 @@ func (t *tables) copyVolume(v *Volume, id VolumeID) *Error {
 	v.Traits.Bootable = from.Traits.Bootable
 	v.ImageMetadata = maps.Clone(from.ImageMetadata)
 	source := VolumeSource{Volume: id}
+	if len(from.Attachments) == 0 {
+		at = t.poolReader(from.Backend(), at)
+	}
 	if from.File.SizeGiB > 0 {
 		source.Reflink = t.reflinks(from, at)
 		return firstOf(t.checkOwned(from.Backend(), at), t.copyFrom(v, source, at, nil))
