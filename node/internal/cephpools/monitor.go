@@ -27,6 +27,9 @@ const (
 // ErrNotChecked is the result for a pool whose first check has not ended.
 var ErrNotChecked = errors.New("it has not been checked yet")
 
+// errRestoreHeld keeps a restored cluster away from images that the original cluster may still use.
+var errRestoreHeld = errors.New("it belongs to the original cluster until `kilonova cluster confirm-restore`")
+
 // Cluster is the replicated state as the monitor uses it.
 type Cluster interface {
 	// Latest returns this node's newest view and a channel that is closed when there is a newer one.
@@ -191,9 +194,7 @@ func (m *Monitor) removeUnregistered() {
 // watch checks one pool until ctx ends.
 func (m *Monitor) watch(ctx context.Context, p *Pool) {
 	for failures := tolerated; ; {
-		limited, cancel := context.WithTimeout(ctx, checkWithin)
-		err := m.cfg.check(limited, p.Client)
-		cancel()
+		err := m.checkOnce(ctx, p)
 		if ctx.Err() != nil {
 			return
 		}
@@ -211,6 +212,15 @@ func (m *Monitor) watch(ctx context.Context, p *Pool) {
 			return
 		}
 	}
+}
+
+func (m *Monitor) checkOnce(ctx context.Context, p *Pool) error {
+	if view, _ := m.cfg.Cluster.Latest(); view.Restored().Held() {
+		return errRestoreHeld
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	return m.cfg.check(ctx, p.Client)
 }
 
 // record stores the result of a check. While a pool stays unusable for the same kind of reason, the

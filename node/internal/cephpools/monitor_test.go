@@ -22,13 +22,40 @@ type state struct {
 
 func (s state) Latest() (*cluster.View, <-chan struct{}) { return s.Local(), s.changed }
 
-// A pool is usable after its first check, survives one failed check, and not two. Its key is
-// deleted with it.
-func TestMonitor_FollowsTheChecks(t *testing.T) {
+func withPool(t *testing.T) state {
 	s := state{resttest.NewCloud(t), make(chan struct{}, 1)}
 	s.Must(&cluster.PutCephPool{Pool: cluster.CephPool{
 		ID: "id", Name: "fast", Monitors: []string{"192.0.2.1"}, Pool: "p", User: "u", Key: "AQAAAAAAAAAAABAAMDEyMzQ1Njc4OWFiY2RlZg==",
 	}})
+	return s
+}
+
+// A cluster is restored while the original may still run. It must not delete the original's volumes.
+func TestMonitor_RestoredClusterWaitsForTheConfirmation(t *testing.T) {
+	s := withPool(t)
+	m := New(Config{Dir: t.TempDir(), Cluster: s, check: func(context.Context, *rbd.Client) error { return nil }})
+	p, err := m.Pool("fast")
+	if err != nil {
+		t.Fatal(err)
+	}
+	original := s.Local().Authority()
+	authority, node := *original, s.Node.Clone()
+	authority.ClusterID, node.ID = "restored", "new"
+	s.Must(&cluster.RestoreCluster{From: original.ClusterID, Authority: authority, Node: *node,
+		Project: cluster.Project{ID: "p", Name: "other"}, Admin: cluster.User{ID: "u", Name: "other"}})
+	if err := m.checkOnce(t.Context(), p); !errors.Is(err, errRestoreHeld) {
+		t.Errorf("before the confirmation: %v", err)
+	}
+	s.Must(&cluster.ConfirmRestore{})
+	if err := m.checkOnce(t.Context(), p); err != nil {
+		t.Errorf("after the confirmation: %v", err)
+	}
+}
+
+// A pool is usable after its first check, survives one failed check, and not two. Its key is
+// deleted with it.
+func TestMonitor_FollowsTheChecks(t *testing.T) {
+	s := withPool(t)
 	begun, results := make(chan struct{}), make(chan error)
 	m := New(Config{Dir: t.TempDir(), Cluster: s, Log: slog.New(slog.DiscardHandler), check: func(ctx context.Context, _ *rbd.Client) error {
 		select {

@@ -15,10 +15,18 @@ import (
 
 var _ Checkpointer = (*rbdBackend)(nil)
 
+const (
+	checkpointMark = "backup-" // begins the name of every checkpoint
+
+	// maxOtherCheckpoints is how many checkpoints of other series a volume keeps. Nobody prunes a
+	// series whose target or server is gone, and losing a checkpoint only costs a full read.
+	maxOtherCheckpoints = 4
+)
+
 // checkpointPrefix begins the names of the RBD snapshots of a series. It includes the length, so
 // that it begins no name of another series.
 func checkpointPrefix(series string) string {
-	return fmt.Sprintf("backup-%d-%s.", len(series), series)
+	return fmt.Sprintf("%s%d-%s.", checkpointMark, len(series), series)
 }
 
 // Checkpoint implements Checkpointer. A checkpoint is an RBD snapshot on the volume's image.
@@ -94,14 +102,20 @@ func changedExtents(exact, objects []rbd.Extent, header int64) []virt.Extent {
 	return merged
 }
 
-// PruneCheckpoints implements Checkpointer.
+// PruneCheckpoints implements Checkpointer. It also deletes the oldest checkpoints of other series.
 func (b *rbdBackend) PruneCheckpoints(ctx context.Context, v Ref, series string, keep func(name string) bool) error {
 	all, err := b.client.Snapshots(ctx, imageOf(v))
 	if errors.Is(err, rbd.ErrNotFound) {
 		return nil
 	}
-	for _, snapshot := range all {
-		if name, ours := strings.CutPrefix(snapshot, checkpointPrefix(series)); ours && !keep(name) {
+	others := 0
+	for _, snapshot := range slices.Backward(all) {
+		name, ours := strings.CutPrefix(snapshot, checkpointPrefix(series))
+		other := !ours && strings.HasPrefix(snapshot, checkpointMark)
+		if other {
+			others++
+		}
+		if ours && !keep(name) || other && others > maxOtherCheckpoints {
 			err = errors.Join(err, b.client.RemoveSnapshot(ctx, imageOf(v)+"@"+snapshot))
 		}
 	}

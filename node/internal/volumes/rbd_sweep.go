@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/rbd"
 )
 
 const (
 	sweepCheckEvery = 10 * time.Second // between looks at whether a sweep is due
 	sweepEvery      = time.Hour        // unless the data of a Glance image is deleted earlier
+	sweepRetry      = 5 * time.Minute
 
 	// abandonedAfter is the age from which a temporary image that no client has open is removed.
 	abandonedAfter = time.Hour
@@ -25,7 +25,7 @@ const (
 
 // sweepRecord is what a node remembers of its last sweep of a pool.
 type sweepRecord struct {
-	at    time.Time
+	due   time.Time      // when the next one is
 	roots []cluster.Hash // of the images that existed
 }
 
@@ -50,11 +50,13 @@ func (l *Loop) sweepPools(ctx context.Context) {
 			if sweeper(view, record) == l.cfg.Node {
 				roots, before := imageRoots(view), last[record.ID]
 				deleted := slices.ContainsFunc(before.roots, func(root cluster.Hash) bool { return !roots[root] })
-				if deleted || time.Since(before.at) >= sweepEvery {
-					before.at = time.Now()
-					err = errors.Join(err, b.sweepPool(ctx, l.cfg.Cluster.Read))
+				if deleted || time.Now().After(before.due) {
+					before.due = time.Now().Add(sweepEvery)
+					if err = errors.Join(err, b.sweepPool(ctx, l.cfg.Cluster.Read)); err != nil {
+						before.due = time.Now().Add(sweepRetry)
+					}
 				}
-				last[record.ID] = sweepRecord{before.at, slices.Collect(maps.Keys(roots))}
+				last[record.ID] = sweepRecord{before.due, slices.Collect(maps.Keys(roots))}
 			}
 			if err != nil && ctx.Err() == nil {
 				l.cfg.Log.Warn("failed to remove unused data from Ceph pool, will retry", "pool", record.Name, "err", err)
@@ -127,7 +129,7 @@ func (b *rbdBackend) sweepPool(ctx context.Context, read func(context.Context) (
 		began, temporary := temporarySince(image)
 		switch {
 		case temporary && time.Since(began) > abandonedAfter:
-			if open, failed := b.client.InUse(ctx, image); open || errors.Is(failed, rbd.ErrNotFound) {
+			if open, failed := b.client.InUse(ctx, image); open || failed != nil {
 				continue
 			}
 		case temporary, !strings.HasPrefix(image, b.basePrefix()), needed[image[:strings.LastIndex(image, "-")+1]]:

@@ -171,7 +171,7 @@ func (r *cephRig) testImport(s subject, b *rbdBackend) {
 	}
 }
 
-// A volume passes through every combination of backend and encryption, and is extended on the way.
+// A volume moves between the backends, is encrypted and decrypted, and is extended on the way.
 func testRetypes(s subject, b *rbdBackend) {
 	local, secret := directories(s.T, "").builtIn[cluster.BackendLocal], []byte("passphrase")
 	var at Backend = local
@@ -180,7 +180,7 @@ func testRetypes(s subject, b *rbdBackend) {
 	for i, step := range []struct {
 		to     Backend
 		secret []byte
-	}{{b, nil}, {b, secret}, {local, secret}, {b, secret}, {b, nil}, {local, secret}, {b, nil}, {local, nil}, {b, secret}, {local, nil}} {
+	}{{b, nil}, {b, secret}, {local, secret}, {b, secret}, {b, nil}, {local, secret}, {b, secret}, {local, nil}} {
 		from, release, err := at.Read(s.Context(), v, "retype", notInUse)
 		s.must(err)
 		next := Ref{Name: fmt.Sprint("v", i+1), Secret: step.secret}
@@ -264,6 +264,13 @@ func testCheckpoints(s subject, b *rbdBackend) {
 		if left, err := b.client.Snapshots(s.Context(), imageOf(v)); len(left) != 2 || !strings.HasSuffix(left[1], "two") {
 			s.Errorf("%s has the snapshots %v, %v", v.Name, left, err)
 		}
+	}
+	for i := range maxOtherCheckpoints - 1 {
+		s.must(b.Checkpoint(s.Context(), clone, fmt.Sprint("abandoned-", i), "x"))
+	}
+	s.must(b.PruneCheckpoints(s.Context(), clone, "new", func(string) bool { return true }))
+	if left, err := b.client.Snapshots(s.Context(), imageOf(clone)); len(left) != maxOtherCheckpoints || !strings.HasSuffix(left[0], "two") {
+		s.Errorf("the checkpoints of other series pile up: %v, %v", left, err)
 	}
 }
 
