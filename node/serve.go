@@ -137,7 +137,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 	return clusterapi.Config{
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{},
-		Addresses: n.cfg.bindInterface(), Repositories: backups.Targets{},
+		Addresses: n.cfg.bindInterface(), Ceph: n.newCephVerifier(), Repositories: backups.Targets{},
 	}
 }
 

@@ -29,6 +29,8 @@
 //	GET    /cluster/v1/backup-targets             where backups are stored; see backupRoutes
 //	GET    /cluster/v1/backups                    backups on those targets, also for members and readers
 //	GET    /cluster/v1/backup-schedules           their schedules, also for members and readers
+//	GET    /cluster/v1/ceph-pools[/{pool}]        Ceph pools and fences; POST, PATCH and DELETE change them
+//	POST   /cluster/v1/ceph-pools/{pool}/nodes/{node}/unfence
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a
 // socket that only root can open, so that `kilonova node ...` works on every node without a

@@ -15,6 +15,7 @@ type Placement struct {
 	Instance cluster.InstanceID `json:"instance"`
 	Chosen   *Decision          `json:"chosen"` // null: not decided yet
 	Now      Decision           `json:"now"`
+	Waiting  string             `json:"waiting,omitempty"` // why its node may not start it yet
 }
 
 // Decision is an explanation whose time is in the form of RFC 3339, as all times of this API are.
@@ -36,6 +37,9 @@ func (s *server) placement(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
 	out := Placement{Instance: id, Now: decision(s.Placer.Explain(in))}
+	if err := view.CephWait(id, in.Node); err != nil && in.Node != "" {
+		out.Waiting = err.Error()
+	}
 	if in.Placement != nil {
 		chosen := decision(*in.Placement)
 		out.Chosen = &chosen

@@ -37,6 +37,7 @@ type Config struct {
 	Addresses AddressChecker // nil: a virtual API address is not checked against this node's subnet
 
 	Repositories BackupRepositories // nil: backup targets cannot be added
+	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -174,6 +175,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/keys", handle(s.listKeys))
 		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
 		r.Post("/confirm-restore", handle(s.confirmRestore))
+		s.cephRoutes(r)
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))

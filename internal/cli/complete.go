@@ -134,6 +134,12 @@ func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string,
 		var res struct{ Tokens []clusterapi.Token }
 		_, err = l.send(ctx, "GET", "/tokens", nil, &res, consistency, "stale")
 		names = namesOf(res.Tokens, func(t clusterapi.Token) string { return string(t.ID) })
+	case "POOL":
+		var res struct {
+			Pools []clusterapi.CephPool `json:"ceph_pools"`
+		}
+		_, err = l.send(ctx, "GET", "/ceph-pools", nil, &res, consistency, "stale")
+		names = namesOf(res.Pools, func(p clusterapi.CephPool) string { return p.Name })
 	case "WEBHOOK":
 		var res struct{ Webhooks []clusterapi.Webhook }
 		_, err = l.send(ctx, "GET", "/webhooks", nil, &res, consistency, "stale")

@@ -170,7 +170,7 @@ func TestReference_CommandsPageIsCurrent(t *testing.T) {
 		tableRow(fmt.Sprint(exitNoNode), "This host has not joined a cluster, or was removed from it.") +
 		tableRow(fmt.Sprint(exitInterrupted), "The command was interrupted.")
 	checkReference(t, "commands.md", "Commands", index+"\n## Common flags\n\n"+
-		"Commands other than `node`, `cluster`, `events` and `webhook` are OpenStack API clients and work from\nany machine.\n"+
+		"Commands other than `node`, `cluster`, `ceph`, `events` and `webhook` are OpenStack API clients and work from\nany machine.\n"+
 		markdown(credentialsHelp)+"\n\n"+cloudFlags+
 		"Those four take the same flags, except `node init`, `node join` and `node run`.\n"+
 		markdown(clusterAccessHelp)+"\n\n"+

@@ -39,8 +39,8 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	whole.GroupID = "node"
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
-	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks)
 	root.AddCommand(newOfflineBackupCommand())
+	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newCephCommand())
 	eachCommand(root, explainLocalOnly)
 	return root
 }

@@ -65,6 +65,9 @@ the node that won. It also shows where the server would go if it were placed now
 
 func printPlacement(to io.Writer, name, host string, p *clusterapi.Placement) {
 	printLine(to, "Server %s is on %s.", name, cmp.Or(host, "no node"))
+	if p.Waiting != "" {
+		printLine(to, "It cannot start there yet, because %s.", p.Waiting)
+	}
 	switch d := p.Chosen; {
 	case d == nil:
 		printLine(to, "No decision of the scheduler is recorded.")

@@ -38,6 +38,9 @@ var (
 	// pythonErrno is how the program ceph reports an error of librados. Its exit status may then be 1.
 	pythonErrno = regexp.MustCompile(`\[errno (\d+)\]`)
 
+	// radosErrno is how the program rados reports an error. Its exit status is always 1.
+	radosErrno = regexp.MustCompile(`: \((\d+)\) [A-Z]`)
+
 	// logPrefix begins the lines that the libraries log: a time, a thread and a level.
 	logPrefix = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ +[0-9a-f]+ +-?\d+ `)
 )
@@ -50,6 +53,8 @@ func (c *Client) explain(status int, stderr string) error {
 	}
 	if m := pythonErrno.FindStringSubmatch(stderr); m != nil {
 		status, _ = strconv.Atoi(m[1])
+	} else if all := radosErrno.FindAllStringSubmatch(stderr, -1); all != nil && status == 1 {
+		status, _ = strconv.Atoi(all[len(all)-1][1])
 	}
 	lines := strings.FieldsFunc(stderr, func(r rune) bool { return r == '\n' || r == '\r' })
 	if own := slices.DeleteFunc(slices.Clone(lines), logPrefix.MatchString); len(own) > 0 {

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/rbd"
+)
+
+// Limits of trying a pool before it is registered: of each request to Ceph, and of all.
+const (
+	cephTrialTimeout = 10 * time.Second
+	cephTrialWithin  = 45 * time.Second
+)
+
+// cephTrialsDir holds the files of the pools that are being tried.
+const cephTrialsDir = "ceph-trials"
+
+// cephVerifier tries Ceph pools from this node.
+type cephVerifier struct{ dir string }
+
+// newCephVerifier also deletes the keys that a crash has left.
+func (n *node) newCephVerifier() cephVerifier {
+	v := cephVerifier{n.dir.file(cephTrialsDir)}
+	_ = os.RemoveAll(v.dir) // Only root can read what stays.
+	return v
+}
+
+// VerifyPool implements clusterapi.CephVerifier.
+func (v cephVerifier) VerifyPool(ctx context.Context, p *cluster.CephPool) (string, error) {
+	if err := os.MkdirAll(v.dir, 0o700); err != nil {
+		return "", err
+	}
+	dir, err := os.MkdirTemp(v.dir, "")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(dir)
+	client, err := rbd.Open(dir, rbd.Config{Monitors: p.Monitors, Pool: p.Pool, User: p.User, Key: p.Key, Timeout: cephTrialTimeout})
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cephTrialWithin)
+	defer cancel()
+	fsid, err := client.Verify(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = rbd.ErrUnavailable
+	}
+	return fsid, err
+}
