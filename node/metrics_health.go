@@ -56,6 +56,7 @@ func (*healthCollector) Describe(out chan<- *prometheus.Desc) {
 		hasLeaderDesc, leaseDesc, protectedDesc, readyDesc,
 		nodeUpDesc, nodeDeadDesc, quorumDesc, outcomeDesc, reserveDesc, replicasDesc, replicasReadyDesc,
 		scheduleFailuresDesc, scheduleLastRunDesc,
+		cephFencesDesc, cephProblemsDesc,
 	} {
 		out <- d
 	}
@@ -95,6 +96,7 @@ func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
 	if n.state.raft.IsLeader() {
 		c.collectCluster(w, view)
 		collectSchedules(w, view)
+		collectCephFences(w, view)
 	}
 }
 

@@ -334,6 +334,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.leadEvents(ctx) })
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
 	wg.Go(func() { backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log) })
+	wg.Go(func() { n.leadCephFences(ctx) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{
@@ -375,6 +376,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.backups.Run(ctx) })
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
+	wg.Go(func() { n.tendCephFence(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
 	wg.Go(func() { n.customCert.Run(ctx) })
 	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })

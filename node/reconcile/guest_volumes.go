@@ -28,6 +28,9 @@ type unready struct{ error }
 func (u unready) Unwrap() error { return u.error }
 
 func disksOf(volumes Volumes, view *cluster.View, in *cluster.Instance, self cluster.NodeID) ([]virt.Disk, error) {
+	if err := view.CephWait(in.ID, self); err != nil {
+		return nil, unready{err}
+	}
 	disks, err := volumes.Disks(view, in, self)
 	if cluster.CodeOf(err) == cluster.Unavailable {
 		err = unready{err}
@@ -44,7 +47,7 @@ func (l *Loop) volumesCame(view *cluster.View, id cluster.InstanceID, m *memory)
 	if !ok {
 		return false
 	}
-	_, err := l.Volumes.Disks(view, in, l.Node)
+	_, err := disksOf(l.Volumes, view, in, l.Node)
 	m.unready = err != nil
 	return !m.unready
 }

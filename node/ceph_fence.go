@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/cephfence"
+)
+
+func (n *node) cephFenceConfig() cephfence.Config {
+	return cephfence.Config{Cluster: n.state, Log: n.cfg.Log, Connect: func(pool string) (cephfence.Ceph, error) {
+		p, err := n.host.inventory.cephPools.Pool(pool)
+		if err != nil {
+			return nil, err
+		}
+		return p.Client, nil
+	}}
+}
+
+// tendCephFence records this node's addresses towards Ceph, and lifts its fence when it may.
+func (n *node) tendCephFence(ctx context.Context) {
+	if !n.cfg.Witness {
+		cephfence.RunAgent(ctx, n.cephFenceConfig(), n.id.Node, n.host.driver)
+	}
+}
+
+// leadCephFences fences nodes in Ceph for one term of leadership.
+func (n *node) leadCephFences(ctx context.Context) {
+	cephfence.RunLeader(ctx, n.cephFenceConfig(), func(id cluster.NodeID) bool { return n.members.alive()[id] })
+}
+
+var (
+	cephFencesDesc = prometheus.NewDesc("kilonova_ceph_fences",
+		"Fences of nodes in Ceph, by state: required, adding, active or lifting. Guests wait for the first two. Leader only.",
+		[]string{"state"}, nil)
+	cephProblemsDesc = prometheus.NewDesc("kilonova_ceph_fence_problems",
+		"Nodes that cannot be fenced or unfenced in Ceph, or that are on its blocklist without a fence. Leader only.", nil, nil)
+)
+
+func collectCephFences(w gaugeWriter, view *cluster.View) {
+	states, problems := map[cluster.CephFenceState]int{}, 0
+	for ceph := range view.CephClusters() {
+		for c := range view.CephClients(ceph) {
+			if states[c.Fence.State]++; c.Problem != "" {
+				problems++
+			}
+		}
+	}
+	for _, s := range []cluster.CephFenceState{
+		cluster.CephFenceRequired, cluster.CephFenceAdding, cluster.CephFenceActive, cluster.CephFenceLifting,
+	} {
+		w.number(cephFencesDesc, float64(states[s]), string(s))
+	}
+	w.number(cephProblemsDesc, float64(problems))
+}
