@@ -37,6 +37,9 @@ SUITE     = GO='$(GO)' TIMEOUT='$(TIMEOUT)' STORIES='$(STORIES)' scripts/test
 # Runs a long suite against bin/kilonova, without a timeout.
 LONG      = KILONOVA_BIN=$(CURDIR)/bin/kilonova $(WITH_GO) $(PLAIN) test -trimpath -tags long -count=1 -timeout 0 -v
 
+# Packages with tests that start a Ceph on loopback. Such a test has Ceph, RBD or Radosgw in its name.
+WITH_CEPH = ./internal/cephtest $(sort $(dir $(shell grep -rl --include='*_test.go' 'cephtest\.Local' ./internal ./node ./virt)))
+
 # Packages with benchmarks; those of e2e make hosts and boot guests.
 PARTS = $(shell $(GO) list ./... | grep -v '/e2e\(/\|$$\)')
 
@@ -101,6 +104,12 @@ test-ui: deps build ## open every screen of the web UI in Chromium, and a real g
 test-storage: build ## install Ceph, and run real guests on shared volumes in CephFS (root)
 	@GO='$(GO)' scripts/deps ceph
 	@$(LONG) ./e2e/storage
+
+.PHONY: test-ceph
+test-ceph: build ## install Ceph, and test RBD volumes, fencing, S3 backups and Swift with it (root; STORY=regex)
+	@GO='$(GO)' scripts/deps ceph
+	@$(LONG) -p 1 -exec 'unshare --net' $(WITH_CEPH) -run '$(or $(STORY),Ceph|RBD|Radosgw)'
+	@$(LONG) -parallel 1 ./e2e/ceph -run '$(STORY)'
 
 .PHONY: test-machine
 test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: about 30 minutes (root)
