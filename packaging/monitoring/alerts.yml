@@ -141,3 +141,57 @@ groups:
         annotations:
           summary: "More than 5 % of the API requests to {{ $labels.instance }} fail."
           description: Check the node's log for requests with status 500 or 503.
+
+      - alert: KilonovaBackupFailed
+        expr: time() - max by (job) (kilonova_backup_last_failure_timestamp_seconds > 0) < 3600
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup failed in the last hour."
+          description: Run kilonova backup list --all-projects --status error, and read its fault.
+
+      - alert: KilonovaBackupScheduleFailing
+        expr: max by (job, project, schedule) (kilonova_backup_schedule_failures) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last run of backup schedule {{ $labels.schedule }} did not save everything."
+          description: Run kilonova backup schedule list, and read its last fault.
+
+      - alert: KilonovaBackupDamaged
+        expr: max by (job) (kilonova_backups_damaged) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A backup failed its verification."
+          description: It cannot be restored. Take a new backup, check the storage of the target, and verify the target.
+
+      - alert: KilonovaBackupTargetDown
+        expr: max by (job) (kilonova_backup_targets{status="error"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A backup target cannot be used."
+          description: Backups to it fail. Run kilonova backup target list.
+
+      - alert: KilonovaBackupCollectionFailing
+        expr: max by (job) (kilonova_backup_targets_collection_failed) > 0
+        for: 3h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The garbage collection of a backup target fails."
+          description: Deleted backups free no space. The event backup_target.collected has the reason.
+
+      - alert: KilonovaWebhookFailing
+        expr: sum by (job) (increase(kilonova_webhook_failures_total[15m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Events cannot be delivered to a webhook."
+          description: Run kilonova webhook list, and read its last error.

@@ -249,6 +249,97 @@ tests:
               summary: "More than 5 % of the API requests to n1:8774 fail."
               description: Check the node's log for requests with status 500 or 503.
 
+  - name: KilonovaBackupFailed
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backup_last_failure_timestamp_seconds{job="kilonova",instance="n1:8774"}'
+        values: 0x60 3600x120
+    alert_rule_test:
+      - {alertname: KilonovaBackupFailed, eval_time: 50m}
+      - alertname: KilonovaBackupFailed
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "A backup failed in the last hour."
+              description: Run kilonova backup list --all-projects --status error, and read its fault.
+      - {alertname: KilonovaBackupFailed, eval_time: 125m}
+
+  - name: KilonovaBackupScheduleFailing
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backup_schedule_failures{job="kilonova",instance="n1:8774",project="p",schedule="nightly"}'
+        values: 0x60 1x60
+    alert_rule_test:
+      - {alertname: KilonovaBackupScheduleFailing, eval_time: 63m}
+      - alertname: KilonovaBackupScheduleFailing
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", project: "p", schedule: "nightly", severity: "warning"}
+            exp_annotations:
+              summary: "The last run of backup schedule nightly did not save everything."
+              description: Run kilonova backup schedule list, and read its last fault.
+
+  - name: KilonovaBackupDamaged
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backups_damaged{job="kilonova",instance="n1:8774"}'
+        values: 0x60 1x60
+    alert_rule_test:
+      - {alertname: KilonovaBackupDamaged, eval_time: 60m}
+      - alertname: KilonovaBackupDamaged
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "critical"}
+            exp_annotations:
+              summary: "A backup failed its verification."
+              description: It cannot be restored. Take a new backup, check the storage of the target, and verify the target.
+
+  - name: KilonovaBackupTargetDown
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backup_targets{job="kilonova",instance="n1:8774",status="error"}'
+        values: 0x60 1x60
+    alert_rule_test:
+      - {alertname: KilonovaBackupTargetDown, eval_time: 70m}
+      - alertname: KilonovaBackupTargetDown
+        eval_time: 80m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "A backup target cannot be used."
+              description: Backups to it fail. Run kilonova backup target list.
+
+  - name: KilonovaBackupCollectionFailing
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backup_targets_collection_failed{job="kilonova",instance="n1:8774"}'
+        values: 0x60 1x240
+    alert_rule_test:
+      - {alertname: KilonovaBackupCollectionFailing, eval_time: 200m}
+      - alertname: KilonovaBackupCollectionFailing
+        eval_time: 250m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "The garbage collection of a backup target fails."
+              description: Deleted backups free no space. The event backup_target.collected has the reason.
+
+  - name: KilonovaWebhookFailing
+    interval: 1m
+    input_series:
+      - series: 'kilonova_webhook_failures_total{job="kilonova",instance="n1:8774"}'
+        values: 0x30 1x60 2+1x60
+    alert_rule_test:
+      - {alertname: KilonovaWebhookFailing, eval_time: 80m}
+      - alertname: KilonovaWebhookFailing
+        eval_time: 130m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "Events cannot be delivered to a webhook."
+              description: Run kilonova webhook list, and read its last error.
+
   - name: A cluster of one node cannot do better, and a node without HA servers stops nothing
     interval: 1m
     input_series:

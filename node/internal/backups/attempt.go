@@ -64,12 +64,13 @@ func (a *attempt) run(ctx context.Context) error {
 	if orphan := a.queued.Run.Manifest; orphan != "" { // No task of this process has it.
 		return propose(ctx, a.cfg.Cluster, &cluster.ReportBackup{ID: id, Manifest: orphan, Retry: true, Error: "its node was restarted"})
 	}
-	start := &cluster.StartBackup{ID: id, Node: a.cfg.Node, Attempts: a.queued.Run.Attempts, Manifest: a.manifest}
-	err := untilAnswered(ctx, func() error { return propose(ctx, a.cfg.Cluster, start) })
+	if err := commit(ctx, a.cfg.Cluster, &cluster.StartBackup{ID: id, Node: a.cfg.Node, Attempts: a.queued.Run.Attempts, Manifest: a.manifest}); err != nil {
+		return err
+	}
 	view, _ := a.cfg.Cluster.Latest()
 	b, ok := view.Backup(id)
-	if !ok || b.Run.Manifest != a.manifest || b.Run.Node != a.cfg.Node { // A repeated command may be refused although the first was applied.
-		return err
+	if !ok || b.Run.Manifest != a.manifest {
+		return nil
 	}
 	a.started.Store(view.Index())
 	a.cfg.Metrics.running.Inc()
@@ -85,7 +86,7 @@ func (a *attempt) run(ctx context.Context) error {
 	if err != nil {
 		report = a.failure(view, b, err)
 	}
-	if err := untilAnswered(ctx, func() error { return propose(ctx, a.cfg.Cluster, report) }); err != nil || !report.Done {
+	if err := commit(ctx, a.cfg.Cluster, report); err != nil || !report.Done {
 		return err
 	}
 	a.cfg.Metrics.attempts.WithLabelValues(resultCompleted).Inc()

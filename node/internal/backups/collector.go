@@ -38,6 +38,7 @@ type duty struct {
 
 	cancel    context.CancelCauseFunc // nil unless it is running
 	request   cluster.Time
+	fault     string // of the target
 	failures  int
 	notBefore time.Time
 }
@@ -75,7 +76,7 @@ func (c *collector) with(ctx context.Context, view *cluster.View, t *cluster.Bac
 // report commits a report about the target.
 func (c *collector) report(ctx context.Context, t *cluster.BackupTarget, report cluster.ReportBackupTarget) error {
 	report.ID, report.Node = t.ID, c.cfg.Node
-	return untilAnswered(ctx, func() error { return propose(ctx, c.cfg.Cluster, &report) })
+	return commit(ctx, c.cfg.Cluster, &report)
 }
 
 func (c *collector) describe(view *cluster.View, err error) string {
@@ -251,7 +252,7 @@ func (c *collector) verifyBackups(ctx context.Context, r *Repository, backups []
 		if i := slices.IndexFunc(result.Damaged, func(p repository.Problem) bool { return p.ID == b.Stored.Manifest }); i >= 0 {
 			report.Damage = printable.Text(result.Damaged[i].Err.Error(), maxErrorBytes)
 		}
-		err := untilAnswered(ctx, func() error { return propose(ctx, c.cfg.Cluster, report) })
+		err := commit(ctx, c.cfg.Cluster, report)
 		if err != nil && !superseded(err) {
 			return err
 		}

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"time"
 
@@ -91,6 +92,15 @@ var defaultTiming = timing{
 func propose(ctx context.Context, c Cluster, op cluster.Op) error {
 	_, err := c.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: op})
 	return err
+}
+
+// commit repeats a command under one request ID until its outcome is known, or until ctx ends.
+func commit(ctx context.Context, c Cluster, op cluster.Op) error {
+	id := cluster.RequestID(rand.Text())
+	return untilAnswered(ctx, func() error {
+		_, err := c.Propose(ctx, cluster.Command{ID: id, Time: cluster.At(time.Now()), Op: op})
+		return err
+	})
 }
 
 // superseded reports whether a command was refused because its subject has changed or is gone.

@@ -50,8 +50,14 @@ type testNode struct {
 }
 
 func newTestNode(t *testing.T) *testNode {
+	// Unlike t.TempDir, this tolerates a cancelled write that is still under way when the test ends.
+	dir, err := os.MkdirTemp("", "target")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
 	n := &testNode{
-		Cloud: resttest.NewCloud(t), t: t, dir: t.TempDir(), files: t.TempDir(), timing: defaultTiming,
+		Cloud: resttest.NewCloud(t), t: t, dir: dir, files: t.TempDir(), timing: defaultTiming,
 		registry: prometheus.NewRegistry(), changed: make(chan struct{}), moments: map[string][]byte{},
 	}
 	const brief = 5 * time.Millisecond

@@ -162,14 +162,15 @@ func (l *Loop) passTargets(ctx context.Context, view *cluster.View) {
 	}
 }
 
-// attend starts a duty if it is due. A new request overrides the delay after a failure.
+// attend starts a duty if it is due. A new request, or a change of the target's health, ends the
+// delay after a failure.
 func (l *Loop) attend(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, d *duty) {
 	if d.cancel != nil {
 		return
 	}
 	due, request := d.due(view, t)
-	if request != d.request {
-		d.request, d.failures, d.notBefore = request, 0, time.Time{}
+	if request != d.request || t.Health.Fault != d.fault {
+		d.request, d.fault, d.failures, d.notBefore = request, t.Health.Fault, 0, time.Time{}
 	}
 	if !due || time.Now().Before(d.notBefore) {
 		return

@@ -3,6 +3,7 @@ package backups
 import (
 	"bytes"
 	"encoding/json"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -183,4 +184,32 @@ func TestLoop_FailsClearlyWithoutItsTarget(t *testing.T) {
 	n.check(os.Rename(aside, marker))
 	n.await("the target works", func(*cluster.View) bool { return n.target().Health.Fault == "" })
 	n.take(cluster.CreateBackup{ID: "back", Server: server})
+}
+
+// An S3 server accepts connections and never answers. Its backups fail. While its checks hang,
+// a backup to another target is taken.
+func TestLoop_IsNotHeldUpByAHungTarget(t *testing.T) {
+	n := newTestNode(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	n.check(err)
+	defer listener.Close()
+	n.do(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{
+		ID: "s3", Name: "hung", RecoveryKey: n.target().RecoveryKey, Repository: "other", Home: n.Node.ID,
+		S3: &cluster.BackupS3{URL: "http://" + listener.Addr().String() + "/bucket", Region: "r", AccessKey: "a", SecretKey: "s3cret"},
+	}})
+	n.timing.open = 50 * time.Millisecond
+	hung := []cluster.BackupID{"1", "2", "3"}
+	for _, id := range hung {
+		n.do(&cluster.CreateBackup{ID: id, Server: server, Target: "hung"})
+	}
+	n.run()
+	for _, id := range hung {
+		if b := n.finished(id, cluster.BackupError, "does not answer"); strings.Contains(b.Fault, "s3cret") {
+			t.Errorf("the fault is %q", b.Fault)
+		}
+	}
+	n.stop()
+	n.timing.open = time.Minute
+	n.run()
+	n.take(cluster.CreateBackup{ID: "4", Server: server})
 }

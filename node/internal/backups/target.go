@@ -43,7 +43,7 @@ func openWithin(ctx context.Context, view *cluster.View, t *cluster.BackupTarget
 	case err == nil:
 		return r, nil
 	case t.Dir != "" && elsewhere:
-		err = fmt.Errorf("%w; every node that uses the target must have the same directory mounted at %s", err, t.Dir)
+		err = fmt.Errorf("%w; every node that uses the target must have the same directory mounted", err)
 	}
 	return nil, fmt.Errorf("open backup target %s: %w", t.Name, err)
 }
