@@ -112,12 +112,26 @@ func declaredMetrics(t *testing.T) []string {
 	return names
 }
 
+// scheduleBackups adds a backup target and a schedule, without which some metrics are absent.
+func (c *cli) scheduleBackups() {
+	c.t.Helper()
+	for _, r := range [][2]string{
+		{"backup-targets", `{"backup_target":{"name":"vault","dir":"` + c.t.TempDir() + `"}}`},
+		{"backup-schedules", `{"backup_schedule":{"name":"state","cluster":true,"schedule":"0 0 29 2 *","keep":{"last":1}}}`},
+	} {
+		if status, _, text := c.request(http.MethodPost, "/cluster/v1/"+r[0], r[1], "X-Auth-Token", c.adminToken()); status >= 300 {
+			c.t.Fatalf("post to %s: %d %s", r[0], status, text)
+		}
+	}
+}
+
 // The page comes from a running node. Some metrics appear only after an event, so the test creates
 // a server first, and compares the result with the source to find any that it still missed.
 func TestReference_MetricsPageIsCurrent(t *testing.T) {
 	c := startNode(t)
 	c.furnish()
 	c.must("server create web --image debian --flavor small --network lan --wait")
+	c.scheduleBackups()
 	all := c.scrape()
 	for _, name := range declaredMetrics(t) {
 		if _, ok := all[name]; !ok {
