@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,13 +17,18 @@ func (d *DiskReader) CopyToFile(ctx context.Context, f *os.File, progress func(P
 	if err := f.Truncate(d.disk.Size); err != nil {
 		return err
 	}
-	return d.CopyTo(ctx, sparseFile{f}, progress)
+	return d.CopyTo(ctx, &sparseFile{file: f}, progress)
 }
 
 // sparseFile writes chunks to a file that reads as zeros, and leaves out their zeros.
-type sparseFile struct{ file *os.File }
+type sparseFile struct {
+	mu   sync.Mutex // Concurrent writes would only spin on the kernel's lock of the file.
+	file *os.File
+}
 
-func (s sparseFile) WriteAt(p []byte, offset int64) (int, error) {
+func (s *sparseFile) WriteAt(p []byte, offset int64) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for start, end := 0, 0; start < len(p); start = end + holeBytes {
 		end = start
 		for end < len(p) && !isZero(p[end:min(end+holeBytes, len(p))]) {

@@ -17,7 +17,7 @@ const (
 	// has, and at most preloadMax (8 bytes each).
 	preloadMin    = 512
 	preloadFactor = 20
-	preloadMax    = 4 << 20
+	preloadMax    = 2 << 20
 )
 
 // uploader stores the chunks of one backup, unless the project has them.
