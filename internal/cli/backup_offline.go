@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
@@ -198,7 +199,11 @@ func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(m *repository.Manifest) bool { return m.Name != nameOrID })
+	all = slices.DeleteFunc(all, func(m *repository.Manifest) bool {
+		// The manifest of a backup that was retried has another ID than the cluster showed.
+		b, err := cluster.DecodeBackupDescription(m.Description)
+		return m.Name != nameOrID && (err != nil || string(b.ID) != nameOrID)
+	})
 	switch len(all) {
 	case 0:
 		return nil, missing
@@ -209,7 +214,7 @@ func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID
 	for _, m := range all {
 		ids = append(ids, m.ID+"  "+cell(m.Time))
 	}
-	return nil, fmt.Errorf("%d backups have the name %q; give the ID of one:%s", len(all), nameOrID, indented(ids))
+	return nil, fmt.Errorf("%d backups match %q; give the ID of one:%s", len(all), nameOrID, indented(ids))
 }
 
 // offlineProgress returns a callback that draws a bar if w is a terminal, and a function that ends

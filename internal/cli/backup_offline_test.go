@@ -77,7 +77,7 @@ func (s savedTarget) listAndRestore() {
 	root := make([]byte, 5<<20+7)
 	copy(root[1<<20-3:], "across two chunks")
 	copy(root[len(root)-3:], "end")
-	description, err := cluster.EncodeBackupDescription(&cluster.Backup{ID: "b1", Kind: cluster.BackupOfServer,
+	description, err := cluster.EncodeBackupDescription(&cluster.Backup{ID: "shown", Kind: cluster.BackupOfServer,
 		Project: "p", Saved: &cluster.BackupContents{ProjectName: "shop", Server: &cluster.SavedServer{Spec: cluster.Spec{Name: "web-1"}}}})
 	s.check(err)
 	s.save(repository.Info{ID: "b1", Kind: "server", Name: "nightly\x1b[2J", Description: description},
@@ -92,7 +92,7 @@ func (s savedTarget) listAndRestore() {
 		t.Errorf("the verification says:\n%s", out)
 	}
 	to := filepath.Join(t.TempDir(), "new")
-	s.must("backup restore b1 --to %s %s", to, s.flags)
+	s.must("backup restore shown --to %s %s", to, s.flags)
 	s.wantFiles(to, map[string][]byte{"root.raw": root, "..%2Fup.raw": []byte("second disk")})
 	info, err := os.Stat(to + "/root.raw")
 	s.check(err)

@@ -27,9 +27,6 @@ type CollectOptions struct {
 	// Confirm is called before the first deletion and at short intervals. An error ends the
 	// collection, for example because the caller is no longer the collector.
 	Confirm func(context.Context) error
-	// Abandoned reports that nobody is writing the backup with this ID any more, which spares the
-	// wait for LeaseTimeout. If that is wrong, the backup fails.
-	Abandoned func(id string) bool
 }
 
 // CollectReport is the result of a garbage collection.
@@ -240,7 +237,7 @@ func (c *collector) checkLeases(ctx context.Context, dir, justWritten string) (b
 		}
 	}
 	for l, recent := range alive {
-		if recent && (c.Abandoned == nil || !c.Abandoned(l.backup)) {
+		if recent {
 			busy = true
 			continue
 		}

@@ -53,6 +53,7 @@ type race struct {
 
 func (c race) run(t *testing.T, s *memStore, r *Repository, data []byte) {
 	complete := map[string]bool{}
+	s.oldLeases = c.revoke
 	write := func(id string) func(*Repository) error {
 		return func(r *Repository) error {
 			_, err := tryBackup(t, r, id, source(data))
@@ -64,7 +65,7 @@ func (c race) run(t *testing.T, s *memStore, r *Repository, data []byte) {
 		}
 	}
 	collect := func(r *Repository) error {
-		_, err := r.Collect(t.Context(), CollectOptions{Abandoned: func(string) bool { return c.revoke }})
+		_, err := r.Collect(t.Context(), CollectOptions{})
 		return err
 	}
 	var writer, collector *actor

@@ -17,6 +17,8 @@ type memory struct {
 	mu      sync.Mutex
 	objects map[string]memoryObject
 	now     time.Time
+
+	oldLeases bool // every lease has timed out as soon as it is written
 }
 
 type memoryObject struct {
@@ -76,7 +78,11 @@ func (s *memStore) flipBit(name string) {
 
 func (s *memStore) Put(_ context.Context, name string, data []byte) error {
 	return s.do("put", name, func() error {
-		s.objects[name] = memoryObject{bytes.Clone(data), s.now}
+		modified := s.now
+		if s.oldLeases && strings.HasPrefix(name, leasePrefix) {
+			modified = modified.Add(-LeaseTimeout)
+		}
+		s.objects[name] = memoryObject{bytes.Clone(data), modified}
 		return nil
 	})
 }
