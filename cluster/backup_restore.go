@@ -36,6 +36,7 @@ type BackupRestore struct {
 	Volumes []RestoredVolume `json:"volumes,omitempty"`
 	Server  RestoredServer   `json:"server,omitzero"`
 	RoomGiB int64            `json:"room_gib,omitempty"` // reserved on Node
+	Attempt int              `json:"attempt,omitempty"`  // the highest that Node has reported
 
 	// Abandoned permits Node to delete the server's new disks. The new places of the volumes are
 	// orphaned files, which stay until Node reports that it has stopped writing.
@@ -86,10 +87,16 @@ type RestoreRequest struct {
 // ReportBackupRestore is the report of a restore's node. It is Stale if the restore has ended, and if
 // it was abandoned and Discarded is not set.
 type ReportBackupRestore struct {
-	ID      string `json:"id"`
-	Node    NodeID `json:"node"`
+	ID   string `json:"id"`
+	Node NodeID `json:"node"`
+
+	// Attempt counts the daemons that have worked on the restore. Each commits its number before it
+	// writes, which makes the reports of earlier ones Stale.
+	Attempt int `json:"attempt,omitempty"`
+
 	Percent int    `json:"percent,omitempty"`
-	Error   string `json:"error,omitempty"` // abandons the restore
+	Error   string `json:"error,omitempty"`  // abandons the restore; for its user
+	Detail  string `json:"detail,omitempty"` // about Error, for administrators
 
 	// Done says that all disks are complete and durable. Firmware goes with it.
 	Done     bool          `json:"done,omitempty"`
@@ -203,7 +210,7 @@ func (s *State) beginRestore(r *BackupRestore, backup *Backup) {
 }
 
 // endRestore updates the backup of a restore that was just completed or abandoned.
-func (s *State) endRestore(r *BackupRestore, failure string) {
+func (s *State) endRestore(r *BackupRestore, failure, detail string) {
 	old, ok := s.t.backups.Get(r.Backup)
 	if !ok {
 		return
@@ -225,30 +232,38 @@ func (s *State) endRestore(r *BackupRestore, failure string) {
 			b.Status = BackupAvailable
 		}
 	}
+	if detail != "" { // Only administrators can read the message of this event.
+		message = "The restore to " + destination + " failed: " + detail
+	}
 	s.announceBackup(&b, "backup.restored", failure != "", message)
 	s.saveBackup(&b)
 }
 
 func (s *State) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
 	r, ok := s.t.backupRestores.Get(o.ID)
-	if !ok || r.Node == "" || r.Node != o.Node || r.Abandoned != o.Discarded {
+	if !ok || r.Node == "" || r.Node != o.Node || r.Abandoned != o.Discarded || !r.Abandoned && o.Attempt < r.Attempt {
 		return nil, Errorf(Stale, "Restore %.64s has ended.", o.ID)
 	}
 	switch {
 	case o.Discarded:
 		s.dropBackupRestore(r)
 	case o.Error != "":
-		s.abandonRestore(r, o.Error)
+		s.abandonRestore(r, o.Error, o.Detail)
 	case o.Done:
 		if err := checkRestoredFirmware(&o.Firmware); err != nil {
-			s.abandonRestore(r, err.Message)
+			s.abandonRestore(r, err.Message, "")
 			break
 		}
 		s.dropBackupRestore(r)
 		s.switchVolumes(r)
 		s.switchServer(r, o.Firmware)
-		s.endRestore(r, "")
+		s.endRestore(r, "", "")
 	default:
+		if o.Attempt > r.Attempt {
+			next := *r
+			next.Attempt = o.Attempt
+			s.putBackupRestore(&next)
+		}
 		s.showRestoreProgress(r, min(max(o.Percent, 0), 99))
 	}
 	return []string{r.ID}, nil
@@ -268,7 +283,7 @@ func (s *State) showRestoreProgress(r *BackupRestore, percent int) {
 }
 
 // abandonRestore ends a restore without success. Its server and volumes keep what they had.
-func (s *State) abandonRestore(old *BackupRestore, why string) {
+func (s *State) abandonRestore(old *BackupRestore, why, detail string) {
 	why = eventText(why, maxBackupFault)
 	r := *old
 	r.Abandoned = true
@@ -287,7 +302,7 @@ func (s *State) abandonRestore(old *BackupRestore, why string) {
 	if s.dropBackupRestore(old); s.hasNode(r.Node) {
 		s.putBackupRestore(&r)
 	}
-	s.endRestore(&r, why)
+	s.endRestore(&r, why, detail)
 }
 
 // settleRestores runs after each command. It abandons the restores whose premises the command has
@@ -302,7 +317,7 @@ func (s *State) settleRestores() {
 				s.dropBackupRestore(r)
 			}
 		} else if why := s.t.restoreObstacle(r); why != "" {
-			s.abandonRestore(r, why)
+			s.abandonRestore(r, why, "")
 		} else if r.Node == "" {
 			s.followPlacement(r)
 		}

@@ -76,11 +76,12 @@ func TestRestoreVolume_SwitchesOnlyToCompleteData(t *testing.T) {
 	}
 
 	w.do(&RestoreVolumeBackup{Restore: restoreOf("b"), Volume: "v"})
-	w.reportRestore(ReportBackupRestore{Percent: 40})
+	w.reportRestore(ReportBackupRestore{Attempt: 2, Percent: 40})
+	w.refuse(&ReportBackupRestore{ID: "r", Node: first, Attempt: 1, Done: true}, Stale, "has ended")
 	if b := w.backup("b"); b.Status != BackupRestoring || b.Run.Progress.Percent != 40 || b.Fault != "" {
 		t.Errorf("during the restore the backup is %+v", b)
 	}
-	w.reportRestore(ReportBackupRestore{Done: true})
+	w.reportRestore(ReportBackupRestore{Attempt: 2, Done: true})
 	v := w.status("v", VolumeAvailable)
 	if v.File.Place == before.Place || v.File.Copy.Node != "" || len(w.left(first)) != 1 || len(w.left("n2")) != 1 {
 		t.Errorf("after the restore the volume is %+v", v.File)

@@ -25,6 +25,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/lognames"
+	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/schedules"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/node/internal/volumes"
@@ -85,6 +86,7 @@ type host struct {
 	inventory       *inventory
 	volumes         *volumes.Loop
 	backups         *backups.Loop
+	restores        *restores.Loop
 }
 
 // Run runs the node of an enrolled data directory until ctx ends, or until it cannot go on. Instances go on running.
@@ -295,7 +297,7 @@ func (n *node) openHost() error {
 			}
 		},
 	})
-	h.operations, h.backups = n.openOperations(h), n.openBackups(h)
+	h.operations, h.backups, h.restores = n.openOperations(h), n.openBackups(h), n.openRestores(h)
 	h.inventory = &inventory{
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
@@ -367,6 +369,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.firewall.Run(ctx) })
 	wg.Go(func() { n.host.networking.run(ctx) })
 	wg.Go(func() { n.host.firmware.Run(ctx) })
+	wg.Go(func() { n.host.restores.Run(ctx) })
 	wg.Go(func() { n.host.operations.loop.Run(ctx) })
 	wg.Go(func() { n.host.replicas.run(ctx) })
 	wg.Go(func() { n.host.inventory.run(ctx) })

@@ -51,5 +51,5 @@ func (r *replicas) gate() reconcile.Replicas {
 
 // busy tells whether disks of an instance are being made here.
 func (h *host) busy(id cluster.InstanceID) bool {
-	return h.operations.busy(id) || h.replicas.receiver.Busy(id)
+	return h.operations.busy(id) || h.replicas.receiver.Busy(id) || h.restores.Busy(id)
 }

@@ -155,7 +155,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 			Fetch: fetch.New(n.cfg.ImportFrom, n.isOurs), Go: s.after.begin,
 		}),
 		Network: network.Router(network.Config{Backend: n.state, Verifier: tokens, Liveness: n.members}),
-		Volume:  volume.Router(volume.Config{Backend: n.state, Verifier: tokens, Node: n.id.Node, Liveness: n.members}),
+		Volume:  volume.Router(volume.Config{Backend: n.state, Verifier: tokens, Node: n.id.Node, Liveness: n.members, Manifests: manifestReader{n.state.Local}}),
 		Cluster: clusterapi.Router(cluster),
 		Metrics: n.metricsHandler(tokens, cluster, s.usage),
 		Health:  health{n.state},

@@ -32,6 +32,7 @@ func (s *server) backupRoutes(r chi.Router) {
 	r.Get("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).showBackup))
 	r.Delete("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).deleteBackup))
 	r.Post("/backups/{backup}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyBackup))
+	r.Post("/backups/{backup}/restore", s.forBackups(http.StatusAccepted, (*backupCall).restoreBackup))
 
 	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))
 	r.Post("/backup-schedules", s.forBackups(http.StatusCreated, (*backupCall).createSchedule))

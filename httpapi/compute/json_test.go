@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
 // What is written is JSON, and reads back as what was meant; only bytes that are no UTF-8 are replaced.
@@ -43,18 +45,18 @@ func TestHostnameOf_IsAlwaysAHostName(t *testing.T) {
 		"web-1": "web-1", "Web Server_1": "web-server-1", "web.example.com": "web-example-com", "..x..": "x", "日本": "server-id", strings.Repeat("a", 70): strings.Repeat("a", 63), "<b>": "b",
 		strings.Repeat("a", 62) + "-b": strings.Repeat("a", 62),
 	} {
-		if got := hostnameOf(name, "", "id"); got != want {
+		if got := osapi.Hostname(name, "", "id"); got != want {
 			t.Errorf("%q is %q instead of %q", name, got, want)
 		}
 	}
-	if got := hostnameOf(strings.Repeat("a", 70), "-12", "id"); got != strings.Repeat("a", 60)+"-12" {
+	if got := osapi.Hostname(strings.Repeat("a", 70), "-12", "id"); got != strings.Repeat("a", 60)+"-12" {
 		t.Errorf("one of several servers is %q", got)
 	}
 }
 
 // MAC addresses are locally administered and unicast.
 func TestRandomMAC_IsLocalAndUnicast(t *testing.T) {
-	if a, b := randomMAC(), randomMAC(); a == b || len(a) != 17 || !strings.HasPrefix(a, "fa:") {
+	if a, b := osapi.RandomMAC(), osapi.RandomMAC(); a == b || len(a) != 17 || !strings.HasPrefix(a, "fa:") {
 		t.Errorf("%s %s", a, b)
 	}
 }

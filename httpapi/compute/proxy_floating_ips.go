@@ -122,7 +122,7 @@ func (c *call) createFloatingIP() error {
 	if err := cmp.Or(c.View.MayUseRouters(), err); err != nil {
 		return err
 	}
-	res, err := c.Change(&cluster.PutFloatingIP{MAC: randomMAC(), FloatingIP: cluster.FloatingIP{
+	res, err := c.Change(&cluster.PutFloatingIP{MAC: osapi.RandomMAC(), FloatingIP: cluster.FloatingIP{
 		ID: cluster.FloatingIPID(rest.NewUUID()), Project: c.Caller.ProjectID(), Network: pool.ID, Port: cluster.PortID(rest.NewUUID()),
 	}})
 	if cluster.CodeOf(err) == cluster.NoRoom {

@@ -253,7 +253,7 @@ func (o *order) command() *cluster.CreateInstances {
 			item.Name += suffix
 		}
 		if item.Hostname == "" {
-			item.Hostname = hostnameOf(o.spec.Name, suffix, item.ID)
+			item.Hostname = osapi.Hostname(o.spec.Name, suffix, item.ID)
 		}
 		for _, n := range o.nics {
 			item.Ports = append(item.Ports, o.port(n))
@@ -263,30 +263,6 @@ func (o *order) command() *cluster.CreateInstances {
 	}
 	op.Spec.Hostname = op.Items[0].Hostname
 	return op
-}
-
-// maxHostname is how long a host name may be (RFC 1123).
-const maxHostname = 63
-
-// hostnameOf makes a host name of a server's name, as Nova does: one without a domain. Servers that are made together differ in the suffix.
-func hostnameOf(name, suffix string, id cluster.InstanceID) string {
-	var b strings.Builder
-	for _, r := range strings.ToLower(name) {
-		switch {
-		case r == ' ' || r == '_' || r == '.':
-			b.WriteByte('-')
-		case r >= 'a' && r <= 'z', r >= '0' && r <= '9', r == '-':
-			b.WriteRune(r)
-		}
-	}
-	h := b.String()
-	if most := maxHostname - len(suffix); len(h) > most {
-		h = h[:most]
-	}
-	if h = strings.Trim(h, "-"); h == "" {
-		return "server-" + string(id)
-	}
-	return h + suffix
 }
 
 // answer shows the first of the servers that were made, or the reservation of all.

@@ -1,12 +1,11 @@
 package compute
 
 import (
-	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -202,17 +201,9 @@ func (o *order) port(n nic) cluster.NewPort {
 		return cluster.NewPort{Existing: n.existing, Tag: n.tag}
 	}
 	p := &cluster.Port{ID: cluster.PortID(rest.NewUUID()), Project: o.Caller.ProjectID(), Network: n.network.ID,
-		MAC: randomMAC(), FixedIPs: n.fixed, PortSecurity: n.network.PortSecurity, AutoDelete: true, Created: cluster.At(o.Now())}
+		MAC: osapi.RandomMAC(), FixedIPs: n.fixed, PortSecurity: n.network.PortSecurity, AutoDelete: true, Created: cluster.At(o.Now())}
 	if p.PortSecurity && len(o.groups) > 0 {
 		p.SetSecurityGroups(o.groups)
 	}
 	return cluster.NewPort{Tag: n.tag, New: p}
-}
-
-// randomMAC draws a MAC address. Its first byte marks it as locally administered and unicast; five random bytes make two
-// alike unlikely, and Apply refuses them.
-func randomMAC() string {
-	var b [5]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand stops the program instead
-	return fmt.Sprintf("fa:%02x:%02x:%02x:%02x:%02x", b[0], b[1], b[2], b[3], b[4])
 }

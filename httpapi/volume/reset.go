@@ -22,8 +22,9 @@ var resetSchema = schema.Loose(map[string]*schema.Schema{
 // resetStatus sets a volume's status. The attach status and the migration status follow from what
 // the nodes do, so a request may only confirm them.
 func (c *call) resetStatus(v *cluster.Volume, raw json.RawMessage) error {
-	if err := c.admin("volume_extension:volume_admin_actions:reset_status"); err != nil {
-		return err
+	denied := c.admin("volume_extension:volume_admin_actions:reset_status")
+	if denied != nil && !v.SurvivedRestore() {
+		return denied
 	}
 	body, err := read[struct {
 		Status    cluster.VolumeStatus `json:"status"`
@@ -32,6 +33,13 @@ func (c *call) resetStatus(v *cluster.Volume, raw json.RawMessage) error {
 	}](raw, resetSchema)
 	if err != nil {
 		return err
+	}
+	if denied != nil && body.Status != cluster.VolumeAvailable {
+		return denied
+	}
+	if denied != nil { // Its owner may go back to the data that a failed restore has left.
+		op := &cluster.UpdateVolume{ID: v.ID, Status: body.Status, From: []cluster.VolumeStatus{cluster.VolumeErrorRestoring}}
+		return c.then(op, http.StatusAccepted)
 	}
 	attach, migration := "detached", "none"
 	if len(v.Attachments) > 0 {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
@@ -37,7 +38,7 @@ func (c *call) retype(v *cluster.Volume, raw json.RawMessage) error {
 	}
 	op := &cluster.RetypeVolume{ID: v.ID, Type: t.ID}
 	if t.Encrypted() {
-		op.Secret = newPassphrase()
+		op.Secret = osapi.NewPassphrase()
 	}
 	return c.then(op, http.StatusAccepted)
 }

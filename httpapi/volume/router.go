@@ -28,6 +28,8 @@ type Config struct {
 	Verifier rest.Verifier
 	Node     cluster.NodeID // this one: it makes images of volumes that are on no node yet
 	Liveness Liveness       // nil: every node counts as up
+
+	Manifests ManifestReader // nil: backup records cannot be imported
 }
 
 type server struct{ Config }

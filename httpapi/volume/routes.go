@@ -5,7 +5,7 @@ import "slices"
 // routes are the resources below /v3.
 func routes() []route {
 	return slices.Concat(volumeRoutes(), snapshotRoutes(), transferRoutes(), messageRoutes(), catalogRoutes(),
-		qosRoutes(), groupTypeRoutes(), groupRoutes(), defaultTypeRoutes(), attachmentRoutes(), backupRoutes(), absentRoutes())
+		qosRoutes(), groupTypeRoutes(), groupRoutes(), defaultTypeRoutes(), attachmentRoutes(), backupRoutes(), restoreRoutes(), absentRoutes())
 }
 
 func volumeRoutes() []route {

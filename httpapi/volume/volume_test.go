@@ -322,7 +322,7 @@ func TestBadInput_IsRefused(t *testing.T) {
 	}{
 		{"POST /volumes", `{`, 400}, {"POST /volumes", `{"volume": 1}`, 400}, {"POST /volumes", `{"volume": {}}`, 400},
 		{"POST /volumes", `{"volume": {"size": 1, "volume_type": "gold"}}`, 404}, {"POST /volumes", `{"volume": {"size": 1, "snapshot_id": "ID"}}`, 404},
-		{"POST /volumes", `{"volume": {"size": 1, "source_volid": "none"}}`, 404}, {"POST /volumes", `{"volume": {"size": 1, "backup_id": "x"}}`, 501},
+		{"POST /volumes", `{"volume": {"size": 1, "source_volid": "none"}}`, 404}, {"POST /volumes", `{"volume": {"size": 1, "backup_id": "x"}}`, 400},
 		{"POST /volumes", `{"volume": {"size": 1, "availability_zone": "mars"}}`, 400}, {"POST /volumes", `{"volume": {"size": 1, "metadata": {"a": 1}}}`, 400},
 		{"POST /volumes", `{"volume": {"size": 1, "source_volid": "ID", "imageRef": "ID"}}`, 400}, {"POST /volumes", `{"volume": {"size": 20000}}`, 400},
 		{"PUT /volumes/ID", `{"volume": {}}`, 400}, {"POST /volumes/ID/action", `{}`, 400}, {"POST /volumes/ID/action", `{"os-nothing": {}}`, 400},

@@ -66,6 +66,9 @@ func (c *call) createVolume() error {
 	if err != nil {
 		return err
 	}
+	if orEmpty(body.Volume.Backup) != "" {
+		return c.createFromBackup(&body)
+	}
 	v, err := c.ordered(&body)
 	if err == nil {
 		err = replicable(c.View, &cluster.Volume{Type: v.Type, Traits: v.Traits, Secret: v.Secret}, v.Metadata)
@@ -91,10 +94,7 @@ func (c *call) createVolume() error {
 // ordered makes the record that a client asked for.
 func (c *call) ordered(body *createBody) (*cluster.Volume, error) {
 	w := &body.Volume
-	switch {
-	case orEmpty(w.Backup) != "":
-		return nil, unsupported("volumes from backups")
-	case orEmpty(w.OldGroup) != "":
+	if orEmpty(w.OldGroup) != "" {
 		return nil, unsupported("consistency groups. Use a generic volume group and group_id")
 	}
 	v := &cluster.Volume{
@@ -130,7 +130,7 @@ func (c *call) typed(v *cluster.Volume, name string) error {
 	v.SetBackend(t.Backend())
 	v.Type, v.Traits.Multiattach = t.ID, v.Traits.Multiattach || t.Multiattach()
 	if t.Encrypted() && len(v.Secret) == 0 {
-		v.Secret = newPassphrase()
+		v.Secret = osapi.NewPassphrase()
 	}
 	return nil
 }

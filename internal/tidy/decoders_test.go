@@ -56,6 +56,8 @@ var decoders = map[string]string{
 	"httpapi/compute.decodeAction":                     "FuzzAction",
 	"httpapi/compute.parseTime":                        "FuzzParseTime",
 	"httpapi/consoleproxy.ParseOrigin":                 "FuzzParseOrigin",
+	"httpapi/volume.decodeBackupRecord":                "FuzzDecodeBackupRecord",
+	"httpapi/clusterapi.RestoreNetwork.UnmarshalJSON":  "json.Unmarshal alone",
 	"httpapi/volume.parseTime":                         "time.Parse alone",
 	"httpapi/identity.decodeClaims":                    "FuzzToken",
 	"httpapi/identity.decodeDomain":                    "a plain record by rest.Decode",

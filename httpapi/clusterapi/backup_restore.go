@@ -1,0 +1,163 @@
+package clusterapi
+
+import (
+	"cmp"
+	"encoding/json"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// NewRestore is the body of a request to restore a backup, below the key "restore". References are
+// IDs or names. What is left out is as it was saved.
+type NewRestore struct {
+	// Replace overwrites the server or the volume that was saved. It excludes all but VolumeType.
+	Replace bool `json:"replace,omitempty"`
+
+	Name       string `json:"name,omitempty"`
+	Project    string `json:"project,omitempty"` // only administrators can name another
+	VolumeType string `json:"volume_type,omitempty"`
+
+	// These are for a new server. An empty list means none.
+	Flavor         string           `json:"flavor,omitempty"`
+	Networks       []RestoreNetwork `json:"networks,omitzero"`
+	SecurityGroups []string         `json:"security_groups,omitzero"`
+}
+
+// RestoreNetwork is a network interface of a restored server: a new port on the network UUID, which
+// may also be a name, or an existing port. In JSON, a string stands for a network.
+type RestoreNetwork struct {
+	UUID string `json:"uuid,omitempty"`
+	Port string `json:"port,omitempty"`
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *RestoreNetwork) UnmarshalJSON(data []byte) error {
+	if json.Unmarshal(data, &n.UUID) == nil {
+		return nil
+	}
+	var fields map[string]string
+	if json.Unmarshal(data, &fields) == nil && len(fields) == 1 {
+		n.UUID, n.Port = fields["uuid"], fields["port"]
+	}
+	return nil // plan refuses an entry that names nothing.
+}
+
+// Restore is the response to a NewRestore. One of its fields is set.
+type Restore struct {
+	ServerID string `json:"server_id,omitempty"`
+	VolumeID string `json:"volume_id,omitempty"`
+}
+
+// maxRestoreReferences limits the networks and the security groups of one request.
+const maxRestoreReferences = 64
+
+// socketUser owns what is restored through the local socket if the backup names no user.
+const socketUser cluster.UserID = "local"
+
+func (c *backupCall) restoreBackup() (any, error) {
+	b, err := c.findBackup(rest.Param(c.r, "backup"))
+	if err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Restore *NewRestore `json:"restore"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	if err := body.Restore.check(b.Kind); err != nil {
+		return nil, err
+	}
+	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(c.r), Admin: c.admin}
+	planner.By.User = cmp.Or(planner.By.User, b.User, socketUser)
+	if planner.Project, err = c.restoreProject(b, body.Restore); err != nil {
+		return nil, err
+	}
+	if err := planner.Check(b.Kind); err != nil {
+		return nil, err
+	}
+	op, err := c.planRestore(planner, body.Restore)
+	if err != nil {
+		return nil, err
+	}
+	id, err := c.change(op)
+	if b.Kind == cluster.BackupOfVolume {
+		return map[string]Restore{"restore": {VolumeID: id}}, err
+	}
+	return map[string]Restore{"restore": {ServerID: id}}, err
+}
+
+func (req *NewRestore) check(kind cluster.BackupKind) error {
+	if req == nil {
+		return cluster.Errorf(cluster.Invalid, "The request needs the key restore.")
+	}
+	forServer := req.Flavor != "" || req.Networks != nil || req.SecurityGroups != nil
+	switch {
+	case kind == cluster.BackupOfCluster:
+		return cluster.Errorf(cluster.Invalid, "The cluster's state cannot be restored into a running cluster. "+
+			"Fetch it with `kilonova backup restore`, and use `kilonova node init --restore` on a new host.")
+	case req.Replace && (forServer || req.Name != "" || req.Project != "" || req.VolumeType != "" && kind == cluster.BackupOfVolume):
+		return cluster.Errorf(cluster.Invalid, "What is replaced keeps its name, project, flavor, type, networks and security groups.")
+	case forServer && kind == cluster.BackupOfVolume:
+		return cluster.Errorf(cluster.Invalid, "A flavor, networks and security groups are only for the backup of a server.")
+	case max(len(req.Networks), len(req.SecurityGroups)) > maxRestoreReferences:
+		return cluster.Errorf(cluster.Invalid, "A restore takes at most %d networks and as many security groups.", maxRestoreReferences)
+	}
+	return nil
+}
+
+// restoreProject returns the project that is asked for, or else the backup's, or else the caller's.
+func (c *backupCall) restoreProject(b *cluster.Backup, req *NewRestore) (cluster.ProjectID, error) {
+	if req.Project != "" {
+		return c.findProject(req.Project)
+	}
+	if _, exists := c.view.Project(b.Project); exists || req.Replace {
+		return b.Project, nil
+	}
+	if c.project == "" {
+		return "", cluster.Errorf(cluster.Invalid, "The backup's project does not exist in this cluster. Give the restore a project.")
+	}
+	return c.project, nil
+}
+
+func (c *backupCall) planRestore(p *restore.Planner, req *NewRestore) (cluster.Op, error) {
+	switch {
+	case p.Backup.Kind == cluster.BackupOfVolume:
+		return c.planVolumeRestore(p, req)
+	case req.Replace:
+		return p.InPlace(req.VolumeType)
+	}
+	changes := restore.ServerChanges{Name: req.Name, Flavor: req.Flavor, VolumeType: req.VolumeType, SecurityGroups: req.SecurityGroups}
+	if req.Networks != nil {
+		changes.Networks = []restore.NIC{}
+	}
+	for _, n := range req.Networks {
+		if n == (RestoreNetwork{}) {
+			return nil, cluster.Errorf(cluster.Invalid, `Each entry of networks is a network's ID or name, {"uuid": ...} or {"port": ...}.`)
+		}
+		changes.Networks = append(changes.Networks, restore.NIC{Network: n.UUID, Port: n.Port})
+	}
+	return p.ToNewServer(changes)
+}
+
+func (c *backupCall) planVolumeRestore(p *restore.Planner, req *NewRestore) (op *cluster.RestoreVolumeBackup, err error) {
+	if !req.Replace {
+		op, err = p.ToNewVolume(req.Name, req.VolumeType)
+	} else if v, ok := c.view.Volume(cluster.VolumeID(p.Backup.Source.ID)); ok && v.Project == p.Backup.Project {
+		op = &cluster.RestoreVolumeBackup{Restore: p.Request(), Volume: v.ID}
+	} else {
+		err = cluster.Errorf(cluster.Conflict, "Volume %s is no longer in the backup's project. Restore the backup as a new volume.",
+			p.Backup.Source.ID)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for id, m := range c.Members.Members() {
+		if !m.Up {
+			op.Silent = append(op.Silent, id)
+		}
+	}
+	return op, nil
+}

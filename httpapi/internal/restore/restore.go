@@ -1,0 +1,114 @@
+// Package restore builds the commands that restore a backup, for the volume service and the cluster API.
+//
+// A backup names flavors, volume types, networks and security groups that may have changed since, or
+// that belong to another cluster. A Planner finds what stands for each of them now, and refuses what
+// its caller could not use for a new server or volume either. It only reads a view. Apply checks
+// quotas, sizes and the backup's project again.
+package restore
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Planner plans one restore. The caller has checked that the user may see the backup.
+type Planner struct {
+	View    *cluster.View
+	Backup  *cluster.Backup
+	Project cluster.ProjectID // that gets what is created
+	By      cluster.By
+	Admin   bool
+}
+
+func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }
+
+// Check refuses a backup that is not of the given kind or has no data. The other methods need that.
+func (p *Planner) Check(kind cluster.BackupKind) error {
+	switch b := p.Backup; {
+	case !p.View.AllKnow(cluster.BackupCommands):
+		return cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
+	case b.Kind != kind:
+		return bad("Invalid backup: Backup %s is the backup of a %s, not of a %s.", b.ID, b.Kind, kind)
+	case b.Saved == nil || b.Stored.Manifest == "":
+		return bad("Invalid backup: Backup status must be available")
+	}
+	return nil
+}
+
+// Request returns the part that all restore commands have.
+func (p *Planner) Request() cluster.RestoreRequest {
+	return cluster.RestoreRequest{ID: rest.NewUUID(), Backup: p.Backup.ID, By: p.By, AnyProject: p.Admin}
+}
+
+// Volume returns a new volume like a saved one. typeName is an ID or a name. If it is empty, the
+// volume gets the saved type, or else the project's default.
+func (p *Planner) Volume(saved *cluster.SavedVolume, typeName string) (*cluster.Volume, error) {
+	t, err := p.volumeType(saved, typeName)
+	if err != nil {
+		return nil, err
+	}
+	v := &cluster.Volume{
+		ID: cluster.VolumeID(rest.NewUUID()), Project: p.Project, User: p.By.User, Type: t.ID,
+		Name: saved.Name, Description: saved.Description, SizeGiB: saved.SizeGiB,
+		Metadata: maps.Clone(saved.Metadata), ImageMetadata: maps.Clone(saved.ImageMetadata),
+		Traits: cluster.VolumeTraits{
+			Bootable: saved.Traits.Bootable, Multiattach: t.Multiattach(), Zone: p.zone(saved.Traits.Zone),
+		},
+	}
+	if v.SetBackend(t.Backend()); t.Encrypted() {
+		v.Secret = osapi.NewPassphrase()
+	}
+	if v.Uncopied() != "" {
+		delete(v.Metadata, cluster.KeyReplicas)
+	}
+	return v, nil
+}
+
+func (p *Planner) volumeType(saved *cluster.SavedVolume, asked string) (*cluster.VolumeType, error) {
+	names := []string{asked}
+	if asked == "" {
+		names = []string{saved.Type.ID, saved.Type.Name, p.View.DefaultVolumeTypeOf(p.Project)}
+	}
+	for _, name := range names {
+		t, ok := p.View.VolumeType(name)
+		// Data that was encrypted is stored in the clear only on request.
+		if ok && name != "" && (p.Admin || t.OpenTo(p.Project)) && (asked != "" || t.Encrypted() || !saved.Traits.Encrypted) {
+			return t, nil
+		}
+	}
+	if asked != "" {
+		return nil, cluster.Errorf(cluster.NotFound, "Volume type with name %.64s could not be found.", asked)
+	}
+	return nil, bad("The volume type %.64q of the saved volume %s is not available. Give the restore a volume type.",
+		cmp.Or(saved.Type.Name, saved.Type.ID), saved.ID)
+}
+
+// zone returns a saved availability zone if a host is in it, and else "".
+func (p *Planner) zone(saved string) string {
+	if saved == "" {
+		return ""
+	}
+	for n := range p.View.Hypervisors() {
+		if p.View.ZoneOf(n) == saved {
+			return saved
+		}
+	}
+	return ""
+}
+
+// ToNewVolume returns the command that restores the backup of a volume to a new one. Without a name,
+// the volume is named as in Cinder.
+func (p *Planner) ToNewVolume(name, typeName string) (*cluster.RestoreVolumeBackup, error) {
+	v, err := p.Volume(&p.Backup.Saved.Volumes[0], typeName)
+	if err != nil {
+		return nil, err
+	}
+	if name != "" || v.Name == "" {
+		v.Name, v.Description = cmp.Or(name, "restore_backup_"+string(p.Backup.ID)), "auto-created_from_restore_from_backup"
+	}
+	return &cluster.RestoreVolumeBackup{Restore: p.Request(), New: v}, nil
+}

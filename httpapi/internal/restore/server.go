@@ -1,0 +1,111 @@
+package restore
+
+import (
+	"cmp"
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// ServerChanges are the ways in which a new server differs from the saved one. References are IDs or
+// names, and a field that is empty or nil keeps what was saved.
+type ServerChanges struct {
+	Name           string
+	Flavor         string
+	VolumeType     string
+	Networks       []NIC
+	SecurityGroups []string
+}
+
+// ToNewServer returns the command that restores the backup of a server as a new one.
+func (p *Planner) ToNewServer(changes ServerChanges) (*cluster.RestoreServerBackup, error) {
+	saved := p.Backup.Saved.Server
+	op := &cluster.RestoreServerBackup{Restore: p.Request(), Project: p.Project, Spec: saved.Spec}
+	spec, server := &op.Spec, &op.Server
+	server.ID, server.Name, server.Hostname = cluster.InstanceID(rest.NewUUID()), cmp.Or(changes.Name, spec.Name), spec.Hostname
+	if server.Name != spec.Name {
+		server.Hostname = osapi.Hostname(server.Name, "", server.ID)
+	}
+	spec.Locked, spec.LockReason, spec.Access = "", "", [2]string{}
+	spec.Reservation = "r-" + strings.ToLower(rand.Text()[:8])
+	spec.Scheduling = cluster.Scheduling{Zone: p.zone(spec.Scheduling.Zone)}
+	if g, ok := p.View.ServerGroup(saved.Spec.Scheduling.Group); ok && g.Project == p.Project {
+		spec.Scheduling.Group = g.ID
+	}
+	if err := p.chooseFlavor(spec, changes.Flavor); err != nil {
+		return nil, err
+	}
+	var err error
+	if server.Ports, err = p.ports(saved.Ports, &changes); err != nil {
+		return nil, err
+	}
+	if !onSameNetworks(server.Ports, saved.Ports) {
+		spec.NoDrive = false // Another network may have no DHCP.
+	}
+	for i := range p.Backup.Saved.Volumes {
+		nv, err := p.attachedVolume(&p.Backup.Saved.Volumes[i], changes.VolumeType)
+		if err != nil {
+			return nil, err
+		}
+		server.Volumes = append(server.Volumes, nv)
+	}
+	return op, nil
+}
+
+func (p *Planner) attachedVolume(saved *cluster.SavedVolume, typeName string) (cluster.NewVolume, error) {
+	v, err := p.Volume(saved, typeName)
+	return cluster.NewVolume{New: v, Attachment: saved.NewAttachment(cluster.AttachmentID(rest.NewUUID()))}, err
+}
+
+// chooseFlavor replaces the saved flavor if another is asked for. A saved one that was deleted stays
+// usable, but not one that the project may no longer use.
+func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
+	usable := func(f *cluster.Flavor) bool { return p.Admin || !f.Private || slices.Contains(f.Access, p.Project) }
+	if asked != "" {
+		f, ok := p.View.Flavor(cluster.FlavorID(asked))
+		if !ok {
+			f, ok = p.View.FlavorNamed(asked)
+		}
+		if !ok || !usable(f) || f.Disabled {
+			return bad("Flavor %.64s could not be found.", asked)
+		}
+		if _, err := cluster.ReadTuning(f.ExtraSpecs); err != nil {
+			return bad("Flavor %s cannot be used: %v.", f.Name, err)
+		}
+		spec.Flavor = *f.Clone()
+	} else if f, ok := p.View.Flavor(spec.Flavor.ID); ok && !usable(f) {
+		return cluster.Errorf(cluster.Forbidden, "The project may no longer use the flavor %s. Give the restore another flavor.", spec.Flavor.Name)
+	}
+	if spec.Flavor.DiskGiB == 0 && !spec.Boot.Volume && !p.Admin {
+		return cluster.Errorf(cluster.Forbidden, "Only volume-backed servers are allowed for flavors with zero disk.")
+	}
+	if err := p.View.CheckMachineType(spec.Boot.Properties); err != nil {
+		return err
+	}
+	return spec.CheckHardware()
+}
+
+// InPlace returns the command that gives the saved server the disks of its backup. typeName is for
+// the volumes that the server no longer has.
+func (p *Planner) InPlace(typeName string) (*cluster.ReplaceServer, error) {
+	op := &cluster.ReplaceServer{Restore: p.Request()}
+	for i := range p.Backup.Saved.Volumes {
+		saved := &p.Backup.Saved.Volumes[i]
+		if _, attached := p.View.ReplacedVolume(p.Backup.Saved.Server.ID, saved); attached {
+			continue
+		}
+		nv, err := p.attachedVolume(saved, typeName)
+		if err != nil {
+			return nil, err
+		}
+		if op.Volumes == nil {
+			op.Volumes = map[cluster.VolumeID]cluster.NewVolume{}
+		}
+		op.Volumes[saved.ID] = nv
+	}
+	return op, nil
+}

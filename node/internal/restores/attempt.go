@@ -1,0 +1,316 @@
+package restores
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/node/internal/backups"
+	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/internal/volumes"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+const (
+	// An error that may pass is tried again for maxOutage, and any other one maxFailures times.
+	maxOutage   = 5 * time.Minute
+	maxFailures = 3
+
+	progressEvery    = time.Second
+	maxErrorBytes    = 1024
+	maxFirmwareBytes = 4 << 20
+)
+
+var (
+	errEnded  = errors.New("the restore has ended") // or was abandoned, which stops its worker
+	errTarget = errors.New("the backup cannot be read")
+)
+
+// restore writes the disks of a restore and reports the result.
+func (l *Loop) restore(ctx context.Context, r *cluster.BackupRestore) {
+	select {
+	case l.slots <- struct{}{}:
+		defer func() { <-l.slots }()
+	case <-ctx.Done():
+		return
+	}
+	log := l.cfg.Log.With("restore", r.ID, "backup", r.Backup)
+	a, began := &attempt{Loop: l, id: r.ID, written: map[string]bool{}}, time.Now()
+	var failingSince time.Time
+	for failures := 1; ; failures++ {
+		firmware, err := a.run(ctx)
+		if failures == 1 {
+			failingSince = time.Now()
+		}
+		switch {
+		case ctx.Err() != nil, errors.Is(err, errEnded):
+			return
+		case err == nil:
+			log.Info("restored backup", "bytes", a.total, "took", time.Since(began))
+			l.report(ctx, r, cluster.ReportBackupRestore{Attempt: a.number, Done: true, Firmware: firmware})
+			return
+		case a.number != 0 && isFinal(err, failures, time.Since(failingSince)):
+			log.Warn("failed to restore backup, reporting the failure to the cluster", "err", err)
+			l.report(ctx, r, cluster.ReportBackupRestore{
+				Attempt: a.number, Error: explain(err), Detail: printable.Text(err.Error(), maxErrorBytes),
+			})
+			return
+		}
+		log.Warn("failed to restore backup, will retry", "err", err)
+		sleep(ctx, retryDelay.After(failures))
+	}
+}
+
+// explain says why a restore failed, without the paths and addresses that only administrators may see.
+func explain(err error) string {
+	is := func(kinds ...error) bool {
+		return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+	}
+	switch {
+	case is(repository.ErrDamaged):
+		return "the backup is damaged: a part of it is missing or was altered"
+	case is(repository.ErrNotFound):
+		return "the backup is no longer on its target"
+	case is(repository.ErrNewerFormat):
+		return "the backup was written by a newer version of Kilonova"
+	case is(errTarget, store.ErrUnavailable, store.ErrDenied):
+		return "the backup target cannot be read"
+	case is(disk.ErrFull, syscall.ENOSPC, syscall.EDQUOT):
+		return "there is not enough free space for the disks"
+	}
+	return "the disks could not be written; an administrator finds the reason in the events"
+}
+
+// isFinal reports whether a restore should fail with an error instead of trying again.
+func isFinal(err error, failures int, failingFor time.Duration) bool {
+	for _, final := range []error{
+		repository.ErrDamaged, repository.ErrNotFound, repository.ErrWrongKey, repository.ErrNewerFormat,
+		disk.ErrFull, disk.ErrTimeLimit,
+	} {
+		if errors.Is(err, final) {
+			return true
+		}
+	}
+	temporary := errors.Is(err, store.ErrUnavailable) || errors.Is(err, virt.ErrUnavailable) ||
+		errors.Is(err, volumes.ErrBackendUnavailable) || cluster.CodeOf(err) == cluster.Unavailable
+	return failures >= maxFailures && (!temporary || failingFor >= maxOutage)
+}
+
+// attempt is one daemon's work on a restore. run may be called again after a failure.
+type attempt struct {
+	*Loop
+	id      string
+	number  int             // 0 until the cluster has accepted the attempt
+	written map[string]bool // the disks that are complete, by name
+
+	repo     *backups.Repository
+	manifest *repository.Manifest
+	total    int64        // bytes of data in the backup
+	done     atomic.Int64 // of them were read
+}
+
+func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err error) {
+	view, r, err := a.begin(ctx)
+	if err != nil {
+		return firmware, err
+	}
+	b, _ := view.Backup(r.Backup) // Apply abandons a restore whose backup, volume or server is gone.
+	target, _ := view.BackupTarget(b.Target)
+	repo, err := backups.Open(ctx, view, target)
+	if err != nil {
+		return firmware, fmt.Errorf("%w: %w", errTarget, err)
+	}
+	defer repo.Close()
+	if a.manifest, err = repo.Manifest(ctx, b.Stored.Manifest); err != nil {
+		return firmware, err
+	}
+	if a.manifest.Project != string(b.Stored.Project) {
+		return firmware, fmt.Errorf("the manifest is %w: it belongs to another project than the backup", repository.ErrDamaged)
+	}
+	a.repo, a.total = repo, 0
+	for _, d := range a.manifest.Disks {
+		a.total += d.DataBytes
+	}
+	defer a.reportProgress(ctx)()
+	for _, d := range r.Volumes {
+		vol, _ := view.Volume(d.Volume)
+		local := !vol.Backend().ClusterWide()
+		err := a.copyDisk(ctx, d.Disk, local, vol.Secret != nil, func(from virt.ExportedDisk) error {
+			return a.cfg.Volumes.Restore(ctx, vol, d.Place, from, a.ownership())
+		})
+		if err != nil {
+			return firmware, err
+		}
+	}
+	in, ok := view.Instance(r.Server.ID)
+	if !ok {
+		return firmware, nil
+	}
+	for _, d := range r.RestoredDisks(in, b) {
+		if err := a.copyDisk(ctx, d.Name, true, false, func(from virt.ExportedDisk) error { return a.importDisk(ctx, r, d, from) }); err != nil {
+			return firmware, err
+		}
+	}
+	return a.readFirmware(ctx)
+}
+
+// begin confirms the restore with the cluster, and commits the attempt if that is still to do.
+func (a *attempt) begin(ctx context.Context) (*cluster.View, *cluster.BackupRestore, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	view, r, err := a.confirm(ctx)
+	if err != nil || a.number != 0 {
+		return view, r, err
+	}
+	if err := propose(ctx, a.cfg.Cluster, &cluster.ReportBackupRestore{ID: a.id, Node: a.cfg.Node, Attempt: r.Attempt + 1}); err != nil {
+		return nil, nil, err
+	}
+	a.number = r.Attempt + 1
+	return view, r, nil
+}
+
+func (a *attempt) confirm(ctx context.Context) (*cluster.View, *cluster.BackupRestore, error) {
+	view, err := a.cfg.Cluster.Read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, ok := view.BackupRestore(a.id)
+	if !ok || r.Abandoned {
+		return nil, nil, errEnded
+	}
+	return view, r, nil
+}
+
+func (a *attempt) ownership() volumes.Ownership {
+	return volumes.Ownership{Token: string(a.cfg.Node) + "-r" + strconv.Itoa(a.number), Check: func(ctx context.Context) error {
+		_, _, err := a.confirm(ctx)
+		return err
+	}}
+}
+
+// reportProgress commits the percentage whenever it has changed, until stop is called.
+func (a *attempt) reportProgress(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for reported := 0; ctx.Err() == nil; sleep(ctx, progressEvery) {
+			percent := int(min(99, 100*a.done.Load()/max(1, a.total)))
+			o := &cluster.ReportBackupRestore{ID: a.id, Node: a.cfg.Node, Attempt: a.number, Percent: percent}
+			if percent != reported && propose(ctx, a.cfg.Cluster, o) == nil {
+				reported = percent
+			}
+		}
+	})
+	return func() { cancel(); wg.Wait() }
+}
+
+// copyDisk opens a disk of the backup and passes it to write, unless an earlier run has completed it.
+// local says that it goes to this node's own disk, and dense that its holes are written too.
+func (a *attempt) copyDisk(ctx context.Context, name string, local, dense bool, write func(virt.ExportedDisk) error) error {
+	if a.written[name] {
+		return nil
+	}
+	reader, err := a.repo.OpenDisk(ctx, a.manifest, name)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	ranges, err := reader.Ranges(ctx)
+	if err != nil {
+		return err
+	}
+	counted := &countingReader{from: reader, count: &a.done}
+	from := virt.ExportedDisk{ID: virt.DiskID(name), Format: string(disk.Raw), Bytes: reader.Size(), File: counted}
+	var needed int64
+	for _, r := range ranges {
+		from.Extents = append(from.Extents, virt.Extent(r))
+		needed += r.Length
+	}
+	if dense {
+		needed = from.Bytes
+	}
+	if local {
+		if err := disk.CheckFreeSpace(a.cfg.DataDir, needed); err != nil {
+			return err
+		}
+	}
+	before := a.done.Load()
+	if err := write(from); err != nil {
+		a.done.Store(before)
+		if failure := counted.failure.Load(); failure != nil { // The writer may not have passed it on.
+			return *failure
+		}
+		return err
+	}
+	a.written[name] = true
+	return nil
+}
+
+// importDisk creates one of a server's own disks with the size to.Bytes.
+func (a *attempt) importDisk(ctx context.Context, r *cluster.BackupRestore, to cluster.BackupDisk, from virt.ExportedDisk) error {
+	if from.Bytes > to.Bytes {
+		return fmt.Errorf("the manifest is %w: disk %s has %d bytes, and the catalog expects at most %d",
+			repository.ErrDamaged, to.Name, from.Bytes, to.Bytes)
+	}
+	if from.ID == virt.DiskRoot {
+		extents := make([]disk.Extent, len(from.Extents))
+		for i, e := range from.Extents {
+			extents[i] = disk.Extent(e)
+		}
+		image, err := disk.NewQCOW2View(from.File, to.Bytes, extents)
+		if err != nil {
+			return err
+		}
+		from.Format, from.File, from.Bytes = string(disk.QCOW2), image, image.Size()
+		from.Extents = []virt.Extent{{Length: image.Size()}}
+	}
+	return a.cfg.Driver.Import(ctx, r.Server.ID, r.Server.Epoch, from, virt.RootDisk{}, to.Bytes)
+}
+
+// readFirmware returns the UEFI variables and TPM state in the backup, if it has any.
+func (a *attempt) readFirmware(ctx context.Context) (state cluster.FirmwareState, err error) {
+	if _, ok := a.manifest.Disk(cluster.BackupFirmwareDisk); !ok {
+		return state, nil
+	}
+	reader, err := a.repo.OpenDisk(ctx, a.manifest, cluster.BackupFirmwareDisk)
+	if err != nil {
+		return state, err
+	}
+	defer reader.Close()
+	data, err := io.ReadAll(io.NewSectionReader(reader, 0, min(reader.Size(), maxFirmwareBytes)))
+	if err == nil && json.Unmarshal(data, &state) != nil {
+		err = fmt.Errorf("the saved firmware state is %w", repository.ErrDamaged)
+	}
+	return state, err
+}
+
+// countingReader reads a disk of a backup as if zeros followed it. It counts the bytes, and keeps the
+// first error.
+type countingReader struct {
+	from    io.ReaderAt
+	count   *atomic.Int64
+	failure atomic.Pointer[error]
+}
+
+func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := c.from.ReadAt(p, offset)
+	c.count.Add(int64(n))
+	if err == nil || err == io.EOF {
+		clear(p[n:])
+		return len(p), nil
+	}
+	c.failure.CompareAndSwap(nil, &err)
+	return n, err
+}

@@ -1,0 +1,10 @@
+// Package restores writes the disks of the restores that the state assigns to this node, and keeps the
+// catalog in line with the targets whose collector this node is.
+//
+// A restore writes only to places that its record names and that nothing else uses. The cluster
+// switches to them when the node reports that all are complete, so a restore that fails or is
+// interrupted damages nothing, and starts again after a crash. Each attempt is committed before it
+// writes, which makes a late report of an earlier attempt void.
+//
+// The package only reads targets. Loop.Busy is safe for concurrent use.
+package restores

@@ -1,0 +1,37 @@
+package volumes
+
+import (
+	"context"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// Restore creates a volume's data at a new place from a raw disk, which may be smaller than the
+// volume. Data that is complete there already is left alone. owner counts only on a backend that
+// needs one.
+func (l *Loop) Restore(ctx context.Context, vol *cluster.Volume, place uint64, from virt.ExportedDisk, owner Ownership) error {
+	b, err := l.cfg.Backends.of(vol)
+	if err != nil {
+		return err
+	}
+	to, bytes := refAt(vol, place), vol.SizeGiB*bytesPerGiB
+	if vol.Backend().NeedsOwner() {
+		to.Owner = owner
+	}
+	if from.Bytes > bytes {
+		return cluster.Errorf(cluster.Invalid, "the backup has %d bytes, which is more than the volume's %d GiB", from.Bytes, vol.SizeGiB)
+	}
+	if files, ok := b.(Movable); ok && vol.Secret == nil { // A plain file needs no qemu-img.
+		from.Bytes = bytes
+		return files.Receive(ctx, to, from)
+	}
+	server, err := nbd.Serve(from.File, from.Bytes, from.Extents)
+	if err != nil {
+		return err
+	}
+	defer server.Close() // Its error is that of a read, which the caller sees for itself.
+	return b.Create(ctx, to, Source{Location: server.URI(), Format: string(disk.Raw)}, bytes)
+}

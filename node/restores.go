@@ -1,0 +1,21 @@
+package node
+
+import (
+	"context"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/restores"
+)
+
+func (n *node) openRestores(h *host) *restores.Loop {
+	return restores.New(restores.Config{
+		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Volumes: h.volumes, DataDir: n.dir.path, Log: n.cfg.Log,
+	})
+}
+
+// manifestReader implements volume.ManifestReader.
+type manifestReader struct{ view func() *cluster.View }
+
+func (m manifestReader) Describe(ctx context.Context, target *cluster.BackupTarget, manifest string) (*cluster.Backup, error) {
+	return restores.Describe(ctx, m.view(), target, manifest)
+}
