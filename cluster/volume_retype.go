@@ -201,7 +201,7 @@ func (s *State) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
 		}
 	}
 	if v.Backend().Pool() != "" || r.Pool != "" {
-		return "", invalidVolume("No enabled node reaches the backends %s and %s and has room for volume %s.", v.Backend().Name(), r.Backend().Name(), v.ID)
+		return "", invalidVolume("No enabled node reaches the backends %s and %s and has free space for volume %s.", v.Backend().Name(), r.Backend().Name(), v.ID)
 	}
 	return "", invalidVolume("No enabled node has both the shared directory and free space for volume %s.", v.ID)
 }

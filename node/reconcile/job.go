@@ -256,9 +256,9 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 
 // bounded runs one of the costly actions in its turn.
 func (j *job) bounded(ctx context.Context, f func(context.Context) error) error {
-	slots := j.loop.slots
+	slots := j.loop.slots.others
 	if j.usesCeph() {
-		slots = j.loop.cephSlots
+		slots = j.loop.slots.ceph
 	}
 	select {
 	case slots <- struct{}{}:

@@ -114,9 +114,8 @@ type Config struct {
 // Loop reconciles one node. Make it with New, then call Run.
 type Loop struct {
 	Config
-	outbox    *outbox
-	slots     chan struct{}
-	cephSlots chan struct{} // slots for guests with volumes in Ceph, whose calls hang when Ceph does
+	outbox *outbox
+	slots  startSlots
 
 	// Owned by Run.
 	due
@@ -166,20 +165,19 @@ type memory struct {
 // New makes a loop.
 func New(c Config) *Loop {
 	return &Loop{
-		Config:    c,
-		outbox:    newOutbox(c.Node, c.Cluster, c.Log),
-		slots:     make(chan struct{}, max(1, c.Starts)),
-		cephSlots: make(chan struct{}, max(1, c.Starts)),
-		known:     map[cluster.InstanceID]*cluster.Instance{},
-		observed:  map[cluster.InstanceID]virt.Domain{},
-		memory:    map[cluster.InstanceID]*memory{},
-		dirty:     map[cluster.InstanceID]struct{}{},
-		resume:    map[cluster.InstanceID]struct{}{},
-		alarms:    map[cluster.InstanceID]time.Time{},
-		buried:    map[cluster.InstanceID]uint64{},
-		rebooted:  c.Incarnation != c.LastKnown,
-		done:      make(chan outcome),
-		listed:    make(chan *listing),
+		Config:   c,
+		outbox:   newOutbox(c.Node, c.Cluster, c.Log),
+		slots:    startSlots{make(chan struct{}, max(1, c.Starts)), make(chan struct{}, max(1, c.Starts))},
+		known:    map[cluster.InstanceID]*cluster.Instance{},
+		observed: map[cluster.InstanceID]virt.Domain{},
+		memory:   map[cluster.InstanceID]*memory{},
+		dirty:    map[cluster.InstanceID]struct{}{},
+		resume:   map[cluster.InstanceID]struct{}{},
+		alarms:   map[cluster.InstanceID]time.Time{},
+		buried:   map[cluster.InstanceID]uint64{},
+		rebooted: c.Incarnation != c.LastKnown,
+		done:     make(chan outcome),
+		listed:   make(chan *listing),
 
 		quarantined: map[cluster.InstanceID]string{},
 	}
