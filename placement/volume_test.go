@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -27,6 +28,10 @@ func TestWithVolumes_AsksForWhatTheyNeed(t *testing.T) {
 	got := plain.withVolumes(v, cluster.VolumeNeeds{Node: "n1", Shared: true, DiskGiB: 7})
 	if got.Host != "one" || got.Resources.DiskGiB != 7 || len(got.needs.traits) != 1 || got.key == plain.key {
 		t.Errorf("got %+v", got)
+	}
+	pools := plain.withVolumes(v, cluster.VolumeNeeds{Pools: "ssd-1 disk"})
+	if want := []string{"CUSTOM_KILONOVA_CEPH_DISK", "CUSTOM_KILONOVA_CEPH_SSD_1"}; !slices.Equal(pools.needs.traits, want) {
+		t.Errorf("volumes in two Ceph pools ask for %v", pools.needs.traits)
 	}
 	elsewhere := NewRequest(&cluster.Spec{Scheduling: cluster.Scheduling{Host: "two"}}, nil, nil)
 	if got := elsewhere.withVolumes(v, cluster.VolumeNeeds{Node: "n1", Bound: true}); got.Host != "two" || len(got.needs.traits) != 1 || got.Otherwise != nil {

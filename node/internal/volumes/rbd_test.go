@@ -335,7 +335,7 @@ func (r *cephRig) testHang(t *testing.T) {
 		}
 		return nil
 	}))
-	s.must(r.ceph.OSDs()[0].Thaw())
+	s.must(r.ceph.OSDs()[0].Restart())
 	s.must(cephtest.Await(t.Context(), func() error { _, err := all.named("ceph"); return err }))
 	s.want(v, "data", mib)
 }
