@@ -21,7 +21,7 @@ const clusterAccessHelp = `The commands that query or change a running cluster r
      clouds.yaml. On a node, "node" and "cluster" commands never do so without
      --os-cloud, so that a forgotten sudo cannot change another cluster.
 
-The API requires an administrator's credentials, except for events. Logging in needs a quorum, so
+The API requires an administrator's credentials, except for events and backups. Logging in needs a quorum, so
 use the local socket of a node to examine a cluster that has none.`
 
 // clusterAction is what a command does once it has a client of /cluster/v1.

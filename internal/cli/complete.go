@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -144,6 +145,18 @@ func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string,
 		var res struct{ Webhooks []clusterapi.Webhook }
 		_, err = l.send(ctx, "GET", "/webhooks", nil, &res, consistency, "stale")
 		names = namesOf(res.Webhooks, func(w clusterapi.Webhook) string { return w.Name })
+	case "BACKUP":
+		var res clusterapi.Backups
+		_, err = l.send(ctx, "GET", "/backups?all_projects=true", nil, &res, consistency, "stale")
+		names = namesOf(res.Backups, func(b clusterapi.Backup) string { return cmp.Or(b.Name, b.ID) })
+	case "TARGET":
+		var res targetList
+		_, err = l.send(ctx, "GET", "/backup-targets", nil, &res, consistency, "stale")
+		names = namesOf(res.Targets, func(t backupTarget) string { return t.Name })
+	case "SCHEDULE":
+		var res scheduleList
+		_, err = l.send(ctx, "GET", allSchedules, nil, &res, consistency, "stale")
+		names = namesOf(res.Schedules, func(s backupSchedule) string { return s.Name })
 	}
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError

@@ -39,8 +39,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	whole.GroupID = "node"
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
-	root.AddCommand(newOfflineBackupCommand())
-	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newCephCommand())
+	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newBackupsCommand(), newCephCommand())
 	eachCommand(root, explainLocalOnly)
 	return root
 }

@@ -149,7 +149,7 @@ groups:
           severity: warning
         annotations:
           summary: "A backup failed in the last hour."
-          description: Run kilonova backup list --all-projects --status error, and read its fault.
+          description: Run kilonova backup list --status error, and read its fault.
 
       - alert: KilonovaBackupScheduleFailing
         expr: max by (job, project, schedule) (kilonova_backup_schedule_failures) > 0

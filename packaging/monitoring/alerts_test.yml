@@ -262,7 +262,7 @@ tests:
           - exp_labels: {job: "kilonova", severity: "warning"}
             exp_annotations:
               summary: "A backup failed in the last hour."
-              description: Run kilonova backup list --all-projects --status error, and read its fault.
+              description: Run kilonova backup list --status error, and read its fault.
       - {alertname: KilonovaBackupFailed, eval_time: 125m}
 
   - name: KilonovaBackupScheduleFailing

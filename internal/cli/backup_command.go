@@ -1,0 +1,296 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+var backupColumns = []column[clusterapi.Backup]{
+	{"ID", "id", func(b clusterapi.Backup) any { return b.ID }},
+	{"Name", "name", func(b clusterapi.Backup) any { return b.Name }},
+	{"Kind", "kind", func(b clusterapi.Backup) any { return b.Kind }},
+	{"Source", "source", func(b clusterapi.Backup) any { return cmp.Or(b.Source.Name, b.Source.ID) }},
+	{"Status", "status", func(b clusterapi.Backup) any { return b.Status }},
+	{"Size", "size_bytes", func(b clusterapi.Backup) any { return bytesSize(b.SizeBytes) }},
+	{"Uploaded", "uploaded_bytes", func(b clusterapi.Backup) any { return bytesSize(b.UploadedBytes) }},
+	{"Created", "created", func(b clusterapi.Backup) any { return b.Created }},
+}
+
+var backupDetails = append(backupColumns[:len(backupColumns):len(backupColumns)], []column[clusterapi.Backup]{
+	{"Finished", "finished", func(b clusterapi.Backup) any { return timeOrZero(b.Finished) }},
+	{"Verified", "verified", func(b clusterapi.Backup) any { return timeOrZero(b.Verified) }},
+	{"Read", "read_bytes", func(b clusterapi.Backup) any { return bytesSize(b.ReadBytes) }},
+	{"Quiesced", "quiesced", func(b clusterapi.Backup) any { return b.Quiesced }},
+	{"Disks", "disks", func(b clusterapi.Backup) any {
+		return namesOf(b.Disks, func(d clusterapi.BackupDisk) string { return fmt.Sprintf("%s (%v)", d.Name, bytesSize(d.SizeBytes)) })
+	}},
+	{"Project", "project_id", func(b clusterapi.Backup) any { return b.ProjectID }},
+	{"Target", "target_id", func(b clusterapi.Backup) any { return b.TargetID }},
+	{"Schedule", "schedule_id", func(b clusterapi.Backup) any { return b.ScheduleID }},
+	{"Waiting", "waiting", func(b clusterapi.Backup) any { return b.Waiting }},
+	{"Fault", "fault", func(b clusterapi.Backup) any { return b.Fault }},
+}...)
+
+// printRecord prints the API's object as it is if JSON was asked for, and otherwise the columns.
+func printRecord[T any](p printer, columns []column[T], item T) error {
+	if p.json {
+		return printJSON(p.to, item)
+	}
+	return printOne(p, columns, item)
+}
+
+// printRecords is printRecord for a list.
+func printRecords[T any](p printer, columns []column[T], items []T) error {
+	if p.json {
+		return printJSON(p.to, append([]T{}, items...))
+	}
+	return printList(p, columns, items)
+}
+
+func newBackupsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "backup", Short: "Back up servers, volumes and the cluster state to a directory or S3", GroupID: "cloud"}
+	cmd.Long = `Back up servers, volumes and the cluster state to a target outside the cluster, and restore them.
+
+An administrator first adds a target with "kilonova backup target add". Members work with the backups
+of their project, and administrators with those of all projects. On a node, root needs no credentials.`
+	cmd.AddCommand(
+		newBackupTargetCommand(), newBackupScheduleCommand(), newBackupCreateCommand(), newBackupDeleteCommand(),
+		offlineBackupList().attach(newBackupListCommand()),
+		offlineBackupRestore().attach(newBackupRestoreCommand()),
+		offlineBackupVerify().attach(newBackupVerifyCommand()),
+		clusterCommand("show BACKUP", "Show a backup", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			b, err := l.findBackup(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return printRecord(l.out, backupDetails, b)
+		}),
+	)
+	return cmd
+}
+
+// backups returns all backups that the caller sees and the query selects.
+func (l *clusterClient) backups(ctx context.Context, q url.Values) ([]clusterapi.Backup, error) {
+	var all []clusterapi.Backup
+	for q.Set("all_projects", "true"); ; {
+		var page clusterapi.Backups
+		if err := l.call(ctx, http.MethodGet, "/backups?"+q.Encode(), nil, &page); err != nil {
+			return nil, err
+		}
+		if all = append(all, page.Backups...); page.NextMarker == "" {
+			return all, nil
+		}
+		q.Set("marker", page.NextMarker)
+	}
+}
+
+// askBackup sends a request whose response is one backup.
+func (l *clusterClient) askBackup(ctx context.Context, method, path string, in any) (clusterapi.Backup, error) {
+	var res struct{ Backup clusterapi.Backup }
+	err := l.call(ctx, method, "/backups"+path, in, &res)
+	return res.Backup, err
+}
+
+// findBackup finds a backup by its ID, or else by its name.
+func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.Backup, error) {
+	if isUUID(arg) {
+		if b, err := l.askBackup(ctx, http.MethodGet, "/"+arg, nil); !hasStatus(err, http.StatusNotFound) {
+			return b, err
+		}
+	}
+	all, err := l.backups(ctx, url.Values{"name": {arg}})
+	if err != nil {
+		return clusterapi.Backup{}, err
+	}
+	return resolve("backup", arg, all, func(b clusterapi.Backup) named { return named{b.ID, b.Name} })
+}
+
+func hasStatus(err error, status int) bool {
+	var refused *apiError
+	return errors.As(err, &refused) && refused.status == status
+}
+
+func newBackupListCommand() *cobra.Command {
+	filters := map[string]*string{}
+	cmd := clusterCommand("list", "List backups, newest first", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		q := url.Values{}
+		for name, value := range filters {
+			if *value != "" {
+				q.Set(name, *value)
+			}
+		}
+		all, err := l.backups(cmd.Context(), q)
+		if err != nil {
+			return err
+		}
+		return printRecords(l.out, backupColumns, all)
+	})
+	for _, name := range []string{"server", "volume", "target", "schedule"} {
+		filters[name] = cmd.Flags().String(name, "", "only the backups of this "+name+", by name or ID")
+	}
+	filters["project_id"] = cmd.Flags().String("project", "", "only the backups of this project, by name or ID")
+	filters["kind"] = cmd.Flags().String("kind", "", "only backups of this kind: server, volume or cluster")
+	filters["status"] = cmd.Flags().String("status", "", "only backups with this status: creating, available, restoring, deleting or error")
+	choices(cmd, "kind", "server", "volume", "cluster")
+	choices(cmd, "status", "creating", "available", "restoring", "deleting", "error")
+	return cmd
+}
+
+func newBackupCreateCommand() *cobra.Command {
+	var req clusterapi.NewBackup
+	var w backupWait
+	cmd := clusterCommand("create", "Back up a server, a volume or the cluster state", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		b, err := l.askBackup(cmd.Context(), http.MethodPost, "", map[string]any{"backup": req})
+		if err != nil {
+			return err
+		}
+		if b, err = w.whileStatus(cmd, l, b, "creating"); err != nil {
+			return err
+		}
+		if err := printRecord(l.out, backupDetails, b); err != nil || b.Status != "error" {
+			return err
+		}
+		return fmt.Errorf("backup %s failed: %s", b.ID, b.Fault)
+	})
+	cmd.Long = `Back up a server, a volume or the cluster state, and wait until the backup is complete.
+
+A server's backup holds all of its disks and volumes as they were at one moment, and the server keeps
+running. Every backup is complete by itself, but only data that the target lacks is uploaded.`
+	cmd.Example = "  kilonova backup create --server web-1 --name before-upgrade"
+	f := cmd.Flags()
+	f.StringVar(&req.Server, "server", "", "back up this server, by name or ID")
+	f.StringVar(&req.Volume, "volume", "", "back up this volume, by name or ID")
+	f.BoolVar(&req.Cluster, "cluster", false, "back up the cluster state")
+	f.StringVar(&req.Name, "name", "", "name of the backup")
+	f.StringVar(&req.Target, "target", "", "target to write to (default: the default target)")
+	cmd.MarkFlagsOneRequired("server", "volume", "cluster")
+	cmd.MarkFlagsMutuallyExclusive("server", "volume", "cluster")
+	return w.addFlags(cmd)
+}
+
+func newBackupDeleteCommand() *cobra.Command {
+	var force bool
+	cmd := clusterCommand("delete BACKUP...", "Delete backups", cobra.MinimumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		deleted := []any{}
+		var failures []error
+		for _, arg := range args {
+			b, err := l.findBackup(cmd.Context(), arg)
+			if err == nil {
+				err = l.call(cmd.Context(), http.MethodDelete, fmt.Sprintf("/backups/%s?force=%t", b.ID, force), nil, nil)
+			}
+			if err != nil {
+				failures = append(failures, fmt.Errorf("delete backup %s: %w", arg, err))
+				continue
+			}
+			deleted = append(deleted, map[string]any{"id": b.ID, "deleted": true})
+		}
+		return errors.Join(append(failures, l.out.result(deleted))...)
+	})
+	cmd.Long = "Delete backups. The target's next garbage collection frees the data that no other backup uses."
+	cmd.Flags().BoolVar(&force, "force", false, "also cancel a backup that is being created, or delete one that has incremental backups")
+	return cmd
+}
+
+func newBackupVerifyCommand() *cobra.Command {
+	var w backupWait
+	cmd := clusterCommand("verify BACKUP...", "Check that backups can be read", cobra.MinimumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
+		all := make([]clusterapi.Backup, len(args))
+		for i, arg := range args {
+			if all[i], err = l.findBackup(cmd.Context(), arg); err != nil {
+				return err
+			}
+			if all[i], err = l.askBackup(cmd.Context(), http.MethodPost, "/"+all[i].ID+"/verify", nil); err != nil {
+				return err
+			}
+		}
+		for i := range all {
+			if all[i], err = w.untilVerified(cmd, l, all[i]); err != nil {
+				return err
+			}
+		}
+		if err := printRecords(l.out, backupColumns, all); err != nil || w.skip {
+			return err
+		}
+		return damageOf(all)
+	})
+	cmd.Long = "Read all data of the backups from their target and check it. The command fails if one is damaged."
+	return w.addFlags(cmd)
+}
+
+// damageOf returns an error that names the damaged backups, or nil if there are none.
+func damageOf(backups []clusterapi.Backup) error {
+	var errs []error
+	for _, b := range backups {
+		if b.Damaged {
+			errs = append(errs, fmt.Errorf("backup %s: %s", b.ID, b.Fault))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// restoreFlags are the flags of "kilonova backup restore".
+type restoreFlags struct {
+	name, project, flavor, volumeType string
+	networks, groups []string
+	replace                  bool
+	wait                     backupWait
+}
+
+func newBackupRestoreCommand() *cobra.Command {
+	r := &restoreFlags{}
+	cmd := clusterCommand("restore BACKUP", "Restore a backup", cobra.ExactArgs(1), r.run)
+	cmd.Long = `Restore a backup as a new server or volume in the backup's project, and wait until the data is written.
+
+With --replace, the saved server or volume gets the backup's data instead, and loses what was written
+to it since. If the restore fails, it keeps its data.`
+	cmd.Example = "  kilonova backup restore before-upgrade --name web-1-copy\n  kilonova backup restore before-upgrade --replace"
+	f := cmd.Flags()
+	f.BoolVar(&r.replace, "replace", false, "overwrite the server or volume that was saved")
+	f.StringVar(&r.name, "name", "", "name of the new server or volume")
+	f.StringVar(&r.flavor, "flavor", "", "flavor of the new server (default: the saved one)")
+	f.StringArrayVar(&r.networks, "network", nil, "network of the new server; may be given more than once (default: the saved ones)")
+	f.StringArrayVar(&r.groups, "security-group", nil, "security group of the new server; may be given more than once (default: the saved ones)")
+	f.StringVar(&r.project, "project", "", "for administrators: project of the new server or volume (default: the backup's)")
+	f.StringVar(&r.volumeType, "volume-type", "", "type of the new volumes (default: the saved ones)")
+	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
+		cmd.MarkFlagsMutuallyExclusive("replace", flag)
+	}
+	return r.wait.addFlags(cmd)
+}
+
+func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
+	b, err := l.findBackup(cmd.Context(), args[0])
+	if err != nil {
+		return err
+	}
+	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
+ Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
+	for _, network := range r.networks {
+		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
+	}
+	var res struct{ Restore map[string]string }
+	if err := l.call(cmd.Context(), http.MethodPost, "/backups/"+b.ID+"/restore", map[string]any{"restore": req}, &res); err != nil {
+		return err
+	}
+	destination := b.Kind + " " + res.Restore[b.Kind+"_id"]
+	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
+	if r.wait.skip {
+		return l.out.result(res.Restore)
+	}
+	if b, err = r.wait.whileStatus(cmd, l, b, "restoring"); err != nil {
+		return err
+	}
+	if b.Fault != "" { // a restore clears the fault when it begins
+		return errors.New(b.Fault)
+	}
+	printLine(l.text, "Restored backup %s to %s.", b.ID, destination)
+	return l.out.result(res.Restore)
+}

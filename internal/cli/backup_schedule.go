@@ -1,0 +1,225 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+type backupSchedule = clusterapi.BackupSchedule
+
+var scheduleColumns = []column[backupSchedule]{
+	{"ID", "id", func(s backupSchedule) any { return s.ID }},
+	{"Name", "name", func(s backupSchedule) any { return s.Name }},
+	{"Saves", "saves", scheduledSources},
+	{"Schedule", "schedule", func(s backupSchedule) any { return s.Schedule + " (" + s.TimeZone + ")" }},
+	{"Keep", "keep", retentionText},
+	{"Next run", "next_run", func(s backupSchedule) any {
+		if !s.Enabled {
+			return "disabled"
+		}
+		return timeOrZero(s.NextRun)
+	}},
+	{"Last fault", "last_fault", func(s backupSchedule) any { return s.LastFault }},
+}
+
+var scheduleDetails = append(scheduleColumns[:len(scheduleColumns):len(scheduleColumns)], []column[backupSchedule]{
+	{"Last run", "last_run", func(s backupSchedule) any { return timeOrZero(s.LastRun) }},
+	{"Project", "project_id", func(s backupSchedule) any { return s.ProjectID }},
+	{"Target", "target_id", func(s backupSchedule) any { return s.TargetID }},
+	{"Managed", "managed", func(s backupSchedule) any { return s.Managed }},
+}...)
+
+func scheduledSources(s backupSchedule) any {
+	switch {
+	case s.Server != "":
+		return "server " + s.Server
+	case s.Tag != "":
+		return "tag " + s.Tag
+	case s.Project:
+		return "project " + s.ProjectID
+	}
+	return "cluster state"
+}
+
+var retentionRules = []string{"last", "daily", "weekly", "monthly"}
+
+func retentionText(s backupSchedule) any {
+	var parts []string
+	for i, n := range []int{s.Keep.Last, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly} {
+		if n > 0 {
+			parts = append(parts, fmt.Sprintf("%s=%d", retentionRules[i], n))
+		}
+	}
+	if len(parts) == 0 {
+		return "all"
+	}
+	return strings.Join(parts, ",")
+}
+
+// askSchedule sends a request whose response is one schedule.
+func (l *clusterClient) askSchedule(ctx context.Context, method, path string, in any) (backupSchedule, error) {
+	var res struct {
+		Schedule backupSchedule `json:"backup_schedule"`
+	}
+	err := l.call(ctx, method, "/backup-schedules"+path, in, &res)
+	return res.Schedule, err
+}
+
+// scheduleList is the response that lists schedules.
+type scheduleList struct {
+	Schedules []backupSchedule `json:"backup_schedules"`
+}
+
+const allSchedules = "/backup-schedules?all_projects=true"
+
+func newBackupScheduleCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "schedule", Short: "Create backups at set times, and delete old ones"}
+	cmd.AddCommand(
+		newScheduleCreateCommand(), newScheduleSetCommand(), newScheduleRunCommand(),
+		clusterCommand("list", "List backup schedules", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+			var res scheduleList
+			if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), allSchedules, &res); err != nil {
+				return err
+			}
+			return printRecords(l.out, scheduleColumns, res.Schedules)
+		}),
+		clusterCommand("show SCHEDULE", "Show a backup schedule", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			s, err := l.askSchedule(cmd.Context(), http.MethodGet, segment(args[0]), nil)
+			if err != nil {
+				return err
+			}
+			return printRecord(l.out, scheduleDetails, s)
+		}),
+		clusterCommand("delete SCHEDULE", "Delete a backup schedule, and keep its backups", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			if err := l.call(cmd.Context(), http.MethodDelete, "/backup-schedules"+segment(args[0]), nil, nil); err != nil {
+				return err
+			}
+			return l.out.result(map[string]any{"id": args[0], "deleted": true})
+		}),
+	)
+	return cmd
+}
+
+// scheduleFlags are the flags that create or change a schedule.
+type scheduleFlags struct {
+	req  clusterapi.BackupScheduleRequest
+	keep map[string]*int
+}
+
+func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
+	f := cmd.Flags()
+	f.StringVar(&s.req.Server, "server", "", "back up this server, by name or ID")
+	f.StringVar(&s.req.Tag, "tag", "", "back up the project's servers that have this tag")
+	f.StringVar(&s.req.Schedule, "schedule", defaultSchedule, `hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
+	f.StringVar(&s.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (a new schedule has UTC)")
+	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
+	s.keep = map[string]*int{"last": f.Int("keep-last", 0, "keep this many of the newest backups of each server or volume")}
+	for rule, period := range map[string]string{"daily": "days", "weekly": "weeks", "monthly": "months"} {
+		s.keep[rule] = f.Int("keep-"+rule, 0, "keep the newest backup of each of this many "+period)
+	}
+	f.Bool("disable", false, "do not run at the set times")
+	cmd.MarkFlagsMutuallyExclusive("server", "tag")
+}
+
+// send completes the request from the flags that were given, sends it and prints the schedule.
+func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path string) error {
+	s.req.Keep = map[string]int{}
+	for rule, n := range s.keep {
+		if cmd.Flags().Changed("keep-" + rule) {
+			s.req.Keep[rule] = *n
+		}
+	}
+	for flag, enables := range map[string]bool{"enable": true, "disable": false} {
+		if given, _ := cmd.Flags().GetBool(flag); given {
+			s.req.Enabled = new(enables)
+		}
+	}
+	result, err := l.askSchedule(cmd.Context(), method, path, map[string]any{"backup_schedule": s.req})
+	if err != nil {
+		return err
+	}
+	return printRecord(l.out, scheduleDetails, result)
+}
+
+func newScheduleCreateCommand() *cobra.Command {
+	s := &scheduleFlags{}
+	cmd := clusterCommand("create NAME", "Create a backup schedule", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		s.req.Name, s.req.Project = args[0], s.req.Server == "" && s.req.Tag == "" && s.req.ProjectID != ""
+		return s.send(cmd, l, http.MethodPost, "")
+	})
+	cmd.Long = `Create a schedule that backs up one server, the servers with a tag, a whole project or the cluster
+state. A project's schedule saves its servers and its detached volumes.
+
+A backup is kept if any of the --keep flags keeps it. Days, weeks and months without a backup do not
+count. Without a --keep flag, all backups are kept.`
+	cmd.Example = `  kilonova backup schedule create nightly --project shop --schedule "30 2 * * *" --keep-daily 7 --keep-weekly 4
+  kilonova backup schedule create databases --tag db --project shop --schedule hourly --keep-last 24
+  kilonova backup schedule create state --cluster --keep-daily 14`
+	s.add(cmd, "daily")
+	cmd.Flags().StringVar(&s.req.ProjectID, "project", "", "back up this project; with --tag or --server, the project to look in")
+	cmd.Flags().BoolVar(&s.req.Cluster, "cluster", false, "back up the cluster state")
+	cmd.MarkFlagsOneRequired("server", "tag", "project", "cluster")
+	for _, flag := range []string{"server", "tag", "project"} {
+		cmd.MarkFlagsMutuallyExclusive("cluster", flag)
+	}
+	return cmd
+}
+
+func newScheduleSetCommand() *cobra.Command {
+	s := &scheduleFlags{}
+	cmd := clusterCommand("set SCHEDULE", "Change a backup schedule", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		return s.send(cmd, l, http.MethodPatch, segment(args[0]))
+	})
+	cmd.Long = "Change a backup schedule. Backups that a new retention does not keep are deleted at the next run."
+	s.add(cmd, "")
+	cmd.Flags().StringVar(&s.req.Name, "name", "", "new name")
+	cmd.Flags().Bool("enable", false, "run at the set times again")
+	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
+	cmd.MarkFlagsOneRequired("name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly", "enable", "disable")
+	return cmd
+}
+
+func newScheduleRunCommand() *cobra.Command {
+	var w backupWait
+	cmd := clusterCommand("run SCHEDULE", "Run a backup schedule at once", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		s, err := l.askSchedule(cmd.Context(), http.MethodPost, segment(args[0])+"/run", nil)
+		if err != nil {
+			return err
+		}
+		id := s.ID
+		err = w.until(cmd, "schedule "+s.Name, func(ctx context.Context) (workState, error) {
+			wasRunning := s.Running // if not, the list below has all backups of the run
+			pending, err := l.backups(ctx, url.Values{"schedule": {id}, "status": {"creating"}})
+			if err != nil {
+				return workState{}, err
+			}
+			now, err := l.askSchedule(ctx, http.MethodGet, "/"+id, nil)
+			if err != nil {
+				return workState{}, err
+			}
+			s = now
+			state := workState{text: fmt.Sprintf("backups under way: %d", len(pending)), percent: -1, done: !wasRunning && len(pending) == 0}
+			if wasRunning {
+				state.text = "starting"
+			}
+			return state, nil
+		})
+		if err != nil {
+			return err
+		}
+		if err := printRecord(l.out, scheduleDetails, s); err != nil || s.LastFault == "" {
+			return err
+		}
+		return errors.New(s.LastFault)
+	})
+	cmd.Long = "Run a backup schedule at once, even if it is disabled, and wait for its backups. The next set time does not change."
+	return w.addFlags(cmd)
+}

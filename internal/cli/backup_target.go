@@ -1,0 +1,296 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+type backupTarget = clusterapi.BackupTarget
+
+var targetColumns = []column[backupTarget]{
+	{"ID", "id", func(t backupTarget) any { return t.ID }},
+	{"Name", "name", func(t backupTarget) any { return t.Name }},
+	{"Default", "default", func(t backupTarget) any { return t.Default }},
+	{"Status", "status", func(t backupTarget) any { return t.Status }},
+	{"Location", "dir", func(t backupTarget) any { return t.Dir + s3Of(t).URL }},
+	{"Stored", "stored_bytes", func(t backupTarget) any {
+		if t.Created.IsZero() { // only administrators see the size
+			return nil
+		}
+		return bytesSize(t.StoredBytes)
+	}},
+}
+
+var targetDetails = append(targetColumns[:len(targetColumns):len(targetColumns)], []column[backupTarget]{
+	{"Region", "region", func(t backupTarget) any { return s3Of(t).Region }},
+	{"Access key", "access_key", func(t backupTarget) any { return s3Of(t).AccessKey }},
+	{"Collector", "collector", func(t backupTarget) any { return t.Collector }},
+	{"Last verified", "last_verified", func(t backupTarget) any { return timeOrZero(t.LastVerified) }},
+	{"Last collected", "last_collected", func(t backupTarget) any { return timeOrZero(t.LastCollected) }},
+	{"Created", "created", func(t backupTarget) any { return t.Created }},
+	{"Fault", "fault", func(t backupTarget) any { return cmp.Or(t.Fault, t.CollectFault) }},
+	{"Recovery key", "recovery_key", func(t backupTarget) any { return t.RecoveryKey }},
+}...)
+
+func s3Of(t backupTarget) *clusterapi.BackupS3 { return cmp.Or(t.S3, &clusterapi.BackupS3{}) }
+
+// askTarget sends a request whose response is one target.
+func (l *clusterClient) askTarget(ctx context.Context, method, path string, in any) (backupTarget, error) {
+	var res struct {
+		Target backupTarget `json:"backup_target"`
+	}
+	err := l.call(ctx, method, "/backup-targets"+path, in, &res)
+	return res.Target, err
+}
+
+// targetList is the response that lists targets.
+type targetList struct {
+	Targets []backupTarget `json:"backup_targets"`
+}
+
+// segment turns a name or an ID into the last part of a path.
+func segment(arg string) string { return "/" + url.PathEscape(arg) }
+
+func newBackupTargetCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "target", Short: "Manage the directories and S3 buckets that hold backups"}
+	cmd.AddCommand(
+		newTargetAddCommand(), newTargetSetCommand(), newTargetRemoveCommand(), newTargetVerifyCommand(), newTargetCollectCommand(),
+		clusterCommand("list", "List backup targets", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+			var res targetList
+			if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/backup-targets", &res); err != nil {
+				return err
+			}
+			return printRecords(l.out, targetColumns, res.Targets)
+		}),
+		clusterCommand("show TARGET", "Show a backup target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			t, err := l.askTarget(cmd.Context(), http.MethodGet, segment(args[0]), nil)
+			if err != nil {
+				return err
+			}
+			return printRecord(l.out, targetDetails, t)
+		}),
+		clusterCommand("recovery-key TARGET", "Print the key that decrypts a target's backups", cobra.ExactArgs(1), printRecoveryKey),
+	)
+	return cmd
+}
+
+func printRecoveryKey(cmd *cobra.Command, l *clusterClient, args []string) error {
+	var res map[string]string
+	if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/backup-targets"+segment(args[0])+"/recovery-key", &res); err != nil {
+		return err
+	}
+	if !l.out.json {
+		printLine(l.out.to, "%s", res["recovery_key"])
+	}
+	return l.out.result(res)
+}
+
+// targetFlags are the flags that add or change a target.
+type targetFlags struct {
+	offlineTarget
+	adopt, isDefault bool
+}
+
+func (t *targetFlags) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&t.dir, "dir", "", "directory that every node has mounted at this path")
+	f.StringVar(&t.url, "s3", "", "URL of an existing bucket: https://HOST[:PORT]/BUCKET[/PREFIX]")
+	f.StringVar(&t.region, "region", "", "S3 region (default: ask the server)")
+	f.StringVar(&t.accessKey, "access-key", "", "S3 access key ID")
+	f.StringVar(&t.secretKeyFile, "secret-key-file", "", "file with the S3 secret key, or - for standard input")
+	f.StringVar(&t.caFile, "ca-cert", "", "PEM file with the CA of the S3 server (default: the nodes' CAs)")
+	f.BoolVar(&t.isDefault, "default", false, "make this the default target")
+	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert"} {
+		cmd.MarkFlagsMutuallyExclusive("dir", flag)
+	}
+}
+
+// request returns the part of a request that adding and changing share.
+func (t *targetFlags) request(l *clusterClient, name string) (req clusterapi.BackupTargetRequest, err error) {
+	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt}
+	if t.isDefault {
+		req.Default = new(true)
+	}
+	if t.dir != "" && l.cloud == nil { // the path is one of this host
+		req.Dir, err = filepath.Abs(t.dir)
+	}
+	return req, err
+}
+
+func newTargetAddCommand() *cobra.Command {
+	t := &targetFlags{}
+	cmd := clusterCommand("add NAME", "Add a backup target", cobra.ExactArgs(1), t.addTarget)
+	cmd.Long = `Add a backup target: an empty directory, or an empty bucket or prefix in S3. The first target becomes
+the default. The node tries the target before it is added.
+
+The command prints the target's recovery key. Store it outside the cluster: without the cluster and
+the key, the backups cannot be read.
+
+With --adopt, the cluster takes over a target that holds backups and lists them as its own. The
+cluster that wrote them can no longer write to the target.
+
+The variables ` + s3AccessKeyVariable + `, ` + s3SecretKeyVariable + ` and ` + recoveryKeyVariable + `
+stand in for --access-key, --secret-key-file and --recovery-key-file.`
+	cmd.Example = `  kilonova backup target add nas --dir /mnt/backups
+  kilonova backup target add offsite --s3 https://s3.example.com/backups --access-key ID --secret-key-file secret
+  kilonova backup target add old --dir /mnt/backups --adopt --recovery-key-file key`
+	t.add(cmd)
+	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take over the backups that the target already holds")
+	cmd.Flags().StringVar(&t.recoveryKeyFile, "recovery-key-file", "", "with --adopt: file with the recovery key, or - for standard input")
+	cmd.MarkFlagsOneRequired("dir", "s3")
+	return cmd
+}
+
+func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []string) error {
+	req, err := t.request(l, args[0])
+	switch {
+	case err != nil:
+		return err
+	case t.recoveryKeyFile != "" && !t.adopt:
+		return usagef("--recovery-key-file needs --adopt; a new target gets a new key")
+	case t.recoveryKeyFile == "-" && t.secretKeyFile == "-":
+		return usagef("only one key can come from standard input")
+	}
+	if t.url != "" {
+		c, err := t.s3(cmd.InOrStdin())
+		if err != nil {
+			return err
+		}
+		req.S3 = &clusterapi.BackupS3{URL: c.URL, Region: c.Region, AccessKey: c.AccessKey, SecretKey: c.SecretKey, CACert: &c.CACert}
+	}
+	if t.adopt {
+		key, err := t.recoveryKey(cmd.InOrStdin())
+		if err != nil {
+			return err
+		}
+		req.RecoveryKey = key.Text()
+	}
+	added, err := l.askTarget(cmd.Context(), http.MethodPost, "", map[string]any{"backup_target": req})
+	if err != nil {
+		return err
+	}
+	if t.adopt {
+		added.RecoveryKey = "" // the operator has it
+	} else {
+		defer printLine(cmd.ErrOrStderr(), "Store the recovery key outside this cluster. If the cluster is lost, only the key can read the backups.")
+	}
+	return printRecord(l.out, targetDetails, added)
+}
+
+func newTargetSetCommand() *cobra.Command {
+	t, name := &targetFlags{}, ""
+	cmd := clusterCommand("set TARGET", "Change a backup target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		req, err := t.request(l, name)
+		if err != nil {
+			return err
+		}
+		if req.S3, err = t.changedS3(cmd.InOrStdin()); err != nil {
+			return err
+		}
+		if req == (clusterapi.BackupTargetRequest{}) {
+			return usagef("give at least one thing to change")
+		}
+		changed, err := l.askTarget(cmd.Context(), http.MethodPatch, segment(args[0]), map[string]any{"backup_target": req})
+		if err != nil {
+			return err
+		}
+		return printRecord(l.out, targetDetails, changed)
+	})
+	cmd.Long = `Change a backup target's name, credentials or location. No data is moved: a new location must already
+hold the target's backups. The node tries the new settings before they take effect.`
+	t.add(cmd)
+	cmd.Flags().StringVar(&name, "name", "", "new name")
+	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take the target back from another cluster that adopted it")
+	return cmd
+}
+
+// changedS3 returns the S3 settings that were given, or nil if there are none.
+func (t *targetFlags) changedS3(stdin io.Reader) (_ *clusterapi.BackupS3, err error) {
+	s3 := clusterapi.BackupS3{URL: t.url, Region: t.region, AccessKey: t.accessKey}
+	if t.secretKeyFile != "" {
+		if s3.SecretKey, err = readSecret(stdin, t.secretKeyFile); err != nil {
+			return nil, keyFileError("--secret-key-file", err)
+		}
+	}
+	if t.caFile != "" {
+		pem, err := readAtMost(stdin, t.caFile, 1<<20)
+		if err != nil {
+			return nil, fmt.Errorf("read --ca-cert: %w", err)
+		}
+		s3.CACert = &pem
+	}
+	if s3 == (clusterapi.BackupS3{}) {
+		return nil, nil
+	}
+	return &s3, nil
+}
+
+func newTargetRemoveCommand() *cobra.Command {
+	var force bool
+	cmd := clusterCommand("remove TARGET", "Remove a backup target from the cluster", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		if err := l.call(cmd.Context(), http.MethodDelete, fmt.Sprintf("/backup-targets%s?force=%t", segment(args[0]), force), nil, nil); err != nil {
+			return err
+		}
+		return l.out.result(map[string]any{"id": args[0], "deleted": true})
+	})
+	cmd.Long = `Remove a backup target from the cluster. Nothing on the target is deleted, but the cluster forgets
+its recovery key. Save that first if you may need the backups.`
+	cmd.Flags().BoolVar(&force, "force", false, "also forget the target's backups and delete its schedules")
+	return cmd
+}
+
+// maintainTarget requests a verification or a garbage collection, and waits while busy holds.
+func (w *backupWait) maintainTarget(cmd *cobra.Command, l *clusterClient, arg, verb string, busy func(backupTarget) bool) (backupTarget, error) {
+	t, err := l.askTarget(cmd.Context(), http.MethodPost, segment(arg)+"/"+verb, nil)
+	if err != nil {
+		return t, err
+	}
+	id := t.ID
+	var faulty faultWatch
+	err = w.until(cmd, "target "+t.Name, func(ctx context.Context) (_ workState, err error) {
+		if t, err = l.askTarget(ctx, http.MethodGet, "/"+id, nil); err != nil || !busy(t) {
+			return workState{done: true}, err
+		}
+		return workState{text: verb + "ing", percent: -1}, faulty.check(t)
+	})
+	if err != nil {
+		return t, err
+	}
+	return t, printRecord(l.out, targetDetails, t)
+}
+
+func newTargetVerifyCommand() *cobra.Command {
+	var w backupWait
+	cmd := clusterCommand("verify TARGET", "Check all backups of a target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		t, err := w.maintainTarget(cmd, l, args[0], "verify", func(t backupTarget) bool { return t.Verifying })
+		if err != nil || w.skip {
+			return err
+		}
+		failed, err := l.backups(cmd.Context(), url.Values{"target": {t.ID}, "status": {"error"}})
+		return cmp.Or(err, damageOf(failed))
+	})
+	cmd.Long = "Read all backups of a target and check them. The command fails if one is damaged."
+	return w.addFlags(cmd)
+}
+
+func newTargetCollectCommand() *cobra.Command {
+	var w backupWait
+	cmd := clusterCommand("collect TARGET", "Free the data that no backup uses", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		t, err := w.maintainTarget(cmd, l, args[0], "collect", func(t backupTarget) bool { return t.Collecting })
+		if err == nil && !w.skip && t.CollectFault != "" {
+			return fmt.Errorf("the garbage collection failed: %s", t.CollectFault)
+		}
+		return err
+	})
+	cmd.Long = "Run a garbage collection on a target. Backups and restores continue meanwhile."
+	return w.addFlags(cmd)
+}

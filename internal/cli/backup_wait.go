@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// backupWait is how a backup command waits for the work that it started.
+type backupWait struct {
+	skip  bool
+	limit time.Duration
+}
+
+func (w *backupWait) addFlags(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&w.skip, "no-wait", false, "do not wait for the result")
+	cmd.Flags().DurationVar(&w.limit, "timeout", 0, "maximum time to wait (default: no limit)")
+	cmd.MarkFlagsMutuallyExclusive("no-wait", "timeout")
+	return cmd
+}
+
+// workState is how far some work has come.
+type workState struct {
+	text    string
+	percent int // negative if it is not known
+	done    bool
+}
+
+// until polls until the work is done, and shows its progress. It outlasts a leader election and a
+// restart of the node.
+func (w *backupWait) until(cmd *cobra.Command, what string, poll func(context.Context) (workState, error)) error {
+	if w.skip {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(cmd.Context())
+	defer cancel()
+	if w.limit > 0 {
+		defer time.AfterFunc(w.limit, cancel).Stop()
+	}
+	meter := &workMeter{to: cmd.ErrOrStderr(), what: oneLine(what)}
+	defer meter.close()
+	for every, answered := firstPoll/4, time.Now(); ; every = min(every*3/2, slowestPoll) {
+		state, err := poll(ctx)
+		var refused *apiError
+		switch {
+		case err == nil && state.done:
+			return nil
+		case cmd.Context().Err() != nil:
+			return fmt.Errorf("interrupted while waiting for %s; the operation continues: %w", what, ctx.Err())
+		case ctx.Err() != nil:
+			return fmt.Errorf("%s has not finished after %s; the operation continues in the background", what, w.limit)
+		case err == nil:
+			answered = time.Now()
+			meter.show(state)
+		case errors.As(err, &refused) && refused.status < http.StatusInternalServerError, time.Since(answered) > writeRetryTimeout:
+			return fmt.Errorf("wait for %s: %w", what, err)
+		}
+		_ = sleep(ctx, every) // the next turn sees why it ended
+	}
+}
+
+// whileStatus waits until a backup has left a status, and returns it.
+func (w *backupWait) whileStatus(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup, status string) (clusterapi.Backup, error) {
+	id := b.ID
+	err := w.until(cmd, "backup "+id, func(ctx context.Context) (_ workState, err error) {
+		if b, err = l.askBackup(ctx, http.MethodGet, "/"+id, nil); b.Waiting != "" {
+			return workState{text: "waiting: " + b.Waiting, percent: -1}, err
+		}
+		return workState{text: status, percent: b.Progress, done: b.Status != status}, err
+	})
+	return b, err
+}
+
+// untilVerified waits for a requested verification, and returns the backup.
+func (w *backupWait) untilVerified(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup) (clusterapi.Backup, error) {
+	id, target := b.ID, b.TargetID
+	var faulty faultWatch
+	err := w.until(cmd, "backup "+id, func(ctx context.Context) (_ workState, err error) {
+		if b, err = l.askBackup(ctx, http.MethodGet, "/"+id, nil); err != nil || !b.Verifying {
+			return workState{done: true}, err
+		}
+		t, err := l.askTarget(ctx, http.MethodGet, "/"+target, nil)
+		if err == nil {
+			err = faulty.check(t)
+		}
+		return workState{text: "verifying", percent: -1}, err
+	})
+	return b, err
+}
+
+// faultGrace is how long a command waits for a target in error, which may have been repaired since
+// the cluster last tried it.
+const faultGrace = 15 * time.Second
+
+// faultWatch ends the wait for work on a target that stays in error.
+type faultWatch struct{ since time.Time }
+
+func (f *faultWatch) check(t clusterapi.BackupTarget) error {
+	switch {
+	case t.Status != "error":
+		f.since = time.Time{}
+	case f.since.IsZero():
+		f.since = time.Now()
+	case time.Since(f.since) > faultGrace:
+		return &apiError{status: http.StatusConflict, message: fmt.Sprintf("the target %s is in error; the request stays pending. %s", t.Name, t.Fault)}
+	}
+	return nil
+}
+
+// workMeter shows progress: a bar on a terminal, and otherwise a line for each change.
+type workMeter struct {
+	to   io.Writer
+	what string
+	last workState
+	bar  *progressbar.ProgressBar
+}
+
+func (m *workMeter) show(state workState) {
+	switch {
+	case state == m.last:
+	case state.percent < 0:
+		m.close()
+		printLine(m.to, "%s: %s", m.what, state.text)
+	case !isTerminal(m.to):
+		printLine(m.to, "%s: %s, %d %%", m.what, state.text, state.percent)
+	default:
+		if m.bar == nil {
+			m.bar = progressbar.NewOptions(100, progressbar.OptionSetWriter(m.to), progressbar.OptionSetDescription(state.text),
+				progressbar.OptionFullWidth(), progressbar.OptionSetRenderBlankState(true), progressbar.OptionClearOnFinish())
+		}
+		_ = m.bar.Set(state.percent) // a terminal that is gone does not end the wait
+	}
+	m.last = state
+}
+
+// close removes the bar.
+func (m *workMeter) close() {
+	if m.bar != nil {
+		_ = m.bar.Finish()
+		m.bar = nil
+	}
+}
+
+func timeOrZero(t *time.Time) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return *t
+}
