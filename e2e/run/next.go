@@ -54,6 +54,7 @@ In another terminal:
   openstack server list --long
   openstack --os-auth-url %s/identity/v3 server list      # any node answers
   kilonova node list
+  kilonova backup create --server web-1
 
 Inside %s, which runs %s (its own processes, network and libvirt):
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -99,7 +100,7 @@ func (t *tour) runSteps(ctx context.Context, small guest.Small) error {
 		return err
 	}
 	for _, step := range []func(context.Context) error{
-		t.createKeyPair, t.createNetworks, t.createServers, t.addFloatingIP, t.showConsole, t.showServers, t.logIn,
+		t.addBackupTarget, t.createKeyPair, t.createNetworks, t.createServers, t.addFloatingIP, t.showConsole, t.showServers, t.logIn,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -143,6 +144,18 @@ func (t *tour) createResources(ctx context.Context, small guest.Small) error {
 	return t.openstackAll(ctx, [][]string{
 		{"image", "create", "--public", "--disk-format", "qcow2", "--container-format", "bare", "--file", small.DiskQcow2, "tiny"},
 		{"flavor", "create", "--ram", "128", "--vcpus", "1", "--disk", "1", "tiny"},
+	})
+}
+
+// addBackupTarget adds a directory that all hosts see, as they would a mount of a file server.
+func (t *tour) addBackupTarget(ctx context.Context) error {
+	dir := filepath.Join(t.cloud.Lab.Dir(), "backups")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	return t.progress.step("kilonova backup target add demo --dir "+dir, func() error {
+		_, err := t.via.Kilonova(ctx, "backup", "target", "add", "demo", "--dir", dir)
+		return err
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
@@ -33,7 +34,22 @@ func newTestCluster(ctx context.Context, binary, dir, loopback string) (*testClu
 	if err := c.Form(ctx); err != nil {
 		return nil, errors.Join(c.WithLogs(err), c.Close())
 	}
-	return &testCluster{c}, nil
+	t := &testCluster{c}
+	if err := t.addBackupTarget(ctx, binary, filepath.Join(dir, "backups")); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return t, nil
+}
+
+func (t *testCluster) addBackupTarget(ctx context.Context, binary, dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	add := exec.CommandContext(ctx, binary, "backup", "target", "add", "tempest", "--dir", dir, "--data-dir", t.first().Dir)
+	if out, err := add.CombinedOutput(); err != nil {
+		return fmt.Errorf("add a backup target: %w: %s", err, out)
+	}
+	return nil
 }
 
 func (t *testCluster) first() *localcluster.Node { return t.Nodes[0] }

@@ -9,7 +9,7 @@
 // skipped, each with a reason. An unlisted test that fails or is skipped is an error, and so is a
 // listed test that passes.
 //
-// Features that Kilonova lacks (trunks, volume backups) are switched off in tempest.conf, as in
+// Features that Kilonova lacks (trunks, managing existing volumes) are switched off in tempest.conf, as in
 // any cloud. Tempest then skips their tests, and expected.txt lists each. The command asks the
 // cloud which features it has, so a new feature is tested at once, and its line in the list becomes
 // an error.

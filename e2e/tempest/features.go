@@ -21,7 +21,6 @@ type feature struct {
 
 // features are those that are found out by a request. Any other name in expected.txt is the alias of an extension of the network service, which lists its own.
 var features = map[string]feature{
-	"backups":              {"volume", http.MethodPost, "backups", map[string]any{"backup": map[string]any{"volume_id": "none"}}},
 	"manageable_volumes":   {"volume", http.MethodGet, "manageable_volumes", nil},
 	"manageable_snapshots": {"volume", http.MethodGet, "manageable_snapshots", nil},
 }
