@@ -26,7 +26,6 @@ import (
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/lognames"
 	"github.com/kilonova/kilonova/node/internal/restores"
-	"github.com/kilonova/kilonova/node/internal/schedules"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/node/lead"
@@ -334,8 +333,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.grantLeases(ctx) })
 	wg.Go(func() { n.yieldWhenFull(ctx) })
 	wg.Go(func() { n.leadEvents(ctx) })
-	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
-	wg.Go(func() { backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log) })
+	wg.Go(func() { n.leadBackups(ctx) })
 	wg.Go(func() { n.leadCephFences(ctx) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}

@@ -13,6 +13,7 @@ var decoderName = regexp.MustCompile(`^(Unmarshal\w+|[dD]ecode\w*|[pP]arse\w*|[u
 
 // decoders names, for every function of that kind, the fuzz test that reaches it, or, in words, why what it reads is nobody's but ours.
 var decoders = map[string]string{
+	"internal/backup/schedule.Parse":               "FuzzParse",
 	"internal/backup/store.parseS3URL":             "FuzzParseS3URL",
 	"internal/backup/repository.ParseKey":          "FuzzParseKey",
 	"internal/backup/repository.decodeConfig":      "FuzzDecodeRecords",
