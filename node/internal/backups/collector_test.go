@@ -154,3 +154,27 @@ func TestTargets_HandARepositoryToOneCluster(t *testing.T) {
 	undo(t.Context())
 	n.take(cluster.CreateBackup{ID: "taken", Server: server})
 }
+
+// A cluster is restored from its state. It leaves the repository to the former cluster until the
+// operator confirms that this one is gone.
+func TestCollector_AdoptsAfterAConfirmedRestore(t *testing.T) {
+	n := newTestNode(t)
+	former := n.Local().Authority().ClusterID
+	n.Node.ID = "new"
+	n.do(&cluster.RestoreCluster{
+		From: former, Authority: cluster.Authority{ClusterID: "restored"}, Node: n.Node,
+		Project: cluster.Project{ID: "p", Name: "admin"}, Admin: cluster.User{ID: "u", Name: "admin"},
+	})
+	decide := func() []cluster.Op {
+		return newSupervisor().decide(n.Local(), func() map[cluster.NodeID]bool { return map[cluster.NodeID]bool{"new": true} }, time.Now())
+	}
+	if ops := decide(); len(ops) > 0 {
+		t.Fatalf("before the confirmation the leader proposes %+v", ops[0])
+	}
+	n.do(&cluster.ConfirmRestore{})
+	n.do(decide()[0])
+	n.run()
+	r := n.repository()
+	n.await("the repository is adopted", func(*cluster.View) bool { return r.CheckOwner(t.Context()) == nil })
+	n.take(cluster.CreateBackup{ID: "b", Cluster: true})
+}

@@ -213,3 +213,18 @@ func TestLoop_IsNotHeldUpByAHungTarget(t *testing.T) {
 	n.run()
 	n.take(cluster.CreateBackup{ID: "4", Server: server})
 }
+
+// The project of a backup cannot be deleted until the backup is, although its volume is gone.
+func TestLoop_ABackupKeepsItsProject(t *testing.T) {
+	n := newTestNode(t)
+	project := n.Projs["other"]
+	n.do(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v", Project: project, User: "u1", SizeGiB: 1, Type: cluster.DefaultVolumeType}})
+	n.run()
+	n.take(cluster.CreateBackup{ID: "b", Volume: "v"})
+	n.do(&cluster.DeleteVolume{ID: "v"})
+	if err := propose(t.Context(), n, &cluster.DeleteProject{ID: project}); err == nil || !strings.Contains(err.Error(), "owns backups") {
+		t.Fatalf("the deletion of the project gives %v", err)
+	}
+	n.delete("b")
+	n.do(&cluster.DeleteProject{ID: project})
+}
