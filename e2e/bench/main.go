@@ -159,6 +159,7 @@ func measurements() []measurement {
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
+		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
