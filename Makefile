@@ -100,6 +100,10 @@ test-ui: deps build ## open every screen of the web UI in Chromium, and a real g
 	@scripts/ui install
 	@$(LONG) -parallel 1 ./e2e/ui -run '$(STORY)'
 
+.PHONY: test-backups
+test-backups: deps build ## back up and restore a real guest that writes throughout, with faults at each step (root; STORY=regex)
+	@$(LONG) -parallel 1 ./e2e/backups -run '$(STORY)'
+
 .PHONY: test-storage
 test-storage: build ## install Ceph, and run real guests on shared volumes in CephFS (root)
 	@GO='$(GO)' scripts/deps ceph
