@@ -21,6 +21,15 @@ groups:
           summary: "Node {{ $labels.node }} is down."
           description: Its servers are down unless they have failed over. Run kilonova node list.
 
+      - alert: KilonovaCephFenceProblem
+        expr: max by (job) (kilonova_ceph_fence_problems) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node cannot be fenced or unfenced in Ceph.
+          description: Its servers cannot fail over, or cannot use Ceph. Run kilonova ceph show.
+
       - alert: KilonovaNoLeader
         expr: kilonova_raft_has_leader == 0
         for: 1m

@@ -340,6 +340,21 @@ tests:
               summary: "Events cannot be delivered to a webhook."
               description: Run kilonova webhook list, and read its last error.
 
+  - name: A problem with a fence in Ceph lasts
+    interval: 1m
+    input_series:
+      - series: 'kilonova_ceph_fence_problems{job="kilonova",instance="n1:8774"}'
+        values: 0x9 1x20
+    alert_rule_test:
+      - {alertname: KilonovaCephFenceProblem, eval_time: 12m}
+      - alertname: KilonovaCephFenceProblem
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: A node cannot be fenced or unfenced in Ceph.
+              description: Its servers cannot fail over, or cannot use Ceph. Run kilonova ceph show.
+
   - name: A cluster of one node cannot do better, and a node without HA servers stops nothing
     interval: 1m
     input_series:
