@@ -33,6 +33,9 @@ type S3User struct {
 	AccessKey, SecretKey string
 }
 
+// GatewayURL returns the URL that a gateway has once it is started.
+func (c *Cluster) GatewayURL() string { return "http://" + c.opts.Address + ":" + gatewayPort }
+
 // StartGateway starts a radosgw, in place of any earlier one, and waits until it answers. Each
 // setting is a line of its section in ceph.conf.
 func (c *Cluster) StartGateway(ctx context.Context, settings ...string) (*Gateway, error) {
@@ -50,7 +53,7 @@ func (c *Cluster) StartGateway(ctx context.Context, settings ...string) (*Gatewa
 	if err := c.start("rgw", "radosgw", "-d", "-c", conf, "--id", gatewayUser); err != nil {
 		return nil, err
 	}
-	g := &Gateway{URL: "http://" + endpoint, cluster: c}
+	g := &Gateway{URL: c.GatewayURL(), cluster: c}
 	if err := Await(ctx, func() error { return g.request(ctx, http.MethodGet, "/", nil) }); err != nil {
 		log, _ := os.ReadFile(c.Daemon("rgw").LogPath)
 		return nil, fmt.Errorf("start radosgw: %w\n%s", err, log)
