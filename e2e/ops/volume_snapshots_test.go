@@ -21,13 +21,14 @@ func TestOperations_VolumeSnapshots(t *testing.T) {
 	t.Parallel()
 	testenv.NeedPrograms(t, "mkfs.xfs")
 	small, xfs := harness.BuildSmall(t), filepath.Join(t.TempDir(), "xfs")
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, DiskMiB: 32 << 10})
 	home := s.Nodes[2]
 	useXFS(s, home, xfs)
 	s.CreateGuestResources(small)
 	s.SetReplicaLease()
 	var p snapshotted
 	s.Run("reflinks leave its replica current", func(s *harness.Cluster) { p.begin(s, home) })
+	s.Run("a pause that a dead daemon left is ended", func(s *harness.Cluster) { resumesAfterReflinks(p.l.On(s), home) })
 	s.Run("a volume is reverted", func(s *harness.Cluster) { p.revert(p.l.On(s), p.volumes[0], p.snapshot, "second") })
 	s.Run("a drain takes the snapshots along", func(s *harness.Cluster) { p.drain(p.l.On(s), home) })
 	s.Run("a group is created from the moved snapshots", func(s *harness.Cluster) { p.copyGroup(p.l.On(s)) })
@@ -89,6 +90,17 @@ func (p *snapshotted) begin(s *harness.Cluster, home *cloud.Node) {
 	if err != nil || !strings.Contains(out, "shared") {
 		s.T.Errorf("the snapshot shares no blocks: %v: %s", err, out)
 	}
+}
+
+// resumesAfterReflinks leaves a guest as a daemon does that dies during the reflinks of a group.
+func resumesAfterReflinks(l *harness.Guest, home *cloud.Node) {
+	marker := filepath.Join(home.Host.DataDir(), "instances", l.ID, "paused-for-reflinks")
+	for _, argv := range [][]string{{"virsh", "suspend", l.ID}, {"touch", marker}} {
+		if out, err := home.Host.Run(l.Ctx, argv...); err != nil {
+			l.T.Fatalf("%v: %v: %s", argv, err, out)
+		}
+	}
+	l.KeepsRunning(l.Report())
 }
 
 // revert overwrites a volume, reverts it, and checks that the guest reads the snapshot's text again.
