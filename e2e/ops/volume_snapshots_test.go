@@ -122,7 +122,7 @@ func (p *snapshotted) drain(l *harness.Guest, home *cloud.Node) {
 	if said := l.Kilonova(l.Via, "node", "drain", home.Name()); !strings.Contains(said, home.Name()+" is empty") {
 		l.T.Fatalf("node drain says %q", said)
 	}
-	volumesAre(l, l.Refresh().Host, p.volumes[1], p.snapshot)
+	volumesAre(l, l.Refresh().Host, p.snapshot)
 	l.Kilonova(home, "node", "leave")
 }
 

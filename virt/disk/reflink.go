@@ -46,7 +46,7 @@ func Reflink(from, path string) error {
 	f, err := os.Open(from)
 	if err == nil {
 		defer f.Close()
-		err = reflink(f, path)
+		err = reflink(f, path, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("reflink %s to %s: %w", from, path, err)
@@ -54,8 +54,8 @@ func Reflink(from, path string) error {
 	return nil
 }
 
-func reflink(from *os.File, path string) error {
-	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644) // the mode that qemu-img uses
+func reflink(from *os.File, path string, mode os.FileMode) error {
+	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
 	if err != nil {
 		return err
 	}
@@ -81,5 +81,5 @@ func reflinkIdle(from, path string) bool {
 	if unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &mine) != nil || unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &writer) != nil {
 		return false
 	}
-	return writer.Type == unix.F_UNLCK && reflink(f, path) == nil
+	return writer.Type == unix.F_UNLCK && reflink(f, path, 0o644) == nil // the mode that qemu-img uses
 }
