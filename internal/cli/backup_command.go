@@ -239,9 +239,9 @@ func damageOf(backups []clusterapi.Backup) error {
 // restoreFlags are the flags of "kilonova backup restore".
 type restoreFlags struct {
 	name, project, flavor, volumeType string
-	networks, groups []string
-	replace                  bool
-	wait                     backupWait
+	networks, groups                  []string
+	replace                           bool
+	wait                              backupWait
 }
 
 func newBackupRestoreCommand() *cobra.Command {
@@ -272,7 +272,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 		return err
 	}
 	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
- Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
+		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
 	for _, network := range r.networks {
 		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
 	}

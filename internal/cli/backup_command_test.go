@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/internal/cephtest"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -83,6 +84,34 @@ func TestBackupCommands_FromATargetToARestoreAndAnAdoption(t *testing.T) {
 	}
 	c.fails("damaged", "backup verify %s", newest)
 	c.fails("damaged", "backup target verify old")
+}
+
+// A wrong secret key is refused when the target is added and when it is changed, and the target keeps
+// working with the right one.
+func TestBackupCommands_WriteToRadosgw(t *testing.T) {
+	ceph := cephtest.Local(t, 1)
+	g, err := ceph.StartGateway(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	user, err := g.AddUser(t.Context(), "backups")
+	if err == nil {
+		err = g.CreateBucket(t.Context(), user, "bucket")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, wrong := startNode(t), writeTemp(t, "wrong", "not the key")
+	s3 := fmt.Sprintf("--s3 %s/bucket/site --access-key %s --secret-key-file", g.URL, user.AccessKey)
+	c.fails("denies access", "backup target add offsite %s %s", s3, wrong)
+	if shown := c.must("backup target add offsite %s %s -o json", s3, writeTemp(t, "secret", user.SecretKey)); strings.Contains(shown, user.SecretKey) {
+		t.Error("the secret key is shown")
+	}
+	c.fails("denies access", "backup target set offsite --secret-key-file %s", wrong)
+	if b := c.one("backup create --cluster --name state"); b["uploaded_bytes"] == 0.0 {
+		t.Errorf("the backup is %v", b)
+	}
+	c.must("backup verify state")
 }
 
 // The node is unavailable for one poll, which does not end the wait. A refusal and the limit do.
