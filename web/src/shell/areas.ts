@@ -5,6 +5,7 @@
 // unavailable, after the node has stopped answering. Consoles and graphs are loaded on demand.
 
 import type { ComponentType } from "react";
+import Backups from "../pages/backups/Backups";
 import Flavors from "../pages/compute/Flavors";
 import KeyPairs from "../pages/compute/KeyPairs";
 import ServerGroups from "../pages/compute/ServerGroups";
@@ -47,6 +48,7 @@ export const areas: Area[] = [
   { path: "images", label: "Images", group: "Storage", page: Images },
   { path: "volumes", label: "Volumes", group: "Storage", page: Volumes },
   { path: "snapshots", label: "Snapshots", group: "Storage", page: Snapshots },
+  { path: "backups", label: "Backups", group: "Storage", page: Backups },
   { path: "networks", label: "Networks", group: "Network", page: Networks },
   { path: "routers", label: "Routers", group: "Network", page: Routers },
   { path: "floating-ips", label: "Floating IPs", group: "Network", page: FloatingIps },

@@ -4,6 +4,7 @@ import type { ComponentType } from "react";
 import { useSession } from "../../auth/session";
 import { openDialog, perform, type Action } from "../../components";
 import { nameOf } from "../../format";
+import { BackUpDialog } from "../backups/dialogs";
 import * as dialogs from "./dialogs";
 import { act, words, type Server } from "./server";
 
@@ -79,6 +80,7 @@ const lifecycle: Lifecycle[] = [
   },
   { label: "Rename", ...anyTime, dialog: dialogs.Rename },
   { label: "Snapshot", states: capturable, despiteLock: true, dialog: dialogs.Snapshot },
+  { label: "Back up", states: capturable, despiteLock: true, dialog: BackUpDialog },
   { label: "Resize", states: "active stopped", dialog: dialogs.Resize },
   { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
   { label: "Lock", when: (server) => !server.locked, ...anyTime, dialog: dialogs.Lock },

@@ -1,11 +1,27 @@
 import type { ReactNode } from "react";
 import { Link } from "react-router";
+import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
 import { Loaded, openDialog, Page, Status, Table, Time } from "../../components";
-import { editAction, lookUp, ObjectLink, together, useDeleteAction } from "../../components/objects";
+import {
+  confirmAction,
+  editAction,
+  lookUp,
+  ObjectLink,
+  together,
+  useDeleteAction,
+} from "../../components/objects";
 import { nameOf } from "../../format";
 import { CreateVolumeDialog } from "./CreateVolumeDialog";
-import { snapshotsUrl, useFaults, useSnapshots, useVolumes, type Snapshot, type Volume } from "./volume";
+import {
+  snapshotsUrl,
+  useFaults,
+  useSnapshots,
+  useVolumes,
+  volumesUrl,
+  type Snapshot,
+  type Volume,
+} from "./volume";
 
 export default function Snapshots() {
   const empty = (
@@ -16,7 +32,7 @@ export default function Snapshots() {
   return (
     <Page
       title="Snapshots"
-      description="Copies of volumes at one moment. To get the data back, create a volume from a snapshot."
+      description="Copies of volumes at one moment. To get the data back, revert the volume or create a new one."
     >
       <Loaded query={together(useSnapshots(), useVolumes())}>
         {([rows, volumes]) => <SnapshotTable rows={rows} volumes={volumes} empty={empty} />}
@@ -43,6 +59,15 @@ export function SnapshotTable({
       label: "Create volume",
       disabled: s.status !== "available" && "The snapshot is not available.",
       run: () => openDialog(<CreateVolumeDialog snapshotId={s.id} />),
+    },
+    {
+      ...confirmAction(
+        "Revert volume",
+        "Revert the volume",
+        `The volume returns to the snapshot ${nameOf(s)}, which must be its latest. Everything that was written since then is lost.`,
+        () => api.post(`${volumesUrl}/${s.volume_id}/action`, { revert: { snapshot_id: s.id } }),
+      ),
+      disabled: s.status !== "available" && "The snapshot is not available.",
     },
     editAction("snapshot", "snapshot", `${snapshotsUrl}/${s.id}`, s),
     deleteAction(`${snapshotsUrl}/${s.id}`, s),

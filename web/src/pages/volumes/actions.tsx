@@ -3,6 +3,7 @@ import { useSession } from "../../auth/session";
 import { FormDialog, Loaded, openDialog, SelectField, TextField, type Actions } from "../../components";
 import { editAction, lookUp, optionsOf, useDeleteAction } from "../../components/objects";
 import { nameOf } from "../../format";
+import { BackUpDialog } from "../backups/dialogs";
 import { useServerNames } from "../compute/lists";
 import { snapshotsUrl, volumesUrl, type Volume } from "./volume";
 
@@ -24,6 +25,7 @@ export function useVolumeActions(): (volume: Volume) => Actions {
       attached && { label: "Detach", disabled, run: () => openDialog(<DetachDialog volume={volume} />) },
       { label: "Extend", disabled, run: () => openDialog(<ExtendDialog volume={volume} />) },
       { label: "Take snapshot", disabled, run: () => openDialog(<SnapshotDialog volume={volume} />) },
+      { label: "Back up", disabled, run: () => openDialog(<BackUpDialog volume={volume} />) },
       editAction("volume", "volume", url, volume),
       {
         ...deleteAction(url, volume, "Its data cannot be recovered."),

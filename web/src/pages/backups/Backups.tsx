@@ -1,0 +1,27 @@
+import { Route, Routes } from "react-router";
+import { useSession } from "../../auth/session";
+import { Page, Tabs } from "../../components";
+import { BackupList } from "./BackupList";
+import { Schedules } from "./Schedules";
+import { Targets } from "./Targets";
+
+export default function Backups() {
+  const { isAdmin } = useSession();
+  return (
+    <Page title="Backups" description="Encrypted copies of servers and volumes, stored outside the cluster.">
+      <Tabs
+        label="Backups"
+        tabs={[
+          { label: "Stored", to: "/backups" },
+          { label: "Schedules", to: "/backups/schedules" },
+          isAdmin && { label: "Targets", to: "/backups/targets" },
+        ]}
+      />
+      <Routes>
+        <Route path="schedules" element={<Schedules />} />
+        {isAdmin && <Route path="targets" element={<Targets />} />}
+        <Route path="*" element={<BackupList />} />
+      </Routes>
+    </Page>
+  );
+}

@@ -1,0 +1,158 @@
+import { useState } from "react";
+import { api } from "../../api/client";
+import { poll } from "../../api/query";
+import {
+  CopyBlock,
+  FormDialog,
+  InfoDialog,
+  Loaded,
+  openDialog,
+  perform,
+  Section,
+  SelectField,
+  Status,
+  Table,
+  TextAreaField,
+  TextField,
+  Time,
+  type Actions,
+  type FormValues,
+} from "../../components";
+import { DialogButton, useDeleteAction } from "../../components/objects";
+import { bytes, nameOf, printable } from "../../format";
+import { targetsUrl, useTargets, type Target } from "./backup";
+
+function showKey(target: Target, key: string): void {
+  openDialog(
+    <InfoDialog title={`Recovery key of ${nameOf(target)}`}>
+      <p>
+        Store this key outside the cluster. If the cluster is lost, nobody can read the backups without it.
+        Anybody who has the key and the target can read them all.
+      </p>
+      <CopyBlock label="Recovery key" text={key} />
+    </InfoDialog>,
+  );
+}
+
+export function Targets() {
+  const deleteAction = useDeleteAction("target", "backups");
+  const actions = (target: Target): Actions => {
+    const url = `${targetsUrl}/${target.id}`;
+    const fetchKey = async () =>
+      showKey(target, (await api.get<{ recovery_key: string }>(`${url}/recovery-key`)).recovery_key);
+    return [
+      { label: "Show recovery key", run: () => perform(fetchKey) },
+      !target.default && {
+        label: "Make default",
+        run: () => perform(() => api.patch(url, { backup_target: { default: true } })),
+      },
+      { label: "Verify", run: () => perform(() => api.post(`${url}/verify`), "The verification has begun.") },
+      {
+        label: "Collect garbage",
+        run: () => perform(() => api.post(`${url}/collect`), "The garbage collection has begun."),
+      },
+      deleteAction(url, target, "Its files stay where they are."),
+    ];
+  };
+  return (
+    <Section
+      title="Targets"
+      actions={
+        <DialogButton variant="primary" dialog={<AddTargetDialog />}>
+          Add target
+        </DialogButton>
+      }
+    >
+      <Loaded query={useTargets(poll.normal)}>
+        {(targets) => (
+          <Table
+            label="Targets"
+            rows={targets}
+            empty="Backups need a target: an S3 bucket, or a directory that every host mounts."
+            actions={actions}
+            columns={[
+              {
+                title: "Name",
+                cell: (t) => (
+                  <>
+                    {nameOf(t)} {t.default && <span className="muted">(default)</span>}
+                    <div className="muted">{printable(t.dir ?? t.s3?.url ?? "")}</div>
+                  </>
+                ),
+              },
+              {
+                title: "Status",
+                cell: (t) => (
+                  <>
+                    <Status value={t.verifying ? "verifying" : t.collecting ? "collecting" : t.status} />
+                    <div className="muted">{printable(t.fault)}</div>
+                  </>
+                ),
+              },
+              { title: "Stored", numeric: true, optional: true, cell: (t) => bytes(t.stored_bytes) },
+              {
+                title: "Verified",
+                optional: true,
+                cell: (t) => t.last_verified && <Time value={t.last_verified} />,
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function AddTargetDialog() {
+  const [s3, setS3] = useState(false);
+  const add = async (v: FormValues) => {
+    const key = v.optional("recovery_key");
+    const location = s3
+      ? {
+          s3: {
+            url: v.text("url"),
+            region: v.optional("region"),
+            access_key: v.text("access_key"),
+            secret_key: v.text("secret_key"),
+            ca_cert: v.optional("ca_cert"),
+          },
+        }
+      : { dir: v.text("dir") };
+    const { backup_target: target } = await api.post<{ backup_target: Target & { recovery_key: string } }>(
+      targetsUrl,
+      { backup_target: { name: v.text("name"), ...location, recovery_key: key, adopt: !!key } },
+    );
+    if (!key) showKey(target, target.recovery_key);
+  };
+  return (
+    <FormDialog title="Add target" submitLabel="Add" onSubmit={add}>
+      <TextField label="Name" name="name" required />
+      <SelectField
+        label="Storage"
+        value={s3 ? "s3" : "dir"}
+        onChange={({ target }) => setS3(target.value === "s3")}
+        options={[
+          { value: "dir", label: "Directory" },
+          { value: "s3", label: "S3 bucket" },
+        ]}
+      />
+      {s3 ? (
+        <>
+          <TextField label="URL" name="url" required placeholder="https://s3.example.com/bucket/prefix" />
+          <TextField label="Region" name="region" />
+          <TextField label="Access key" name="access_key" required />
+          <TextField label="Secret key" name="secret_key" type="password" required />
+          <TextAreaField label="CA certificate" name="ca_cert" hint="In PEM, if the hosts do not trust it." />
+        </>
+      ) : (
+        <TextField label="Directory" name="dir" required hint="Every host must mount it at this path." />
+      )}
+      <TextField
+        label="Recovery key"
+        name="recovery_key"
+        type="password"
+        hint="Only to adopt another cluster's backups. That cluster can then no longer write to the target."
+      />
+    </FormDialog>
+  );
+}
