@@ -83,7 +83,7 @@ type Holder struct {
 	posted     []cluster.InstanceID          // what the watchdog knows of
 	shut       []cluster.InstanceID          // what it knows to be barred
 	ordered    []Order                       // and to be ordered
-	posting    sync.Mutex                    // one notice after the other
+	posting    noticeLock                    // one notice after the other
 	postFailed bool                          // under posting: the last one could not be posted
 }
 

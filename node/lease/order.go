@@ -50,11 +50,23 @@ func (h *Holder) Ordering(id cluster.InstanceID) (answered func(error), err erro
 	h.orders[id] = o
 	h.mu.Unlock()
 	h.wake()
-	if err := h.post(); err != nil {
+	if err := h.postShared(); err != nil {
 		h.answer(id, o, err) // nobody was told
 		return nil, cluster.Errorf(cluster.Unavailable, "%v", err)
 	}
 	return func(err error) { h.answer(id, o, err) }, nil
+}
+
+// postShared is like post, but is content with a notice that another caller began after this call,
+// so that many starts at once write few notices.
+func (h *Holder) postShared() error {
+	before := h.posting.begun.Load()
+	h.posting.Lock()
+	defer h.posting.Unlock()
+	if h.posting.succeeded > before {
+		return nil
+	}
+	return h.tellLocked(nil, 0)
 }
 
 // answer strikes an order off that the hypervisor has answered while the instance is this node's. Anything else leaves it in doubt.

@@ -2,6 +2,8 @@ package lease
 
 import (
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -28,6 +30,23 @@ func (h *Holder) mayRenew() error {
 func (h *Holder) tell(g *cluster.Grant, until time.Duration) error {
 	h.posting.Lock()
 	defer h.posting.Unlock()
+	return h.tellLocked(g, until)
+}
+
+// noticeLock puts notices in order, and counts them.
+type noticeLock struct {
+	sync.Mutex
+	begun     atomic.Uint64
+	succeeded uint64 // the number of the last one that was posted, with the watchdog running
+}
+
+func (h *Holder) tellLocked(g *cluster.Grant, until time.Duration) (err error) {
+	number := h.posting.begun.Add(1)
+	defer func() {
+		if err == nil {
+			h.posting.succeeded = number
+		}
+	}()
 	view, _ := h.Cluster.Latest()
 	ids := h.protected(view, g != nil)
 	orders, barred := h.open(view)
@@ -41,7 +60,7 @@ func (h *Holder) tell(g *cluster.Grant, until time.Duration) error {
 		Boot: h.Boot, Device: h.Device, Instances: ids, Orders: orders, Barred: barred,
 	}
 	h.mu.Unlock()
-	err := h.Board.Post(n)
+	err = h.Board.Post(n)
 	if h.postFailed != (err != nil) {
 		h.postFailed = !h.postFailed
 		h.logPostResult(err)
