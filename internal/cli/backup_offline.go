@@ -191,19 +191,22 @@ func readAtMost(stdin io.Reader, path string, limit int) (string, error) {
 
 // findOfflineBackup returns the backup with an ID, or the only one with a name.
 func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID string) (*repository.Manifest, error) {
-	m, missing := repo.Manifest(cmd.Context(), nameOrID)
-	if !errors.Is(missing, repository.ErrNotFound) {
-		return m, missing
-	}
 	all, _, err := repo.List(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(m *repository.Manifest) bool {
-		// The manifest of a backup that was retried has another ID than the cluster showed.
-		b, err := cluster.DecodeBackupDescription(m.Description)
-		return m.Name != nameOrID && (err != nil || string(b.ID) != nameOrID)
-	})
+	// The manifest of a backup that was retried has another ID than the cluster showed, and that of
+	// the abandoned attempt may still be there. The newest comes first.
+	for _, m := range all {
+		if b, err := cluster.DecodeBackupDescription(m.Description); err == nil && string(b.ID) == nameOrID {
+			return m, nil
+		}
+	}
+	m, missing := repo.Manifest(cmd.Context(), nameOrID)
+	if !errors.Is(missing, repository.ErrNotFound) {
+		return m, missing
+	}
+	all = slices.DeleteFunc(all, func(m *repository.Manifest) bool { return m.Name != nameOrID })
 	switch len(all) {
 	case 0:
 		return nil, missing

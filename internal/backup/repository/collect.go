@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -274,11 +275,15 @@ func (c *collector) deleteChunks(ctx context.Context, dir string, chunks []garba
 	return uncertain, err
 }
 
+// tempName matches the names that a directory store gives its temporary files. Anything else under
+// that prefix is somebody else's.
+var tempName = regexp.MustCompile("^" + store.TempPrefix + "[A-Z2-7]{26}$")
+
 // removeTempFiles removes old temporary files. If a stalled writer still needs one, it fails.
 func (c *collector) removeTempFiles(ctx context.Context) error {
 	files, err := c.list(ctx, store.TempPrefix)
 	for i := 0; err == nil && i < len(files); i++ {
-		if time.Since(files[i].Modified) > tempFileAge {
+		if tempName.MatchString(files[i].Name) && time.Since(files[i].Modified) > tempFileAge {
 			err = c.store.Delete(ctx, files[i].Name)
 		}
 	}

@@ -183,3 +183,15 @@ func TestCollect_FreesAFullTarget(t *testing.T) {
 		t.Errorf("the collection gives %+v", report)
 	}
 }
+
+func TestCollect_DeletesOnlyItsOwnTemporaryFiles(t *testing.T) {
+	s := newMemStore()
+	r := newRepo(t, s)
+	own, foreign := store.TempPrefix+strings.Repeat("A", 26), store.TempPrefix+"notes/list.txt"
+	check(t, s.Put(t.Context(), own, nil))
+	check(t, s.Put(t.Context(), foreign, nil))
+	collect(t, r)
+	if left := s.names(store.TempPrefix); len(left) != 1 || left[0] != foreign {
+		t.Errorf("%q are left", left)
+	}
+}

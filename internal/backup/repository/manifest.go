@@ -216,6 +216,9 @@ func (r *Repository) List(ctx context.Context) (backups []*Manifest, unreadable 
 	manifests, errs := make([]*Manifest, len(names)), make([]error, len(names))
 	err = inParallel(ctx, len(names), func(ctx context.Context, i int) error {
 		manifests[i], errs[i] = r.readManifest(ctx, names[i])
+		if errors.Is(errs[i], store.ErrNotFound) && !r.deleted(ctx, names[i]) {
+			return fmt.Errorf("%w: it lists %s, but does not return it", store.ErrUnavailable, names[i])
+		}
 		if ctx.Err() != nil || errors.Is(errs[i], store.ErrUnavailable) {
 			return errs[i]
 		}

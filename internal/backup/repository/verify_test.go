@@ -114,3 +114,16 @@ func TestList_UnreadableManifestDoesNotHideTheOthers(t *testing.T) {
 	}
 	wantError(t, unreadable[0].Err, ErrDamaged)
 }
+
+func TestList_FailsIfAListedManifestIsNotReturned(t *testing.T) {
+	s := newMemStore()
+	r := newRepo(t, s)
+	m := backup(t, r, "there", source(content(1)))
+	_, _, err := s.as(r, func(op, name string) error {
+		if op == "get" && name == m.object {
+			return store.ErrNotFound
+		}
+		return nil
+	}).List(t.Context())
+	wantError(t, err, store.ErrUnavailable)
+}
