@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -158,12 +159,13 @@ func (t *tables) rbacPolicyCount(project ProjectID) int64 {
 // RBACPolicy finds a stored or implied policy by ID.
 func (v *View) RBACPolicy(id RBACPolicyID) (*RBACPolicy, bool) { return tablesOf(v).rbacPolicy(id) }
 
-// RBACPolicies yields every stored and implied policy.
+// RBACPolicies yields every stored and implied policy, by ID.
 func (v *View) RBACPolicies() iter.Seq[*RBACPolicy] {
 	all := collect(values(&tablesOf(v).rbacPolicies))
 	for n := range v.Networks() {
 		all = append(all, tablesOf(v).impliedPolicies(n)...)
 	}
+	slices.SortFunc(all, func(a, b *RBACPolicy) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.Values(all)
 }
 

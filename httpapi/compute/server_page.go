@@ -41,6 +41,9 @@ func (c *call) pageOf(q *serverQuery) ([]*cluster.Instance, error) {
 		sources = append(sources, c.View.Deleted())
 	}
 	compare := c.serverOrder(q.page.Sort)
+	if newestFirst(q.page.Sort) && !withDeleted {
+		compare = c.serverOrder(nil) // It orders servers of the same age as the index does.
+	}
 	var all []*cluster.Instance
 	for _, source := range sources {
 		for in := range source {
@@ -53,10 +56,14 @@ func (c *call) pageOf(q *serverQuery) ([]*cluster.Instance, error) {
 	return all[:min(len(all), q.page.Limit)], nil
 }
 
+func newestFirst(by []rest.Sort) bool {
+	return len(by) == 0 || len(by) == 1 && by[0] == rest.Sort{Key: "created_at", Descending: true}
+}
+
 // inPageOrder yields the servers behind after, if an index has them in the order of the query.
 func (c *call) inPageOrder(q *serverQuery, after *cluster.Instance) (iter.Seq[*cluster.Instance], bool) {
 	switch by := q.page.Sort; {
-	case len(by) == 0, len(by) == 1 && by[0] == rest.Sort{Key: "created_at", Descending: true}:
+	case newestFirst(by):
 		return c.View.InstancesOf(q.project, after), true
 	case len(by) == 1 && by[0].Key == "display_name":
 		return c.View.InstancesByName(q.project, by[0].Descending, after), true

@@ -57,7 +57,8 @@ func TestServers_PagesFromIndexesMatchAFullScan(t *testing.T) {
 		filters["name="+url.QueryEscape(pattern)] = named(pattern)
 	}
 	for filter, matches := range filters {
-		for order, direction := range map[string]int{"": 0, "&sort_key=display_name&sort_dir=asc": 1, "&sort_key=display_name&sort_dir=desc": -1} {
+		for order, direction := range map[string]int{"": 0, "&sort_key=created_at&sort_dir=desc": 0,
+			"&sort_key=display_name&sort_dir=asc": 1, "&sort_key=display_name&sort_dir=desc": -1} {
 			for token, scope := range map[string]string{"demo": "", "admin": "&all_tenants=1"} {
 				all := slices.DeleteFunc(slices.Collect(l.Local().Instances()), func(in *cluster.Instance) bool {
 					return !matches(in) || token == "demo" && in.Project != l.Projs["demo"]
