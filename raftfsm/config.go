@@ -35,8 +35,8 @@ const (
 	logCacheEntries = 128
 
 	// A snapshot is taken when snapshotThreshold entries came since the last, looked at every
-	// snapshotInterval to twice that. Replaying that many entries takes well below a second. As many stay after a
-	// snapshot, so that a follower that was away for a while needs no snapshot.
+	// snapshotInterval to twice that. As many stay after a snapshot, so that a follower that was
+	// away for a while needs no snapshot. Large entries lower both numbers; see backlog.go.
 	snapshotThreshold = 8192
 	snapshotInterval  = 5 * time.Second
 
@@ -96,7 +96,7 @@ type Config struct {
 	Log    *slog.Logger   // nil: discarded
 	Timing Timing
 
-	// SnapshotEvery is after how many entries of the log the next snapshot is taken; as many stay for followers
+	// SnapshotEvery is after how many entries of the log, at most, the next snapshot is taken; at most as many stay for followers
 	// that were away. Fewer make the log smaller and late followers take snapshots sooner. 0: 8192.
 	SnapshotEvery uint64
 

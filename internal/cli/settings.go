@@ -54,7 +54,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&s.cfg.Lifecycle.ResizeConfirm, "resize-confirm", 0, "confirm resizes and cold migrations automatically after this time; 0 disables this")
 	f.DurationVar(&s.cfg.Lifecycle.DeferredDelete, "deferred-delete", 0, "how long a deleted server can be restored; 0 deletes immediately")
 	f.DurationVar(&s.cfg.TokenLife, "token-life", s.cfg.TokenLife, "lifetime of API tokens")
-	f.Uint64Var(&s.cfg.SnapshotEvery, "snapshot-entries", 0, "number of Raft log entries between state snapshots (default 8192)")
+	f.Uint64Var(&s.cfg.SnapshotEvery, "snapshot-entries", 0, "largest number of Raft log entries between state snapshots (default 8192)")
 	f.StringVar(&s.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	f.StringVar(&s.logFormat, "log-format", "text", "log format: text or json")
 	f.StringVar(&s.cfg.SharedDir, "shared-dir", "", "directory on a shared file system (NFS, CephFS) that holds shared volumes")
