@@ -130,8 +130,8 @@ func (f *frozenHost) wakeWriter(s *harness.Cluster) {
 		if first < 0 && err == nil {
 			first = done
 		}
-		if err == nil && failed == 0 && done < first+30 {
-			err = fmt.Errorf("it has written %d times since it woke", done-first)
+		if tries := failed + done - first; err == nil && tries < 60 {
+			err = fmt.Errorf("it has tried %d times since it woke", tries)
 		}
 		if err == nil {
 			s.T.Logf("%d of its writes have failed, and %d succeeded", failed, done-first)
@@ -172,7 +172,12 @@ func (f *frozenHost) wakeNode(s *harness.Cluster) {
 	}
 	l := f.bystander.On(s)
 	l.AwaitStatus("ACTIVE")
-	l.KeepsRunning(l.Reboots(f.before[f.bystander]))
+	s.Eventually("the bystander has booted again, and counts on", harness.BootLimit, func() error {
+		now, err := l.ReadConsole()
+		// Its console log also has the errors that it got while its host was fenced.
+		now.Alarms = slices.DeleteFunc(now.Alarms, func(a string) bool { return strings.HasSuffix(a, "input/output error") })
+		return errors.Join(err, now.BeganAnew(f.before[f.bystander]))
+	})
 	expectDisk(f.writer.On(s), diskOf(f.writer.On(s), f.data), "new")
 	events := s.Kilonova(f.via, "events")
 	for _, action := range []string{"node.fence_problem", "node.fenced", "server.fenced", "node.unfenced"} {
