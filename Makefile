@@ -10,6 +10,7 @@ GO       ?= $(shell scripts/find-go || echo go)
 # Of the version that go.mod names, also where Go is told not to fetch another one than its own: that has known vulnerabilities by and by.
 export GOTOOLCHAIN ?= $(shell sed -n 's/^toolchain //p' go.mod)
 NODES    ?= 3
+WANTS_CEPH = $(filter-out 0 no false,$(CEPH))
 # SEEDS and FIRST say which runs "make sim" makes, JOBS how many at a time, and CALM how long each is left nearly alone after its faults.
 SEEDS    ?= 100
 FIRST    ?= 1
@@ -48,9 +49,10 @@ help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' Makefile | expand -t 24
 
 .PHONY: run
-run: deps build ## make a cluster of NODES=3 hosts on this machine, boot two guests behind a router, and stay until Ctrl-C (root)
+run: deps build ## make a cluster of NODES=3 hosts on this machine, boot two guests behind a router, and stay until Ctrl-C (root; CEPH=1 adds Ceph and Swift)
+	@$(if $(WANTS_CEPH),GO='$(GO)' scripts/deps ceph)
 	@mkdir -p bin && $(BUILD) -o bin/run ./e2e/run
-	@$(WITH_GO) exec bin/run --nodes $(NODES) --kilonova bin/kilonova
+	@$(WITH_GO) exec bin/run --nodes $(NODES) --kilonova bin/kilonova $(if $(WANTS_CEPH),--ceph)
 
 .PHONY: build
 build: ## build bin/kilonova, one static binary

@@ -37,6 +37,7 @@ func command(ctx context.Context, args []string) error {
 	var t tour
 	flags.IntVar(&t.nodes, "nodes", 3, "number of hosts to create")
 	flags.StringVar(&t.binary, "kilonova", "bin/kilonova", "path of the kilonova binary")
+	flags.BoolVar(&t.ceph, "ceph", false, "also start Ceph, and show a guest on it and a container in Swift")
 	sweep := flags.Bool("sweep", false, "remove what killed runs left behind, and exit")
 	check := flags.Bool("check", false, "only check for leftovers of killed runs, and fail if there are any")
 	if err := flags.Parse(args); err != nil {

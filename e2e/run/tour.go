@@ -32,6 +32,7 @@ const (
 type tour struct {
 	nodes    int
 	binary   string
+	ceph     bool
 	progress *progress
 
 	cloud *cloud.Cloud
@@ -101,6 +102,7 @@ func (t *tour) runSteps(ctx context.Context, small guest.Small) error {
 	}
 	for _, step := range []func(context.Context) error{
 		t.addBackupTarget, t.createKeyPair, t.createNetworks, t.createServers, t.addFloatingIP, t.showConsole, t.showServers, t.logIn,
+		t.showCeph,
 	} {
 		if err := step(ctx); err != nil {
 			return err
@@ -198,10 +200,15 @@ func (t *tour) showServers(ctx context.Context) error {
 
 // waitStatus polls a server until it has the wanted status.
 func (t *tour) waitStatus(ctx context.Context, name, want string) error {
+	return t.waitStatusOf(ctx, "server", name, want)
+}
+
+// waitStatusOf polls a server or a volume until it has the wanted status.
+func (t *tour) waitStatusOf(ctx context.Context, kind, name, want string) error {
 	ctx, cancel := context.WithTimeout(ctx, activeTimeout)
 	defer cancel()
 	for last := ""; ; {
-		out, err := t.cloud.OpenStack(ctx, t.via, "server", "show", name, "-f", "value", "-c", "status")
+		out, err := t.cloud.OpenStack(ctx, t.via, kind, "show", name, "-f", "value", "-c", "status")
 		if err != nil {
 			return err
 		}
@@ -218,7 +225,7 @@ func (t *tour) waitStatus(ctx context.Context, name, want string) error {
 			return errors.Join(fmt.Errorf("server %s is in ERROR: %s", name, strings.TrimSpace(why)), err)
 		}
 		if err := pause(ctx, pollEvery); err != nil {
-			return fmt.Errorf("wait for server %s to become %s: %w (it is %s)", name, want, err, status)
+			return fmt.Errorf("wait for %s %s to become %s: %w (it is %s)", kind, name, want, err, status)
 		}
 	}
 }
