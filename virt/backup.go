@@ -52,6 +52,10 @@ type BackupRequest struct {
 	// variables and the TPM. It must be quick, and of the driver it may call only FirmwareFiles. Its
 	// error fails OpenBackup.
 	AtMoment func(ctx context.Context) error
+
+	// Checkpoints is the number of disks of which AtMoment takes a snapshot. If those and Disks are
+	// more than one together, a running guest is paused for all of them even if it is frozen.
+	Checkpoints int
 }
 
 // BackupDisk is one disk of a BackupRequest.

@@ -44,10 +44,8 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 		}
 		return nil
 	}
-	// A freeze does not stop writes to a disk without a mounted file system, so several disks are
-	// switched in a pause in any case. AtMoment may be slower, so it lengthens only a necessary pause.
-	switch {
-	case running && r.AtMoment != nil && !s.result.Quiesced:
+	switch scope := pauseFor(r, len(filters), s.result.Quiesced); {
+	case running && scope == pauseAll:
 		s.result.Paused, err = d.pauseBriefly(ctx, s.domain.dom, func() error {
 			if err := insert(); err != nil {
 				return err
@@ -55,7 +53,7 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 			return atMoment()
 		})
 		return err
-	case running && len(filters) > 1:
+	case running && scope == pauseFilters:
 		s.result.Paused, err = d.pauseBriefly(ctx, s.domain.dom, insert)
 	default:
 		err = insert()
@@ -64,6 +62,27 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 		return err
 	}
 	return atMoment()
+}
+
+// pauseScope is the part of the moment during which a running guest is paused.
+type pauseScope int
+
+const (
+	pauseNothing pauseScope = iota
+	pauseFilters
+	pauseAll // the filters and AtMoment
+)
+
+// pauseFor returns the shortest pause that keeps everything at one moment. A freeze does not stop
+// writes to a disk without a mounted file system, so several disks always need a pause.
+func pauseFor(r virt.BackupRequest, filters int, frozen bool) pauseScope {
+	switch {
+	case r.AtMoment != nil && !frozen, r.Checkpoints > 0 && filters+r.Checkpoints > 1:
+		return pauseAll
+	case filters > 1:
+		return pauseFilters
+	}
+	return pauseNothing
 }
 
 // quiesce freezes the guest's file systems if the request asks for that and the guest can.

@@ -21,6 +21,9 @@ import (
 // pruneTimeout limits the removal of a backup's checkpoints.
 const pruneTimeout = time.Minute
 
+// errSlowMoment fails a backup without another attempt, which would stop the guest again.
+var errSlowMoment = errors.New("the storage backend did not take its snapshots")
+
 // capture opens the disks of one attempt at one moment.
 type capture struct {
 	cfg    *Config
@@ -30,6 +33,8 @@ type capture struct {
 	plan   cluster.BackupPlan
 	series string // of the backups that build on each other
 	parent string // the manifest of the previous backup of the series, or empty
+
+	momentLimit time.Duration
 
 	// These are the results of open.
 	disks    []repository.Source
@@ -51,6 +56,7 @@ type checkpoint struct {
 // newCapture prepares the capture of a backup whose attempt the view shows.
 func (l *Loop) newCapture(view *cluster.View, b *cluster.Backup) *capture {
 	c := &capture{cfg: &l.cfg, view: view, backup: b, plan: view.PlanBackup(b), series: b.Source.ID + "_" + b.Target}
+	c.momentLimit = l.timing.moment
 	c.target, _ = view.BackupTarget(b.Target)
 	if parent, ok := view.BackupParent(b); ok {
 		c.parent = parent.Stored.Manifest
@@ -69,7 +75,7 @@ func (c *capture) open(ctx context.Context) error {
 		return nil
 	}
 	err := c.openDisks(ctx)
-	if err != nil && !errors.Is(err, virt.ErrUnsupported) {
+	if err != nil && !errors.Is(err, virt.ErrUnsupported) && !errors.Is(err, errSlowMoment) {
 		return retryable{err}
 	}
 	return err
@@ -145,10 +151,14 @@ func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) er
 	if c.cfg.Driver == nil {
 		return fmt.Errorf("read the disks of a server: %w", virt.ErrUnsupported)
 	}
-	opened, err := c.cfg.Driver.OpenBackup(ctx, in.ID, virt.BackupRequest{
-		Disks: attached, Series: c.series, Name: c.backup.Run.Manifest, AtMoment: c.atMoment,
+	request := virt.BackupRequest{
+		Disks: attached, Series: c.series, Name: c.backup.Run.Manifest, Checkpoints: len(c.checkpoints),
 		Quiesce: true, RequireQuiesce: in.Spec.MustQuiesce(),
-	})
+	}
+	if len(c.checkpoints) > 0 || c.backup.Kind == cluster.BackupOfServer && in.HasFirmwareState() {
+		request.AtMoment = c.atGuestMoment
+	}
+	opened, err := c.cfg.Driver.OpenBackup(ctx, in.ID, request)
 	if err != nil {
 		return err
 	}
@@ -164,7 +174,18 @@ func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) er
 	return nil
 }
 
-// atMoment keeps what the hypervisor does not read. A running guest is frozen or paused meanwhile.
+// atGuestMoment is atMoment with a deadline, because a running guest is frozen or paused meanwhile.
+func (c *capture) atGuestMoment(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.momentLimit, errSlowMoment)
+	defer cancel()
+	err := c.atMoment(ctx)
+	if err != nil && context.Cause(ctx) == errSlowMoment {
+		return fmt.Errorf("%w within %v: %w", errSlowMoment, c.momentLimit, err)
+	}
+	return err
+}
+
+// atMoment keeps what the hypervisor does not read.
 func (c *capture) atMoment(ctx context.Context) error {
 	errs := make([]error, len(c.checkpoints))
 	var wg sync.WaitGroup

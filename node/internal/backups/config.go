@@ -60,6 +60,7 @@ type timing struct {
 	pace     time.Duration // between two passes
 	tick     time.Duration // between passes while nothing changes
 	open     time.Duration // for a target's first answer
+	moment   time.Duration // for the checkpoints, while a guest is frozen or paused
 	stall    time.Duration // without progress, after which a backup fails
 	progress time.Duration // between two reports of progress
 	linger   time.Duration // for a cancelled task that may hang in a system call
@@ -81,7 +82,7 @@ const day = 24 * time.Hour
 
 var defaultTiming = timing{
 	pace: 20 * time.Millisecond, tick: time.Second, open: 30 * time.Second, stall: 10 * time.Minute,
-	progress: 2 * time.Second, linger: 3 * time.Second,
+	moment: 20 * time.Second, progress: 2 * time.Second, linger: 3 * time.Second,
 	attempts: backoff.Policy{Min: 3 * time.Second, Max: time.Minute},
 	retries:  backoff.Policy{Min: time.Second, Max: time.Hour},
 	probe:    time.Minute, probeFaulty: 10 * time.Second, deleteWithin: 10 * time.Minute, abandonedFor: time.Hour,

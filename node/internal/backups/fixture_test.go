@@ -44,9 +44,11 @@ type testNode struct {
 
 	mu          sync.Mutex
 	changed     chan struct{}
-	moments     map[string][]byte // by disk and name
-	checkpoints bool              // the volumes' backend is a Checkpointer
-	read        func() error      // called before each read through the hypervisor
+	moments     map[string][]byte  // by disk and name
+	checkpoints bool               // the volumes' backend is a Checkpointer
+	blocked     bool               // and its checkpoints hang
+	request     virt.BackupRequest // the last one
+	read        func() error       // called before each read through the hypervisor
 }
 
 func newTestNode(t *testing.T) *testNode {
@@ -270,11 +272,14 @@ func (n *testNode) changes(disk string, now []byte, since string) (changed []vir
 
 // OpenBackup implements virt.Backups.
 func (n *testNode) OpenBackup(ctx context.Context, _ cluster.InstanceID, r virt.BackupRequest) (*virt.Backup, error) {
-	if err := r.AtMoment(ctx); err != nil {
-		return nil, err
+	if r.AtMoment != nil {
+		if err := r.AtMoment(ctx); err != nil {
+			return nil, err
+		}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.request = r
 	b := &virt.Backup{Quiesced: r.Quiesce, Close: func() error { return nil }}
 	for _, d := range r.Disks {
 		data := n.content(string(d.ID))
@@ -322,7 +327,11 @@ func (n *testNode) Checkpoints(v *cluster.Volume) (volumes.Checkpointer, volumes
 	return n, volumes.Ref{Name: string(v.ID)}, nil
 }
 
-func (n *testNode) Checkpoint(_ context.Context, v volumes.Ref, _, name string) error {
+func (n *testNode) Checkpoint(ctx context.Context, v volumes.Ref, _, name string) error {
+	if n.blocked {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.moments[v.Name+"@"+name] = n.content(v.Name)
