@@ -179,6 +179,8 @@ const (
 	backupsByTarget   = "t"
 	backupsBySchedule = "c"
 	backupsByParent   = "i"
+	backupsByCharge   = "q" // largest first; see chargeGroup
+	failedBackups     = "f" // by schedule; they have no data
 	damagedBackups    = "x"
 
 	workTake   = "n" // by node
@@ -201,6 +203,12 @@ func (b *Backup) listKeys() []string {
 	}
 	if b.Schedule != "" {
 		keys = append(keys, key(backupsBySchedule, b.Schedule, age))
+		if b.charged() {
+			keys = append(keys, b.chargeGroup()+key(sortable(^uint64(b.SizeGiB)), age))
+		}
+		if b.Status == BackupError && b.Stored.Manifest == "" {
+			keys = append(keys, key(failedBackups, b.Schedule, age))
+		}
 	}
 	if b.Cinder.Parent != "" {
 		keys = append(keys, key(backupsByParent, string(b.Cinder.Parent), age))
@@ -225,6 +233,7 @@ func (s *State) putBackup(b *Backup) {
 	if old, had := s.t.backups.Get(b.ID); had {
 		s.dropBackup(old)
 	}
+	s.countBackup(b, 1)
 	s.t.backups.Set(b.ID, b)
 	for _, k := range b.listKeys() {
 		s.t.backupLists.Set(k, b.ID)
@@ -232,7 +241,6 @@ func (s *State) putBackup(b *Backup) {
 	for _, k := range b.workKeys() {
 		s.t.backupWork.Set(k, b.ID)
 	}
-	s.countBackup(b, 1)
 }
 
 func (s *State) dropBackup(b *Backup) {
@@ -252,26 +260,22 @@ func (s *State) saveBackup(b *Backup) {
 	s.putBackup(b)
 }
 
-// charged reports whether the backup counts towards its project's quotas. Those of a schedule that
-// an administrator created do not.
-func (b *Backup) charged() bool { return b.Project != "" && (b.Schedule == "" || b.Charged) }
-
+// countBackup adds a backup to the totals, or subtracts it. b must not be in backupLists.
 func (s *State) countBackup(b *Backup, times int64) {
-	keys := []string{key(backupsByTarget, b.Target, string(b.Kind), string(b.Status))}
-	if b.charged() {
-		keys = append(keys, key(backupsByProject, string(b.Project)))
-	}
-	if b.Stored.Damaged {
-		keys = append(keys, damagedBackups)
-	}
-	for _, k := range keys {
+	add := func(k string, part BackupTotal) {
 		total, _ := s.t.backupTotals.Get(k)
-		total.Backups += times
-		total.GiB += times * b.SizeGiB
-		if total.Backups == 0 {
+		total.Backups += times * part.Backups
+		total.GiB += times * part.GiB
+		if total == (BackupTotal{}) {
 			s.t.backupTotals.Delete(k)
 		} else {
 			s.t.backupTotals.Set(k, total)
 		}
+	}
+	whole := BackupTotal{Backups: 1, GiB: b.SizeGiB}
+	add(key(backupsByTarget, b.Target, string(b.Kind), string(b.Status)), whole)
+	add(key(backupsByProject, string(b.Project)), s.t.addedCharge(b))
+	if b.Stored.Damaged {
+		add(damagedBackups, whole)
 	}
 }

@@ -184,7 +184,7 @@ func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
 	switch {
 	case b.Stored.Damaged:
-		b.Status, b.Fault = BackupError, eventText("The backup is damaged: "+o.Damage, maxBackupFault)
+		b.Status, b.Fault = BackupError, s.t.backupFault(&b, "The backup is damaged: "+o.Damage)
 		if !old.Stored.Damaged {
 			s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastDamage = s.t.meta.Time })
 			s.announceBackup(&b, "backup.damaged", true, b.Fault)
@@ -211,7 +211,7 @@ func (s *State) reportBackupDeleted(o *ReportBackupDeleted) ([]string, *Error) {
 		s.dropBackup(old)
 	default:
 		b := *old
-		b.Status, b.Fault = BackupError, eventText("The backup could not be deleted: "+o.Error, maxBackupFault)
+		b.Status, b.Fault = BackupError, s.t.backupFault(&b, "The backup could not be deleted: "+o.Error)
 		s.announceBackup(&b, "backup.deleted", true, b.Fault)
 		s.saveBackup(&b)
 	}

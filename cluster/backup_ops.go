@@ -151,6 +151,7 @@ func (t *tables) resolveBackupVolume(b *Backup, o *CreateBackup) *Error {
 	b.Source = BackupSource{ID: string(v.ID), Name: v.Name, Snapshot: o.Snapshot}
 	if o.Snapshot == "" {
 		switch {
+		case o.Schedule != "": // The plan decides whether the backup begins, waits or fails.
 		case v.Status != VolumeAvailable && v.Status != VolumeInUse:
 			return invalidVolume("Volume to be backed up must be available or in-use, but the current status is %q.", v.Status)
 		case v.Status == VolumeInUse && !o.Force:
@@ -183,20 +184,6 @@ func (t *tables) chooseIncrementalParent(b *Backup) *Error {
 		return invalidBackup("No backups available to do an incremental backup.")
 	}
 	b.Cinder.Parent = parent.ID
-	return nil
-}
-
-// checkBackupQuota refuses a backup that is not stored yet and does not fit its project's quotas.
-func (s *State) checkBackupQuota(b *Backup) *Error {
-	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(b.Project)))
-	switch {
-	case !b.charged():
-	case s.exceeds(b.Project, QuotaBackups, used.Backups, 1):
-		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.limit(b.Project, QuotaBackups))
-	case s.exceeds(b.Project, QuotaBackupGigabytes, used.GiB, b.SizeGiB):
-		return Errorf(OverQuota, "VolumeBackupSizeExceedsAvailableQuota: Requested backup exceeds allowed Backup gigabytes quota. "+
-			"Requested %dG, quota is %dG and %dG has been consumed.", b.SizeGiB, s.limit(b.Project, QuotaBackupGigabytes), used.GiB)
-	}
 	return nil
 }
 

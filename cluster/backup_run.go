@@ -108,6 +108,11 @@ func (s *State) startBackup(o *StartBackup) ([]string, *Error) {
 		s.settleBackup(b) // The proposer finds the backup without its manifest.
 		return []string{string(b.ID)}, nil
 	}
+	if err := s.checkBackupGrowth(b, plan.sizeGiB); err != nil {
+		s.failBackup(b, "The "+string(b.Kind)+" has grown since the backup was requested. "+err.Message)
+		s.saveBackup(b)
+		return []string{string(b.ID)}, nil
+	}
 	b.SizeGiB, b.Saved = plan.sizeGiB, s.t.describeBackupSource(b)
 	b.Run.Attempts++
 	b.Run.Since, b.Run.Manifest, b.Run.Fingerprint = s.t.meta.Time, o.Manifest, plan.fingerprint
@@ -190,7 +195,7 @@ func (s *State) retryBackup(b *Backup, why string) {
 // failBackup puts a backup that is being created in error. The caller stores b.
 func (s *State) failBackup(b *Backup, why string) {
 	s.abandonAttempt(b)
-	b.Fault = eventText(why, maxBackupFault)
+	b.Fault = s.t.backupFault(b, why)
 	s.announceBackup(b, "backup.failed", true, "Could not save "+b.subject()+". "+b.Fault)
 	b.Status, b.Saved, b.Times.Finished = BackupError, nil, s.t.meta.Time
 	b.Run = BackupRun{Attempts: b.Run.Attempts}

@@ -21,6 +21,10 @@ const (
 	MaxBackupSchedules = 100  // of one project, and of the cluster's state
 	MaxBackupsKept     = 1000 // by one rule of a retention
 	MaxScheduledBatch  = 32   // backups that one command creates or deletes
+
+	// MaxMemberBackupsKept limits the sum of the rules of a member's schedule, because no quota
+	// limits the number of its backups.
+	MaxMemberBackupsKept = 100
 )
 
 // BackupSchedule creates backups at set times and deletes old ones. Apply never reads Calendar and
@@ -160,7 +164,7 @@ func (s *State) dropBackupSchedule(b *BackupSchedule) {
 func missingBackupSchedule(id string) *Error { return missing("Backup schedule", clip(id, maxID)) }
 
 func checkBackupSchedule(b *BackupSchedule) *Error {
-	of := b.Of
+	of, kept := b.Of, b.Keep.Last+b.Keep.Daily+b.Keep.Weekly+b.Keep.Monthly
 	switch {
 	case of == ScheduledSources{}, of != ScheduledSources{Server: of.Server} && of != ScheduledSources{Tag: of.Tag} &&
 		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true}:
@@ -169,6 +173,8 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 		return Errorf(Invalid, "A backup schedule has a project unless it saves the cluster's state.")
 	case strings.Contains(b.Name, "/"):
 		return Errorf(Invalid, "The backup schedule's name must not contain a slash.")
+	case !b.Managed && !of.Cluster && (kept == 0 || kept > MaxMemberBackupsKept):
+		return Errorf(Invalid, "A member's backup schedule needs a retention whose rules keep 1 to %d backups in all.", MaxMemberBackupsKept)
 	}
 	return firstOf(
 		checkID("Backup schedule", b.ID),

@@ -29,8 +29,9 @@ func (r *ScheduledRun) Summary() string {
 	return r.Fault
 }
 
-// BeginScheduledRun begins a run. For a run on request, only ID is set. Otherwise the command is
-// Stale unless Due and Revision are the schedule's NextRun and Revision, and Next replaces NextRun.
+// BeginScheduledRun begins a run, and drops the schedule's failed backups that have no data. For a
+// run on request, only ID is set. Otherwise the command is Stale unless Due and Revision are the
+// schedule's NextRun and Revision, and Next replaces NextRun.
 type BeginScheduledRun struct {
 	ID       string `json:"id"`
 	Revision uint64 `json:"revision,omitempty"`
@@ -152,6 +153,9 @@ func (s *State) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) {
 		b.NextRun = o.Next
 	}
 	b.Run = ScheduledRun{Number: b.Run.Number + 1, Began: s.t.meta.Time, Open: true}
+	for _, failed := range collect(resolved(&s.t.backupLists, &s.t.backups, key(failedBackups, b.ID, ""))) {
+		s.dropBackup(failed)
+	}
 	if o.Fault != "" {
 		s.failScheduledRun(b, o.Fault)
 	}
@@ -181,7 +185,7 @@ func (s *State) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
 		s.failScheduledRun(b, fmt.Sprintf("No server of the project has the tag %s.", b.Of.Tag))
 	}
 	if o.Done {
-		b.Unpruned++ // a lower retention may make room in the quota even if no backup completes
+		b.Unpruned++ // a lower retention may expire backups even if none completes
 	}
 	s.putBackupSchedule(b)
 	return []string{b.ID}, nil

@@ -9,6 +9,7 @@ import (
 func someBackupSchedule(of ScheduledSources) *PutBackupSchedule {
 	return &PutBackupSchedule{Schedule: BackupSchedule{
 		ID: "s", Name: "nightly", Project: home, Target: "t", Of: of, Calendar: "daily", NextRun: Time(time.Hour),
+		Keep: BackupRetention{Daily: 7},
 	}}
 }
 
@@ -95,7 +96,7 @@ func TestBackupSchedule_CountsTowardsQuotasUnlessManaged(t *testing.T) {
 		w := newTestCluster(t)
 		w.active("a")
 		w.do(someBackupTarget("t"))
-		w.do(&PutQuota{Quota: Quota{Project: home, Limits: map[QuotaName]int64{QuotaBackups: 0}}})
+		w.do(&PutQuota{Quota: Quota{Project: home, Limits: map[QuotaName]int64{QuotaBackupGigabytes: 0}}})
 		put := someBackupSchedule(ScheduledSources{Server: "a"})
 		put.Schedule.Managed = managed
 		w.do(put)
@@ -106,7 +107,7 @@ func TestBackupSchedule_CountsTowardsQuotasUnlessManaged(t *testing.T) {
 		}
 		w.wantScheduled("")
 		for e := range w.s.View().Events(home, w.s.View().LastEventID()-1) {
-			if e.Action != "backup_schedule.failed" || !strings.Contains(e.Message, "BackupLimitExceeded") {
+			if e.Action != "backup_schedule.failed" || !strings.Contains(e.Message, "Backup gigabytes quota") {
 				t.Errorf("the last event is %+v", e)
 			}
 		}

@@ -32,7 +32,8 @@ type BackupSchedule struct {
 	Created   time.Time  `json:"created"`
 }
 
-// BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept.
+// BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept, which only
+// a managed schedule allows.
 type BackupKeep struct {
 	Last    int `json:"last"`
 	Daily   int `json:"daily"`

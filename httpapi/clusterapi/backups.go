@@ -228,6 +228,13 @@ func (c *backupCall) deleteBackup() (any, error) {
 		return nil, c.unlessRepeated(err)
 	}
 	force, err := c.flag("force")
+	switch {
+	case err != nil:
+	case b.Kind == cluster.BackupOfCluster:
+		err = c.requireUnrestrictedAdmin()
+	case force:
+		err = c.requireAdmin()
+	}
 	if err == nil {
 		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force})
 	}

@@ -166,8 +166,15 @@ func TestBackups_AreListedInPagesAndHiddenFromOtherProjects(t *testing.T) {
 	a.as("demo", 400, "POST /backups", `{"backup":{"server":"web","volume":"v"}}`)
 	a.as("demo", 400, "GET /backups?kind=image", "")
 	a.as("demo", 400, "DELETE "+path, "")
-	a.as("demo", 204, "DELETE "+path+"?force=true", "")
+	a.as("demo", 403, "DELETE "+path+"?force=true", "")
+	a.as(restrictedToken, 204, "DELETE "+path+"?force=true", "")
 	a.as("demo", 404, "GET "+path, "")
+
+	a.want(http.StatusOK, "GET", "/backups?kind=cluster", "", &page)
+	path = "/backups/" + page.Backups[0].ID
+	a.as(restrictedToken, 403, "DELETE "+path, "")
+	a.as(restrictedToken, 403, "DELETE "+path+"?force=true", "")
+	a.as("admin", 204, "DELETE "+path+"?force=true", "")
 }
 
 func TestBackupSchedules_StayWithinTheCallersProject(t *testing.T) {

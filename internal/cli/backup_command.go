@@ -195,7 +195,7 @@ func newBackupDeleteCommand() *cobra.Command {
 		return errors.Join(append(failures, l.out.result(deleted))...)
 	})
 	cmd.Long = "Delete backups. The target's next garbage collection frees the data that no other backup uses."
-	cmd.Flags().BoolVar(&force, "force", false, "also cancel a backup that is being created, or delete one that has incremental backups")
+	cmd.Flags().BoolVar(&force, "force", false, "also cancel a backup that is being created, or delete one that has incremental backups (administrators only)")
 	return cmd
 }
 

@@ -159,7 +159,8 @@ func newScheduleCreateCommand() *cobra.Command {
 state. A project's schedule saves its servers and its detached volumes.
 
 A backup is kept if any of the --keep flags keeps it. Days, weeks and months without a backup do not
-count. Without a --keep flag, all backups are kept.`
+count. Without a --keep flag, all backups are kept, which only administrators may choose. The --keep
+flags of a member's schedule must add up to between 1 and 100.`
 	cmd.Example = `  kilonova backup schedule create nightly --project shop --schedule "30 2 * * *" --keep-daily 7 --keep-weekly 4
   kilonova backup schedule create databases --tag db --project shop --schedule hourly --keep-last 24
   kilonova backup schedule create state --cluster --keep-daily 14`
