@@ -100,6 +100,11 @@ func (s *State) createBackup(o *CreateBackup) ([]string, *Error) {
 	if !ok {
 		return nil, missingBackupTarget(o.Target)
 	}
+	if o.Cluster {
+		if err := target.checkMayHoldState(); err != nil {
+			return nil, err
+		}
+	}
 	b.Target, b.Charged = target.ID, s.t.chargesBackups(o.Schedule)
 	plan := s.t.planBackup(b)
 	switch {

@@ -226,6 +226,11 @@ func (s *State) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
 	); err != nil {
 		return nil, err
 	}
+	if target, ok := s.t.backupTarget(b.Target); ok && b.Of.Cluster {
+		if err := target.checkMayHoldState(); err != nil {
+			return nil, err
+		}
+	}
 	b.Revision, b.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
 	b.Run, b.Unpruned = old.Run, old.Unpruned
 	switch {

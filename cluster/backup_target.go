@@ -43,6 +43,10 @@ type BackupTarget struct {
 	OwnerToken  string    `json:"owner_token,omitempty"` // with the cluster's ID, names the repository's only writer
 	Created     Time      `json:"created,omitempty"`
 
+	// AddedThroughAPI says that an administrator added the target, and so may know its recovery key.
+	// Otherwise only root on a node does. See checkMayHoldState.
+	AddedThroughAPI bool `json:"added_through_api,omitempty"`
+
 	// Home is the node that tried the target when it was added, and so is known to reach it.
 	Home NodeID `json:"home,omitempty"`
 
@@ -363,4 +367,14 @@ func (s *State) announceBackupTarget(t *BackupTarget, action string, failed bool
 		Action: action, Failed: failed, Message: fmt.Sprintf(format, args...), Node: s.nodeName(t.Collector),
 		ObjectType: "backup_target", Object: t.ID, ObjectName: t.Name,
 	})
+}
+
+// checkMayHoldState keeps the cluster's state from administrators. It has the CA's private key,
+// which gives root on every host.
+func (t *BackupTarget) checkMayHoldState() *Error {
+	if !t.AddedThroughAPI {
+		return nil
+	}
+	return Errorf(Forbidden, "The cluster's state holds the keys of all hosts, and administrators may know the recovery key of target %s. "+
+		"Use a target that root added on a node with 'kilonova backup target add'.", t.Name)
 }

@@ -28,6 +28,7 @@ type BackupTarget struct {
 	ID            string     `json:"id"`
 	Name          string     `json:"name"`
 	Default       bool       `json:"default"`
+	HoldsState    bool       `json:"may_hold_cluster_state"` // root added it on a node
 	Dir           string     `json:"dir,omitempty"`
 	S3            *BackupS3  `json:"s3,omitempty"`
 	Status        string     `json:"status"` // "available" or "error"
@@ -89,7 +90,8 @@ func (s *BackupS3) over(old *cluster.BackupS3) *cluster.BackupS3 {
 func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	h := &t.Health
 	out := BackupTarget{
-		ID: t.ID, Name: t.Name, Default: t.Default, Dir: t.Dir, Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
+		ID: t.ID, Name: t.Name, Default: t.Default, Dir: t.Dir, HoldsState: !t.AddedThroughAPI,
+		Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
 		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
 	}
@@ -167,7 +169,7 @@ func (c *backupCall) createTarget() (any, error) {
 	}
 	t := cluster.BackupTarget{
 		ID: rest.NewUUID(), Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir, S3: req.S3.over(nil),
-		RecoveryKey: req.RecoveryKey, Home: c.Self,
+		RecoveryKey: req.RecoveryKey, Home: c.Self, AddedThroughAPI: !c.socket,
 	}
 	var undo func(context.Context)
 	if !rest.Repeats(c.r, c.view) {
@@ -196,7 +198,9 @@ func (c *backupCall) createTarget() (any, error) {
 		return nil, err
 	}
 	out := c.describeTarget(created)
-	out.RecoveryKey = created.RecoveryKey
+	if c.socket || created.AddedThroughAPI {
+		out.RecoveryKey = created.RecoveryKey
+	}
 	return map[string]any{"backup_target": out}, nil
 }
 
@@ -271,6 +275,10 @@ func (c *backupCall) showRecoveryKey() (any, error) {
 	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
 	if err != nil {
 		return nil, err
+	}
+	if !c.socket && !t.AddedThroughAPI {
+		return nil, cluster.Errorf(cluster.Forbidden, "Root added this target on a node, and it may hold the cluster's state. "+
+			"Only root on a node can read its key, with 'kilonova backup target recovery-key'.")
 	}
 	return map[string]any{"recovery_key": t.RecoveryKey}, nil
 }

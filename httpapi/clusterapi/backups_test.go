@@ -56,6 +56,28 @@ func (a *api) as(token string, status int, request, body string, headers ...stri
 
 const s3Target = `{"backup_target":{"name":"offsite","s3":{"url":"https://s3.example/b","access_key":"me","secret_key":"hidden"}}}`
 
+func (a *api) addTargetAsRoot(name string) {
+	a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{
+		ID: rest.NewUUID(), Name: name, Dir: "/" + name, RecoveryKey: "key-of-" + name, Repository: name, Home: a.Node.ID,
+	}})
+}
+
+// An administrator has either a target's key or the cluster's state on it, never both.
+func TestBackups_KeepTheClusterStateFromAdministrators(t *testing.T) {
+	a := newAPI(t)
+	a.as("admin", 201, "POST /backup-targets", s3Target)
+	a.addTargetAsRoot("vault")
+	a.as("admin", 200, "GET /backup-targets/offsite/recovery-key", "")
+	a.as("admin", 403, "POST /backups", `{"backup":{"cluster":true,"target":"offsite"}}`)
+	const schedule = `{"backup_schedule":{"name":"state","cluster":true,"schedule":"daily","keep":{"last":3},"target":%q}}`
+	a.as("admin", 403, "POST /backup-schedules", fmt.Sprintf(schedule, "offsite"))
+
+	a.as("admin", 403, "GET /backup-targets/vault/recovery-key", "")
+	a.as("admin", 202, "POST /backups", `{"backup":{"cluster":true,"target":"vault"}}`)
+	a.as("admin", 201, "POST /backup-schedules", fmt.Sprintf(schedule, "vault"))
+	a.as("admin", 403, "PATCH /backup-schedules/state", `{"backup_schedule":{"target":"offsite"}}`)
+}
+
 func TestBackupTargets_ShowSecretsOnlyWhereAsked(t *testing.T) {
 	a := newAPI(t)
 	for range 2 { // the second is a retry
@@ -132,7 +154,7 @@ func TestBackups_AreListedInPagesAndHiddenFromOtherProjects(t *testing.T) {
 	a := newAPI(t)
 	a.instance(webID, a.Node.ID, nil)
 	a.refused(409, "conflictingRequest", "no backup target", "POST", "/backups", `{"backup":{"cluster":true}}`)
-	a.as("admin", 201, "POST /backup-targets", s3Target)
+	a.addTargetAsRoot("offsite")
 	for i := range 3 {
 		a.as("demo", 202, "POST /backups", fmt.Sprintf(`{"backup":{"server":"web","name":"b%d"}}`, i))
 	}
@@ -184,7 +206,7 @@ func TestBackupSchedules_StayWithinTheCallersProject(t *testing.T) {
 		return `{"backup_schedule":{"name":"n","schedule":"daily",` + fields + `}}`
 	}
 	a.as("demo", 409, "POST /backup-schedules", body(`"project":true`))
-	a.as("admin", 201, "POST /backup-targets", s3Target)
+	a.addTargetAsRoot("offsite")
 	for fields, status := range map[string]int{
 		`"server":"` + webID + `"`: 404, `"project":true,"project_id":"demo"`: 404, `"cluster":true`: 403, `"tag":"a","project":true`: 400,
 		`"tag":"a","time_zone":"Mars"`: 400, `"tag":"a","keep":{"yearly":1}`: 400, `"tag":"a","keep":{"last":-1}`: 400,

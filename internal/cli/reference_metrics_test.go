@@ -117,7 +117,7 @@ func (c *cli) scheduleBackups() {
 	c.t.Helper()
 	for _, r := range [][2]string{
 		{"backup-targets", `{"backup_target":{"name":"vault","dir":"` + c.t.TempDir() + `"}}`},
-		{"backup-schedules", `{"backup_schedule":{"name":"state","cluster":true,"schedule":"0 0 29 2 *","keep":{"last":1}}}`},
+		{"backup-schedules", `{"backup_schedule":{"name":"all","project":true,"project_id":"admin","schedule":"0 0 29 2 *","keep":{"last":1}}}`},
 	} {
 		if status, _, text := c.request(http.MethodPost, "/cluster/v1/"+r[0], r[1], "X-Auth-Token", c.adminToken()); status >= 300 {
 			c.t.Fatalf("post to %s: %d %s", r[0], status, text)

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import {
   checkScreen,
+  choose,
   eventually,
   hostileName,
   login,
@@ -102,7 +103,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await act(page, "nightly", "Edit", { "Keep last": "2", "Keep monthly": "0" });
       await row(page, "last 2, daily 7, weekly 4").waitFor();
       await checkScreen(page, "backup-schedules");
-      await act(page, "nightly", "Run now");
+      await choose(page, "Actions for nightly", "Run now");
       await eventually("a scheduled backup", async () => {
         const { backups } = await api("GET", "/cluster/v1/backups?schedule=nightly&status=available");
         return backups.length > 0;

@@ -152,7 +152,7 @@ function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
         defaultValue={schedule?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone}
       />
       <TargetField defaultValue={schedule?.target_id} />
-      <FieldGroup label="Backups to keep of each source. With all at 0, none is deleted.">
+      <FieldGroup label="Backups to keep of each source">
         {keepRules.map((rule) => (
           <TextField
             key={rule}

@@ -41,7 +41,11 @@ export function Targets() {
     const fetchKey = async () =>
       showKey(target, (await api.get<{ recovery_key: string }>(`${url}/recovery-key`)).recovery_key);
     return [
-      { label: "Show recovery key", run: () => perform(fetchKey) },
+      {
+        label: "Show recovery key",
+        disabled: target.may_hold_cluster_state && "Only root on a node can read it.",
+        run: () => perform(fetchKey),
+      },
       !target.default && {
         label: "Make default",
         run: () => perform(() => api.patch(url, { backup_target: { default: true } })),
@@ -126,6 +130,7 @@ function AddTargetDialog() {
   };
   return (
     <FormDialog title="Add target" submitLabel="Add" onSubmit={add}>
+      <p>A target for the cluster&apos;s own state must be added by root on a node instead.</p>
       <TextField label="Name" name="name" required />
       <SelectField
         label="Storage"

@@ -48,6 +48,7 @@ export interface Target {
   id: string;
   name: string;
   default: boolean;
+  may_hold_cluster_state: boolean;
   dir?: string;
   s3?: { url: string };
   status: string;
