@@ -65,7 +65,7 @@ type RestoredServer struct {
 	Epoch uint64     `json:"epoch,omitempty"` // that its own disks are made for
 
 	// Replaces is the epoch of a server that keeps running on its old disks meanwhile. It is 0 for
-	// one that has no disks: a new server, or one whose node was removed.
+	// one that has no node: a new or shelved server, or one whose node was removed.
 	Replaces uint64 `json:"replaces,omitempty"`
 
 	// These are what the server boots with afterwards.

@@ -66,8 +66,10 @@ func (s *State) switchServer(r *BackupRestore, firmware FirmwareState) {
 		return
 	}
 	in := old.Clone()
-	if r.Server.Replaces != 0 { // From here on it is like a rebuild.
+	if r.Server.Replaces != 0 || in.Mode.away() {
 		r.Server.applyTo(in)
+	}
+	if r.Server.Replaces != 0 { // From here on it is like a rebuild.
 		through := max(in.Epoch, in.Epochs.Given)
 		in.Epoch, in.Epochs.Disk = in.newEpoch(), r.Server.Epoch
 		s.protectNext(in, old)
@@ -134,6 +136,9 @@ func (s *State) releaseRestoredServer(r *BackupRestore, why string) {
 		in.Node, in.Epoch, in.Epochs.Disk = "", in.newEpoch(), 0
 		in.Generation++
 		in.Status = Status{VM: VMError, Fault: &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}}
+		if in.Mode.away() {
+			in.Wanted, in.Status = WantOff, Status{VM: VMOffloaded, Power: PowerShutdown}
+		}
 		s.endActions(in, resultError, why)
 	case in.Op == nil && in.Status.Task == replaceTransition.task:
 		in.Status.Task = TaskNone
@@ -150,7 +155,7 @@ func (i *Instance) rootIsRestored() bool {
 
 // checkRebuildable refuses to evacuate a restored server that would come up with an empty root disk.
 func (t *tables) checkRebuildable(in *Instance) *Error {
-	if img, ok := t.images.Get(in.Spec.Image); !in.rootIsRestored() || in.CurrentReplica() != nil || ok && img.Data != nil {
+	if _, ok := t.storedImage(in.Spec.Image); ok || !in.rootIsRestored() || in.CurrentReplica() != nil {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated: it was restored from a backup, and has neither a replica nor "+
@@ -160,7 +165,7 @@ func (t *tables) checkRebuildable(in *Instance) *Error {
 // rebuildFromImage has a restored server that is evacuated without its disks start from its image, as
 // any other does.
 func (t *tables) rebuildFromImage(in *Instance) {
-	if img, ok := t.images.Get(in.Spec.Image); ok && img.Data != nil && in.rootIsRestored() {
+	if img, ok := t.storedImage(in.Spec.Image); ok && in.rootIsRestored() {
 		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootDisk, img))
 	}
 }

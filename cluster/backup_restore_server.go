@@ -35,7 +35,7 @@ func (*ReplaceServer) Kind() Kind       { return KindReplaceServer }
 
 var replaceTransition = transition{
 	action: "restoreBackup", words: "restore", event: "compute_restore_backup", task: TaskRebuilding, unplaced: true,
-	from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended, VMRescued, VMError}, during: []TaskState{TaskNone},
+	from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended, VMRescued, VMOffloaded, VMError}, during: []TaskState{TaskNone},
 }
 
 // MACInUse reports whether a new port on the network could not have the MAC address.
@@ -68,9 +68,9 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 	boot := saved.Spec.Boot
 	plan := RestoredServer{ID: id, Image: saved.Spec.Image, Boot: &boot}
 	for _, img := range saved.Images {
-		switch {
+		switch stored, ok := t.storedImage(img.Image); {
 		case img.Part == BootDisk: // The restored root disk stands alone.
-		case t.hasImageData(img) || slices.Contains(present, img):
+		case ok && stored.Data.Root == img.Root || slices.Contains(present, img):
 			plan.Images = append(plan.Images, img)
 		case img.Part == BootCDROM && boot.Layout != nil:
 			layout := *boot.Layout
@@ -102,10 +102,10 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 	return plan, checkSpec(&after)
 }
 
-// hasImageData reports whether the image exists with the same data, and some node has that.
-func (t *tables) hasImageData(want BootImage) bool {
-	img, ok := t.images.Get(want.Image)
-	return ok && img.Status == ImageActive && img.Data != nil && img.Data.Root == want.Root && len(img.Data.Nodes) > 0
+// storedImage finds an active image whose data some node has.
+func (t *tables) storedImage(id ImageID) (*Image, bool) {
+	img, ok := t.images.Get(id)
+	return img, ok && img.Status == ImageActive && img.Data != nil && len(img.Data.Nodes) > 0
 }
 
 func (p *RestoredServer) applyTo(in *Instance) {
@@ -190,7 +190,7 @@ func (s *State) replaceServer(o *ReplaceServer) ([]string, *Error) {
 	}
 	in := old.Clone()
 	var present []BootImage
-	if in.Node != "" {
+	if in.Node != "" || in.Mode.Shelved != "" {
 		present = in.Images
 	}
 	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Node: in.Node}
@@ -209,8 +209,10 @@ func (s *State) replaceServer(o *ReplaceServer) ([]string, *Error) {
 		}
 		r.Server.Replaces, r.Server.Epoch = in.Epoch, in.newEpoch()
 		in.Status.Task, in.Status.Note, in.Status.Progress = replaceTransition.task, "", 0
-	} else { // Its node was removed, so it is built like a new server.
-		in = after
+	} else { // It is shelved or its node was removed, so it is built like a new server.
+		if !in.Mode.away() { // A shelved one must stay as it is if the restore fails.
+			in = after
+		}
 		in.Wanted, in.Placement, in.Status = WantOn, nil, Status{VM: VMBuilding, Task: TaskScheduling}
 		in.Mode.Rescue, in.Mode.Refusals, in.Spec.Scheduling.Host, in.Spec.Scheduling.Forced = nil, nil, "", false
 		in.Generation++
@@ -242,7 +244,7 @@ func (s *State) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) {
 	switch {
 	case in.Spec.Locked != "":
 		err = Errorf(Conflict, "Instance %s is locked", in.ID)
-	case in.Op != nil || in.Mode.Await != "" || in.Mode.away() || in.Mode.Reclaim != 0:
+	case in.Op != nil || in.Mode.Await != "" || in.Mode.Reclaim != 0:
 		err = Errorf(Conflict, "Instance %s is in another operation", in.ID)
 	case in.Node != "" && s.serves(in.Node) != nil:
 		err = Errorf(Conflict, "The host of server %s is down. Restore the backup as a new server, or have an administrator "+

@@ -245,6 +245,29 @@ func TestReplaceServer_AfterTheLossOfItsNode(t *testing.T) {
 	w.do(&ForgetBackup{ID: "b"})
 }
 
+// A shelved server stays shelved if its restore fails, and runs if it succeeds.
+func TestReplaceServer_ThatIsShelved(t *testing.T) {
+	w := backedUpServer(t)
+	w.do(&BeginCapture{ID: "a", Operation: "o", What: OpShelve, Image: Image{ID: "shelf", Visibility: Private}})
+	w.says("a", PowerShutdown)
+	w.complete("a")
+	w.gone("a", first)
+	for _, report := range []ReportBackupRestore{{Error: "the target is gone"}, {Done: true}} {
+		w.do(&ReplaceServer{Restore: restoreOf("b")})
+		w.do(w.place("a", first))
+		if w.reportRestore(report); !report.Done {
+			w.is("after the failure", "a", "", VMOffloaded, TaskNone, "")
+			w.status("v", VolumeInUse)
+			w.reportRestore(ReportBackupRestore{Discarded: true})
+			w.gone("a", first)
+		}
+	}
+	w.says("a", PowerRunning)
+	if in := w.is("afterwards", "a", first, VMActive, TaskNone, ""); in.Mode.Shelved != "" || len(in.Images) != 0 {
+		t.Errorf("the server is %+v", in)
+	}
+}
+
 // An imported record shares its data with the original, so only the last deletion removes the
 // manifest. A scan cannot bring back what is being deleted.
 func TestImportBackup_SharesTheManifest(t *testing.T) {

@@ -49,6 +49,7 @@ func testBackend(t *testing.T, open func(*testing.T) Backend) {
 		"former owner is refused":    testFormerOwner,
 		"snapshot is independent":    testSnapshot,
 		"revert keeps snapshots":     testRevert,
+		"restore keeps holes empty":  testRestore,
 		"volume in use is copied":    testInUse,
 		"group is all or nothing":    testGroup,
 		"export writes image file":   testExport,

@@ -24,7 +24,11 @@ func (l *Loop) Restore(ctx context.Context, vol *cluster.Volume, place uint64, f
 	if from.Bytes > bytes {
 		return cluster.Errorf(cluster.Invalid, "the backup has %d bytes, which is more than the volume's %d GiB", from.Bytes, vol.SizeGiB)
 	}
-	if files, ok := b.(Movable); ok && vol.Secret == nil { // A plain file needs no qemu-img.
+	return createFromDisk(ctx, b, to, from, bytes)
+}
+
+func createFromDisk(ctx context.Context, b Backend, to Ref, from virt.ExportedDisk, bytes int64) error {
+	if files, ok := b.(Movable); ok && to.Secret == nil { // A plain file needs no qemu-img.
 		from.Bytes = bytes
 		return files.Receive(ctx, to, from)
 	}

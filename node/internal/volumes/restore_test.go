@@ -1,0 +1,34 @@
+package volumes
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/kilonova/kilonova/internal/testenv"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// A disk with a hole is restored to a larger volume, plain and encrypted. The hole must read as zeros
+// in both, although the unwritten sectors of a LUKS container do not.
+func testRestore(s subject) {
+	data := make([]byte, 3*mib)
+	copy(data, "first")
+	copy(data[2*mib:], "last")
+	from := virt.ExportedDisk{
+		Bytes: 3 * mib, File: bytes.NewReader(data), Extents: []virt.Extent{{Length: mib}, {Offset: 2 * mib, Length: mib}},
+	}
+	restore := func(s subject, v Ref) {
+		s.must(createFromDisk(s.Context(), s.b, v, from, 4*mib))
+		content, release, err := s.b.Read(s.Context(), v, "test", notInUse)
+		s.must(err)
+		if got := s.plain(content, v.Secret); len(got) != 4*mib || !bytes.HasPrefix(got, data) {
+			s.Errorf("the %s volume has %d bytes, or other data", v.Name, len(got))
+		}
+		release()
+	}
+	restore(s, Ref{Name: "plain"})
+	s.Run("encrypted", func(t *testing.T) {
+		testenv.Slow(t)
+		restore(subject{t, s.b}, Ref{Name: "encrypted", Secret: []byte("passphrase")})
+	})
+}
