@@ -2,15 +2,32 @@ package disk
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
 )
+
+// backwards is a Pusher that begins with its last extent.
+type backwards struct {
+	io.ReaderAt
+	extents []Extent
+}
+
+func (b backwards) PushTo(_ context.Context, w io.WriterAt) error {
+	for _, e := range slices.Backward(b.extents) {
+		if _, err := io.Copy(io.NewOffsetWriter(w, e.Offset), io.NewSectionReader(b, e.Offset, e.Length)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // qemu-img must find the view of a raw disk consistent, and equal to that disk.
 func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
@@ -39,13 +56,18 @@ func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			view, err := NewQCOW2View(raw, c.size, c.extents)
-			if err != nil {
-				t.Fatal(err)
+			image, pushed := raw.Name()+".qcow2", raw.Name()+".pushed"
+			for path, source := range map[string]io.ReaderAt{image: raw, pushed: backwards{raw, c.extents}} {
+				view, err := NewQCOW2View(source, c.size, c.extents)
+				if err == nil {
+					err = WriteSparse(t.Context(), path, view.Size(), view, []Extent{{0, view.Size()}}, nil)
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
 			}
-			image := raw.Name() + ".qcow2"
-			if err := WriteSparse(t.Context(), image, view.Size(), view, []Extent{{0, view.Size()}}, nil); err != nil {
-				t.Fatal(err)
+			if out, err := exec.Command("cmp", image, pushed).CombinedOutput(); err != nil {
+				t.Errorf("the pushed image differs from the one that was read: %v\n%s", err, out)
 			}
 			for _, args := range [][]string{{"check", image}, {"compare", "-f", "raw", "-F", "qcow2", raw.Name(), image}} {
 				if out, err := exec.Command("qemu-img", args...).CombinedOutput(); err != nil {

@@ -105,7 +105,7 @@ func fillSparse(ctx context.Context, temp string, bytes int64, from io.ReaderAt,
 		return err
 	}
 	w := newFlusher(f)
-	err = w.fill(ctx, from, extents)
+	err = w.copy(ctx, from, extents)
 	return errors.Join(err, w.end(), f.Close())
 }
 

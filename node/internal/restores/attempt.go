@@ -299,9 +299,15 @@ func (a *attempt) readFirmware(ctx context.Context) (state cluster.FirmwareState
 // countingReader reads a disk of a backup as if zeros followed it. It counts the bytes, and keeps the
 // first error.
 type countingReader struct {
-	from    io.ReaderAt
+	from    *repository.DiskReader
 	count   *atomic.Int64
 	failure atomic.Pointer[error]
+}
+
+// PushTo implements disk.Pusher.
+func (c *countingReader) PushTo(ctx context.Context, w io.WriterAt) error {
+	before := c.count.Load()
+	return c.from.CopyTo(ctx, w, func(p repository.Progress) { c.count.Store(before + p.Done) })
 }
 
 func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
