@@ -135,6 +135,12 @@ func (c *Client) Diff(ctx context.Context, snapshot, since string, wholeObjects 
 	return query[[]Extent](ctx, c, args...)
 }
 
+// Allocated returns the objects of "image@snapshot" and of its parents that may hold data. QEMU
+// cannot be asked instead: it may report all of a clone as data.
+func (c *Client) Allocated(ctx context.Context, snapshot string) ([]Extent, error) {
+	return query[[]Extent](ctx, c, "diff", snapshot, "--whole-object")
+}
+
 // Remove deletes an image and its snapshots. A missing one is not an error. The image is first
 // moved to the trash, so its name disappears in one step. It stays there while it has clones or a
 // client has it open; see Purge.

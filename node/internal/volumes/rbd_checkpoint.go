@@ -39,6 +39,13 @@ func (b *rbdBackend) ReadCheckpoint(ctx context.Context, v Ref, series, name, si
 	prefix := checkpointPrefix(series)
 	snapshot := imageOf(v) + "@" + prefix + name
 	content := CheckpointContent{Source: Source{Location: b.client.URI(snapshot), Format: string(disk.Raw), Encrypted: v.Secret != nil}}
+	if v.Secret == nil { // The holes of a LUKS container do not read as zeros.
+		allocated, err := b.client.Allocated(ctx, snapshot)
+		if err != nil {
+			return content, b.explain(err)
+		}
+		content.Data, content.DataKnown = changedExtents(nil, allocated, 0), true
+	}
 	all, err := b.client.Snapshots(ctx, imageOf(v))
 	if earlier := slices.Index(all, prefix+since); err != nil || since == "" || earlier < 0 || earlier > slices.Index(all, prefix+name) {
 		return content, b.explain(err)

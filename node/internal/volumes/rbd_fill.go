@@ -117,7 +117,12 @@ func (b *rbdBackend) Export(ctx context.Context, from Source, _, format string) 
 	if err != nil {
 		return "", nil, err
 	}
-	needed, err := disk.DataBytes(ctx, from.Location)
+	snapshot, _ := b.snapshotAt(from.Location)
+	allocated, err := b.client.Allocated(ctx, snapshot)
+	var needed int64
+	for _, e := range allocated {
+		needed += e.Length
+	}
 	if err == nil {
 		err = disk.CheckFreeSpace(b.pool.Dir, needed)
 	}

@@ -241,7 +241,7 @@ func testCheckpoints(s subject, b *rbdBackend) {
 	s.must(os.WriteFile(path, data, 0o600))
 	fetch := func() (Source, error) { return Source{Location: path, Format: "raw"}, nil }
 	clone, encrypted := Ref{Name: "clone"}, Ref{Name: "encrypted", Secret: []byte("passphrase")}
-	s.must(b.CreateFromImage(s.Context(), clone, cluster.BootImage{Root: cluster.Hash{2}}, fetch, size))
+	s.must(b.CreateFromImage(s.Context(), clone, cluster.BootImage{Root: cluster.Hash{2}}, fetch, 2*size))
 	s.must(b.Create(s.Context(), encrypted, Source{Location: path, Format: "raw"}, size))
 	for _, v := range []Ref{clone, encrypted} {
 		s.write(b, v, "write -P 1 16M 8M")
@@ -259,6 +259,9 @@ func testCheckpoints(s subject, b *rbdBackend) {
 		}
 		if one.ChangesKnown || !two.ChangesKnown || !slices.Equal(patched, want) || read > 13*mib || want[mib] != 7 {
 			s.Errorf("%s: the changes %+v do not lead from one checkpoint to the next", v.Name, two.Changed)
+		}
+		if wantData := []virt.Extent{{Length: size}}; v.Secret == nil && (!one.DataKnown || !slices.Equal(one.Data, wantData)) {
+			s.Errorf("%s: the data is in %+v, want %+v", v.Name, one.Data, wantData)
 		}
 		s.must(b.PruneCheckpoints(s.Context(), v, "s", func(name string) bool { return name == "two" }))
 		if left, err := b.client.Snapshots(s.Context(), imageOf(v)); len(left) != 2 || !strings.HasSuffix(left[1], "two") {
