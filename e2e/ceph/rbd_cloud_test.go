@@ -164,7 +164,7 @@ type guestDisk struct {
 // attach gives a guest a volume.
 func (c rbdCloud) attach(l *harness.Guest, volume string) guestDisk {
 	c.T.Helper()
-	l.On(c.Cluster).Attach(volume)
+	c.post("/compute/v2.1/servers/"+l.ID+"/os-volume_attachments", "volumeAttachment", harness.Object{"volumeId": volume})
 	return c.diskOf(l, volume, 0)
 }
 
