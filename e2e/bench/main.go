@@ -160,6 +160,7 @@ func measurements() []measurement {
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
+		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
