@@ -2,9 +2,11 @@ package backups
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/cloud"
+	"github.com/kilonova/kilonova/e2e/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
@@ -92,9 +94,13 @@ func (f *fixture) restore(b *backup, options harness.Object) string {
 // they were after a step. It does not run the writer.
 func (f *fixture) checkRestored(id string, step int) {
 	f.T.Helper()
-	f.WaitStatus(f.Via, id, "ACTIVE", harness.BootLimit)
-	f.WaitConsole(f.Via, id, `BOOT boot=2 count=[1-9]\d* .*\r?\n(?s:.*)READY`, harness.BootLimit)
-	if n := f.checkOneMoment(f.disksOf(f.AwaitBooted(id))); n != step {
+	server := &harness.Guest{Cluster: f.Cluster, Via: f.Via, Server: f.WaitStatus(f.Via, id, "ACTIVE", harness.BootLimit)}
+	text := f.WaitConsole(f.Via, id, `BOOT boot=2 count=[1-9](?s:.*)\ncount \d+`, harness.BootLimit)
+	// A replaced server keeps its console log, in which the return to an older state looks like a loss.
+	if c := guest.ReadConsole(text[strings.LastIndex(text, "KILONOVA-GUEST BOOT"):]); len(c.Alarms) > 0 {
+		f.T.Errorf("the restored guest reports %q", c.Alarms)
+	}
+	if n := f.checkOneMoment(f.disksOf(server)); n != step {
 		f.T.Errorf("the restored server has step %d, want %d", n, step)
 	}
 }
