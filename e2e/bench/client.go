@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -111,6 +112,15 @@ func (c *client) get(ctx context.Context, path string, into any) error {
 func (c *client) post(ctx context.Context, path string, body, into any) error {
 	_, err := c.send(ctx, http.MethodPost, path, body, into)
 	return err
+}
+
+// create posts a request, and repeats it for as long as the node refuses it as overloaded.
+func (c *client) create(ctx context.Context, path string, body any) error {
+	for {
+		if err := c.post(ctx, path, body, nil); err == nil || !strings.Contains(err.Error(), "This node is overloaded") {
+			return err
+		}
+	}
 }
 
 func (c *client) put(ctx context.Context, path string, body any) error {

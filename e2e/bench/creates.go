@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -146,13 +145,7 @@ func newLoad(admin *client, urls []string) *load {
 func (l *load) run(ctx context.Context, s *resources, n int) (time.Duration, error) {
 	return concurrently(ctx, n, func(ctx context.Context, client, turn, _ int) error {
 		nodes, name := l.clients[client], fmt.Sprintf("bench-%d", l.names.Add(1))
-		for {
-			// A node that is overloaded has done nothing. The time of the attempt counts.
-			err := nodes[turn%len(nodes)].post(ctx, "/compute/v2.1/servers", s.server(name, 1), nil)
-			if err == nil || !strings.Contains(err.Error(), "This node is overloaded") {
-				return err
-			}
-		}
+		return nodes[turn%len(nodes)].create(ctx, "/compute/v2.1/servers", s.server(name, 1))
 	})
 }
 

@@ -148,7 +148,7 @@ func (f *listFiller) add(ctx context.Context, n int) error {
 		{"/network/v2.0/floatingips", n / 5, map[string]any{"floatingip": map[string]any{"floating_network_id": f.external}}},
 	} {
 		_, err := concurrently(ctx, kind.count, func(ctx context.Context, client, _, _ int) error {
-			return f.load.clients[client][0].post(ctx, kind.path, kind.body, nil)
+			return f.load.clients[client][0].create(ctx, kind.path, kind.body)
 		})
 		if err != nil {
 			return fmt.Errorf("create %d records: %w", kind.count, err)
