@@ -140,7 +140,7 @@ func (j *job) runVolumeTask(ctx context.Context, view *cluster.View, d virt.Doma
 
 // attach gives the domain one of its instance's volumes.
 func (j *job) attach(ctx context.Context, view *cluster.View, id virt.DiskID) error {
-	disks, err := j.loop.Volumes.Disks(view, j.in, j.loop.Node)
+	disks, err := disksOf(j.loop.Volumes, view, j.in, j.loop.Node)
 	if err != nil {
 		return err
 	}

@@ -173,3 +173,30 @@ func TestTend_ALateWordFreesNoVolumeThatAGuestHas(t *testing.T) {
 		w.expects("resumed", cluster.VMActive, virt.PowerRunning)
 	})
 }
+
+// A server in error gets a Ceph volume only when fencing allows it, as any other server does.
+func TestSyncVolumes_WaitsForCephFencing(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.restart(w.sim, attached{}, "boot-1", "boot-1")
+		w.create(one, here)
+		w.settle(5 * time.Second)
+		w.stop()
+		w.must(&cluster.AddCephPool{TypeID: "type", Pool: cluster.CephPool{ID: "pool", Name: "fast", FSID: "fsid", Monitors: []string{"mon"},
+			Pool: "vols", User: "u", Key: "AQAAAAAAAAAAABAAMDEyMzQ1Njc4OWFiY2RlZg=="}})
+		view, _ := w.Latest()
+		pool, _ := view.CephPool("fast")
+		node, _ := view.Node(here)
+		node = node.Clone()
+		node.Host.Traits = append(node.Host.Traits, pool.Backend().Trait())
+		w.must(&cluster.UpdateNode{Node: *node})
+		w.must(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v", Project: "p1", User: "u1", Name: "v", SizeGiB: 1, Type: "fast"}})
+		w.made()
+		w.must(&cluster.AttachVolume{Volume: "v", Attachment: cluster.Attachment{ID: "a", Instance: one}})
+		w.must(&cluster.ResetInstance{ID: one, State: cluster.VMError})
+		w.works(time.Minute)
+		w.volumeIs("while the node cannot be fenced", cluster.VolumeAttaching, "")
+		w.must(&cluster.RecordCephAddresses{Ceph: "fsid", Node: here, Addresses: []string{"10.0.0.1"}})
+		w.settle(5 * time.Minute)
+		w.volumeIs("afterwards", cluster.VolumeInUse, "v")
+	})
+}
