@@ -1,6 +1,9 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	old := s.t.authority
@@ -40,12 +43,29 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	s.t.meta.NodeCount++
 	node.Revision, node.Number, node.Enrolled, node.Updated, node.Lost = index, s.t.meta.NodeCount, now, now, nil
 	s.putNode(&node)
+	if s.t.allKnow(CephCommands) { // The new node is the only one.
+		s.skipLostPlaces()
+	}
 	if s.t.chosen().APIAddress == node.Address {
 		s.setAPIAddress("") // the operator has given the address to this node
 	}
 	s.admit(&o.Admin, &o.Project)
 	s.announceRewind("cluster.restored", node.ID, "The cluster was restored from a backup. Events after the backup are lost.")
 	return []string{string(node.ID)}, nil
+}
+
+// skipLostPlaces keeps cluster-wide volumes from reusing the names of files and images that were
+// created after the backup. One backup can be restored several times, so the numbers also continue
+// from the time of the restore.
+func (s *State) skipLostPlaces() {
+	for _, old := range collect(values(&s.t.volumes)) {
+		if old.Backend().ClusterWide() {
+			v := old.Clone()
+			v.File.Given = max(v.File.Given+placesLost, uint64(max(s.t.meta.Time, 0)/Time(time.Millisecond)))
+			v.Revision = s.t.meta.Index
+			s.putVolume(v)
+		}
+	}
 }
 
 // leaveFormerNodes removes every node, and with it what it alone had.

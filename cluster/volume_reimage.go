@@ -64,6 +64,10 @@ func (s *State) reimaged(old *Volume, image ImageID) (*Volume, *Error) {
 	v.File = old.File
 	v.File.SizeGiB, v.File.Progress, v.File.Old = 0, 0, 0
 	v.File.Edition++
+	if v.File.Given >= placesLost && s.t.allKnow(CephCommands) {
+		// A restore or a quorum recovery may have rewound the edition. Place numbers never repeat.
+		v.File.Edition = max(v.File.Edition, v.newPlace())
+	}
 	if v.Source.Snapshot == "" {
 		img, _ := s.t.images.Get(image) // resolveSource found it
 		v.ImageMetadata = VolumeImageMetadata(img)

@@ -1,6 +1,9 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // A server that boots from a volume is rebuilt from an image. The volume begins anew as that, under its own ID and in the same guest, and the other
 // volume is as it was. What a node says late of the file before counts no more.
@@ -56,5 +59,30 @@ func TestRebuildInstance_LeavesVolumesThatAreNeeded(t *testing.T) {
 	w.do(&ReimageVolume{ID: "free", Image: disk})
 	if now := w.volume("free"); now.File.Edition != 1 || now.Source.Image != disk || now.Status != VolumeAvailable {
 		t.Errorf("the volume is %+v", now)
+	}
+}
+
+// A restore or a quorum recovery loses the last reimage. No later name of the volume's image is one
+// that was used before, also if the same state is restored a second time.
+func TestReimageVolume_NamesDoNotRepeatAfterARewind(t *testing.T) {
+	editions, places := map[uint64]bool{}, map[uint64]bool{}
+	for i, rewind := range []func(*testCluster){
+		func(*testCluster) {},
+		func(w *testCluster) { w.do(&RecoverCluster{ID: "r", Leader: first}) },
+		func(w *testCluster) { w.restored() },
+		func(w *testCluster) { w.now = w.now.Add(time.Minute); w.restored() },
+	} {
+		w := newTestCluster(t)
+		w.cephPool("fast", first)
+		w.do(poolVolume("v", "fast"))
+		w.made("v")
+		rewind(w)
+		place := w.volume("v").Clone().newPlace()
+		w.do(&ReimageVolume{ID: "v", Image: disk})
+		edition := w.volume("v").File.Edition
+		if editions[edition] || places[place] {
+			t.Fatalf("history %d repeats the place %d or the edition %d", i, place, edition)
+		}
+		editions[edition], places[place] = true, true
 	}
 }

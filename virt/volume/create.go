@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -46,13 +48,21 @@ func (s *Store) Make(ctx context.Context, v Volume, from Origin, bytes int64) er
 
 // removeFormer removes the files of earlier editions. It needs no ownership: whoever comes late knows of none but those before its own.
 func (s *Store) removeFormer(v Volume) error {
-	for former := v; former.Edition > 0; {
-		former.Edition--
-		path, err := s.Path(former)
-		if err == nil {
-			err = os.Remove(path)
+	path, err := s.Path(v)
+	if err != nil || v.Edition == 0 {
+		return err
+	}
+	dir := filepath.Dir(path)
+	entries, err := os.ReadDir(dir) // Editions can be far apart.
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		edition, _ := strconv.ParseUint(strings.TrimPrefix(e.Name(), diskFile+"."), 10, 64)
+		if edition >= v.Edition || e.Name() != (Volume{Edition: edition}).file() {
+			continue
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -151,7 +151,7 @@ func TestMake_AnewLeavesNothingOfBefore(t *testing.T) {
 	must(t, err)
 	defer guest.Close()
 	anew := old
-	anew.Edition, anew.By.Name = 2, "b-2"
+	anew.Edition, anew.By.Name = 1<<40, "b-2" // as after a restore of the cluster
 	for range 2 {
 		must(t, s.Make(ctx, anew, Origin{}, 2*mib))
 	}
