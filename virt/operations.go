@@ -165,6 +165,10 @@ type Landing struct {
 	// NIC move from a bridge to a tap device or back.
 	Interfaces map[string]string `json:"interfaces,omitempty"`
 
+	// Sources has the source there of each disk in a Ceph pool, in the format of the hypervisor. It has
+	// the pool's current monitors and user, and no key.
+	Sources map[DiskID]string `json:"sources,omitempty"`
+
 	// Holds says that the guest is to stand still there until Unpause lets it go on. Nodes of older builds do not know that.
 	Holds bool `json:"holds,omitempty"`
 

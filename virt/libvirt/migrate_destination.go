@@ -93,6 +93,9 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if l.Interfaces, err = interfaceDefinitions(g.NICs, h, p); err != nil {
 		return l, err
 	}
+	if l.Sources, err = rbdSources(g.Disks); err != nil {
+		return l, err
+	}
 	if err := at.make(g.DiskEpoch); err != nil {
 		return l, err
 	}
@@ -236,16 +239,17 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
 	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil {
 		return errors.New("the domain has a disk that Kilonova does not manage")
 	}
-	path := l.Config
+	path, id := l.Config, virt.DiskID(strings.TrimPrefix(strings.TrimPrefix(d.Alias.Name, madePrefix), volumePrefix))
 	if d.Alias.Name != configAlias {
-		id := strings.TrimPrefix(strings.TrimPrefix(d.Alias.Name, madePrefix), volumePrefix)
-		path = l.Disks[virt.DiskID(id)]
+		path = l.Disks[id]
 	}
 	if path == "" {
 		return fmt.Errorf("the destination does not expect disk %q", d.Alias.Name)
 	}
-	if d.Source.File != nil { // An RBD image has the same source on both hosts.
+	if d.Source.File != nil {
 		d.Source.File.File = path
+	} else if err := landRBD(d.Source.Network, l.Sources[id]); err != nil {
+		return fmt.Errorf("read the destination's source of disk %q: %w", d.Alias.Name, err)
 	}
 	d.Source.Index = 0
 	d.BackingStore = nil // that of the other host is found there

@@ -40,6 +40,40 @@ func rbdSource(r *virt.RBDImage) *libvirtxml.DomainDiskSource {
 	return &libvirtxml.DomainDiskSource{Network: source}
 }
 
+// rbdSources returns virt.Landing.Sources: for each disk in a Ceph pool, a disk element with only its
+// source.
+func rbdSources(disks []virt.Disk) (map[virt.DiskID]string, error) {
+	sources := map[virt.DiskID]string{}
+	for _, disk := range disks {
+		if disk.RBD == nil {
+			continue
+		}
+		text, err := xml.Marshal(&libvirtxml.DomainDisk{Source: rbdSource(disk.RBD)})
+		if err != nil {
+			return nil, err
+		}
+		sources[disk.ID] = string(text)
+	}
+	return sources, nil
+}
+
+// landRBD gives a migrating disk the destination's monitors and user, because the secret there has
+// that user's key. libvirt's ABI check of a migration does not compare the sources of disks.
+func landRBD(source *libvirtxml.DomainDiskSourceNetwork, text string) error {
+	if text == "" {
+		return nil
+	}
+	var there libvirtxml.DomainDisk
+	if err := xml.Unmarshal([]byte(text), &there); err != nil {
+		return err
+	}
+	if there.Source == nil || there.Source.Network == nil {
+		return errors.New("it is not a network source")
+	}
+	source.Hosts, source.Auth = there.Source.Network.Hosts, there.Source.Network.Auth
+	return nil
+}
+
 // keepCephKey gives libvirt the key of a pool, in its memory only. All disks in the pool share the
 // secret, so it is not deleted with a disk.
 func (d *Driver) keepCephKey(ctx context.Context, r *virt.RBDImage) error {

@@ -9,7 +9,7 @@ import (
 )
 
 // The definition of an encrypted RBD disk names the monitors and two secrets, and has neither the key
-// nor this node's URI. It goes to another host as it is.
+// nor this node's URI. It keeps them if the destination names no source.
 func TestRenderDisk_RBD(t *testing.T) {
 	image := &virt.RBDImage{Monitors: "mon 2001:db8::1 [2001:db8::2]:3300", Pool: "p", Image: "i", User: "u", KeyID: "id", Key: "a2V5"}
 	d := virt.Disk{ID: "v", Path: "rbd:p/i:id=u:conf=/private", Format: "raw", Secret: []byte("passphrase"), RBD: image}
@@ -36,5 +36,25 @@ func TestRenderDisk_RBD(t *testing.T) {
 	if err := xml.Unmarshal(text, &view); err != nil || !view.remote() ||
 		view.Source.Auth.Secret.UUID != cephSecretID(image) || view.Source.Encryption.Secret.UUID != secretID(d.ID) {
 		t.Errorf("the definition is read as %+v, %v", view, err)
+	}
+}
+
+// The pool's user and monitors have changed since the guest started.
+func TestLandDisk_TakesTheDestinationsCephUserAndMonitors(t *testing.T) {
+	d := virt.Disk{ID: "v", Path: "rbd:p/i", Format: "raw", Secret: []byte("passphrase"),
+		RBD: &virt.RBDImage{Monitors: "old-a old-b", Pool: "p", Image: "i", User: "old", KeyID: "id", Key: "a2V5"}}
+	element := renderDisk(laidDisk{Disk: d, path: d.Path, format: d.Format, alias: diskAlias(d)}, platform{})
+	d.RBD = &virt.RBDImage{Monitors: "new:3300", Pool: "p", Image: "i", User: "new", KeyID: "id", Key: "bmV3"}
+	sources, err := rbdSources([]virt.Disk{d, {ID: "file", Path: "/file"}})
+	if err != nil || len(sources) != 1 || strings.Contains(sources["v"], d.RBD.Key) {
+		t.Fatalf("the sources are %v, %v", sources, err)
+	}
+	if err := landDisk(&element, virt.Landing{Disks: map[virt.DiskID]string{"v": d.Path}, Sources: sources}); err != nil {
+		t.Fatal(err)
+	}
+	got, _ := xml.Marshal(&element)
+	wanted := renderDisk(laidDisk{Disk: d, path: d.Path, format: d.Format, alias: diskAlias(d)}, platform{})
+	if want, _ := xml.Marshal(&wanted); string(got) != string(want) || strings.Contains(string(got), "old") {
+		t.Errorf("the disk is\n%s\nwant\n%s", got, want)
 	}
 }
