@@ -59,6 +59,10 @@ type AdvanceCephFence struct {
 type RestartFencedGuests struct {
 	Ceph string `json:"ceph"`
 	Node NodeID `json:"node"`
+
+	// Guests are those that it will kill. An instance whose volumes there are all still being attached
+	// is restarted only if it is listed.
+	Guests []InstanceID `json:"guests,omitempty"`
 }
 
 // ReleaseCephFence is a node's report that none of the guests is left which its fence is for. It is
@@ -211,7 +215,11 @@ func (s *State) restartFencedGuests(o *RestartFencedGuests) ([]string, *Error) {
 	for _, was := range collect(resolved(&s.t.byNode, &s.t.instances, string(o.Node)+sep)) {
 		runs := was.Wanted == WantOn || was.Wanted == WantPaused
 		idle := was.Op == nil && was.Status.Task == TaskNone && was.Status.VM != VMError && was.Status.VM != VMBuilding
-		if !runs || !idle || !slices.ContainsFunc(s.volumesOf(was.ID), func(v *Volume) bool { return s.t.cephOf(v) == o.Ceph }) {
+		attached := func(v *Volume) bool {
+			a, _ := v.AttachmentTo(was.ID)
+			return s.t.cephOf(v) == o.Ceph && a.Shown() != Attaching
+		}
+		if !runs || !idle || !slices.ContainsFunc(s.volumesOf(was.ID), attached) && !slices.Contains(o.Guests, was.ID) {
 			continue
 		}
 		in := was.Clone()

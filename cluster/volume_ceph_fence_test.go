@@ -294,3 +294,23 @@ func TestAddCephPool_BringsItsVolumeType(t *testing.T) {
 		t.Error("the volume type is left")
 	}
 }
+
+// A guest whose only Ceph volume is still being attached is restarted only if its node kills it.
+func TestRestartFencedGuests_SparesAGuestThatOnlyWaits(t *testing.T) {
+	w := cephHaven(t)
+	for _, id := range []string{"waits", "opened"} {
+		w.do(create(id, first))
+		w.says(InstanceID(id), PowerRunning)
+		w.do(poolVolume("data-"+id, "fast"))
+		w.made("data-" + id)
+		w.do(attach("data-"+id, id))
+	}
+	w.do(&RecoverCluster{ID: "r", Leader: "n2", Silent: []NodeID{first}})
+	w.activateFence(first)
+	w.do(&RestartFencedGuests{Ceph: someCeph, Node: first, Guests: []InstanceID{"opened"}})
+	for id, want := range map[string]TaskState{"waits": TaskNone, "opened": TaskPoweringOn, "b": TaskPoweringOn} {
+		if got := w.instance(id).Status.Task; got != want {
+			t.Errorf("%s has the task %q, want %q", id, got, want)
+		}
+	}
+}

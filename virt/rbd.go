@@ -41,3 +41,10 @@ type Moment struct {
 
 	Quiesced bool // see Copy.Quiesced
 }
+
+// HotplugReporter is a Driver whose guests can have a device that Domain does not list.
+type HotplugReporter interface {
+	// HotplugPending reports whether a hot-plug into the guest is under way or was interrupted. It
+	// returns true if it cannot tell.
+	HotplugPending(id cluster.InstanceID) bool
+}

@@ -55,6 +55,17 @@ func (d *Driver) plugIn(id cluster.InstanceID, what plug, do func() error) error
 	return err
 }
 
+var _ virt.HotplugReporter = (*Driver)(nil)
+
+// HotplugPending implements virt.HotplugReporter.
+func (d *Driver) HotplugPending(id cluster.InstanceID) bool {
+	at, err := d.store.at(id)
+	if err == nil {
+		_, err = os.Stat(at.plugging())
+	}
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
 // removeOrphanedDevice removes a device that QEMU has but libvirtd did not record before it died.
 // Its errors wrap virt.ErrUnavailable: until it succeeds, callers must not report that the guest
 // does not have the device.

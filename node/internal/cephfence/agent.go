@@ -134,6 +134,7 @@ func (a *agent) release(ctx context.Context, view *cluster.View, c *cluster.Ceph
 	if err != nil {
 		return err
 	}
+	guests = slices.DeleteFunc(guests, func(d virt.Domain) bool { return a.onlyWaits(view, d) })
 	if c.Fence.State == cluster.CephFenceActive && len(guests) > 0 {
 		return a.kill(ctx, c, guests)
 	}
@@ -154,7 +155,11 @@ func (a *agent) release(ctx context.Context, view *cluster.View, c *cluster.Ceph
 
 func (a *agent) kill(ctx context.Context, c *cluster.CephClient, guests []virt.Domain) error {
 	if !c.Fence.Restarted { // first, or the reconciler would take them for guests that shut down
-		if _, err := a.propose(ctx, &cluster.RestartFencedGuests{Ceph: c.Ceph, Node: c.Node}); err != nil {
+		op := &cluster.RestartFencedGuests{Ceph: c.Ceph, Node: c.Node}
+		for _, d := range guests {
+			op.Guests = append(op.Guests, d.ID)
+		}
+		if _, err := a.propose(ctx, op); err != nil {
 			return err
 		}
 	}
@@ -215,6 +220,22 @@ func (a *agent) volumes(view *cluster.View, d virt.Domain) []*cluster.Volume {
 		all = append(all, v)
 	}
 	return slices.DeleteFunc(all, func(v *cluster.Volume) bool { return view.CephOf(v) != a.ceph })
+}
+
+// onlyWaits reports whether a domain has not opened any of its Ceph volumes yet. A domain that the
+// state does not assign to this node never counts, because its volumes may have another writer.
+func (a *agent) onlyWaits(view *cluster.View, d virt.Domain) bool {
+	if !a.isCurrent(view, d) {
+		return false
+	}
+	has := strings.Split(d.Disks, ",")
+	for _, v := range a.volumes(view, d) {
+		if at, _ := v.AttachmentTo(d.ID); at.Shown() != cluster.Attaching || slices.Contains(has, string(v.ID)) {
+			return false
+		}
+	}
+	plugs, ok := a.driver.(virt.HotplugReporter)
+	return !ok || !plugs.HotplugPending(d.ID)
 }
 
 // isCurrent reports whether the state assigns a domain, with all its Ceph volumes, to this node.

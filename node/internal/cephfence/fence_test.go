@@ -85,6 +85,7 @@ type site struct {
 	domains []virt.Domain
 	route   netip.Addr // the source address of lost's routes
 	answers bool       // gossip hears lost
+	plugs   bool       // a hot-plug was interrupted
 }
 
 func newSite(t *testing.T) *site {
@@ -119,6 +120,8 @@ func (s *site) Stop(_ context.Context, id cluster.InstanceID, _ virt.StopMode) e
 	}
 	return nil
 }
+
+func (s *site) HotplugPending(cluster.InstanceID) bool { return s.plugs }
 
 // requireFence has the cluster recover without hearing from the node lost.
 func (s *site) requireFence() {
@@ -354,4 +357,43 @@ func TestRun_FencesAndLifts(t *testing.T) {
 	await(cluster.CephFenceActive)
 	wg.Go(func() { s.agent.work(ctx, "failed", s.agent) })
 	await("")
+}
+
+// A guest is to get its first Ceph volume. It is killed only if it may have opened the volume.
+func TestAgent_SparesAGuestThatOnlyWaitsForItsVolume(t *testing.T) {
+	for name, c := range map[string]struct {
+		disks      string
+		plugs, old bool
+		want       virt.Power
+	}{
+		"waits":                {want: virt.PowerRunning},
+		"has the disk":         {disks: "volume", want: virt.PowerOff},
+		"interrupted hot-plug": {plugs: true, want: virt.PowerOff},
+		"of another epoch":     {old: true, want: virt.PowerOff},
+	} {
+		s := newSite(t)
+		s.Must(&cluster.CreateInstances{Request: "req", Project: s.Projs["demo"], User: s.Users["demo"],
+			Spec:  cluster.Spec{Name: "vm", Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 1, MemoryMiB: 64, RxTxFactor: 1}},
+			Items: []cluster.NewInstance{{ID: "vm", Name: "vm", Hostname: "vm", Node: lost, Explanation: &cluster.Explanation{Node: lost}}}})
+		in, _ := s.Local().Instance("vm")
+		s.Must(&cluster.ReportInstances{Node: lost, Reports: []cluster.InstanceReport{
+			{ID: "vm", Generation: in.Generation, Epoch: in.Epoch, Boot: in.Boot, Power: cluster.PowerRunning}}})
+		s.Must(&cluster.UpdateVolume{ID: "volume", Status: cluster.VolumeAvailable})
+		s.Must(&cluster.AttachVolume{Volume: "volume", Attachment: cluster.Attachment{ID: "a", Instance: "vm"}})
+		stamp := virt.Stamp{Cluster: s.Local().Authority().ClusterID, Epoch: in.Epoch}
+		if c.old {
+			stamp.Epoch--
+		}
+		s.plugs, s.domains = c.plugs, []virt.Domain{{ID: "vm", Stamp: stamp, Power: virt.PowerRunning, Disks: c.disks}}
+		s.requireFence()
+		s.pass(s.leader, "")
+		s.pass(s.agent, "")
+		in, _ = s.Local().Instance("vm")
+		if s.domains[0].Power != c.want || (in.Status.Task == cluster.TaskPoweringOn) != (c.want == virt.PowerOff) {
+			t.Errorf("%s: the guest is %v with the task %q", name, s.domains[0].Power, in.Status.Task)
+		}
+		if c.want == virt.PowerRunning {
+			s.want(cluster.CephFenceLifting, true, "")
+		}
+	}
 }
