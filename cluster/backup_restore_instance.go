@@ -113,6 +113,7 @@ func (v *SavedVolume) NewAttachment(id AttachmentID) Attachment {
 	a := cmp.Or(v.Attachment, &Attachment{})
 	return Attachment{
 		ID: id, Tag: a.Tag, Boot: a.Boot, BootIndex: a.BootIndex, Bus: a.Bus, CDROM: a.CDROM, DeleteOnTermination: a.DeleteOnTermination,
+		FlavorRoot: a.FlavorRoot,
 	}
 }
 

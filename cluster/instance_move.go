@@ -90,7 +90,8 @@ func (s *State) checkMove(o *BeginMove, in *Instance) *Error {
 	}
 	more := next.Sub(now)
 	more.VCPUs, more.MemoryMiB = max(more.VCPUs, 0), max(more.MemoryMiB, 0)
-	return firstOf(checkFlavor(o.Flavor), s.checkComputeQuota(in.Project, 0, more), s.checkUserQuota(in.Project, in.User, 0, more))
+	return firstOf(checkFlavor(o.Flavor), s.checkComputeQuota(in.Project, 0, more), s.checkUserQuota(in.Project, in.User, 0, more),
+		s.checkRootExtension(in, o.Flavor, ""))
 }
 
 // newOperation makes the record of an operation that begins now.
@@ -250,9 +251,16 @@ func (s *State) advance(in *Instance) {
 		}
 		s.step(in, StepCopying)
 	case StepCopying:
+		if err := s.checkRootExtension(in, &op.Move.Flavor, op.Move.To); err != nil && op.Kind == OpResize {
+			s.failOperation(in, clip("The root volume cannot be extended: "+err.Message, maxText))
+			return
+		}
 		was := *in
 		s.takeAlong(in)
 		s.arrive(in)
+		if op.Kind == OpResize {
+			s.extendRoot(in)
+		}
 		s.protectNext(in, &was)
 		in.Generation++
 		in.Status.Task = TaskResizeFinish

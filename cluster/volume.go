@@ -67,7 +67,7 @@ type VolumeFile struct {
 	// has set the volume's status.
 	Old Time `json:"old,omitempty"`
 
-	// Edition counts how often the volume was made anew from an image. Each has a file of its own, so that a guest which still has the one before
+	// Edition increases each time the volume is reimaged, not always by one. Each has a file of its own, so that a guest which still has the one before
 	// open, and a node that works on it late, touch nothing of this one.
 	Edition uint64 `json:"edition,omitempty"`
 }
@@ -159,6 +159,10 @@ type Attachment struct {
 	// BootIndex is the boot_index of a volume that the firmware tries after the boot disk, from 1.
 	// It is 0 for all others, and gated by DiskLayoutCommands.
 	BootIndex int `json:"boot_index,omitempty"`
+
+	// FlavorRoot marks a boot volume that stands for the root disk of the instance's flavor. A resize
+	// extends it. It is gated by CephCommands.
+	FlavorRoot bool `json:"flavor_root,omitempty"`
 }
 
 // Shown is the attachment's state as its user is told: one that was refused has never been anything but attaching.

@@ -226,15 +226,9 @@ func (s *State) extendVolume(o *ExtendVolume) ([]string, *Error) {
 			old.SizeGiB, o.SizeGiB)
 	}
 	more := o.SizeGiB - old.SizeGiB
-	if err := firstOf(
-		s.t.promoted(old),
-		checkAmount("new_size", o.SizeGiB, 1, maxVolumeGiB),
-		s.checkVolumeSize(old.Project, o.SizeGiB),
-		s.checkStorage(old.Project, charge{old.Type, Usage{GiB: more}}),
-	); err != nil {
+	if err := s.checkExtension(old, o.SizeGiB); err != nil {
 		return nil, err
 	}
-	v := old.Clone()
 	places := []NodeID{old.File.Node, old.File.Next.Node}
 	if old.File.Copy.Serves() {
 		places = append(places, old.File.Copy.Node)
@@ -246,11 +240,7 @@ func (s *State) extendVolume(o *ExtendVolume) ([]string, *Error) {
 			}
 		}
 	}
-	s.makeRoom(v, more)
-	v.SizeGiB = o.SizeGiB
-	v.Generation++
-	v.Status = v.flow()
-	s.saveVolume(v)
+	v := s.growVolume(old, o.SizeGiB)
 	for i := range v.Attachments {
 		in, ok := s.t.instances.Get(v.Attachments[i].Instance)
 		switch {
@@ -264,6 +254,27 @@ func (s *State) extendVolume(o *ExtendVolume) ([]string, *Error) {
 		}
 	}
 	return []string{string(v.ID)}, nil
+}
+
+// checkExtension checks a volume's new size against the limits and quotas.
+func (s *State) checkExtension(v *Volume, sizeGiB int64) *Error {
+	return firstOf(
+		s.t.promoted(v),
+		checkAmount("new_size", sizeGiB, 1, maxVolumeGiB),
+		s.checkVolumeSize(v.Project, sizeGiB),
+		s.checkStorage(v.Project, charge{v.Type, Usage{GiB: sizeGiB - v.SizeGiB}}),
+	)
+}
+
+// growVolume stores a volume with a larger size, which its node then gives the file.
+func (s *State) growVolume(old *Volume, sizeGiB int64) *Volume {
+	v := old.Clone()
+	s.makeRoom(v, sizeGiB-old.SizeGiB)
+	v.SizeGiB = sizeGiB
+	v.Generation++
+	v.Status = v.flow()
+	s.saveVolume(v)
+	return v
 }
 
 // uploadVolume begins to make an image of a volume.

@@ -69,7 +69,7 @@ func resizeServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	if err := c.View.CheckDisks(&cluster.Instance{ID: in.ID, Spec: next}); err != nil {
 		return err
 	}
-	if err := c.resizeFlavorRoot(in, f); err != nil {
+	if err := c.checkFlavorRoot(in, f); err != nil {
 		return err
 	}
 	if _, err := c.Change(&cluster.BeginMove{ID: in.ID, By: c.by(), Operation: newOperation(), What: cluster.OpResize,

@@ -274,7 +274,7 @@ func (o *order) volumes(server string) []cluster.NewVolume {
 			nv.New = o.newVolume(d, server)
 		}
 		if d.flavorRoot {
-			nv.New.Name, nv.New.Metadata = server, map[string]string{keyFlavorRoot: string(nv.Attachment.ID)}
+			nv.New.Name, nv.Attachment.FlavorRoot = server, true
 		}
 		all = append(all, nv)
 	}

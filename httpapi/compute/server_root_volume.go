@@ -2,22 +2,14 @@ package compute
 
 import (
 	"slices"
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-const (
-	// specRootVolumeType is the flavor extra spec that names the volume type of root disks. A server
-	// that boots from an image then gets a boot volume instead of a local disk: its flavor root.
-	specRootVolumeType = "kilonova:root_volume_type"
-
-	// keyFlavorRoot marks a flavor root in the volume's metadata. Its value is the ID of the attachment,
-	// so the mark does not apply to a later server that boots from the same volume.
-	keyFlavorRoot = "kilonova:root_disk"
-)
+// specRootVolumeType is the flavor extra spec that names the volume type of root disks. A server
+// that boots from an image then gets a boot volume instead of a local disk: its flavor root.
+const specRootVolumeType = "kilonova:root_volume_type"
 
 // withFlavorRoot replaces the local root disk of a request with a volume, if the flavor asks for it.
 // requested are the request's own devices, and devices includes those that its image names.
@@ -28,6 +20,9 @@ func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice,
 	}
 	if slices.ContainsFunc(requested, func(d blockDevice) bool { return d.boots() && d.Destination == "volume" }) {
 		return devices, nil
+	}
+	if !o.View.AllKnow(cluster.CephCommands) {
+		return nil, conflict("A flavor with the extra spec " + specRootVolumeType + " cannot be used until all nodes are upgraded.")
 	}
 	at := slices.IndexFunc(devices, func(d blockDevice) bool { return d.boots() })
 	if at < 0 && o.want.Image != "" {
@@ -73,11 +68,11 @@ func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor) error {
 
 // flavorRoot returns the volume that a server has as the root disk of its flavor, or nil.
 func flavorRoot(view *cluster.View, in *cluster.Instance) *cluster.Volume {
-	if !in.Spec.Boot.Volume || in.Spec.Flavor.ExtraSpecs[specRootVolumeType] == "" {
+	if !in.Spec.Boot.Volume {
 		return nil
 	}
 	for v, a := range view.VolumesOf(in.ID) {
-		if a.Boot && v.Metadata[keyFlavorRoot] == string(a.ID) {
+		if a.FlavorRoot {
 			return v
 		}
 	}
@@ -93,9 +88,9 @@ func imageOfServer(view *cluster.View, in *cluster.Instance) cluster.ImageID {
 	return in.Spec.Image
 }
 
-// resizeFlavorRoot extends a flavor root for a resize, and refuses a flavor that would have the root
-// disk elsewhere. A volume cannot shrink, so it keeps its new size if the resize is reverted.
-func (c *call) resizeFlavorRoot(in *cluster.Instance, f *cluster.Flavor) error {
+// checkFlavorRoot refuses a resize to a flavor that would have the root disk elsewhere, or smaller.
+// The cluster extends a flavor root during the resize.
+func (c *call) checkFlavorRoot(in *cluster.Instance, f *cluster.Flavor) error {
 	root, wanted := flavorRoot(c.View, in), f.ExtraSpecs[specRootVolumeType]
 	switch {
 	case !c.first() || root == nil && (in.Spec.Boot.Volume || wanted == ""):
@@ -105,14 +100,6 @@ func (c *call) resizeFlavorRoot(in *cluster.Instance, f *cluster.Flavor) error {
 			f.Name, specRootVolumeType)
 	case f.DiskGiB != 0 && f.DiskGiB < in.Spec.Flavor.DiskGiB:
 		return bad("Server disk was unable to be resized because: Resize down is not possible: the disks of flavor %s are smaller.", f.Name)
-	case f.DiskGiB <= root.SizeGiB:
-		return nil
 	}
-	// The request's idempotency key and its event belong to the resize.
-	res, err := c.Backend.Propose(c.R.Context(), cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()),
-		Op: &cluster.ExtendVolume{ID: root.ID, SizeGiB: f.DiskGiB, InUse: true, By: c.by()}})
-	if err == nil && res.Err != nil {
-		return res.Err
-	}
-	return err
+	return nil
 }

@@ -23,6 +23,12 @@ func (l *lab) bootVolume(id cluster.InstanceID) (*cluster.Volume, *cluster.Attac
 	return nil, nil
 }
 
+func (l *lab) bootVolumeID(id cluster.InstanceID) cluster.VolumeID {
+	l.t.Helper()
+	v, _ := l.bootVolume(id)
+	return v.ID
+}
+
 // A flavor names a volume type. Its servers boot from a volume, and behave like servers from an image.
 func TestFlavorRoot_BehavesLikeAnImageBoot(t *testing.T) {
 	l := newLab(t)
@@ -43,7 +49,9 @@ func TestFlavorRoot_BehavesLikeAnImageBoot(t *testing.T) {
 	}
 	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": nano}}).fails(400, "does not move the root disk")
 	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": "one"}}).fails(400, "Resize down")
+	l.Must(&cluster.UpdateVolume{ID: l.bootVolumeID(id), Metadata: &map[string]string{"replaced": "yes"}})
 	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": "three"}}).want(202)
+	l.carryOn(id, &l.Node)
 	if v, _ := l.bootVolume(id); v.SizeGiB != 3 {
 		t.Errorf("after a resize the root disk has %d GiB", v.SizeGiB)
 	}
@@ -73,4 +81,49 @@ func TestFlavorRoot_OnlyReplacesALocalDisk(t *testing.T) {
 	}
 	l.do("demo", "2.90", "POST", "/servers", l.request("s", object{"flavorRef": "broken"})).fails(400, "kilonova:root_volume_type")
 	l.do("demo", "2.90", "POST", "/servers", l.request("s", object{"flavorRef": "two", "imageRef": l.addISO()})).fails(400, "ISO image")
+}
+
+// A volume cannot shrink, so a resize that does not happen must leave it alone.
+func TestFlavorRoot_IsNotExtendedByAResizeThatFails(t *testing.T) {
+	l := newLab(t)
+	l.rootVolumeFlavor("two", 2, "local")
+	l.rootVolumeFlavor("three", 3, "local")
+	l.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: "wide", Name: "wide", VCPUs: 2, MemoryMiB: 64, DiskGiB: 3, RxTxFactor: 1,
+		ExtraSpecs: map[string]string{"kilonova:root_volume_type": "local"}}})
+	id := l.server("demo", "s", object{"flavorRef": "two"})
+	l.settle()
+	limit := func(gib int64) {
+		l.Must(&cluster.DeleteQuota{Project: l.Projs["demo"]})
+		l.Must(&cluster.PutQuota{Quota: cluster.Quota{Project: l.Projs["demo"],
+			Limits: map[cluster.QuotaName]int64{cluster.QuotaCores: 1, cluster.QuotaGigabytes: gib}}})
+	}
+	unchanged := func(when string) {
+		t.Helper()
+		if v, _ := l.bootVolume(id); v.SizeGiB != 2 || l.instance(id).Op != nil || l.instance(id).Spec.Flavor.ID != "two" {
+			t.Fatalf("%s: the root disk has %d GiB, and the server is %+v", when, v.SizeGiB, l.instance(id))
+		}
+	}
+	three := object{"resize": object{"flavorRef": "three"}}
+	limit(3)
+	l.act("demo", "2.1", id, object{"resize": object{"flavorRef": "wide"}}).fails(403, "cores")
+	unchanged("over the quota of cores")
+	l.act("demo", "2.1", id, three).want(202)
+	l.Must(&cluster.PlaceMove{ID: id, Operation: l.instance(id).Op.ID})
+	unchanged("without a host")
+	l.act("demo", "2.1", id, three).want(202)
+	limit(2)
+	l.carryOn(id, &l.Node)
+	unchanged("after the volume quota was lowered")
+	l.obey(id)
+	l.act("demo", "2.1", id, three).fails(403, "gigabytes")
+	unchanged("over the volume quota")
+}
+
+func TestFlavorRoot_IsMarkedOnARestoredServer(t *testing.T) {
+	l := newLab(t)
+	l.rootVolumeFlavor("two", 2, "local")
+	_, a := l.bootVolume(l.server("demo", "s", object{"flavorRef": "two"}))
+	if saved := (cluster.SavedVolume{Attachment: a}); !saved.NewAttachment("new").FlavorRoot {
+		t.Errorf("the attachment %+v is restored without its mark", a)
+	}
 }

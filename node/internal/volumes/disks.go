@@ -34,6 +34,9 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		if !here || v.File.SizeGiB == 0 || a.State == cluster.Attaching && (view.VolumeCopied(v.ID) || view.VolumeAwaitsGroupSnapshot(v.ID)) {
 			return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not ready on this node yet", v.ID)
 		}
+		if awaitsExtension(v, a, in) {
+			return nil, cluster.Errorf(cluster.Unavailable, "root volume %s is still being extended", v.ID)
+		}
 		d, err := l.disk(v, ref)
 		if errors.Is(err, ErrBackendUnavailable) {
 			return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not accessible: %v", v.ID, err)
@@ -48,6 +51,13 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		disks = append(disks, d)
 	}
 	return disks, nil
+}
+
+// awaitsExtension reports whether a resized guest must not boot yet, because its root volume is
+// still being extended. Guests grow their root file system when they boot.
+func awaitsExtension(v *cluster.Volume, a *cluster.Attachment, in *cluster.Instance) bool {
+	return a.FlavorRoot && v.Status == cluster.VolumeExtending &&
+		in.Status.Task == cluster.TaskResizeFinish && in.Status.VM != cluster.VMStopped
 }
 
 // disk asks the volume's backend where the hypervisor finds one copy of it.
