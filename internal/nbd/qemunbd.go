@@ -21,6 +21,7 @@ import (
 )
 
 const (
+	exitWithin     = 5 * time.Second
 	dialInterval   = 5 * time.Millisecond
 	maxStderrBytes = 4 << 10
 
@@ -149,10 +150,16 @@ func (p *qemuNBD) explain(err error) error {
 
 // close returns when the process has exited, and so has released its lock on the image.
 func (p *qemuNBD) close() error {
-	_ = p.cmd.Process.Kill() // it may have exited already
 	if p.client != nil {
+		// qemu-nbd exits when its client leaves. If it were killed, Ceph would count it as a user of an
+		// RBD image for 30 s, and each snapshot of that image would wait for it.
 		p.client.Close()
+		select {
+		case <-p.exited:
+		case <-time.After(exitWithin):
+		}
 	}
+	_ = p.cmd.Process.Kill() // it may have exited already
 	<-p.exited
 	return nil
 }
