@@ -77,8 +77,12 @@ func (s *State) importBackup(o *ImportBackup) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Backup %s exists already.", b.ID)
 	}
 	_, doomed := s.t.abandonedManifests.Get(key(target.ID, b.Stored.Manifest))
+	var damaged *Backup
 	for other := range s.t.findBackups(BackupQuery{Source: b.Source.ID, Target: target.ID}) {
 		same := other.Stored.Manifest == b.Stored.Manifest
+		if same && other.Stored.Damaged {
+			damaged = other
+		}
 		doomed = doomed || same && other.Status == BackupDeleting || other.Run.Manifest == b.Stored.Manifest
 		if same && !o.Requested {
 			return nil, Errorf(Conflict, "Backup %s has this data already.", other.ID)
@@ -94,6 +98,9 @@ func (s *State) importBackup(o *ImportBackup) ([]string, *Error) {
 	}
 	b.Target, b.Status, b.Fault, b.Run = target.ID, BackupAvailable, "", BackupRun{Progress: BackupProgress{Percent: 100}}
 	b.Stored.Damaged, b.Stored.VerifyRequested, b.Times.Verified = false, false, 0
+	if damaged != nil {
+		b.Status, b.Fault, b.Stored.Damaged, b.Times.Verified = BackupError, damaged.Fault, true, damaged.Times.Verified
+	}
 	s.saveBackup(&b)
 	return []string{string(b.ID)}, nil
 }

@@ -98,6 +98,10 @@ type ReportBackupRestore struct {
 	Error   string `json:"error,omitempty"`  // abandons the restore; for its user
 	Detail  string `json:"detail,omitempty"` // about Error, for administrators
 
+	// Damaged says that Error is damage in the backup. Its verification is then requested, which marks
+	// the damaged chunks so that later backups store them again.
+	Damaged bool `json:"damaged,omitempty"`
+
 	// Done says that all disks are complete and durable. Firmware goes with it.
 	Done     bool          `json:"done,omitempty"`
 	Firmware FirmwareState `json:"firmware,omitzero"`
@@ -249,6 +253,11 @@ func (s *State) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
 		s.dropBackupRestore(r)
 	case o.Error != "":
 		s.abandonRestore(r, o.Error, o.Detail)
+		if old, ok := s.t.backups.Get(r.Backup); ok && o.Damaged && old.Verifiable() {
+			b := *old
+			b.Stored.VerifyRequested = true
+			s.saveBackup(&b)
+		}
 	case o.Done:
 		if err := checkRestoredFirmware(&o.Firmware); err != nil {
 			s.abandonRestore(r, err.Message, "")

@@ -154,9 +154,18 @@ func (i *Instance) rootIsRestored() bool {
 		!slices.ContainsFunc(i.Images, func(b BootImage) bool { return b.Part == BootDisk })
 }
 
+// needsReplica reports whether only a replica can give an instance a root disk after an evacuation.
+func (t *tables) needsReplica(in *Instance) bool {
+	_, hasImage := t.storedImage(in.Spec.Image)
+	return !hasImage && in.rootIsRestored()
+}
+
+const evacuationNeedsReplica = "The instance was restored from a backup, and the destination has neither its replica nor " +
+	"its image. Evacuate it to the host of its replica, or restore the backup again."
+
 // checkRebuildable refuses to evacuate a restored server that would come up with an empty root disk.
 func (t *tables) checkRebuildable(in *Instance) *Error {
-	if _, ok := t.storedImage(in.Spec.Image); ok || !in.rootIsRestored() || in.CurrentReplica() != nil {
+	if !t.needsReplica(in) || in.CurrentReplica() != nil {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated: it was restored from a backup, and has neither a replica nor "+

@@ -273,6 +273,7 @@ func (s *State) replacedVolumes(o *ReplaceServer, b *Backup, in *Instance) (volu
 		if attached {
 			err = firstOf(s.t.checkReplacedVolume(v, in), checkRestoredSize(b, saved.ID, v))
 		} else if v, err = s.makeReplacement(b, saved.ID, o.Volumes[saved.ID], in); err == nil {
+			v.Traits.ReadOnly, v.Traits.ModeSaid = saved.Traits.ReadOnly, saved.Traits.ModeSaid
 			s.putVolume(v)
 			made, d.New, d.Attach = append(made, v), true, o.Volumes[saved.ID].Attachment.ID
 		}

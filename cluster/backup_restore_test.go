@@ -286,3 +286,43 @@ func TestImportBackup_SharesTheManifest(t *testing.T) {
 	again.ID = "third"
 	w.refuse(&ImportBackup{Target: "t", Backup: again, Requested: true}, Conflict, "being deleted")
 }
+
+// A restored server whose image is gone can be evacuated only to its replica.
+func TestEvacuate_RestoredServerWithoutImageNeedsItsReplica(t *testing.T) {
+	w := twins(t)
+	w.do(someBackupTarget("t"))
+	w.takeBackup(&CreateBackup{ID: "b", Server: "a"})
+	w.do(&ReplaceServer{Restore: restoreOf("b")})
+	w.reportRestore(ReportBackupRestore{Done: true})
+	w.gone("a", first)
+	w.says("a", PowerRunning)
+	w.do(&DeleteImage{ID: disk})
+	w.mirrored("n2")
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpEvacuate, Host: "n3"})
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n3"})
+	if in := w.is("without the replica", "a", first, VMError, TaskNone, ""); in.Status.Fault.Message != evacuationNeedsReplica {
+		t.Errorf("the fault is %+v", in.Status.Fault)
+	}
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o2", What: OpEvacuate})
+	w.do(&PlaceMove{ID: "a", Operation: "o2", Node: "n2"})
+	if in := w.instance("a"); in.Node != "n2" {
+		t.Errorf("with the replica the server is %+v", in)
+	}
+}
+
+func TestReplaceServer_RecreatesAReadOnlyVolume(t *testing.T) {
+	w := backedUpServer(t)
+	w.do(someVolume("ro"))
+	w.do(&UpdateVolume{ID: "ro", ReadOnly: new(true)})
+	w.do(attach("ro", "a"))
+	w.made("ro")
+	w.guestSays("ro", "a", func(r *AttachmentReport) { r.Attached = true })
+	w.takeBackup(&CreateBackup{ID: "with-ro", Server: "a"})
+	w.do(&DetachVolume{Volume: "ro", Instance: "a"})
+	w.guestSays("ro", "a", func(r *AttachmentReport) { r.Detached = true })
+	w.do(&ReplaceServer{Restore: restoreOf("with-ro"), Volumes: map[VolumeID]NewVolume{"ro": w.restoreAsNew().Server.Volumes[0]}})
+	w.reportRestore(ReportBackupRestore{Done: true})
+	if got := w.volume("v2").Traits; !got.ReadOnly || !got.ModeSaid {
+		t.Errorf("the new volume has %+v", got)
+	}
+}

@@ -149,6 +149,11 @@ func (s *State) placeMove(o *PlaceMove) ([]string, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	if in.Op.Kind == OpEvacuate && replica == nil && s.t.needsReplica(in) {
+		s.failOperation(in, evacuationNeedsReplica)
+		s.saveInstance(in)
+		return []string{string(in.ID)}, nil
+	}
 	room, accepts := in.Spec.resourcesAs(&m.Flavor), s.accepts
 	if replica != nil {
 		room.DiskGiB -= replica.DiskGiB // it has that already, and that of its volumes

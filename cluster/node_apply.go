@@ -174,6 +174,9 @@ func (s *State) setNodeService(o *SetNodeService) ([]string, *Error) {
 	n.Service = o.Service
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
+	if n.Service.ForcedDown {
+		s.failGroupSnapshotsOn(n.ID)
+	}
 	s.touchCopies(n.ID)
 	return []string{string(n.ID)}, nil
 }

@@ -38,6 +38,7 @@ func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
 	}
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
+	s.failGroupSnapshotsOn(n.ID)
 	s.touchCopies(n.ID)
 	s.moveRoutersOff(n.ID)
 	s.moveBalancersOff(n.ID)

@@ -142,6 +142,7 @@ func (s *State) successor(b VolumeBackend, node NodeID) NodeID {
 
 // removeVolumesFrom takes a node that is removed from what is known of volumes and snapshots. What was only there is lost.
 func (s *State) removeVolumesFrom(n *Node) {
+	s.failGroupSnapshotsOn(n.ID)
 	s.recallSnapshotsFrom(n.ID)
 	for _, v := range collect(resolved(&s.t.volumesTo, &s.t.volumes, string(n.ID)+sep)) {
 		c := v.Clone()

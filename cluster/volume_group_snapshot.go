@@ -212,6 +212,9 @@ func (s *State) snapshotMembers(g *GroupSnapshot, members []*Volume, ids []Snaps
 			n.File.Node = in.Node // Another node may own the volume.
 			s.putSnapshot(n)
 		}
+		if beingTaken(n) && n.File.Node != "" && s.t.isDead(n.File.Node) {
+			return invalidGroup("The host of volume %s is down.", v.ID)
+		}
 	}
 	s.alignReflinks(s.t.snapshotsInGroup(g.ID))
 	return nil
@@ -231,6 +234,9 @@ func (t *tables) volumesFromGroupSnapshot(p ProjectID, id GroupSnapshotID) (_ Vo
 	}
 	for _, n := range snapshots {
 		original, _ := lookup(&t.volumes, n.Volume)
+		if original.Project != p { // It was transferred without its snapshots.
+			original = &Volume{}
+		}
 		volumes = append(volumes, &Volume{Name: original.Name, SizeGiB: n.SizeGiB, Type: n.Type, Secret: n.Secret,
 			Traits: VolumeTraits{Zone: original.Traits.Zone}, Source: &VolumeSource{Snapshot: n.ID}})
 	}
@@ -307,6 +313,20 @@ func (s *State) settleGroupSnapshot(id GroupSnapshotID) {
 	if g.Status != old.Status {
 		g.Times.Updated = s.t.meta.Time
 		s.putGroupSnapshot(&g)
+	}
+}
+
+// failGroupSnapshotsOn fails the group snapshots that wait for a node which is dead or being removed.
+// They would otherwise block their other volumes and the servers of those.
+func (s *State) failGroupSnapshotsOn(node NodeID) {
+	for _, listed := range collect(resolved(&s.t.snapshotsOn, &s.t.snapshots, string(node)+sep)) {
+		old, _ := s.t.snapshots.Get(listed.ID) // It may have failed with another of its group.
+		if old.GroupSnapshot() != "" && beingTaken(old) {
+			n := old.Clone()
+			n.Status, n.Fault = SnapshotError, "The volume's host went down or was removed before the snapshot was taken."
+			n.Generation++
+			s.saveSnapshot(n)
+		}
 	}
 }
 

@@ -168,3 +168,42 @@ func TestVolumeGroup_KeepsWhatItRefersTo(t *testing.T) {
 	other.Volume.Type = "local-multiattach"
 	w.refuse(other, Invalid, "volume types of group")
 }
+
+// A group snapshot does not wait for a dead node, because it would block the other volumes.
+func TestGroupSnapshot_FailsWithTheNodeOfAMember(t *testing.T) {
+	for name, op := range map[string]Op{
+		"declared dead": &LoseNode{Node: "n2", By: operator},
+		"forced down":   &SetNodeService{ID: "n2", Service: ServiceState{ForcedDown: true}},
+		"removed":       &RemoveNode{ID: "n2", Force: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := groupable(t)
+			w.group("g", "any", "b1", "v")
+			w.do(groupSnapshot("gs", "g", 2))
+			w.do(op)
+			w.wantGroupSnapshot("gs", VolumeGroupError)
+			w.refuse(groupSnapshot("next", "g", 2), Invalid, "b1")
+			if w.s.View().VolumeAwaitsGroupSnapshot("v") {
+				t.Error("the other volume is still blocked")
+			}
+		})
+	}
+}
+
+func TestCreateVolumeGroup_DoesNotReadATransferredVolume(t *testing.T) {
+	w := groupable(t)
+	w.do(&PutProject{Project: Project{ID: abroad, Name: "abroad"}})
+	w.group("g", "any", "v")
+	w.do(groupSnapshot("gs", "g", 1))
+	w.snapshotSays("gs-0", SnapshotReport{Format: "raw"})
+	w.do(&UpdateVolumeGroup{ID: "g", Remove: []VolumeID{"v"}})
+	gift := offer("v", "x")
+	gift.Transfer.Alone = true
+	w.do(gift)
+	w.do(&AcceptVolume{Transfer: "x", Project: abroad, User: root})
+	w.do(&UpdateVolume{ID: "v", Name: new("private")})
+	w.do(&CreateVolumeGroup{Group: VolumeGroup{ID: "copy", Project: home, User: root, SourceSnapshot: "gs"}, Volumes: []VolumeID{"c"}})
+	if name := w.volume("c").Name; name != "" {
+		t.Errorf("the new volume is called %q", name)
+	}
+}
