@@ -90,9 +90,6 @@ func (s *Store) Take(ctx context.Context, v Volume, from virt.ExportedDisk) erro
 func (s *Store) TakeSnapshot(ctx context.Context, n Snapshot, from virt.ExportedDisk) error {
 	path, err := s.SnapshotPath(n)
 	if err == nil {
-		if _, missing := os.Stat(path); missing == nil {
-			from = virt.ExportedDisk{} // It needs no more space.
-		}
 		err = receive(ctx, path, n.By, from)
 	}
 	if err != nil {
@@ -108,11 +105,13 @@ func receive(ctx context.Context, path string, by Ownership, from virt.ExportedD
 		extents[i] = disk.Extent(x)
 		bytes += x.Length
 	}
-	if err == nil && bytes > 0 {
-		err = disk.CheckFreeSpace(filepath.Dir(path), bytes)
-	}
 	if err == nil {
 		err = by.produce(ctx, path, workMode, func(temp string) error {
+			if bytes > 0 { // The file is missing, and the remains of earlier attempts are gone.
+				if err := disk.CheckFreeSpace(filepath.Dir(path), bytes); err != nil {
+					return err
+				}
+			}
 			return disk.WriteSparse(ctx, temp, from.Bytes, from.File, extents, nil)
 		})
 	}

@@ -83,3 +83,13 @@ func TestTake_LeavesRoomForTheLog(t *testing.T) {
 		t.Errorf("it is taken: %v", err)
 	}
 }
+
+func TestTake_NeedsSpaceOnlyForAMissingFile(t *testing.T) {
+	s := openAs(t, t.TempDir(), "", "c1")
+	huge := virt.ExportedDisk{Bytes: 1 << 60, Extents: []virt.Extent{{Length: 1 << 60}}}
+	if err := s.Take(t.Context(), Volume{ID: "v"}, huge); !errors.Is(err, disk.ErrFull) {
+		t.Fatalf("a volume that does not fit gives %v", err)
+	}
+	must(t, s.Make(t.Context(), Volume{ID: "v"}, Origin{}, mib))
+	must(t, s.Take(t.Context(), Volume{ID: "v"}, huge))
+}

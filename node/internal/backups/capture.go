@@ -151,6 +151,9 @@ func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) er
 	if c.cfg.Driver == nil {
 		return fmt.Errorf("read the disks of a server: %w", virt.ErrUnsupported)
 	}
+	if err := c.cfg.Volumes.CheckRestored(ctx, in); err != nil {
+		return err
+	}
 	request := virt.BackupRequest{
 		Disks: attached, Series: c.series, Name: c.backup.Run.Manifest, Checkpoints: len(c.checkpoints),
 		Quiesce: true, RequireQuiesce: in.Spec.MustQuiesce(),

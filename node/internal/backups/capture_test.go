@@ -32,3 +32,15 @@ func TestCapture_FailsOnceIfACheckpointHangs(t *testing.T) {
 		t.Errorf("the guest was paused %d times", b.Run.Attempts)
 	}
 }
+
+func TestCapture_DoesNotReadADomainFromBeforeARestore(t *testing.T) {
+	n := newTestNode(t)
+	n.outdated = cluster.Errorf(cluster.Unavailable, "the domain is being redefined")
+	n.run()
+	n.do(&cluster.CreateBackup{ID: "b", Server: server})
+	n.finished("b", cluster.BackupError, "")
+	n.stop()
+	if len(n.request.Disks) != 0 {
+		t.Errorf("the hypervisor was asked for %+v", n.request)
+	}
+}

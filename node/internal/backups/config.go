@@ -28,6 +28,7 @@ type Cluster interface {
 type Volumes interface {
 	Checkpoints(v *cluster.Volume) (volumes.Checkpointer, volumes.Ref, error)
 	ReadIdle(ctx context.Context, view *cluster.View, d cluster.PlannedDisk) (volumes.Source, func(), error)
+	CheckRestored(ctx context.Context, in *cluster.Instance) error
 }
 
 // Config holds the dependencies of a Loop.

@@ -49,6 +49,7 @@ type testNode struct {
 	blocked     bool               // and its checkpoints hang
 	request     virt.BackupRequest // the last one
 	read        func() error       // called before each read through the hypervisor
+	outdated    error              // the result of CheckRestored
 }
 
 func newTestNode(t *testing.T) *testNode {
@@ -320,6 +321,8 @@ func (n *testNode) ReadIdle(_ context.Context, _ *cluster.View, d cluster.Planne
 }
 
 // Checkpoints implements Volumes.
+func (n *testNode) CheckRestored(context.Context, *cluster.Instance) error { return n.outdated }
+
 func (n *testNode) Checkpoints(v *cluster.Volume) (volumes.Checkpointer, volumes.Ref, error) {
 	if !n.checkpoints {
 		return nil, volumes.Ref{}, nil

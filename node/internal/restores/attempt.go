@@ -63,13 +63,19 @@ func (l *Loop) restore(ctx context.Context, r *cluster.BackupRestore) {
 			return
 		case a.number != 0 && isFinal(err, failures, time.Since(failingSince)):
 			log.Warn("failed to restore backup, reporting the failure to the cluster", "err", err)
-			l.report(ctx, r, cluster.ReportBackupRestore{
-				Attempt: a.number, Error: explain(err), Detail: printable.Text(err.Error(), maxErrorBytes),
-			})
+			l.report(ctx, r, a.failure(err))
 			return
 		}
 		log.Warn("failed to restore backup, will retry", "err", err)
 		sleep(ctx, retryDelay.After(failures))
+	}
+}
+
+// failure returns the report of a restore that has failed.
+func (a *attempt) failure(err error) cluster.ReportBackupRestore {
+	return cluster.ReportBackupRestore{
+		Attempt: a.number, Error: explain(err), Detail: printable.Text(err.Error(), maxErrorBytes),
+		Damaged: errors.Is(err, repository.ErrDamaged),
 	}
 }
 
@@ -114,6 +120,7 @@ type attempt struct {
 	id      string
 	number  int             // 0 until the cluster has accepted the attempt
 	written map[string]bool // the disks that are complete, by name
+	cleared bool            // the server's own disks from earlier attempts are deleted
 
 	repo     *backups.Repository
 	manifest *repository.Manifest
@@ -124,6 +131,9 @@ type attempt struct {
 func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err error) {
 	view, r, err := a.begin(ctx)
 	if err != nil {
+		return firmware, err
+	}
+	if err := a.clearEarlier(ctx, r); err != nil {
 		return firmware, err
 	}
 	b, _ := view.Backup(r.Backup) // Apply abandons a restore whose backup, volume or server is gone.
@@ -146,8 +156,7 @@ func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err 
 	defer a.reportProgress(ctx)()
 	for _, d := range r.Volumes {
 		vol, _ := view.Volume(d.Volume)
-		local := !vol.Backend().ClusterWide()
-		err := a.copyDisk(ctx, d.Disk, local, vol.Secret != nil, func(from virt.ExportedDisk) error {
+		err := a.copyDisk(ctx, d.Disk, a.needsSpace(vol, d.Place), vol.Secret != nil, func(from virt.ExportedDisk) error {
 			return a.cfg.Volumes.Restore(ctx, vol, d.Place, from, a.ownership())
 		})
 		if err != nil {
@@ -164,6 +173,24 @@ func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err 
 		}
 	}
 	return a.readFirmware(ctx)
+}
+
+// clearEarlier deletes the server's own disks that an earlier daemon wrote. The driver writes them
+// again in any case, and until then they would count against the free space.
+func (a *attempt) clearEarlier(ctx context.Context, r *cluster.BackupRestore) error {
+	driver, ok := a.cfg.Driver.(virt.DiskDiscarder)
+	if !ok || a.cleared || a.number == 1 || r.Server.ID == "" {
+		return nil
+	}
+	err := driver.DiscardDisks(ctx, r.Server.ID, r.Server.Epoch)
+	a.cleared = err == nil
+	return err
+}
+
+// needsSpace reports whether copyDisk must check the free space for a volume. The backend checks it
+// for one that is not encrypted, and one that an earlier daemon completed is not written again.
+func (a *attempt) needsSpace(vol *cluster.Volume, place uint64) bool {
+	return !vol.Backend().ClusterWide() && vol.Secret != nil && !a.cfg.Volumes.HasRestored(vol, place)
 }
 
 // begin confirms the restore with the cluster, and commits the attempt if that is still to do.
@@ -217,7 +244,7 @@ func (a *attempt) reportProgress(ctx context.Context) (stop func()) {
 }
 
 // copyDisk opens a disk of the backup and passes it to write, unless an earlier run has completed it.
-// local says that it goes to this node's own disk, and dense that its holes are written too.
+// local says that it needs space on this node's own disk, and dense that its holes are written too.
 func (a *attempt) copyDisk(ctx context.Context, name string, local, dense bool, write func(virt.ExportedDisk) error) error {
 	if a.written[name] {
 		return nil

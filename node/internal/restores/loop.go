@@ -33,6 +33,7 @@ type Driver interface {
 // Volumes creates the data of volumes. See volumes.Loop.Restore.
 type Volumes interface {
 	Restore(ctx context.Context, vol *cluster.Volume, place uint64, from virt.ExportedDisk, owner volumes.Ownership) error
+	HasRestored(vol *cluster.Volume, place uint64) bool
 }
 
 // Config holds the dependencies of a Loop.

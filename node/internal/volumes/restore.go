@@ -27,6 +27,22 @@ func (l *Loop) Restore(ctx context.Context, vol *cluster.Volume, place uint64, f
 	return createFromDisk(ctx, b, to, from, bytes)
 }
 
+// HasRestored reports whether this node's own disk has a volume's complete data at a place.
+func (l *Loop) HasRestored(vol *cluster.Volume, place uint64) bool {
+	b, _ := l.cfg.Backends.of(vol) // Restore reports the error.
+	files, ok := b.(Movable)
+	return ok && files.Has(refAt(vol, place))
+}
+
+// CheckRestored returns a temporary error while the domain of a server is still the one from before
+// a restore replaced its disks. The hypervisor would read the old files.
+func (l *Loop) CheckRestored(ctx context.Context, in *cluster.Instance) error {
+	if in.Mode.Restored == 0 || in.Node != l.cfg.Node {
+		return nil
+	}
+	return l.checkDomain(ctx, in, func(d virt.Domain) bool { return d.Stamp.Epoch < in.Mode.Restored })
+}
+
 func createFromDisk(ctx context.Context, b Backend, to Ref, from virt.ExportedDisk, bytes int64) error {
 	if files, ok := b.(Movable); ok && to.Secret == nil { // A plain file needs no qemu-img.
 		from.Bytes = bytes

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -31,4 +32,21 @@ func testRestore(s subject) {
 		testenv.Slow(t)
 		restore(subject{t, s.b}, Ref{Name: "encrypted", Secret: []byte("passphrase")})
 	})
+}
+
+// The daemon has not rebuilt the domain since a restore replaced the server's disks, so the hypervisor
+// must not copy its volumes. It may once the new domain exists.
+func TestVolumes_AreNotCopiedFromADomainFromBeforeARestore(t *testing.T) {
+	h := newVolumeHost(t)
+	id := h.server()
+	h.stop()
+	now, _ := h.Local().Instance(id)
+	in := now.Clone()
+	for restored, want := range map[uint64]bool{0: false, in.Epoch: false, in.Epoch + 1: true} {
+		in.Mode.Restored = restored
+		err := h.vols.CheckRestored(t.Context(), in)
+		if (err != nil) != want || want && cluster.CodeOf(err) != cluster.Unavailable {
+			t.Errorf("a domain of epoch %d with disks restored for epoch %d gives %v", in.Epoch, restored, err)
+		}
+	}
 }

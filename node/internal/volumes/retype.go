@@ -32,30 +32,40 @@ func (l *Loop) retype(ctx context.Context, from Backend, vol *cluster.Volume) er
 	return to.Convert(ctx, target, source, vol.Secret, vol.File.SizeGiB*bytesPerGiB)
 }
 
-// checkDefinitions returns a temporary error while the domain of a stopped server still names the
-// file that one of the volumes had before a retype. The hypervisor would copy or extend that file.
+// checkDefinitions returns a temporary error while the domain of a server still names the file that
+// one of the volumes had before a retype or a restore. The hypervisor would copy or extend that file.
 func (l *Loop) checkDefinitions(ctx context.Context, all ...*cluster.Volume) error {
 	view, _ := l.cfg.Cluster.Latest()
 	for _, vol := range all {
-		if vol.MigrationStatus == "" || len(vol.Attachments) == 0 {
-			continue
+		for _, a := range vol.Attachments {
+			in, ok := view.Instance(a.Instance)
+			if !ok || in.Node != l.cfg.Node {
+				continue
+			}
+			err := l.CheckRestored(ctx, in)
+			if err == nil && vol.MigrationStatus != "" && in.Status.VM == cluster.VMStopped {
+				err = l.checkDomain(ctx, in, func(d virt.Domain) bool {
+					return d.Power == virt.PowerOff && d.Stamp.Generation < in.Generation
+				})
+			}
+			if err != nil {
+				return err
+			}
 		}
-		in, ok := view.Instance(vol.Attachments[0].Instance)
-		if !ok || in.Node != l.cfg.Node {
-			continue
-		}
-		bounded, cancel := context.WithTimeout(ctx, domainsTimeout)
-		domains, err := l.cfg.Driver.Domains(bounded)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("check the domain of %s: %w", in.ID, err)
-		}
-		outdated := func(d virt.Domain) bool {
-			return d.ID == in.ID && d.Power == virt.PowerOff && d.Stamp.Generation < in.Generation
-		}
-		if in.Status.VM == cluster.VMStopped && slices.ContainsFunc(domains, outdated) {
-			return cluster.Errorf(cluster.Unavailable, "the domain of server %s is being redefined", in.ID)
-		}
+	}
+	return nil
+}
+
+// checkDomain returns a temporary error if a server has a domain that is outdated.
+func (l *Loop) checkDomain(ctx context.Context, in *cluster.Instance, outdated func(virt.Domain) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, domainsTimeout)
+	defer cancel()
+	domains, err := l.cfg.Driver.Domains(ctx)
+	if err != nil {
+		return fmt.Errorf("check the domain of %s: %w", in.ID, err)
+	}
+	if slices.ContainsFunc(domains, func(d virt.Domain) bool { return d.ID == in.ID && outdated(d) }) {
+		return cluster.Errorf(cluster.Unavailable, "the domain of server %s is being redefined", in.ID)
 	}
 	return nil
 }
