@@ -236,7 +236,7 @@ func (t *tables) restartable(in *Instance) bool {
 func (v *View) Restartable(node NodeID) bool { return len(tablesOf(v).restartableOn(node)) > 0 }
 
 func (t *tables) restartableOn(node NodeID) (all []*Instance) {
-	for in := range resolved(&t.byNode, &t.instances, string(node)+sep) {
+	for in := range resolved(&t.protected, &t.instances, string(node)+sep) {
 		if t.restartable(in) {
 			all = append(all, in)
 		}

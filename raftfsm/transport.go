@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"errors"
+	"io"
 	"sync/atomic"
 	"time"
 
@@ -97,6 +98,21 @@ func (t *transport) AppendEntries(
 			return nil
 		}
 		t.peers.lost(id)
+		if !errors.As(err, &away) || time.Now().After(giveUp) || !t.stream.pause(dialRetry) {
+			return err
+		}
+	}
+}
+
+// InstallSnapshot implements raft.Transport. Like AppendEntries, it keeps trying to connect. Raft
+// reads the whole snapshot to check it before each attempt, which would keep a CPU busy for a member
+// that is down.
+func (t *transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	var away *awayError // It comes from the dial, before any data is read.
+	for giveUp := time.Now().Add(dialPatience); ; {
+		err := t.NetworkTransport.InstallSnapshot(id, t.where(id, to), req, resp, data)
 		if !errors.As(err, &away) || time.Now().After(giveUp) || !t.stream.pause(dialRetry) {
 			return err
 		}
