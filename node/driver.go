@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/kilonova/kilonova/node/failpoint"
@@ -64,14 +63,4 @@ func outages(d *sim.Driver) func(lasts time.Duration) {
 		back.Reset(lasts)
 		d.SetDown(true)
 	}
-}
-
-// startsAtOnce is how many guests are built or started at the same time: one for each of the host's
-// CPUs. A simulated host has the CPUs that it claims, up to a number that a real one could serve.
-func (h *Hypervisor) startsAtOnce() int {
-	const mostSimulated = 16
-	if h.Driver == "sim" {
-		return max(2, int(min(h.Sim.VCPUs, mostSimulated)))
-	}
-	return max(2, runtime.NumCPU())
 }

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"sync"
 	"time"
 
@@ -286,7 +287,7 @@ func (n *node) openHost() error {
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Log: n.cfg.Log,
 		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: h.lease, Images: h.images, Volumes: h.volumes,
-		Busy: h.busy, Starts: n.cfg.Hypervisor.startsAtOnce(), Grace: n.cfg.Hypervisor.Shutdown,
+		Busy: h.busy, Starts: max(2, runtime.NumCPU()), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(),
 		Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
 		Settled: func() {
