@@ -17,6 +17,10 @@ const (
 	// small heap under load is collected all the time.
 	spareGarbage = 48 << 20
 
+	// largePercent is how much garbage may gather in a large heap, of what lives. It is less than
+	// Go's 100, because every node holds the whole state beside its guests.
+	largePercent = 70
+
 	// smallestHeap is what Go's rule never falls below: it multiplies that by the percentage, too.
 	smallestHeap = 4 << 20
 
@@ -24,7 +28,7 @@ const (
 	replayPercent = 300
 
 	// Memory goes back to the system when at least that much would, and a quarter of what lives, since it costs a collection; and only
-	// when less than quietBytes was asked for since the last look, since a busy node would need it again at once.
+	// when less than quietBytes, or an eighth of what lives, was asked for since the last look, since a busy node would need it again at once.
 	worthTrimming = 12 << 20
 	quietBytes    = 4 << 20
 )
@@ -44,11 +48,8 @@ type heapPlan struct {
 
 // planHeap decides. before is the heap at the last look.
 func planHeap(before, now heap) heapPlan {
-	p := heapPlan{percent: 100}
-	if now.live < spareGarbage {
-		p.percent = int(100 * spareGarbage / max(now.live, smallestHeap))
-	}
-	quiet := now.allocated-before.allocated < quietBytes
+	p := heapPlan{percent: max(largePercent, int(100*spareGarbage/max(now.live, smallestHeap)))}
+	quiet := now.allocated-before.allocated < max(quietBytes, now.live/8)
 	p.trim = quiet && now.held > now.live && now.held-now.live >= max(worthTrimming, now.live/4)
 	return p
 }

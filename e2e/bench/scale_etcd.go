@@ -14,9 +14,6 @@ const (
 
 	// Each run makes this many puts for each create, so that both take about equally long.
 	putsPerCreate = 3
-
-	// A single client pauses for this long between its requests, for Kilonova and etcd alike.
-	singleClientPause = 20 * time.Millisecond
 )
 
 // measureAgainstEtcd compares creates with puts into three etcd members, in alternating runs.
@@ -98,14 +95,14 @@ func (b *bench) compareLatency(ctx context.Context, t *testCluster, s *resources
 	var creates, puts []float64
 	for run := range b.runs {
 		name := "single-" + strconv.Itoa(run)
-		create, err := medianLatency(ctx, func() error { return c.post(ctx, "/compute/v2.1/servers", s.server(name, 1), nil) })
+		create, err := medianLatency(func() error { return c.post(ctx, "/compute/v2.1/servers", s.server(name, 1), nil) })
 		if err == nil {
 			err = t.waitActive(ctx)
 		}
 		if err != nil {
 			return nil, err
 		}
-		put, err := medianLatency(ctx, func() error { return e.put(ctx, member, name) })
+		put, err := medianLatency(func() error { return e.put(ctx, member, name) })
 		if err != nil {
 			return nil, err
 		}
@@ -119,12 +116,9 @@ func (b *bench) compareLatency(ctx context.Context, t *testCluster, s *resources
 }
 
 // medianLatency makes one request after the other, and returns their median time in milliseconds.
-func medianLatency(ctx context.Context, request func() error) (float64, error) {
+func medianLatency(request func() error) (float64, error) {
 	var took []float64
-	for range singles {
-		if err := sleep(ctx, singleClientPause); err != nil {
-			return 0, err
-		}
+	for range 3 * singles {
 		start := time.Now()
 		if err := request(); err != nil {
 			return 0, err
