@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -20,6 +21,11 @@ const (
 
 	// askAnyway is how often a node asks although it knows of a leader.
 	askAnyway = 30 * time.Second
+
+	// In a larger cluster, a node without a leader pauses between questions, for longer the more
+	// nodes there are. All of them are asking then, and each question is a TLS handshake.
+	smallCluster = 10
+	pausePerNode = 100 * time.Millisecond
 
 	// startTimeout bounds the questions of a node that starts, and askedAtStart how many nodes it asks.
 	startTimeout = time.Second
@@ -70,7 +76,8 @@ func (s *membershipCheck) ask(ctx context.Context) error {
 		s.heard = now
 	}
 	all := s.peers()
-	lonely, due := now.Sub(s.heard) >= leaderlessAfter, led && now.Sub(s.asked) >= askAnyway
+	rested := len(all) < smallCluster || now.Sub(s.asked) >= time.Duration(len(all))*pausePerNode
+	lonely, due := now.Sub(s.heard) >= leaderlessAfter && rested, led && now.Sub(s.asked) >= askAnyway
 	if !lonely && !due || len(all) == 0 {
 		return nil
 	}
@@ -143,6 +150,7 @@ func (n *node) newMembershipCheck() *membershipCheck {
 		at:     func(address string) bool { return slices.Contains(known, address) },
 		leader: func() bool { _, known := n.state.raft.Leader(); return known },
 		view:   n.state.Local,
+		next:   int(crc32.ChecksumIEEE([]byte(n.id.Node)) >> 16), // so that nodes do not all ask the same one
 		peers:  n.otherNodes,
 	}
 }

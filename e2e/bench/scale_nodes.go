@@ -13,7 +13,7 @@ const (
 	maxLeaderPercent   = 10
 	maxLargeFailoverMS = 2000
 
-	joiningAtOnce = 8
+	joiningAtOnce = 3
 
 	// downPoll is how often the idle cluster is asked for nodes that are down.
 	downPoll = 5 * time.Second
