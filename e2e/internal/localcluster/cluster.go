@@ -186,6 +186,11 @@ func (c *Cluster) WithLogs(err error) error {
 // Close stops the nodes that still run, and releases the addresses.
 func (c *Cluster) Close() error {
 	var errs []error
+	for _, n := range c.Nodes[min(Size, len(c.Nodes)):] {
+		if p := n.Process(); p != nil {
+			_ = p.Kill() // Stopping hundreds of nodes in good order would take minutes.
+		}
+	}
 	for _, n := range c.Nodes {
 		errs = append(errs, n.Stop())
 	}
