@@ -94,12 +94,13 @@ func (p *snapshotted) begin(s *harness.Cluster, home *cloud.Node) {
 
 // resumesAfterReflinks leaves a guest as a daemon does that dies during the reflinks of a group.
 func resumesAfterReflinks(l *harness.Guest, home *cloud.Node) {
-	marker := filepath.Join(home.Host.DataDir(), "instances", l.ID, "paused-for-reflinks")
+	marker := filepath.Join(home.Host.DataDir(), "instances", l.ID, "paused")
 	for _, argv := range [][]string{{"virsh", "suspend", l.ID}, {"touch", marker}} {
 		if out, err := home.Host.Run(l.Ctx, argv...); err != nil {
 			l.T.Fatalf("%v: %v: %s", argv, err, out)
 		}
 	}
+	l.RestartWith(home, "")
 	l.KeepsRunning(l.Report())
 }
 
