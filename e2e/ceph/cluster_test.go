@@ -51,11 +51,6 @@ func create(s *harness.Cluster, server harness.Object) string {
 		Body: harness.Object{"server": server}, Header: map[string]string{"X-OpenStack-Nova-API-Version": "2.79"}})
 }
 
-func boot(s *harness.Cluster, server harness.Object) *harness.Guest {
-	s.T.Helper()
-	return s.AwaitBooted(create(s, server))
-}
-
 // diskOf waits until the guest has a volume, and returns its device.
 func diskOf(l *harness.Guest, volume string) string {
 	l.T.Helper()
