@@ -193,7 +193,7 @@ func TestRestoreServer_InPlaceAndAsNew(t *testing.T) {
 	made, _ := r.restore("/cluster/v1", backup, `"name":"copy"`)
 	r.becomes(made, "ACTIVE")
 	r.holds(r.volumeOf(made), "in-use", data)
-	r.save("server", made)
+	second := r.save("server", made)
 
 	r.damage()
 	if _, fault := r.restore("/cluster/v1", backup, `"replace":true`); !strings.Contains(fault, "damaged") {
@@ -201,7 +201,8 @@ func TestRestoreServer_InPlaceAndAsNew(t *testing.T) {
 	}
 	r.becomes(server, "ACTIVE")
 	r.holds(volume, "in-use", data)
-	made, _ = r.restore("/cluster/v1", backup, "")
+	l.until("a verification has found the damage", func() bool { return r.settled(backup).Status == "error" })
+	made, _ = r.restore("/cluster/v1", second, "")
 	r.becomes(made, "ERROR")
 }
 

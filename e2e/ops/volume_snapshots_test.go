@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/cloud"
-	"github.com/kilonova/kilonova/e2e/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -175,7 +175,16 @@ func takeSnapshot(l *harness.Guest, volume string) string {
 func volumeDevice(l *harness.Guest, volume string) string {
 	l.T.Helper()
 	l.AwaitVolume(volume, "in-use")
-	return l.Device("volume "+volume, func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
+	// The guest is asked, because its console log on a new host lacks the devices that it already had.
+	var device string
+	l.Eventually("the guest has volume "+volume, harness.ActLimit, func() error {
+		found := l.Command("echo $(grep -l " + volume[:8] + " /sys/block/vd*/serial)")
+		if device = path.Base(path.Dir(found)); !strings.HasPrefix(device, "vd") {
+			return fmt.Errorf("it says %q", found)
+		}
+		return nil
+	})
+	return device
 }
 
 func writeVolume(l *harness.Guest, volume, text string) {
