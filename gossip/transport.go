@@ -157,9 +157,19 @@ func (t *tracked) Shutdown() error {
 	for _, c := range open {
 		_ = c.Close()
 	}
-	err := t.NodeAwareTransport.Shutdown() // while relay runs, or a listener with a connection in hand would wait for ever
-	t.cancel()
-	return err
+	defer t.cancel()
+	// The listener does not stop until somebody takes the connection that it has just accepted, and
+	// relay has already ended if its context was cancelled.
+	stopped := make(chan error, 1)
+	go func() { stopped <- t.NodeAwareTransport.Shutdown() }()
+	for {
+		select {
+		case c := <-t.NodeAwareTransport.StreamCh():
+			_ = c.Close()
+		case err := <-stopped:
+			return err
+		}
+	}
 }
 
 // wait returns when the relay ended and every connection is closed.
