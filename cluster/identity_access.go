@@ -66,15 +66,27 @@ func (t *tables) reaching(at Place) []string {
 
 // ProjectsOf gives the projects in which a user has a role, by ID.
 func (v *View) ProjectsOf(u UserID) []*Project {
-	mine := map[string]bool{}
+	mine, inherits := map[string]bool{}, false
+	var direct []ProjectID
 	add := func(who string) {
 		for a := range prefixed(&tablesOf(v).assignments, who+sep) {
 			mine[a.place()] = true
+			direct, inherits = append(direct, a.Project), inherits || a.Inherited
 		}
 	}
 	add(string(u))
 	for g := range tablesOf(v).userGroupsOf(u) {
 		add(string(g.ID))
+	}
+	if !inherits { // No other project needs to be read.
+		slices.Sort(direct)
+		var projects []*Project
+		for _, id := range slices.Compact(direct) {
+			if p, ok := v.Project(id); ok {
+				projects = append(projects, p)
+			}
+		}
+		return projects
 	}
 	return chosen(&tablesOf(v).projects, func(p *Project) bool {
 		return slices.ContainsFunc(tablesOf(v).reaching(Place{Project: p.ID}), func(at string) bool { return mine[at] })

@@ -38,6 +38,11 @@ func (v *View) Roles() iter.Seq[*Role] { return values(&tablesOf(v).roles) }
 // Assignments yields every assignment, by user, project and role.
 func (v *View) Assignments() iter.Seq[Assignment] { return values(&tablesOf(v).assignments) }
 
+// AssignmentsOf yields the assignments of one user or group, in the order of Assignments.
+func (v *View) AssignmentsOf(userOrGroup string) iter.Seq[Assignment] {
+	return prefixed(&tablesOf(v).assignments, userOrGroup+sep)
+}
+
 // Credential finds an application credential by ID.
 func (v *View) Credential(id CredentialID) (*Credential, bool) {
 	return tablesOf(v).credentials.Get(id)

@@ -4,12 +4,19 @@ func (s *State) putProject(p *Project) {
 	var name string
 	if old, ok := s.t.projects.Set(p.ID, p); ok {
 		name = within(old.Domain, old.Name)
+	} else {
+		for _, id := range defaultSecurityIDs(p.ID) {
+			s.t.defaultsOf.Set(id, p.ID)
+		}
 	}
 	reindex(&s.t.projectByName, name, within(p.Domain, p.Name), p.ID)
 }
 
 func (s *State) dropProject(p *Project) {
 	s.t.projects.Delete(p.ID)
+	for _, id := range defaultSecurityIDs(p.ID) {
+		s.t.defaultsOf.Delete(id)
+	}
 	reindex(&s.t.projectByName, within(p.Domain, p.Name), "", p.ID)
 }
 

@@ -18,6 +18,7 @@ type securityTables struct {
 	rulesOf        btree.Map[string, SecurityGroupRuleID] // group, rule
 	rulesNaming    btree.Map[string, SecurityGroupRuleID] // remote group, rule
 	portsWith      btree.Map[string, PortID]              // group, port
+	defaultsOf     btree.Map[string, ProjectID]           // ID of a project's default group, or of one of its initial rules
 }
 
 func (securityTables) commands() []commandDef {
@@ -41,5 +42,6 @@ func (securityTables) tables() []tableDef {
 		derived("rules that name security groups",
 			func(t *tables) *btree.Map[string, SecurityGroupRuleID] { return &t.rulesNaming }),
 		derived("ports of security groups", func(t *tables) *btree.Map[string, PortID] { return &t.portsWith }),
+		derived("default security groups and rules", func(t *tables) *btree.Map[string, ProjectID] { return &t.defaultsOf }),
 	}
 }

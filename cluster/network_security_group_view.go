@@ -63,3 +63,45 @@ func (v *View) SecurityGroupCount(p ProjectID) (groups, rules int64) {
 func (v *View) PortsWithGroup(id SecurityGroupID) iter.Seq[*Port] {
 	return resolved(&tablesOf(v).portsWith, &tablesOf(v).ports, string(id)+sep)
 }
+
+// SecurityGroupsFrom yields the stored security groups by ID, beginning at first.
+//
+//go:noinline
+func (v *View) SecurityGroupsFrom(first SecurityGroupID) iter.Seq[*SecurityGroup] {
+	return func(yield func(*SecurityGroup) bool) {
+		tablesOf(v).securityGroups.Ascend(first, func(_ SecurityGroupID, g *SecurityGroup) bool { return yield(g) })
+	}
+}
+
+// SecurityGroupRulesFrom yields the stored rules of all groups by ID, beginning at first.
+//
+//go:noinline
+func (v *View) SecurityGroupRulesFrom(first SecurityGroupRuleID) iter.Seq[*SecurityGroupRule] {
+	return func(yield func(*SecurityGroupRule) bool) {
+		tablesOf(v).securityRules.Ascend(first, func(_ SecurityGroupRuleID, r *SecurityGroupRule) bool { return yield(r) })
+	}
+}
+
+// UnchangedDefaultGroup finds a default security group that is not stored, by its own ID or by that
+// of one of its rules.
+func (v *View) UnchangedDefaultGroup(id string) (*SecurityGroup, bool) {
+	p, ok := tablesOf(v).defaultsOf.Get(id)
+	if !ok {
+		return nil, false
+	}
+	g, _ := DefaultSecurityGroup(p)
+	if _, stored := v.SecurityGroup(g.ID); stored {
+		return nil, false
+	}
+	return g, true
+}
+
+// defaultSecurityIDs returns the IDs of a project's default group and of its initial rules.
+func defaultSecurityIDs(p ProjectID) []string {
+	g, rules := DefaultSecurityGroup(p)
+	ids := []string{string(g.ID)}
+	for _, r := range rules {
+		ids = append(ids, string(r.ID))
+	}
+	return ids
+}

@@ -29,6 +29,8 @@ const (
 )
 
 // volumeTables holds volumes, snapshots and volume types.
+//
+// tidy: one field for each table and index.
 type volumeTables struct {
 	volumes       btree.Map[VolumeID, *Volume]
 	volumesIn     btree.Map[string, VolumeID]      // project, newest first, ID; and the same under "" for all projects
@@ -49,6 +51,11 @@ type volumeTables struct {
 	typeByName    btree.Map[string, string]   // to the ID
 	transfers     btree.Map[string, VolumeID] // ID of the transfer
 	storage       btree.Map[string, Usage]    // project, type of volumes and snapshots: what the project has of it
+
+	attachments     btree.Map[string, attachmentRef] // ID, volume
+	attachmentsIn   btree.Map[string, attachmentRef] // as volumesIn, and then the volume
+	faultyVolumes   btree.Map[string, VolumeID]      // project, ID
+	faultySnapshots btree.Map[string, SnapshotID]    // project, ID
 }
 
 func (volumeTables) commands() []commandDef {
@@ -103,5 +110,9 @@ func (volumeTables) tables() []tableDef {
 		derived("volume types by name", func(t *tables) *btree.Map[string, string] { return &t.typeByName }),
 		derived("volumes by transfer", func(t *tables) *btree.Map[string, VolumeID] { return &t.transfers }),
 		derived("usage of volume types", func(t *tables) *btree.Map[string, Usage] { return &t.storage }),
+		derived("attachments of projects", func(t *tables) *btree.Map[string, attachmentRef] { return &t.attachmentsIn }),
+		derived("attachments by ID", func(t *tables) *btree.Map[string, attachmentRef] { return &t.attachments }),
+		derived("volumes with a fault", func(t *tables) *btree.Map[string, VolumeID] { return &t.faultyVolumes }),
+		derived("snapshots with a fault", func(t *tables) *btree.Map[string, SnapshotID] { return &t.faultySnapshots }),
 	}
 }

@@ -29,6 +29,7 @@ func (s *State) putVolume(v *Volume) {
 		s.touchOriginal(v.Source.Volume)
 	}
 	s.t.volumes.Set(v.ID, v)
+	s.t.indexForLists(v)
 	s.t.volumesIn.Set(bornKey(v.Project, v.Times.Created, string(v.ID)), v.ID)
 	s.t.volumesIn.Set(bornKey("", v.Times.Created, string(v.ID)), v.ID)
 	s.t.volumesOn.Set(key(string(v.File.Node), string(v.ID)), v.ID)
@@ -80,6 +81,7 @@ func (s *State) unindexVolume(v *Volume) {
 	s.t.volumesOn.Delete(key(string(v.File.Node), string(v.ID)))
 	s.t.groupVolumes.Delete(key(string(v.Group), string(v.ID)))
 	s.t.multiattach.Delete(string(v.ID))
+	s.t.unindexForLists(v)
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
 		s.t.copiesOn.Delete(key(string(to), string(v.ID)))
@@ -141,6 +143,9 @@ func (s *State) putSnapshot(n *VolumeSnapshot) {
 	}
 	s.touchOriginal(n.Volume)
 	s.t.snapshots.Set(n.ID, n)
+	if n.Fault != "" {
+		s.t.faultySnapshots.Set(key(string(n.Project), string(n.ID)), n.ID)
+	}
 	s.t.snapshotsIn.Set(bornKey(n.Project, n.Times.Created, string(n.ID)), n.ID)
 	s.t.snapshotsIn.Set(bornKey("", n.Times.Created, string(n.ID)), n.ID)
 	s.t.snapshotsOn.Set(key(string(n.File.Node), string(n.ID)), n.ID)
@@ -168,6 +173,7 @@ func (s *State) unindexSnapshot(n *VolumeSnapshot) {
 	s.t.snapshotsIn.Delete(bornKey(n.Project, n.Times.Created, string(n.ID)))
 	s.t.snapshotsIn.Delete(bornKey("", n.Times.Created, string(n.ID)))
 	s.t.snapshotsOn.Delete(key(string(n.File.Node), string(n.ID)))
+	s.t.faultySnapshots.Delete(key(string(n.Project), string(n.ID)))
 	s.t.snapshotsOf.Delete(key(string(n.Volume), string(n.ID)))
 	if n.File.Next != "" {
 		s.t.snapshotsTo.Delete(key(string(n.File.Next), string(n.ID)))
