@@ -83,13 +83,7 @@ func (s *server) listNetworksOfDHCPAgent(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for n := range v.Networks() {
-		if node.ServesDHCP(n) {
-			items = append(items, networkItem(v, n, c))
-		}
-	}
-	return list(r, "networks", items)
+	return replyNetworks(r, v, c, node.ServesDHCP)
 }
 
 // hostDHCP turns the DHCP of a network on or off at the agent in the path.

@@ -111,6 +111,12 @@ func (s *server) listFloatingIPs(r *http.Request) (any, error) {
 		id:   func(x *cluster.FloatingIP) string { return string(x.ID) },
 		sees: func(x *cluster.FloatingIP) bool { return c.Sees(x.Project) },
 		item: func(x *cluster.FloatingIP) item { return floatingIPItem(v, x) },
+		quick: map[string]func(*cluster.FloatingIP) string{
+			"floating_ip_address": func(x *cluster.FloatingIP) string { return x.Address },
+			"port_id":             func(x *cluster.FloatingIP) string { return string(x.Target) },
+			"project_id":          func(x *cluster.FloatingIP) string { return string(x.Project) },
+			"tenant_id":           func(x *cluster.FloatingIP) string { return string(x.Project) },
+		},
 	})
 }
 

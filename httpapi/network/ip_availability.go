@@ -51,13 +51,28 @@ func (s *server) listAvailabilities(r *http.Request) (any, error) {
 		return nil, err
 	}
 	versions := r.URL.Query()["ip_version"]
-	var items []item
-	for n := range v.Networks() {
-		if b := availabilityOf(v, n, versions); len(b.Subnets) > 0 || len(versions) == 0 {
-			items = append(items, plainItem(n.ID, b, nil))
+	return listRecords(r, "network_ip_availabilities", records[*cluster.Network]{
+		all:  v.Networks(),
+		id:   func(x *cluster.Network) string { return string(x.ID) },
+		sees: func(x *cluster.Network) bool { return len(versions) == 0 || hasIPVersion(v, x, versions) },
+		item: func(x *cluster.Network) item { return plainItem(x.ID, availabilityOf(v, x, versions), nil) },
+		quick: map[string]func(*cluster.Network) string{
+			"network_name": func(x *cluster.Network) string { return x.Name },
+			"project_id":   func(x *cluster.Network) string { return string(x.Project) },
+			"tenant_id":    func(x *cluster.Network) string { return string(x.Project) },
+		},
+		idFilter: "network_id",
+	})
+}
+
+// hasIPVersion reports whether a network has a subnet of one of the IP versions.
+func hasIPVersion(v *cluster.View, n *cluster.Network, versions []string) bool {
+	for sub := range v.SubnetsOf(n.ID) {
+		if slices.Contains(versions, strconv.Itoa(ipVersion(sub.CIDR))) {
+			return true
 		}
 	}
-	return list(r, "network_ip_availabilities", items)
+	return false
 }
 
 func (s *server) showAvailability(r *http.Request) (any, error) {

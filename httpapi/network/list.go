@@ -19,11 +19,17 @@ type item struct {
 	body   any
 	values map[string][]string
 	tags   []string
+
+	// describe, if it is set, computes values when a filter or a sort key first needs them.
+	describe func() map[string][]string
 }
 
 // lookup returns the values of an attribute. One that is not among the item's values is taken from
 // what the caller sees of the item, so every attribute with a simple value is a filter and a sort key.
 func (i *item) lookup(key string) (values []string, known bool) {
+	if i.describe != nil {
+		i.values, i.describe = i.describe(), nil
+	}
 	if values, known = i.values[key]; known {
 		return values, true
 	}
@@ -74,13 +80,19 @@ func list(r *http.Request, name string, items []item) (any, error) {
 	}
 	marker := q.Get("marker") // A page begins behind it, even if it no longer passes the filters.
 	items = slices.DeleteFunc(items, func(i item) bool { return i.id != marker && !i.passes(q, since) })
+	return replyPage(r, name, items)
+}
+
+// replyPage replies with a page of items that have passed the filters.
+func replyPage(r *http.Request, name string, items []item) (any, error) {
+	fields := r.URL.Query()["fields"]
 	items, links, err := page(r, items)
 	if err != nil {
 		return nil, err
 	}
 	bodies := make([]any, 0, len(items))
 	for _, i := range items {
-		b, err := pick(i.body, q["fields"])
+		b, err := pick(i.body, fields)
 		if err != nil {
 			return nil, err
 		}

@@ -80,9 +80,14 @@ type networkBody struct {
 }
 
 func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
+	return networkItemIn(v, n, c, zones(v))
+}
+
+// networkItemIn is networkItem for lists, which find the availability zones once.
+func networkItemIn(v *cluster.View, n *cluster.Network, c *rest.Caller, zones []string) item {
 	b := networkBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, AdminStateUp: !n.Down, MTU: n.MTU, Status: "ACTIVE",
-		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: []string{}, Zones: zones(v), External: n.External,
+		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: []string{}, Zones: zones, External: n.External,
 		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
 		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain,
@@ -117,11 +122,22 @@ func (s *server) listNetworks(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return replyNetworks(r, v, c, func(x *cluster.Network) bool { return seesNetwork(v, c, x) })
+}
+
+// replyNetworks lists those of the networks that sees selects.
+func replyNetworks(r *http.Request, v *cluster.View, c *rest.Caller, sees func(*cluster.Network) bool) (any, error) {
+	allZones := zones(v)
 	return listRecords(r, "networks", records[*cluster.Network]{
 		all:  v.Networks(),
 		id:   func(x *cluster.Network) string { return string(x.ID) },
-		sees: func(x *cluster.Network) bool { return seesNetwork(v, c, x) },
-		item: func(x *cluster.Network) item { return networkItem(v, x, c) },
+		sees: sees,
+		item: func(x *cluster.Network) item { return networkItemIn(v, x, c, allZones) },
+		quick: map[string]func(*cluster.Network) string{
+			"name":       func(x *cluster.Network) string { return x.Name },
+			"project_id": func(x *cluster.Network) string { return string(x.Project) },
+			"tenant_id":  func(x *cluster.Network) string { return string(x.Project) },
+		},
 	})
 }
 

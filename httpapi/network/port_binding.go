@@ -10,18 +10,25 @@ import (
 type bindingBody struct {
 	Host    string          `json:"binding:host_id"`
 	Type    string          `json:"binding:vif_type"`
-	Details map[string]any  `json:"binding:vif_details"`
+	Details vifDetails      `json:"binding:vif_details"`
 	Profile json.RawMessage `json:"binding:profile"`
 }
 
+// vifDetails is empty while a port is not bound.
+type vifDetails struct {
+	PortFilter *bool `json:"port_filter,omitempty"`
+}
+
+var noProfile = json.RawMessage("{}")
+
 // bindingOf shows where a port is bound: on the host of its server, or where an administrator has
-// bound it. As in Neutron, binding fails on a host that does not have the port's network.
-func bindingOf(v *cluster.View, p *cluster.Port) *bindingBody {
-	b := &bindingBody{Host: p.Binding.Host, Type: "unbound", Details: map[string]any{}, Profile: json.RawMessage("{}")}
+// bound it. As in Neutron, binding fails on a host that does not have the port's network. host is
+// the result of binding.
+func bindingOf(v *cluster.View, p *cluster.Port, host string) *bindingBody {
+	b := &bindingBody{Host: p.Binding.Host, Type: "unbound", Profile: noProfile}
 	if p.Binding.Profile != "" {
 		b.Profile = json.RawMessage(p.Binding.Profile)
 	}
-	host, _ := binding(v, p)
 	switch {
 	case host != "":
 		b.Host = host
@@ -31,7 +38,7 @@ func bindingOf(v *cluster.View, p *cluster.Port) *bindingBody {
 		b.Type = "binding_failed"
 		return b
 	}
-	b.Type, b.Details = "bridge", map[string]any{"port_filter": p.PortSecurity}
+	b.Type, b.Details = "bridge", vifDetails{PortFilter: &p.PortSecurity}
 	return b
 }
 

@@ -13,61 +13,100 @@ type fixedIPBody struct {
 // portBody is what clients see.
 // tidy: as many fields as Neutron shows, in its order.
 type portBody struct {
-	ID             cluster.PortID    `json:"id"`
-	Name           string            `json:"name"`
-	NetworkID      cluster.NetworkID `json:"network_id"`
-	TenantID       cluster.ProjectID `json:"tenant_id"`
-	MAC            string            `json:"mac_address"`
-	AdminStateUp   bool              `json:"admin_state_up"`
-	Status         string            `json:"status"`
-	Device         string            `json:"device_id"`
-	DeviceOwner    string            `json:"device_owner"`
-	FixedIPs       []fixedIPBody     `json:"fixed_ips"`
-	AddressPairs   []pairBody        `json:"allowed_address_pairs"`
-	DHCPOptions    []dhcpOptionBody  `json:"extra_dhcp_opts"`
-	SecurityGroups []string          `json:"security_groups"`
-	Description    string            `json:"description"`
-	VNICType       string            `json:"binding:vnic_type"`
-	PortSecurity   bool              `json:"port_security_enabled"`
-	QosPolicy      *string           `json:"qos_policy_id"`
-	Tags           []string          `json:"tags"`
-	CreatedAt      string            `json:"created_at"`
-	UpdatedAt      string            `json:"updated_at"`
-	RevisionNumber uint64            `json:"revision_number"`
-	ProjectID      cluster.ProjectID `json:"project_id"`
+	ID             cluster.PortID            `json:"id"`
+	Name           string                    `json:"name"`
+	NetworkID      cluster.NetworkID         `json:"network_id"`
+	TenantID       cluster.ProjectID         `json:"tenant_id"`
+	MAC            string                    `json:"mac_address"`
+	AdminStateUp   bool                      `json:"admin_state_up"`
+	Status         string                    `json:"status"`
+	Device         string                    `json:"device_id"`
+	DeviceOwner    string                    `json:"device_owner"`
+	FixedIPs       []fixedIPBody             `json:"fixed_ips"`
+	AddressPairs   []pairBody                `json:"allowed_address_pairs"`
+	DHCPOptions    []dhcpOptionBody          `json:"extra_dhcp_opts"`
+	SecurityGroups []cluster.SecurityGroupID `json:"security_groups"`
+	Description    string                    `json:"description"`
+	VNICType       string                    `json:"binding:vnic_type"`
+	PortSecurity   bool                      `json:"port_security_enabled"`
+	QosPolicy      *string                   `json:"qos_policy_id"`
+	Tags           []string                  `json:"tags"`
+	CreatedAt      string                    `json:"created_at"`
+	UpdatedAt      string                    `json:"updated_at"`
+	RevisionNumber uint64                    `json:"revision_number"`
+	ProjectID      cluster.ProjectID         `json:"project_id"`
 	portDNSBody
 	*bindingBody
 }
 
 func portItem(v *cluster.View, p *cluster.Port, c *rest.Caller) item {
-	b := portBody{
+	render := portRenderer{view: v, admin: c.Admin()}
+	return render.item(p)
+}
+
+// portRenderer renders the ports of one response.
+type portRenderer struct {
+	view  *cluster.View
+	admin bool
+
+	// defaultGroups remembers the default security group of each project, whose ID is a hash.
+	defaultGroups map[cluster.ProjectID][]cluster.SecurityGroupID
+}
+
+func (r *portRenderer) securityGroups(p *cluster.Port) []cluster.SecurityGroupID {
+	switch {
+	case !p.PortSecurity || p.NoGroups:
+		return []cluster.SecurityGroupID{}
+	case len(p.Groups) > 0:
+		return p.Groups
+	case r.defaultGroups == nil:
+		r.defaultGroups = map[cluster.ProjectID][]cluster.SecurityGroupID{}
+	}
+	if r.defaultGroups[p.Project] == nil {
+		r.defaultGroups[p.Project] = p.SecurityGroups()
+	}
+	return r.defaultGroups[p.Project]
+}
+
+func (r *portRenderer) item(p *cluster.Port) item {
+	b := &portBody{
 		ID: p.ID, Name: p.Name, NetworkID: p.Network, TenantID: p.Project, MAC: p.MAC, AdminStateUp: !p.Down, Status: "DOWN",
 		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: dhcpOptionBodies(p),
-		SecurityGroups: []string{}, Description: p.Description, VNICType: "normal", PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
+		SecurityGroups: r.securityGroups(p), Description: p.Description, VNICType: "normal", PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
-		portDNSBody: portDNS(v, p),
+		portDNSBody: portDNS(r.view, p),
 	}
-	for _, id := range p.SecurityGroups() {
-		b.SecurityGroups = append(b.SecurityGroups, string(id))
-	}
-	if _, active := binding(v, p); active && !p.Down {
+	host, active := binding(r.view, p)
+	if active && !p.Down {
 		b.Status = "ACTIVE"
 	}
-	values := map[string][]string{
-		"id": one(string(p.ID)), "name": one(p.Name), "network_id": one(string(p.Network)), "tenant_id": one(string(p.Project)),
-		"project_id": one(string(p.Project)), "mac_address": one(p.MAC), "admin_state_up": flag(!p.Down), "status": one(b.Status),
-		"device_id": one(deviceID(p)), "device_owner": one(p.DeviceOwner), "description": one(p.Description),
-		"security_groups": b.SecurityGroups, "fixed_ips": nil, // a filter that a port without addresses does not pass
-	}
-	if c.Admin() { // others must not find out by filters either
-		b.bindingBody = bindingOf(v, p)
-		values["binding:host_id"] = one(b.Host)
+	if r.admin {
+		b.bindingBody = bindingOf(r.view, p, host)
 	}
 	for _, ip := range p.FixedIPs {
 		b.FixedIPs = append(b.FixedIPs, fixedIPBody{string(ip.Subnet), ip.Address})
-		values["fixed_ips"] = append(values["fixed_ips"], "subnet_id="+string(ip.Subnet)+",ip_address="+ip.Address)
 	}
-	return item{id: string(p.ID), body: b, values: values, tags: p.Tags}
+	return item{id: string(p.ID), body: b, describe: b.values, tags: p.Tags}
+}
+
+// values returns what filters and sort keys look at.
+func (b *portBody) values() map[string][]string {
+	values := map[string][]string{
+		"id": one(string(b.ID)), "name": one(b.Name), "network_id": one(string(b.NetworkID)), "tenant_id": one(string(b.ProjectID)),
+		"project_id": one(string(b.ProjectID)), "mac_address": one(b.MAC), "admin_state_up": flag(b.AdminStateUp), "status": one(b.Status),
+		"device_id": one(b.Device), "device_owner": one(b.DeviceOwner), "description": one(b.Description),
+		"security_groups": nil, "fixed_ips": nil, // filters that a port without any does not pass
+	}
+	if b.bindingBody != nil { // Only administrators may filter by it.
+		values["binding:host_id"] = one(b.Host)
+	}
+	for _, id := range b.SecurityGroups {
+		values["security_groups"] = append(values["security_groups"], string(id))
+	}
+	for _, ip := range b.FixedIPs {
+		values["fixed_ips"] = append(values["fixed_ips"], "subnet_id="+ip.Subnet+",ip_address="+ip.Address)
+	}
+	return values
 }
 
 // binding is the node that the port's instance is on, and whether the instance runs.

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"cmp"
 	"iter"
 	"net/http"
 	"net/url"
@@ -20,15 +19,17 @@ func (s *server) listPorts(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := r.URL.Query()
-	marker, mayMatch := cluster.PortID(q.Get("marker")), quickPortFilter(q)
+	render := portRenderer{view: v, admin: c.Admin()}
 	return listRecords(r, "ports", records[*cluster.Port]{
-		all:  portCandidates(v, c, q),
-		id:   func(p *cluster.Port) string { return string(p.ID) },
-		sees: func(p *cluster.Port) bool { return (p.ID == marker || mayMatch(p)) && seesPort(v, c, p) },
-		item: func(p *cluster.Port) item { return portItem(v, p, c) },
+		all:   portCandidates(v, c, r.URL.Query()),
+		id:    portID,
+		sees:  func(p *cluster.Port) bool { return seesPort(v, c, p) },
+		item:  render.item,
+		quick: quickPortFilters,
 	})
 }
+
+func portID(p *cluster.Port) string { return string(p.ID) }
 
 // portCandidates yields, by ID, ports that include all that the query asks for.
 func portCandidates(v *cluster.View, c *rest.Caller, q url.Values) iter.Seq[*cluster.Port] {
@@ -78,31 +79,14 @@ func visiblePorts(v *cluster.View, c *rest.Caller) (ports []*cluster.Port, few b
 	return sortedByID(ports), true
 }
 
-func sortedByID(ports []*cluster.Port) []*cluster.Port {
-	slices.SortFunc(ports, func(a, b *cluster.Port) int { return cmp.Compare(a.ID, b.ID) })
-	return slices.Compact(ports)
-}
+func sortedByID(ports []*cluster.Port) []*cluster.Port { return uniqueByID(ports, portID) }
 
-// quickPortFilter returns a test that rules out most ports that do not match, without rendering them.
-func quickPortFilter(q url.Values) func(*cluster.Port) bool {
-	var tests []func(*cluster.Port) bool
-	for key, value := range map[string]func(*cluster.Port) string{
-		"name":         func(p *cluster.Port) string { return p.Name },
-		"project_id":   func(p *cluster.Port) string { return string(p.Project) },
-		"tenant_id":    func(p *cluster.Port) string { return string(p.Project) },
-		"mac_address":  func(p *cluster.Port) string { return p.MAC },
-		"device_id":    deviceID,
-		"device_owner": func(p *cluster.Port) string { return p.DeviceOwner },
-		"network_id":   func(p *cluster.Port) string { return string(p.Network) },
-	} {
-		if wanted, ok := q[key]; ok {
-			tests = append(tests, func(p *cluster.Port) bool {
-				have := [1]string{value(p)}
-				return slices.ContainsFunc(wanted, func(w string) bool { return matches(key, have[:], w) })
-			})
-		}
-	}
-	return func(p *cluster.Port) bool {
-		return !slices.ContainsFunc(tests, func(test func(*cluster.Port) bool) bool { return !test(p) })
-	}
+var quickPortFilters = map[string]func(*cluster.Port) string{
+	"name":         func(p *cluster.Port) string { return p.Name },
+	"project_id":   func(p *cluster.Port) string { return string(p.Project) },
+	"tenant_id":    func(p *cluster.Port) string { return string(p.Project) },
+	"mac_address":  func(p *cluster.Port) string { return p.MAC },
+	"device_id":    deviceID,
+	"device_owner": func(p *cluster.Port) string { return p.DeviceOwner },
+	"network_id":   func(p *cluster.Port) string { return string(p.Network) },
 }

@@ -71,8 +71,11 @@ func findPort(v *cluster.View, c *rest.Caller, id string) (*cluster.Port, error)
 }
 
 func seesPort(v *cluster.View, c *rest.Caller, p *cluster.Port) bool {
+	if c.Sees(p.Project) {
+		return true
+	}
 	n, ok := v.Network(p.Network)
-	return c.Sees(p.Project) || ok && c.Sees(n.Project)
+	return ok && c.Sees(n.Project)
 }
 
 func (s *server) showPort(r *http.Request) (any, error) {

@@ -51,12 +51,21 @@ func limits(limit func(cluster.QuotaName) int64) map[string]any {
 
 // used is how much a project uses of a limit.
 func used(v *cluster.View, p cluster.ProjectID, name cluster.QuotaName) int64 {
+	switch name {
+	case cluster.QuotaSecurityGroup:
+		groups, _ := v.SecurityGroupCount(p)
+		return groups
+	case cluster.QuotaSecurityGroupRule:
+		_, rules := v.SecurityGroupCount(p)
+		return rules
+	case cluster.QuotaSubnetPools:
+		return v.SubnetPoolCount(p)
+	case cluster.QuotaRBACPolicies:
+		return v.RBACPolicyCount(p)
+	}
 	u := v.Usage(p)
-	groups, rules := v.SecurityGroupCount(p)
 	return map[cluster.QuotaName]int64{cluster.QuotaNetworks: u.Networks, cluster.QuotaSubnets: u.Subnets, cluster.QuotaPorts: u.Ports,
-		cluster.QuotaSecurityGroup: groups, cluster.QuotaSecurityGroupRule: rules,
-		cluster.QuotaRouters: u.Routers, cluster.QuotaFloatingIP: u.FloatingIPs,
-		cluster.QuotaSubnetPools: v.SubnetPoolCount(p), cluster.QuotaRBACPolicies: v.RBACPolicyCount(p)}[name]
+		cluster.QuotaRouters: u.Routers, cluster.QuotaFloatingIP: u.FloatingIPs}[name]
 }
 
 func (s *server) listQuotas(r *http.Request) (any, error) {

@@ -54,11 +54,7 @@ func (s *server) listAgentRouters(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var items []item
-	for router := range v.RoutersAt(n.ID) {
-		items = append(items, routerItem(v, router))
-	}
-	return list(r, "routers", items)
+	return replyRouters(r, v, rest.CallerFrom(r.Context()), v.RoutersAt(n.ID))
 }
 
 func (s *server) moveRouterToAgent(r *http.Request) (any, error) {

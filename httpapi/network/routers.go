@@ -1,6 +1,7 @@
 package network
 
 import (
+	"iter"
 	"net/http"
 
 	"github.com/go-chi/chi/v5"
@@ -99,11 +100,21 @@ func (s *server) listRouters(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return replyRouters(r, v, c, v.Routers())
+}
+
+// replyRouters lists those of the routers, sorted by ID, that the caller may see.
+func replyRouters(r *http.Request, v *cluster.View, c *rest.Caller, routers iter.Seq[*cluster.Router]) (any, error) {
 	return listRecords(r, "routers", records[*cluster.Router]{
-		all:  v.Routers(),
+		all:  routers,
 		id:   func(x *cluster.Router) string { return string(x.ID) },
 		sees: func(x *cluster.Router) bool { return c.Sees(x.Project) },
 		item: func(x *cluster.Router) item { return routerItem(v, x) },
+		quick: map[string]func(*cluster.Router) string{
+			"name":       func(x *cluster.Router) string { return x.Name },
+			"project_id": func(x *cluster.Router) string { return string(x.Project) },
+			"tenant_id":  func(x *cluster.Router) string { return string(x.Project) },
+		},
 	})
 }
 

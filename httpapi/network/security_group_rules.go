@@ -83,20 +83,6 @@ func ruleItem(g *cluster.SecurityGroup, r *cluster.SecurityGroupRule) item {
 	}}
 }
 
-func (s *server) listRules(r *http.Request) (any, error) {
-	v, c, err := s.reader(r)
-	if err != nil {
-		return nil, err
-	}
-	var items []item
-	for g := range groupsAsked(v, c, projectAsked(r), r.URL.Query().Get("security_group_id")) {
-		for _, rule := range v.SecurityGroupRules(g) {
-			items = append(items, ruleItem(g, rule))
-		}
-	}
-	return list(r, "security_group_rules", items)
-}
-
 // findRule finds a rule of a group that the caller may see.
 func findRule(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, *cluster.SecurityGroupRule, error) {
 	if r, ok := v.SecurityGroupRule(cluster.SecurityGroupRuleID(id)); ok {
@@ -104,15 +90,8 @@ func findRule(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGrou
 			return g, r, nil
 		}
 	}
-	for p := range v.Projects() { // one of a default group that is kept nowhere
-		if !c.Sees(p.ID) {
-			continue
-		}
-		g, rules := cluster.DefaultSecurityGroup(p.ID)
-		if _, kept := v.SecurityGroup(g.ID); kept {
-			continue
-		}
-		for _, r := range rules {
+	if g, ok := v.UnchangedDefaultGroup(id); ok && c.Sees(g.Project) {
+		for _, r := range v.SecurityGroupRules(g) {
 			if string(r.ID) == id {
 				return g, r, nil
 			}

@@ -3,7 +3,6 @@ package network
 import (
 	"cmp"
 	"errors"
-	"iter"
 	"net/http"
 	"strings"
 
@@ -74,57 +73,13 @@ func groupItem(v *cluster.View, c *rest.Caller, g *cluster.SecurityGroup) item {
 	}}
 }
 
-// groupsAsked yields the groups that a list is about: the caller's own and, for administrators, others' that were made. Clients look for "default" by
-// its name, and take more than one answer for a mistake of their user's; so the default groups of other projects are shown to who names them, or
-// their project. Groups that are shared with the caller come last.
-func groupsAsked(v *cluster.View, c *rest.Caller, project cluster.ProjectID, id string) iter.Seq[*cluster.SecurityGroup] {
-	return func(yield func(*cluster.SecurityGroup) bool) {
-		for p := range v.Projects() {
-			own := p.ID == cmp.Or(project, c.ProjectID())
-			if !c.Sees(p.ID) || project != "" && !own {
-				continue
-			}
-			for g := range v.SecurityGroupsOf(p.ID) {
-				if (own || g.Name != cluster.DefaultGroup || string(g.ID) == id) && !yield(g) {
-					return
-				}
-			}
-		}
-		for g := range v.SecurityGroupsSharedWith(c.ProjectID()) {
-			if !c.Sees(g.Project) && (project == "" || project == g.Project) && !yield(g) {
-				return
-			}
-		}
-	}
-}
-
-// projectAsked is the project that a query names.
-func projectAsked(r *http.Request) cluster.ProjectID {
-	q := r.URL.Query()
-	return cluster.ProjectID(cmp.Or(q.Get("project_id"), q.Get("tenant_id")))
-}
-
-func (s *server) listGroups(r *http.Request) (any, error) {
-	v, c, err := s.reader(r)
-	if err != nil {
-		return nil, err
-	}
-	var items []item
-	for g := range groupsAsked(v, c, projectAsked(r), r.URL.Query().Get("id")) {
-		items = append(items, groupItem(v, c, g))
-	}
-	return list(r, "security_groups", items)
-}
-
 // findGroup finds a group that the caller may see.
 func findGroup(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, error) {
 	if g, ok := v.SecurityGroup(cluster.SecurityGroupID(id)); ok && seesGroup(v, c, g) {
 		return g, nil
 	}
-	for g := range groupsAsked(v, c, "", id) { // a default one that is kept nowhere
-		if string(g.ID) == id {
-			return g, nil
-		}
+	if g, ok := v.UnchangedDefaultGroup(id); ok && string(g.ID) == id && c.Sees(g.Project) {
+		return g, nil
 	}
 	return nil, noGroup(id)
 }

@@ -134,6 +134,12 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 			}
 			return i
 		},
+		quick: map[string]func(*cluster.Subnet) string{
+			"name":       func(x *cluster.Subnet) string { return x.Name },
+			"network_id": func(x *cluster.Subnet) string { return string(x.Network) },
+			"project_id": func(x *cluster.Subnet) string { return string(x.Project) },
+			"tenant_id":  func(x *cluster.Subnet) string { return string(x.Project) },
+		},
 	})
 }
 
