@@ -14,7 +14,7 @@ var balancers = &kind{
 	title: "Load Balancer", name: "loadbalancer",
 	has:    func(_ *call, b *cluster.LoadBalancer, id string) bool { return string(b.ID) == id },
 	render: func(t tree, _ string) object { return t.balancer() },
-	all:    func(_ *call, t tree) []object { return []object{t.balancer()} },
+	all:    func(_ *call, t tree) []entry { return []entry{{t, string(t.ID), &t.BalancerAttributes}} },
 }
 
 func (t tree) balancer() object {

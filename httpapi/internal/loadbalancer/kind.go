@@ -13,7 +13,7 @@ type kind struct {
 
 	has    func(c *call, b *cluster.LoadBalancer, id string) bool
 	render func(t tree, id string) object
-	all    func(c *call, t tree) []object
+	all    func(c *call, t tree) []entry
 }
 
 // find returns the load balancer that is, or has, the resource with an ID.
@@ -49,9 +49,14 @@ func (k *kind) list(c *call) (object, error) {
 	} else if c.caller.Admin() {
 		visible = c.view.LoadBalancers()
 	}
-	var items []object
+	q := c.URL.Query()
+	var entries []entry
 	for b := range visible {
-		items = append(items, k.all(c, tree{b})...)
+		entries = append(entries, slices.DeleteFunc(k.all(c, tree{b}), func(e entry) bool { return !e.mayMatch(q) })...)
+	}
+	items, err := k.renderPage(c, entries)
+	if err != nil {
+		return nil, err
 	}
 	return c.list(k.name+"s", items)
 }

@@ -19,7 +19,9 @@ var listeners = &kind{
 	title: "Listener", name: "listener",
 	has:    func(_ *call, b *cluster.LoadBalancer, id string) bool { return second(b.Listener(id)) },
 	render: func(t tree, id string) object { return t.listener(first(t.Listener(id))) },
-	all:    func(_ *call, t tree) []object { return renderAll(t.Listeners, t.listener) },
+	all: func(_ *call, t tree) []entry {
+		return entriesOf(t, t.Listeners, func(x *cluster.BalancerListener) *cluster.BalancerPart { return &x.BalancerPart })
+	},
 }
 
 func (t tree) listener(l cluster.BalancerListener) object {

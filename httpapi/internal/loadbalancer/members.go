@@ -14,8 +14,9 @@ var members = &kind{
 		return ok && m.Pool == c.param("pool")
 	},
 	render: func(t tree, id string) object { return t.member(first(t.Member(id))) },
-	all: func(c *call, t tree) []object {
-		return renderAll(slices.Collect(t.MembersOf(c.param("pool"))), t.member)
+	all: func(c *call, t tree) []entry {
+		inPool := slices.Collect(t.MembersOf(c.param("pool")))
+		return entriesOf(t, inPool, func(x *cluster.BalancerMember) *cluster.BalancerPart { return &x.BalancerPart })
 	},
 }
 

@@ -14,7 +14,9 @@ var monitors = &kind{
 	title: "Health Monitor", name: "healthmonitor",
 	has:    func(_ *call, b *cluster.LoadBalancer, id string) bool { return second(b.Monitor(id)) },
 	render: func(t tree, id string) object { return t.monitor(first(t.Monitor(id))) },
-	all:    func(_ *call, t tree) []object { return renderAll(t.Monitors, t.monitor) },
+	all: func(_ *call, t tree) []entry {
+		return entriesOf(t, t.Monitors, func(x *cluster.BalancerMonitor) *cluster.BalancerPart { return &x.BalancerPart })
+	},
 }
 
 func (t tree) monitor(m cluster.BalancerMonitor) object {

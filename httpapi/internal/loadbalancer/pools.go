@@ -10,7 +10,9 @@ var pools = &kind{
 	title: "Pool", name: "pool",
 	has:    func(_ *call, b *cluster.LoadBalancer, id string) bool { return second(b.Pool(id)) },
 	render: func(t tree, id string) object { return t.pool(first(t.Pool(id))) },
-	all:    func(_ *call, t tree) []object { return renderAll(t.Pools, t.pool) },
+	all: func(_ *call, t tree) []entry {
+		return entriesOf(t, t.Pools, func(x *cluster.BalancerPool) *cluster.BalancerPart { return &x.BalancerPart })
+	},
 }
 
 func (t tree) pool(p cluster.BalancerPool) object {
