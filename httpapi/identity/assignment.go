@@ -70,7 +70,7 @@ func (s *server) listGrants(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var all []object
-	for a := range view.Assignments() {
+	for a := range view.AssignmentsOf(string(like.User) + string(like.Group)) {
 		role, ok := view.Role(a.Role)
 		like.Role = a.Role
 		if ok && a == like {

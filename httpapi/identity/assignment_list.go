@@ -1,6 +1,8 @@
 package identity
 
 import (
+	"cmp"
+	"iter"
 	"net/http"
 	"slices"
 
@@ -78,34 +80,64 @@ func (s *server) listAssignments(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var all []assignmentBody
-	seen := map[cluster.Assignment]bool{}
-	for a := range view.Assignments() {
-		if f.q.Has(inheritedTo) && a.Inherited != (f.q.Get(inheritedTo) == "projects") {
-			continue
+	base, names := v3URL(r), f.asked("include_names")
+	all := renderPage(r, selectedAssignments(f, view), func(a cluster.Assignment) string { return base + assignmentPath(a) },
+		func(a cluster.Assignment) (assignmentBody, bool) { return renderAssignment(r, view, a, names) })
+	return replyList(w, r, "role_assignments", all, func(b assignmentBody) string { return b.Links["assignment"] })
+}
+
+// assignmentCandidates yields, in the order of the state, the stored assignments from which those
+// of the query can follow.
+func assignmentCandidates(f filter, view *cluster.View) iter.Seq[cluster.Assignment] {
+	who := cmp.Or(f.q.Get("user.id"), f.q.Get("group.id"))
+	if who == "" {
+		return view.Assignments()
+	}
+	holders := []string{who}
+	if f.asked("effective") {
+		for g := range view.UserGroupsOf(cluster.UserID(who)) {
+			holders = append(holders, string(g.ID))
 		}
-		list := []cluster.Assignment{a}
-		if f.asked("effective") {
-			list = effective(f, view, a)
-		}
-		for _, one := range list {
-			if !wanted(f, view, one) || seen[one] {
+	}
+	slices.Sort(holders)
+	var all []cluster.Assignment
+	for _, holder := range holders {
+		all = slices.AppendSeq(all, view.AssignmentsOf(holder))
+	}
+	return slices.Values(all)
+}
+
+// selectedAssignments yields the assignments that a query asks for, each once.
+func selectedAssignments(f filter, view *cluster.View) iter.Seq[cluster.Assignment] {
+	return func(yield func(cluster.Assignment) bool) {
+		expand, seen := f.asked("effective"), map[cluster.Assignment]bool{}
+		for a := range assignmentCandidates(f, view) {
+			if f.q.Has(inheritedTo) && a.Inherited != (f.q.Get(inheritedTo) == "projects") {
 				continue
 			}
-			seen[one] = true
-			if b, ok := renderAssignment(r, view, one, f.asked("include_names")); ok {
-				all = append(all, b)
+			if !expand {
+				if wanted(f, view, a) && !yield(a) {
+					return
+				}
+				continue
+			}
+			for _, one := range effective(f, view, a) {
+				if !wanted(f, view, one) || seen[one] {
+					continue
+				}
+				if seen[one] = true; !yield(one) {
+					return
+				}
 			}
 		}
 	}
-	return replyList(w, r, "role_assignments", all, func(b assignmentBody) string { return b.Links["assignment"] })
 }
 
 // effective are the assignments that one amounts to: of each user of a group, in each project that inherits it, and of all implied roles.
 // What the query does not ask for need not be among them.
 func effective(f filter, view *cluster.View, a cluster.Assignment) []cluster.Assignment {
 	role, ok := view.Role(a.Role)
-	if !ok {
+	if !ok || !a.Inherited && !f.inScope(view, a.Project) {
 		return nil
 	}
 	var users []cluster.UserID
@@ -169,9 +201,8 @@ func renderAssignment(r *http.Request, view *cluster.View, a cluster.Assignment,
 			b.Role.Domain = new(refTo(view, role.Domain))
 		}
 	}
-	who, where := "/users/"+string(a.User), "/system"
 	if g, ok := view.UserGroup(a.Group); ok {
-		who, b.Group = "/groups/"+string(g.ID), refer(string(g.ID), g.Name, g.Domain)
+		b.Group = refer(string(g.ID), g.Name, g.Domain)
 	} else if u, ok := view.User(a.User); ok {
 		b.User = refer(string(u.ID), u.Name, u.Domain)
 	} else {
@@ -183,19 +214,37 @@ func renderAssignment(r *http.Request, view *cluster.View, a cluster.Assignment,
 		if !ok {
 			return b, false
 		}
-		where, b.Scope.Project = "/projects/"+string(p.ID), refer(string(p.ID), p.Name, p.Domain)
+		b.Scope.Project = refer(string(p.ID), p.Name, p.Domain)
 	case a.Domain != "":
-		where, b.Scope.Domain = "/domains/"+string(a.Domain), &named{ID: string(a.Domain)}
+		b.Scope.Domain = &named{ID: string(a.Domain)}
 		if names {
 			b.Scope.Domain.Name = refTo(view, a.Domain).Name
 		}
 	default:
 		b.Scope.System = map[string]bool{"all": true}
 	}
-	path := where + who + "/roles/" + string(role.ID)
 	if a.Inherited {
-		b.Scope.Inherited, path = "projects", "/OS-INHERIT"+path+handedDown
+		b.Scope.Inherited = "projects"
 	}
-	b.Links = map[string]string{"assignment": v3URL(r) + path}
+	b.Links = map[string]string{"assignment": v3URL(r) + assignmentPath(a)}
 	return b, true
+}
+
+// assignmentPath returns the path of an assignment below /v3.
+func assignmentPath(a cluster.Assignment) string {
+	who, where := "/users/"+string(a.User), "/system"
+	if a.Group != "" {
+		who = "/groups/" + string(a.Group)
+	}
+	switch {
+	case a.Project != "":
+		where = "/projects/" + string(a.Project)
+	case a.Domain != "":
+		where = "/domains/" + string(a.Domain)
+	}
+	path := where + who + "/roles/" + string(a.Role)
+	if a.Inherited {
+		return "/OS-INHERIT" + path + handedDown
+	}
+	return path
 }

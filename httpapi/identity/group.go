@@ -45,13 +45,14 @@ func groupIn(r *http.Request, view *cluster.View) (*cluster.UserGroup, error) {
 
 func (s *server) replyGroups(w http.ResponseWriter, r *http.Request, groups iter.Seq[*cluster.UserGroup]) error {
 	f := filterOf(r)
-	var all []object
-	for g := range groups {
-		if f.named("name", g.Name) && f.named("domain_id", g.Domain.String()) {
-			all = append(all, renderGroup(r, g))
-		}
-	}
-	return replyList(w, r, "groups", all, idOf)
+	return replyRecords(w, r, "groups", records[*cluster.UserGroup]{
+		all: groups,
+		id:  func(g *cluster.UserGroup) string { return string(g.ID) },
+		selects: func(g *cluster.UserGroup) bool {
+			return f.named("name", g.Name) && f.named("domain_id", g.Domain.String())
+		},
+		render: func(g *cluster.UserGroup) object { return renderGroup(r, g) },
+	})
 }
 
 func (s *server) listGroups(w http.ResponseWriter, r *http.Request) error {

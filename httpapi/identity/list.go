@@ -64,6 +64,50 @@ func replyList[T any](w http.ResponseWriter, r *http.Request, name string, items
 	return nil
 }
 
+// records describes a list for replyRecords.
+type records[T any] struct {
+	all     iter.Seq[T]
+	id      func(T) string // what idOf finds in the rendered record
+	selects func(T) bool
+	render  func(T) object
+}
+
+// replyRecords is replyList for records that are rendered only until the page is full.
+func replyRecords[T any](w http.ResponseWriter, r *http.Request, name string, list records[T]) error {
+	return replyList(w, r, name, renderPage(r, list.all, list.id, func(record T) (object, bool) {
+		if !list.selects(record) {
+			return nil, false
+		}
+		return list.render(record), true
+	}), idOf)
+}
+
+// renderPage renders what replyList needs of the selected records: the marker, the page, and one
+// more to show that the list goes on.
+func renderPage[T, B any](r *http.Request, records iter.Seq[T], id func(T) string, render func(T) (B, bool)) []B {
+	q := r.URL.Query()
+	marker, wanted := q.Get("marker"), maxList+1
+	if q.Has("limit") || marker != "" {
+		p, _ := rest.ParsePage(r, false) // replyList refuses a bad query
+		wanted = p.Limit + 1
+	}
+	if marker != "" {
+		wanted++
+	}
+	var bodies []B
+	for record := range records {
+		if marker != "" && len(bodies) == 0 && id(record) != marker {
+			continue
+		}
+		if body, selected := render(record); selected {
+			if bodies = append(bodies, body); len(bodies) == wanted {
+				break
+			}
+		}
+	}
+	return bodies
+}
+
 // filter is what the query of a list asks for.
 type filter struct{ q url.Values }
 

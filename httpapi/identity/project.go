@@ -132,14 +132,15 @@ func (s *server) listProjects(w http.ResponseWriter, r *http.Request) error {
 	if f.asked("is_domain") {
 		return s.listDomainProjects(w, r, view)
 	}
-	all := []map[string]any{}
-	for p := range view.Projects() {
-		if f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String()) &&
-			f.named("parent_id", parentOf(p)) && tagged(f, p.Tags) {
-			all = append(all, renderProject(r, p, false))
-		}
-	}
-	return replyList(w, r, "projects", all, idOf)
+	return replyRecords(w, r, "projects", records[*cluster.Project]{
+		all: view.Projects(),
+		id:  func(p *cluster.Project) string { return string(p.ID) },
+		selects: func(p *cluster.Project) bool {
+			return f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String()) &&
+				f.named("parent_id", parentOf(p)) && tagged(f, p.Tags)
+		},
+		render: func(p *cluster.Project) object { return renderProject(r, p, false) },
+	})
 }
 
 func (s *server) showProject(w http.ResponseWriter, r *http.Request) error {
@@ -331,13 +332,14 @@ func (s *server) authProjects(w http.ResponseWriter, r *http.Request) error {
 
 func (s *server) replyProjects(w http.ResponseWriter, r *http.Request, projects []*cluster.Project) error {
 	f := filterOf(r)
-	all := []map[string]any{}
-	for _, p := range projects {
-		if f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String()) {
-			all = append(all, renderProject(r, p, false))
-		}
-	}
-	return replyList(w, r, "projects", all, idOf)
+	return replyRecords(w, r, "projects", records[*cluster.Project]{
+		all: slices.Values(projects),
+		id:  func(p *cluster.Project) string { return string(p.ID) },
+		selects: func(p *cluster.Project) bool {
+			return f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String())
+		},
+		render: func(p *cluster.Project) object { return renderProject(r, p, false) },
+	})
 }
 
 // authSystem says whether the caller can get a token for the system.

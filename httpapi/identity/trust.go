@@ -65,14 +65,15 @@ func (s *server) listTrusts(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var all []object
 	at := now(view)
-	for t := range view.Trusts() {
-		if t.Usable(at) && f.is("trustor_user_id", string(t.Trustor)) && f.is("trustee_user_id", string(t.Trustee)) {
-			all = append(all, trustSummary(r, t))
-		}
-	}
-	return replyList(w, r, "trusts", all, idOf)
+	return replyRecords(w, r, "trusts", records[*cluster.Trust]{
+		all: view.Trusts(),
+		id:  func(t *cluster.Trust) string { return string(t.ID) },
+		selects: func(t *cluster.Trust) bool {
+			return t.Usable(at) && f.is("trustor_user_id", string(t.Trustor)) && f.is("trustee_user_id", string(t.Trustee))
+		},
+		render: func(t *cluster.Trust) object { return trustSummary(r, t) },
+	})
 }
 
 // trustOf finds the usable trust that the path names, if the caller may see it.

@@ -165,13 +165,15 @@ func replyUsers(w http.ResponseWriter, r *http.Request, view *cluster.View, user
 		}
 	}
 	nobody := f.q.Has("password_expires_at") // no password expires
-	all := []map[string]any{}
-	for u := range users {
-		if !nobody && f.selectsAccount(view, u.ID) && f.named("name", u.Name) && f.flag("enabled", !u.Disabled) && f.named("domain_id", u.Domain.String()) {
-			all = append(all, withFederation(view, u.ID, renderUser(r, u, false)))
-		}
-	}
-	return replyList(w, r, "users", all, idOf)
+	return replyRecords(w, r, "users", records[*cluster.User]{
+		all: users,
+		id:  func(u *cluster.User) string { return string(u.ID) },
+		selects: func(u *cluster.User) bool {
+			return !nobody && f.selectsAccount(view, u.ID) && f.named("name", u.Name) && f.flag("enabled", !u.Disabled) &&
+				f.named("domain_id", u.Domain.String())
+		},
+		render: func(u *cluster.User) object { return withFederation(view, u.ID, renderUser(r, u, false)) },
+	})
 }
 
 func (s *server) showUser(w http.ResponseWriter, r *http.Request) error {

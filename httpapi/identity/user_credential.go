@@ -100,13 +100,14 @@ func (s *server) listUserCredentials(w http.ResponseWriter, r *http.Request) err
 		return err
 	}
 	f := filterOf(r)
-	var all []object
-	for c := range visible {
-		if f.named("user_id", string(c.User)) && f.named("type", c.Type) {
-			all = append(all, renderUserCredential(r, c))
-		}
-	}
-	return replyList(w, r, "credentials", all, idOf)
+	return replyRecords(w, r, "credentials", records[*cluster.UserCredential]{
+		all: visible,
+		id:  func(c *cluster.UserCredential) string { return c.ID },
+		selects: func(c *cluster.UserCredential) bool {
+			return f.named("user_id", string(c.User)) && f.named("type", c.Type)
+		},
+		render: func(c *cluster.UserCredential) object { return renderUserCredential(r, c) },
+	})
 }
 
 // userCredentialOf finds the credential that the path names by ID or by access key. One that the
