@@ -161,8 +161,11 @@ func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluste
 		return in, nil
 	}
 	var found []*cluster.Instance
-	for in := range c.view.InstancesOf(project, nil) {
-		if in.Spec.Name == text && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
+	for name, id := range c.view.InstanceNames(project, text) {
+		if name != text { // Longer names with this prefix come last.
+			break
+		}
+		if in, ok := c.view.Instance(id); ok && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
 			found = append(found, in)
 		}
 	}

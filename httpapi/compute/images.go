@@ -1,7 +1,6 @@
 package compute
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -67,16 +66,12 @@ func (c *call) listImages(detail bool) error {
 	if err != nil {
 		return err
 	}
-	var all []*cluster.Image
-	for i := range c.View.Images() {
-		if c.listsImage(i) && !slices.ContainsFunc(tests, func(test func(*cluster.Image) bool) bool { return !test(i) }) {
-			all = append(all, i)
-		}
-	}
-	slices.SortFunc(all, func(a, b *cluster.Image) int {
-		return cmp.Or(cmp.Compare(b.Created, a.Created), cmp.Compare(b.ID, a.ID))
+	id := func(i *cluster.Image) string { return string(i.ID) }
+	marker, _ := c.View.Image(cluster.ImageID(page.Marker))
+	all := readPage(c.View.ImagesNewestFirst(marker), page, id, func(i *cluster.Image) bool {
+		return c.listsImage(i) && !slices.ContainsFunc(tests, func(test func(*cluster.Image) bool) bool { return !test(i) })
 	})
-	all, _, err = rest.Cut(all, page, func(i *cluster.Image) string { return string(i.ID) })
+	all, _, err = rest.Cut(all, page, id)
 	if err != nil {
 		return err
 	}

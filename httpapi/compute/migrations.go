@@ -1,7 +1,6 @@
 package compute
 
 import (
-	"cmp"
 	"hash/fnv"
 	"net/http"
 	"slices"
@@ -40,18 +39,16 @@ func (c *call) listMigrations() error {
 		return err
 	}
 	var all []*cluster.Migration
-	for m := range c.View.Migrations() {
-		if q.matches(m) {
-			all = append(all, m)
-		}
-	}
 	next := ""
 	if c.Version >= migrationUUIDs {
-		slices.SortFunc(all, func(a, b *cluster.Migration) int {
-			return cmp.Or(cmp.Compare(b.Created, a.Created), cmp.Compare(b.Number, a.Number))
-		})
-		if all, next, err = c.pageOfMigrations(all); err != nil {
+		if all, next, err = c.pageOfMigrations(q); err != nil {
 			return err
+		}
+	} else {
+		for m := range c.View.Migrations() {
+			if q.matches(m) {
+				all = append(all, m)
+			}
 		}
 	}
 	var j writer
@@ -67,13 +64,14 @@ func (c *call) listMigrations() error {
 	return c.send(http.StatusOK, &j)
 }
 
-func (c *call) pageOfMigrations(all []*cluster.Migration) (page []*cluster.Migration, next string, err error) {
+func (c *call) pageOfMigrations(q *migrationQuery) (page []*cluster.Migration, next string, err error) {
 	wanted, err := rest.ParsePage(c.R, true)
 	if err != nil {
 		return nil, "", err
 	}
 	id := func(m *cluster.Migration) string { return string(m.ID) }
-	if wanted.Marker != "" && !slices.ContainsFunc(all, func(m *cluster.Migration) bool { return id(m) == wanted.Marker }) {
+	all := readPage(c.View.MigrationsNewestFirst(), wanted, id, q.matches)
+	if wanted.Marker != "" && len(all) == 0 {
 		return nil, "", bad("Marker %s could not be found.", wanted.Marker)
 	}
 	page, _, err = rest.Cut(all, wanted, id)

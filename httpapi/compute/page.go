@@ -58,3 +58,22 @@ func sendOne[T any](c *call, name string, x T, write func(*writer, T)) error {
 	j.close('}')
 	return c.send(http.StatusOK, &j)
 }
+
+// readPage returns what rest.Cut needs of an ordered list to cut a page: the marker, if it is
+// selected, and the selected records behind it until the page is full.
+func readPage[T any](all iter.Seq[T], page rest.Page, id func(T) string, selects func(T) bool) []T {
+	var read []T
+	wanted := page.Limit
+	if page.Marker != "" {
+		wanted++
+	}
+	for x := range all {
+		if len(read) == wanted {
+			break
+		}
+		if (page.Marker == "" || len(read) > 0 || id(x) == page.Marker) && selects(x) {
+			read = append(read, x)
+		}
+	}
+	return read
+}

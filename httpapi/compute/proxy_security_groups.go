@@ -68,14 +68,23 @@ func (c *call) writeGroupRule(j *writer, g *cluster.SecurityGroup, r *cluster.Se
 
 // listSecurityGroups shows the caller's groups; administrators may ask for everybody's.
 func (c *call) listSecurityGroups() error {
-	all := c.Caller.Admin() && c.R.URL.Query().Has("all_tenants")
-	var groups []*cluster.SecurityGroup
-	for p := range c.View.Projects() {
-		if all || p.ID == c.Caller.ProjectID() {
-			groups = slices.AppendSeq(groups, c.View.SecurityGroupsOf(p.ID))
+	projects := c.View.Projects()
+	if !c.Caller.Admin() || !c.R.URL.Query().Has("all_tenants") {
+		projects = func(yield func(*cluster.Project) bool) {
+			if p, ok := c.View.Project(c.Caller.ProjectID()); ok {
+				yield(p)
+			}
 		}
 	}
-	return sendPage(c, "security_groups", slices.Values(groups), c.writeSecurityGroup)
+	return sendPage(c, "security_groups", func(yield func(*cluster.SecurityGroup) bool) {
+		for p := range projects {
+			for g := range c.View.SecurityGroupsOf(p.ID) {
+				if !yield(g) {
+					return
+				}
+			}
+		}
+	}, c.writeSecurityGroup)
 }
 
 // ownGroup is the group of that ID, if it is the caller's. Old clients know numbers, too.

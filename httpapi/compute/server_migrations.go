@@ -27,10 +27,9 @@ func (c *call) listServerMigrations() error {
 // serverMigration finds the migration of a server that the path names.
 func (c *call) serverMigration(in *cluster.Instance) *cluster.Migration {
 	id := c.Param("migration")
-	for m := range c.View.Migrations() {
-		if m.Instance == in.ID && strconv.FormatInt(m.Number, 10) == id {
-			return m
-		}
+	number, _ := strconv.ParseInt(id, 10, 64)
+	if m, ok := c.View.Migration(number); ok && m.Instance == in.ID && strconv.FormatInt(m.Number, 10) == id {
+		return m
 	}
 	return nil
 }

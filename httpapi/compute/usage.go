@@ -2,6 +2,8 @@ package compute
 
 import (
 	"cmp"
+	"iter"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -88,26 +90,39 @@ func (u used) plus(v used) used {
 	return used{u.hours + v.hours, u.cpu + v.cpu, u.memory + v.memory, u.disk + v.disk}
 }
 
+// usageCandidates returns the present and the deleted servers of a project, or of all, each by ID.
+// It may omit those before first, and may include those of other projects.
+func (c *call) usageCandidates(project cluster.ProjectID, first cluster.InstanceID) []iter.Seq[*cluster.Instance] {
+	if project == "" || c.View.Usage(project).Instances > maxCandidates {
+		return []iter.Seq[*cluster.Instance]{c.View.InstancesFrom(first), c.View.DeletedFrom(first)}
+	}
+	own := slices.AppendSeq(slices.Collect(c.View.InstancesOf(project, nil)), c.View.DeletedOf(project))
+	slices.SortFunc(own, compareIDs)
+	return []iter.Seq[*cluster.Instance]{slices.Values(own)}
+}
+
+func compareIDs(a, b *cluster.Instance) int { return cmp.Compare(a.ID, b.ID) }
+
 // usageOf finds the servers that ran in the period, those of one project or all, by ID, and cuts a page out of them.
 func (c *call) usageOf(project cluster.ProjectID, p *period) (found []*cluster.Instance, next string, err error) {
-	for in := range c.View.InstancesOf(project, nil) {
-		if p.within(in) {
-			found = append(found, in)
+	page := rest.Page{Limit: math.MaxInt}
+	if c.Version >= usagePaged {
+		if page, err = rest.ParsePage(c.R, false); err != nil {
+			return nil, "", err
 		}
 	}
-	for in := range c.View.Deleted() {
-		if (project == "" || project == in.Project) && p.within(in) {
-			found = append(found, in)
+	for _, candidates := range c.usageCandidates(project, cluster.InstanceID(page.Marker)) {
+		before := len(found)
+		for in := range candidates {
+			if len(found)-before > page.Limit { // There are enough for the marker and the page.
+				break
+			}
+			if string(in.ID) >= page.Marker && (project == "" || project == in.Project) && p.within(in) {
+				found = append(found, in)
+			}
 		}
 	}
-	slices.SortFunc(found, func(a, b *cluster.Instance) int { return cmp.Compare(a.ID, b.ID) })
-	if c.Version < usagePaged {
-		return found, "", nil
-	}
-	page, err := rest.ParsePage(c.R, false)
-	if err != nil {
-		return nil, "", err
-	}
+	slices.SortFunc(found, compareIDs)
 	if found, _, err = rest.Cut(found, page, func(in *cluster.Instance) string { return string(in.ID) }); err != nil {
 		return nil, "", err
 	}
