@@ -1,7 +1,10 @@
 package volume
 
 import (
+	"cmp"
+	"iter"
 	"net/http"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
@@ -38,17 +41,51 @@ func listAttachments(detailed bool) func(*call) error {
 		if err := c.since(27); err != nil {
 			return err
 		}
-		var items []item
-		for v := range c.View.VolumesIn(c.scope()) {
-			for i := range v.Attachments {
-				a := &v.Attachments[i]
-				items = append(items, item{id: string(a.ID), born: a.At, show: func() any { return c.renderAttachment(v, a, detailed) },
-					values: map[string]string{"id": string(a.ID), "volume_id": string(v.ID), "instance_id": string(a.Instance),
-						"status": attachStatus(a), "attach_status": attachStatus(a)}})
-			}
-		}
-		return c.list("attachments", items)
+		return c.list("attachments", itemsForPage(c, c.attachmentCandidates(), func(x cluster.VolumeAttachment) item {
+			v, a := x.Volume, x.Attachment
+			return item{id: string(a.ID), born: a.At, show: func() any { return c.renderAttachment(v, a, detailed) },
+				values: map[string]string{"id": string(a.ID), "volume_id": string(v.ID), "instance_id": string(a.Instance),
+					"status": attachStatus(a), "attach_status": attachStatus(a)}}
+		}))
 	}
+}
+
+// attachmentCandidates yields, newest first, attachments that include the marker and all that the
+// query asks for.
+func (c *call) attachmentCandidates() iter.Seq[cluster.VolumeAttachment] {
+	q, scope := c.R.URL.Query(), c.scope()
+	marker, hasMarker := c.View.Attachment(scope, cluster.AttachmentID(q.Get("marker")))
+	volumes := map[cluster.VolumeID]*cluster.Volume{}
+	switch {
+	case q.Get("volume_id") != "":
+		if v, ok := c.View.Volume(cluster.VolumeID(q.Get("volume_id"))); ok {
+			volumes[v.ID] = v
+		}
+	case q.Get("instance_id") != "":
+		for v := range c.View.VolumesOf(cluster.InstanceID(q.Get("instance_id"))) {
+			volumes[v.ID] = v
+		}
+	case q.Get("marker") != "" && c.newestFirst():
+		return c.View.AttachmentsIn(scope, marker.Attachment)
+	default:
+		return c.View.AttachmentsIn(scope, nil)
+	}
+	if hasMarker {
+		volumes[marker.Volume.ID] = marker.Volume
+	}
+	var all []cluster.VolumeAttachment
+	for _, v := range volumes {
+		if scope != "" && scope != v.Project {
+			continue
+		}
+		for i := range v.Attachments {
+			all = append(all, cluster.VolumeAttachment{Volume: v, Attachment: &v.Attachments[i]})
+		}
+	}
+	slices.SortFunc(all, func(x, y cluster.VolumeAttachment) int {
+		return cmp.Or(cmp.Compare(y.Attachment.At, x.Attachment.At), cmp.Compare(y.Attachment.ID, x.Attachment.ID))
+	})
+	return slices.Values(all)
 }
 
 // attachment finds the one that the path names.
@@ -61,12 +98,8 @@ func (c *call) attachment() (*cluster.Volume, *cluster.Attachment, error) {
 	if c.Caller.Admin() {
 		project = ""
 	}
-	for v := range c.View.VolumesIn(project) {
-		for i := range v.Attachments {
-			if string(v.Attachments[i].ID) == id {
-				return v, &v.Attachments[i], nil
-			}
-		}
+	if x, ok := c.View.Attachment(project, cluster.AttachmentID(id)); ok {
+		return x.Volume, x.Attachment, nil
 	}
 	return nil, nil, missing("Volume attachment", id)
 }

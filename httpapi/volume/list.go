@@ -232,13 +232,13 @@ func (c *call) volumeValues(v *cluster.Volume) map[string]string {
 // summarize is how many volumes there are, and how large they are together.
 func (c *call) summarize() error {
 	count, size := 0, int64(0)
-	meta := map[string][]string{}
+	meta, seen := map[string][]string{}, map[[2]string]bool{}
 	for v := range c.View.VolumesIn(c.scope()) {
 		count++
 		size += v.SizeGiB
 		for k, x := range v.Metadata {
-			if !slices.Contains(meta[k], x) {
-				meta[k] = append(meta[k], x)
+			if pair := [2]string{k, x}; !seen[pair] {
+				meta[k], seen[pair] = append(meta[k], x), true
 			}
 		}
 	}

@@ -63,10 +63,10 @@ func (c *call) listMessages() error {
 					"event_id": "VOLUME_" + m.kind + unknownEvent, "request_id": c.View.VolumeNote(m.id).Request}})
 		}
 	}
-	for v := range c.View.VolumesIn(c.scope()) {
+	for v := range c.View.FaultyVolumes(c.scope()) {
 		add(messageOfVolume(v))
 	}
-	for n := range c.View.SnapshotsIn(c.scope()) {
+	for n := range c.View.FaultySnapshots(c.scope()) {
 		add(messageOfSnapshot(n))
 	}
 	return c.list("messages", items)

@@ -48,7 +48,11 @@ func (c *call) renderSnapshot(n *cluster.VolumeSnapshot, detailed bool) map[stri
 
 func listSnapshots(detailed bool) func(*call) error {
 	return func(c *call) error {
-		items := itemsForPage(c, c.View.SnapshotsIn(c.scope()), func(n *cluster.VolumeSnapshot) item {
+		snapshots := c.View.SnapshotsIn(c.scope())
+		if marker, ok := c.View.Snapshot(cluster.SnapshotID(c.R.URL.Query().Get("marker"))); ok && c.newestFirst() {
+			snapshots = c.View.SnapshotsFrom(c.scope(), marker)
+		}
+		items := itemsForPage(c, snapshots, func(n *cluster.VolumeSnapshot) item {
 			values := map[string]string{
 				"id": string(n.ID), "name": n.Name, "status": string(c.View.ShownSnapshotStatus(n)),
 				"volume_id": string(n.Volume), "description": n.Description,
