@@ -40,9 +40,7 @@ var replaceTransition = transition{
 
 // MACInUse reports whether a new port on the network could not have the MAC address.
 func (v *View) MACInUse(network NetworkID, mac string) bool {
-	t := tablesOf(v)
-	_, taken := t.macs.Get(t.macKey(&Port{Network: network, MAC: mac}))
-	return taken
+	return tablesOf(v).macTaken(&Port{Network: network, MAC: mac})
 }
 
 // ReplacedVolume returns the volume of a server that ReplaceServer overwrites with a saved one: the

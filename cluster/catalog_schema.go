@@ -16,7 +16,7 @@ const (
 // catalogTables holds images, flavors and key pairs.
 type catalogTables struct {
 	images       btree.Map[ImageID, *Image]
-	newestImages btree.BTreeG[*Image]
+	newestImages index[Image]
 	flavors      btree.Map[FlavorID, *Flavor]
 	flavorByName btree.Map[string, FlavorID]
 	keyPairs     btree.Map[string, *KeyPair] // user, name
@@ -36,7 +36,7 @@ func (catalogTables) commands() []commandDef {
 
 func (catalogTables) tables() []tableDef {
 	return []tableDef{
-		ordered("images by age", func(t *tables) *btree.BTreeG[*Image] { return &t.newestImages }, newerImage),
+		ordered("images by age", func(t *tables) *index[Image] { return &t.newestImages }, imageOrder()),
 		stored(12, func(t *tables) *btree.Map[ImageID, *Image] { return &t.images }, (*State).putImage),
 		stored(13, func(t *tables) *btree.Map[FlavorID, *Flavor] { return &t.flavors }, (*State).putFlavor),
 		stored(14, func(t *tables) *btree.Map[string, *KeyPair] { return &t.keyPairs }, (*State).putKeyPair),

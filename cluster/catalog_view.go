@@ -35,7 +35,11 @@ func (v *View) ImagesNewestFirst(first *Image) iter.Seq[*Image] {
 	if first == nil {
 		first = &Image{Created: latestTime}
 	}
-	return ascending(&tablesOf(v).newestImages, first, func(*Image) bool { return true })
+	return tablesOf(v).newestImages.from(first)
+}
+
+func imageOrder() indexOrder[Image] {
+	return indexOrder[Image]{prefix: func(i *Image) uint64 { return newestPrefix(i.Created) }, less: newerImage}
 }
 
 func newerImage(a, b *Image) bool {

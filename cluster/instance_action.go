@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // Nova's names of what is done to an instance, and of the steps that its clients look for.
 const (
@@ -119,7 +122,7 @@ func (s *State) keepAction(in *Instance, a *Action) {
 	s.putAction(a)
 	if all := s.actionsOf(in.ID); len(all) > maxActions {
 		for _, old := range all[:len(all)-maxActions] {
-			s.t.actions.Delete(actionKey(old))
+			s.t.actions.Delete(old)
 		}
 	}
 }
@@ -165,7 +168,7 @@ func (s *State) finish(a *Action, result, details string) {
 
 // recant has an action have failed that was over already, as far as its instance was concerned.
 func (s *State) recant(id InstanceID, number int64, why string) {
-	a, ok := s.t.actions.Get(actionKey(&Action{Instance: id, Number: number}))
+	a, ok := s.t.actions.Get(&Action{Instance: id, Number: number})
 	if !ok || len(a.Events) == 0 {
 		return
 	}
@@ -179,12 +182,13 @@ func (s *State) recant(id InstanceID, number int64, why string) {
 
 // lastAction gives the newest action of an instance that stands not aside, or nil.
 func (s *State) lastAction(id InstanceID) *Action {
-	var last *Action
-	s.t.actions.Descend(string(id)+sep+"g", func(_ string, a *Action) bool { // 'g' is above every hexadecimal digit
-		if a.Instance == id && !a.aside() {
-			last = a
+	for a := range s.t.actions.downFrom(&Action{Instance: id, Number: math.MaxInt64}) {
+		if a.Instance != id {
+			break
 		}
-		return a.Instance == id && a.aside()
-	})
-	return last
+		if !a.aside() {
+			return a
+		}
+	}
+	return nil
 }

@@ -10,10 +10,10 @@ import (
 
 // instanceIndexTables let lists and loops find instances without looking at all of them.
 type instanceIndexTables struct {
-	newest          btree.BTreeG[*instanceEntry]
-	newestInProject btree.BTreeG[*instanceEntry]
-	byName          btree.BTreeG[*instanceEntry]
-	byNameInProject btree.BTreeG[*instanceEntry]
+	newest          index[instanceEntry]
+	newestInProject index[instanceEntry]
+	byName          index[instanceEntry]
+	byNameInProject index[instanceEntry]
 
 	inTransition   btree.Map[string, InstanceID]     // node, ID
 	inactive       btree.Map[string, InstanceID]     // VM state, ID; without active and building ones
@@ -24,12 +24,12 @@ type instanceIndexTables struct {
 func (instanceIndexTables) commands() []commandDef { return nil }
 
 func (instanceIndexTables) tables() []tableDef {
-	type index = btree.BTreeG[*instanceEntry]
+	type entries = index[instanceEntry]
 	return []tableDef{
-		ordered("instances by age", func(t *tables) *index { return &t.newest }, newerFirst),
-		ordered("instances of projects", func(t *tables) *index { return &t.newestInProject }, inProject(newerFirst)),
-		ordered("instances by name", func(t *tables) *index { return &t.byName }, nameFirst),
-		ordered("instances of projects by name", func(t *tables) *index { return &t.byNameInProject }, inProject(nameFirst)),
+		ordered("instances by age", func(t *tables) *entries { return &t.newest }, ageOrder(nil)),
+		ordered("instances of projects", func(t *tables) *entries { return &t.newestInProject }, ageOrder(projectOfEntry)),
+		ordered("instances by name", func(t *tables) *entries { return &t.byName }, nameOrder(nil)),
+		ordered("instances of projects by name", func(t *tables) *entries { return &t.byNameInProject }, nameOrder(projectOfEntry)),
 		derived("instances in transition", func(t *tables) *btree.Map[string, InstanceID] { return &t.inTransition }),
 		derived("inactive instances", func(t *tables) *btree.Map[string, InstanceID] { return &t.inactive }),
 		derived("instances that lack a replica", func(t *tables) *btree.Map[string, InstanceID] { return &t.lackingReplica }),
@@ -67,13 +67,31 @@ func nameFirst(a, b *instanceEntry) bool {
 	return newerFirst(a, b)
 }
 
-func inProject(less func(a, b *instanceEntry) bool) func(a, b *instanceEntry) bool {
-	return func(a, b *instanceEntry) bool {
-		if a.project != b.project {
-			return a.project < b.project
-		}
-		return less(a, b)
+func projectOfEntry(e *instanceEntry) string { return string(e.project) }
+
+// newestPrefix sorts later times first.
+func newestPrefix(t Time) uint64 { return uint64(latestTime - t) }
+
+func ageOrder(group func(*instanceEntry) string) indexOrder[instanceEntry] {
+	return indexOrder[instanceEntry]{group, func(e *instanceEntry) uint64 { return newestPrefix(e.created) }, newerFirst}
+}
+
+func nameOrder(group func(*instanceEntry) string) indexOrder[instanceEntry] {
+	return indexOrder[instanceEntry]{group, func(e *instanceEntry) uint64 { return textPrefix(e.name) }, nameFirst}
+}
+
+// nodeOrder sorts the instances of each node by ID.
+func nodeOrder() indexOrder[Instance] {
+	return indexOrder[Instance]{
+		group:  func(in *Instance) string { return string(in.Node) },
+		prefix: func(in *Instance) uint64 { return textPrefix(in.ID) },
+		less:   func(a, b *Instance) bool { return a.ID < b.ID },
 	}
+}
+
+//go:noinline
+func (t *tables) instancesOn(node NodeID) iter.Seq[*Instance] {
+	return t.byNode.from(&Instance{Node: node})
 }
 
 // InstanceCounts are numbers of instances.
@@ -121,7 +139,7 @@ func (x *indexed) inactive() bool { return x.counts.All > 0 && x.vm != VMActive 
 // indexInstance updates the indexes when old is replaced by in. Either may be nil.
 func (s *State) indexInstance(old, in *Instance) {
 	if old == nil || in == nil || old.Spec.Name != in.Spec.Name {
-		indexes := [...]*btree.BTreeG[*instanceEntry]{&s.t.newest, &s.t.newestInProject, &s.t.byName, &s.t.byNameInProject}
+		indexes := [...]*index[instanceEntry]{&s.t.newest, &s.t.newestInProject, &s.t.byName, &s.t.byNameInProject}
 		if old != nil {
 			entry := entryOf(old)
 			for _, index := range indexes {

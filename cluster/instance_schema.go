@@ -34,14 +34,14 @@ const (
 
 // instanceTables holds instances, their operations and their history.
 type instanceTables struct {
-	instances  btree.Map[InstanceID, *Instance]
-	byNode     btree.Map[string, InstanceID] // node, ID; unplaced ones under ""
+	instances  largeTable[InstanceID, Instance]
+	byNode     index[Instance]               // by node and ID; unplaced ones under ""
 	deleted    btree.Map[string, *Instance]  // instances that are gone, by time of deletion and ID; bounded
 	deletedID  btree.Map[InstanceID, string] // key in deleted
 	deletedOf  btree.Map[string, InstanceID] // project, key in deleted
 	deletedBy  ranking
 	tombstones btree.Map[string, *Tombstone] // node, instance
-	actions    btree.Map[string, *Action]    // instance, number
+	actions    index[Action]                 // by instance and number
 	allocated  btree.Map[NodeID, Resources]  // instances and tombstones of each node
 	operations btree.Map[string, InstanceID] // those with an operation under way
 	refused    btree.Map[string, InstanceID] // those that their node could not build, until the next one begins
@@ -88,13 +88,13 @@ func (instanceTables) commands() []commandDef {
 
 func (instanceTables) tables() []tableDef {
 	return []tableDef{
-		stored(19, func(t *tables) *btree.Map[InstanceID, *Instance] { return &t.instances }, (*State).putInstance),
+		storedLarge(19, func(t *tables) *largeTable[InstanceID, Instance] { return &t.instances }, (*State).putInstance),
 		stored(20, func(t *tables) *btree.Map[string, *Instance] { return &t.deleted }, (*State).putDeleted),
 		stored(21, func(t *tables) *btree.Map[string, *Tombstone] { return &t.tombstones }, (*State).putTombstone),
-		stored(22, func(t *tables) *btree.Map[string, *Action] { return &t.actions }, (*State).putAction),
+		storedIndex(22, func(t *tables) *index[Action] { return &t.actions }, actionOrder(), (*State).putAction),
 		stored(24, func(t *tables) *btree.Map[string, *Migration] { return &t.migrations }, (*State).putMigration),
 		stored(93, func(t *tables) *btree.Map[InstanceID, *firmwareRecord] { return &t.firmware }, (*State).putFirmware),
-		derived("instances of nodes", func(t *tables) *btree.Map[string, InstanceID] { return &t.byNode }),
+		ordered("instances of nodes", func(t *tables) *index[Instance] { return &t.byNode }, nodeOrder()),
 		derived("deleted instances by ID", func(t *tables) *btree.Map[InstanceID, string] { return &t.deletedID }),
 		derived("deleted instances of projects", func(t *tables) *btree.Map[string, InstanceID] { return &t.deletedOf }),
 		ranked("owners of deleted instances", func(t *tables) *ranking { return &t.deletedBy }),

@@ -3,8 +3,6 @@ package cluster
 import (
 	"iter"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // InstancesOf yields the instances of a project, or of all projects if p is empty, newest first.
@@ -19,28 +17,31 @@ func (v *View) InstancesOf(p ProjectID, after *Instance) iter.Seq[*Instance] {
 	if after != nil {
 		first.created, first.id = after.Times.Created, after.ID
 	}
-	return instancesOf(t, without(first.id, ascending(index, first, ofProject(p))))
+	return instancesOf(t, without(first.id, index.from(first)))
 }
 
 // InstancesByName is like InstancesOf in the order of the names. Instances of the same name come
 // newest first in either direction.
 func (v *View) InstancesByName(p ProjectID, descending bool, after *Instance) iter.Seq[*Instance] {
 	t := tablesOf(v)
-	index, within := nameIndex(t, p), ofProject(p)
+	index := nameIndex(t, p)
 	first := &instanceEntry{project: p, created: latestTime}
 	if after != nil {
 		first.name, first.created, first.id = after.Spec.Name, after.Times.Created, after.ID
 	}
 	if !descending {
-		return instancesOf(t, without(first.id, ascending(index, first, within)))
+		return instancesOf(t, without(first.id, index.from(first)))
 	}
 	return instancesOf(t, without(first.id, func(yield func(*instanceEntry) bool) {
 		from, ok := first, true
 		if after == nil {
 			from, ok = startOfNameBefore(index, &instanceEntry{project: p, name: afterAllText, created: latestTime})
 		}
-		for ok && within(from) {
-			for e := range ascending(index, from, func(e *instanceEntry) bool { return within(e) && e.name == from.name }) {
+		for ok {
+			for e := range index.from(from) {
+				if e.name != from.name {
+					break
+				}
 				if !yield(e) {
 					return
 				}
@@ -54,34 +55,29 @@ func (v *View) InstancesByName(p ProjectID, descending bool, after *Instance) it
 const afterAllText = "\xff"
 
 // startOfNameBefore returns a position before all entries of the last name that precedes at.
-func startOfNameBefore(index *btree.BTreeG[*instanceEntry], at *instanceEntry) (start *instanceEntry, found bool) {
-	index.Descend(at, func(e *instanceEntry) bool {
-		start = &instanceEntry{project: e.project, name: e.name, created: latestTime}
-		return false
-	})
-	return start, start != nil
+func startOfNameBefore(names *index[instanceEntry], at *instanceEntry) (start *instanceEntry, found bool) {
+	for e := range names.downFrom(at) {
+		return &instanceEntry{project: at.project, name: e.name, created: latestTime}, true
+	}
+	return nil, false
 }
 
 // InstanceNames yields the names that begin with prefix and their instances, of one project or of
 // all. It reads no instance's record, which makes it much faster than a look at each.
 func (v *View) InstanceNames(p ProjectID, prefix string) iter.Seq2[string, InstanceID] {
-	index, within := nameIndex(tablesOf(v), p), ofProject(p)
+	index := nameIndex(tablesOf(v), p)
 	return func(yield func(string, InstanceID) bool) {
-		index.Ascend(&instanceEntry{project: p, name: prefix, created: latestTime}, func(e *instanceEntry) bool {
-			return within(e) && strings.HasPrefix(e.name, prefix) && yield(e.name, e.id)
+		index.from(&instanceEntry{project: p, name: prefix, created: latestTime})(func(e *instanceEntry) bool {
+			return strings.HasPrefix(e.name, prefix) && yield(e.name, e.id)
 		})
 	}
 }
 
-func nameIndex(t *tables, p ProjectID) *btree.BTreeG[*instanceEntry] {
+func nameIndex(t *tables, p ProjectID) *index[instanceEntry] {
 	if p == "" {
 		return &t.byName
 	}
 	return &t.byNameInProject
-}
-
-func ofProject(p ProjectID) func(*instanceEntry) bool {
-	return func(e *instanceEntry) bool { return p == "" || e.project == p }
 }
 
 func without(id InstanceID, entries iter.Seq[*instanceEntry]) iter.Seq[*instanceEntry] {

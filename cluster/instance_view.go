@@ -10,7 +10,7 @@ func (v *View) Instances() iter.Seq[*Instance] { return values(&tablesOf(v).inst
 
 // InstancesOn yields the instances placed on a node, by ID; those without a node when it is empty.
 func (v *View) InstancesOn(id NodeID) iter.Seq[*Instance] {
-	return resolved(&tablesOf(v).byNode, &tablesOf(v).instances, string(id)+sep)
+	return tablesOf(v).instancesOn(id)
 }
 
 // Deleted yields instances that are gone, oldest deletion first. Only a bounded number is kept.
@@ -33,7 +33,7 @@ func (v *View) Tombstone(node NodeID, id InstanceID) (*Tombstone, bool) {
 
 // Actions yields what was done to an instance, oldest first. They stay as long as the instance's record does.
 func (v *View) Actions(id InstanceID) iter.Seq[*Action] {
-	return prefixed(&tablesOf(v).actions, string(id)+sep)
+	return tablesOf(v).instanceActions(id)
 }
 
 // UnderWay yields the instances with an operation under way, by ID.

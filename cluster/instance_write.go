@@ -1,17 +1,17 @@
 package cluster
 
+import "iter"
+
 func nodeKey(n NodeID, i InstanceID) string { return key(string(n), string(i)) }
 
 // putInstance stores an instance. Its ID, project and time of creation never change.
 func (s *State) putInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	old, had := s.t.instances.Set(in.ID, in)
-	if !had {
-		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
-	} else if old.Node != in.Node {
-		s.t.byNode.Delete(nodeKey(old.Node, old.ID))
-		s.t.byNode.Set(nodeKey(in.Node, in.ID), in.ID)
+	if had && old.Node != in.Node {
+		s.t.byNode.Delete(old)
 	}
+	s.t.byNode.Set(in)
 	s.touchBackupsOfInstance(in.ID)
 	s.indexInstance(old, in)
 	s.portsMoved(old, in)
@@ -52,8 +52,8 @@ func (s *State) dropInstance(in *Instance) {
 	stored, _ := s.t.instances.Delete(in.ID)
 	if stored != nil {
 		s.indexInstance(stored, nil)
+		s.t.byNode.Delete(stored)
 	}
-	s.t.byNode.Delete(nodeKey(in.Node, in.ID))
 	s.touchBackupsOfInstance(in.ID)
 	s.underWay(in, nil)
 	s.listProtected(in, nil)
@@ -173,24 +173,35 @@ func (s *State) dropDeleted(in *Instance) {
 	s.t.deletedOf.Delete(key(string(in.Project), deletedKey(in)))
 	s.t.deletedBy.count(in.Project, -1)
 	for _, a := range s.actionsOf(in.ID) {
-		s.t.actions.Delete(actionKey(a))
+		s.t.actions.Delete(a)
 	}
 }
 
-func actionKey(a *Action) string {
-	return key(string(a.Instance), sortable(uint64(a.Number)))
+// actionOrder is also the order of actions in snapshots.
+func actionOrder() indexOrder[Action] {
+	return indexOrder[Action]{
+		prefix: func(a *Action) uint64 { return textPrefix(a.Instance) },
+		less: func(a, b *Action) bool {
+			return a.Instance < b.Instance || a.Instance == b.Instance && uint64(a.Number) < uint64(b.Number)
+		},
+	}
 }
 
-func (s *State) putAction(a *Action) { s.t.actions.Set(actionKey(a), a) }
+func (s *State) putAction(a *Action) { s.t.actions.Set(a) }
+
+//go:noinline
+func (t *tables) instanceActions(id InstanceID) iter.Seq[*Action] {
+	return func(yield func(*Action) bool) {
+		for a := range t.actions.from(&Action{Instance: id}) {
+			if a.Instance != id || !yield(a) {
+				return
+			}
+		}
+	}
+}
 
 // actionsOf gives the actions of an instance, oldest first.
-func (s *State) actionsOf(id InstanceID) []*Action {
-	var all []*Action
-	for a := range prefixed(&s.t.actions, string(id)+sep) {
-		all = append(all, a)
-	}
-	return all
-}
+func (s *State) actionsOf(id InstanceID) []*Action { return collect(s.t.instanceActions(id)) }
 
 func migrationKey(m *Migration) string { return sortable(uint64(m.Number)) }
 

@@ -75,7 +75,7 @@ func (t *tables) macKey(p *Port) string {
 }
 
 func (s *State) checkMACFree(p *Port) *Error {
-	if id, taken := s.t.macs.Get(s.t.macKey(p)); taken && id != p.ID {
+	if s.t.macTaken(p) {
 		return Errorf(Conflict, "Unable to complete operation for network %s. The mac address %s is in use.", p.Network, p.MAC)
 	}
 	return nil

@@ -141,7 +141,7 @@ func (t *tables) usersOf(p *RBACPolicy) []ProjectID {
 		}
 		return slices.Sorted(maps.Keys(users))
 	case p.Type == ResourceSecurityGroup:
-		ports = resolved(&t.portsWith, &t.ports, prefix)
+		ports = t.portsWithGroup(SecurityGroupID(p.Object))
 	case p.Type == ResourceAddressGroup:
 		rules = &t.rulesWithAddresses
 	}

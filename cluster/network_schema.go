@@ -19,12 +19,12 @@ type networkTables struct {
 	networks     btree.Map[NetworkID, *Network]
 	subnets      btree.Map[SubnetID, *Subnet]
 	subnetOf     btree.Map[string, SubnetID] // network, subnet
-	ports        btree.Map[PortID, *Port]
-	portOf       btree.BTreeG[*Port]       // by network and ID
-	portOfDevice btree.BTreeG[*Port]       // by device and ID; without those that have none
-	portsIn      btree.BTreeG[*Port]       // by project and ID
+	ports        largeTable[PortID, Port]
+	portOf       index[Port]               // by network and ID
+	portOfDevice index[Port]               // by device and ID; without those that have none
+	portsIn      index[Port]               // by project and ID
 	addresses    btree.Map[string, PortID] // subnet, address in 16-byte form
-	macs         btree.Map[string, PortID] // physical network, MAC
+	portsByMAC   index[Port]               // by MAC and ID
 	vnis         btree.Map[string, string] // VNI -> the ID of its network or router
 }
 
@@ -44,13 +44,13 @@ func (networkTables) tables() []tableDef {
 	return []tableDef{
 		stored(16, func(t *tables) *btree.Map[NetworkID, *Network] { return &t.networks }, (*State).putNetwork),
 		stored(17, func(t *tables) *btree.Map[SubnetID, *Subnet] { return &t.subnets }, (*State).putSubnet),
-		stored(18, func(t *tables) *btree.Map[PortID, *Port] { return &t.ports }, (*State).putPort),
+		storedLarge(18, func(t *tables) *largeTable[PortID, Port] { return &t.ports }, (*State).putPort),
 		derived("subnets of networks", func(t *tables) *btree.Map[string, SubnetID] { return &t.subnetOf }),
-		ordered("ports of networks", func(t *tables) *btree.BTreeG[*Port] { return &t.portOf }, portOrder(networkOfPort)),
-		ordered("ports of projects", func(t *tables) *btree.BTreeG[*Port] { return &t.portsIn }, portOrder(projectOfPort)),
-		ordered("ports of devices", func(t *tables) *btree.BTreeG[*Port] { return &t.portOfDevice }, portOrder(deviceOfPort)),
+		ordered("ports of networks", func(t *tables) *index[Port] { return &t.portOf }, portOrder(networkOfPort)),
+		ordered("ports of projects", func(t *tables) *index[Port] { return &t.portsIn }, portOrder(projectOfPort)),
+		ordered("ports of devices", func(t *tables) *index[Port] { return &t.portOfDevice }, portOrder(deviceOfPort)),
 		derived("addresses", func(t *tables) *btree.Map[string, PortID] { return &t.addresses }),
-		derived("MACs", func(t *tables) *btree.Map[string, PortID] { return &t.macs }),
+		ordered("MACs", func(t *tables) *index[Port] { return &t.portsByMAC }, portOrder(macOfPort)),
 		derived("VNIs", func(t *tables) *btree.Map[string, string] { return &t.vnis }),
 	}
 }

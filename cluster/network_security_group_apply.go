@@ -106,7 +106,7 @@ func missingSecurityGroup(id SecurityGroupID) *Error {
 }
 
 func (s *State) hasPorts(id SecurityGroupID) bool {
-	for range prefixed(&s.t.portsWith, string(id)+sep) {
+	for range s.t.portsWithGroup(id) {
 		return true
 	}
 	return false

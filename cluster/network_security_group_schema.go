@@ -17,7 +17,7 @@ type securityTables struct {
 	securityRules  btree.Map[SecurityGroupRuleID, *SecurityGroupRule]
 	rulesOf        btree.Map[string, SecurityGroupRuleID] // group, rule
 	rulesNaming    btree.Map[string, SecurityGroupRuleID] // remote group, rule
-	portsWith      btree.Map[string, PortID]              // group, port
+	portsWith      index[groupPort]                       // by group and port
 	defaultsOf     btree.Map[string, ProjectID]           // ID of a project's default group, or of one of its initial rules
 }
 
@@ -41,7 +41,7 @@ func (securityTables) tables() []tableDef {
 		derived("rules of security groups", func(t *tables) *btree.Map[string, SecurityGroupRuleID] { return &t.rulesOf }),
 		derived("rules that name security groups",
 			func(t *tables) *btree.Map[string, SecurityGroupRuleID] { return &t.rulesNaming }),
-		derived("ports of security groups", func(t *tables) *btree.Map[string, PortID] { return &t.portsWith }),
+		ordered("ports of security groups", func(t *tables) *index[groupPort] { return &t.portsWith }, groupPortOrder()),
 		derived("default security groups and rules", func(t *tables) *btree.Map[string, ProjectID] { return &t.defaultsOf }),
 	}
 }

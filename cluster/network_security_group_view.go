@@ -61,7 +61,7 @@ func (v *View) SecurityGroupCount(p ProjectID) (groups, rules int64) {
 
 // PortsWithGroup yields the ports that have a security group, by ID.
 func (v *View) PortsWithGroup(id SecurityGroupID) iter.Seq[*Port] {
-	return resolved(&tablesOf(v).portsWith, &tablesOf(v).ports, string(id)+sep)
+	return tablesOf(v).portsWithGroup(id)
 }
 
 // SecurityGroupsFrom yields the stored security groups by ID, beginning at first.

@@ -57,9 +57,9 @@ func (s *State) putPort(p *Port) {
 	for _, ip := range p.FixedIPs {
 		s.t.addresses.Set(addressKey(ip.Subnet, ip.Address), p.ID)
 	}
-	s.t.macs.Set(s.t.macKey(p), p.ID)
-	for _, g := range p.SecurityGroups() {
-		s.t.portsWith.Set(key(string(g), string(p.ID)), p.ID)
+	s.t.portsByMAC.Set(p)
+	for _, g := range s.shared.securityGroups(p) {
+		s.t.portsWith.Set(&groupPort{g, p})
 		s.membersChanged(g)
 	}
 	s.use(p.Project, Usage{Ports: 1})
@@ -78,9 +78,9 @@ func (s *State) dropPort(p *Port) {
 		s.t.addresses.Delete(addressKey(ip.Subnet, ip.Address))
 		s.addressFreed(ip)
 	}
-	s.t.macs.Delete(s.t.macKey(p))
-	for _, g := range p.SecurityGroups() {
-		s.t.portsWith.Delete(key(string(g), string(p.ID)))
+	s.t.portsByMAC.Delete(p)
+	for _, g := range s.shared.securityGroups(p) {
+		s.t.portsWith.Delete(&groupPort{g, p})
 		s.membersChanged(g)
 	}
 	s.use(p.Project, Usage{Ports: -1})

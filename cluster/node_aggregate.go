@@ -157,7 +157,7 @@ func (t *tables) pinned(n *Node, zone string) bool {
 	if t.zoneOf(n) == zone {
 		return false
 	}
-	for in := range resolved(&t.byNode, &t.instances, string(n.ID)+sep) {
+	for in := range t.instancesOn(n.ID) {
 		if want := in.Spec.Scheduling.Zone; want != "" && want != zone && in.Wanted != WantDeleted {
 			return true
 		}

@@ -190,7 +190,7 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict, "The node %s is the last node in the cluster", n.Name)
 	}
 	var placed []*Instance
-	for in := range resolved(&s.t.byNode, &s.t.instances, string(o.ID)+sep) {
+	for in := range s.t.instancesOn(o.ID) {
 		placed = append(placed, in)
 	}
 	if len(placed) > 0 && !o.Force {

@@ -92,7 +92,7 @@ func (s *State) returnNode(o *ReturnNode) ([]string, *Error) {
 		s.heardOf(n.ID)
 	}
 	ids := []string{string(n.ID)}
-	for _, in := range slices.Collect(resolved(&s.t.byNode, &s.t.instances, string(o.Node)+sep)) {
+	for _, in := range slices.Collect(s.t.instancesOn(o.Node)) {
 		if in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepPlacing && in.Op.Move.Auto {
 			s.stay(in)
 			ids = append(ids, string(in.ID))

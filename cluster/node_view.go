@@ -13,6 +13,9 @@ func (v *View) NodeNamed(name string) (*Node, bool) {
 	return named(&tablesOf(v).nodeByName, &tablesOf(v).nodes, name)
 }
 
+// CountNodes returns the number of nodes.
+func (v *View) CountNodes() int { return tablesOf(v).nodes.Len() }
+
 // Nodes yields every node, by ID.
 func (v *View) Nodes() iter.Seq[*Node] { return values(&tablesOf(v).nodes) }
 

@@ -13,7 +13,7 @@ type outcome struct {
 
 // requestTables holds the remembered results of requests.
 type requestTables struct {
-	requests      btree.Map[RequestID, *outcome]
+	requests      largeTable[RequestID, outcome]
 	requestByTime btree.Map[string, RequestID] // those without an owner
 	ownedByTime   btree.Map[string, RequestID] // and those with one
 	ownedOf       btree.Map[string, RequestID] // owner, time, ID
@@ -24,7 +24,7 @@ func (requestTables) commands() []commandDef { return nil }
 
 func (requestTables) tables() []tableDef {
 	return []tableDef{
-		stored(23, func(t *tables) *btree.Map[RequestID, *outcome] { return &t.requests }, (*State).putRequest),
+		storedLarge(23, func(t *tables) *largeTable[RequestID, outcome] { return &t.requests }, (*State).putRequest),
 		derived("requests by time", func(t *tables) *btree.Map[string, RequestID] { return &t.requestByTime }),
 		derived("owned requests by time", func(t *tables) *btree.Map[string, RequestID] { return &t.ownedByTime }),
 		derived("requests of owners", func(t *tables) *btree.Map[string, RequestID] { return &t.ownedOf }),

@@ -73,7 +73,7 @@ func (s *State) leaveFormerNodes() {
 	for _, n := range collect(values(&s.t.nodes)) {
 		s.withdrawOperations(n.ID)
 		s.withdrawReplicas(n.ID)
-		for _, in := range collect(resolved(&s.t.byNode, &s.t.instances, string(n.ID)+sep)) {
+		for _, in := range collect(s.t.instancesOn(n.ID)) {
 			if now, ok := s.t.instances.Get(in.ID); ok && now.Node == n.ID {
 				s.leaveBehind(now, n)
 			}

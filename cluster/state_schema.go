@@ -44,7 +44,8 @@ func op[T any, P interface {
 	}
 }
 
-// tableDef declares one table. Use stored, single, derived, ordered or ranked to make one.
+// tableDef declares one table. Use stored or one of its variants, single, derived, ordered or ranked
+// to make one.
 type tableDef struct {
 	create  func(*tables)                            // nil if the zero value is ready for use
 	section *section                                 // nil if snapshots do not hold the table
@@ -71,19 +72,26 @@ func (s *section) optional() bool { return s.id > lastFirstSection }
 // stored declares a table that snapshots hold as the section id. put stores one record under its
 // key and updates the tables that are derived from it.
 func stored[K ~string, V any](id byte, get func(*tables) *btree.Map[K, V], put func(*State, V)) tableDef {
-	return tableDef{create: mapField[K, V](get).create, freeze: mapField[K, V](get).freeze, section: &section{
-		id:    id,
-		count: func(t *tables) int { return get(t).Len() },
-		each: func(t *tables, yield func(any) bool) {
+	return tableDef{
+		create: mapField[K, V](get).create,
+		freeze: mapField[K, V](get).freeze,
+		section: newSection(id, put, func(t *tables) int { return get(t).Len() }, func(t *tables, yield func(any) bool) {
 			get(t).Scan(func(_ K, x V) bool { return yield(x) })
-		},
+		}),
+	}
+}
+
+// newSection returns a section whose records have the type V.
+func newSection[V any](id byte, put func(*State, V), count func(*tables) int, each func(*tables, func(any) bool)) *section {
+	return &section{
+		id: id, count: count, each: each,
 		decode: func(b []byte) (any, error) {
 			var x V
 			err := decodeRecord(b, &x)
 			return x, err
 		},
 		put: func(s *State, x any) { put(s, x.(V)) },
-	}}
+	}
 }
 
 // single declares a record that exists at most once, and that snapshots hold as the section id.

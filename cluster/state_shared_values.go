@@ -18,6 +18,8 @@ type sharedValues struct {
 	texts   map[string]string
 	layouts []*DiskLayout         // the latest few
 	specs   map[ImageID]*Instance // the latest instance of each image
+
+	defaultGroups map[ProjectID][]SecurityGroupID
 }
 
 // shareText replaces each text with the shared copy.
@@ -37,13 +39,22 @@ func shareText[T ~string](s *sharedValues, texts ...*T) {
 	}
 }
 
-// shareLoaded shares the parts of a record that was read from a snapshot.
-func (s *State) shareLoaded(record any) {
+// record shares the parts of a record that was read from a snapshot.
+func (s *sharedValues) record(record any) {
 	switch r := record.(type) {
 	case *Port:
-		s.shared.port(r)
+		s.port(r)
 	case *Instance:
-		s.shared.instance(r)
+		s.instance(r)
+	case *Action:
+		s.action(r)
+	}
+}
+
+// shareIDs has a record that was read from a snapshot use the IDs of the records that it refers to.
+func (s *State) shareIDs(record any) {
+	switch r := record.(type) {
+	case *Instance:
 		for i, id := range r.Ports {
 			if p, ok := s.t.ports.Get(id); ok && p.Device == string(r.ID) {
 				r.Ports[i], r.ID = p.ID, InstanceID(p.Device)
@@ -53,8 +64,22 @@ func (s *State) shareLoaded(record any) {
 		if in, ok := s.t.instances.Get(r.Instance); ok {
 			r.Instance = in.ID
 		}
-		s.shared.action(r)
 	}
+}
+
+// securityGroups returns p.SecurityGroups(), and computes a project's default group only once.
+func (s *sharedValues) securityGroups(p *Port) []SecurityGroupID {
+	if !p.PortSecurity || p.NoGroups || len(p.Groups) > 0 {
+		return p.SecurityGroups()
+	}
+	groups, ok := s.defaultGroups[p.Project]
+	if !ok {
+		if groups = p.SecurityGroups(); s.defaultGroups == nil || len(s.defaultGroups) == maxShared {
+			s.defaultGroups = map[ProjectID][]SecurityGroupID{}
+		}
+		s.defaultGroups[p.Project] = groups
+	}
+	return groups
 }
 
 func (s *sharedValues) port(p *Port) {
@@ -93,6 +118,7 @@ func (s *sharedValues) instance(in *Instance) {
 	if spec.Hostname == spec.Name {
 		spec.Hostname = spec.Name
 	}
+	shareText(s, &spec.Boot.Firmware)
 	in.Placement, spec.Boot.Layout = s.explanation(in.Placement), s.layout(spec.Boot.Layout)
 	if last := s.specs[spec.Image]; last != nil {
 		shareMap(&spec.Flavor.ExtraSpecs, last.Spec.Flavor.ExtraSpecs)

@@ -25,7 +25,7 @@ func TestReadState_SharesValuesAndChangesNone(t *testing.T) {
 	for in := range after.Instances() {
 		copies[unsafe.StringData(string(in.Project))] = true
 	}
-	if len(copies) != 1 {
+	if len(copies) > 3 { // one for each batch
 		t.Errorf("the instances have %d copies of their project's ID", len(copies))
 	}
 }

@@ -148,8 +148,8 @@ type recordReader struct {
 	sum hash.Hash
 	buf []byte
 
-	run        func(decode func())
-	batchBytes int // the expected size of the next batch
+	run   func(decode func())
+	spare []byte // the buffer of a batch that is done
 }
 
 func (in *recordReader) state() (*State, error) {

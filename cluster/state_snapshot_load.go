@@ -16,6 +16,7 @@ const (
 // loadBatch is consecutive records of one section.
 type loadBatch struct {
 	first   uint64 // the number of the first, from 0
+	data    []byte // the encoded records, which the decoded ones do not point into
 	records []any  // those before the first that cannot be decoded
 	err     error
 	done    chan struct{}
@@ -44,17 +45,18 @@ func (in *recordReader) records(sec *section, count uint64, s *State) error {
 			return fmt.Errorf("section %d, record %d of %d: %w", sec.id, b.first+uint64(len(b.records))+1, count, b.err)
 		}
 		for _, record := range b.records {
-			s.shareLoaded(record)
+			s.shareIDs(record)
 			sec.put(s, record)
 		}
-		pending = pending[1:]
+		pending, in.spare = pending[1:], b.data
 	}
 	return nil
 }
 
 // startBatch reads the next n records and begins to decode them.
 func (in *recordReader) startBatch(sec *section, first, count uint64) (b *loadBatch, n uint64, err error) {
-	data := make([]byte, 0, in.batchBytes)
+	data := in.spare[:0]
+	in.spare = nil
 	var ends []int
 	for ; first+n < count && n < loadBatchRecords && len(data) < loadBatchBytes; n++ {
 		record, err := in.record()
@@ -64,17 +66,18 @@ func (in *recordReader) startBatch(sec *section, first, count uint64) (b *loadBa
 		data = append(data, record...)
 		ends = append(ends, len(data))
 	}
-	in.batchBytes = len(data) + len(data)/8
-	b = &loadBatch{first: first, done: make(chan struct{})}
+	b = &loadBatch{first: first, data: data, done: make(chan struct{})}
 	in.run(func() {
 		defer close(b.done)
 		b.records = slices.Grow(b.records, len(ends))
+		var shared sharedValues
 		start := 0
 		for _, end := range ends {
 			var record any
 			if record, b.err = sec.decode(data[start:end]); b.err != nil {
 				return
 			}
+			shared.record(record)
 			b.records, start = append(b.records, record), end
 		}
 	})

@@ -105,8 +105,14 @@ func sortable(n uint64) string {
 // key joins the parts of a composite key.
 func key(parts ...string) string { return strings.Join(parts, sep) }
 
+// keyed is a btree.Map or a largeTable.
+type keyed[K ~string, V any] interface {
+	Get(K) (V, bool)
+	Scan(func(K, V) bool)
+}
+
 // values yields a table's values in key order.
-func values[K interface{ ~string }, V any](m *btree.Map[K, V]) iter.Seq[V] {
+func values[K interface{ ~string }, V any](m keyed[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		m.Scan(func(_ K, x V) bool { return yield(x) })
 	}
@@ -131,7 +137,7 @@ func prefixed[V any](m *btree.Map[string, V], prefix string) iter.Seq[V] {
 }
 
 // resolved yields what the index entries whose key begins with prefix point to.
-func resolved[K interface{ ~string }, V any](index *btree.Map[string, K], m *btree.Map[K, V], prefix string) iter.Seq[V] {
+func resolved[K interface{ ~string }, V any](index *btree.Map[string, K], m keyed[K, V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		index.Ascend(prefix, func(k string, id K) bool {
 			if !strings.HasPrefix(k, prefix) {
@@ -154,7 +160,7 @@ func named[N, K interface{ ~string }, V any](index *btree.Map[N, K], m *btree.Ma
 }
 
 // lookup finds a record, or gives an empty one in its place, whose revision is 0.
-func lookup[K interface{ ~string }, V any](m *btree.Map[K, *V], id K) (*V, bool) {
+func lookup[K interface{ ~string }, V any](m keyed[K, *V], id K) (*V, bool) {
 	x, ok := m.Get(id)
 	if !ok {
 		x = new(V)

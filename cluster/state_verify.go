@@ -69,9 +69,12 @@ func sameTable[K interface{ ~string }, V comparable](c *verifier, what string, k
 // names checks what must be unique: two records under one name leave the index with one entry less.
 func (c *verifier) names() {
 	t := tablesOf(c.v)
-	addresses := 0
+	addresses, macs := 0, 0
 	for p := range c.v.Ports() {
 		addresses += len(p.FixedIPs)
+		if !t.macTaken(p) {
+			macs++
+		}
 	}
 	for _, u := range []struct {
 		what             string
@@ -86,7 +89,7 @@ func (c *verifier) names() {
 		{"flavor names", t.flavors.Len(), t.flavorByName.Len()},
 		{"aggregate names", t.aggregates.Len(), t.aggregateByName.Len()},
 		{"addresses of ports", addresses, t.addresses.Len()},
-		{"MACs of ports", t.ports.Len(), t.macs.Len()},
+		{"MACs of ports", t.ports.Len(), macs},
 	} {
 		if u.records != u.entries {
 			c.fail("%s are not unique: %d records have %d", u.what, u.records, u.entries)
@@ -129,7 +132,7 @@ func (c *verifier) instances() {
 		}
 		return true
 	})
-	t.actions.Scan(func(_ string, a *Action) bool {
+	t.actions.all(func(a *Action) bool {
 		_, live := t.instances.Get(a.Instance)
 		_, gone := t.deletedID.Get(a.Instance)
 		if !live && !gone {

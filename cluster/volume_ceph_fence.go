@@ -212,7 +212,7 @@ func (s *State) restartFencedGuests(o *RestartFencedGuests) ([]string, *Error) {
 	c.Fence.Restarted = true
 	s.putCephClient(&c)
 	ids := []string{string(o.Node)}
-	for _, was := range collect(resolved(&s.t.byNode, &s.t.instances, string(o.Node)+sep)) {
+	for _, was := range collect(s.t.instancesOn(o.Node)) {
 		runs := was.Wanted == WantOn || was.Wanted == WantPaused
 		idle := was.Op == nil && was.Status.Task == TaskNone && was.Status.VM != VMError && was.Status.VM != VMBuilding
 		attached := func(v *Volume) bool {
