@@ -31,14 +31,18 @@ type transport struct {
 	raft   atomic.Pointer[raft.Raft] // knows the members' addresses; nil until it runs
 	pipes  pipelines
 	calls  chan raft.RPC // what peers ask of raft, and stand
+
+	disk       *disk
+	installing chan struct{} // holds one while a snapshot is being installed
 }
 
-func newTransport(cfg Config, peers *contacts) *transport {
+func newTransport(cfg Config, peers *contacts, d *disk) *transport {
 	s := newStream(cfg.Stream, cfg.Addr)
 	t := &transport{
 		stream: s,
 		peers:  peers,
 		calls:  make(chan raft.RPC),
+		disk:   d, installing: make(chan struct{}, 1),
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream:  s,
 			MaxPool: connsPerPeer,
@@ -62,7 +66,19 @@ func (t *transport) pass() {
 	}
 }
 
+// call passes a request to Raft, without what this node's snapshot covers; see overlap.go.
 func (t *transport) call(c raft.RPC) {
+	switch req := c.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		t.install(c, req)
+		return
+	case *raft.AppendEntriesRequest:
+		c.Command = t.disk.skipCovered(req)
+	}
+	t.deliver(c)
+}
+
+func (t *transport) deliver(c raft.RPC) {
 	select {
 	case t.calls <- c:
 	case <-t.stream.ctx.Done():
