@@ -52,7 +52,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, mem
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return sink, nil
+	return &syncingSink{SnapshotSink: sink, path: filepath.Join(s.dir, sink.ID()+tmpSuffix, stateFile)}, nil
 }
 
 // Open implements raft.SnapshotStore. A snapshot of a build that wrote no preamble is given as it is.
