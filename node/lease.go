@@ -54,9 +54,12 @@ func (a *consensus) RenewHere(ctx context.Context, node cluster.NodeID) (cluster
 		return cluster.Grant{}, peer.ErrNotLeader
 	}
 	asked := time.Now()
-	index, err := a.BarrierHere(ctx)
+	index, err := a.renewals.wait(ctx)
 	if err != nil {
 		return cluster.Grant{}, err
+	}
+	if a.monitor.Load() != monitor {
+		return cluster.Grant{}, peer.ErrNotLeader
 	}
 	if err := a.raft.WaitApplied(ctx, index); err != nil {
 		return cluster.Grant{}, err
@@ -66,6 +69,20 @@ func (a *consensus) RenewHere(ctx context.Context, node cluster.NodeID) (cluster
 		return grant, cluster.Errorf(cluster.Unavailable, "%v", err)
 	}
 	return grant, err
+}
+
+// newRenewalBarrier returns the barrier of RenewHere. Each round costs a message to every Raft member,
+// so a large cluster's renewals wait for a moment and share one.
+func (a *consensus) newRenewalBarrier() *sharedBarrier {
+	const manyNodes, gap = 16, 100 * time.Millisecond
+	b := newSharedBarrier(a.BarrierHere)
+	b.gap = func() time.Duration {
+		if a.raft.View().CountNodes() < manyNodes {
+			return 0
+		}
+		return gap
+	}
+	return b
 }
 
 // WaitApplied implements lease.Cluster.

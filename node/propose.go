@@ -38,6 +38,7 @@ type consensus struct {
 	at          string // where this node's peer port is
 	chooser     *lead.Chooser
 	barrier     *sharedBarrier
+	renewals    *sharedBarrier // for the leases that this node grants
 	instruments *instruments
 	monitor     atomic.Pointer[lease.Monitor] // of the term in which this node leads; nil: it grants no leases
 	turn        atomic.Uint32                 // whom of the voters to ask next, when nobody is known to lead
@@ -173,6 +174,12 @@ func mayUse(op cluster.Op, view *cluster.View) error {
 // BarrierHere implements peer.Consensus.
 func (a *consensus) BarrierHere(ctx context.Context) (uint64, error) {
 	index, err := a.raft.Barrier(ctx)
+	return index, notLeader(err)
+}
+
+// BarrierFor implements peer.TermBarrier.
+func (a *consensus) BarrierFor(ctx context.Context, asker cluster.NodeID, term uint64) (uint64, error) {
+	index, err := a.raft.BarrierFor(ctx, asker, term)
 	return index, notLeader(err)
 }
 

@@ -48,14 +48,15 @@ func (a *consensus) askBarrier(ctx context.Context) (uint64, error) {
 	if leader == "" {
 		return 0, peer.ErrNotLeader
 	}
-	return a.peers.Barrier(ctx, leader)
+	return a.peers.BarrierInTerm(ctx, leader, a.raft.Term())
 }
 
 // sharedBarrier lets all readers that wait at the same time share one read barrier. A reader may only use a barrier that
 // began after it asked, so one that comes while a barrier is under way waits for the next.
 type sharedBarrier struct {
 	ask  func(context.Context) (uint64, error)
-	ctx  context.Context // of the rounds; ends with close
+	gap  func() time.Duration // the pause after each round; nil: none
+	ctx  context.Context      // of the rounds; ends with close
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
@@ -125,6 +126,9 @@ func (b *sharedBarrier) run() {
 		r.index, r.err = b.ask(ctx)
 		cancel()
 		close(r.done)
+		if b.gap != nil {
+			pause(b.ctx, b.gap())
+		}
 	}
 }
 

@@ -59,6 +59,7 @@ func (n *node) close() {
 	}
 	if n.state != nil {
 		n.state.barrier.close()
+		n.state.renewals.close()
 		n.state.raft.Close()
 	}
 	if n.transport != nil {

@@ -54,13 +54,18 @@ func (c *contacts) heard(id raft.ServerID, number uint64, req *raft.AppendEntrie
 func (c *contacts) followSince(number uint64, self raft.ServerID, members []raft.Server) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return isMajority(members, func(id raft.ServerID) bool { return id == self || c.of[id].followed > number })
+}
+
+// isMajority reports whether follows holds for a majority of the voters among members.
+func isMajority(members []raft.Server, follows func(raft.ServerID) bool) bool {
 	voters, follow := 0, 0
 	for _, m := range members {
 		if m.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if m.ID == self || c.of[m.ID].followed > number {
+		if follows(m.ID) {
 			follow++
 		}
 	}

@@ -183,6 +183,11 @@ func barrierDeposedLeaderFails(t *testing.T) {
 		} else if !isNotApplied(err) {
 			t.Error(err)
 		}
+		for _, asker := range l.all()[1:] {
+			if index, err := old.BarrierFor(context.Background(), asker.cfg.ID, asker.Term()); err == nil {
+				t.Errorf("the deposed leader (disk back: %t) allows %s to read at %d", thawed, asker.cfg.ID, index)
+			}
+		}
 	}
 }
 

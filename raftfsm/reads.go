@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // lookForTerm is how often a node that waits for its followers looks whether it still leads.
@@ -47,6 +49,28 @@ func (r *Raft) Barrier(ctx context.Context) (uint64, error) {
 	case <-r.closing:
 		return 0, notApplied(errStopped)
 	}
+}
+
+// Term returns this node's Raft term, for BarrierFor.
+func (r *Raft) Term() uint64 { return r.raft.CurrentTerm() }
+
+// BarrierFor is Barrier for reads that began before the node asker found itself in the given term.
+// A node raises its term before it votes, so that node had elected no later leader by then. If it
+// and this node are a majority, no other node needs to be asked.
+func (r *Raft) BarrierFor(ctx context.Context, asker cluster.NodeID, term uint64) (uint64, error) {
+	if err := r.mayServe(); err != nil {
+		return 0, err
+	}
+	t, commit := r.terms.now.Load(), r.raft.CommitIndex()
+	majority := isMajority(r.configuration(), func(id raft.ServerID) bool {
+		return id == raft.ServerID(r.cfg.ID) || id == raft.ServerID(asker)
+	})
+	if t == nil || t.number != term || !majority || r.raft.CurrentTerm() != term {
+		return r.Barrier(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	defer cancel()
+	return r.appliedIndex(ctx, t, commit)
 }
 
 func (b *readIndex) join() *readRound {
@@ -94,6 +118,11 @@ func (r *Raft) confirm() (uint64, error) {
 	if err := r.followed(ctx, t, asked, r.configuration); err != nil {
 		return 0, err
 	}
+	return r.appliedIndex(ctx, t, commit)
+}
+
+// appliedIndex waits until this node has applied the entry commit, and returns the index of its view.
+func (r *Raft) appliedIndex(ctx context.Context, t *term, commit uint64) (uint64, error) {
 	// What is committed may not be applied yet, and the last entry may be one that no view shows as its index.
 	// When this node has seen all of it, the index of its view says the same and means something everywhere.
 	var index uint64

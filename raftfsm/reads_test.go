@@ -116,3 +116,41 @@ func TestBarrier_GoesOnWhenTheMemberThatItWaitsForIsRemoved(t *testing.T) {
 		}
 	})
 }
+
+// The leader is cut off, so only a barrier that sends no message can succeed.
+func TestBarrierFor_CountsOnlyAVoterInTheLeadersTerm(t *testing.T) {
+	for name, x := range map[string]struct {
+		nodes     int
+		stranger  bool
+		termShift int
+		want      bool
+	}{
+		"one of three voters": {nodes: 3, want: true},
+		"in a later term":     {nodes: 3, termShift: 1},
+		"in an earlier term":  {nodes: 3, termShift: -1},
+		"no member":           {nodes: 3, stranger: true},
+		"one of five voters":  {nodes: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t)
+				leader := l.grow(x.nodes)
+				time.Sleep(5 * time.Second) // until the last change of the voters is committed
+				acknowledged := l.must(leader, project(1)).Index
+				var others []string
+				for n := 2; n <= x.nodes; n++ {
+					others = append(others, nodeAddr(n))
+				}
+				l.net.Isolate(leader.addr, others...)
+				asker := l.all()[1].cfg.ID
+				if x.stranger {
+					asker = "stranger"
+				}
+				index, err := leader.BarrierFor(t.Context(), asker, uint64(int(leader.Term())+x.termShift))
+				if (err == nil) != x.want || err == nil && index < acknowledged {
+					t.Errorf("got index %d and error %v; %d is acknowledged", index, err, acknowledged)
+				}
+			})
+		})
+	}
+}

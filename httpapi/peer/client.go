@@ -22,6 +22,8 @@ const idleConns = 64
 type Client struct {
 	http *http.Client
 	dial Dial
+
+	batches *batcher
 }
 
 // Dial opens a connection to a node, proved to be that node.
@@ -29,7 +31,7 @@ type Dial func(ctx context.Context, node cluster.NodeID) (net.Conn, error)
 
 // NewClient asks over connections that dial opens. The name of a node stands where a URL has its host.
 func NewClient(dial Dial) *Client {
-	return &Client{dial: dial, http: &http.Client{Transport: &http.Transport{
+	return &Client{dial: dial, batches: new(batcher), http: &http.Client{Transport: &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			host, _, err := net.SplitHostPort(addr)
 			if err != nil {
@@ -53,7 +55,20 @@ func (c *Client) Refresh() { c.http.CloseIdleConnections() }
 // Propose asks the leader to commit a command. ErrNotLeader: nothing was changed. Another error that is no
 // *cluster.Error: the outcome is unknown.
 func (c *Client) Propose(ctx context.Context, leader cluster.NodeID, cmd cluster.Command) (cluster.Result, error) {
-	body, err := cluster.EncodeEntry([]cluster.Command{cmd})
+	encoded, err := cluster.EncodeCommand(cmd)
+	if err != nil {
+		return cluster.Result{}, fmt.Errorf("encode the command: %w", err)
+	}
+	if res, sent, err := c.proposeInBatch(ctx, leader, encoded); sent {
+		return res, err
+	}
+	c.batches.inFlight.Add(1)
+	defer c.batches.finished()
+	return c.proposeAlone(ctx, leader, encoded)
+}
+
+func (c *Client) proposeAlone(ctx context.Context, leader cluster.NodeID, encoded []byte) (cluster.Result, error) {
+	body, err := cluster.JoinEntry([][]byte{encoded})
 	if err != nil {
 		return cluster.Result{}, fmt.Errorf("encode the command: %w", err)
 	}
@@ -66,6 +81,13 @@ func (c *Client) Propose(ctx context.Context, leader cluster.NodeID, cmd cluster
 func (c *Client) Barrier(ctx context.Context, leader cluster.NodeID) (uint64, error) {
 	var res barrierResponse
 	err := c.call(ctx, http.MethodPost, leader, "/v1/barrier", nil, &res)
+	return res.Index, err
+}
+
+// BarrierInTerm is Barrier for reads that began before this node found itself in the Raft term.
+func (c *Client) BarrierInTerm(ctx context.Context, leader cluster.NodeID, term uint64) (uint64, error) {
+	var res barrierResponse
+	err := c.call(ctx, http.MethodPost, leader, "/v1/barrier?term="+strconv.FormatUint(term, 10), nil, &res)
 	return res.Index, err
 }
 

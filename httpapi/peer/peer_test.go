@@ -63,8 +63,14 @@ func (f *fake) router() http.Handler {
 // pair gives a client whose every node is f, over connections in memory. It runs in virtual time.
 func pair(t *testing.T, f *fake) *Client {
 	t.Helper()
+	return clientOf(t, f.router())
+}
+
+// clientOf is like pair, for any handler.
+func clientOf(t *testing.T, h http.Handler) *Client {
+	t.Helper()
 	l := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
-	srv := &http.Server{Handler: f.router(), ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)}
+	srv := &http.Server{Handler: h, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)}
 	go func() { _ = srv.Serve(l) }()
 	c := NewClient(l.dial)
 	t.Cleanup(func() {

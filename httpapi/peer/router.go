@@ -26,6 +26,7 @@ func Router(s Services) http.Handler {
 	r := chi.NewRouter()
 	r.Get("/v1/ping", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
 	r.Post("/v1/propose", h.propose)
+	r.Post(batchPath, h.proposeBatch)
 	r.Post("/v1/barrier", h.barrier)
 	r.Post("/v1/lease", h.lease)
 	r.Get("/v1/chunks/{hash}", h.chunk)
@@ -89,7 +90,13 @@ type barrierResponse struct {
 }
 
 func (s *server) barrier(w http.ResponseWriter, r *http.Request) {
-	index, err := s.Agreement.BarrierHere(r.Context())
+	var index uint64
+	term, err := strconv.ParseUint(r.URL.Query().Get("term"), 10, 64)
+	if b, ok := s.Agreement.(TermBarrier); ok && err == nil {
+		index, err = b.BarrierFor(r.Context(), asker(r), term)
+	} else {
+		index, err = s.Agreement.BarrierHere(r.Context())
+	}
 	if err != nil {
 		fail(w, s.Log, err)
 		return
@@ -163,12 +170,17 @@ func fail(w http.ResponseWriter, log *slog.Logger, err error) {
 		w.WriteHeader(http.StatusMisdirectedRequest)
 		return
 	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusUnprocessableEntity)
+	json.NewEncoder(w).Encode(refusalFor(log, err))
+}
+
+// refusalFor returns an error in the form that is sent to a peer.
+func refusalFor(log *slog.Logger, err error) *cluster.Error {
 	var refusal *cluster.Error
 	if !errors.As(err, &refusal) {
 		log.Warn("failed to serve peer request, returning an internal error", "err", err)
 		refusal = cluster.Errorf(cluster.Internal, "%v", err)
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(http.StatusUnprocessableEntity)
-	json.NewEncoder(w).Encode(refusal)
+	return refusal
 }

@@ -39,6 +39,12 @@ type Consensus interface {
 	RenewHere(ctx context.Context, node cluster.NodeID) (cluster.Grant, error)
 }
 
+// TermBarrier is a Consensus that can count the asking node towards a barrier's majority.
+type TermBarrier interface {
+	// BarrierFor is BarrierHere for reads that began before asker found itself in the Raft term.
+	BarrierFor(ctx context.Context, asker cluster.NodeID, term uint64) (uint64, error)
+}
+
 // Blobs serves the chunks of images.
 type Blobs interface {
 	// Chunk opens a chunk that this node has; code NotFound when it has not.
