@@ -18,8 +18,9 @@ type job struct {
 	view        *cluster.View
 	seen        virt.Domain // before anything is done
 	actions     []virt.Action
-	prepare     bool // fetch its images
-	syncVolumes bool // see to its volumes, and to nothing else
+	prepare     bool   // fetch its images
+	syncVolumes bool   // see to its volumes, and to nothing else
+	readsBefore uint64 // the reads that had begun when the present action did; see readAfter
 }
 
 // errNotOurs ends a job quietly: what it was about changed meanwhile, and the next pass decides anew.
@@ -95,6 +96,7 @@ func (j *job) progress(note string) {
 
 // do carries out one action and notes in o what the domain is after it.
 func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
+	j.readsBefore = j.loop.reads.begun.Load()
 	switch a.Kind {
 	case virt.ActionBuild:
 		return j.bounded(ctx, func(ctx context.Context) error { return j.build(ctx, a, o) })
@@ -273,7 +275,7 @@ func (j *job) bounded(ctx context.Context, f func(context.Context) error) error 
 
 // confirm asks the cluster, not this node's memory, whether the instance is still this node's to run.
 func (j *job) confirm(ctx context.Context) error {
-	view, err := j.loop.Cluster.Read(ctx)
+	view, err := j.loop.reads.readAfter(ctx, j.loop.Cluster, j.readsBefore)
 	if err != nil {
 		return fmt.Errorf("confirm instance %s before starting it: %w", j.id, err)
 	}

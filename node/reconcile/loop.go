@@ -116,6 +116,7 @@ type Loop struct {
 	Config
 	outbox *outbox
 	slots  startSlots
+	reads  sharedReads
 
 	// Owned by Run.
 	due

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -80,6 +82,11 @@ const (
 	// under load each log entry that reports open is one that creates do not share.
 	reportShare    = 3
 	maxReportPause = 200 * time.Millisecond
+
+	// After reportBurst commands in quick succession, one follows every reportInterval. So a single
+	// server waits for nothing, and a stream of servers is claimed, started and reported in groups.
+	reportBurst    = 8
+	reportInterval = 50 * time.Millisecond
 )
 
 // outbox sends reports, many in one command, until the state has them. A later report of an instance replaces an
@@ -160,6 +167,7 @@ func (o *outbox) giveBack(reports []cluster.InstanceReport) {
 }
 
 func (o *outbox) run(ctx context.Context) {
+	limit := rate.NewLimiter(rate.Every(reportInterval), reportBurst)
 	for {
 		reports := o.take()
 		if len(reports) == 0 {
@@ -179,7 +187,7 @@ func (o *outbox) run(ctx context.Context) {
 		if err == nil {
 			err = o.comesBy(ctx, PointReported, reports)
 		}
-		pause := min(reportShare*time.Since(start), maxReportPause)
+		pause := max(min(reportShare*time.Since(start), maxReportPause), limit.Reserve().Delay())
 		if err != nil && ctx.Err() == nil {
 			o.log.Warn("failed to report instance status to the cluster, will retry", "instances", len(reports), "err", err)
 			o.giveBack(reports)
