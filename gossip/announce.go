@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,10 @@ const (
 	announceBurst = 3
 	// announceWithin bounds the wait for the library to pass an advert on. It goes out later all the same.
 	announceWithin = time.Second
+
+	// In a cluster of more than promptMembers, an advert waits for up to announceSpread for each member.
+	promptMembers  = 32
+	announceSpread = 200 * time.Millisecond
 )
 
 // announcer keeps the own advert and sends it when a level changed. It is memberlist's Delegate.
@@ -76,6 +81,11 @@ func (n *announcer) run(ctx context.Context, list *memberlist.Memberlist) {
 		if n.limit.Wait(ctx) != nil {
 			return
 		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(announceDelay(list.NumMembers())):
+		}
 		select { // what came while waiting is sent now
 		case <-n.wake:
 		default:
@@ -84,6 +94,15 @@ func (n *announcer) run(ctx context.Context, list *memberlist.Memberlist) {
 		// An error only says that nobody took it yet; it stays queued, and push-pull carries it anyway.
 		_ = list.UpdateNode(announceWithin)
 	}
+}
+
+// announceDelay returns a random wait for an advert. Hosts often change at the same time, as when
+// they share slow storage, and every member has to pass on every advert several times.
+func announceDelay(members int) time.Duration {
+	if members <= promptMembers {
+		return 0
+	}
+	return rand.N(time.Duration(members) * announceSpread)
 }
 
 // NodeMeta gives the advert to memberlist.

@@ -88,6 +88,9 @@ func (g *Gossip) Addr() netip.AddrPort {
 // Config.Peers does not name it any more.
 func (g *Gossip) Members() []Member { return g.table.members() }
 
+// Member finds one of Members.
+func (g *Gossip) Member(id cluster.NodeID) (Member, bool) { return g.table.member(id) }
+
 // Changed gives a channel that is closed at the next change of what Members gives. Take it before reading Members.
 func (g *Gossip) Changed() <-chan struct{} { return g.table.changes() }
 

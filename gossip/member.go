@@ -96,6 +96,13 @@ func (t *table) members() []Member {
 	return slices.SortedFunc(maps.Values(t.known), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
 }
 
+func (t *table) member(id cluster.NodeID) (Member, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, ok := t.known[id]
+	return m, ok
+}
+
 func (t *table) conflicts() []Conflict {
 	t.mu.Lock()
 	defer t.mu.Unlock()

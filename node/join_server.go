@@ -170,7 +170,7 @@ func (a *joinServer) welcome(r peer.JoinRequest, certs signedPair) (peer.JoinRes
 		}
 	}
 	for other := range view.Nodes() {
-		if other.ID != n.ID {
+		if other.ID != n.ID && other.Lost == nil { // The new node tries only a few at a time.
 			res.Peers = append(res.Peers, peer.Address{Node: other.ID, Address: other.Address})
 		}
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -78,10 +77,8 @@ func (m *members) Liveness(id cluster.NodeID) (up bool, since time.Time) {
 	if id == m.self {
 		return true, m.started
 	}
-	for _, g := range m.gossip.Members() {
-		if g.ID == id {
-			return g.State == gossip.Alive, g.Since
-		}
+	if g, ok := m.gossip.Member(id); ok {
+		return g.State == gossip.Alive, g.Since
 	}
 	return false, m.started
 }
@@ -94,7 +91,8 @@ func (m *members) Unheard(id cluster.NodeID) bool {
 	if n, ok := m.consensus.Local().Node(id); ok && n.Lost != nil {
 		return false
 	}
-	return !slices.ContainsFunc(m.gossip.Members(), func(g gossip.Member) bool { return g.ID == id })
+	_, heard := m.gossip.Member(id)
+	return !heard
 }
 
 // hints are what placement should know of the nodes that the state cannot say.
@@ -133,13 +131,14 @@ func (m *members) placementHints() map[cluster.NodeID]placement.Hint {
 // named.
 func (m *members) peers(id enrolment) func() []gossip.Peer {
 	return func() []gossip.Peer {
-		var out []gossip.Peer
+		view := m.consensus.Local()
+		out := make([]gossip.Peer, 0, view.CountNodes())
 		add := func(node cluster.NodeID, address string) {
 			if a, err := netip.ParseAddr(address); err == nil && node != m.self {
 				out = append(out, gossip.Peer{ID: node, Addr: netip.AddrPortFrom(a, GossipPort)})
 			}
 		}
-		for n := range m.consensus.Local().Nodes() {
+		for n := range view.Nodes() {
 			add(n.ID, n.Address)
 		}
 		if len(out) == 0 {

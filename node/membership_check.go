@@ -75,10 +75,13 @@ func (s *membershipCheck) ask(ctx context.Context) error {
 	if led {
 		s.heard = now
 	}
+	if led && now.Sub(s.asked) < askAnyway {
+		return nil
+	}
 	all := s.peers()
 	rested := len(all) < smallCluster || now.Sub(s.asked) >= time.Duration(len(all))*pausePerNode
-	lonely, due := now.Sub(s.heard) >= leaderlessAfter && rested, led && now.Sub(s.asked) >= askAnyway
-	if !lonely && !due || len(all) == 0 {
+	lonely := now.Sub(s.heard) >= leaderlessAfter && rested
+	if !lonely && !led || len(all) == 0 {
 		return nil
 	}
 	s.asked = now

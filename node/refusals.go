@@ -15,6 +15,15 @@ const (
 	// reconnectDelay is the pause between two attempts to connect to a node.
 	reconnectDelay = 200 * time.Millisecond
 
+	// A node that has refused for longDown is tried less often. Gossip knows about it by then.
+	longDown           = 10 * time.Second
+	longReconnectDelay = 2 * time.Second
+
+	// A new leader connects to promptNodes nodes at once, and to the others one after the other,
+	// so that the handshakes do not delay its first writes.
+	promptNodes    = 16
+	connectStagger = 50 * time.Millisecond
+
 	// membershipInterval is how often the watch looks for nodes that have joined or left.
 	membershipInterval = time.Second
 )
@@ -35,12 +44,18 @@ func (w *refusalWatch) run(ctx context.Context, self cluster.NodeID, latest func
 	defer wg.Wait()
 	watched := map[cluster.NodeID]context.CancelFunc{}
 	for {
-		view := latest()
+		view, added := latest(), 0
 		for n := range view.Nodes() {
 			if watched[n.ID] == nil && n.ID != self && !n.Witness {
 				nodeCtx, cancel := context.WithCancel(ctx)
 				watched[n.ID] = cancel
-				wg.Go(func() { w.watch(nodeCtx, n.ID) })
+				added++
+				delay := time.Duration(added-promptNodes) * connectStagger
+				wg.Go(func() {
+					if delay <= 0 || pause(nodeCtx, delay) {
+						w.watch(nodeCtx, n.ID)
+					}
+				})
 			}
 		}
 		for id, cancel := range watched {
@@ -64,12 +79,15 @@ func (w *refusalWatch) watch(ctx context.Context, id cluster.NodeID) {
 	defer forget()
 	for {
 		err := w.awaitDisconnect(ctx, id, forget)
+		delay := reconnectDelay
 		if errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.EHOSTUNREACH) {
-			if _, known := w.since.LoadOrStore(id, time.Now()); !known {
+			if since, known := w.since.LoadOrStore(id, time.Now()); !known {
 				w.changed()
+			} else if time.Since(since.(time.Time)) > longDown {
+				delay = longReconnectDelay
 			}
 		}
-		if !pause(ctx, reconnectDelay) {
+		if !pause(ctx, delay) {
 			return
 		}
 	}
