@@ -46,6 +46,11 @@ func newTestCluster(ctx context.Context, o options) (_ *testCluster, err error) 
 	if err := t.logIn(ctx); err != nil {
 		return nil, err
 	}
+	for _, n := range t.Nodes {
+		if err := t.leaseInMemory(n); err != nil {
+			return nil, err
+		}
+	}
 	return t, t.waitComplete(ctx)
 }
 
@@ -162,7 +167,7 @@ func (t *testCluster) close() {
 	if t.admin != nil {
 		t.admin.close()
 	}
-	if err := errors.Join(t.Close(), os.RemoveAll(t.dir)); err != nil {
+	if err := errors.Join(t.Close(), os.RemoveAll(t.dir), os.RemoveAll(t.leaseDirs())); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 	}
 }

@@ -55,16 +55,26 @@ func (b *bench) compareRates(ctx context.Context, t *testCluster, s *resources, 
 		return nil, err
 	}
 	defer b.profile(ctx, t)()
-	var creates, puts []float64
+	var creates, built, cpu, puts []float64
 	for run := range b.runs {
-		took, err := load.run(ctx, s, b.creates)
+		var took time.Duration
+		start := time.Now()
+		used, err := t.cpuDuring(func() (err error) {
+			if took, err = load.run(ctx, s, b.creates); err != nil {
+				return err
+			}
+			return t.awaitNone(ctx, t.admin, "status=BUILD", activePoll/10)
+		})
 		if err != nil {
 			return nil, err
 		}
 		creates = append(creates, float64(b.creates)/took.Seconds())
-		if err := t.waitActive(ctx); err != nil {
-			return nil, err
+		built = append(built, float64(b.creates)/time.Since(start).Seconds())
+		var all time.Duration
+		for _, u := range used {
+			all += u
 		}
+		cpu = append(cpu, millis(all)/float64(b.creates))
 		took, err = concurrently(ctx, putsPerCreate*b.creates, func(ctx context.Context, _, turn, number int) error {
 			return e.put(ctx, e.urls[turn%len(e.urls)], fmt.Sprintf("many-%d-%d", run, number))
 		})
@@ -75,6 +85,8 @@ func (b *bench) compareRates(ctx context.Context, t *testCluster, s *resources, 
 	}
 	return []figure{
 		{Name: "64 clients, creates", Unit: "/s", Values: creates},
+		{Name: "64 clients, creates until all are active", Unit: "/s", Values: built},
+		{Name: "64 clients, CPU time of three nodes per active server", Unit: "ms", Values: cpu},
 		{Name: "64 clients, puts into etcd", Unit: "/s", Values: puts},
 		{Name: "64 clients, ratio of creates to puts", Values: ratios(creates, puts), Limit: minShareOfEtcd, AtLeast: true},
 	}, nil

@@ -13,7 +13,10 @@ const (
 	maxLeaderPercent   = 10
 	maxLargeFailoverMS = 2000
 
-	joiningAtOnce = 3
+	// Every node hears of each join, through gossip and the log. Here they all share one machine, so
+	// the joins are spaced by the time that this takes.
+	joiningAtOnce    = 3
+	joinPausePerNode = 20 * time.Millisecond
 
 	// downPoll is how often the idle cluster is asked for nodes that are down.
 	downPoll = 5 * time.Second
@@ -36,11 +39,14 @@ func measureManyNodes(ctx context.Context, b *bench) error {
 			}
 		}
 		for _, n := range t.Nodes[first:] {
-			if err := t.waitEnabled(ctx, n); err != nil {
+			if err := t.waitJoined(ctx, n); err != nil {
 				return fmt.Errorf("%w\n%s", err, n.LogTail(10))
 			}
 		}
 		b.note("%d nodes", len(t.Nodes))
+		if err := sleep(ctx, time.Duration(len(t.Nodes))*joinPausePerNode); err != nil {
+			return err
+		}
 	}
 	if err := sleep(ctx, 3*settleTime); err != nil {
 		return err

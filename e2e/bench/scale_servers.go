@@ -19,8 +19,9 @@ const (
 	maxRestartSeconds  = 5
 	maxSnapshotStallMS = 100
 
-	// serversPerHost is how many servers each temporary host gets.
-	serversPerHost = 5 * maxTogether
+	// Each temporary host gets serversPerHost servers, and hostsAtOnce of them run at a time.
+	serversPerHost = maxTogether
+	hostsAtOnce    = 2
 
 	// restDuration is long enough for an idle node to return free memory to the system.
 	restDuration = 35 * time.Second
@@ -76,7 +77,7 @@ func measureManyServers(ctx context.Context, b *bench) error {
 	return err
 }
 
-// fillOtherHosts adds the servers, one temporary host at a time.
+// fillOtherHosts adds the servers, a few temporary hosts at a time.
 func (b *bench) fillOtherHosts(ctx context.Context, t *testCluster) error {
 	s, err := t.prepareResources(ctx)
 	if err != nil {
@@ -87,25 +88,13 @@ func (b *bench) fillOtherHosts(ctx context.Context, t *testCluster) error {
 			return err
 		}
 	}
-	var stopped []*localcluster.Node
 	for made := 0; made < b.servers; {
-		host, err := t.Grow(ctx)
-		if err != nil {
+		servers := min(b.servers-made, hostsAtOnce*serversPerHost)
+		if err := t.fillHosts(ctx, s, servers); err != nil {
 			return err
 		}
-		if err := t.waitEnabled(ctx, host); err != nil {
-			return err
-		}
-		for end := min(b.servers, made+serversPerHost); made < end; made += min(maxTogether, end-made) {
-			if err := t.admin.post(ctx, "/compute/v2.1/servers", s.server("fill", min(maxTogether, end-made)), nil); err != nil {
-				return err
-			}
-		}
-		if err := errors.Join(t.waitActive(ctx), t.setEnabled(ctx, host, false), host.Stop()); err != nil {
-			return err
-		}
-		stopped = append(stopped, host)
-		b.note("%d servers on %d hosts", made, len(stopped))
+		made += servers
+		b.note("%d servers on %d hosts", made, len(t.Nodes)-localcluster.Size)
 	}
 	t.Nodes = t.Nodes[:localcluster.Size]
 	for _, n := range t.Nodes {
@@ -114,6 +103,35 @@ func (b *bench) fillOtherHosts(ctx context.Context, t *testCluster) error {
 		}
 	}
 	return t.waitComplete(ctx)
+}
+
+// fillHosts has new hosts join and build the servers, and then stops them.
+func (t *testCluster) fillHosts(ctx context.Context, s *resources, servers int) error {
+	first := len(t.Nodes)
+	for range (servers + serversPerHost - 1) / serversPerHost {
+		if _, err := t.Grow(ctx); err != nil {
+			return err
+		}
+	}
+	hosts := t.Nodes[first:]
+	for _, host := range hosts {
+		if err := t.waitJoined(ctx, host); err != nil {
+			return err
+		}
+	}
+	for _, host := range hosts {
+		body := s.server("fill", min(servers, serversPerHost))
+		body["server"].(map[string]any)["host"] = host.Name
+		if err := t.admin.post(ctx, "/compute/v2.1/servers", body, nil); err != nil {
+			return err
+		}
+		servers -= serversPerHost
+	}
+	err := t.waitActive(ctx)
+	for _, host := range hosts {
+		err = errors.Join(err, t.setEnabled(ctx, host, false), host.Stop())
+	}
+	return err
 }
 
 // setEnabled lets a node take new servers, or keeps them from it.
@@ -129,15 +147,19 @@ func (t *testCluster) setEnabled(ctx context.Context, n *localcluster.Node, enab
 	return t.admin.put(ctx, "/compute/v2.1/os-services/"+found.Services[0].ID, map[string]any{"status": status})
 }
 
-// waitEnabled waits until a node that is joining accepts servers.
-func (t *testCluster) waitEnabled(ctx context.Context, n *localcluster.Node) error {
-	return poll(ctx, n, func() error {
+// waitJoined waits until a node that is joining accepts servers.
+func (t *testCluster) waitJoined(ctx context.Context, n *localcluster.Node) error {
+	err := poll(ctx, n, func() error {
 		var found struct{ Node member }
 		if err := t.admin.get(ctx, "/cluster/v1/nodes/"+n.Name, &found); err != nil || found.Node.Status == "enabled" {
 			return err
 		}
 		return errors.Join(sleep(ctx, activePoll), fmt.Errorf("node %s is %s", n.Name, found.Node.Status))
 	})
+	if err != nil {
+		return err
+	}
+	return t.leaseInMemory(n)
 }
 
 // largestRSS returns the resident memory of the node that has most, in bytes.
