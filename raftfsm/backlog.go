@@ -42,9 +42,10 @@ func (b *backlog) reset() (entries, bytes int64) { return b.entries.Swap(0), b.b
 
 // snapshotDue decides by the backlog, its recent growth and the size of the last snapshot. A busy
 // cluster waits until the backlog is as large as the snapshot, which keeps the cost of snapshots
-// for each command the same at any size. A quiet one has time to take it sooner.
+// for each command the same at any size. A quiet one has time to take it sooner, when
+// the backlog would add about a fifth to the time of a restart.
 func snapshotDue(bytes, growth, snapshotBytes int64) bool {
-	return bytes >= minBacklogBytes && (bytes >= snapshotBytes || growth < quietBytes)
+	return bytes >= minBacklogBytes && (bytes >= snapshotBytes || growth < quietBytes && bytes >= snapshotBytes/12)
 }
 
 // trailingEntries is how many entries stay after a snapshot of such a backlog, at most limit.

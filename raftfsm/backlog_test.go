@@ -16,11 +16,12 @@ func TestSnapshotDue_FollowsTheSizeOfTheStateUnderLoad(t *testing.T) {
 		bytes, growth, snapshot int64
 		want                    bool
 	}{
-		"a small backlog":              {mib, 0, 0, false},
-		"busy, with a small state":     {10 * mib, 5 * mib, 2 * mib, true},
-		"busy, with a large state":     {50 * mib, 5 * mib, 100 * mib, false},
-		"busy for long, a large state": {100 * mib, 5 * mib, 100 * mib, true},
-		"quiet, with a large state":    {10 * mib, 1000, 100 * mib, true},
+		"a small backlog":                {mib, 0, 0, false},
+		"busy, with a small state":       {10 * mib, 5 * mib, 2 * mib, true},
+		"busy, with a large state":       {50 * mib, 5 * mib, 100 * mib, false},
+		"busy for long, a large state":   {100 * mib, 5 * mib, 100 * mib, true},
+		"quiet, with a very large state": {10 * mib, 1000, 200 * mib, false},
+		"quiet, with a large state":      {10 * mib, 1000, 100 * mib, true},
 	} {
 		if got := snapshotDue(c.bytes, c.growth, c.snapshot); got != c.want {
 			t.Errorf("%s: %t", name, got)

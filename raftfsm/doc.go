@@ -37,11 +37,11 @@
 // # Early append
 //
 // Raft sends an entry only after the leader has stored it, so a commit would wait for two disks in a
-// row. The leader therefore sends a small entry to the voters that are up to date just before it
-// stores it. The answers are ignored. When Raft sends the entry itself, the followers have it and
-// confirm it at once. So an entry still counts towards a majority only through Raft's own
-// replication, which begins after the leader's write. If the leader crashes in between, the entry
-// may be committed by its successor, like any other whose outcome is unknown.
+// row. The leader therefore sends an entry to the voters that are up to date just before it
+// stores it. When Raft is about to send the entry itself, it gets the answer to that early
+// request instead. So an entry still counts towards a majority only through Raft's own replication,
+// which begins after the leader's write. If the leader crashes in between, the entry may
+// be committed by its successor, like any other whose outcome is unknown.
 //
 // # Early commit notice
 //

@@ -63,3 +63,19 @@ func TestEarlyAppend_NothingIsCommittedBeforeTheLeaderHasIt(t *testing.T) {
 		l.same()
 	})
 }
+
+// Raft's own request would take a second round trip.
+func TestEarlyAppend_ACommitTakesOneRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const write, wire = 100 * time.Millisecond, 20 * time.Millisecond
+		l, leader := slowDisks(t, func(n int) time.Duration { return map[int]time.Duration{1: write}[n] })
+		l.net.SetDelay(wire)
+		time.Sleep(time.Second)
+		start := time.Now()
+		l.must(leader, project(2))
+		if took := time.Since(start); took != write {
+			t.Errorf("a commit took %v, and the leader's write %v", took, write)
+		}
+		l.same()
+	})
+}

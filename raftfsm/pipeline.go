@@ -84,7 +84,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 		return nil, err
 	}
 	p := &pipeline{AppendPipeline: inner, from: t, id: id, out: make(chan raft.AppendFuture), done: make(chan struct{}),
-		numbers: map[*raft.AppendEntriesRequest]uint64{}}
+		early: make(chan *earlyRequest, 1), numbers: map[*raft.AppendEntriesRequest]uint64{}}
 	if err := t.pipes.add(p); err != nil {
 		return nil, errors.Join(err, inner.Close())
 	}
@@ -94,11 +94,12 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 // pipeline is a raft.AppendPipeline whose answers are noted on their way.
 type pipeline struct {
 	raft.AppendPipeline
-	from *transport
-	id   raft.ServerID
-	out  chan raft.AppendFuture
-	done chan struct{}
-	once sync.Once
+	from  *transport
+	id    raft.ServerID
+	out   chan raft.AppendFuture
+	early chan *earlyRequest // holds one: an answer that stands for one of Raft's requests
+	done  chan struct{}
+	once  sync.Once
 
 	mu      sync.Mutex
 	numbers map[*raft.AppendEntriesRequest]uint64 // of the requests under way; see contacts.asked
@@ -110,6 +111,13 @@ func (p *pipeline) AppendEntries(
 ) (raft.AppendFuture, error) {
 	if p.from.muted.Load() {
 		return nil, errMuted
+	}
+	if q := p.from.early.accepted(p.id, req); q != nil {
+		select {
+		case p.early <- q:
+			return q, nil
+		default: // Raft may have stopped reading answers, so this must not block.
+		}
 	}
 	trim(req)
 	p.mu.Lock()
@@ -138,20 +146,24 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.out }
 // peer. The connection goes with it, so that the next request fails and raft starts over.
 func (p *pipeline) listen() {
 	for {
+		var f raft.AppendFuture
+		var number uint64
 		select {
-		case f := <-p.AppendPipeline.Consumer():
-			number := p.number(f.Request())
-			if f.Error() != nil {
-				p.from.peers.lost(p.id)
-				_ = p.AppendPipeline.Close()
-				continue
-			}
-			p.from.peers.heard(p.id, number, f.Request(), f.Response())
-			select {
-			case p.out <- f:
-			case <-p.done:
-				return
-			}
+		case f = <-p.AppendPipeline.Consumer():
+			number = p.number(f.Request())
+		case q := <-p.early:
+			f, number = q, q.number
+		case <-p.done:
+			return
+		}
+		if f.Error() != nil {
+			p.from.peers.lost(p.id)
+			_ = p.AppendPipeline.Close()
+			continue
+		}
+		p.from.peers.heard(p.id, number, f.Request(), f.Response())
+		select {
+		case p.out <- f:
 		case <-p.done:
 			return
 		}

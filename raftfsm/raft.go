@@ -123,7 +123,7 @@ func (r *Raft) start() (err error) {
 	if err := r.fsm.replay(r.disk); err != nil {
 		return errors.Join(fmt.Errorf("open raft: %w", err), r.cfg.Stream.Close(), r.disk.close())
 	}
-	r.trans = newTransport(r.cfg, r.peers, r.disk)
+	r.trans = newTransport(r.cfg, r.peers, r.disk, &r.early)
 	r.disk.cached.beforeStore = r.early.send
 	r.raft, err = r.newRaft()
 	if err == nil {

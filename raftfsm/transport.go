@@ -27,6 +27,7 @@ type transport struct {
 	*raft.NetworkTransport
 	stream *stream
 	peers  *contacts
+	early  *earlyAppend
 	muted  atomic.Bool
 	raft   atomic.Pointer[raft.Raft] // knows the members' addresses; nil until it runs
 	pipes  pipelines
@@ -36,10 +37,11 @@ type transport struct {
 	installing chan struct{} // holds one while a snapshot is being installed
 }
 
-func newTransport(cfg Config, peers *contacts, d *disk) *transport {
+func newTransport(cfg Config, peers *contacts, d *disk, early *earlyAppend) *transport {
 	s := newStream(cfg.Stream, cfg.Addr)
 	t := &transport{
 		stream: s,
+		early:  early,
 		peers:  peers,
 		calls:  make(chan raft.RPC),
 		disk:   d, installing: make(chan struct{}, 1),
