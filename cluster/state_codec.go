@@ -32,18 +32,30 @@ const entryVersion = 1
 // An entry and its commands as they are on the wire and on disk: CBOR in the core deterministic encoding of
 // RFC 8949, with the field names of the JSON tags.
 type wireEntry struct {
-	Version  uint32            `json:"version"`
-	Commands []cbor.RawMessage `json:"commands"`
+	Version  uint32    `json:"version"`
+	Commands []rawItem `json:"commands"`
 }
 
 type wireCommand struct {
-	Kind   Kind            `json:"kind"`
-	ID     RequestID       `json:"id,omitempty"`
-	Digest *Hash           `json:"digest,omitempty"`
-	Time   Time            `json:"time,omitempty"`
-	Owner  ProjectID       `json:"owner,omitempty"`
-	Audit  *Audit          `json:"audit,omitempty"`
-	Op     cbor.RawMessage `json:"op"`
+	Kind   Kind      `json:"kind"`
+	ID     RequestID `json:"id,omitempty"`
+	Digest *Hash     `json:"digest,omitempty"`
+	Time   Time      `json:"time,omitempty"`
+	Owner  ProjectID `json:"owner,omitempty"`
+	Audit  *Audit    `json:"audit,omitempty"`
+	Op     rawItem   `json:"op"`
+}
+
+// rawItem is like cbor.RawMessage, but points into the decoder's input instead of copying it.
+type rawItem []byte
+
+// MarshalCBOR implements cbor.Marshaler.
+func (r rawItem) MarshalCBOR() ([]byte, error) { return cbor.RawMessage(r).MarshalCBOR() }
+
+// UnmarshalCBOR implements cbor.Unmarshaler.
+func (r *rawItem) UnmarshalCBOR(item []byte) error {
+	*r = item
+	return nil
 }
 
 // wireCommandOut is wireCommand with an op that is yet to be encoded.
@@ -154,7 +166,7 @@ func EncodeEntry(commands []Command) ([]byte, error) {
 // JoinEntry makes one log entry of commands that EncodeCommand encoded. Several together may be MaxEntryBytes
 // long; one alone is as long as it is.
 func JoinEntry(encoded [][]byte) ([]byte, error) {
-	w := wireEntry{Version: entryVersion, Commands: make([]cbor.RawMessage, len(encoded))}
+	w := wireEntry{Version: entryVersion, Commands: make([]rawItem, len(encoded))}
 	size := 0
 	for i, b := range encoded {
 		size += len(b)
