@@ -74,7 +74,7 @@ func (a *consensus) RenewHere(ctx context.Context, node cluster.NodeID) (cluster
 // newRenewalBarrier returns the barrier of RenewHere. Each round costs a message to every Raft member,
 // so a large cluster's renewals wait for a moment and share one.
 func (a *consensus) newRenewalBarrier() *sharedBarrier {
-	const manyNodes, gap = 16, 100 * time.Millisecond
+	const gap = 100 * time.Millisecond
 	b := newSharedBarrier(a.BarrierHere)
 	b.gap = func() time.Duration {
 		if a.raft.View().CountNodes() < manyNodes {

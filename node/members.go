@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -18,6 +19,7 @@ type members struct {
 	self      cluster.NodeID
 	seats     int // in Raft
 	started   time.Time
+	recent    atomic.Pointer[recentHints]
 }
 
 // gossipGrace is how long after its own start this node takes no notice that another has not been heard of: after a cut of
@@ -95,10 +97,30 @@ func (m *members) Unheard(id cluster.NodeID) bool {
 	return !heard
 }
 
-// hints are what placement should know of the nodes that the state cannot say.
+// manyNodes is the size from which a cluster trades a moment's delay for less work for each node.
+const manyNodes = 16
+
+// recentHints are the hints at one time.
+type recentHints struct {
+	at time.Time
+	of map[cluster.NodeID]placement.Hint
+}
+
+// hints are what placement should know of the nodes that the state cannot say. The caller must not
+// change them: the leader's loops ask after every commit, so a large cluster shares them for a moment.
 func (m *members) hints() map[cluster.NodeID]placement.Hint {
+	const maxAge = 100 * time.Millisecond
+	if r := m.recent.Load(); r != nil && len(r.of) >= manyNodes && time.Since(r.at) < maxAge {
+		return r.of
+	}
+	r := &recentHints{at: time.Now(), of: m.currentHints()}
+	m.recent.Store(r)
+	return r.of
+}
+
+func (m *members) currentHints() map[cluster.NodeID]placement.Hint {
 	now := time.Now()
-	out := map[cluster.NodeID]placement.Hint{}
+	out := make(map[cluster.NodeID]placement.Hint, m.consensus.Local().CountNodes())
 	for n := range m.consensus.Local().Nodes() {
 		if n.ID != m.self {
 			silent := now.Sub(m.started)
@@ -124,7 +146,7 @@ func (m *members) hints() map[cluster.NodeID]placement.Hint {
 // placementHints are the hints with what the leader's own connections add. Only placement uses
 // them, because it is cheap to avoid a node that turns out to be restarting.
 func (m *members) placementHints() map[cluster.NodeID]placement.Hint {
-	return m.refusals.addTo(m.hints())
+	return m.refusals.addTo(m.currentHints())
 }
 
 // peers are the nodes that gossip should know: those of the state, and before there is one, those that the enrolment

@@ -17,9 +17,8 @@ const (
 	// small heap under load is collected all the time.
 	spareGarbage = 48 << 20
 
-	// largePercent is how much garbage may gather in a large heap, of what lives. It is less than
-	// Go's 100, because every node holds the whole state beside its guests.
-	largePercent = 70
+	// largePercent is how much garbage may gather in a large heap, of what lives. It is Go's default.
+	largePercent = 100
 
 	// smallestHeap is what Go's rule never falls below: it multiplies that by the percentage, too.
 	smallestHeap = 4 << 20
@@ -27,7 +26,7 @@ const (
 	// replayPercent is how much garbage may gather while the log is replayed, of what lives.
 	replayPercent = 300
 
-	// Memory goes back to the system when at least that much would, and a quarter of what lives, since it costs a collection; and only
+	// Memory goes back to the system when at least that much would, and a sixteenth of what lives, since it costs a collection; and only
 	// when less than quietBytes, or an eighth of what lives, was asked for since the last look, since a busy node would need it again at once.
 	worthTrimming = 12 << 20
 	quietBytes    = 4 << 20
@@ -36,7 +35,7 @@ const (
 // heap is what the runtime says of its memory, in bytes.
 type heap struct {
 	live      uint64 // after the last collection
-	held      uint64 // from the system, for objects living, dead and to come
+	held      uint64 // from the system, without the gaps between objects, which cannot be returned
 	allocated uint64 // in all since the start
 }
 
@@ -50,7 +49,7 @@ type heapPlan struct {
 func planHeap(before, now heap) heapPlan {
 	p := heapPlan{percent: max(largePercent, int(100*spareGarbage/max(now.live, smallestHeap)))}
 	quiet := now.allocated-before.allocated < max(quietBytes, now.live/8)
-	p.trim = quiet && now.held > now.live && now.held-now.live >= max(worthTrimming, now.live/4)
+	p.trim = quiet && now.held > now.live && now.held-now.live >= max(worthTrimming, now.live/16)
 	return p
 }
 
@@ -101,7 +100,6 @@ func readHeap() heap {
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/heap/unused:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
 		{Name: "/gc/heap/allocs:bytes"},
 	}
@@ -112,5 +110,5 @@ func readHeap() heap {
 		}
 		return samples[i].Value.Uint64()
 	}
-	return heap{live: value(0), held: value(1) + value(2) + value(3), allocated: value(4)}
+	return heap{live: value(0), held: value(1) + value(2), allocated: value(3)}
 }

@@ -19,9 +19,8 @@ const (
 	longDown           = 10 * time.Second
 	longReconnectDelay = 2 * time.Second
 
-	// A new leader connects to promptNodes nodes at once, and to the others one after the other,
+	// A new leader connects to manyNodes nodes at once, and to the others one after the other,
 	// so that the handshakes do not delay its first writes.
-	promptNodes    = 16
 	connectStagger = 50 * time.Millisecond
 
 	// membershipInterval is how often the watch looks for nodes that have joined or left.
@@ -50,7 +49,7 @@ func (w *refusalWatch) run(ctx context.Context, self cluster.NodeID, latest func
 				nodeCtx, cancel := context.WithCancel(ctx)
 				watched[n.ID] = cancel
 				added++
-				delay := time.Duration(added-promptNodes) * connectStagger
+				delay := time.Duration(added-manyNodes) * connectStagger
 				wg.Go(func() {
 					if delay <= 0 || pause(nodeCtx, delay) {
 						w.watch(nodeCtx, n.ID)

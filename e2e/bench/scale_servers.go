@@ -23,8 +23,8 @@ const (
 	serversPerHost = maxTogether
 	hostsAtOnce    = 2
 
-	// restDuration is long enough for an idle node to return free memory to the system.
-	restDuration = 35 * time.Second
+	// restDuration is long enough for an idle node to take a snapshot and return free memory to the system.
+	restDuration = time.Minute
 )
 
 // measureManyServers compares a cluster that holds very many servers with an empty one, in

@@ -108,8 +108,9 @@ func (l *Leader) stopAwaiting(ctx context.Context, view *cluster.View) {
 		return
 	}
 	l.awaited = time.Now()
+	hints := l.Hints()
 	for n := range view.Nodes() {
-		if h := l.Hints()[n.ID]; !h.Silent || h.SilentFor < awaitGivenUp || !isAwaited(view, n) {
+		if h := hints[n.ID]; !h.Silent || h.SilentFor < awaitGivenUp || !isAwaited(view, n) {
 			continue
 		}
 		l.attempt(ctx, newTask("stop waiting for an unreachable node", "node", n.ID), func() error {
