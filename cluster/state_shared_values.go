@@ -51,10 +51,14 @@ func (s *sharedValues) record(record any) {
 	}
 }
 
-// shareIDs has a record that was read from a snapshot use the IDs of the records that it refers to.
-func (s *State) shareIDs(record any) {
+// shareLoaded shares what one batch of a snapshot cannot: the IDs of the records that a record refers
+// to, and user data, of which a batch holds only a few.
+func (s *State) shareLoaded(record any) {
 	switch r := record.(type) {
 	case *Instance:
+		if len(r.Spec.UserData) > 0 {
+			s.shared.instance(r)
+		}
 		for i, id := range r.Ports {
 			if p, ok := s.t.ports.Get(id); ok && p.Device == string(r.ID) {
 				r.Ports[i], r.ID = p.ID, InstanceID(p.Device)

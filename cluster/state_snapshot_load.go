@@ -45,7 +45,7 @@ func (in *recordReader) records(sec *section, count uint64, s *State) error {
 			return fmt.Errorf("section %d, record %d of %d: %w", sec.id, b.first+uint64(len(b.records))+1, count, b.err)
 		}
 		for _, record := range b.records {
-			s.shareIDs(record)
+			s.shareLoaded(record)
 			sec.put(s, record)
 		}
 		pending, in.spare = pending[1:], b.data

@@ -26,9 +26,10 @@ const (
 
 // announcer keeps the own advert and sends it when a level changed. It is memberlist's Delegate.
 type announcer struct {
-	limit *rate.Limiter
-	wake  chan struct{} // holds one token when there is something new
-	sent  atomic.Uint64
+	limit  *rate.Limiter
+	wake   chan struct{} // holds one token when there is something new
+	urgent chan struct{} // holds one token when that must not wait for announceDelay
+	sent   atomic.Uint64
 
 	mu      sync.Mutex
 	last    Advert // rounded
@@ -37,8 +38,9 @@ type announcer struct {
 
 func newAnnouncer(a Advert) (*announcer, error) {
 	n := &announcer{
-		limit: rate.NewLimiter(rate.Every(announceEvery), announceBurst),
-		wake:  make(chan struct{}, 1),
+		limit:  rate.NewLimiter(rate.Every(announceEvery), announceBurst),
+		wake:   make(chan struct{}, 1),
+		urgent: make(chan struct{}, 1),
 	}
 	if err := n.set(a); err != nil {
 		return nil, err
@@ -62,6 +64,12 @@ func (n *announcer) set(a Advert) error {
 	if err != nil {
 		return err
 	}
+	if !onlyLevelsDiffer(a, n.last) && n.current != nil {
+		select {
+		case n.urgent <- struct{}{}:
+		default:
+		}
+	}
 	n.last, n.current = a, b
 	select {
 	case n.wake <- struct{}{}:
@@ -84,6 +92,7 @@ func (n *announcer) run(ctx context.Context, list *memberlist.Memberlist) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-n.urgent:
 		case <-time.After(announceDelay(list.NumMembers())):
 		}
 		select { // what came while waiting is sent now
@@ -96,8 +105,14 @@ func (n *announcer) run(ctx context.Context, list *memberlist.Memberlist) {
 	}
 }
 
-// announceDelay returns a random wait for an advert. Hosts often change at the same time, as when
-// they share slow storage, and every member has to pass on every advert several times.
+// onlyLevelsDiffer reports whether two adverts differ in nothing that rules a node in or out.
+func onlyLevelsDiffer(a, b Advert) bool {
+	a.Load, b.Load = Load{DiskFull: a.Load.DiskFull}, Load{DiskFull: b.Load.DiskFull}
+	return a == b
+}
+
+// announceDelay returns a random wait for new levels of load. They often change on many hosts at once,
+// as when those share slow storage, and every member has to pass on every advert several times.
 func announceDelay(members int) time.Duration {
 	if members <= promptMembers {
 		return 0

@@ -13,7 +13,7 @@
 //   - A View is published after every applied batch and before its proposers are answered, so a
 //     proposer reads its own writes on this node at once.
 //   - Barrier returns an index. A view at or after that index holds every change that any leader
-//     acknowledged before the call.
+//     acknowledged before the call. BarrierFor does the same for another node's reads.
 //   - The first disk error, checksum mismatch or undecodable entry stops this replica. It
 //     acknowledges nothing more, and Config.OnFatal receives the reason. Nothing is skipped or
 //     repaired.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -59,7 +60,7 @@ func (ps *pipelines) bar(ctx context.Context, id raft.ServerID) (release func())
 	}
 	ps.mu.Unlock()
 	for _, p := range ending {
-		_ = p.AppendPipeline.Close() // what raft sends next fails, and then it lets go
+		p.fail() // what raft sends next fails, and then it lets go
 	}
 	for _, p := range ending {
 		select {
@@ -101,6 +102,8 @@ type pipeline struct {
 	done  chan struct{}
 	once  sync.Once
 
+	failed atomic.Bool
+
 	mu      sync.Mutex
 	numbers map[*raft.AppendEntriesRequest]uint64 // of the requests under way; see contacts.asked
 }
@@ -111,6 +114,9 @@ func (p *pipeline) AppendEntries(
 ) (raft.AppendFuture, error) {
 	if p.from.muted.Load() {
 		return nil, errMuted
+	}
+	if p.failed.Load() {
+		return nil, raft.ErrPipelineShutdown
 	}
 	if q := p.from.early.accepted(p.id, req); q != nil {
 		select {
@@ -128,6 +134,12 @@ func (p *pipeline) AppendEntries(
 		p.number(req)
 	}
 	return f, err
+}
+
+// fail closes the connection and makes every later request fail, also one that was answered early.
+func (p *pipeline) fail() {
+	p.failed.Store(true)
+	_ = p.AppendPipeline.Close()
 }
 
 // number forgets the number of a request, and gives it.
@@ -158,7 +170,7 @@ func (p *pipeline) listen() {
 		}
 		if f.Error() != nil {
 			p.from.peers.lost(p.id)
-			_ = p.AppendPipeline.Close()
+			p.fail()
 			continue
 		}
 		p.from.peers.heard(p.id, number, f.Request(), f.Response())

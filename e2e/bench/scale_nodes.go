@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
+	"github.com/kilonova/kilonova/raftfsm"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 	// Every node hears of each join, through gossip and the log. Here they all share one machine, so
 	// the joins are spaced by the time that this takes.
 	joiningAtOnce    = 3
-	joinPausePerNode = 20 * time.Millisecond
+	joinPausePerNode = 15 * time.Millisecond
 
 	// downPoll is how often the idle cluster is asked for nodes that are down.
 	downPoll = 5 * time.Second
@@ -24,9 +26,13 @@ const (
 
 // measureManyNodes starts very many real nodes, watches the idle cluster, and then takes its leader
 // away.
-func measureManyNodes(ctx context.Context, b *bench) error {
+func measureManyNodes(ctx context.Context, b *bench) (err error) {
 	b.close()
 	defer b.close()
+	if err := setTimerSlack(crowdedTimerSlack); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, setTimerSlack(defaultTimerSlack)) }()
 	t, err := b.ensureCluster(ctx)
 	if err != nil {
 		return err
@@ -38,9 +44,14 @@ func measureManyNodes(ctx context.Context, b *bench) error {
 				return err
 			}
 		}
-		for _, n := range t.Nodes[first:] {
+		for i, n := range t.Nodes[first:] {
 			if err := t.waitJoined(ctx, n); err != nil {
 				return fmt.Errorf("%w\n%s", err, n.LogTail(10))
+			}
+			if number := first + i + 1; number > raftfsm.MaxMembers && number < b.nodes {
+				if err := lowerPriority(n); err != nil {
+					return err
+				}
 			}
 		}
 		b.note("%d nodes", len(t.Nodes))

@@ -9,7 +9,7 @@
 //
 //   - A guest is started only if a linearizable read, made after the decision to start it, still
 //     assigns it to this node in the same epoch. A node that is partitioned or lagging starts
-//     nothing.
+//     nothing. Starts that wait in a queue share such a read for at most 100 ms.
 //   - A domain that the state does not account for is left untouched and listed by Quarantined.
 //   - Results are reported to the cluster until they are committed.
 //   - The domain of an instance in error is left unchanged, except for its volumes. Volume requests

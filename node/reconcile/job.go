@@ -20,7 +20,7 @@ type job struct {
 	actions     []virt.Action
 	prepare     bool   // fetch its images
 	syncVolumes bool   // see to its volumes, and to nothing else
-	readsBefore uint64 // the reads that had begun when the present action did; see readAfter
+	readsBefore uint64 // the reads that had begun when the job or its present action did; see readAfter
 }
 
 // errNotOurs ends a job quietly: what it was about changed meanwhile, and the next pass decides anew.
@@ -30,6 +30,7 @@ func (l *Loop) start(ctx context.Context, j job) {
 	if j.id == "" {
 		j.id = j.in.ID
 	}
+	j.readsBefore = l.reads.begun.Load()
 	m := l.remember(j.id)
 	m.busy = true
 	l.touch(j.id)
