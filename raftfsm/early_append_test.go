@@ -70,7 +70,7 @@ func TestEarlyAppend_ACommitTakesOneRoundTrip(t *testing.T) {
 		const write, wire = 100 * time.Millisecond, 20 * time.Millisecond
 		l, leader := slowDisks(t, func(n int) time.Duration { return map[int]time.Duration{1: write}[n] })
 		l.net.SetDelay(wire)
-		time.Sleep(time.Second)
+		time.Sleep(time.Minute) // until the last change of the voters is committed
 		start := time.Now()
 		l.must(leader, project(2))
 		if took := time.Since(start); took != write {

@@ -109,7 +109,8 @@ func (b *bench) fillOtherHosts(ctx context.Context, t *testCluster) error {
 func (t *testCluster) fillHosts(ctx context.Context, s *resources, servers int) error {
 	first := len(t.Nodes)
 	for range (servers + serversPerHost - 1) / serversPerHost {
-		if _, err := t.Grow(ctx); err != nil {
+		// Stopping hosts that had become voters would end the quorum.
+		if _, err := t.Grow(ctx, "--voter=never"); err != nil {
 			return err
 		}
 	}

@@ -54,7 +54,10 @@ func (l *Loop) volumesCame(view *cluster.View, id cluster.InstanceID, m *memory)
 
 // startSlots limit the costly actions. Guests with volumes in Ceph have their own slots, because
 // calls for them hang when Ceph does.
-type startSlots struct{ ceph, others chan struct{} }
+type startSlots struct {
+	ceph, others chan struct{}
+	reads        sharedReads // confirm the actions that wait for a slot
+}
 
 // usesCeph reports whether the instance has a volume in a Ceph pool.
 func (j *job) usesCeph() bool { return j.view.VolumeNeeds(j.id).Pools != "" }

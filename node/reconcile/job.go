@@ -30,7 +30,7 @@ func (l *Loop) start(ctx context.Context, j job) {
 	if j.id == "" {
 		j.id = j.in.ID
 	}
-	j.readsBefore = l.reads.begun.Load()
+	j.readsBefore = l.slots.reads.begun.Load()
 	m := l.remember(j.id)
 	m.busy = true
 	l.touch(j.id)
@@ -97,7 +97,7 @@ func (j *job) progress(note string) {
 
 // do carries out one action and notes in o what the domain is after it.
 func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
-	j.readsBefore = j.loop.reads.begun.Load()
+	j.readsBefore = j.loop.slots.reads.begun.Load()
 	switch a.Kind {
 	case virt.ActionBuild:
 		return j.bounded(ctx, func(ctx context.Context) error { return j.build(ctx, a, o) })
@@ -276,7 +276,7 @@ func (j *job) bounded(ctx context.Context, f func(context.Context) error) error 
 
 // confirm asks the cluster, not this node's memory, whether the instance is still this node's to run.
 func (j *job) confirm(ctx context.Context) error {
-	view, err := j.loop.reads.readAfter(ctx, j.loop.Cluster, j.readsBefore)
+	view, err := j.loop.slots.reads.readAfter(ctx, j.loop.Cluster, j.readsBefore)
 	if err != nil {
 		return fmt.Errorf("confirm instance %s before starting it: %w", j.id, err)
 	}

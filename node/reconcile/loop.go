@@ -116,7 +116,6 @@ type Loop struct {
 	Config
 	outbox *outbox
 	slots  startSlots
-	reads  sharedReads
 
 	// Owned by Run.
 	due
@@ -168,7 +167,7 @@ func New(c Config) *Loop {
 	return &Loop{
 		Config:   c,
 		outbox:   newOutbox(c.Node, c.Cluster, c.Log),
-		slots:    startSlots{make(chan struct{}, max(1, c.Starts)), make(chan struct{}, max(1, c.Starts))},
+		slots:    startSlots{ceph: make(chan struct{}, max(1, c.Starts)), others: make(chan struct{}, max(1, c.Starts))},
 		known:    map[cluster.InstanceID]*cluster.Instance{},
 		observed: map[cluster.InstanceID]virt.Domain{},
 		memory:   map[cluster.InstanceID]*memory{},

@@ -89,20 +89,20 @@ func (c *Cluster) addNode() (*Node, error) {
 }
 
 // Grow starts one more node, which joins the formed cluster. It does not wait for the join.
-func (c *Cluster) Grow(ctx context.Context) (*Node, error) {
+func (c *Cluster) Grow(ctx context.Context, flags ...string) (*Node, error) {
 	n, err := c.addNode()
 	if err != nil {
 		return nil, err
 	}
-	return n, c.join(ctx, n)
+	return n, c.join(ctx, n, flags...)
 }
 
-func (c *Cluster) join(ctx context.Context, n *Node) error {
+func (c *Cluster) join(ctx context.Context, n *Node, flags ...string) error {
 	out, err := c.admin(ctx, "token", "create")
 	if err != nil {
 		return err
 	}
-	_, err = n.Start("join", c.Nodes[0].Addr, "--token", joinToken.FindString(out))
+	_, err = n.Start(append([]string{"join", c.Nodes[0].Addr, "--token", joinToken.FindString(out)}, flags...)...)
 	return err
 }
 
