@@ -172,7 +172,10 @@ func (l *lab) grow(n int) *replica {
 	if want == 0 {
 		want = maxVoters
 	}
-	l.wait("all vote that should", func() bool { return voters(first.Raft) == want })
+	// The leader lists a voter before the others hear of it, and they could not elect a successor yet.
+	l.wait("all nodes know the voters", func() bool {
+		return !slices.ContainsFunc(l.all(), func(r *replica) bool { return voters(r.Raft) != want })
+	})
 	return first
 }
 

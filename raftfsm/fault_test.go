@@ -134,6 +134,7 @@ func undecodableEntryStopsEveryReplica(t *testing.T) {
 	l := newLab(t)
 	leader := l.grow(3)
 	l.must(leader, project(1))
+	l.same() // A replica publishes nothing of a batch in which it stops.
 	index := leader.View().Index()
 	f := leader.raft.Apply([]byte("not an entry"), time.Second)
 	_ = f.Error()

@@ -53,11 +53,12 @@ func (r *Raft) Propose(ctx context.Context, c cluster.Command) (cluster.Result, 
 	if err != nil {
 		return cluster.Result{}, err
 	}
+	if err := ctx.Err(); err != nil {
+		return cluster.Result{}, notApplied(err)
+	}
 	p := &proposal{encoded: encoded, done: make(chan outcome, 1)}
 	select {
 	case r.queue <- p:
-	case <-ctx.Done():
-		return cluster.Result{}, notApplied(ctx.Err())
 	default:
 		return cluster.Result{}, notApplied(errors.New("too many changes are waiting"))
 	}

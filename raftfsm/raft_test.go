@@ -355,7 +355,7 @@ func TestPropose_CancelledBeforeItsEntryIsKnownNotApplied(t *testing.T) {
 	r := l.found()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if _, err := r.Propose(ctx, project(1)); !isNotApplied(err) && !errors.Is(err, ErrUnknownOutcome) {
+	if _, err := r.Propose(ctx, project(1)); !isNotApplied(err) {
 		t.Errorf("a cancelled proposal: %v", err)
 	}
 }
