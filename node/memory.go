@@ -17,8 +17,8 @@ const (
 	// small heap under load is collected all the time.
 	spareGarbage = 48 << 20
 
-	// largePercent is how much garbage may gather in a large heap, of what lives. It is Go's default.
-	largePercent = 100
+	// largePercent is how much garbage may gather in a large heap, of what lives.
+	largePercent = 90
 
 	// smallestHeap is what Go's rule never falls below: it multiplies that by the percentage, too.
 	smallestHeap = 4 << 20
