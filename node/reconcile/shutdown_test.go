@@ -67,6 +67,13 @@ func (d *booting) cutPower(id cluster.InstanceID) {
 	d.cut = d.cut || held.Domain.Power == virt.PowerRunning
 }
 
+// seen returns the presses so far, and whether the power was cut.
+func (d *booting) seen() (presses int, cut bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.presses), d.cut
+}
+
 // orderlyShutdowns are the operations that ask a guest to shut down.
 var orderlyShutdowns = map[string]func(w *world){
 	"stop":        func(w *world) { w.must(&cluster.SetPower{ID: one, Wanted: cluster.WantOff}) },
@@ -112,8 +119,8 @@ func TestLoop_RepeatedPressesDoNotExtendTheShutdown(t *testing.T) {
 			w.settle(5 * time.Second)
 			begin(w)
 			w.settle(shutdownGrace - time.Second)
-			if d.cut || len(d.presses) != 6 {
-				t.Errorf("%s: before its time, %d presses; the power was cut: %t", name, len(d.presses), d.cut)
+			if presses, cut := d.seen(); cut || presses != 6 {
+				t.Errorf("%s: before its time, %d presses; the power was cut: %t", name, presses, cut)
 			}
 			w.settle(2 * time.Second)
 			if status := w.instance(one).Status; !d.cut || status.VM == cluster.VMError {
