@@ -24,3 +24,13 @@ func (l *Loop) untilClaimed(in *cluster.Instance, actions []virt.Action) []virt.
 	}
 	return actions[:start]
 }
+
+// awaitsFirstStart reports whether the guest is off only because it waits or has waited for its
+// claim. The instance's status does not tell: an administrator may have reset it meanwhile.
+func (l *Loop) awaitsFirstStart(in *cluster.Instance, m *memory) bool {
+	if on(l.observed[in.ID]) {
+		m.claimed = 0
+		return false
+	}
+	return in.Unclaimed() || m.claimed != 0 && m.claimed == in.Epoch
+}

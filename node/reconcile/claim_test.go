@@ -36,3 +36,17 @@ func TestLoop_DoesNotStartWhatWasWithdrawn(t *testing.T) {
 		}
 	})
 }
+
+// An administrator resets a new server to active before its node has built it. The guest still starts.
+func TestLoop_StartsAServerThatWasResetBeforeItsClaim(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.stop()
+		w.create(one, here)
+		w.must(&cluster.ResetInstance{ID: one, State: cluster.VMActive})
+		w.runWith(w.sim)
+		w.settle(time.Minute)
+		if got := w.instance(one); got.Unclaimed() || got.Status.Power != cluster.PowerRunning || w.power(one) != virt.PowerRunning {
+			t.Errorf("the instance is %+v, and its domain is %v", got.Status, w.power(one))
+		}
+	})
+}

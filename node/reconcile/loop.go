@@ -157,7 +157,7 @@ type memory struct {
 	revived       time.Time // when it was let run again, after its disk had failed
 	volumesSynced time.Time // when its volumes were seen to last, while its domain was left alone
 	forgot        uint64    // the generation whose guest was to go on from its memory, and was booted because that was gone
-	claimed       uint64    // the epoch whose claim is on its way into the state
+	claimed       uint64    // the epoch whose claim was sent, until its guest runs
 	reported      reported
 	since         int // the first listing that says something about it: see handed
 }

@@ -253,6 +253,7 @@ func (l *Loop) desired(in *cluster.Instance, m *memory, view *cluster.View, now 
 		d.Power = virt.PowerRunning
 		m.half = m.half && l.observed[in.ID].Power != virt.PowerRunning
 		d.Resume = resume || m.half || now.Before(m.doubted) || l.fenced(in) || in.Status.VM == cluster.VMBuilding || starts(in)
+		d.Resume = l.awaitsFirstStart(in, m) || d.Resume
 		d.Restart = in.Boot > running
 		if l.observed[in.ID].Halted && l.mayRevive(in.ID, m, now) {
 			d.Resume = true
