@@ -10,10 +10,14 @@ import (
 	"os/exec"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
+
+// probePrefix and a process ID name the namespace in which a daemon tests the kernel.
+const probePrefix = "kn-probe-"
 
 // Open opens a directory of namespaces if this machine can run networks in them. Otherwise the
 // error says what it lacks.
@@ -25,6 +29,12 @@ func Open(ctx context.Context, path string) (*netns.Dir, error) {
 	if err != nil {
 		return nil, err
 	}
+	lock, err := lockProbes(dir, path)
+	if err != nil {
+		dir.Close()
+		return nil, err
+	}
+	defer lock.Close()
 	// Networks that an earlier daemon built keep forwarding, so somebody must keep their rules current.
 	// What the machine lacks then shows as their problems.
 	if built, _ := dir.List(spec.NetworkPrefix); len(built) > 0 {
@@ -37,12 +47,30 @@ func Open(ctx context.Context, path string) (*netns.Dir, error) {
 	return dir, nil
 }
 
+// lockProbes removes the namespaces of daemons that were killed in their probe. Several daemons may
+// share a machine, so each holds the returned lock while it probes, and nothing is removed meanwhile.
+func lockProbes(dir *netns.Dir, path string) (*os.File, error) {
+	lock, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if left, _ := dir.List(probePrefix); len(left) > 0 && unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		for _, pid := range left {
+			_ = dir.Remove(probePrefix + pid) // It does no harm, and the next start tries again.
+		}
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_SH); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", path, err), lock.Close())
+	}
+	return lock, nil
+}
+
 // probe builds the kernel objects that every network needs, in a namespace of its own.
 func probe(ctx context.Context, dir *netns.Dir) (err error) {
 	if _, err := exec.LookPath("nft"); err != nil {
 		return errors.New("the program nft is missing: install the package nftables")
 	}
-	name := fmt.Sprintf("kn-probe-%d", os.Getpid())
+	name := fmt.Sprint(probePrefix, os.Getpid())
 	if err := dir.Remove(name); err != nil {
 		return err
 	}
