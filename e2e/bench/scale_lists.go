@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -41,69 +43,84 @@ func listCases() []listCase {
 	}
 }
 
-// measureListGrowth measures the CPU time of lists with 1,000 servers, ports and volumes and 200 of
-// each other kind of record, and again with ten times as many.
+// measureListGrowth measures the CPU time of lists in a cluster with 1,000 servers, ports and volumes
+// and 200 of each other kind of record, and in one with ten times as many. The two take turns, because
+// the machine's speed changes.
 func measureListGrowth(ctx context.Context, b *bench) error {
 	b.close()
 	defer b.close()
-	t, err := b.ensureCluster(ctx)
+	small, err := b.ensureCluster(ctx)
 	if err != nil {
 		return err
 	}
+	o := b.options
+	o.loopback = ""
+	large, err := newTestCluster(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer large.close()
+	if err := errors.Join(fillLists(ctx, small, fewServers), fillLists(ctx, large, manyServers), sleep(ctx, settleTime)); err != nil {
+		return err
+	}
+	w, err := startWatch(b.dir, slices.Concat(small.pids(), large.pids()))
+	if err != nil {
+		return err
+	}
+	wait := b.profile(ctx, large)
+	figures, err := b.listFigures(ctx, small, large)
+	wait()
+	b.addDuring(w.stop(), figures...)
+	return err
+}
+
+func (b *bench) listFigures(ctx context.Context, small, large *testCluster) (figures []figure, err error) {
+	for i, c := range listCases() {
+		costs := map[*testCluster][]float64{}
+		for range b.runs {
+			for _, t := range []*testCluster{small, large} {
+				cost, err := t.requestCost(ctx, c.path)
+				if err != nil {
+					return nil, err
+				}
+				costs[t] = append(costs[t], cost)
+			}
+		}
+		cost := figure{Name: c.name + ", CPU time with 10,000 servers", Unit: "ms", Values: costs[large]}
+		if i == 0 {
+			cost.Limit = maxPortPageMillis
+		}
+		figures = append(figures, cost,
+			figure{Name: c.name + ", ratio to a tenth of the records", Unit: "times", Values: ratios(costs[large], costs[small]), Limit: c.limit})
+	}
+	return figures, nil
+}
+
+// requestCost returns the first node's CPU time for one GET, in milliseconds.
+func (t *testCluster) requestCost(ctx context.Context, path string) (float64, error) {
+	requests := 0
+	used, err := t.cpuDuring(func() error {
+		for start := time.Now(); time.Since(start) < listDuration; requests++ {
+			if err := t.admin.get(ctx, path, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return millis(used[0]) / float64(requests), nil
+}
+
+// fillLists creates n servers and the other records.
+func fillLists(ctx context.Context, t *testCluster, n int) error {
 	f, err := newListFiller(ctx, t)
 	if err != nil {
 		return err
 	}
 	defer f.load.close()
-	w, err := startWatch(b.dir, t.pids())
-	if err != nil {
-		return err
-	}
-	var costs [2]map[string][]float64
-	for i, n := range []int{fewServers, manyServers - fewServers} {
-		if err = f.add(ctx, n); err != nil {
-			break
-		}
-		if costs[i], err = b.listCosts(ctx, t); err != nil {
-			break
-		}
-	}
-	during := w.stop()
-	if err != nil {
-		return err
-	}
-	for i, c := range listCases() {
-		cost := figure{Name: c.name + ", CPU time with 10,000 servers", Unit: "ms", Values: costs[1][c.name]}
-		if i == 0 {
-			cost.Limit = maxPortPageMillis
-		}
-		b.addDuring(during, cost,
-			figure{Name: c.name + ", ratio to a tenth of the records", Unit: "times", Values: ratios(cost.Values, costs[0][c.name]), Limit: c.limit})
-	}
-	return nil
-}
-
-// listCosts returns the first node's CPU time in milliseconds for each case and run.
-func (b *bench) listCosts(ctx context.Context, t *testCluster) (map[string][]float64, error) {
-	costs := map[string][]float64{}
-	for range b.runs {
-		for _, c := range listCases() {
-			requests := 0
-			used, err := t.cpuDuring(func() error {
-				for start := time.Now(); time.Since(start) < listDuration; requests++ {
-					if err := t.admin.get(ctx, c.path, nil); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-			if err != nil {
-				return nil, err
-			}
-			costs[c.name] = append(costs[c.name], millis(used[0])/float64(requests))
-		}
-	}
-	return costs, nil
+	return f.add(ctx, n)
 }
 
 // listFiller creates the records that the lists show.
