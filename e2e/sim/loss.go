@@ -32,6 +32,9 @@ func (w *World) loss(ctx context.Context, round int) {
 	s := view.Settings()
 	limit := max(s.Lease.Dead, s.Former) + restartLimit
 	pause(ctx, limit)
+	if w.forecastOutdated(view, victim, fates) {
+		guests = nil
+	}
 	for _, id := range guests {
 		if fates[id] != "" && ctx.Err() == nil && !w.runsBeside(victim, id) {
 			in, _ := w.ledger.latest().Instance(id)
@@ -47,6 +50,23 @@ func (w *World) loss(ctx context.Context, round int) {
 func foretell(view *cluster.View, node cluster.NodeID) map[cluster.InstanceID]cluster.NodeID {
 	c := lead.NewChooser(0, func() *cluster.View { return view }, func() map[cluster.NodeID]placement.Hint { return nil }, nil)
 	return c.WithoutNode(node)
+}
+
+// forecastOutdated reports whether a soft-deleted server was reclaimed after the forecast, and a guest
+// that had no capacity then runs now. That guest may have taken the capacity of later ones.
+func (w *World) forecastOutdated(before *cluster.View, victim *machine, fates map[cluster.InstanceID]cluster.NodeID) bool {
+	reclaimed := false
+	for in := range before.Instances() {
+		if _, exists := w.ledger.latest().Instance(in.ID); !exists && in.Mode.Reclaim != 0 {
+			reclaimed = true
+		}
+	}
+	for id, node := range fates {
+		if reclaimed && node == "" && w.runsBeside(victim, id) {
+			return true
+		}
+	}
+	return false
 }
 
 // lose takes a machine away in one of the ways, until back is called.
