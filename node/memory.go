@@ -18,7 +18,7 @@ const (
 	spareGarbage = 48 << 20
 
 	// largePercent is how much garbage may gather in a large heap, of what lives.
-	largePercent = 90
+	largePercent = 75
 
 	// smallestHeap is what Go's rule never falls below: it multiplies that by the percentage, too.
 	smallestHeap = 4 << 20

@@ -12,8 +12,8 @@ func TestPlanHeap_TrimsQuietNodesAndSparesSmallOnes(t *testing.T) {
 		"after a login":                 {heap{allocated: 100 * mib}, heap{8 * mib, 50 * mib, 101 * mib}, heapPlan{600, true}},
 		"while many log in":             {heap{allocated: 100 * mib}, heap{8 * mib, 50 * mib, 160 * mib}, heapPlan{600, false}},
 		"nothing to gain":               {heap{allocated: 100 * mib}, heap{8 * mib, 12 * mib, 101 * mib}, heapPlan{600, false}},
-		"a large state, little to gain": {heap{allocated: 900 * mib}, heap{400 * mib, 420 * mib, 901 * mib}, heapPlan{90, false}},
-		"a large state, much to gain":   {heap{allocated: 900 * mib}, heap{400 * mib, 800 * mib, 901 * mib}, heapPlan{90, true}},
+		"a large state, little to gain": {heap{allocated: 900 * mib}, heap{400 * mib, 420 * mib, 901 * mib}, heapPlan{75, false}},
+		"a large state, much to gain":   {heap{allocated: 900 * mib}, heap{400 * mib, 800 * mib, 901 * mib}, heapPlan{75, true}},
 		"before the first collection":   {heap{}, heap{0, 3 * mib, 2 * mib}, heapPlan{1200, false}},
 		"figures that do not fit":       {heap{}, heap{9 * mib, 3 * mib, 2 * mib}, heapPlan{533, false}},
 	} {
