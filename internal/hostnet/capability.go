@@ -56,7 +56,7 @@ func lockProbes(dir *netns.Dir, path string) (*os.File, error) {
 	}
 	if left, _ := dir.List(probePrefix); len(left) > 0 && unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 		for _, pid := range left {
-			_ = dir.Remove(probePrefix + pid) // It does no harm, and the next start tries again.
+			_ = dir.Remove(probePrefix + pid) // If this fails, the next start tries again.
 		}
 	}
 	if err := unix.Flock(int(lock.Fd()), unix.LOCK_SH); err != nil {
