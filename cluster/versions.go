@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 14
+const CommandVersion uint32 = 15
 
 // Version 3 added leases and automatic failover.
 const (
@@ -206,6 +206,27 @@ const (
 
 	// CephCommands gates Ceph pools, the volumes in them and fencing by Ceph's blocklist.
 	CephCommands uint32 = 14
+)
+
+// Version 15 added options for backup targets, webhooks, Ceph pools and host networks.
+const (
+	// BackupTargetOptionCommands gates read-only targets, verification settings and S3 options.
+	BackupTargetOptionCommands uint32 = 15
+
+	// ScheduleRetryCommands gates retrying a failed run of a backup schedule.
+	ScheduleRetryCommands uint32 = 15
+
+	// WebhookOptionCommands gates the formats, headers and further filters of webhooks.
+	WebhookOptionCommands uint32 = 15
+
+	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
+	CephLayoutCommands uint32 = 15
+
+	// HostNetworkCommands gates tunnel addresses and the reported health of provider links.
+	HostNetworkCommands uint32 = 15
+
+	// NetworkCheckCommands gates the checks and defaults of network resources that version 15 changed.
+	NetworkCheckCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
