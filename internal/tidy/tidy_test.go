@@ -146,6 +146,9 @@ func TestImports_ArrowsPointDown(t *testing.T) {
 		}
 		for _, imp := range s.file.Imports {
 			target, ours := strings.CutPrefix(unquote(imp), modulePath+"/")
+			if target == "internal/usertext" && part != "cluster" { // what Apply accepts must not change with a reader
+				continue
+			}
 			if !ours || below(target, part) || slices.Contains(anyoneMay, target) || slices.ContainsFunc(layers[part], func(a string) bool { return below(target, a) }) {
 				continue
 			}
