@@ -149,23 +149,23 @@ type backupTables struct {
 
 func (backupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackup, "CreateBackup", (*State).createBackup),
-		op(KindUpdateBackup, "UpdateBackup", (*State).updateBackup),
-		op(KindDeleteBackup, "DeleteBackup", (*State).deleteBackup),
-		op(KindStartBackup, "StartBackup", (*State).startBackup),
-		op(KindReportBackup, "ReportBackup", (*State).reportBackup),
-		op(KindExpireBackup, "ExpireBackup", (*State).expireBackup),
-		op(KindVerifyBackup, "VerifyBackup", (*State).verifyBackup),
-		op(KindReportBackupVerified, "ReportBackupVerified", (*State).reportBackupVerified),
-		op(KindReportBackupDeleted, "ReportBackupDeleted", (*State).reportBackupDeleted),
+		op(KindCreateBackup, "CreateBackup", (*state).createBackup),
+		op(KindUpdateBackup, "UpdateBackup", (*state).updateBackup),
+		op(KindDeleteBackup, "DeleteBackup", (*state).deleteBackup),
+		op(KindStartBackup, "StartBackup", (*state).startBackup),
+		op(KindReportBackup, "ReportBackup", (*state).reportBackup),
+		op(KindExpireBackup, "ExpireBackup", (*state).expireBackup),
+		op(KindVerifyBackup, "VerifyBackup", (*state).verifyBackup),
+		op(KindReportBackupVerified, "ReportBackupVerified", (*state).reportBackupVerified),
+		op(KindReportBackupDeleted, "ReportBackupDeleted", (*state).reportBackupDeleted),
 	}
 }
 
 func (backupTables) tables() []tableDef {
 	return []tableDef{
-		stored(154, func(t *tables) *btree.Map[BackupID, *Backup] { return &t.backups }, (*State).putBackup),
+		stored(154, func(t *tables) *btree.Map[BackupID, *Backup] { return &t.backups }, (*state).putBackup),
 		stored(155, func(t *tables) *btree.Map[string, *AbandonedManifest] { return &t.abandonedManifests },
-			(*State).putAbandonedManifest),
+			(*state).putAbandonedManifest),
 		derived("lists of backups", func(t *tables) *btree.Map[string, BackupID] { return &t.backupLists }),
 		derived("work on backups", func(t *tables) *btree.Map[string, BackupID] { return &t.backupWork }),
 		derived("totals of backups", func(t *tables) *btree.Map[string, BackupTotal] { return &t.backupTotals }),
@@ -229,7 +229,7 @@ func (b *Backup) workKeys() []string {
 	return nil
 }
 
-func (s *State) putBackup(b *Backup) {
+func (s *state) putBackup(b *Backup) {
 	if old, had := s.t.backups.Get(b.ID); had {
 		s.dropBackup(old)
 	}
@@ -243,7 +243,7 @@ func (s *State) putBackup(b *Backup) {
 	}
 }
 
-func (s *State) dropBackup(b *Backup) {
+func (s *state) dropBackup(b *Backup) {
 	s.t.backups.Delete(b.ID)
 	for _, k := range b.listKeys() {
 		s.t.backupLists.Delete(k)
@@ -255,13 +255,13 @@ func (s *State) dropBackup(b *Backup) {
 }
 
 // saveBackup stores a new or changed backup.
-func (s *State) saveBackup(b *Backup) {
+func (s *state) saveBackup(b *Backup) {
 	b.Revision, b.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putBackup(b)
 }
 
 // countBackup adds a backup to the totals, or subtracts it. b must not be in backupLists.
-func (s *State) countBackup(b *Backup, times int64) {
+func (s *state) countBackup(b *Backup, times int64) {
 	add := func(k string, part BackupTotal) {
 		total, _ := s.t.backupTotals.Get(k)
 		total.Backups += times * part.Backups

@@ -64,7 +64,7 @@ func checkImportedBackup(b *Backup) *Error {
 	)
 }
 
-func (s *State) importBackup(o *ImportBackup) ([]string, *Error) {
+func (s *state) importBackup(o *ImportBackup) ([]string, *Error) {
 	b := o.Backup
 	if err := firstOf(s.t.checkBackupGate(), checkImportedBackup(&b)); err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (s *State) importBackup(o *ImportBackup) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) forgetBackup(o *ForgetBackup) ([]string, *Error) {
+func (s *state) forgetBackup(o *ForgetBackup) ([]string, *Error) {
 	b, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)

@@ -61,11 +61,11 @@ func (v *View) BackupsToVerify(target string) iter.Seq[*Backup] {
 // Verifiable reports whether the backup has a manifest that is meant to stay.
 func (b *Backup) Verifiable() bool { return b.Stored.Manifest != "" && b.Status != BackupDeleting }
 
-func (s *State) putAbandonedManifest(m *AbandonedManifest) {
+func (s *state) putAbandonedManifest(m *AbandonedManifest) {
 	s.t.abandonedManifests.Set(key(m.Target, m.Manifest), m)
 }
 
-func (s *State) maintainBackupTarget(o *MaintainBackupTarget) ([]string, *Error) {
+func (s *state) maintainBackupTarget(o *MaintainBackupTarget) ([]string, *Error) {
 	old, ok := s.t.backupTargets.Get(o.ID)
 	if !ok {
 		return nil, missingBackupTarget(o.ID)
@@ -81,7 +81,7 @@ func (s *State) maintainBackupTarget(o *MaintainBackupTarget) ([]string, *Error)
 	return []string{t.ID}, nil
 }
 
-func (s *State) assignBackupCollector(o *AssignBackupCollector) ([]string, *Error) {
+func (s *state) assignBackupCollector(o *AssignBackupCollector) ([]string, *Error) {
 	old, ok := s.t.backupTargets.Get(o.ID)
 	switch {
 	case !ok:
@@ -110,7 +110,7 @@ func (t *tables) collectedBy(target string, node NodeID) (*BackupTarget, *Error)
 	return found, nil
 }
 
-func (s *State) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
+func (s *state) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 	old, err := s.t.collectedBy(o.ID, o.Node)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (s *State) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 	return []string{t.ID}, nil
 }
 
-func (s *State) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
+func (s *state) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
 	h := &t.Health
 	if h.CollectRequested <= o.Collected {
 		h.CollectRequested = 0
@@ -155,7 +155,7 @@ func (s *State) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
 	s.announceBackupTarget(t, "backup_target.collected", false, "Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
 }
 
-func (s *State) verifyBackup(o *VerifyBackup) ([]string, *Error) {
+func (s *state) verifyBackup(o *VerifyBackup) ([]string, *Error) {
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)
@@ -169,7 +169,7 @@ func (s *State) verifyBackup(o *VerifyBackup) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error) {
+func (s *state) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error) {
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)
@@ -199,7 +199,7 @@ func (s *State) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) reportBackupDeleted(o *ReportBackupDeleted) ([]string, *Error) {
+func (s *state) reportBackupDeleted(o *ReportBackupDeleted) ([]string, *Error) {
 	old, ok := s.t.backups.Get(o.ID)
 	switch {
 	case !ok:

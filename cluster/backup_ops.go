@@ -83,7 +83,7 @@ func checkBackup(b *Backup) *Error {
 	)
 }
 
-func (s *State) createBackup(o *CreateBackup) ([]string, *Error) {
+func (s *state) createBackup(o *CreateBackup) ([]string, *Error) {
 	now := s.t.meta.Time
 	b := &Backup{
 		ID: o.ID, User: o.User, Schedule: o.Schedule, Name: o.Name, Description: o.Description, Metadata: maps.Clone(o.Metadata),
@@ -208,7 +208,7 @@ func (t *tables) checkBackupUnused(b *Backup) *Error {
 	return nil
 }
 
-func (s *State) updateBackup(o *UpdateBackup) ([]string, *Error) {
+func (s *state) updateBackup(o *UpdateBackup) ([]string, *Error) {
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)
@@ -245,7 +245,7 @@ func (s *State) updateBackup(o *UpdateBackup) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) deleteBackup(o *DeleteBackup) ([]string, *Error) {
+func (s *state) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)
@@ -272,7 +272,7 @@ func (s *State) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) announceBackup(b *Backup, action string, failed bool, message string) {
+func (s *state) announceBackup(b *Backup, action string, failed bool, message string) {
 	e := &LogEvent{
 		Action: action, Failed: failed, Message: message, ObjectType: "backup", Object: string(b.ID), ObjectName: b.Name,
 	}

@@ -33,7 +33,7 @@ func (t *tables) addedCharge(b *Backup) BackupTotal {
 }
 
 // checkBackupQuota refuses a backup that is not stored yet and does not fit its project's quotas.
-func (s *State) checkBackupQuota(b *Backup) *Error {
+func (s *state) checkBackupQuota(b *Backup) *Error {
 	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(b.Project)))
 	more := s.t.addedCharge(b)
 	if more.Backups > 0 && s.exceeds(b.Project, QuotaBackups, used.Backups, more.Backups) {
@@ -43,7 +43,7 @@ func (s *State) checkBackupQuota(b *Backup) *Error {
 }
 
 // checkBackupGrowth refuses a new size of a stored backup that does not fit its project's quota.
-func (s *State) checkBackupGrowth(b *Backup, sizeGiB int64) *Error {
+func (s *state) checkBackupGrowth(b *Backup, sizeGiB int64) *Error {
 	switch {
 	case !b.charged():
 		return nil
@@ -55,7 +55,7 @@ func (s *State) checkBackupGrowth(b *Backup, sizeGiB int64) *Error {
 
 // checkBackupGigabytes accepts whatever adds nothing, even over the quota, so that a schedule keeps
 // replacing its old backups.
-func (s *State) checkBackupGigabytes(p ProjectID, more int64) *Error {
+func (s *state) checkBackupGigabytes(p ProjectID, more int64) *Error {
 	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(p)))
 	if more > 0 && s.exceeds(p, QuotaBackupGigabytes, used.GiB, more) {
 		return Errorf(OverQuota, "VolumeBackupSizeExceedsAvailableQuota: Requested backup exceeds allowed Backup gigabytes quota. "+

@@ -120,18 +120,18 @@ type backupRestoreTables struct {
 
 func (backupRestoreTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", (*State).restoreVolumeBackup),
-		op(KindRestoreServerBackup, "RestoreServerBackup", (*State).restoreServerBackup),
-		op(KindReplaceServer, "ReplaceServer", (*State).replaceServer),
-		op(KindReportBackupRestore, "ReportBackupRestore", (*State).reportBackupRestore),
-		op(KindImportBackup, "ImportBackup", (*State).importBackup),
-		op(KindForgetBackup, "ForgetBackup", (*State).forgetBackup),
+		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", (*state).restoreVolumeBackup),
+		op(KindRestoreServerBackup, "RestoreServerBackup", (*state).restoreServerBackup),
+		op(KindReplaceServer, "ReplaceServer", (*state).replaceServer),
+		op(KindReportBackupRestore, "ReportBackupRestore", (*state).reportBackupRestore),
+		op(KindImportBackup, "ImportBackup", (*state).importBackup),
+		op(KindForgetBackup, "ForgetBackup", (*state).forgetBackup),
 	}
 }
 
 func (backupRestoreTables) tables() []tableDef {
 	return []tableDef{
-		stored(160, func(t *tables) *btree.Map[string, *BackupRestore] { return &t.backupRestores }, (*State).putBackupRestore),
+		stored(160, func(t *tables) *btree.Map[string, *BackupRestore] { return &t.backupRestores }, (*state).putBackupRestore),
 		derived("restores by node", func(t *tables) *btree.Map[string, string] { return &t.restoresOn }),
 	}
 }
@@ -146,7 +146,7 @@ func (v *View) BackupRestoresOn(node NodeID) iter.Seq[*BackupRestore] {
 	return resolved(&tablesOf(v).restoresOn, &tablesOf(v).backupRestores, string(node)+sep)
 }
 
-func (s *State) putBackupRestore(r *BackupRestore) {
+func (s *state) putBackupRestore(r *BackupRestore) {
 	if old, had := s.t.backupRestores.Get(r.ID); had {
 		s.dropBackupRestore(old)
 	}
@@ -155,7 +155,7 @@ func (s *State) putBackupRestore(r *BackupRestore) {
 	s.allocate(r.Node, Resources{DiskGiB: r.RoomGiB})
 }
 
-func (s *State) dropBackupRestore(r *BackupRestore) {
+func (s *state) dropBackupRestore(r *BackupRestore) {
 	s.t.backupRestores.Delete(r.ID)
 	s.t.restoresOn.Delete(key(string(r.Node), r.ID))
 	s.allocate(r.Node, Resources{DiskGiB: -r.RoomGiB})
@@ -206,7 +206,7 @@ func (t *tables) restorableBackup(o *RestoreRequest, kind BackupKind, into Proje
 }
 
 // beginRestore stores a restore whose volumes and server are marked already.
-func (s *State) beginRestore(r *BackupRestore, backup *Backup) {
+func (s *state) beginRestore(r *BackupRestore, backup *Backup) {
 	s.putBackupRestore(r)
 	b := *backup
 	b.Status, b.Fault, b.Run.Progress.Percent = BackupRestoring, "", 0
@@ -214,7 +214,7 @@ func (s *State) beginRestore(r *BackupRestore, backup *Backup) {
 }
 
 // endRestore updates the backup of a restore that was just completed or abandoned.
-func (s *State) endRestore(r *BackupRestore, failure, detail string) {
+func (s *state) endRestore(r *BackupRestore, failure, detail string) {
 	old, ok := s.t.backups.Get(r.Backup)
 	if !ok {
 		return
@@ -243,7 +243,7 @@ func (s *State) endRestore(r *BackupRestore, failure, detail string) {
 	s.saveBackup(&b)
 }
 
-func (s *State) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
+func (s *state) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
 	r, ok := s.t.backupRestores.Get(o.ID)
 	if !ok || r.Node == "" || r.Node != o.Node || r.Abandoned != o.Discarded || !r.Abandoned && o.Attempt < r.Attempt {
 		return nil, Errorf(Stale, "Restore %.64s has ended.", o.ID)
@@ -278,7 +278,7 @@ func (s *State) reportBackupRestore(o *ReportBackupRestore) ([]string, *Error) {
 	return []string{r.ID}, nil
 }
 
-func (s *State) showRestoreProgress(r *BackupRestore, percent int) {
+func (s *state) showRestoreProgress(r *BackupRestore, percent int) {
 	if old, ok := s.t.backups.Get(r.Backup); ok {
 		b := *old
 		b.Run.Progress.Percent = percent
@@ -292,7 +292,7 @@ func (s *State) showRestoreProgress(r *BackupRestore, percent int) {
 }
 
 // abandonRestore ends a restore without success. Its server and volumes keep what they had.
-func (s *State) abandonRestore(old *BackupRestore, why, detail string) {
+func (s *state) abandonRestore(old *BackupRestore, why, detail string) {
 	why = eventText(why, maxBackupFault)
 	r := *old
 	r.Abandoned = true
@@ -316,7 +316,7 @@ func (s *State) abandonRestore(old *BackupRestore, why, detail string) {
 
 // settleRestores runs after each command. It abandons the restores whose premises the command has
 // changed, so that no other command needs to know of restores.
-func (s *State) settleRestores() {
+func (s *state) settleRestores() {
 	if s.t.backupRestores.Len() == 0 {
 		return
 	}

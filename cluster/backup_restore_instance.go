@@ -29,7 +29,7 @@ func (t *tables) serverObstacle(r *BackupRestore) string {
 }
 
 // followPlacement assigns a restore to the node that its server was given, if it has one by now.
-func (s *State) followPlacement(old *BackupRestore) {
+func (s *state) followPlacement(old *BackupRestore) {
 	placed, _ := s.t.instances.Get(old.Server.ID)
 	if placed.Node == "" {
 		return
@@ -60,7 +60,7 @@ func checkRestoredFirmware(f *FirmwareState) *Error {
 }
 
 // switchServer lets the server of a restore start from its new disks. Its volumes have theirs already.
-func (s *State) switchServer(r *BackupRestore, firmware FirmwareState) {
+func (s *state) switchServer(r *BackupRestore, firmware FirmwareState) {
 	old, ok := s.t.instances.Get(r.Server.ID)
 	if !ok {
 		return
@@ -89,7 +89,7 @@ func (s *State) switchServer(r *BackupRestore, firmware FirmwareState) {
 }
 
 // attachRestoredVolumes gives a server the new volumes that stand for those which it no longer had.
-func (s *State) attachRestoredVolumes(r *BackupRestore, in *Instance) {
+func (s *state) attachRestoredVolumes(r *BackupRestore, in *Instance) {
 	b, _ := s.t.backups.Get(r.Backup)
 	for _, d := range r.Volumes {
 		saved, ok := b.Saved.Volume(VolumeID(d.Disk))
@@ -119,7 +119,7 @@ func (v *SavedVolume) NewAttachment(id AttachmentID) Attachment {
 
 // releaseRestoredServer takes a server out of a restore that failed. One that has no disks also loses
 // its node, so that nothing can start it with empty ones.
-func (s *State) releaseRestoredServer(r *BackupRestore, why string) {
+func (s *state) releaseRestoredServer(r *BackupRestore, why string) {
 	old, ok := s.t.instances.Get(r.Server.ID)
 	if !ok || old.Mode.Restore != r.ID {
 		return

@@ -131,7 +131,7 @@ func (r *BackupRestore) RestoredDisks(in *Instance, b *Backup) []BackupDisk {
 	return disks
 }
 
-func (s *State) restoreServerBackup(o *RestoreServerBackup) ([]string, *Error) {
+func (s *state) restoreServerBackup(o *RestoreServerBackup) ([]string, *Error) {
 	b, err := s.t.restorableBackup(&o.Restore, BackupOfServer, o.Project)
 	if err != nil {
 		return nil, err
@@ -181,7 +181,7 @@ func checkNewRestoredVolume(b *Backup, saved VolumeID, nv NewVolume) *Error {
 	return firstOf(checkID("Attachment", nv.Attachment.ID), checkRestoredSize(b, saved, nv.New))
 }
 
-func (s *State) replaceServer(o *ReplaceServer) ([]string, *Error) {
+func (s *state) replaceServer(o *ReplaceServer) ([]string, *Error) {
 	b, old, err := s.replaceable(o)
 	if err != nil {
 		return nil, err
@@ -226,7 +226,7 @@ func (s *State) replaceServer(o *ReplaceServer) ([]string, *Error) {
 }
 
 // replaceable returns the backup and its server, if one may replace the other now.
-func (s *State) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) {
+func (s *state) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) {
 	named, _ := lookup(&s.t.backups, o.Restore.Backup)
 	in, ok := lookup(&s.t.instances, InstanceID(named.Source.ID))
 	b, err := s.t.restorableBackup(&o.Restore, BackupOfServer, cmp.Or(in.Project, named.Project))
@@ -257,7 +257,7 @@ func (s *State) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) {
 }
 
 // replacedVolumes returns the volumes that replace those of the backup. None is stored.
-func (s *State) replacedVolumes(o *ReplaceServer, b *Backup, in *Instance) (volumes []*Volume, disks []RestoredVolume, err *Error) {
+func (s *state) replacedVolumes(o *ReplaceServer, b *Backup, in *Instance) (volumes []*Volume, disks []RestoredVolume, err *Error) {
 	var made []*Volume
 	defer func() { // Each was stored only so that quotas count it against the next.
 		for _, v := range made {
@@ -286,7 +286,7 @@ func (s *State) replacedVolumes(o *ReplaceServer, b *Backup, in *Instance) (volu
 	return volumes, disks, nil
 }
 
-func (s *State) makeReplacement(b *Backup, saved VolumeID, nv NewVolume, in *Instance) (*Volume, *Error) {
+func (s *state) makeReplacement(b *Backup, saved VolumeID, nv NewVolume, in *Instance) (*Volume, *Error) {
 	if nv.New == nil {
 		return nil, Errorf(Stale, "The volumes of server %s were changed in the meantime.", in.ID)
 	}
@@ -311,7 +311,7 @@ func (t *tables) checkReplacedVolume(v *Volume, in *Instance) *Error {
 }
 
 // replacementRoom returns the space that a server's node needs for the new disks beside the old ones.
-func (s *State) replacementRoom(in *Instance, volumes []*Volume) (int64, *Error) {
+func (s *state) replacementRoom(in *Instance, volumes []*Volume) (int64, *Error) {
 	n, _ := s.t.nodes.Get(in.Node)
 	room := in.Resources().DiskGiB
 	for _, v := range volumes {

@@ -33,7 +33,7 @@ func (v *Volume) Unrestored() bool {
 // SurvivedRestore reports whether a restore to the volume failed and left its earlier data usable.
 func (v *Volume) SurvivedRestore() bool { return v.Status == VolumeErrorRestoring && !v.Unrestored() }
 
-func (s *State) restoreVolumeBackup(o *RestoreVolumeBackup) ([]string, *Error) {
+func (s *state) restoreVolumeBackup(o *RestoreVolumeBackup) ([]string, *Error) {
 	v, err := s.restoreDestination(o)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (s *State) restoreVolumeBackup(o *RestoreVolumeBackup) ([]string, *Error) {
 }
 
 // restoreDestination returns a copy of the existing volume, or the new one. Neither is stored.
-func (s *State) restoreDestination(o *RestoreVolumeBackup) (*Volume, *Error) {
+func (s *state) restoreDestination(o *RestoreVolumeBackup) (*Volume, *Error) {
 	if o.New != nil {
 		if o.Volume != "" || o.New.Source != nil {
 			return nil, Errorf(Invalid, "A new volume for a restore cannot have another source.")
@@ -102,7 +102,7 @@ func checkRestoredSize(b *Backup, saved VolumeID, v *Volume) *Error {
 
 // chooseRestoreNode prefers the volume's own node. The old data is not read, so any other node with
 // enough space will do. With scheduler hints it may store other volumes, unless it refuses.
-func (s *State) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeID, *Error) {
+func (s *state) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeID, *Error) {
 	if o.New != nil && !o.Hints.Empty() {
 		placed := v.Clone()
 		if err := s.placeByHints(placed, &ScheduleVolume{Hints: o.Hints, Silent: o.Silent}); err != nil || placed.File.Node != "" {
@@ -122,7 +122,7 @@ func (s *State) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeID, *E
 }
 
 // markRestored adds a volume to a restore, and stores the volume.
-func (s *State) markRestored(r *BackupRestore, v *Volume, d RestoredVolume) {
+func (s *state) markRestored(r *BackupRestore, v *Volume, d RestoredVolume) {
 	backend := v.Backend()
 	d.Volume, d.Place, d.Lost = v.ID, v.newPlace(), v.Status == VolumeError
 	d.SizeGiB, d.Shared, d.Pool = v.SizeGiB, backend.Name() == BackendShared, backend.Pool()
@@ -155,7 +155,7 @@ func (t *tables) volumeObstacle(r *BackupRestore) string {
 }
 
 // switchVolumes makes the restored data the volumes' files.
-func (s *State) switchVolumes(r *BackupRestore) {
+func (s *state) switchVolumes(r *BackupRestore) {
 	b, _ := s.t.backups.Get(r.Backup)
 	for _, d := range r.Volumes {
 		old, _ := s.t.volumes.Get(d.Volume)
@@ -187,7 +187,7 @@ func restoredMetadata(saved, present map[string]string) map[string]string {
 }
 
 // releaseRestoredVolume takes a volume out of a restore that failed.
-func (s *State) releaseRestoredVolume(r *BackupRestore, d RestoredVolume, why string) {
+func (s *state) releaseRestoredVolume(r *BackupRestore, d RestoredVolume, why string) {
 	old, ok := s.t.volumes.Get(d.Volume)
 	if !ok || old.Restore != r.ID {
 		return

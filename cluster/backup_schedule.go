@@ -92,17 +92,17 @@ type backupScheduleTables struct {
 
 func (backupScheduleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBackupSchedule, "PutBackupSchedule", (*State).saveBackupSchedule),
-		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", (*State).deleteBackupSchedule),
-		op(KindBeginScheduledRun, "BeginScheduledRun", (*State).beginScheduledRun),
-		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", (*State).advanceScheduledRun),
-		op(KindPruneScheduledBackups, "PruneScheduledBackups", (*State).pruneScheduledBackups),
+		op(KindPutBackupSchedule, "PutBackupSchedule", (*state).saveBackupSchedule),
+		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", (*state).deleteBackupSchedule),
+		op(KindBeginScheduledRun, "BeginScheduledRun", (*state).beginScheduledRun),
+		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", (*state).advanceScheduledRun),
+		op(KindPruneScheduledBackups, "PruneScheduledBackups", (*state).pruneScheduledBackups),
 	}
 }
 
 func (backupScheduleTables) tables() []tableDef {
 	return []tableDef{
-		stored(163, func(t *tables) *btree.Map[string, *BackupSchedule] { return &t.backupSchedules }, (*State).putBackupSchedule),
+		stored(163, func(t *tables) *btree.Map[string, *BackupSchedule] { return &t.backupSchedules }, (*state).putBackupSchedule),
 		derived("names of backup schedules", func(t *tables) *btree.Map[string, string] { return &t.scheduleNames }),
 		derived("due backup schedules", func(t *tables) *btree.Map[string, string] { return &t.schedulesDue }),
 	}
@@ -144,7 +144,7 @@ func (v *View) BackupSchedulesDue() iter.Seq[*BackupSchedule] {
 	return resolved(&tablesOf(v).schedulesDue, &tablesOf(v).backupSchedules, "")
 }
 
-func (s *State) putBackupSchedule(b *BackupSchedule) {
+func (s *state) putBackupSchedule(b *BackupSchedule) {
 	if old, had := s.t.backupSchedules.Get(b.ID); had {
 		s.dropBackupSchedule(old)
 	}
@@ -155,7 +155,7 @@ func (s *State) putBackupSchedule(b *BackupSchedule) {
 	}
 }
 
-func (s *State) dropBackupSchedule(b *BackupSchedule) {
+func (s *state) dropBackupSchedule(b *BackupSchedule) {
 	s.t.backupSchedules.Delete(b.ID)
 	s.t.scheduleNames.Delete(b.nameKey())
 	s.t.schedulesDue.Delete(b.dueKey())
@@ -215,7 +215,7 @@ func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
 	return nil
 }
 
-func (s *State) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
+func (s *state) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
 	b := o.Schedule
 	old, exists := lookup(&s.t.backupSchedules, b.ID)
 	if err := firstOf(
@@ -243,7 +243,7 @@ func (s *State) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
 	return []string{b.ID}, nil
 }
 
-func (s *State) deleteBackupSchedule(o *DeleteBackupSchedule) ([]string, *Error) {
+func (s *state) deleteBackupSchedule(o *DeleteBackupSchedule) ([]string, *Error) {
 	b, ok := s.t.backupSchedules.Get(o.ID)
 	if !ok {
 		return nil, missingBackupSchedule(o.ID)
@@ -252,7 +252,7 @@ func (s *State) deleteBackupSchedule(o *DeleteBackupSchedule) ([]string, *Error)
 	return []string{b.ID}, nil
 }
 
-func (s *State) dropBackupSchedules(all []*BackupSchedule) {
+func (s *state) dropBackupSchedules(all []*BackupSchedule) {
 	for _, b := range all {
 		s.dropBackupSchedule(b)
 	}

@@ -138,7 +138,7 @@ func (t *tables) scheduleToChange(id string, is func(*BackupSchedule) bool) (*Ba
 	return new(*old), nil
 }
 
-func (s *State) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) {
+func (s *state) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) {
 	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool {
 		return o.Due == 0 || o.Due == b.NextRun && o.Revision == b.Revision && !b.Run.Open
 	})
@@ -163,7 +163,7 @@ func (s *State) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) {
 	return []string{b.ID}, nil
 }
 
-func (s *State) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
+func (s *state) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
 	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool {
 		return b.Revision == o.Revision && b.Run.Open && b.Run.Number == o.Number && b.Run.After == o.After
 	})
@@ -193,7 +193,7 @@ func (s *State) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
 
 // requestScheduledBackup creates one backup of a run, unless the source's last one is under way. The
 // new backup replaces the schedule's failed ones. The caller stores b.
-func (s *State) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, name string) {
+func (s *state) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, name string) {
 	if !s.t.schedules(b, next) {
 		return
 	}
@@ -223,21 +223,21 @@ func (s *State) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, 
 
 // failScheduledRun records a failure. Only a run's first one is an event, so that a large project
 // over its quota does not flood the log. The caller stores b.
-func (s *State) failScheduledRun(b *BackupSchedule, fault string) {
+func (s *state) failScheduledRun(b *BackupSchedule, fault string) {
 	if b.Run.Failures++; b.Run.Failures == 1 {
 		b.Run.Fault = eventText(fault, maxBackupFault)
 		s.announceSchedule(b, "backup_schedule.failed", true, fault)
 	}
 }
 
-func (s *State) announceSchedule(b *BackupSchedule, action string, failed bool, message string) {
+func (s *state) announceSchedule(b *BackupSchedule, action string, failed bool, message string) {
 	e := &LogEvent{Action: action, Failed: failed, Message: message, ObjectType: "backup_schedule", Object: b.ID, ObjectName: b.Name}
 	s.setEventProject(e, b.Project)
 	s.announce(e)
 }
 
 // endScheduledBackup tells its schedule, if it has one, that a backup has completed or failed.
-func (s *State) endScheduledBackup(ended *Backup) {
+func (s *state) endScheduledBackup(ended *Backup) {
 	old, ok := s.t.backupSchedules.Get(ended.Schedule)
 	if !ok {
 		return
@@ -257,7 +257,7 @@ func (t *tables) chargesBackups(schedule string) bool {
 	return ok && !b.Managed
 }
 
-func (s *State) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, *Error) {
+func (s *state) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, *Error) {
 	b, err := s.t.scheduleToChange(o.ID, func(b *BackupSchedule) bool { return b.Revision == o.Revision })
 	if err := firstOf(err, checkAmount("The number of backups", int64(len(o.Backups)), 0, MaxScheduledBatch)); err != nil {
 		return nil, err

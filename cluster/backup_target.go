@@ -162,18 +162,18 @@ type backupTargetTables struct {
 
 func (backupTargetTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackupTarget, "CreateBackupTarget", (*State).createBackupTarget),
-		op(KindUpdateBackupTarget, "UpdateBackupTarget", (*State).updateBackupTarget),
-		op(KindDeleteBackupTarget, "DeleteBackupTarget", (*State).deleteBackupTarget),
-		op(KindMaintainBackupTarget, "MaintainBackupTarget", (*State).maintainBackupTarget),
-		op(KindAssignBackupCollector, "AssignBackupCollector", (*State).assignBackupCollector),
-		op(KindReportBackupTarget, "ReportBackupTarget", (*State).reportBackupTarget),
+		op(KindCreateBackupTarget, "CreateBackupTarget", (*state).createBackupTarget),
+		op(KindUpdateBackupTarget, "UpdateBackupTarget", (*state).updateBackupTarget),
+		op(KindDeleteBackupTarget, "DeleteBackupTarget", (*state).deleteBackupTarget),
+		op(KindMaintainBackupTarget, "MaintainBackupTarget", (*state).maintainBackupTarget),
+		op(KindAssignBackupCollector, "AssignBackupCollector", (*state).assignBackupCollector),
+		op(KindReportBackupTarget, "ReportBackupTarget", (*state).reportBackupTarget),
 	}
 }
 
 func (backupTargetTables) tables() []tableDef {
 	return []tableDef{
-		stored(153, func(t *tables) *btree.Map[string, *BackupTarget] { return &t.backupTargets }, (*State).putBackupTarget),
+		stored(153, func(t *tables) *btree.Map[string, *BackupTarget] { return &t.backupTargets }, (*state).putBackupTarget),
 	}
 }
 
@@ -197,9 +197,9 @@ func (t *tables) backupTarget(idOrName string) (*BackupTarget, bool) {
 	return nil, false
 }
 
-func (s *State) putBackupTarget(t *BackupTarget) { s.t.backupTargets.Set(t.ID, t) }
+func (s *state) putBackupTarget(t *BackupTarget) { s.t.backupTargets.Set(t.ID, t) }
 
-func (s *State) saveBackupTarget(t BackupTarget) {
+func (s *state) saveBackupTarget(t BackupTarget) {
 	t.Revision = s.t.meta.Index
 	s.putBackupTarget(&t)
 }
@@ -273,7 +273,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 	)
 }
 
-func (s *State) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
+func (s *state) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
 	t := o.Target
 	if err := firstOf(s.t.checkBackupGate(), s.t.checkBackupTarget(&t)); err != nil {
 		return nil, err
@@ -292,7 +292,7 @@ func (s *State) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
 	return []string{t.ID}, nil
 }
 
-func (s *State) clearDefaultBackupTarget() {
+func (s *state) clearDefaultBackupTarget() {
 	if old, ok := s.t.backupTarget(""); ok {
 		t := *old
 		t.Default = false
@@ -300,7 +300,7 @@ func (s *State) clearDefaultBackupTarget() {
 	}
 }
 
-func (s *State) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
+func (s *state) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
 	old, ok := s.t.backupTargets.Get(o.ID)
 	if !ok {
 		return nil, missingBackupTarget(o.ID)
@@ -320,7 +320,7 @@ func (s *State) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
 	return []string{t.ID}, nil
 }
 
-func (s *State) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
+func (s *state) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 	t, ok := s.t.backupTargets.Get(o.ID)
 	if !ok {
 		return nil, missingBackupTarget(o.ID)
@@ -362,7 +362,7 @@ func (s *State) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 	return []string{t.ID}, nil
 }
 
-func (s *State) announceBackupTarget(t *BackupTarget, action string, failed bool, format string, args ...any) {
+func (s *state) announceBackupTarget(t *BackupTarget, action string, failed bool, format string, args ...any) {
 	s.announce(&LogEvent{
 		Action: action, Failed: failed, Message: fmt.Sprintf(format, args...), Node: s.nodeName(t.Collector),
 		ObjectType: "backup_target", Object: t.ID, ObjectName: t.Name,

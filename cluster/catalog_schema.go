@@ -24,22 +24,22 @@ type catalogTables struct {
 
 func (catalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutImage, "PutImage", (*State).saveImage),
-		op(KindDeleteImage, "DeleteImage", (*State).deleteImage),
-		op(KindAddImageNode, "AddImageNode", (*State).addImageNode),
-		op(KindPutFlavor, "PutFlavor", (*State).saveFlavor),
-		op(KindDeleteFlavor, "DeleteFlavor", (*State).deleteFlavor),
-		op(KindCreateKeyPair, "CreateKeyPair", (*State).createKeyPair),
-		op(KindDeleteKeyPair, "DeleteKeyPair", (*State).deleteKeyPair),
+		op(KindPutImage, "PutImage", (*state).saveImage),
+		op(KindDeleteImage, "DeleteImage", (*state).deleteImage),
+		op(KindAddImageNode, "AddImageNode", (*state).addImageNode),
+		op(KindPutFlavor, "PutFlavor", (*state).saveFlavor),
+		op(KindDeleteFlavor, "DeleteFlavor", (*state).deleteFlavor),
+		op(KindCreateKeyPair, "CreateKeyPair", (*state).createKeyPair),
+		op(KindDeleteKeyPair, "DeleteKeyPair", (*state).deleteKeyPair),
 	}
 }
 
 func (catalogTables) tables() []tableDef {
 	return []tableDef{
 		ordered("images by age", func(t *tables) *index[Image] { return &t.newestImages }, imageOrder()),
-		stored(12, func(t *tables) *btree.Map[ImageID, *Image] { return &t.images }, (*State).putImage),
-		stored(13, func(t *tables) *btree.Map[FlavorID, *Flavor] { return &t.flavors }, (*State).putFlavor),
-		stored(14, func(t *tables) *btree.Map[string, *KeyPair] { return &t.keyPairs }, (*State).putKeyPair),
+		stored(12, func(t *tables) *btree.Map[ImageID, *Image] { return &t.images }, (*state).putImage),
+		stored(13, func(t *tables) *btree.Map[FlavorID, *Flavor] { return &t.flavors }, (*state).putFlavor),
+		stored(14, func(t *tables) *btree.Map[string, *KeyPair] { return &t.keyPairs }, (*state).putKeyPair),
 		derived("flavors by name", func(t *tables) *btree.Map[string, FlavorID] { return &t.flavorByName }),
 	}
 }

@@ -1,6 +1,6 @@
 package cluster
 
-func (s *State) putImage(i *Image) {
+func (s *state) putImage(i *Image) {
 	if old, ok := s.t.images.Set(i.ID, i); ok {
 		s.use(old.Owner, Usage{Images: -1})
 		s.t.newestImages.Delete(old)
@@ -9,14 +9,14 @@ func (s *State) putImage(i *Image) {
 	s.use(i.Owner, Usage{Images: 1})
 }
 
-func (s *State) dropImage(i *Image) {
+func (s *state) dropImage(i *Image) {
 	if old, ok := s.t.images.Delete(i.ID); ok {
 		s.t.newestImages.Delete(old)
 	}
 	s.use(i.Owner, Usage{Images: -1})
 }
 
-func (s *State) putFlavor(f *Flavor) {
+func (s *state) putFlavor(f *Flavor) {
 	var name string
 	if old, ok := s.t.flavors.Set(f.ID, f); ok {
 		name = old.Name
@@ -24,12 +24,12 @@ func (s *State) putFlavor(f *Flavor) {
 	reindex(&s.t.flavorByName, name, f.Name, f.ID)
 }
 
-func (s *State) dropFlavor(f *Flavor) {
+func (s *state) dropFlavor(f *Flavor) {
 	s.t.flavors.Delete(f.ID)
 	reindex(&s.t.flavorByName, f.Name, "", f.ID)
 }
 
 func keyPairKey(u UserID, name string) string { return key(string(u), name) }
 
-func (s *State) putKeyPair(k *KeyPair)  { s.t.keyPairs.Set(keyPairKey(k.User, k.Name), k) }
-func (s *State) dropKeyPair(k *KeyPair) { s.t.keyPairs.Delete(keyPairKey(k.User, k.Name)) }
+func (s *state) putKeyPair(k *KeyPair)  { s.t.keyPairs.Set(keyPairKey(k.User, k.Name), k) }
+func (s *state) dropKeyPair(k *KeyPair) { s.t.keyPairs.Delete(keyPairKey(k.User, k.Name)) }

@@ -52,7 +52,7 @@ type ReportedEvent struct {
 
 func (*RecordEvents) Kind() Kind { return KindRecordEvents }
 
-func (s *State) recordEvents(o *RecordEvents) ([]string, *Error) {
+func (s *state) recordEvents(o *RecordEvents) ([]string, *Error) {
 	if !s.t.logsEvents() {
 		return nil, Errorf(Conflict, "Events cannot be recorded until all nodes are upgraded.")
 	}
@@ -75,7 +75,7 @@ func (s *State) recordEvents(o *RecordEvents) ([]string, *Error) {
 
 // audit stores the events of a command that was just applied, and reports whether there were any.
 // before is the object as it was before the command, which may have deleted it.
-func (s *State) audit(a *Audit, before eventObject, r *Result) bool {
+func (s *state) audit(a *Audit, before eventObject, r *Result) bool {
 	switch {
 	case r.Err != nil && r.Err.Code == Stale: // the proposer repeats the command
 		return false
@@ -119,7 +119,7 @@ var personalObjectTypes = map[string]bool{
 // own no such objects. Any other request belongs to the caller's project. Its event names the
 // object only if that project owns it, or a request for a guessed ID would reveal the name.
 // Requests for a user's own objects belong to no project.
-func (s *State) auditEvent(a *Audit, o eventObject) *LogEvent {
+func (s *state) auditEvent(a *Audit, o eventObject) *LogEvent {
 	e := &LogEvent{
 		Action: eventText(a.Action, maxID), ObjectType: eventText(a.ObjectType, maxID), Object: eventText(o.id, maxName),
 		Message: eventText(a.Detail, maxText), Private: a.Admin,
@@ -147,7 +147,7 @@ func (s *State) auditEvent(a *Audit, o eventObject) *LogEvent {
 }
 
 // setEventProject shares the strings of the project's record, to save memory.
-func (s *State) setEventProject(e *LogEvent, id ProjectID) {
+func (s *state) setEventProject(e *LogEvent, id ProjectID) {
 	if p, ok := s.t.projects.Get(id); ok {
 		e.Project, e.ProjectName = p.ID, p.Name
 	} else if id != "" && checkID("Project", id) == nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-func (s *State) saveProject(o *PutProject) ([]string, *Error) {
+func (s *state) saveProject(o *PutProject) ([]string, *Error) {
 	p := o.Project
 	old, exists := lookup(&s.t.projects, p.ID)
 	if err := firstOf(s.checkTaggedProject(p), revised("Project", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
@@ -32,7 +32,7 @@ func (s *State) saveProject(o *PutProject) ([]string, *Error) {
 	return []string{string(p.ID)}, nil
 }
 
-func (s *State) deleteProject(o *DeleteProject) ([]string, *Error) {
+func (s *state) deleteProject(o *DeleteProject) ([]string, *Error) {
 	p, ok := s.t.projects.Get(o.ID)
 	if !ok {
 		return nil, missingProject(o.ID)
@@ -50,7 +50,7 @@ func (s *State) deleteProject(o *DeleteProject) ([]string, *Error) {
 }
 
 // checkProjectEmpty refuses to remove a project that owns something.
-func (s *State) checkProjectEmpty(id ProjectID) *Error {
+func (s *state) checkProjectEmpty(id ProjectID) *Error {
 	if n := s.t.volumeGroupCount(id); n > 0 {
 		return Errorf(Conflict, "Project %s still owns resources (volume groups: %d)", id, n)
 	}
@@ -76,7 +76,7 @@ func (s *State) checkProjectEmpty(id ProjectID) *Error {
 }
 
 // removeProjects goes over what there is of others once, however many projects a domain had.
-func (s *State) removeProjects(all ...*Project) {
+func (s *state) removeProjects(all ...*Project) {
 	gone := idsOf(all, func(p *Project) ProjectID { return p.ID })
 	s.dropAssignments(func(a Assignment) bool { return gone[a.Project] })
 	s.dropCredentials(func(c *Credential) bool { return gone[c.Project] })
@@ -98,14 +98,14 @@ func (s *State) removeProjects(all ...*Project) {
 func missingProject(id ProjectID) *Error { return Errorf(NotFound, "Could not find project: %s.", id) }
 
 // checkProjectIs refuses what is made for a project that is not there.
-func (s *State) checkProjectIs(id ProjectID) *Error {
+func (s *state) checkProjectIs(id ProjectID) *Error {
 	if _, ok := s.t.projects.Get(id); !ok {
 		return missingProject(id)
 	}
 	return nil
 }
 
-func (s *State) saveUser(o *PutUser) ([]string, *Error) {
+func (s *state) saveUser(o *PutUser) ([]string, *Error) {
 	u := o.User
 	old, exists := lookup(&s.t.users, u.ID)
 	if err := firstOf(checkUser(&u), revised("User", string(u.ID), u.Revision, old.Revision, exists)); err != nil {
@@ -134,7 +134,7 @@ func (s *State) saveUser(o *PutUser) ([]string, *Error) {
 
 // voidTokens says from where on in the log tokens of a user are good who has got another password or was disabled. The times say the same to earlier builds. They
 // come from the clock of the node that was asked, which may be ahead: then the others would refuse the user until they get there.
-func (s *State) voidTokens(old, u *User) {
+func (s *state) voidTokens(old, u *User) {
 	if !s.t.allKnow(Version9Commands) {
 		return
 	}
@@ -147,7 +147,7 @@ func (s *State) voidTokens(old, u *User) {
 	}
 }
 
-func (s *State) deleteUser(o *DeleteUser) ([]string, *Error) {
+func (s *state) deleteUser(o *DeleteUser) ([]string, *Error) {
 	u, ok := s.t.users.Get(o.ID)
 	if !ok {
 		return nil, missingUser(o.ID)
@@ -159,7 +159,7 @@ func (s *State) deleteUser(o *DeleteUser) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-func (s *State) removeUsers(all ...*User) {
+func (s *state) removeUsers(all ...*User) {
 	gone := idsOf(all, func(u *User) UserID { return u.ID })
 	s.dropAssignments(func(a Assignment) bool { return gone[a.User] })
 	s.dropCredentials(func(c *Credential) bool { return gone[c.User] })
@@ -177,7 +177,7 @@ func (s *State) removeUsers(all ...*User) {
 
 func missingUser(id UserID) *Error { return Errorf(NotFound, "Could not find user: %s.", id) }
 
-func (s *State) saveRole(o *PutRole) ([]string, *Error) {
+func (s *state) saveRole(o *PutRole) ([]string, *Error) {
 	r := o.Role
 	old, exists := lookup(&s.t.roles, r.ID)
 	if err := firstOf(checkRole(&r), revised("Role", string(r.ID), r.Revision, old.Revision, exists)); err != nil {
@@ -200,7 +200,7 @@ func (s *State) saveRole(o *PutRole) ([]string, *Error) {
 	return []string{string(r.ID)}, nil
 }
 
-func (s *State) deleteRole(o *DeleteRole) ([]string, *Error) {
+func (s *state) deleteRole(o *DeleteRole) ([]string, *Error) {
 	r, ok := s.t.roles.Get(o.ID)
 	if !ok {
 		return nil, missingRole(o.ID)
@@ -212,7 +212,7 @@ func (s *State) deleteRole(o *DeleteRole) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-func (s *State) removeRoles(all ...*Role) {
+func (s *state) removeRoles(all ...*Role) {
 	gone := idsOf(all, func(r *Role) RoleID { return r.ID })
 	s.dropAssignments(func(a Assignment) bool { return gone[a.Role] })
 	s.dropMappings(func(m RoleMapping) bool { return gone[m.Role] })
@@ -229,7 +229,7 @@ func (s *State) removeRoles(all ...*Role) {
 }
 
 // checkRoleDomain checks the domain of a domain-specific role.
-func (s *State) checkRoleDomain(d DomainID) *Error {
+func (s *state) checkRoleDomain(d DomainID) *Error {
 	if d == DefaultDomainID && s.t.allKnow(KeystoneCommands) {
 		return nil
 	}
@@ -237,7 +237,7 @@ func (s *State) checkRoleDomain(d DomainID) *Error {
 }
 
 // checkImplied judges what a role implies. That is no way to become an administrator.
-func (s *State) checkImplied(r *Role) *Error {
+func (s *state) checkImplied(r *Role) *Error {
 	if len(r.Implies) > maxListed {
 		return Errorf(Invalid, "A role implies at most %d others", maxListed)
 	}
@@ -261,7 +261,7 @@ func missingRole(id RoleID) *Error { return Errorf(NotFound, "Could not find rol
 const maxProjectTags = 80
 
 // checkTaggedProject is checkProject with the limit on tags that all nodes know.
-func (s *State) checkTaggedProject(p Project) *Error {
+func (s *state) checkTaggedProject(p Project) *Error {
 	if !s.t.allKnow(KeystoneCommands) {
 		return checkProject(&p)
 	}

@@ -176,29 +176,29 @@ type serviceCatalogTables struct {
 
 func (serviceCatalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRegion, "PutRegion", (*State).saveRegion),
-		op(KindDeleteRegion, "DeleteRegion", (*State).deleteRegion),
-		op(KindPutService, "PutService", (*State).saveService),
-		op(KindDeleteService, "DeleteService", (*State).deleteService),
-		op(KindPutEndpoint, "PutEndpoint", (*State).saveEndpoint),
-		op(KindDeleteEndpoint, "DeleteEndpoint", (*State).deleteEndpoint),
-		op(KindPutEndpointGroup, "PutEndpointGroup", (*State).saveEndpointGroup),
-		op(KindDeleteEndpointGroup, "DeleteEndpointGroup", (*State).deleteEndpointGroup),
-		op(KindPutEndpointFilter, "PutEndpointFilter", (*State).saveEndpointFilter),
-		op(KindDeleteEndpointFilter, "DeleteEndpointFilter", (*State).deleteEndpointFilter),
-		op(KindPutPolicy, "PutPolicy", (*State).savePolicy),
-		op(KindDeletePolicy, "DeletePolicy", (*State).deletePolicy),
+		op(KindPutRegion, "PutRegion", (*state).saveRegion),
+		op(KindDeleteRegion, "DeleteRegion", (*state).deleteRegion),
+		op(KindPutService, "PutService", (*state).saveService),
+		op(KindDeleteService, "DeleteService", (*state).deleteService),
+		op(KindPutEndpoint, "PutEndpoint", (*state).saveEndpoint),
+		op(KindDeleteEndpoint, "DeleteEndpoint", (*state).deleteEndpoint),
+		op(KindPutEndpointGroup, "PutEndpointGroup", (*state).saveEndpointGroup),
+		op(KindDeleteEndpointGroup, "DeleteEndpointGroup", (*state).deleteEndpointGroup),
+		op(KindPutEndpointFilter, "PutEndpointFilter", (*state).saveEndpointFilter),
+		op(KindDeleteEndpointFilter, "DeleteEndpointFilter", (*state).deleteEndpointFilter),
+		op(KindPutPolicy, "PutPolicy", (*state).savePolicy),
+		op(KindDeletePolicy, "DeletePolicy", (*state).deletePolicy),
 	}
 }
 
 func (serviceCatalogTables) tables() []tableDef {
 	return []tableDef{
-		stored(100, func(t *tables) *btree.Map[string, *Region] { return &t.regions }, (*State).putRegion),
-		stored(101, func(t *tables) *btree.Map[string, *Service] { return &t.services }, (*State).putService),
-		stored(102, func(t *tables) *btree.Map[string, *Endpoint] { return &t.endpoints }, (*State).putEndpoint),
-		stored(103, func(t *tables) *btree.Map[string, *EndpointGroup] { return &t.endpointGroups }, (*State).putEndpointGroup),
-		stored(104, func(t *tables) *btree.Map[string, EndpointFilter] { return &t.endpointFilters }, (*State).putEndpointFilter),
-		stored(105, func(t *tables) *btree.Map[string, *Policy] { return &t.policies }, (*State).putPolicy),
+		stored(100, func(t *tables) *btree.Map[string, *Region] { return &t.regions }, (*state).putRegion),
+		stored(101, func(t *tables) *btree.Map[string, *Service] { return &t.services }, (*state).putService),
+		stored(102, func(t *tables) *btree.Map[string, *Endpoint] { return &t.endpoints }, (*state).putEndpoint),
+		stored(103, func(t *tables) *btree.Map[string, *EndpointGroup] { return &t.endpointGroups }, (*state).putEndpointGroup),
+		stored(104, func(t *tables) *btree.Map[string, EndpointFilter] { return &t.endpointFilters }, (*state).putEndpointFilter),
+		stored(105, func(t *tables) *btree.Map[string, *Policy] { return &t.policies }, (*state).putPolicy),
 	}
 }
 

@@ -182,11 +182,11 @@ func TestIdentityProvider_SurvivesASnapshotAndARestore(t *testing.T) {
 		}
 	}
 	var err error
-	if w.s, err = ReadState(bytes.NewReader(snapshot(t, w.s))); err != nil {
+	if w.s, err = readState(bytes.NewReader(snapshot(t, w.s))); err != nil {
 		t.Fatal(err)
 	}
 	check("snapshot")
-	if _, w.s, err = ReadBackup(bytes.NewReader(backup(t, w.s))); err != nil {
+	if _, w.s, err = readBackup(bytes.NewReader(backup(t, w.s))); err != nil {
 		t.Fatal(err)
 	}
 	w.restored()

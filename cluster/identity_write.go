@@ -1,6 +1,6 @@
 package cluster
 
-func (s *State) putProject(p *Project) {
+func (s *state) putProject(p *Project) {
 	var name string
 	if old, ok := s.t.projects.Set(p.ID, p); ok {
 		name = within(old.Domain, old.Name)
@@ -12,7 +12,7 @@ func (s *State) putProject(p *Project) {
 	reindex(&s.t.projectByName, name, within(p.Domain, p.Name), p.ID)
 }
 
-func (s *State) dropProject(p *Project) {
+func (s *state) dropProject(p *Project) {
 	s.t.projects.Delete(p.ID)
 	for _, id := range defaultSecurityIDs(p.ID) {
 		s.t.defaultsOf.Delete(id)
@@ -20,7 +20,7 @@ func (s *State) dropProject(p *Project) {
 	reindex(&s.t.projectByName, within(p.Domain, p.Name), "", p.ID)
 }
 
-func (s *State) putUser(u *User) {
+func (s *state) putUser(u *User) {
 	var name string
 	if old, ok := s.t.users.Set(u.ID, u); ok {
 		name = within(old.Domain, old.Name)
@@ -28,12 +28,12 @@ func (s *State) putUser(u *User) {
 	reindex(&s.t.userByName, name, within(u.Domain, u.Name), u.ID)
 }
 
-func (s *State) dropUser(u *User) {
+func (s *state) dropUser(u *User) {
 	s.t.users.Delete(u.ID)
 	reindex(&s.t.userByName, within(u.Domain, u.Name), "", u.ID)
 }
 
-func (s *State) putRole(r *Role) {
+func (s *state) putRole(r *Role) {
 	var name string
 	if old, ok := s.t.roles.Set(r.ID, r); ok {
 		name = within(old.Domain, old.Name)
@@ -41,7 +41,7 @@ func (s *State) putRole(r *Role) {
 	reindex(&s.t.roleByName, name, within(r.Domain, r.Name), r.ID)
 }
 
-func (s *State) dropRole(r *Role) {
+func (s *state) dropRole(r *Role) {
 	s.t.roles.Delete(r.ID)
 	reindex(&s.t.roleByName, within(r.Domain, r.Name), "", r.ID)
 }
@@ -50,10 +50,10 @@ func assignmentKey(a Assignment) string {
 	return key(string(a.User)+string(a.Group), a.place(), string(a.Role)) // one of the two is empty
 }
 
-func (s *State) putAssignment(a Assignment)  { s.t.assignments.Set(assignmentKey(a), a) }
-func (s *State) dropAssignment(a Assignment) { s.t.assignments.Delete(assignmentKey(a)) }
+func (s *state) putAssignment(a Assignment)  { s.t.assignments.Set(assignmentKey(a), a) }
+func (s *state) dropAssignment(a Assignment) { s.t.assignments.Delete(assignmentKey(a)) }
 
-func (s *State) putCredential(c *Credential) {
+func (s *state) putCredential(c *Credential) {
 	var name string
 	if old, ok := s.t.credentials.Set(c.ID, c); ok {
 		name = key(string(old.User), old.Name)
@@ -61,7 +61,7 @@ func (s *State) putCredential(c *Credential) {
 	reindex(&s.t.credentialName, name, key(string(c.User), c.Name), c.ID)
 }
 
-func (s *State) dropCredential(c *Credential) {
+func (s *state) dropCredential(c *Credential) {
 	s.t.credentials.Delete(c.ID)
 	s.dropUserCredentialsOf(c.User, func(u *UserCredential) bool { return u.Application == c.ID })
 	reindex(&s.t.credentialName, key(string(c.User), c.Name), "", c.ID)
@@ -69,7 +69,7 @@ func (s *State) dropCredential(c *Credential) {
 
 func revokedKey(r *Revocation) string { return key(sortable(uint64(r.Expires)), string(r.Token)) }
 
-func (s *State) putRevocation(r *Revocation) {
+func (s *state) putRevocation(r *Revocation) {
 	var until string
 	if old, ok := s.t.revocations.Set(r.Token, r); ok {
 		until = revokedKey(old)
@@ -77,7 +77,7 @@ func (s *State) putRevocation(r *Revocation) {
 	reindex(&s.t.revokedUntil, until, revokedKey(r), r.Token)
 }
 
-func (s *State) dropRevocation(r *Revocation) {
+func (s *state) dropRevocation(r *Revocation) {
 	s.t.revocations.Delete(r.Token)
 	reindex(&s.t.revokedUntil, revokedKey(r), "", r.Token)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // saveInstance stores a changed instance.
-func (s *State) saveInstance(in *Instance) {
+func (s *state) saveInstance(in *Instance) {
 	s.ageReplica(in)
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
@@ -22,7 +22,7 @@ func missingInstance(id InstanceID) *Error {
 	return Errorf(NotFound, "Instance %s could not be found.", id)
 }
 
-func (s *State) placeInstance(o *PlaceInstance) ([]string, *Error) {
+func (s *state) placeInstance(o *PlaceInstance) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -67,7 +67,7 @@ func (s *State) placeInstance(o *PlaceInstance) ([]string, *Error) {
 	return []string{string(in.ID)}, nil
 }
 
-func (s *State) updateInstance(o *UpdateInstance) ([]string, *Error) {
+func (s *state) updateInstance(o *UpdateInstance) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -116,7 +116,7 @@ func set[T any](field *T, to *T) {
 	}
 }
 
-func (s *State) deleteInstance(o *DeleteInstance) ([]string, *Error) {
+func (s *state) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -175,7 +175,7 @@ func (s *State) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 }
 
 // restorable tells whether an instance that is deleted now could come back: it has run, and its node has its disks. Earlier builds give up all that are in error.
-func (s *State) restorable(in *Instance) bool {
+func (s *state) restorable(in *Instance) bool {
 	failed := in.Status.VM == VMError && (in.Times.Launched == 0 || !s.t.allKnow(Version8Commands))
 	return in.Node != "" && in.Mode.Reclaim == 0 && in.Status.VM != VMBuilding && !failed && !in.stranded()
 }
@@ -192,7 +192,7 @@ func (t *tables) leavesVolumes(in *Instance) bool {
 }
 
 // carriesVolumes tells whether the newest bytes of a volume that outlives the instance may be at the destination of a live migration already.
-func (s *State) carriesVolumes(in *Instance) bool {
+func (s *state) carriesVolumes(in *Instance) bool {
 	return in.Op != nil && (in.Op.Step == StepMigrating || in.Op.Step == StepAsking) && slices.ContainsFunc(s.volumesOf(in.ID), func(v *Volume) bool {
 		a, _ := v.AttachmentTo(in.ID)
 		return in.takesAlong(v) && !a.DeleteOnTermination
@@ -201,7 +201,7 @@ func (s *State) carriesVolumes(in *Instance) bool {
 
 // carriesDisks tells whether the newest bytes of what an instance would be restored from may be at the destination of a live migration already, which clears what it has when the instance is deleted
 // softly. Only a guest without disks of its own loses nothing by that, unless it may run there in post-copy.
-func (s *State) carriesDisks(in *Instance) bool {
+func (s *state) carriesDisks(in *Instance) bool {
 	if in.Op == nil || in.Op.Step != StepMigrating && in.Op.Step != StepAsking {
 		return false
 	}
@@ -209,7 +209,7 @@ func (s *State) carriesDisks(in *Instance) bool {
 	return in.Op.Move.Hurried || own && s.t.allKnow(Version9Commands)
 }
 
-func (s *State) forgetInstance(o *ForgetInstance) ([]string, *Error) {
+func (s *state) forgetInstance(o *ForgetInstance) ([]string, *Error) {
 	in, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -223,7 +223,7 @@ func (s *State) forgetInstance(o *ForgetInstance) ([]string, *Error) {
 
 // bury makes an instance that was being deleted a record of one that is gone. What it keeps is what listings
 // of deleted servers show: no user data, no keys, no password.
-func (s *State) bury(in *Instance) {
+func (s *state) bury(in *Instance) {
 	s.endActions(in, resultSuccess, "")
 	for _, a := range s.actionsOf(in.ID) {
 		if a.open() && (a.Volume != "" || a.Card != "") {

@@ -54,7 +54,7 @@ func (v *View) Unplaced() iter.Seq[*Instance] {
 }
 
 // triesElsewhere tells whether an instance that its node could not build may be built on another one: a volume on the node's own disk, or a wish for that host, keeps it.
-func (s *State) triesElsewhere(in *Instance) bool {
+func (s *state) triesElsewhere(in *Instance) bool {
 	switch {
 	case !s.t.allKnow(BuildRetryCommands), in.Status.VM != VMBuilding, in.Op != nil, in.Mode.Error, in.Mode.Restored != 0:
 		return false
@@ -65,7 +65,7 @@ func (s *State) triesElsewhere(in *Instance) bool {
 }
 
 // refused notes that the node of an instance could not build it.
-func (s *State) refused(in *Instance, r *InstanceReport) {
+func (s *state) refused(in *Instance, r *InstanceReport) {
 	c := in.Clone()
 	why := Refusal{Node: in.Node, Epoch: in.Epoch, Error: clip(r.Error, maxText), Detail: clip(r.Detail, maxPropertyLen)}
 	c.Mode.Refusals = append(slices.Clone(in.Mode.Refusals), why)
@@ -75,13 +75,13 @@ func (s *State) refused(in *Instance, r *InstanceReport) {
 }
 
 // giveBack takes an instance off the node that could not build it. Whatever that has of it is gone before another node begins.
-func (s *State) giveBack(in *Instance) {
+func (s *state) giveBack(in *Instance) {
 	s.dropReplica(in)
 	s.entomb(in, in.Node, max(in.Epoch, in.Epochs.Given), 0, in.Resources())
 }
 
 // unbuilt puts an instance in error that a node could not build, when no other takes it. It stays on that node, and a hard reboot tries again there.
-func (s *State) unbuilt(in *Instance) {
+func (s *state) unbuilt(in *Instance) {
 	var all []string
 	for _, r := range in.Mode.Refusals {
 		name := string(r.Node)
@@ -99,7 +99,7 @@ func (s *State) unbuilt(in *Instance) {
 }
 
 // abandon puts an abandoned instance in error. It stays on its node; when that is back a hard reboot tries again.
-func (s *State) abandon(in *Instance) {
+func (s *state) abandon(in *Instance) {
 	const why = "Its host stopped answering before the instance was built."
 	in.Status = Status{VM: VMError, Fault: &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}}
 	s.endActions(in, resultError, why)

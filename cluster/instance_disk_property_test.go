@@ -54,7 +54,7 @@ func drawMishap(t *rapid.T, v *View, in *Instance) Op {
 // Whatever becomes of its nodes: the disk that an instance has may never be removed, and without somebody's word the instance is never built anew without it.
 func TestApply_NoDiskIsLostByItself(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, index := NewState(), uint64(0)
+		s, index := newState(), uint64(0)
 		do := func(op Op) {
 			index++
 			if _, err := s.Apply(index, []Command{{Time: Time(index) << 30, Op: op}}); err != nil {

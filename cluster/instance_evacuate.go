@@ -3,7 +3,7 @@ package cluster
 import "iter"
 
 // evacuate begins to build an instance elsewhere whose node an operator has given up. Whatever was being done to it is over.
-func (s *State) evacuate(in *Instance, t *transition, o *BeginMove) {
+func (s *state) evacuate(in *Instance, t *transition, o *BeginMove) {
 	defer func() {
 		s.awaitHeard(in)
 		s.saveInstance(in)
@@ -29,7 +29,7 @@ func (s *State) evacuate(in *Instance, t *transition, o *BeginMove) {
 	s.beginTo(in, t, o)
 }
 
-func (s *State) hasNode(id NodeID) bool {
+func (s *state) hasNode(id NodeID) bool {
 	_, ok := s.t.nodes.Get(id)
 	return ok
 }
@@ -41,7 +41,7 @@ func (i *Instance) givenUp() bool {
 
 // notArrived goes on when the destination of a live migration whose source is dead has no guest. What it prepared goes before the
 // instance may start anywhere.
-func (s *State) notArrived(in *Instance, why string) {
+func (s *state) notArrived(in *Instance, why string) {
 	m := in.Op.Move
 	if in.stranded() {
 		s.recordMove(in, in.Op, MigrationError, "", "")
@@ -61,7 +61,7 @@ func (s *State) notArrived(in *Instance, why string) {
 }
 
 // withdrawFlight decides about a guest that was on its way from or to a node that is removed.
-func (s *State) withdrawFlight(in *Instance, node NodeID) {
+func (s *state) withdrawFlight(in *Instance, node NodeID) {
 	m := in.Op.Move
 	switch {
 	case in.stranded(), m.From == node && m.To == "": // lost with its node, or with the last that may have had it
@@ -84,7 +84,7 @@ func (s *State) withdrawFlight(in *Instance, node NodeID) {
 // heardOf takes note of a node that speaks. An operator may have given it up while it lives: then it has to clear what it has of an
 // instance before the next node, which has not started it yet as far as the state knows, may do so. What the cluster itself starts
 // elsewhere does not wait: that node's lease is over. But it does for a node that was given up before.
-func (s *State) heardOf(node NodeID) {
+func (s *state) heardOf(node NodeID) {
 	for _, t := range collect(prefixed(&s.t.tombstones, string(node)+sep)) {
 		if t.GivenUp && !t.Heard {
 			heard := *t
@@ -115,7 +115,7 @@ func (i *Instance) awaitLiving(node NodeID, w wording) {
 }
 
 // awaitHeard has an instance that is being started elsewhere wait for a node that was given up, at whichever of its moves, and has spoken since. One at a time: the next is found when that has cleared what it has.
-func (s *State) awaitHeard(in *Instance) {
+func (s *state) awaitHeard(in *Instance) {
 	if in.Mode.Await != "" || !in.startsElsewhere() {
 		return
 	}
@@ -128,7 +128,7 @@ func (s *State) awaitHeard(in *Instance) {
 }
 
 // noteWord notes of the tombstone of an instance on a node that an operator's word is all that says that the guest does not run there, and whether the node was heard of all the same.
-func (s *State) noteWord(in *Instance, node NodeID, word, heard bool) {
+func (s *state) noteWord(in *Instance, node NodeID, word, heard bool) {
 	if t, pending := s.t.tombstones.Get(nodeKey(node, in.ID)); pending && s.t.allKnow(Version9Commands) {
 		c := *t
 		c.GivenUp, c.Heard = word, word && heard
@@ -136,7 +136,7 @@ func (s *State) noteWord(in *Instance, node NodeID, word, heard bool) {
 	}
 }
 
-func (s *State) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
+func (s *state) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
 	n, ok := s.t.nodes.Get(o.Node)
 	if !ok {
 		return nil, missing("Node", string(o.Node))

@@ -2,7 +2,7 @@ package cluster
 
 // rootToExtend returns an instance's flavor root if it is smaller than the flavor's disk, or nil.
 // See Attachment.FlavorRoot.
-func (s *State) rootToExtend(in *Instance, f *Flavor) *Volume {
+func (s *state) rootToExtend(in *Instance, f *Flavor) *Volume {
 	for _, v := range s.volumesOf(in.ID) {
 		if a, _ := v.AttachmentTo(in.ID); a.FlavorRoot && v.SizeGiB < f.DiskGiB {
 			return v
@@ -13,7 +13,7 @@ func (s *State) rootToExtend(in *Instance, f *Flavor) *Volume {
 
 // checkRootExtension refuses a resize whose flavor root cannot be extended. to is the destination,
 // or "" if there is none yet.
-func (s *State) checkRootExtension(in *Instance, f *Flavor, to NodeID) *Error {
+func (s *state) checkRootExtension(in *Instance, f *Flavor, to NodeID) *Error {
 	v := s.rootToExtend(in, f)
 	if v == nil {
 		return nil
@@ -31,7 +31,7 @@ func (s *State) checkRootExtension(in *Instance, f *Flavor, to NodeID) *Error {
 
 // extendRoot extends the flavor root of an instance that a resize has brought to its destination.
 // A volume cannot shrink, so this waits until nothing can refuse the resize.
-func (s *State) extendRoot(in *Instance) {
+func (s *state) extendRoot(in *Instance) {
 	if v := s.rootToExtend(in, &in.Spec.Flavor); v != nil {
 		s.growVolume(v, in.Spec.Flavor.DiskGiB)
 	}

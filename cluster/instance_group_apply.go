@@ -22,21 +22,21 @@ type groupTables struct {
 
 func (groupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateServerGroup, "CreateServerGroup", (*State).createServerGroup),
-		op(KindDeleteServerGroup, "DeleteServerGroup", (*State).deleteServerGroup),
+		op(KindCreateServerGroup, "CreateServerGroup", (*state).createServerGroup),
+		op(KindDeleteServerGroup, "DeleteServerGroup", (*state).deleteServerGroup),
 	}
 }
 
 func (groupTables) tables() []tableDef {
 	return []tableDef{
-		stored(30, func(t *tables) *btree.Map[GroupID, *ServerGroup] { return &t.groups }, (*State).putGroup),
+		stored(30, func(t *tables) *btree.Map[GroupID, *ServerGroup] { return &t.groups }, (*state).putGroup),
 		derived("server groups of projects", func(t *tables) *btree.Map[string, GroupID] { return &t.groupsOf }),
 		derived("members of server groups", func(t *tables) *btree.Map[string, InstanceID] { return &t.members }),
 		derived("nodes of server groups", func(t *tables) *btree.Map[string, InstanceID] { return &t.placed }),
 	}
 }
 
-func (s *State) createServerGroup(o *CreateServerGroup) ([]string, *Error) {
+func (s *state) createServerGroup(o *CreateServerGroup) ([]string, *Error) {
 	g := o.Group
 	if err := firstOf(
 		checkID("Server group", g.ID),
@@ -64,7 +64,7 @@ func (s *State) createServerGroup(o *CreateServerGroup) ([]string, *Error) {
 	return []string{string(g.ID)}, nil
 }
 
-func (s *State) deleteServerGroup(o *DeleteServerGroup) ([]string, *Error) {
+func (s *state) deleteServerGroup(o *DeleteServerGroup) ([]string, *Error) {
 	g, ok := s.t.groups.Get(o.ID)
 	if !ok {
 		return nil, missing("Instance group", string(o.ID))
@@ -77,7 +77,7 @@ func (s *State) deleteServerGroup(o *DeleteServerGroup) ([]string, *Error) {
 
 func groupKey(p ProjectID, g *ServerGroup) string { return key(string(p), sortable(uint64(g.Number))) }
 
-func (s *State) putGroup(g *ServerGroup) {
+func (s *state) putGroup(g *ServerGroup) {
 	s.t.groups.Set(g.ID, g)
 	s.t.groupsOf.Set(groupKey(g.Project, g), g.ID)
 	s.t.groupsOf.Set(groupKey("", g), g.ID)
@@ -101,7 +101,7 @@ func (v *View) ServerGroupCount(p ProjectID, u UserID) (all, own int64) {
 
 // enlist keeps the members of groups in line with an instance that is stored (old is what was there; nil: nothing), or
 // dropped (in is nil). An instance never changes its group.
-func (s *State) enlist(old, in *Instance) {
+func (s *state) enlist(old, in *Instance) {
 	if in != nil && old == nil && in.Spec.Scheduling.Group != "" {
 		s.t.members.Set(memberKey(in, ""), in.ID)
 	}
@@ -129,7 +129,7 @@ func memberKey(in *Instance, node NodeID) string {
 }
 
 // checkGroup refuses new instances in a group that is not there, is another project's, or has no room for so many.
-func (s *State) checkGroup(o *CreateInstances) *Error {
+func (s *state) checkGroup(o *CreateInstances) *Error {
 	id := o.Spec.Scheduling.Group
 	if id == "" {
 		return nil
@@ -154,7 +154,7 @@ func (s *State) checkGroup(o *CreateInstances) *Error {
 
 // groupAdmits tells why the hard policy of an instance's group does not let it onto a node; nil: it does. It is asked
 // again whenever an instance is given a node, so nothing that was decided on old news can break the policy.
-func (s *State) groupAdmits(in *Instance, node NodeID) *Error {
+func (s *state) groupAdmits(in *Instance, node NodeID) *Error {
 	id := in.Spec.Scheduling.Group
 	if id == "" {
 		return nil
@@ -213,7 +213,7 @@ func nodeOfMember(k string) string {
 }
 
 // dropGroups removes the server groups of a project that is removed.
-func (s *State) dropGroups(p ProjectID) {
+func (s *state) dropGroups(p ProjectID) {
 	var all []GroupID
 	for g := range resolved(&s.t.groupsOf, &s.t.groups, string(p)+sep) {
 		all = append(all, g.ID)

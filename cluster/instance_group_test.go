@@ -329,7 +329,7 @@ func drawJourney(t *rapid.T, v *View) Op {
 // propose, no hard policy is ever broken among the nodes that live.
 func TestApply_NeverBreaksAHardPolicy(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, index := NewState(), uint64(0)
+		s, index := newState(), uint64(0)
 		do := func(op Op) {
 			if o, ok := op.(*BeginMove); ok && o.What == OpEvacuate {
 				if in, ok := s.View().Instance(o.ID); ok && !s.t.isDead(in.Node) {

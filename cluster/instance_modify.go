@@ -10,7 +10,7 @@ var rebuildTransition = transition{action: "rebuild", event: "rebuild_server", t
 
 // rebuildInstance makes the instance's disks anew: its epoch goes up, and a tombstone tells its node to remove what was made
 // for the one before.
-func (s *State) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
+func (s *state) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	old, err := s.permitted(o.ID, &rebuildTransition)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ var (
 		from: []VMState{VMRescued}, during: []TaskState{TaskNone}}
 )
 
-func (s *State) rescueInstance(o *RescueInstance) ([]string, *Error) {
+func (s *state) rescueInstance(o *RescueInstance) ([]string, *Error) {
 	t := &rescueTransition
 	if o.End {
 		t = &unrescueTransition
@@ -121,7 +121,7 @@ func (s *State) rescueInstance(o *RescueInstance) ([]string, *Error) {
 var restoreTransition = transition{action: "restore", event: "compute_restore_instance", task: TaskRestoring,
 	from: []VMState{VMSoftDeleted}, during: []TaskState{TaskNone}, unplaced: true}
 
-func (s *State) restoreInstance(o *RestoreInstance) ([]string, *Error) {
+func (s *state) restoreInstance(o *RestoreInstance) ([]string, *Error) {
 	old, err := s.permitted(o.ID, &restoreTransition)
 	if err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func (s *State) restoreInstance(o *RestoreInstance) ([]string, *Error) {
 }
 
 // softDelete takes an instance out of use for a while, after which it is deleted for good.
-func (s *State) softDelete(in *Instance, reclaim Time, by asked) {
+func (s *state) softDelete(in *Instance, reclaim Time, by asked) {
 	kind := "softDelete"
 	if s.t.allKnow(Version9Commands) {
 		kind = actionDelete // as Nova has it
@@ -151,7 +151,7 @@ func (s *State) softDelete(in *Instance, reclaim Time, by asked) {
 
 const resetByHand = "The state was reset by an administrator."
 
-func (s *State) resetInstance(o *ResetInstance) ([]string, *Error) {
+func (s *state) resetInstance(o *ResetInstance) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	switch {
 	case !ok:
@@ -205,7 +205,7 @@ var (
 		from: []VMState{VMActive, VMPaused, VMStopped}, during: []TaskState{TaskNone}}
 )
 
-func (s *State) attachPort(o *AttachPort) ([]string, *Error) {
+func (s *state) attachPort(o *AttachPort) ([]string, *Error) {
 	old, err := s.permitted(o.ID, &attachPortTransition)
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func (s *State) attachPort(o *AttachPort) ([]string, *Error) {
 	return []string{string(port)}, nil
 }
 
-func (s *State) detachPort(o *DetachPort) ([]string, *Error) {
+func (s *state) detachPort(o *DetachPort) ([]string, *Error) {
 	if o.Refused != "" {
 		return s.refuseNIC(o)
 	}
@@ -255,7 +255,7 @@ func (s *State) detachPort(o *DetachPort) ([]string, *Error) {
 	return []string{string(o.Port)}, nil
 }
 
-func (s *State) macOf(id PortID) string {
+func (s *state) macOf(id PortID) string {
 	if p, ok := s.t.ports.Get(id); ok {
 		return p.MAC
 	}

@@ -14,7 +14,7 @@ var moves = map[OperationKind]*transition{
 		from: []VMState{VMActive, VMStopped, VMError, VMPaused, VMSuspended}}, // whatever its node was doing
 }
 
-func (s *State) beginMove(o *BeginMove) ([]string, *Error) {
+func (s *state) beginMove(o *BeginMove) ([]string, *Error) {
 	t, ok := moves[o.What]
 	if !ok {
 		return nil, s.t.wording.errorf(Invalid, "Unknown move operation %.20q", string(o.What))
@@ -37,7 +37,7 @@ func (s *State) beginMove(o *BeginMove) ([]string, *Error) {
 }
 
 // beginTo begins a move of an instance to where the leader will find.
-func (s *State) beginTo(in *Instance, t *transition, o *BeginMove) {
+func (s *state) beginTo(in *Instance, t *transition, o *BeginMove) {
 	m := &Move{
 		From: in.Node, Flavor: in.Spec.Flavor, Was: in.Spec.Flavor, WasEpoch: in.Epoch, WasDisk: in.DiskEpoch(),
 		Wanted: in.Wanted, Host: o.Host, Forced: o.Forced, Drain: o.Drain, CopyDisks: o.CopyDisks, Stopped: o.Stopped,
@@ -52,7 +52,7 @@ func (s *State) beginTo(in *Instance, t *transition, o *BeginMove) {
 	s.recordMove(in, in.Op, "", o.By.User, o.By.Project)
 }
 
-func (s *State) checkMove(o *BeginMove, in *Instance) *Error {
+func (s *state) checkMove(o *BeginMove, in *Instance) *Error {
 	if in.Op != nil && (o.What != OpEvacuate || in.givenUp()) {
 		return Errorf(Conflict, "Instance %s is in another operation", o.ID)
 	}
@@ -95,20 +95,20 @@ func (s *State) checkMove(o *BeginMove, in *Instance) *Error {
 }
 
 // newOperation makes the record of an operation that begins now.
-func (s *State) newOperation(id OperationID, kind OperationKind, first OperationStep) *Operation {
+func (s *state) newOperation(id OperationID, kind OperationKind, first OperationStep) *Operation {
 	s.t.meta.OpCount++
 	now := s.t.meta.Time
 	return &Operation{ID: id, Number: s.t.meta.OpCount, Kind: kind, Step: first, Began: now, Stepped: now}
 }
 
 // began records the action of a transition on an instance that is being changed.
-func (s *State) began(in *Instance, t *transition, by By) {
+func (s *state) began(in *Instance, t *transition, by By) {
 	in.Mode.Error = false
 	s.begin(in, t.action, asked{request: by.Request, project: by.Project, user: by.User}, t.event)
 }
 
 // step goes on to the next step of an instance's operation.
-func (s *State) step(in *Instance, next OperationStep) {
+func (s *state) step(in *Instance, next OperationStep) {
 	in.Op.Step, in.Op.Stepped = next, s.t.meta.Time
 	in.Status.Note, in.Status.Progress = "", 0
 	if in.Op.Move != nil {
@@ -116,7 +116,7 @@ func (s *State) step(in *Instance, next OperationStep) {
 	}
 }
 
-func (s *State) placeMove(o *PlaceMove) ([]string, *Error) {
+func (s *state) placeMove(o *PlaceMove) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -182,7 +182,7 @@ func (s *State) placeMove(o *PlaceMove) ([]string, *Error) {
 }
 
 // takeIn makes an evacuated instance its new node's, with the replica's disks if there is one. answers: its old node is heard of, and has to clear first.
-func (s *State) takeIn(in *Instance, replica *Replica, answers bool) {
+func (s *state) takeIn(in *Instance, replica *Replica, answers bool) {
 	m := in.Op.Move
 	s.entomb(in, m.From, m.WasEpoch, 0, in.Resources())
 	if !in.isOff() {
@@ -213,7 +213,7 @@ func (s *State) takeIn(in *Instance, replica *Replica, answers bool) {
 }
 
 // arrive makes the destination of a move the instance's node.
-func (s *State) arrive(in *Instance) {
+func (s *state) arrive(in *Instance) {
 	m := in.Op.Move
 	in.Node, in.Epoch, in.Epochs.Disk = m.To, m.Epoch, 0
 	if m.Guard == m.Epoch {
@@ -225,7 +225,7 @@ func (s *State) arrive(in *Instance) {
 }
 
 // entomb lets a node remove what it has of an instance, up to an epoch. A node that is gone has nothing.
-func (s *State) entomb(in *Instance, node NodeID, through, keep uint64, r Resources) {
+func (s *state) entomb(in *Instance, node NodeID, through, keep uint64, r Resources) {
 	if _, ok := s.t.nodes.Get(node); !ok {
 		return
 	}
@@ -238,7 +238,7 @@ func (s *State) entomb(in *Instance, node NodeID, through, keep uint64, r Resour
 }
 
 // await has nothing done to an instance before its tombstone on a node is settled: it may run there.
-func (s *State) await(in *Instance, node NodeID) {
+func (s *state) await(in *Instance, node NodeID) {
 	if _, pending := s.t.tombstones.Get(nodeKey(node, in.ID)); pending {
 		in.Mode.Await = node
 		s.noteWord(in, node, false, false) // a word from before is about an earlier guest
@@ -246,7 +246,7 @@ func (s *State) await(in *Instance, node NodeID) {
 }
 
 // advance goes on after a step was done.
-func (s *State) advance(in *Instance) {
+func (s *state) advance(in *Instance) {
 	op := in.Op
 	switch op.Step {
 	case StepStopping:
@@ -304,7 +304,7 @@ func (s *State) advance(in *Instance) {
 }
 
 // settleMove ends a move whose instance is where it is to stay.
-func (s *State) settleMove(in *Instance, status string) {
+func (s *state) settleMove(in *Instance, status string) {
 	s.endActions(in, resultSuccess, "")
 	s.recordMove(in, in.Op, status, "", "")
 	in.Op = nil
@@ -339,7 +339,7 @@ var (
 		from: []VMState{VMResized}, during: []TaskState{TaskNone}}
 )
 
-func (s *State) endMove(o *EndMove) ([]string, *Error) {
+func (s *state) endMove(o *EndMove) ([]string, *Error) {
 	t := &confirmTransition
 	if o.Revert {
 		t = &revertTransition
@@ -370,7 +370,7 @@ func (s *State) endMove(o *EndMove) ([]string, *Error) {
 }
 
 // revert takes an instance back from the destination of a move.
-func (s *State) revert(in *Instance) {
+func (s *state) revert(in *Instance) {
 	m := in.Op.Move
 	if _, ok := s.t.nodes.Get(m.From); !ok {
 		why := s.t.wording.text("The source node was removed from the cluster.")

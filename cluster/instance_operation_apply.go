@@ -2,7 +2,7 @@ package cluster
 
 import "cmp"
 
-func (s *State) advanceOperation(o *AdvanceOperation) ([]string, *Error) {
+func (s *state) advanceOperation(o *AdvanceOperation) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -59,10 +59,10 @@ func (p MoveProgress) percent() int {
 
 // failOperation ends the operation of an instance, or takes the instance back to where it was before, because something
 // cannot be done.
-func (s *State) failOperation(in *Instance, why string) { s.cancelOperation(in, why, MigrationError) }
+func (s *state) failOperation(in *Instance, why string) { s.cancelOperation(in, why, MigrationError) }
 
 // interrupt ends the operation of an instance, if there is one, because of something else that was asked for.
-func (s *State) interrupt(in *Instance, why string) {
+func (s *state) interrupt(in *Instance, why string) {
 	op := in.Op
 	if op == nil {
 		return
@@ -74,7 +74,7 @@ func (s *State) interrupt(in *Instance, why string) {
 }
 
 // cancelOperation is failOperation with another word for how it ended.
-func (s *State) cancelOperation(in *Instance, why, status string) {
+func (s *state) cancelOperation(in *Instance, why, status string) {
 	op := in.Op
 	op.Failure = why
 	s.endActions(in, resultError, why)
@@ -126,20 +126,20 @@ func (s *State) cancelOperation(in *Instance, why, status string) {
 }
 
 // keepOn has an instance run that an operation was about to stop. If it still runs, it is not started anew.
-func (s *State) keepOn(in *Instance) {
+func (s *state) keepOn(in *Instance) {
 	in.Generation++
 	in.Status.Task = TaskPoweringOn
 }
 
 // powerOnAgain starts an instance that an operation had stopped.
-func (s *State) powerOnAgain(in *Instance) {
+func (s *state) powerOnAgain(in *Instance) {
 	in.Generation++
 	in.Boot++
 	in.Status.Task = TaskPoweringOn
 }
 
 // giveUp puts an instance in error where it is: neither forwards nor backwards worked.
-func (s *State) giveUp(in *Instance, why string) {
+func (s *state) giveUp(in *Instance, why string) {
 	s.recordMove(in, in.Op, MigrationError, "", "")
 	in.Op = nil
 	in.Status.VM, in.Status.Task, in.Status.Note, in.Status.Progress = VMError, TaskNone, "", 0
@@ -147,7 +147,7 @@ func (s *State) giveUp(in *Instance, why string) {
 }
 
 // recordMove keeps the record of a move. An empty status is that of its step.
-func (s *State) recordMove(in *Instance, op *Operation, status string, user UserID, project ProjectID) {
+func (s *state) recordMove(in *Instance, op *Operation, status string, user UserID, project ProjectID) {
 	if op == nil || op.Move == nil {
 		return
 	}
@@ -173,7 +173,7 @@ func (s *State) recordMove(in *Instance, op *Operation, status string, user User
 const destinationRemoved = "The destination was removed from the cluster."
 
 // withdrawOperations ends what a node that is removed had to do with.
-func (s *State) withdrawOperations(node NodeID) {
+func (s *state) withdrawOperations(node NodeID) {
 	var touched []*Instance
 	for id := range values(&s.t.operations) {
 		if in, ok := s.t.instances.Get(id); ok && in.Op.Move != nil && (in.Op.Move.From == node || in.Op.Move.To == node) {
@@ -209,7 +209,7 @@ func (s *State) withdrawOperations(node NodeID) {
 }
 
 // comeBack takes an instance back from the destination of a move, which is removed.
-func (s *State) comeBack(in *Instance) {
+func (s *state) comeBack(in *Instance) {
 	s.endActions(in, resultError, destinationRemoved)
 	s.resumeFiles(in)
 	s.revert(in)
@@ -230,7 +230,7 @@ func (m *Move) other(node NodeID) NodeID {
 }
 
 // dropOperation ends what is under way on an instance that is being deleted or put in another state by hand.
-func (s *State) dropOperation(in *Instance) {
+func (s *state) dropOperation(in *Instance) {
 	if in.Op == nil {
 		return
 	}
@@ -243,7 +243,7 @@ func (s *State) dropOperation(in *Instance) {
 }
 
 // entombEverywhere lets every node that may have something of an instance remove it.
-func (s *State) entombEverywhere(in *Instance) {
+func (s *state) entombEverywhere(in *Instance) {
 	s.dropReplica(in)
 	through := max(in.Epoch, in.Epochs.Given)
 	here := in.Resources()

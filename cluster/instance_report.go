@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-func (s *State) reportInstances(o *ReportInstances) ([]string, *Error) {
+func (s *state) reportInstances(o *ReportInstances) ([]string, *Error) {
 	if _, ok := s.t.nodes.Get(o.Node); !ok {
 		return nil, missing("Node", string(o.Node))
 	}
@@ -20,7 +20,7 @@ func (s *State) reportInstances(o *ReportInstances) ([]string, *Error) {
 }
 
 // report takes one report and tells whether it changed anything.
-func (s *State) report(node NodeID, r *InstanceReport) bool {
+func (s *state) report(node NodeID, r *InstanceReport) bool {
 	if r.Gone {
 		return s.removed(node, r)
 	}
@@ -80,13 +80,13 @@ func (s *State) report(node NodeID, r *InstanceReport) bool {
 }
 
 // memoryLost is the failure reason of a pause or suspend that did not preserve the guest's memory.
-func (s *State) memoryLost() string {
+func (s *state) memoryLost() string {
 	return s.t.wording.text("The guest's memory was lost because the guest or its host powered off.")
 }
 
 // missed has the record of actions tell when an instance is not what its user asked for, although there is nothing left to be done: its memory is gone. Earlier builds
 // called that a success.
-func (s *State) missed(in *Instance, r *InstanceReport, v *verdict) {
+func (s *state) missed(in *Instance, r *InstanceReport, v *verdict) {
 	switch {
 	case in.Op != nil || v.result != resultSuccess:
 	case v.wanted != in.Wanted && in.Wanted != WantOn:
@@ -106,7 +106,7 @@ func (s *State) missed(in *Instance, r *InstanceReport, v *verdict) {
 }
 
 // removed settles the tombstone of what a node says it has removed.
-func (s *State) removed(node NodeID, r *InstanceReport) bool {
+func (s *state) removed(node NodeID, r *InstanceReport) bool {
 	t, ok := s.t.tombstones.Get(nodeKey(node, r.ID))
 	if !ok || t.Epoch != r.Epoch {
 		return false

@@ -106,7 +106,7 @@ func (m spotter) look(before, after *View) (InstanceID, NodeID, NodeID) {
 // Whatever is asked, in whatever order: no node may start a guest as long as it may run on another.
 func TestApply_NoGuestMayRunTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, index := NewState(), uint64(0)
+		s, index := newState(), uint64(0)
 		m := spotter{}
 		var said []string
 		do := func(c Command) {

@@ -1,7 +1,7 @@
 package cluster
 
 // checkCreate refuses a create for every reason that has nothing to do with ports.
-func (s *State) checkCreate(o *CreateInstances) *Error {
+func (s *state) checkCreate(o *CreateInstances) *Error {
 	if err := firstOf(
 		s.checkProjectIs(o.Project),
 		checkID("User", o.User),
@@ -37,7 +37,7 @@ func (s *State) checkCreate(o *CreateInstances) *Error {
 }
 
 // wasInstance tells whether an instance of that ID is or was there, or a port was given to one.
-func (s *State) wasInstance(id InstanceID) bool {
+func (s *state) wasInstance(id InstanceID) bool {
 	if _, ok := s.t.instances.Get(id); ok {
 		return true
 	}
@@ -51,7 +51,7 @@ func (s *State) wasInstance(id InstanceID) bool {
 }
 
 // checkImageIs refuses what is made from an image that is not there or cannot be used. An empty ID names none.
-func (s *State) checkImageIs(id ImageID) *Error {
+func (s *state) checkImageIs(id ImageID) *Error {
 	if id == "" {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (s *State) checkImageIs(id ImageID) *Error {
 	return nil
 }
 
-func (s *State) checkMetadataQuota(p ProjectID, m map[string]string) *Error {
+func (s *state) checkMetadataQuota(p ProjectID, m map[string]string) *Error {
 	if err := tooManyItems(s.limit(p, QuotaMetadataItems), m); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (s *State) checkMetadataQuota(p ProjectID, m map[string]string) *Error {
 }
 
 // checkMoreMetadata is checkMetadataQuota for a change: what was there before stays allowed.
-func (s *State) checkMoreMetadata(p ProjectID, m, had map[string]string) *Error {
+func (s *state) checkMoreMetadata(p ProjectID, m, had map[string]string) *Error {
 	if len(m) <= len(had) {
 		return checkMap("The metadata", m, maxListed, maxText)
 	}
@@ -81,7 +81,7 @@ func (s *State) checkMoreMetadata(p ProjectID, m, had map[string]string) *Error 
 }
 
 // checkUserMetadata is checkMetadataQuota for a user who may have less than the project.
-func (s *State) checkUserMetadata(p ProjectID, u UserID, m map[string]string) *Error {
+func (s *state) checkUserMetadata(p ProjectID, u UserID, m map[string]string) *Error {
 	return tooManyItems(s.t.userLimit(p, u, QuotaMetadataItems), m)
 }
 
@@ -92,7 +92,7 @@ func tooManyItems(limit int64, m map[string]string) *Error {
 	return nil
 }
 
-func (s *State) checkItem(item *NewInstance) *Error {
+func (s *state) checkItem(item *NewInstance) *Error {
 	if err := firstOf(
 		checkID("Instance", item.ID),
 		checkName("The instance's name", item.Name),

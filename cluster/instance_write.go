@@ -5,7 +5,7 @@ import "iter"
 func nodeKey(n NodeID, i InstanceID) string { return key(string(n), string(i)) }
 
 // putInstance stores an instance. Its ID, project and time of creation never change.
-func (s *State) putInstance(in *Instance) {
+func (s *state) putInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	old, had := s.t.instances.Set(in.ID, in)
 	if had && old.Node != in.Node {
@@ -23,7 +23,7 @@ func (s *State) putInstance(in *Instance) {
 }
 
 // underWay keeps the indexes of instances with an operation and of those that no node has built yet, and the record of their moves.
-func (s *State) underWay(old, in *Instance) {
+func (s *state) underWay(old, in *Instance) {
 	if in != nil && (in.Refused() || in.HeldUp()) {
 		s.t.refused.Set(string(in.ID), in.ID)
 	} else if old != nil && (old.Refused() || old.HeldUp()) {
@@ -38,7 +38,7 @@ func (s *State) underWay(old, in *Instance) {
 }
 
 // listProtected keeps the index behind View.ProtectedOn.
-func (s *State) listProtected(old, in *Instance) {
+func (s *state) listProtected(old, in *Instance) {
 	if old != nil && old.protected() {
 		s.t.protected.Delete(nodeKey(old.Node, old.ID))
 	}
@@ -47,7 +47,7 @@ func (s *State) listProtected(old, in *Instance) {
 	}
 }
 
-func (s *State) dropInstance(in *Instance) {
+func (s *state) dropInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	stored, _ := s.t.instances.Delete(in.ID)
 	if stored != nil {
@@ -92,7 +92,7 @@ func (i *Instance) charged() Resources {
 }
 
 // account moves what an instance takes from how it was to how it is; nil: not there.
-func (s *State) account(old, in *Instance) {
+func (s *state) account(old, in *Instance) {
 	var before, after [3]claim
 	if old != nil {
 		before = old.claims()
@@ -120,7 +120,7 @@ func (s *State) account(old, in *Instance) {
 }
 
 // allocate adds to what is promised of a node. A node that promised nothing has no entry.
-func (s *State) allocate(id NodeID, more Resources) {
+func (s *state) allocate(id NodeID, more Resources) {
 	if id == "" {
 		return
 	}
@@ -133,7 +133,7 @@ func (s *State) allocate(id NodeID, more Resources) {
 	s.t.allocated.Set(id, r)
 }
 
-func (s *State) putTombstone(t *Tombstone) {
+func (s *state) putTombstone(t *Tombstone) {
 	s.t.feed.note(s.t.meta.Index, t.Instance)
 	old, had := s.t.tombstones.Set(nodeKey(t.Node, t.Instance), t)
 	if had {
@@ -142,7 +142,7 @@ func (s *State) putTombstone(t *Tombstone) {
 	s.allocate(t.Node, t.Resources)
 }
 
-func (s *State) dropTombstone(t *Tombstone) {
+func (s *state) dropTombstone(t *Tombstone) {
 	s.t.feed.note(s.t.meta.Index, t.Instance)
 	s.t.tombstones.Delete(nodeKey(t.Node, t.Instance))
 	s.allocate(t.Node, Resources{}.Sub(t.Resources))
@@ -159,7 +159,7 @@ func deletedKey(in *Instance) string {
 	return key(sortable(uint64(in.Times.Terminated)), string(in.ID))
 }
 
-func (s *State) putDeleted(in *Instance) {
+func (s *state) putDeleted(in *Instance) {
 	s.t.deleted.Set(deletedKey(in), in)
 	s.t.deletedID.Set(in.ID, deletedKey(in))
 	s.t.deletedOf.Set(key(string(in.Project), deletedKey(in)), in.ID)
@@ -167,7 +167,7 @@ func (s *State) putDeleted(in *Instance) {
 }
 
 // dropDeleted removes what is left of an instance that is gone: its record and its actions.
-func (s *State) dropDeleted(in *Instance) {
+func (s *state) dropDeleted(in *Instance) {
 	s.t.deleted.Delete(deletedKey(in))
 	s.t.deletedID.Delete(in.ID)
 	s.t.deletedOf.Delete(key(string(in.Project), deletedKey(in)))
@@ -187,7 +187,7 @@ func actionOrder() indexOrder[Action] {
 	}
 }
 
-func (s *State) putAction(a *Action) { s.t.actions.Set(a) }
+func (s *state) putAction(a *Action) { s.t.actions.Set(a) }
 
 //go:noinline
 func (t *tables) instanceActions(id InstanceID) iter.Seq[*Action] {
@@ -201,8 +201,8 @@ func (t *tables) instanceActions(id InstanceID) iter.Seq[*Action] {
 }
 
 // actionsOf gives the actions of an instance, oldest first.
-func (s *State) actionsOf(id InstanceID) []*Action { return collect(s.t.instanceActions(id)) }
+func (s *state) actionsOf(id InstanceID) []*Action { return collect(s.t.instanceActions(id)) }
 
 func migrationKey(m *Migration) string { return sortable(uint64(m.Number)) }
 
-func (s *State) putMigration(m *Migration) { s.t.migrations.Set(migrationKey(m), m) }
+func (s *state) putMigration(m *Migration) { s.t.migrations.Set(migrationKey(m), m) }

@@ -29,7 +29,7 @@ const (
 func (*PutAddressGroup) Kind() Kind    { return KindPutAddressGroup }
 func (*DeleteAddressGroup) Kind() Kind { return KindDeleteAddressGroup }
 
-func (s *State) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
+func (s *state) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
 	g := o.Group
 	old, exists := lookup(&s.t.addressGroups, g.ID)
 	if err := firstOf(
@@ -60,7 +60,7 @@ func (s *State) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
 	return []string{string(g.ID)}, nil
 }
 
-func (s *State) deleteAddressGroup(o *DeleteAddressGroup) ([]string, *Error) {
+func (s *state) deleteAddressGroup(o *DeleteAddressGroup) ([]string, *Error) {
 	g, ok := lookup(&s.t.addressGroups, o.ID)
 	if err := checkDeletable("Address group", string(o.ID), o.Revision, g.Revision, ok); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (t *tables) addressGroupsOf(project ProjectID) []*AddressGroup {
 }
 
 // dropAddressGroups deletes the address groups of a project that is deleted.
-func (s *State) dropAddressGroups(project ProjectID) {
+func (s *state) dropAddressGroups(project ProjectID) {
 	for _, g := range s.t.addressGroupsOf(project) {
 		s.t.addressGroups.Delete(g.ID)
 	}

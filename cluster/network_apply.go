@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
+func (s *state) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	n := o.Network
 	old, exists := lookup(&s.t.networks, n.ID)
 	if !s.t.allKnow(NetworkingCommands) { // earlier builds do not read these fields
@@ -50,7 +50,7 @@ func (s *State) saveNetwork(o *PutNetwork) ([]string, *Error) {
 
 // othersOn tells whether a project has a port or a subnet on another one's network, and would lose access to it
 // if the network were not shared with all.
-func (s *State) othersOn(n *Network) bool {
+func (s *state) othersOn(n *Network) bool {
 	loses := func(project ProjectID) bool {
 		_, named := s.t.grants.Get(key(string(n.ID), string(AccessAsShared), string(project)))
 		return project != n.Project && project != "" && !named
@@ -64,7 +64,7 @@ func (s *State) othersOn(n *Network) bool {
 }
 
 // portsOn gives the IDs of the ports of a network.
-func (s *State) portsOn(id NetworkID) []string {
+func (s *state) portsOn(id NetworkID) []string {
 	var ids []string
 	for p := range s.t.portsOn(id) {
 		ids = append(ids, string(p.ID))
@@ -72,7 +72,7 @@ func (s *State) portsOn(id NetworkID) []string {
 	return ids
 }
 
-func (s *State) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
+func (s *state) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 	n, ok := s.t.networks.Get(o.ID)
 	if !ok {
 		return nil, missing("Network", string(o.ID))
@@ -90,7 +90,7 @@ func (s *State) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-func (s *State) subnetsOf(id NetworkID) []*Subnet {
+func (s *state) subnetsOf(id NetworkID) []*Subnet {
 	var list []*Subnet
 	for sub := range resolved(&s.t.subnetOf, &s.t.subnets, string(id)+sep) {
 		list = append(list, sub)
@@ -119,7 +119,7 @@ func checkNetworkTags(what string, tags []string, long bool) *Error {
 	return checkTexts(what, tags, maxTags, maxTagLength)
 }
 
-func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
+func (s *state) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	n := o.Subnet
 	old, exists := lookup(&s.t.subnets, n.ID)
 	if exists || !s.t.allKnow(NetworkingCommands) { // they cannot change, and earlier builds do not read them
@@ -153,7 +153,7 @@ func (s *State) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	return []string{string(n.ID)}, nil
 }
 
-func (s *State) checkNewSubnet(n *Subnet) *Error {
+func (s *state) checkNewSubnet(n *Subnet) *Error {
 	network, ok := s.t.networks.Get(n.Network)
 	if !ok {
 		return missing("Network", string(n.Network))
@@ -198,7 +198,7 @@ func (t *tables) sharesAddresses(n *Subnet) bool {
 	return false
 }
 
-func (s *State) deleteSubnet(o *DeleteSubnet) ([]string, *Error) {
+func (s *state) deleteSubnet(o *DeleteSubnet) ([]string, *Error) {
 	n, ok := s.t.subnets.Get(o.ID)
 	if !ok {
 		return nil, missing("Subnet", string(o.ID))
@@ -247,7 +247,7 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 
 // checkGateway takes, as Neutron does, a gateway beyond the range of a subnet that checkSubnet has looked at: most routers of IPv6 are known by a link-local address.
 // Earlier builds refuse that.
-func (s *State) checkGateway(n *Subnet) *Error {
+func (s *state) checkGateway(n *Subnet) *Error {
 	if n.Gateway == "" {
 		return nil
 	}

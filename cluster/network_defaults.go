@@ -3,7 +3,7 @@ package cluster
 // closeDefaultGroup stores a new default security group for a project if the cluster has Neutron's
 // defaults. The group lets everything out, and admits only its own members. A default group that is
 // not stored admits everything, so a change of the setting never changes an existing group.
-func (s *State) closeDefaultGroup(p ProjectID) {
+func (s *state) closeDefaultGroup(p ProjectID) {
 	if !s.t.chosen().NeutronDefaults || !s.t.allKnow(NetworkingCommands) {
 		return
 	}
@@ -20,7 +20,7 @@ func (s *State) closeDefaultGroup(p ProjectID) {
 }
 
 // startWithNeutronDefaults gives a new cluster Neutron's defaults, also for its first project.
-func (s *State) startWithNeutronDefaults(first ProjectID) {
+func (s *state) startWithNeutronDefaults(first ProjectID) {
 	if !s.t.allKnow(NetworkingCommands) {
 		return
 	}

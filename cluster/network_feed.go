@@ -14,17 +14,17 @@ func (v *View) RoutersChanged(since uint64) (ids iter.Seq[RouterID], ok bool) {
 	return tablesOf(v).routerFeed.after(since)
 }
 
-func (s *State) networkChanged(id NetworkID) { s.t.networkFeed.note(s.t.meta.Index, id) }
+func (s *state) networkChanged(id NetworkID) { s.t.networkFeed.note(s.t.meta.Index, id) }
 
 // segmentChanged records a change of a network's own record or of one of its subnets.
-func (s *State) segmentChanged(id NetworkID) {
+func (s *state) segmentChanged(id NetworkID) {
 	s.networkChanged(id)
 	for router := range prefixed(&s.t.routersThrough, string(id)+sep) {
 		s.t.routerFeed.note(s.t.meta.Index, router)
 	}
 }
 
-func (s *State) portChanged(p *Port) {
+func (s *state) portChanged(p *Port) {
 	s.networkChanged(p.Network)
 	if p.DeviceOwner == OwnerRouterGateway {
 		s.t.routerFeed.note(s.t.meta.Index, RouterID(p.Device))
@@ -34,14 +34,14 @@ func (s *State) portChanged(p *Port) {
 	}
 }
 
-func (s *State) routerChanged(r *Router) {
+func (s *state) routerChanged(r *Router) {
 	s.t.routerFeed.note(s.t.meta.Index, r.ID)
 	for _, i := range r.Interfaces {
 		s.networkChanged(i.Network)
 	}
 }
 
-func (s *State) floatingIPChanged(f *FloatingIP) {
+func (s *state) floatingIPChanged(f *FloatingIP) {
 	if f.Router != "" {
 		s.t.routerFeed.note(s.t.meta.Index, f.Router)
 	}
@@ -49,7 +49,7 @@ func (s *State) floatingIPChanged(f *FloatingIP) {
 
 // portsMoved records the networks of an instance whose ports are on other nodes than before, or
 // whose DNS name, bandwidth limits or NIC queues may have changed.
-func (s *State) portsMoved(old, in *Instance) {
+func (s *state) portsMoved(old, in *Instance) {
 	if old != nil && old.Node == in.Node && old.LiveDestination() == in.LiveDestination() &&
 		old.Epoch == in.Epoch && old.Generation == in.Generation && old.Spec.Hostname == in.Spec.Hostname {
 		return

@@ -76,22 +76,22 @@ type floatingIPTables struct {
 
 func (floatingIPTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutFloatingIP, "PutFloatingIP", transactional((*State).saveFloatingIP)),
-		op(KindDeleteFloatingIP, "DeleteFloatingIP", (*State).deleteFloatingIP),
-		op(KindPutPortForwarding, "PutPortForwarding", (*State).savePortForwarding),
-		op(KindDeletePortForwarding, "DeletePortForwarding", (*State).deletePortForwarding),
+		op(KindPutFloatingIP, "PutFloatingIP", transactional((*state).saveFloatingIP)),
+		op(KindDeleteFloatingIP, "DeleteFloatingIP", (*state).deleteFloatingIP),
+		op(KindPutPortForwarding, "PutPortForwarding", (*state).savePortForwarding),
+		op(KindDeletePortForwarding, "DeletePortForwarding", (*state).deletePortForwarding),
 	}
 }
 
 func (floatingIPTables) tables() []tableDef {
 	return []tableDef{
-		stored(111, func(t *tables) *btree.Map[FloatingIPID, *FloatingIP] { return &t.floatingIPs }, (*State).putFloatingIP),
+		stored(111, func(t *tables) *btree.Map[FloatingIPID, *FloatingIP] { return &t.floatingIPs }, (*state).putFloatingIP),
 		derived("floating IPs of routers", func(t *tables) *btree.Map[string, FloatingIPID] { return &t.floatingIPsVia }),
 		derived("floating IPs of ports", func(t *tables) *btree.Map[string, FloatingIPID] { return &t.floatingIPsTo }),
 	}
 }
 
-func (s *State) putFloatingIP(f *FloatingIP) {
+func (s *state) putFloatingIP(f *FloatingIP) {
 	if old, ok := s.t.floatingIPs.Get(f.ID); ok {
 		s.dropFloatingIP(old)
 	}
@@ -106,7 +106,7 @@ func (s *State) putFloatingIP(f *FloatingIP) {
 	s.floatingIPChanged(f)
 }
 
-func (s *State) dropFloatingIP(f *FloatingIP) {
+func (s *state) dropFloatingIP(f *FloatingIP) {
 	s.t.floatingIPs.Delete(f.ID)
 	s.t.floatingIPsVia.Delete(key(string(f.Router), string(f.ID)))
 	for _, target := range f.targets() {

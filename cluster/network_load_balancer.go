@@ -228,11 +228,11 @@ type loadBalancerTables struct {
 
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional((*State).createLoadBalancer)),
-		op(KindChangeLoadBalancer, "ChangeLoadBalancer", (*State).changeLoadBalancer),
-		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional((*State).deleteLoadBalancer)),
-		op(KindReportMemberHealth, "ReportMemberHealth", (*State).reportMemberHealth),
-		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", (*State).placeLoadBalancers),
+		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional((*state).createLoadBalancer)),
+		op(KindChangeLoadBalancer, "ChangeLoadBalancer", (*state).changeLoadBalancer),
+		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional((*state).deleteLoadBalancer)),
+		op(KindReportMemberHealth, "ReportMemberHealth", (*state).reportMemberHealth),
+		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", (*state).placeLoadBalancers),
 	}
 }
 
@@ -240,7 +240,7 @@ func (loadBalancerTables) tables() []tableDef {
 	type index = btree.Map[string, LoadBalancerID]
 	return []tableDef{
 		stored(130, func(t *tables) *btree.Map[LoadBalancerID, *LoadBalancer] { return &t.loadBalancers },
-			(*State).putLoadBalancer),
+			(*state).putLoadBalancer),
 		derived("load balancers of networks", func(t *tables) *index { return &t.loadBalancersOn }),
 		derived("load balancers of projects", func(t *tables) *index { return &t.loadBalancersOf }),
 		derived("load balancers of nodes", func(t *tables) *index { return &t.loadBalancersAt }),
@@ -248,7 +248,7 @@ func (loadBalancerTables) tables() []tableDef {
 	}
 }
 
-func (s *State) putLoadBalancer(b *LoadBalancer) {
+func (s *state) putLoadBalancer(b *LoadBalancer) {
 	if old, ok := s.t.loadBalancers.Get(b.ID); ok {
 		s.dropLoadBalancer(old)
 	}
@@ -262,7 +262,7 @@ func (s *State) putLoadBalancer(b *LoadBalancer) {
 	s.networkChanged(b.Network)
 }
 
-func (s *State) dropLoadBalancer(b *LoadBalancer) {
+func (s *state) dropLoadBalancer(b *LoadBalancer) {
 	s.t.loadBalancers.Delete(b.ID)
 	s.t.loadBalancersOn.Delete(key(string(b.Network), string(b.ID)))
 	s.t.loadBalancersOf.Delete(key(string(b.Project), string(b.ID)))

@@ -61,7 +61,7 @@ func missingBalancer(id LoadBalancerID) *Error {
 	return Errorf(NotFound, "Load Balancer %.64s not found.", id)
 }
 
-func (s *State) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Error) {
+func (s *state) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Error) {
 	b := o.Balancer.Clone()
 	_, exists := s.t.loadBalancers.Get(b.ID)
 	if err := firstOf(
@@ -95,13 +95,13 @@ func (s *State) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) saveLoadBalancer(b *LoadBalancer) {
+func (s *state) saveLoadBalancer(b *LoadBalancer) {
 	b.Revision, b.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putLoadBalancer(b)
 }
 
 // makeBalancerPort creates the port of a new load balancer, and sets its Address.
-func (s *State) makeBalancerPort(b *LoadBalancer, mac string) *Error {
+func (s *state) makeBalancerPort(b *LoadBalancer, mac string) *Error {
 	network, _ := lookup(&s.t.networks, b.Network)
 	p := &Port{
 		ID: b.Port, Project: b.Project, Network: b.Network, Name: "octavia-lb-" + string(b.ID), MAC: mac,
@@ -120,7 +120,7 @@ func (s *State) makeBalancerPort(b *LoadBalancer, mac string) *Error {
 	return nil
 }
 
-func (s *State) adoptBalancerPort(b *LoadBalancer) *Error {
+func (s *state) adoptBalancerPort(b *LoadBalancer) *Error {
 	old, ok := s.t.ports.Get(b.Port)
 	switch {
 	case !ok || old.Project != b.Project:
@@ -134,7 +134,7 @@ func (s *State) adoptBalancerPort(b *LoadBalancer) *Error {
 	return nil
 }
 
-func (s *State) setBalancerDevice(old *Port, device, owner string) {
+func (s *state) setBalancerDevice(old *Port, device, owner string) {
 	p := old.Clone()
 	p.Device, p.DeviceOwner = device, owner
 	p.Revision, p.Updated = s.t.meta.Index, s.t.meta.Time
@@ -143,7 +143,7 @@ func (s *State) setBalancerDevice(old *Port, device, owner string) {
 
 // checkBalancerPort refuses to delete the port of a load balancer (next is nil), or to take the
 // virtual IP from it.
-func (s *State) checkBalancerPort(old, next *Port) *Error {
+func (s *state) checkBalancerPort(old, next *Port) *Error {
 	b, ok := s.t.loadBalancerOfPort(old)
 	if !ok || next != nil && next.Device == old.Device && next.DeviceOwner == old.DeviceOwner && next.MAC == old.MAC &&
 		slices.ContainsFunc(next.FixedIPs, func(ip FixedIP) bool { return ip.Address == b.Address }) {
@@ -152,7 +152,7 @@ func (s *State) checkBalancerPort(old, next *Port) *Error {
 	return Errorf(Conflict, "Port %s holds the virtual IP of load balancer %s. Delete the load balancer first.", old.ID, b.ID)
 }
 
-func (s *State) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Error) {
+func (s *state) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Error) {
 	old, ok := s.t.loadBalancers.Get(o.ID)
 	if !ok {
 		return nil, missingBalancer(o.ID)
@@ -182,7 +182,7 @@ func (s *State) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) removeBalancerParts(b *LoadBalancer, ids []string) *Error {
+func (s *state) removeBalancerParts(b *LoadBalancer, ids []string) *Error {
 	gone := map[string]bool{}
 	for _, id := range ids {
 		if owner, _ := s.t.loadBalancersWith.Get(id); owner != b.ID {
@@ -203,7 +203,7 @@ func (s *State) removeBalancerParts(b *LoadBalancer, ids []string) *Error {
 }
 
 // putBalancerParts adds parts to a load balancer that is not stored yet, or replaces them.
-func (s *State) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Error {
+func (s *state) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Error {
 	seen := map[string]bool{}
 	for _, p := range put.all() {
 		if _, taken := s.t.loadBalancersWith.Get(p.ID); seen[p.ID] || taken && p.Revision == 0 {
@@ -261,7 +261,7 @@ func (b *LoadBalancer) Monitored(members []string) []string {
 	return ids
 }
 
-func (s *State) deleteLoadBalancer(o *DeleteLoadBalancer) ([]string, *Error) {
+func (s *state) deleteLoadBalancer(o *DeleteLoadBalancer) ([]string, *Error) {
 	b, ok := s.t.loadBalancers.Get(o.ID)
 	if !ok {
 		return nil, missingBalancer(o.ID)
@@ -281,7 +281,7 @@ func (s *State) deleteLoadBalancer(o *DeleteLoadBalancer) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s *State) reportMemberHealth(o *ReportMemberHealth) ([]string, *Error) {
+func (s *state) reportMemberHealth(o *ReportMemberHealth) ([]string, *Error) {
 	old, ok := s.t.loadBalancers.Get(o.ID)
 	if !ok || old.Node != o.Node {
 		return nil, nil
@@ -306,7 +306,7 @@ const (
 
 // checkBalancerQuota refuses a change that adds something beyond the project's quota. old is nil
 // for a new load balancer.
-func (s *State) checkBalancerQuota(old, b *LoadBalancer) *Error {
+func (s *state) checkBalancerQuota(old, b *LoadBalancer) *Error {
 	names := [...]QuotaName{QuotaLoadBalancers, QuotaListeners, QuotaPools, QuotaMembers, QuotaHealthMonitors}
 	counts := func(b *LoadBalancer) (n [len(names)]int) {
 		if b == nil {

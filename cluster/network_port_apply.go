@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-func (s *State) savePort(o *PutPort) ([]string, *Error) {
+func (s *state) savePort(o *PutPort) ([]string, *Error) {
 	p := *o.Port.Clone()
 	if !s.t.allKnow(AddressPairCommands) {
 		p.AddressPairs = nil // earlier builds do not read them
@@ -37,13 +37,13 @@ func (s *State) savePort(o *PutPort) ([]string, *Error) {
 	return []string{string(p.ID)}, nil
 }
 
-func (s *State) isInstance(device string) bool {
+func (s *state) isInstance(device string) bool {
 	_, ok := s.t.instances.Get(InstanceID(device))
 	return ok
 }
 
 // makePort stores a new port. One that asks for no addresses gets them all the same, unless it is to be bare.
-func (s *State) makePort(p *Port, bare bool) *Error {
+func (s *state) makePort(p *Port, bare bool) *Error {
 	if _, ok := s.t.networks.Get(p.Network); !ok {
 		return missing("Network", string(p.Network))
 	}
@@ -74,7 +74,7 @@ func (t *tables) macKey(p *Port) string {
 	return key(n.Physical, p.MAC)
 }
 
-func (s *State) checkMACFree(p *Port) *Error {
+func (s *state) checkMACFree(p *Port) *Error {
 	if s.t.macTaken(p) {
 		return Errorf(Conflict, "Unable to complete operation for network %s. The mac address %s is in use.", p.Network, p.MAC)
 	}
@@ -82,7 +82,7 @@ func (s *State) checkMACFree(p *Port) *Error {
 }
 
 // replacePort stores a port in place of old. What ties it to its instance stays as it is.
-func (s *State) replacePort(old, p *Port) *Error {
+func (s *state) replacePort(old, p *Port) *Error {
 	if p.Network != old.Network || p.Project != old.Project {
 		return s.t.wording.errorf(Invalid, "The network and project of a port cannot be changed")
 	}
@@ -115,7 +115,7 @@ func (s *State) replacePort(old, p *Port) *Error {
 	return nil
 }
 
-func (s *State) deletePort(o *DeletePort) ([]string, *Error) {
+func (s *state) deletePort(o *DeletePort) ([]string, *Error) {
 	p, ok := s.t.ports.Get(o.ID)
 	if !ok {
 		return nil, missing("Port", string(o.ID))
@@ -155,7 +155,7 @@ func checkPortWith(p *Port, relaxed bool) *Error {
 }
 
 // bindPort gives an instance a port that is there already.
-func (s *State) bindPort(np *NewPort, in *Instance, owner string) (*Port, *Error) {
+func (s *state) bindPort(np *NewPort, in *Instance, owner string) (*Port, *Error) {
 	id := np.Existing
 	old, ok := s.t.ports.Get(id)
 	if !ok || old.Project != in.Project {
@@ -173,7 +173,7 @@ func (s *State) bindPort(np *NewPort, in *Instance, owner string) (*Port, *Error
 }
 
 // releasePorts lets go of the ports of an instance that is gone: those made for it go too.
-func (s *State) releasePorts(in *Instance) {
+func (s *state) releasePorts(in *Instance) {
 	for _, id := range in.Ports {
 		p, ok := s.t.ports.Get(id)
 		if !ok {
@@ -191,7 +191,7 @@ func (s *State) releasePorts(in *Instance) {
 }
 
 // setPortOwner names the zone of an instance in its ports, as Nova does.
-func (s *State) setPortOwner(in *Instance, owner string) {
+func (s *state) setPortOwner(in *Instance, owner string) {
 	for _, id := range in.Ports {
 		p, ok := s.t.ports.Get(id)
 		if !ok || p.DeviceOwner == owner {

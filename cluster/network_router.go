@@ -72,18 +72,18 @@ type routerTables struct {
 
 func (routerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRouter, "PutRouter", transactional((*State).saveRouter)),
-		op(KindDeleteRouter, "DeleteRouter", (*State).deleteRouter),
-		op(KindAddRouterInterface, "AddRouterInterface", transactional((*State).addRouterInterface)),
-		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional((*State).removeRouterInterface)),
-		op(KindChangeRoutes, "ChangeRoutes", (*State).changeRoutes),
-		op(KindMoveRouters, "MoveRouters", (*State).moveRouters),
+		op(KindPutRouter, "PutRouter", transactional((*state).saveRouter)),
+		op(KindDeleteRouter, "DeleteRouter", (*state).deleteRouter),
+		op(KindAddRouterInterface, "AddRouterInterface", transactional((*state).addRouterInterface)),
+		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional((*state).removeRouterInterface)),
+		op(KindChangeRoutes, "ChangeRoutes", (*state).changeRoutes),
+		op(KindMoveRouters, "MoveRouters", (*state).moveRouters),
 	}
 }
 
 func (routerTables) tables() []tableDef {
 	return []tableDef{
-		stored(110, func(t *tables) *btree.Map[RouterID, *Router] { return &t.routers }, (*State).putRouter),
+		stored(110, func(t *tables) *btree.Map[RouterID, *Router] { return &t.routers }, (*state).putRouter),
 		derived("routers of internal networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersOn }),
 		derived("routers of external networks", func(t *tables) *btree.Map[string, RouterID] { return &t.routersThrough }),
 		derived("routers of nodes", func(t *tables) *btree.Map[string, RouterID] { return &t.routersAt }),
@@ -91,7 +91,7 @@ func (routerTables) tables() []tableDef {
 	}
 }
 
-func (s *State) putRouter(r *Router) {
+func (s *state) putRouter(r *Router) {
 	if old, ok := s.t.routers.Get(r.ID); ok {
 		s.dropRouter(old)
 	}
@@ -109,7 +109,7 @@ func (s *State) putRouter(r *Router) {
 	s.routerChanged(r)
 }
 
-func (s *State) dropRouter(r *Router) {
+func (s *state) dropRouter(r *Router) {
 	s.t.routers.Delete(r.ID)
 	s.t.vnis.Delete(sortable(uint64(r.TransitVNI)))
 	for _, i := range r.Interfaces {

@@ -18,7 +18,7 @@ func badRouterRequest(format string, args ...any) *Error {
 	return Errorf(Invalid, "Bad router request: "+format+".", args...)
 }
 
-func (s *State) saveRouter(o *PutRouter) ([]string, *Error) {
+func (s *state) saveRouter(o *PutRouter) ([]string, *Error) {
 	in := &o.Router
 	old, exists := lookup(&s.t.routers, in.ID)
 	if err := firstOf(
@@ -49,7 +49,7 @@ func (s *State) saveRouter(o *PutRouter) ([]string, *Error) {
 }
 
 // storeRouter checks and stores a changed router. before are the networks that it had.
-func (s *State) storeRouter(r *Router, before []NetworkID) *Error {
+func (s *state) storeRouter(r *Router, before []NetworkID) *Error {
 	if err := s.checkRoutes(r); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (s *State) storeRouter(r *Router, before []NetworkID) *Error {
 	return nil
 }
 
-func (s *State) changeGateway(r *Router, g *GatewayChange) *Error {
+func (s *state) changeGateway(r *Router, g *GatewayChange) *Error {
 	if r.Gateway.Network != "" && r.Gateway.Network != g.Network {
 		for range prefixed(&s.t.floatingIPsVia, string(r.ID)+sep) {
 			return Errorf(Conflict, "Gateway cannot be updated for router %s, since a gateway to external network %s is "+
@@ -96,7 +96,7 @@ func (s *State) changeGateway(r *Router, g *GatewayChange) *Error {
 }
 
 // checkExternalAddresses keeps a gateway port or floating IP from the upstream router's address.
-func (s *State) checkExternalAddresses(id PortID) *Error {
+func (s *state) checkExternalAddresses(id PortID) *Error {
 	p, _ := s.t.ports.Get(id)
 	for _, ip := range p.FixedIPs {
 		if n, _ := s.t.subnets.Get(ip.Subnet); n.Gateway == ip.Address {
@@ -120,7 +120,7 @@ func (t *tables) routerAddresses(r *Router) (internal, external []FixedIP) {
 
 // checkRouterSubnets refuses a router with two addresses on one internal subnet, or whose internal
 // subnets overlap each other or a subnet of its external network.
-func (s *State) checkRouterSubnets(r *Router) *Error {
+func (s *state) checkRouterSubnets(r *Router) *Error {
 	internal, _ := s.t.routerAddresses(r)
 	var seen []*Subnet
 	if r.Gateway.Network != "" {
@@ -142,7 +142,7 @@ func (s *State) checkRouterSubnets(r *Router) *Error {
 }
 
 // checkRoutes requires that each next hop is another host on a subnet of the router.
-func (s *State) checkRoutes(r *Router) *Error {
+func (s *state) checkRoutes(r *Router) *Error {
 	if len(r.Routes) > MaxRouterRoutes {
 		return Errorf(Invalid, "Unable to complete operation for %s. The number of routes exceeds the maximum %d.", r.ID, MaxRouterRoutes)
 	}
@@ -173,13 +173,13 @@ func (s *State) checkRoutes(r *Router) *Error {
 }
 
 // isHostOf reports whether an address is in a subnet and is not its network or broadcast address.
-func (s *State) isHostOf(id SubnetID, a netip.Addr) bool {
+func (s *state) isHostOf(id SubnetID, a netip.Addr) bool {
 	n, _ := s.t.subnets.Get(id)
 	p := s.poolsOf(n)
 	return p.cidr.Contains(a) && a != p.reserved[1] && a != p.reserved[2]
 }
 
-func (s *State) changeRoutes(o *ChangeRoutes) ([]string, *Error) {
+func (s *state) changeRoutes(o *ChangeRoutes) ([]string, *Error) {
 	old, ok := s.t.routers.Get(o.Router)
 	if !ok {
 		return nil, missingRouter(o.Router)
@@ -197,7 +197,7 @@ func (s *State) changeRoutes(o *ChangeRoutes) ([]string, *Error) {
 	return []string{string(r.ID)}, s.storeRouter(r, old.Networks())
 }
 
-func (s *State) deleteRouter(o *DeleteRouter) ([]string, *Error) {
+func (s *state) deleteRouter(o *DeleteRouter) ([]string, *Error) {
 	r, ok := s.t.routers.Get(o.ID)
 	if !ok {
 		return nil, missingRouter(o.ID)

@@ -35,7 +35,7 @@ func (t *tables) interfaceWhere(r *Router, match func(*Port) bool) (*Port, bool)
 	return nil, false
 }
 
-func (s *State) addRouterInterface(o *AddRouterInterface) (ids []string, err *Error) {
+func (s *state) addRouterInterface(o *AddRouterInterface) (ids []string, err *Error) {
 	old, ok := s.t.routers.Get(o.Router)
 	if !ok {
 		return nil, missingRouter(o.Router)
@@ -57,7 +57,7 @@ func (s *State) addRouterInterface(o *AddRouterInterface) (ids []string, err *Er
 
 // attachRouterSubnet gives the router the subnet's gateway address. As in Neutron, the IPv6 subnets
 // of one network share a port.
-func (s *State) attachRouterSubnet(r *Router, id SubnetID, identity PortIdentity) ([]string, *Error) {
+func (s *state) attachRouterSubnet(r *Router, id SubnetID, identity PortIdentity) ([]string, *Error) {
 	n, ok := s.t.subnets.Get(id)
 	switch {
 	case !ok:
@@ -100,7 +100,7 @@ func checkRoutable(n *Subnet) *Error {
 	return nil
 }
 
-func (s *State) attachRouterPort(r *Router, id PortID) ([]string, *Error) {
+func (s *state) attachRouterPort(r *Router, id PortID) ([]string, *Error) {
 	old, ok := s.t.ports.Get(id)
 	if !ok {
 		return nil, missing("Port", string(id))
@@ -122,7 +122,7 @@ func (s *State) attachRouterPort(r *Router, id PortID) ([]string, *Error) {
 }
 
 // checkInterface applies Neutron's rules to the addresses of an interface that a user has chosen.
-func (s *State) checkInterface(r *Router, p *Port) *Error {
+func (s *state) checkInterface(r *Router, p *Port) *Error {
 	if len(p.FixedIPs) == 0 {
 		return badRouterRequest("Router port must have at least one fixed IP")
 	}
@@ -146,7 +146,7 @@ func (s *State) checkInterface(r *Router, p *Port) *Error {
 	return nil
 }
 
-func (s *State) removeRouterInterface(o *RemoveRouterInterface) ([]string, *Error) {
+func (s *state) removeRouterInterface(o *RemoveRouterInterface) ([]string, *Error) {
 	old, ok := s.t.routers.Get(o.Router)
 	if !ok {
 		return nil, missingRouter(o.Router)
@@ -184,7 +184,7 @@ func (s *State) removeRouterInterface(o *RemoveRouterInterface) ([]string, *Erro
 }
 
 // checkInterfaceUnused refuses to detach a router from a subnet that its floating IPs or routes need.
-func (s *State) checkInterfaceUnused(r *Router, id SubnetID) *Error {
+func (s *state) checkInterfaceUnused(r *Router, id SubnetID) *Error {
 	const inUse = "Router interface for subnet %s on router %s cannot be deleted, as it is required by one or more %s."
 	n, _ := s.t.subnets.Get(id)
 	for f := range resolved(&s.t.floatingIPsVia, &s.t.floatingIPs, string(r.ID)+sep) {

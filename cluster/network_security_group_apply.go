@@ -12,7 +12,7 @@ func (t *tables) hasSecurityGroup(p ProjectID, id SecurityGroupID) bool {
 }
 
 // keepDefault begins to keep a project's default group, if it is not kept yet.
-func (s *State) keepDefault(p ProjectID) {
+func (s *state) keepDefault(p ProjectID) {
 	g, rules := DefaultSecurityGroup(p)
 	if _, kept := s.t.securityGroups.Get(g.ID); kept {
 		return
@@ -26,7 +26,7 @@ func (s *State) keepDefault(p ProjectID) {
 }
 
 // touchSecurityGroup gives a group whose rules changed its new revision.
-func (s *State) touchSecurityGroup(id SecurityGroupID) {
+func (s *state) touchSecurityGroup(id SecurityGroupID) {
 	if old, ok := s.t.securityGroups.Get(id); ok {
 		g := *old
 		g.Revision, g.Updated = s.t.meta.Index, s.t.meta.Time
@@ -34,7 +34,7 @@ func (s *State) touchSecurityGroup(id SecurityGroupID) {
 	}
 }
 
-func (s *State) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) {
+func (s *state) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) {
 	g := o.Group
 	old, exists := lookup(&s.t.securityGroups, g.ID)
 	isDefault := g.ID == DefaultSecurityGroupID(g.Project)
@@ -74,7 +74,7 @@ func (s *State) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) {
 	return []string{string(g.ID)}, nil
 }
 
-func (s *State) checkNewSecurityGroup(p ProjectID) *Error {
+func (s *state) checkNewSecurityGroup(p ProjectID) *Error {
 	groups, rules := s.t.countSecurityGroups(p)
 	if err := s.checkNetworkQuota(p, QuotaSecurityGroup, groups); err != nil {
 		return err
@@ -105,14 +105,14 @@ func missingSecurityGroup(id SecurityGroupID) *Error {
 	return Errorf(NotFound, "Security group %s does not exist", id)
 }
 
-func (s *State) hasPorts(id SecurityGroupID) bool {
+func (s *state) hasPorts(id SecurityGroupID) bool {
 	for range s.t.portsWithGroup(id) {
 		return true
 	}
 	return false
 }
 
-func (s *State) deleteSecurityGroup(o *DeleteSecurityGroup) ([]string, *Error) {
+func (s *state) deleteSecurityGroup(o *DeleteSecurityGroup) ([]string, *Error) {
 	g, ok := s.t.securityGroups.Get(o.ID)
 	if !ok {
 		return nil, missingSecurityGroup(o.ID)
@@ -134,13 +134,13 @@ func (s *State) deleteSecurityGroup(o *DeleteSecurityGroup) ([]string, *Error) {
 }
 
 // dropSecurityGroups removes those of a project that is removed.
-func (s *State) dropSecurityGroups(p ProjectID) {
+func (s *state) dropSecurityGroups(p ProjectID) {
 	for _, g := range collect(resolved(&s.t.groupsOwned, &s.t.securityGroups, string(p)+sep)) {
 		s.dropSecurityGroup(g)
 	}
 }
 
-func (s *State) createSecurityRule(o *CreateSecurityGroupRule) ([]string, *Error) {
+func (s *state) createSecurityRule(o *CreateSecurityGroupRule) ([]string, *Error) {
 	r := o.Rule
 	if !s.t.allKnow(NetworkingCommands) {
 		r.RemoteAddressGroup = "" // earlier builds do not read it
@@ -266,7 +266,7 @@ func (t *tables) rulesOfGroup(p ProjectID, id SecurityGroupID) []*SecurityGroupR
 	return collect(resolved(&t.rulesOf, &t.securityRules, string(id)+sep))
 }
 
-func (s *State) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, *Error) {
+func (s *state) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, *Error) {
 	_, kept := s.t.securityRules.Get(o.ID)
 	if !kept {
 		first := s.t.rulesOfGroup(o.Project, DefaultSecurityGroupID(o.Project))
@@ -285,7 +285,7 @@ func (s *State) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, *Error
 }
 
 // checkPortGroups refuses groups that a port cannot have.
-func (s *State) checkPortGroups(p *Port) *Error {
+func (s *state) checkPortGroups(p *Port) *Error {
 	if err := checkAmount("The number of security groups", int64(len(p.Groups)), 0, maxPortGroups); err != nil {
 		return err
 	}

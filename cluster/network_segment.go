@@ -63,7 +63,7 @@ const (
 
 // nextVNI returns an identifier that no network or router has. It continues after the last one
 // that it returned, so an identifier is not reused while a slow node still has its former owner.
-func (s *State) nextVNI() uint32 {
+func (s *state) nextVNI() uint32 {
 	for {
 		s.t.meta.VNI = s.t.meta.VNI%LastVNI + FirstVNI
 		if _, taken := s.t.vnis.Get(sortable(uint64(s.t.meta.VNI))); !taken {

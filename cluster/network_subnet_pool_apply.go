@@ -12,7 +12,7 @@ const (
 	maxAddressScopes = 100 // of one project
 )
 
-func (s *State) saveSubnetPool(o *PutSubnetPool) ([]string, *Error) {
+func (s *state) saveSubnetPool(o *PutSubnetPool) ([]string, *Error) {
 	p := o.Pool
 	old, exists := lookup(&s.t.subnetPools, p.ID)
 	if err := firstOf(
@@ -201,7 +201,7 @@ func (t *tables) checkFromPool(n *Subnet) *Error {
 	return nil
 }
 
-func (s *State) deleteSubnetPool(o *DeleteSubnetPool) ([]string, *Error) {
+func (s *state) deleteSubnetPool(o *DeleteSubnetPool) ([]string, *Error) {
 	p, ok := lookup(&s.t.subnetPools, o.ID)
 	if err := checkDeletable("Subnet pool", string(o.ID), o.Revision, p.Revision, ok); err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (s *State) deleteSubnetPool(o *DeleteSubnetPool) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-func (s *State) saveAddressScope(o *PutAddressScope) ([]string, *Error) {
+func (s *state) saveAddressScope(o *PutAddressScope) ([]string, *Error) {
 	a := o.Scope
 	old, exists := lookup(&s.t.addressScopes, a.ID)
 	if err := firstOf(
@@ -239,7 +239,7 @@ func (s *State) saveAddressScope(o *PutAddressScope) ([]string, *Error) {
 	return []string{string(a.ID)}, nil
 }
 
-func (s *State) deleteAddressScope(o *DeleteAddressScope) ([]string, *Error) {
+func (s *state) deleteAddressScope(o *DeleteAddressScope) ([]string, *Error) {
 	if _, ok := s.t.addressScopes.Get(o.ID); !ok {
 		return nil, missing("Address scope", string(o.ID))
 	}

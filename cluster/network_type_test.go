@@ -68,7 +68,7 @@ func TestNetworking_NewFieldsWaitForTheUpgrade(t *testing.T) {
 
 // A cluster that starts with Neutron's defaults has them in its first project.
 func TestInitCluster_WithNeutronDefaultsClosesTheFirstDefaultGroup(t *testing.T) {
-	w := &testCluster{t: t, s: NewState()}
+	w := &testCluster{t: t, s: newState()}
 	ops := foundation()
 	ops[0].(*InitCluster).NeutronDefaults = true
 	for _, op := range ops {

@@ -1,6 +1,6 @@
 package cluster
 
-func (s *State) putNetwork(n *Network) {
+func (s *state) putNetwork(n *Network) {
 	if old, ok := s.t.networks.Set(n.ID, n); ok {
 		s.use(old.Project, Usage{Networks: -1})
 	}
@@ -11,7 +11,7 @@ func (s *State) putNetwork(n *Network) {
 	s.segmentChanged(n.ID)
 }
 
-func (s *State) dropNetwork(n *Network) {
+func (s *state) dropNetwork(n *Network) {
 	s.t.networks.Delete(n.ID)
 	s.forgetTopology(n)
 	if n.Type == NetworkVXLAN {
@@ -21,7 +21,7 @@ func (s *State) dropNetwork(n *Network) {
 	s.use(n.Project, Usage{Networks: -1})
 }
 
-func (s *State) putSubnet(n *Subnet) {
+func (s *state) putSubnet(n *Subnet) {
 	if old, ok := s.t.subnets.Get(n.ID); ok {
 		s.dropSubnet(old)
 	}
@@ -34,7 +34,7 @@ func (s *State) putSubnet(n *Subnet) {
 	s.segmentChanged(n.Network)
 }
 
-func (s *State) dropSubnet(n *Subnet) {
+func (s *state) dropSubnet(n *Subnet) {
 	s.t.subnets.Delete(n.ID)
 	s.t.subnetOf.Delete(key(string(n.Network), string(n.ID)))
 	s.t.subnetsFrom.Delete(key(string(n.Pool), string(n.ID)))
@@ -44,7 +44,7 @@ func (s *State) dropSubnet(n *Subnet) {
 }
 
 // putPort stores a port. Whoever replaces one gives the same network and project.
-func (s *State) putPort(p *Port) {
+func (s *state) putPort(p *Port) {
 	if old, ok := s.t.ports.Get(p.ID); ok {
 		s.dropPort(old)
 	}
@@ -66,7 +66,7 @@ func (s *State) putPort(p *Port) {
 	s.portChanged(p)
 }
 
-func (s *State) dropPort(p *Port) {
+func (s *state) dropPort(p *Port) {
 	s.t.ports.Delete(p.ID)
 	s.noteDroppedPort(p.ID)
 	s.t.portOf.Delete(p)

@@ -24,20 +24,20 @@ type aggregateTables struct {
 
 func (aggregateTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAggregate, "PutAggregate", (*State).saveAggregate),
-		op(KindDeleteAggregate, "DeleteAggregate", (*State).deleteAggregate),
+		op(KindPutAggregate, "PutAggregate", (*state).saveAggregate),
+		op(KindDeleteAggregate, "DeleteAggregate", (*state).deleteAggregate),
 	}
 }
 
 func (aggregateTables) tables() []tableDef {
 	return []tableDef{
-		stored(31, func(t *tables) *btree.Map[string, *Aggregate] { return &t.aggregates }, (*State).putAggregate),
+		stored(31, func(t *tables) *btree.Map[string, *Aggregate] { return &t.aggregates }, (*state).putAggregate),
 		derived("aggregates by name", func(t *tables) *btree.Map[string, string] { return &t.aggregateByName }),
 		derived("aggregates of nodes", func(t *tables) *btree.Map[string, string] { return &t.aggregatesOf }),
 	}
 }
 
-func (s *State) saveAggregate(o *PutAggregate) ([]string, *Error) {
+func (s *state) saveAggregate(o *PutAggregate) ([]string, *Error) {
 	a := o.Aggregate
 	old, exists := lookup(&s.t.aggregates, sortable(uint64(a.Number)))
 	if err := firstOf(
@@ -75,7 +75,7 @@ func (s *State) saveAggregate(o *PutAggregate) ([]string, *Error) {
 }
 
 // checkHosts refuses hosts that are not there, or twice.
-func (s *State) checkHosts(a *Aggregate) *Error {
+func (s *state) checkHosts(a *Aggregate) *Error {
 	seen := make(map[NodeID]bool, len(a.Hosts))
 	for _, id := range a.Hosts {
 		if _, ok := s.t.nodes.Get(id); !ok {
@@ -89,7 +89,7 @@ func (s *State) checkHosts(a *Aggregate) *Error {
 	return nil
 }
 
-func (s *State) deleteAggregate(o *DeleteAggregate) ([]string, *Error) {
+func (s *state) deleteAggregate(o *DeleteAggregate) ([]string, *Error) {
 	a, ok := s.t.aggregates.Get(sortable(uint64(o.Number)))
 	if !ok {
 		return nil, missing("Aggregate", decimal(o.Number))
@@ -103,7 +103,7 @@ func (s *State) deleteAggregate(o *DeleteAggregate) ([]string, *Error) {
 	return []string{decimal(a.Number)}, nil
 }
 
-func (s *State) putAggregate(a *Aggregate) {
+func (s *state) putAggregate(a *Aggregate) {
 	number := sortable(uint64(a.Number))
 	old, had := s.t.aggregates.Set(number, a)
 	var name string
@@ -120,7 +120,7 @@ func (s *State) putAggregate(a *Aggregate) {
 }
 
 // withdrawHost takes a node that is removed out of its aggregates.
-func (s *State) withdrawHost(id NodeID) {
+func (s *state) withdrawHost(id NodeID) {
 	var in []*Aggregate
 	for a := range resolved(&s.t.aggregatesOf, &s.t.aggregates, string(id)+sep) {
 		in = append(in, a)

@@ -2,7 +2,7 @@ package cluster
 
 import "fmt"
 
-func (s *State) initCluster(o *InitCluster) ([]string, *Error) {
+func (s *state) initCluster(o *InitCluster) ([]string, *Error) {
 	if s.t.authority != nil {
 		return nil, s.t.wording.errorf(Conflict, "The cluster %s already exists", s.t.authority.ClusterID)
 	}
@@ -46,7 +46,7 @@ func (s *State) initCluster(o *InitCluster) ([]string, *Error) {
 	return []string{string(node.ID)}, nil
 }
 
-func (s *State) replaceAuthority(o *PutAuthority) ([]string, *Error) {
+func (s *state) replaceAuthority(o *PutAuthority) ([]string, *Error) {
 	old := s.t.authority
 	if old == nil {
 		return nil, Errorf(NotFound, "There is no cluster yet")
@@ -66,7 +66,7 @@ func (s *State) replaceAuthority(o *PutAuthority) ([]string, *Error) {
 	return []string{a.ClusterID}, nil
 }
 
-func (s *State) enrolNode(o *EnrolNode) ([]string, *Error) {
+func (s *state) enrolNode(o *EnrolNode) ([]string, *Error) {
 	if err := s.t.wording.checkNode(&o.Node); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (s *State) enrolNode(o *EnrolNode) ([]string, *Error) {
 
 // enrolAgain answers a machine that repeats its enrolment because the answer to the first was lost. It must
 // show the token and the key of the first time.
-func (s *State) enrolAgain(old *Node, o *EnrolNode) ([]string, *Error) {
+func (s *state) enrolAgain(old *Node, o *EnrolNode) ([]string, *Error) {
 	n := &o.Node
 	if old.Token != o.Token || old.Key != n.Key || old.Name != n.Name || old.Address != n.Address {
 		return nil, Errorf(Conflict, "The node %s is in the cluster already", n.ID)
@@ -124,7 +124,7 @@ func (s *State) enrolAgain(old *Node, o *EnrolNode) ([]string, *Error) {
 }
 
 // checkNodeUnique refuses a name or an address that belongs to another node.
-func (s *State) checkNodeUnique(n *Node) *Error {
+func (s *state) checkNodeUnique(n *Node) *Error {
 	if id, ok := s.t.nodeByName.Get(n.Name); ok && id != n.ID {
 		return Errorf(Conflict, "The name %s belongs to the node %s", n.Name, id)
 	}
@@ -137,7 +137,7 @@ func (s *State) checkNodeUnique(n *Node) *Error {
 	return nil
 }
 
-func (s *State) updateNode(o *UpdateNode) ([]string, *Error) {
+func (s *state) updateNode(o *UpdateNode) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.Node.ID)
 	if !ok {
 		return nil, missing("Node", string(o.Node.ID))
@@ -159,7 +159,7 @@ func (s *State) updateNode(o *UpdateNode) ([]string, *Error) {
 	return []string{string(n.ID)}, nil
 }
 
-func (s *State) setNodeService(o *SetNodeService) ([]string, *Error) {
+func (s *state) setNodeService(o *SetNodeService) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.ID)
 	if !ok {
 		return nil, missing("Node", string(o.ID))
@@ -181,7 +181,7 @@ func (s *State) setNodeService(o *SetNodeService) ([]string, *Error) {
 	return []string{string(n.ID)}, nil
 }
 
-func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
+func (s *state) removeNode(o *RemoveNode) ([]string, *Error) {
 	n, ok := s.t.nodes.Get(o.ID)
 	if !ok {
 		return nil, missing("Node", string(o.ID))
@@ -245,7 +245,7 @@ func (s *State) removeNode(o *RemoveNode) ([]string, *Error) {
 
 // lose takes an instance off a node that is removed: one that was being deleted is gone, any other is in error, and
 // says why it is not started elsewhere.
-func (s *State) lose(in *Instance, n *Node, copies bool) {
+func (s *state) lose(in *Instance, n *Node, copies bool) {
 	if in.Wanted == WantDeleted {
 		s.bury(in)
 		return

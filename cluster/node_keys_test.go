@@ -161,5 +161,5 @@ func TestRotation_RefusesNonsense(t *testing.T) {
 	}
 	w.refuse(&ConfirmKeys{Keys: KeysGossip, Since: 1, Node: first}, NotFound, "never rotated")
 	w.refuse(&ConfirmKeys{Keys: KeysGossip, Since: 1, Node: "none"}, NotFound, "none")
-	(&testCluster{t: t, s: NewState()}).refuse(&BeginRotation{Keys: KeysGossip}, NotFound, "no cluster")
+	(&testCluster{t: t, s: newState()}).refuse(&BeginRotation{Keys: KeysGossip}, NotFound, "no cluster")
 }

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-func (s *State) beginTerm(o *BeginTerm) ([]string, *Error) {
+func (s *state) beginTerm(o *BeginTerm) ([]string, *Error) {
 	if err := firstOf(checkID("Term", o.Term), checkID("Leader", o.Leader)); err != nil {
 		return nil, err
 	}
@@ -13,7 +13,7 @@ func (s *State) beginTerm(o *BeginTerm) ([]string, *Error) {
 	return []string{string(o.Term)}, nil
 }
 
-func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
+func (s *state) loseNode(o *LoseNode) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.Node)
 	switch {
 	case !ok:
@@ -51,7 +51,7 @@ func (s *State) loseNode(o *LoseNode) ([]string, *Error) {
 }
 
 // restart begins to start an instance elsewhere, whatever was being done to it.
-func (s *State) restart(old *Instance, o *LoseNode) {
+func (s *state) restart(old *Instance, o *LoseNode) {
 	in := old.Clone()
 	if op := in.Op; o.Onward && op != nil && op.Step == StepFinishing && op.Kind != OpEvacuate && op.Move.From != in.Node {
 		op.Step = StepWaiting // nothing that it needs is at its source, or it would not be restartable
@@ -70,7 +70,7 @@ func (s *State) restart(old *Instance, o *LoseNode) {
 	s.saveInstance(waits)
 }
 
-func (s *State) returnNode(o *ReturnNode) ([]string, *Error) {
+func (s *state) returnNode(o *ReturnNode) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.Node)
 	switch {
 	case !ok:
@@ -102,7 +102,7 @@ func (s *State) returnNode(o *ReturnNode) ([]string, *Error) {
 }
 
 // stay ends a restart that found no node before the instance's own came back: it is started there.
-func (s *State) stay(old *Instance) {
+func (s *state) stay(old *Instance) {
 	in := old.Clone()
 	s.endActions(in, resultError, s.t.wording.text("The failover was cancelled because the instance's node came back."))
 	s.recordMove(in, in.Op, MigrationCancelled, "", "")
@@ -115,7 +115,7 @@ func (s *State) stay(old *Instance) {
 	s.saveInstance(in)
 }
 
-func (s *State) saveSettings(o *PutSettings) ([]string, *Error) {
+func (s *state) saveSettings(o *PutSettings) ([]string, *Error) {
 	present := s.t.chosen()
 	if o.Settings.Revision != present.Revision {
 		return nil, Errorf(Stale, "The settings of the cluster were changed in the meantime")
@@ -145,7 +145,7 @@ func (s *State) saveSettings(o *PutSettings) ([]string, *Error) {
 
 // protectAgain has an instance be guarded from the entry on that gives it a node, as far as it would be as soon as that can say so: the node may be dead already. Before it starts a guest, a node has whoever ends
 // guarded ones know of all that are its own, so nothing runs there that would outlast its lease. Of a guest that runs when it comes that is not known, nor of what is left from before.
-func (s *State) protectAgain(in *Instance) {
+func (s *state) protectAgain(in *Instance) {
 	_, left := s.t.tombstones.Get(nodeKey(in.Node, in.ID))
 	if !left && in.HA() && s.t.tied(in) == "" && s.t.allKnow(Version9Commands) {
 		in.Mode.Guard = in.Epoch
@@ -154,7 +154,7 @@ func (s *State) protectAgain(in *Instance) {
 
 // protectNext has an instance be guarded from the entry on that gives it another epoch. was is the instance before that. On the same node it is guarded if it was: that ends whatever it has of it, of any
 // epoch. On another it is off, and is guarded anew.
-func (s *State) protectNext(in, was *Instance) {
+func (s *state) protectNext(in, was *Instance) {
 	switch {
 	case !s.t.allKnow(Version9Commands):
 	case in.Node != was.Node:
@@ -164,7 +164,7 @@ func (s *State) protectNext(in, was *Instance) {
 	}
 }
 
-func (s *State) protectInstances(o *ProtectInstances) ([]string, *Error) {
+func (s *state) protectInstances(o *ProtectInstances) ([]string, *Error) {
 	var ids []string
 	for _, g := range o.Guards {
 		old, ok := s.t.instances.Get(g.ID)

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-func (s *State) recoverCluster(o *RecoverCluster) ([]string, *Error) {
+func (s *state) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 	if err := checkID("Recovery", o.ID); err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ const placesLost = 1 << 20
 
 // doubtCopies heeds that the log with which the cluster goes on may lack the last entries of the former one. In those, a guest on a node that was not heard may have been given a volume: its
 // copy elsewhere is old as far as anybody can know. And a node may have files in places that the state knows nothing of: none of them is given again.
-func (s *State) doubtCopies(unheard func(NodeID) bool) {
+func (s *state) doubtCopies(unheard func(NodeID) bool) {
 	for _, old := range collect(values(&s.t.volumes)) {
 		if old.Backend().ClusterWide() && !s.t.allKnow(VolumeRetypeCommands) { // a retype gives shared volumes places, too
 			continue
@@ -62,7 +62,7 @@ func (s *State) doubtCopies(unheard func(NodeID) bool) {
 
 // doubtReplicas is doubtCopies for the replicas of instances. One that was current may be all that is left, so an operator decides about it; see doubted. One that was
 // being filled is given up: what its node fills may be another one by now.
-func (s *State) doubtReplicas(unheard func(NodeID) bool) {
+func (s *state) doubtReplicas(unheard func(NodeID) bool) {
 	for _, old := range collect(values(&s.t.instances)) {
 		if !old.copyCounts() || !unheard(old.Node) {
 			continue
@@ -80,4 +80,4 @@ func (s *State) doubtReplicas(unheard func(NodeID) bool) {
 }
 
 // expelled tells whether a node that the state has a record of was given up: such a one is removed, and its instances are not.
-func (s *State) expelled(id NodeID) bool { _, gone := s.t.removed.Get(id); return gone }
+func (s *state) expelled(id NodeID) bool { _, gone := s.t.removed.Get(id); return gone }

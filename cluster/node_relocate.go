@@ -17,7 +17,7 @@ type RelocateNode struct {
 // Kind of the op.
 func (*RelocateNode) Kind() Kind { return KindRelocateNode }
 
-func (s *State) relocateNode(o *RelocateNode) ([]string, *Error) {
+func (s *state) relocateNode(o *RelocateNode) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.ID)
 	switch {
 	case !ok:

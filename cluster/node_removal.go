@@ -68,7 +68,7 @@ func (t *tables) hasShared(id InstanceID) bool {
 
 // heedWriters refuses the removal of a node that nobody says is down, while a guest that migrates live may run there already, and its removal by force while
 // somebody's disk could be given away that is in use there.
-func (s *State) heedWriters(n *Node, placed []*Instance, force bool) *Error {
+func (s *state) heedWriters(n *Node, placed []*Instance, force bool) *Error {
 	if n.Dead() {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (t *tables) uselessCopy(in *Instance) string {
 }
 
 // heedCopies refuses the removal of a node that would lose copies without saying so, and takes the instances off it that go on from theirs.
-func (s *State) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error {
+func (s *state) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error {
 	if !o.Force {
 		kept := 0
 		for in := range values(&s.t.instances) {
@@ -164,7 +164,7 @@ func (s *State) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error {
 }
 
 // orphan begins to start an instance elsewhere whose node is being removed, or goes on with that.
-func (s *State) orphan(old *Instance) {
+func (s *state) orphan(old *Instance) {
 	in := old.Clone()
 	if in.Op == nil {
 		s.beginTo(in, moves[OpEvacuate], &BeginMove{ID: in.ID, Operation: restartID(in, s.t.meta.Index), What: OpEvacuate})
@@ -180,7 +180,7 @@ func (i *Instance) Orphaned() bool {
 	return i.Op != nil && i.Op.Kind == OpEvacuate && i.Op.Step == StepPlacing && i.Node == ""
 }
 
-func (s *State) retireReplica(o *RetireReplica) ([]string, *Error) {
+func (s *state) retireReplica(o *RetireReplica) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)

@@ -29,7 +29,7 @@ func TestInitCluster_MakesAWholeCloudOnce(t *testing.T) {
 	}
 	w.refuse(foundation()[0], Conflict, "already exists")
 
-	empty := &testCluster{t: t, s: NewState()}
+	empty := &testCluster{t: t, s: newState()}
 	good := foundation()[0].(*InitCluster)
 	for words, change := range map[string]func(*InitCluster){
 		"Cluster ID": func(o *InitCluster) { o.Authority.ClusterID = "" },
@@ -60,7 +60,7 @@ func TestPutAuthority_RotatesKeysOfTheSameCluster(t *testing.T) {
 	w.refuse(&PutAuthority{Authority: a}, Invalid, "cannot be changed")
 	a.GossipKeys = make([][]byte, 17)
 	w.refuse(&PutAuthority{Authority: a}, Invalid, "keys")
-	(&testCluster{t: t, s: NewState()}).refuse(&PutAuthority{}, NotFound, "no cluster")
+	(&testCluster{t: t, s: newState()}).refuse(&PutAuthority{}, NotFound, "no cluster")
 }
 
 // Machines bring a token. It works as often as it may and as long as it may, and for who knows its secret.

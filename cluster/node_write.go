@@ -1,6 +1,6 @@
 package cluster
 
-func (s *State) putNode(n *Node) {
+func (s *state) putNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	var name, address string
 	if old, ok := s.t.nodes.Set(n.ID, n); ok {
@@ -20,7 +20,7 @@ func (s *State) putNode(n *Node) {
 	}
 }
 
-func (s *State) dropNode(n *Node) {
+func (s *state) dropNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	s.t.nodes.Delete(n.ID)
 	s.t.legacyNodes.Delete(n.ID)
@@ -30,16 +30,16 @@ func (s *State) dropNode(n *Node) {
 }
 
 // putAuthority stores the cluster's keys as they are from now on.
-func (s *State) putAuthority(a *Authority) {
+func (s *state) putAuthority(a *Authority) {
 	a.Revision = s.t.meta.Index
 	s.t.authority = a
 }
 
-func (s *State) putRotation(r *Rotation) { s.t.rotations.Set(r.Keys, r) }
+func (s *state) putRotation(r *Rotation) { s.t.rotations.Set(r.Keys, r) }
 
-func (s *State) putRemoval(r removal) { s.t.removed.Set(r.Node, r) }
+func (s *state) putRemoval(r removal) { s.t.removed.Set(r.Node, r) }
 
-func (s *State) putJoinToken(j *JoinToken) { s.t.joinTokens.Set(j.ID, j) }
+func (s *state) putJoinToken(j *JoinToken) { s.t.joinTokens.Set(j.ID, j) }
 
 // removal is that a node was taken out for good.
 type removal struct {

@@ -21,18 +21,18 @@ type quotaTables struct {
 
 func (quotaTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQuota, "PutQuota", (*State).saveQuota),
-		op(KindDeleteQuota, "DeleteQuota", (*State).deleteQuota),
-		op(KindPutQuotaClass, "PutQuotaClass", (*State).saveQuotaClass),
+		op(KindPutQuota, "PutQuota", (*state).saveQuota),
+		op(KindDeleteQuota, "DeleteQuota", (*state).deleteQuota),
+		op(KindPutQuotaClass, "PutQuotaClass", (*state).saveQuotaClass),
 	}
 }
 
 func (quotaTables) tables() []tableDef {
 	return []tableDef{
-		stored(15, func(t *tables) *btree.Map[ProjectID, *Quota] { return &t.quotas }, (*State).putQuota),
-		stored(32, func(t *tables) *btree.Map[string, *Quota] { return &t.userQuotas }, (*State).putUserQuota),
-		stored(33, func(t *tables) *btree.Map[string, *QuotaClass] { return &t.quotaClasses }, (*State).putQuotaClass),
-		stored(80, func(t *tables) *btree.Map[string, *ArchivedUsage] { return &t.archivedUsage }, (*State).putArchivedUsage),
+		stored(15, func(t *tables) *btree.Map[ProjectID, *Quota] { return &t.quotas }, (*state).putQuota),
+		stored(32, func(t *tables) *btree.Map[string, *Quota] { return &t.userQuotas }, (*state).putUserQuota),
+		stored(33, func(t *tables) *btree.Map[string, *QuotaClass] { return &t.quotaClasses }, (*state).putQuotaClass),
+		stored(80, func(t *tables) *btree.Map[string, *ArchivedUsage] { return &t.archivedUsage }, (*state).putArchivedUsage),
 		derived("usage of users", func(t *tables) *btree.Map[string, Usage] { return &t.userUsage }),
 		derived("usage", func(t *tables) *btree.Map[ProjectID, Usage] { return &t.usage }),
 	}

@@ -6,10 +6,10 @@ func archivedUsageKey(x *ArchivedUsage) string {
 	return key(sortable(uint64(x.Day)), string(x.Project))
 }
 
-func (s *State) putArchivedUsage(x *ArchivedUsage) { s.t.archivedUsage.Set(archivedUsageKey(x), x) }
+func (s *state) putArchivedUsage(x *ArchivedUsage) { s.t.archivedUsage.Set(archivedUsageKey(x), x) }
 
 // archiveUsage adds what an instance used to the sums of the days that it ran on, before its record goes. What is older than ArchivedUsageRetention is not kept.
-func (s *State) archiveUsage(in *Instance) {
+func (s *state) archiveUsage(in *Instance) {
 	if in.Times.Launched == 0 || !s.t.allKnow(UsageArchiveCommands) {
 		return
 	}
@@ -30,7 +30,7 @@ func (s *State) archiveUsage(in *Instance) {
 }
 
 // forgetArchivedUsage drops the sums of the oldest days.
-func (s *State) forgetArchivedUsage(now Time) {
+func (s *state) forgetArchivedUsage(now Time) {
 	for {
 		_, x, ok := s.t.archivedUsage.Min()
 		if !ok || s.t.archivedUsage.Len() <= MaxArchivedUsage && x.Day.Add(ArchivedUsageRetention) >= now.day() {
@@ -42,7 +42,7 @@ func (s *State) forgetArchivedUsage(now Time) {
 
 // forgetDeleted drops the records of instances that are gone for long, and, when there are too many, the oldest of the project that has most: none loses its own for what
 // another one deletes. How long they ran is added to the sums of their days.
-func (s *State) forgetDeleted(now Time) {
+func (s *state) forgetDeleted(now Time) {
 	for {
 		_, in, ok := s.t.deleted.Min()
 		switch {

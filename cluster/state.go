@@ -1,7 +1,7 @@
 package cluster
 
-// State is the replicated state machine. It has one writer; readers use the View that View returns.
-type State struct {
+// state is what a State holds. Commands are applied by its methods.
+type state struct {
 	t tables
 
 	// pools remembers where to look for free addresses. It is worked out from the tables and never decides
@@ -26,17 +26,16 @@ type State struct {
 	shared sharedValues
 }
 
-// NewState returns the state before the first command.
-func NewState() *State {
-	s := &State{pools: make(map[SubnetID]*subnetPools)}
+func newState() *state {
+	s := &state{pools: make(map[SubnetID]*subnetPools)}
 	for _, create := range schema.create {
 		create(&s.t)
 	}
 	return s
 }
 
-// View publishes an immutable picture of the state. It costs the same whatever the state holds.
-func (s *State) View() *View {
+// View implements State.View.
+func (s *state) View() *View {
 	published := s.t
 	published.chooseWording()
 	for _, freeze := range schema.freeze {

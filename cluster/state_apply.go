@@ -2,14 +2,8 @@ package cluster
 
 import "fmt"
 
-// Apply applies the commands of one log entry, in their order, and gives one result for each. Index is the
-// entry's and must be higher than that of every entry before.
-//
-// A refusal is in the result. An error means that the entry cannot be applied by this build (ErrUnknownCommand)
-// or was applied before (ErrCorrupt): the replica must stop, and its State must not be used any more.
-//
-// The State keeps what the commands point to: do not change it afterwards.
-func (s *State) Apply(index uint64, commands []Command) ([]Result, error) {
+// Apply implements State.Apply.
+func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 	if index <= s.t.meta.Index {
 		return nil, fmt.Errorf("apply entry %d: %w: the state is at %d", index, ErrCorrupt, s.t.meta.Index)
 	}
@@ -26,7 +20,7 @@ func (s *State) Apply(index uint64, commands []Command) ([]Result, error) {
 	return results, nil
 }
 
-func (s *State) applyCommand(c *Command) (Result, error) {
+func (s *state) applyCommand(c *Command) (Result, error) {
 	s.t.meta.Time = max(s.t.meta.Time, c.Time) // a proposer's clock that is behind does not turn time back
 	s.t.chooseWording()
 	s.forget()
@@ -69,7 +63,7 @@ func (s *State) applyCommand(c *Command) (Result, error) {
 }
 
 // applyOp calls the apply function that is declared for the op's kind.
-func (s *State) applyOp(op Op) (ids []string, refusal *Error, known bool) {
+func (s *state) applyOp(op Op) (ids []string, refusal *Error, known bool) {
 	if op == nil {
 		return nil, nil, false
 	}
@@ -110,7 +104,7 @@ func checkRequestID(id RequestID) *Error {
 
 // forget drops what has been remembered for long enough. It runs before each command, so what a command finds
 // does not depend on how commands were put together into entries.
-func (s *State) forget() {
+func (s *state) forget() {
 	now := s.t.meta.Time
 	s.forgetRequests(now)
 	s.forgetDeleted(now)

@@ -54,15 +54,13 @@ func (v *View) WriteBackup(w io.Writer, version string, now Time) (BackupHead, e
 	return h, err
 }
 
-// ReadBackup reads a backup to its end. What is cut short, changed, or no backup gives an error that wraps ErrCorrupt; what a newer build
-// wrote one that wraps ErrUnknownCommand; never a part of a state.
-func ReadBackup(r io.Reader) (BackupHead, *State, error) {
+func readBackup(r io.Reader) (BackupHead, *state, error) {
 	in := &recordReader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sha256.New()}
 	h, err := in.backupHead()
 	if err != nil {
 		return h, nil, fmt.Errorf("read backup: %w", err)
 	}
-	s, err := ReadState(in.r)
+	s, err := readState(in.r)
 	if errors.Is(err, ErrUnknownCommand) { // the head says that it holds nothing that this build does not know
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

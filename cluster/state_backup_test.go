@@ -10,7 +10,7 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-func backup(t testing.TB, s *State) []byte {
+func backup(t testing.TB, s *state) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if _, err := s.View().WriteBackup(&b, "test", 7); err != nil {
@@ -22,7 +22,7 @@ func backup(t testing.TB, s *State) []byte {
 // A backup is read back: it says what it is of, and gives that state.
 func TestReadBackup_GivesTheSameState(t *testing.T) {
 	w := busyTown(t)
-	head, s, err := ReadBackup(bytes.NewReader(backup(t, w.s)))
+	head, s, err := readBackup(bytes.NewReader(backup(t, w.s)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestReadBackup_GivesTheSameState(t *testing.T) {
 // A cluster that was never made has nothing to be backed up.
 func TestWriteBackup_OfNoClusterIsRefused(t *testing.T) {
 	var b bytes.Buffer
-	if _, err := NewState().View().WriteBackup(&b, "test", 7); CodeOf(err) != Unavailable || b.Len() != 0 {
+	if _, err := newState().View().WriteBackup(&b, "test", 7); CodeOf(err) != Unavailable || b.Len() != 0 {
 		t.Errorf("%v, %d bytes", err, b.Len())
 	}
 }
@@ -50,7 +50,7 @@ func TestReadBackup_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 	b := backup(t, busyTown(t).s)
 	refused := func(what string, at int, b []byte) {
 		t.Helper()
-		_, s, err := ReadBackup(bytes.NewReader(b))
+		_, s, err := readBackup(bytes.NewReader(b))
 		if s != nil || !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnknownCommand) {
 			t.Fatalf("%s at %d: %v", what, at, err)
 		}
@@ -70,7 +70,7 @@ func TestReadBackup_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 // rehead gives a backup another head, with the right digest.
 func rehead(t testing.TB, b []byte, change func(*BackupHead)) []byte {
 	t.Helper()
-	head, s, err := ReadBackup(bytes.NewReader(b))
+	head, s, err := readBackup(bytes.NewReader(b))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func rehead(t testing.TB, b []byte, change func(*BackupHead)) []byte {
 func TestReadBackup_RefusesANewerOneAndAForeignHead(t *testing.T) {
 	b := backup(t, busyTown(t).s)
 	newer := rehead(t, b, func(h *BackupHead) { h.Commands, h.Version = CommandVersion+1, "99.0" })
-	if _, _, err := ReadBackup(bytes.NewReader(newer)); !errors.Is(err, ErrUnknownCommand) || !strings.Contains(err.Error(), "kilonova 99.0") {
+	if _, _, err := readBackup(bytes.NewReader(newer)); !errors.Is(err, ErrUnknownCommand) || !strings.Contains(err.Error(), "kilonova 99.0") {
 		t.Errorf("a newer one: %v", err)
 	}
 	for what, change := range map[string]func(*BackupHead){
@@ -100,11 +100,11 @@ func TestReadBackup_RefusesANewerOneAndAForeignHead(t *testing.T) {
 		"index":   func(h *BackupHead) { h.Index++ },
 		"hash":    func(h *BackupHead) { h.Hash[0] ^= 1 },
 	} {
-		if _, s, err := ReadBackup(bytes.NewReader(rehead(t, b, change))); !errors.Is(err, ErrCorrupt) || s != nil {
+		if _, s, err := readBackup(bytes.NewReader(rehead(t, b, change))); !errors.Is(err, ErrCorrupt) || s != nil {
 			t.Errorf("another %s: %v", what, err)
 		}
 	}
-	if _, _, err := ReadBackup(bytes.NewReader(rehead(t, b, func(*BackupHead) {}))); err != nil {
+	if _, _, err := readBackup(bytes.NewReader(rehead(t, b, func(*BackupHead) {}))); err != nil {
 		t.Errorf("the same head: %v", err)
 	}
 }
@@ -117,7 +117,7 @@ func FuzzReadBackup(f *testing.F) {
 	f.Add([]byte(backupMagic))
 	f.Add(rehead(f, b, func(h *BackupHead) { h.Commands++ }))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, s, err := ReadBackup(bytes.NewReader(b))
+		_, s, err := readBackup(bytes.NewReader(b))
 		if (s == nil) != (err != nil) || err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnknownCommand) {
 			t.Fatalf("state %v with %v", s != nil, err)
 		}
@@ -218,7 +218,7 @@ func TestRestoreCluster_RefusesWhatWouldMixClusters(t *testing.T) {
 		w.refuse(&o, c.code, "")
 	}
 	w.refuse(&ConfirmRestore{}, Conflict, "not restored")
-	if r, err := NewState().Apply(1, []Command{{Op: &ok}}); err != nil || r[0].Err == nil || r[0].Err.Code != NotFound {
+	if r, err := newState().Apply(1, []Command{{Op: &ok}}); err != nil || r[0].Err == nil || r[0].Err.Code != NotFound {
 		t.Errorf("without a cluster: %+v, %v", r, err)
 	}
 }

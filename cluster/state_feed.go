@@ -45,7 +45,7 @@ func (f *feed[K]) after(index uint64) (ids iter.Seq[K], ok bool) {
 }
 
 // forgetFeed makes the feeds begin at the present index: what came before is not known in its order.
-func (s *State) forgetFeed() {
+func (s *state) forgetFeed() {
 	s.t.feed = feed[InstanceID]{since: s.t.meta.Index}
 	s.t.nodeFeed = feed[NodeID]{since: s.t.meta.Index}
 	s.t.securityFeed = feed[SecurityGroupID]{since: s.t.meta.Index}

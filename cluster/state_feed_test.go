@@ -8,7 +8,7 @@ import (
 // A reader that follows the feed from view to view knows the same as one that looks at every instance each time, and one
 // that fell too far behind is told so.
 func TestInstancesChanged_TellsAllThatAComparisonFinds(t *testing.T) {
-	s := NewState()
+	s := newState()
 	known := map[InstanceID]*Instance{}
 	last, first := s.View(), s.View()
 	for n := uint64(1); n <= 3*feedKept; n++ {
@@ -53,7 +53,7 @@ func TestInstancesChanged_TellsAllThatAComparisonFinds(t *testing.T) {
 
 // Tombstones are what a node has to act upon when the record is gone, so they are told of too.
 func TestInstancesChanged_TellsOfTombstones(t *testing.T) {
-	s := NewState()
+	s := newState()
 	s.t.meta.Index = 1
 	s.putTombstone(&Tombstone{Instance: "i", Node: "n"})
 	changed, ok := s.View().InstancesChanged(0)
@@ -71,7 +71,7 @@ func TestInstancesChanged_TellsOfTombstones(t *testing.T) {
 
 // What a snapshot holds was changed at indexes that nobody knows any more.
 func TestInstancesChanged_ARestoredStateKnowsNoPast(t *testing.T) {
-	s := NewState()
+	s := newState()
 	s.t.meta.Index = 5
 	s.putInstance(&Instance{ID: "i", Project: "p"})
 	s.forgetFeed()
@@ -89,7 +89,7 @@ func TestNodesChanged_TellsOfRecordsAndAllocations(t *testing.T) {
 		node      *Node
 		allocated Resources
 	}
-	s := NewState()
+	s := newState()
 	last, seen := s.View(), map[NodeID]known{}
 	for n := uint64(1); n <= 3000; n++ {
 		s.t.meta.Index = n

@@ -12,7 +12,7 @@ import (
 // home with the administrator root, a flavor, an active image, and a network lan with a small subnet.
 type testCluster struct {
 	t     testing.TB
-	s     *State
+	s     *state
 	index uint64
 	now   Time
 }
@@ -28,7 +28,7 @@ const (
 
 func newTestCluster(t testing.TB) *testCluster {
 	t.Helper()
-	w := &testCluster{t: t, s: NewState(), now: At(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
+	w := &testCluster{t: t, s: newState(), now: At(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
 	for _, op := range foundation() {
 		w.do(op)
 	}

@@ -176,7 +176,7 @@ func TestKinds_EachMakesItsOwnOp(t *testing.T) {
 func TestApply_KnowsEveryKind(t *testing.T) {
 	for _, k := range kinds() {
 		for _, c := range []Command{{Op: schema.commands[k].newOp()}, full(k)} {
-			if _, err := NewState().Apply(1, []Command{c}); err != nil {
+			if _, err := newState().Apply(1, []Command{c}); err != nil {
 				t.Errorf("%s: %v", k, err)
 			}
 		}
@@ -243,7 +243,7 @@ func TestDecodeEntry_RefusesWhatItDoesNotKnow(t *testing.T) {
 		if _, err := EncodeCommand(c); !errors.Is(err, ErrUnknownCommand) {
 			t.Errorf("encode %T: %v", c.Op, err)
 		}
-		if _, err := NewState().Apply(1, []Command{c}); !errors.Is(err, ErrUnknownCommand) {
+		if _, err := newState().Apply(1, []Command{c}); !errors.Is(err, ErrUnknownCommand) {
 			t.Errorf("apply %T: %v", c.Op, err)
 		}
 	}
@@ -306,7 +306,7 @@ func TestDecodeEntry_TakesTextThatIsNotUTF8(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := NewState().Apply(1, c)
+	r, err := newState().Apply(1, c)
 	if err != nil || r[0].Err == nil || r[0].Err.Code != Invalid {
 		t.Fatalf("got %+v, %v", r, err)
 	}
@@ -330,7 +330,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 			return
 		}
-		if _, err := NewState().Apply(1, commands); err != nil {
+		if _, err := newState().Apply(1, commands); err != nil {
 			t.Fatalf("what decodes cannot be applied: %v", err)
 		}
 		again, err := EncodeEntry(commands)

@@ -221,8 +221,8 @@ func drawIdentityOp(t *rapid.T, v *View) Op {
 func TestApply_KeepsItsPromisesUnderAnyCommands(t *testing.T) {
 	testenv.NotWithRace(t)
 	rapid.Check(t, func(t *rapid.T) {
-		one, two := NewState(), NewState()
-		var late *State
+		one, two := newState(), newState()
+		var late *state
 		index := uint64(0)
 		step := func(commands []Command) {
 			index++
@@ -237,7 +237,7 @@ func TestApply_KeepsItsPromisesUnderAnyCommands(t *testing.T) {
 				t.Fatal("a published view changed")
 			}
 			checkAgainstOracle(t, before, one.View(), commands, results)
-			for _, s := range []*State{two, late} {
+			for _, s := range []*state{two, late} {
 				if s == nil {
 					continue
 				}
@@ -260,7 +260,7 @@ func TestApply_KeepsItsPromisesUnderAnyCommands(t *testing.T) {
 				if _, err := one.View().WriteTo(&b); err != nil {
 					t.Fatal(err)
 				}
-				late = must(ReadState(&b))
+				late = must(readState(&b))
 			}
 			commands := []Command{drawCommand(t, one.View())}
 			for rapid.IntRange(0, 3).Draw(t, "more") == 0 {

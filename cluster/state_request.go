@@ -24,7 +24,7 @@ func (requestTables) commands() []commandDef { return nil }
 
 func (requestTables) tables() []tableDef {
 	return []tableDef{
-		storedLarge(23, func(t *tables) *largeTable[RequestID, outcome] { return &t.requests }, (*State).putRequest),
+		storedLarge(23, func(t *tables) *largeTable[RequestID, outcome] { return &t.requests }, (*state).putRequest),
 		derived("requests by time", func(t *tables) *btree.Map[string, RequestID] { return &t.requestByTime }),
 		derived("owned requests by time", func(t *tables) *btree.Map[string, RequestID] { return &t.ownedByTime }),
 		derived("requests of owners", func(t *tables) *btree.Map[string, RequestID] { return &t.ownedOf }),
@@ -34,7 +34,7 @@ func (requestTables) tables() []tableDef {
 
 func requestKey(o *outcome) string { return key(sortable(uint64(o.Time)), string(o.ID)) }
 
-func (s *State) putRequest(o *outcome) {
+func (s *state) putRequest(o *outcome) {
 	s.t.requests.Set(o.ID, o)
 	if o.Owner == "" {
 		s.t.requestByTime.Set(requestKey(o), o.ID)
@@ -45,7 +45,7 @@ func (s *State) putRequest(o *outcome) {
 	s.t.owners.count(o.Owner, 1)
 }
 
-func (s *State) dropRequest(o *outcome) {
+func (s *state) dropRequest(o *outcome) {
 	s.t.requests.Delete(o.ID)
 	if o.Owner == "" {
 		s.t.requestByTime.Delete(requestKey(o))
@@ -58,7 +58,7 @@ func (s *State) dropRequest(o *outcome) {
 
 // forgetRequests drops what was asked long enough ago. Beyond its bound, a request without an owner makes the oldest of its like be forgotten, and one with an owner
 // the oldest of whoever has most: no project loses its own for what another one asks, unless it has as many.
-func (s *State) forgetRequests(now Time) {
+func (s *state) forgetRequests(now Time) {
 	old := func(id RequestID) (*outcome, bool) {
 		o, _ := s.t.requests.Get(id)
 		return o, o.Time.Add(RequestMemory) < now

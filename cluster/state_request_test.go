@@ -168,7 +168,7 @@ func TestApply_TimeNeverRunsBackwards(t *testing.T) {
 
 // The index goes on although everything is refused, and an entry is not applied twice.
 func TestApply_IndexAdvancesOnRefusalAndNeverRepeats(t *testing.T) {
-	s := NewState()
+	s := newState()
 	if _, err := s.Apply(5, []Command{{Op: &DeletePort{ID: "p"}}}); err != nil || s.View().Index() != 5 {
 		t.Fatalf("index is %d, %v", s.View().Index(), err)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
+func (s *state) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	old := s.t.authority
 	switch {
 	case old == nil:
@@ -57,7 +57,7 @@ func (s *State) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 // skipLostPlaces keeps cluster-wide volumes from reusing the names of files and images that were
 // created after the backup. One backup can be restored several times, so the numbers also continue
 // from the time of the restore.
-func (s *State) skipLostPlaces() {
+func (s *state) skipLostPlaces() {
 	for _, old := range collect(values(&s.t.volumes)) {
 		if old.Backend().ClusterWide() {
 			v := old.Clone()
@@ -69,7 +69,7 @@ func (s *State) skipLostPlaces() {
 }
 
 // leaveFormerNodes removes every node, and with it what it alone had.
-func (s *State) leaveFormerNodes() {
+func (s *state) leaveFormerNodes() {
 	for _, n := range collect(values(&s.t.nodes)) {
 		s.withdrawOperations(n.ID)
 		s.withdrawReplicas(n.ID)
@@ -94,7 +94,7 @@ func (s *State) leaveFormerNodes() {
 
 // leaveBehind takes an instance off a node of the former cluster. One that is made of shared volumes alone is put away in them, and may be
 // brought back; of any other, something was on its node.
-func (s *State) leaveBehind(in *Instance, n *Node) {
+func (s *state) leaveBehind(in *Instance, n *Node) {
 	if in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || !in.Spec.Boot.Volume || s.t.tied(in) != "" || in.Op != nil {
 		s.lose(in, n, false)
 		if c, ok := s.t.instances.Get(in.ID); ok {
@@ -113,7 +113,7 @@ func (s *State) leaveBehind(in *Instance, n *Node) {
 }
 
 // admit gives the administrator a password, and every right.
-func (s *State) admit(admin *User, project *Project) {
+func (s *state) admit(admin *User, project *Project) {
 	u, p, before := *admin, *project, &User{}
 	if id, ok := s.t.projectByName.Get(project.Name); ok {
 		had, _ := s.t.projects.Get(id)
@@ -138,7 +138,7 @@ func (s *State) admit(admin *User, project *Project) {
 	s.putAssignment(Assignment{User: u.ID, Role: role})
 }
 
-func (s *State) confirmRestore(o *ConfirmRestore) ([]string, *Error) {
+func (s *state) confirmRestore(o *ConfirmRestore) ([]string, *Error) {
 	old := s.t.meta.Restored
 	switch {
 	case old == nil:

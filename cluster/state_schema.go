@@ -21,7 +21,7 @@ type commandDef struct {
 	kind  Kind
 	name  string
 	newOp func() Op // returns an empty op for the decoder
-	apply func(*State, Op) (ids []string, refusal *Error, known bool)
+	apply func(*state, Op) (ids []string, refusal *Error, known bool)
 }
 
 // op declares a command. The name appears in logs and names the golden files, so it does not change
@@ -29,12 +29,12 @@ type commandDef struct {
 func op[T any, P interface {
 	*T
 	Op
-}](kind Kind, name string, apply func(*State, P) ([]string, *Error)) commandDef {
+}](kind Kind, name string, apply func(*state, P) ([]string, *Error)) commandDef {
 	return commandDef{
 		kind:  kind,
 		name:  name,
 		newOp: func() Op { return P(new(T)) },
-		apply: func(s *State, op Op) (ids []string, refusal *Error, known bool) {
+		apply: func(s *state, op Op) (ids []string, refusal *Error, known bool) {
 			o, known := op.(P)
 			if known {
 				ids, refusal = apply(s, o)
@@ -63,7 +63,7 @@ type section struct {
 	count  func(*tables) int
 	each   func(*tables, func(record any) bool)
 	decode func([]byte) (record any, err error)
-	put    func(s *State, record any) // stores one record that each yielded or decode returned
+	put    func(s *state, record any) // stores one record that each yielded or decode returned
 }
 
 // optional reports whether a snapshot omits the section when it has no records.
@@ -71,7 +71,7 @@ func (s *section) optional() bool { return s.id > lastFirstSection }
 
 // stored declares a table that snapshots hold as the section id. put stores one record under its
 // key and updates the tables that are derived from it.
-func stored[K ~string, V any](id byte, get func(*tables) *btree.Map[K, V], put func(*State, V)) tableDef {
+func stored[K ~string, V any](id byte, get func(*tables) *btree.Map[K, V], put func(*state, V)) tableDef {
 	return tableDef{
 		create: mapField[K, V](get).create,
 		freeze: mapField[K, V](get).freeze,
@@ -82,7 +82,7 @@ func stored[K ~string, V any](id byte, get func(*tables) *btree.Map[K, V], put f
 }
 
 // newSection returns a section whose records have the type V.
-func newSection[V any](id byte, put func(*State, V), count func(*tables) int, each func(*tables, func(any) bool)) *section {
+func newSection[V any](id byte, put func(*state, V), count func(*tables) int, each func(*tables, func(any) bool)) *section {
 	return &section{
 		id: id, count: count, each: each,
 		decode: func(b []byte) (any, error) {
@@ -90,12 +90,12 @@ func newSection[V any](id byte, put func(*State, V), count func(*tables) int, ea
 			err := decodeRecord(b, &x)
 			return x, err
 		},
-		put: func(s *State, x any) { put(s, x.(V)) },
+		put: func(s *state, x any) { put(s, x.(V)) },
 	}
 }
 
 // single declares a record that exists at most once, and that snapshots hold as the section id.
-func single[T any](id byte, get func(*tables) *T, put func(*State, *T)) tableDef {
+func single[T any](id byte, get func(*tables) *T, put func(*state, *T)) tableDef {
 	return tableDef{section: &section{
 		id: id,
 		count: func(t *tables) int {
@@ -113,7 +113,7 @@ func single[T any](id byte, get func(*tables) *T, put func(*State, *T)) tableDef
 			x := new(T)
 			return x, decodeRecord(b, x)
 		},
-		put: func(s *State, x any) { put(s, x.(*T)) },
+		put: func(s *state, x any) { put(s, x.(*T)) },
 	}}
 }
 
@@ -166,7 +166,7 @@ var schema = loadSchema()
 // reflection once, at startup, so that embedding a domain is all that it takes to add one.
 func loadSchema() stateSchema {
 	var all stateSchema
-	all.addTable(single(1, func(t *tables) *meta { return &t.meta }, func(s *State, m *meta) { s.t.meta = *m }))
+	all.addTable(single(1, func(t *tables) *meta { return &t.meta }, func(s *state, m *meta) { s.t.meta = *m }))
 	fields := reflect.TypeFor[tables]()
 	for i := range fields.NumField() {
 		if f := fields.Field(i); f.Anonymous {

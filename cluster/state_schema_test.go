@@ -55,7 +55,7 @@ func TestSchema_RejectsNumbersThatAreInUse(t *testing.T) {
 // A type that only borrows the Kind method of a known op cannot be applied.
 func TestApply_RejectsAForeignTypeWithAKnownKind(t *testing.T) {
 	foreign := struct{ *DeleteQos }{&DeleteQos{}}
-	if _, err := NewState().Apply(1, []Command{{Op: foreign}}); !errors.Is(err, ErrUnknownCommand) {
+	if _, err := newState().Apply(1, []Command{{Op: foreign}}); !errors.Is(err, ErrUnknownCommand) {
 		t.Errorf("got %v, want ErrUnknownCommand", err)
 	}
 }

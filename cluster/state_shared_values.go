@@ -53,7 +53,7 @@ func (s *sharedValues) record(record any) {
 
 // shareLoaded shares what one batch of a snapshot cannot: the IDs of the records that a record refers
 // to, and user data, of which a batch holds only a few.
-func (s *State) shareLoaded(record any) {
+func (s *state) shareLoaded(record any) {
 	switch r := record.(type) {
 	case *Instance:
 		if len(r.Spec.UserData) > 0 {

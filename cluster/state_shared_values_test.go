@@ -13,7 +13,7 @@ func TestReadState_SharesValuesAndChangesNone(t *testing.T) {
 	if _, err := before.WriteTo(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	s, err := ReadStateWith(&snapshot, func(decode func()) { go decode() })
+	s, err := readStateWith(&snapshot, func(decode func()) { go decode() })
 	if err != nil {
 		t.Fatal(err)
 	}

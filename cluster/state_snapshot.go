@@ -125,15 +125,11 @@ func (o *recordWriter) flush() error {
 
 var encodingTo = must(cbor.CoreDetEncOptions().UserBufferEncMode())
 
-// ReadState reads a snapshot to its end. What is cut short, changed or followed by anything gives an error that
-// wraps ErrCorrupt, and one of a newer layout ErrUnknownCommand; never a part of a state.
-func ReadState(r io.Reader) (*State, error) {
-	return ReadStateWith(r, func(decode func()) { decode() })
+func readState(r io.Reader) (*state, error) {
+	return readStateWith(r, func(decode func()) { decode() })
 }
 
-// ReadStateWith is like ReadState, and has run call the functions that decode the records. run may
-// call them on other goroutines. They have all finished when ReadStateWith returns.
-func ReadStateWith(r io.Reader, run func(decode func())) (*State, error) {
+func readStateWith(r io.Reader, run func(decode func())) (*state, error) {
 	in := &recordReader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sha256.New(), run: run}
 	s, err := in.state()
 	if err != nil {
@@ -152,7 +148,7 @@ type recordReader struct {
 	spare []byte // the buffer of a batch that is done
 }
 
-func (in *recordReader) state() (*State, error) {
+func (in *recordReader) state() (*state, error) {
 	head, err := in.bytes(len(snapshotMagic))
 	if err != nil {
 		return nil, err
@@ -167,7 +163,7 @@ func (in *recordReader) state() (*State, error) {
 	if version != uint64(snapshotVersion) {
 		return nil, fmt.Errorf("%w: format version %d; this build knows %d", ErrUnknownCommand, version, snapshotVersion)
 	}
-	s := NewState()
+	s := newState()
 	next, err := in.number(1)
 	for i := range schema.sections {
 		if err != nil {
@@ -197,7 +193,7 @@ func (in *recordReader) state() (*State, error) {
 }
 
 // section reads one section, whose number was read, into the state.
-func (in *recordReader) section(sec *section, s *State) error {
+func (in *recordReader) section(sec *section, s *state) error {
 	count, err := in.number(8)
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ type loadBatch struct {
 }
 
 // records reads the given number of records of a section into the state.
-func (in *recordReader) records(sec *section, count uint64, s *State) error {
+func (in *recordReader) records(sec *section, count uint64, s *state) error {
 	var pending []*loadBatch
 	defer func() {
 		for _, b := range pending {

@@ -81,7 +81,7 @@ func busyTown(t testing.TB) *testCluster {
 	return w
 }
 
-func snapshot(t testing.TB, s *State) []byte {
+func snapshot(t testing.TB, s *state) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	n, err := s.View().WriteTo(&b)
@@ -95,7 +95,7 @@ func snapshot(t testing.TB, s *State) []byte {
 func TestReadState_GivesTheSameState(t *testing.T) {
 	w := busyTown(t)
 	b := snapshot(t, w.s)
-	other, err := ReadState(bytes.NewReader(b))
+	other, err := readState(bytes.NewReader(b))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestReadState_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 	testenv.NotWithRace(t)
 	b := snapshot(t, busyTown(t).s)
 	read := func(b []byte) error {
-		s, err := ReadState(bytes.NewReader(b))
+		s, err := readState(bytes.NewReader(b))
 		if err != nil && s != nil {
 			t.Fatal("an error with a state")
 		}
@@ -159,11 +159,11 @@ func TestReadState_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 // The digest may be right and the content still not ours: a reader never panics and never gives a part of a state.
 func FuzzReadState(f *testing.F) {
 	f.Add(body(snapshot(f, busyTown(f).s)))
-	f.Add(body(snapshot(f, NewState())))
+	f.Add(body(snapshot(f, newState())))
 	f.Add([]byte(snapshotMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		sum := sha256.Sum256(b)
-		s, err := ReadState(bytes.NewReader(append(bytes.Clone(b), sum[:]...)))
+		s, err := readState(bytes.NewReader(append(bytes.Clone(b), sum[:]...)))
 		if err == nil {
 			_ = s.View().Verify() // may find a lot, must survive
 			return
@@ -195,27 +195,27 @@ func TestWriteTo_ReportsAFullDisk(t *testing.T) {
 
 // Verify is only worth something if it sees what is wrong. Each of these is planted in a state that was right.
 func TestVerify_FindsPlantedFaults(t *testing.T) {
-	for name, plant := range map[string]func(*State){
-		"room counted twice":      func(s *State) { s.allocate(first, Resources{VCPUs: 1}) },
-		"usage forgotten":         func(s *State) { s.t.usage.Delete(home) },
-		"address lost":            func(s *State) { s.t.addresses.PopMin() },
-		"MAC lost":                func(s *State) { s.t.portsByMAC.tree.PopMin() },
-		"index entry too many":    func(s *State) { s.t.byNode.Set(&Instance{Node: "x", ID: "a"}) },
-		"instance without record": func(s *State) { s.t.instances.Delete("a") },
-		"node without record":     func(s *State) { s.t.nodes.Delete(first) },
-		"tombstone lost":          func(s *State) { s.t.tombstones.PopMin() },
-		"port lost":               func(s *State) { s.t.ports.Delete("port-a") },
-		"network lost":            func(s *State) { s.t.networks.Delete(lan) },
-		"group's port lost":       func(s *State) { s.t.portsWith.tree.PopMin() },
-		"security group lost":     func(s *State) { s.t.securityGroups.PopMin() },
-		"subnet lost":             func(s *State) { s.t.subnets.Delete(lan4) },
-		"two of one name": func(s *State) {
+	for name, plant := range map[string]func(*state){
+		"room counted twice":      func(s *state) { s.allocate(first, Resources{VCPUs: 1}) },
+		"usage forgotten":         func(s *state) { s.t.usage.Delete(home) },
+		"address lost":            func(s *state) { s.t.addresses.PopMin() },
+		"MAC lost":                func(s *state) { s.t.portsByMAC.tree.PopMin() },
+		"index entry too many":    func(s *state) { s.t.byNode.Set(&Instance{Node: "x", ID: "a"}) },
+		"instance without record": func(s *state) { s.t.instances.Delete("a") },
+		"node without record":     func(s *state) { s.t.nodes.Delete(first) },
+		"tombstone lost":          func(s *state) { s.t.tombstones.PopMin() },
+		"port lost":               func(s *state) { s.t.ports.Delete("port-a") },
+		"network lost":            func(s *state) { s.t.networks.Delete(lan) },
+		"group's port lost":       func(s *state) { s.t.portsWith.tree.PopMin() },
+		"security group lost":     func(s *state) { s.t.securityGroups.PopMin() },
+		"subnet lost":             func(s *state) { s.t.subnets.Delete(lan4) },
+		"two of one name": func(s *state) {
 			n, _ := s.t.nodes.Get("n2")
 			c := n.Clone()
 			c.Name = "host-n1"
 			s.t.nodes.Set(c.ID, c)
 		},
-		"address of no subnet": func(s *State) {
+		"address of no subnet": func(s *state) {
 			p, _ := s.t.ports.Get("port-a")
 			c := p.Clone()
 			c.FixedIPs = []FixedIP{{Subnet: lan4, Address: "10.9.9.9"}}
@@ -231,8 +231,8 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 }
 
 // large is a state with n instances on nodes of their own networks, as a big cluster has.
-func large(t testing.TB, n int) *State {
-	s := NewState()
+func large(t testing.TB, n int) *state {
+	s := newState()
 	apply := func(index uint64, ops ...Op) {
 		commands := make([]Command, len(ops))
 		for i := range ops {
@@ -266,7 +266,7 @@ func BenchmarkReadState_10000Instances(b *testing.B) {
 	snap := snapshot(b, large(b, 10_000))
 	b.SetBytes(int64(len(snap)))
 	for b.Loop() {
-		if _, err := ReadState(bytes.NewReader(snap)); err != nil {
+		if _, err := readState(bytes.NewReader(snap)); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -2,7 +2,7 @@ package cluster
 
 // atomically runs a change of several records. If the change is refused, the state is as it was
 // before. Calls may be nested.
-func (s *State) atomically(change func() *Error) *Error {
+func (s *state) atomically(change func() *Error) *Error {
 	saved, announced := s.t, len(s.announced)
 	for _, freeze := range schema.freeze {
 		freeze(&s.t)
@@ -17,8 +17,8 @@ func (s *State) atomically(change func() *Error) *Error {
 
 // transactional makes an apply function that may refuse after it has changed the state into one
 // that then changes nothing.
-func transactional[O Op](apply func(*State, O) ([]string, *Error)) func(*State, O) ([]string, *Error) {
-	return func(s *State, o O) (ids []string, err *Error) {
+func transactional[O Op](apply func(*state, O) ([]string, *Error)) func(*state, O) ([]string, *Error) {
+	return func(s *state, o O) (ids []string, err *Error) {
 		err = s.atomically(func() *Error {
 			ids, err = apply(s, o)
 			return err

@@ -14,7 +14,7 @@ import (
 //
 // That a node promises no more than it may is not among them: a node whose capacity shrank keeps what it has.
 func (v *View) Verify() error {
-	again := NewState()
+	again := newState()
 	for i := range schema.sections {
 		sec := &schema.sections[i]
 		sec.each(tablesOf(v), func(record any) bool {

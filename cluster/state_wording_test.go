@@ -36,7 +36,7 @@ func TestApply_ReproducesTheStatesOfCommandSet10(t *testing.T) {
 		t.Fatal("the fixture has no logs")
 	}
 	for i, log := range logs {
-		s := NewState()
+		s := newState()
 		for _, e := range log {
 			commands := must(DecodeEntry(e.Entry))
 			results := must(s.Apply(e.Index, commands))
@@ -64,7 +64,7 @@ func TestWording_IsLegacyWhileAnOlderNodeIsInTheCluster(t *testing.T) {
 		w.refuse(&ReassignVolumes{From: first, To: first}, Invalid, message)
 		var b bytes.Buffer
 		must(w.s.View().WriteTo(&b))
-		w.s = must(ReadState(&b))
+		w.s = must(readState(&b))
 		w.refuse(&ReassignVolumes{From: first, To: first}, Invalid, message)
 	}
 	expect(current)
@@ -85,7 +85,7 @@ func TestWording_IsLegacyWhileAnOlderNodeIsInTheCluster(t *testing.T) {
 }
 
 func TestWording_IsLegacyBeforeTheFirstNode(t *testing.T) {
-	results := must(NewState().Apply(1, []Command{{Op: &PutImage{Image: Image{
+	results := must(newState().Apply(1, []Command{{Op: &PutImage{Image: Image{
 		ID: disk, Owner: home, Status: ImageActive, Visibility: Public, Data: &ImageData{},
 	}}}}))
 	if err := results[0].Err; err == nil || err.Message != "The image's data has no root or a negative size" {

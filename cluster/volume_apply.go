@@ -16,7 +16,7 @@ func invalidVolume(format string, args ...any) *Error {
 	return Errorf(Invalid, "Invalid volume: "+format, args...)
 }
 
-func (s *State) createVolume(o *CreateVolume) ([]string, *Error) {
+func (s *state) createVolume(o *CreateVolume) ([]string, *Error) {
 	v, err := s.makeVolume(&o.Volume)
 	if err == nil {
 		err = s.assignPoolOwner(v, nil)
@@ -29,7 +29,7 @@ func (s *State) createVolume(o *CreateVolume) ([]string, *Error) {
 }
 
 // makeVolume works out what a new volume is. It is not stored yet.
-func (s *State) makeVolume(asked *Volume) (*Volume, *Error) {
+func (s *state) makeVolume(asked *Volume) (*Volume, *Error) {
 	v := asked.Clone()
 	if _, exists := s.t.volumes.Get(v.ID); exists {
 		return nil, Errorf(Conflict, "Volume %s exists already", v.ID)
@@ -57,7 +57,7 @@ func (s *State) makeVolume(asked *Volume) (*Volume, *Error) {
 	return v, nil
 }
 
-func (s *State) checkVolume(v *Volume) *Error {
+func (s *state) checkVolume(v *Volume) *Error {
 	t, ok := s.t.volumeType(v.Type)
 	if !ok {
 		return Errorf(NotFound, "Volume type with name %.64s could not be found.", v.Type)
@@ -83,7 +83,7 @@ func (s *State) checkVolume(v *Volume) *Error {
 }
 
 // checkVolumeFits refuses a volume that a node has no room for, or no directory. An empty node has room for anything.
-func (s *State) checkVolumeFits(v *Volume, id NodeID) *Error {
+func (s *state) checkVolumeFits(v *Volume, id NodeID) *Error {
 	if id == "" {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (s *State) checkVolumeFits(v *Volume, id NodeID) *Error {
 }
 
 // checkDisk refuses more on a node's disk than it has room for.
-func (s *State) checkDisk(n *Node, shared bool, more int64) *Error {
+func (s *state) checkDisk(n *Node, shared bool, more int64) *Error {
 	used, _ := s.t.allocated.Get(n.ID)
 	if limit := n.Capacity.Limit().DiskGiB; !shared && used.DiskGiB+more > limit {
 		return s.t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", n.Name, more)
@@ -109,7 +109,7 @@ func (s *State) checkDisk(n *Node, shared bool, more int64) *Error {
 // SharesVolumes tells whether the node has the directory that nodes share volumes in.
 func (n *Node) SharesVolumes() bool { return slices.Contains(n.Host.Traits, TraitSharedVolumes) }
 
-func (s *State) updateVolume(o *UpdateVolume) ([]string, *Error) {
+func (s *state) updateVolume(o *UpdateVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
 	switch {
 	case !ok:
@@ -154,7 +154,7 @@ func (s *State) updateVolume(o *UpdateVolume) ([]string, *Error) {
 }
 
 // giveOld has the guests that have a volume get its file, which they did not as long as nobody had said that it may be used though it is old.
-func (s *State) giveOld(v *Volume) {
+func (s *state) giveOld(v *Volume) {
 	for i := range v.Attachments {
 		if in, ok := s.t.instances.Get(v.Attachments[i].Instance); ok && in.Node != "" {
 			s.changeDomain(in)
@@ -163,7 +163,7 @@ func (s *State) giveOld(v *Volume) {
 }
 
 // resetVolume sets a volume's status by hand. One that is being deleted stays so: its file may be gone already.
-func (s *State) resetVolume(v *Volume, to VolumeStatus) *Error {
+func (s *state) resetVolume(v *Volume, to VolumeStatus) *Error {
 	if err := oneOf("Volume status", to, VolumeCreating, VolumeAvailable, VolumeReserved, VolumeAttaching, VolumeInUse, VolumeDetaching,
 		VolumeExtending, VolumeUploading, VolumeMaintenance, VolumeDeleting, VolumeError, VolumeErrorDeleting, VolumeErrorExtending); err != nil {
 		return err
@@ -211,7 +211,7 @@ func joined[T ~string](list []T) string {
 	return out
 }
 
-func (s *State) extendVolume(o *ExtendVolume) ([]string, *Error) {
+func (s *state) extendVolume(o *ExtendVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
 	if !ok {
 		return nil, missingVolume(o.ID)
@@ -257,7 +257,7 @@ func (s *State) extendVolume(o *ExtendVolume) ([]string, *Error) {
 }
 
 // checkExtension checks a volume's new size against the limits and quotas.
-func (s *State) checkExtension(v *Volume, sizeGiB int64) *Error {
+func (s *state) checkExtension(v *Volume, sizeGiB int64) *Error {
 	return firstOf(
 		s.t.promoted(v),
 		checkAmount("new_size", sizeGiB, 1, maxVolumeGiB),
@@ -267,7 +267,7 @@ func (s *State) checkExtension(v *Volume, sizeGiB int64) *Error {
 }
 
 // growVolume stores a volume with a larger size, which its node then gives the file.
-func (s *State) growVolume(old *Volume, sizeGiB int64) *Volume {
+func (s *state) growVolume(old *Volume, sizeGiB int64) *Volume {
 	v := old.Clone()
 	s.makeRoom(v, sizeGiB-old.SizeGiB)
 	v.SizeGiB = sizeGiB
@@ -278,7 +278,7 @@ func (s *State) growVolume(old *Volume, sizeGiB int64) *Volume {
 }
 
 // uploadVolume begins to make an image of a volume.
-func (s *State) uploadVolume(o *UploadVolume) ([]string, *Error) {
+func (s *state) uploadVolume(o *UploadVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
 	switch {
 	case !ok:

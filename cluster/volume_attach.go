@@ -9,7 +9,7 @@ import (
 // MaxVolumesPerInstance is how many volumes an instance without a DiskLayout has at most.
 const MaxVolumesPerInstance = 26
 
-func (s *State) attachVolume(o *AttachVolume) ([]string, *Error) {
+func (s *state) attachVolume(o *AttachVolume) ([]string, *Error) {
 	v, ok := s.t.volumes.Get(o.Volume)
 	if !ok {
 		return nil, missingVolume(o.Volume)
@@ -67,7 +67,7 @@ const (
 )
 
 // bindVolume gives an instance a volume, if both are fit for it. Neither is stored.
-func (s *State) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume, *Error) {
+func (s *state) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume, *Error) {
 	_, twice := v.AttachmentTo(in.ID)
 	promised := v.Status == VolumeReserved || v.Status == VolumeAttaching && len(v.Attachments) == 0
 	free := v.Status == VolumeAvailable || v.SurvivedRestore() || promised || v.Traits.Multiattach && (v.Status == VolumeInUse || v.Status == VolumeAttaching)
@@ -113,7 +113,7 @@ func devicePrefix(a *Attachment) string {
 
 // chooseDevice names a volume in its guest. Without a layout, that is the first letter that no other disk has, and the
 // instance's own disks come first. Before DiskLayoutCommands, a requested name that is free is used instead.
-func (s *State) chooseDevice(in *Instance, volume VolumeID, have []*Volume, a Attachment) (string, *Error) {
+func (s *state) chooseDevice(in *Instance, volume VolumeID, have []*Volume, a Attachment) (string, *Error) {
 	if in.Spec.Boot.Layout != nil {
 		return s.nameAttachment(in, volume, a)
 	}
@@ -168,7 +168,7 @@ func deviceLetter(device string) string {
 }
 
 // bringVolume sees that a volume can be used on a node: it is there, or shared, or its file can be made there, or go there.
-func (s *State) bringVolume(v *Volume, id NodeID) *Error {
+func (s *state) bringVolume(v *Volume, id NodeID) *Error {
 	if !v.Backend().ClusterWide() && v.File.Node != "" && (v.Home() == id || s.t.allKnow(VolumeMoveCommands)) {
 		return s.directVolume(v, id)
 	}
@@ -187,14 +187,14 @@ func (s *State) bringVolume(v *Volume, id NodeID) *Error {
 	return nil
 }
 
-func (s *State) nodeName(id NodeID) string {
+func (s *state) nodeName(id NodeID) string {
 	if n, ok := s.t.nodes.Get(id); ok {
 		return n.Name
 	}
 	return string(id)
 }
 
-func (s *State) detachVolume(o *DetachVolume) ([]string, *Error) {
+func (s *state) detachVolume(o *DetachVolume) ([]string, *Error) {
 	v, ok := s.t.volumes.Get(o.Volume)
 	if !ok {
 		return nil, missingVolume(o.Volume)
@@ -240,7 +240,7 @@ func (s *State) detachVolume(o *DetachVolume) ([]string, *Error) {
 	return []string{string(v.ID)}, nil
 }
 
-func (s *State) updateAttachment(o *UpdateAttachment) ([]string, *Error) {
+func (s *state) updateAttachment(o *UpdateAttachment) ([]string, *Error) {
 	v, ok := s.t.volumes.Get(o.Volume)
 	if !ok {
 		return nil, missingVolume(o.Volume)
@@ -256,7 +256,7 @@ func (s *State) updateAttachment(o *UpdateAttachment) ([]string, *Error) {
 }
 
 // unbindVolume ends the attachment of a volume to an instance.
-func (s *State) unbindVolume(v *Volume, id InstanceID) *Volume {
+func (s *state) unbindVolume(v *Volume, id InstanceID) *Volume {
 	c := v.Clone()
 	c.Attachments = slices.DeleteFunc(c.Attachments, func(a Attachment) bool { return a.Instance == id })
 	if len(c.Attachments) == 0 {
@@ -269,7 +269,7 @@ func (s *State) unbindVolume(v *Volume, id InstanceID) *Volume {
 }
 
 // giveVolumes gives a new instance its volumes, making those that are new. The instance itself is stored later.
-func (s *State) giveVolumes(in *Instance, volumes []NewVolume, undo *undoVolumes) *Error {
+func (s *state) giveVolumes(in *Instance, volumes []NewVolume, undo *undoVolumes) *Error {
 	for i := range volumes {
 		nv := &volumes[i]
 		old, exists := s.t.volumes.Get(nv.Existing)
@@ -312,7 +312,7 @@ type undoVolumes struct {
 	count int64     // of attachments before
 }
 
-func (u *undoVolumes) run(s *State) {
+func (u *undoVolumes) run(s *state) {
 	s.t.meta.AttachmentCount = u.count
 	for _, v := range slices.Backward(u.bound) { // one that several instances got was kept several times
 		s.putVolume(v)
@@ -324,7 +324,7 @@ func (u *undoVolumes) run(s *State) {
 
 // releaseVolumes lets go of the volumes of an instance that is gone, as soon as no node can have a domain of it any more:
 // until then a disk could get a second writer. Those that shall go with it do.
-func (s *State) releaseVolumes(id InstanceID) {
+func (s *state) releaseVolumes(id InstanceID) {
 	volumes := s.volumesOf(id)
 	if len(volumes) == 0 {
 		return
@@ -350,7 +350,7 @@ func (s *State) releaseVolumes(id InstanceID) {
 func (b *By) asked() asked { return asked{request: b.Request, project: b.Project, user: b.User} }
 
 // checkNewVolumes judges what can be judged of a new instance's volumes without looking at them.
-func (s *State) checkNewVolumes(volumes []NewVolume) *Error {
+func (s *state) checkNewVolumes(volumes []NewVolume) *Error {
 	limit := int64(MaxVolumesPerInstance)
 	if len(volumes) > MaxVolumesPerInstance && s.t.allKnow(DiskLayoutCommands) {
 		limit = MaxVolumes

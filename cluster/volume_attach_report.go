@@ -6,7 +6,7 @@ import "cmp"
 //
 // A report may be committed long after it was made: its daemon has died, or has given it up for lost, and has tried again since. So a volume is freed by one word alone, that
 // the guest does not have it, from a node that knew that it shall not. Nothing that such a node does afterwards gives it to the guest.
-func (s *State) attachmentSaid(node NodeID, r *AttachmentReport) {
+func (s *state) attachmentSaid(node NodeID, r *AttachmentReport) {
 	v, ok := s.t.volumes.Get(r.Volume)
 	if !ok || r.Generation != 0 && r.Generation != v.Generation {
 		return
@@ -48,7 +48,7 @@ func (s *State) attachmentSaid(node NodeID, r *AttachmentReport) {
 func (a *Attachment) optional(in *Instance) bool { return !a.Boot && in.Status.VM != VMBuilding }
 
 // withdraw has an instance's node see that its guest is without a volume that it did not take.
-func (s *State) withdraw(v *Volume, in *Instance, why string) {
+func (s *state) withdraw(v *Volume, in *Instance, why string) {
 	c := v.Clone()
 	a, _ := c.AttachmentTo(in.ID)
 	a.State, a.Refused = Detaching, why
@@ -59,7 +59,7 @@ func (s *State) withdraw(v *Volume, in *Instance, why string) {
 }
 
 // failAttachment ends an attachment that has not come about. The caller knows that the guest does not have the volume, and will not get it.
-func (s *State) failAttachment(v *Volume, in *Instance, why string) {
+func (s *state) failAttachment(v *Volume, in *Instance, why string) {
 	c := s.unbindVolume(v, in.ID).Clone()
 	c.Fault = why
 	s.saveVolume(c)
@@ -69,7 +69,7 @@ func (s *State) failAttachment(v *Volume, in *Instance, why string) {
 
 // builtWith has a new instance, whose domain is there, have the volumes that it was made with: the domain was not defined without them.
 // Those whose file could not be made, or is old, are the exception, and their node says so.
-func (s *State) builtWith(in *Instance) {
+func (s *state) builtWith(in *Instance) {
 	for _, v := range s.volumesOf(in.ID) {
 		if a, _ := v.AttachmentTo(in.ID); a.State == Attaching && a.At == in.Times.Created && v.File.SizeGiB > 0 && v.File.Old == 0 {
 			s.setAttachment(v, in, Attached, "")
@@ -84,7 +84,7 @@ func (i *Instance) nodeless() bool {
 
 // leftWith settles the volumes of a nodeless instance, of which no node will speak. It is called whenever an instance is stored. One that is offloaded is put together with what
 // it was to get when it comes back; one in error has what it was made with, until it is deleted. The other volumes are free.
-func (s *State) leftWith(in *Instance) {
+func (s *state) leftWith(in *Instance) {
 	if !in.nodeless() {
 		return
 	}
@@ -104,7 +104,7 @@ func (s *State) leftWith(in *Instance) {
 	}
 }
 
-func (s *State) setAttachment(v *Volume, in *Instance, to AttachmentState, fault string) {
+func (s *state) setAttachment(v *Volume, in *Instance, to AttachmentState, fault string) {
 	c := v.Clone()
 	a, _ := c.AttachmentTo(in.ID)
 	a.State, a.At, a.Refused = to, s.t.meta.Time, ""

@@ -4,7 +4,7 @@ import "slices"
 
 // captureVolumes makes snapshots of all volumes of an instance that boots from one, and an image that names them. All of it
 // is done, or nothing.
-func (s *State) captureVolumes(o *CaptureVolumes) ([]string, *Error) {
+func (s *state) captureVolumes(o *CaptureVolumes) ([]string, *Error) {
 	t, ok := captures[o.What]
 	if !ok || o.What == OpShelve {
 		return nil, s.t.wording.errorf(Invalid, "Unknown volume capture operation %.20q", string(o.What))
@@ -43,7 +43,7 @@ func (s *State) captureVolumes(o *CaptureVolumes) ([]string, *Error) {
 }
 
 // checkCaptured judges a capture before anything is made for it.
-func (s *State) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
+func (s *state) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
 	if _, exists := s.t.images.Get(o.Image.ID); exists || in.Op != nil {
 		return Errorf(Conflict, "Image %s exists already, or instance %s is in another operation", o.Image.ID, in.ID)
 	}
@@ -69,7 +69,7 @@ func (s *State) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
 }
 
 // snapshotAll makes the snapshots. Those that were made before one is refused are given with the refusal.
-func (s *State) snapshotAll(in *Instance, o *CaptureVolumes) ([]*VolumeSnapshot, *Error) {
+func (s *state) snapshotAll(in *Instance, o *CaptureVolumes) ([]*VolumeSnapshot, *Error) {
 	var made []*VolumeSnapshot
 	purpose := &SnapshotPurpose{Image: o.Image.ID, Instance: in.ID}
 	if o.What == OpBackup {
@@ -103,7 +103,7 @@ func (s *State) snapshotAll(in *Instance, o *CaptureVolumes) ([]*VolumeSnapshot,
 }
 
 // mapping says which snapshots a server made from the image gets as which disks: as the instance has them.
-func (s *State) mapping(in *Instance, made []*VolumeSnapshot) []MappedDisk {
+func (s *state) mapping(in *Instance, made []*VolumeSnapshot) []MappedDisk {
 	var all []MappedDisk
 	for _, n := range made {
 		v, _ := s.t.volumes.Get(n.Volume)
@@ -134,7 +134,7 @@ func (s *State) mapping(in *Instance, made []*VolumeSnapshot) []MappedDisk {
 }
 
 // settleImage ends the making of an image of snapshots: it is active once all of them are there, and goes when one failed.
-func (s *State) settleImage(p *SnapshotPurpose) {
+func (s *state) settleImage(p *SnapshotPurpose) {
 	if p == nil {
 		return
 	}
@@ -168,7 +168,7 @@ func (s *State) settleImage(p *SnapshotPurpose) {
 }
 
 // dropSnapshotsOf has the snapshots go that were made for an image, and nothing else.
-func (s *State) dropSnapshotsOf(img *Image) {
+func (s *state) dropSnapshotsOf(img *Image) {
 	for _, n := range collect(resolved(&s.t.snapshotsIn, &s.t.snapshots, string(img.Owner)+sep)) {
 		if n.For != nil && n.For.Image == img.ID && !n.File.Remove {
 			s.endSnapshot(n)

@@ -58,19 +58,19 @@ type cephClientTables struct {
 
 func (cephClientTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRecordCephAddresses, "RecordCephAddresses", (*State).recordCephAddresses),
-		op(KindAdvanceCephFence, "AdvanceCephFence", (*State).advanceCephFence),
-		op(KindRestartFencedGuests, "RestartFencedGuests", (*State).restartFencedGuests),
-		op(KindReleaseCephFence, "ReleaseCephFence", (*State).releaseCephFence),
-		op(KindLiftCephFence, "LiftCephFence", (*State).liftCephFence),
-		op(KindAddCephPool, "AddCephPool", transactional((*State).addCephPool)),
-		op(KindRemoveCephPool, "RemoveCephPool", (*State).removeCephPool),
+		op(KindRecordCephAddresses, "RecordCephAddresses", (*state).recordCephAddresses),
+		op(KindAdvanceCephFence, "AdvanceCephFence", (*state).advanceCephFence),
+		op(KindRestartFencedGuests, "RestartFencedGuests", (*state).restartFencedGuests),
+		op(KindReleaseCephFence, "ReleaseCephFence", (*state).releaseCephFence),
+		op(KindLiftCephFence, "LiftCephFence", (*state).liftCephFence),
+		op(KindAddCephPool, "AddCephPool", transactional((*state).addCephPool)),
+		op(KindRemoveCephPool, "RemoveCephPool", (*state).removeCephPool),
 	}
 }
 
 func (cephClientTables) tables() []tableDef {
 	return []tableDef{
-		stored(176, func(t *tables) *btree.Map[string, *CephClient] { return &t.cephClients }, (*State).putCephClient),
+		stored(176, func(t *tables) *btree.Map[string, *CephClient] { return &t.cephClients }, (*state).putCephClient),
 		derived("cephFenced", func(t *tables) *btree.Map[string, string] { return &t.cephFenced }),
 	}
 }
@@ -137,7 +137,7 @@ func (t *tables) cephPoolsIn(ceph string) []*CephPool {
 
 func (c *CephClient) key() string { return key(c.Ceph, string(c.Node)) }
 
-func (s *State) putCephClient(c *CephClient) {
+func (s *state) putCephClient(c *CephClient) {
 	s.t.cephClients.Set(c.key(), c)
 	if c.Fence.State == "" {
 		s.t.cephFenced.Delete(c.key())
@@ -146,12 +146,12 @@ func (s *State) putCephClient(c *CephClient) {
 	}
 }
 
-func (s *State) dropCephClient(c *CephClient) {
+func (s *state) dropCephClient(c *CephClient) {
 	s.t.cephClients.Delete(c.key())
 	s.t.cephFenced.Delete(c.key())
 }
 
-func (s *State) recordCephAddresses(o *RecordCephAddresses) ([]string, *Error) {
+func (s *state) recordCephAddresses(o *RecordCephAddresses) ([]string, *Error) {
 	n, ok := s.t.nodes.Get(o.Node)
 	if !ok || s.t.departed(o.Node) {
 		return nil, missing("Node", string(o.Node))

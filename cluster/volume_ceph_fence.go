@@ -140,7 +140,7 @@ func errFenceChanged(c *CephClient) *Error {
 	return Errorf(Stale, "The fence of node %s was changed in the meantime.", c.NodeName)
 }
 
-func (s *State) advanceCephFence(o *AdvanceCephFence) ([]string, *Error) {
+func (s *state) advanceCephFence(o *AdvanceCephFence) ([]string, *Error) {
 	c, ok := s.t.cephClient(o.Ceph, o.Node)
 	if !ok {
 		return nil, missingCephClient(o.Node)
@@ -172,7 +172,7 @@ func (s *State) advanceCephFence(o *AdvanceCephFence) ([]string, *Error) {
 }
 
 // noteCephProblem stores a problem. Only the first of a series makes an event.
-func (s *State) noteCephProblem(old *CephClient, problem string) {
+func (s *state) noteCephProblem(old *CephClient, problem string) {
 	if old.Problem == "" && problem != "" {
 		s.announceFence(old, "node.fence_problem", true, problem)
 	}
@@ -182,7 +182,7 @@ func (s *State) noteCephProblem(old *CephClient, problem string) {
 }
 
 // setCephFence stores a client with another state. A removed node needs no record without a fence.
-func (s *State) setCephFence(c CephClient, to CephFenceState) {
+func (s *state) setCephFence(c CephClient, to CephFenceState) {
 	c.Revision, c.Problem = s.t.meta.Index, ""
 	c.Fence.State, c.Fence.Since = to, firstTime(c.Fence.Since, s.t.meta.Time)
 	if to == "" {
@@ -195,12 +195,12 @@ func (s *State) setCephFence(c CephClient, to CephFenceState) {
 	s.putCephClient(&c)
 }
 
-func (s *State) announceFence(c *CephClient, action string, failed bool, message string) {
+func (s *state) announceFence(c *CephClient, action string, failed bool, message string) {
 	s.announce(&LogEvent{Action: action, Failed: failed, Message: message,
 		ObjectType: "node", Object: string(c.Node), ObjectName: c.NodeName, Node: c.NodeName})
 }
 
-func (s *State) restartFencedGuests(o *RestartFencedGuests) ([]string, *Error) {
+func (s *state) restartFencedGuests(o *RestartFencedGuests) ([]string, *Error) {
 	old, ok := s.t.cephClient(o.Ceph, o.Node)
 	if !ok {
 		return nil, missingCephClient(o.Node)
@@ -232,7 +232,7 @@ func (s *State) restartFencedGuests(o *RestartFencedGuests) ([]string, *Error) {
 	return ids, nil
 }
 
-func (s *State) releaseCephFence(o *ReleaseCephFence) ([]string, *Error) {
+func (s *state) releaseCephFence(o *ReleaseCephFence) ([]string, *Error) {
 	c, ok := s.t.cephClient(o.Ceph, o.Node)
 	switch {
 	case !ok || s.t.departed(o.Node):
@@ -264,7 +264,7 @@ func (t *tables) awaitsTombstones(c *CephClient) bool {
 	return false
 }
 
-func (s *State) liftCephFence(o *LiftCephFence) ([]string, *Error) {
+func (s *state) liftCephFence(o *LiftCephFence) ([]string, *Error) {
 	c, ok := s.t.cephClient(o.Ceph, o.Node)
 	if !ok {
 		return nil, missingCephClient(o.Node)

@@ -75,18 +75,18 @@ type cephPoolTables struct {
 
 func (cephPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutCephPool, "PutCephPool", (*State).saveCephPool),
-		op(KindDeleteCephPool, "DeleteCephPool", (*State).deleteCephPool),
+		op(KindPutCephPool, "PutCephPool", (*state).saveCephPool),
+		op(KindDeleteCephPool, "DeleteCephPool", (*state).deleteCephPool),
 	}
 }
 
 func (cephPoolTables) tables() []tableDef {
 	return []tableDef{
-		stored(172, func(t *tables) *btree.Map[string, *CephPool] { return &t.cephPools }, (*State).putCephPool),
+		stored(172, func(t *tables) *btree.Map[string, *CephPool] { return &t.cephPools }, (*state).putCephPool),
 	}
 }
 
-func (s *State) putCephPool(p *CephPool) { s.t.cephPools.Set(p.ID, p) }
+func (s *state) putCephPool(p *CephPool) { s.t.cephPools.Set(p.ID, p) }
 
 // CephPool finds a pool by its ID or its name.
 func (v *View) CephPool(idOrName string) (*CephPool, bool) { return tablesOf(v).cephPool(idOrName) }
@@ -166,7 +166,7 @@ func isCephMonitor(m string) bool {
 	return cephHost.MatchString(host) && (!hasPort || err == nil && n != 0)
 }
 
-func (s *State) saveCephPool(o *PutCephPool) ([]string, *Error) {
+func (s *state) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	p := o.Pool.Clone()
 	if !s.t.allKnow(CephCommands) {
 		return nil, Errorf(Conflict, "Ceph pools cannot be used until all nodes are upgraded.")
@@ -196,7 +196,7 @@ func (s *State) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	return []string{p.ID}, nil
 }
 
-func (s *State) deleteCephPool(o *DeleteCephPool) ([]string, *Error) {
+func (s *state) deleteCephPool(o *DeleteCephPool) ([]string, *Error) {
 	p, ok := s.t.cephPools.Get(o.ID)
 	if !ok {
 		return nil, missing("Ceph pool", clip(o.ID, maxID))
@@ -243,7 +243,7 @@ func (t *tables) poolOf(vt *VolumeType) string {
 }
 
 // linkTypesToPools updates VolumeType.Pool after a pool was added or removed.
-func (s *State) linkTypesToPools() {
+func (s *state) linkTypesToPools() {
 	for _, old := range chosen(&s.t.volumeTypes, func(t *VolumeType) bool { return t.Pool != s.t.poolOf(t) }) {
 		t := old.Clone()
 		t.Pool, t.Revision = s.t.poolOf(t), s.t.meta.Index

@@ -30,13 +30,13 @@ type defaultTypeTables struct {
 }
 
 func (defaultTypeTables) commands() []commandDef {
-	return []commandDef{op(KindSetProjectVolumeType, "SetProjectVolumeType", (*State).setProjectVolumeType)}
+	return []commandDef{op(KindSetProjectVolumeType, "SetProjectVolumeType", (*state).setProjectVolumeType)}
 }
 
 func (defaultTypeTables) tables() []tableDef {
 	return []tableDef{
 		stored(98, func(t *tables) *btree.Map[ProjectID, *ProjectVolumeType] { return &t.defaultTypes },
-			(*State).putProjectVolumeType),
+			(*state).putProjectVolumeType),
 	}
 }
 
@@ -58,9 +58,9 @@ func (v *View) DefaultVolumeTypeOf(p ProjectID) string {
 	return DefaultVolumeType
 }
 
-func (s *State) putProjectVolumeType(d *ProjectVolumeType) { s.t.defaultTypes.Set(d.Project, d) }
+func (s *state) putProjectVolumeType(d *ProjectVolumeType) { s.t.defaultTypes.Set(d.Project, d) }
 
-func (s *State) setProjectVolumeType(o *SetProjectVolumeType) ([]string, *Error) {
+func (s *state) setProjectVolumeType(o *SetProjectVolumeType) ([]string, *Error) {
 	d := o.Default
 	if d.Type == "" {
 		s.t.defaultTypes.Delete(d.Project)

@@ -105,19 +105,19 @@ type volumeGroupTables struct {
 
 func (volumeGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateVolumeGroup, "CreateVolumeGroup", (*State).createVolumeGroup),
-		op(KindUpdateVolumeGroup, "UpdateVolumeGroup", (*State).updateVolumeGroup),
-		op(KindDeleteVolumeGroup, "DeleteVolumeGroup", (*State).deleteVolumeGroup),
-		op(KindCreateGroupSnapshot, "CreateGroupSnapshot", (*State).createGroupSnapshot),
-		op(KindResetGroupSnapshot, "ResetGroupSnapshot", (*State).resetGroupSnapshot),
-		op(KindDeleteGroupSnapshot, "DeleteGroupSnapshot", (*State).deleteGroupSnapshot),
+		op(KindCreateVolumeGroup, "CreateVolumeGroup", (*state).createVolumeGroup),
+		op(KindUpdateVolumeGroup, "UpdateVolumeGroup", (*state).updateVolumeGroup),
+		op(KindDeleteVolumeGroup, "DeleteVolumeGroup", (*state).deleteVolumeGroup),
+		op(KindCreateGroupSnapshot, "CreateGroupSnapshot", (*state).createGroupSnapshot),
+		op(KindResetGroupSnapshot, "ResetGroupSnapshot", (*state).resetGroupSnapshot),
+		op(KindDeleteGroupSnapshot, "DeleteGroupSnapshot", (*state).deleteGroupSnapshot),
 	}
 }
 
 func (volumeGroupTables) tables() []tableDef {
 	return []tableDef{
-		stored(166, func(t *tables) *btree.Map[VolumeGroupID, *VolumeGroup] { return &t.volumeGroups }, (*State).putVolumeGroup),
-		stored(167, func(t *tables) *btree.Map[GroupSnapshotID, *GroupSnapshot] { return &t.groupSnapshots }, (*State).putGroupSnapshot),
+		stored(166, func(t *tables) *btree.Map[VolumeGroupID, *VolumeGroup] { return &t.volumeGroups }, (*state).putVolumeGroup),
+		stored(167, func(t *tables) *btree.Map[GroupSnapshotID, *GroupSnapshot] { return &t.groupSnapshots }, (*state).putGroupSnapshot),
 		derived("volume groups of projects", func(t *tables) *btree.Map[string, VolumeGroupID] { return &t.volumeGroupsIn }),
 		derived("volumes of groups", func(t *tables) *btree.Map[string, VolumeID] { return &t.groupVolumes }),
 		derived("group snapshots of projects", func(t *tables) *btree.Map[string, GroupSnapshotID] { return &t.groupSnapshotsIn }),
@@ -184,14 +184,14 @@ func (t *tables) anyVolumeGroup(matches func(*VolumeGroup) bool) bool {
 	return len(chosen(&t.volumeGroups, matches)) > 0
 }
 
-func (s *State) putVolumeGroup(g *VolumeGroup) {
+func (s *state) putVolumeGroup(g *VolumeGroup) {
 	s.t.volumeGroups.Set(g.ID, g)
 	for _, p := range []ProjectID{g.Project, ""} {
 		s.t.volumeGroupsIn.Set(bornKey(p, g.Times.Created, string(g.ID)), g.ID)
 	}
 }
 
-func (s *State) dropVolumeGroup(g *VolumeGroup) {
+func (s *state) dropVolumeGroup(g *VolumeGroup) {
 	s.t.volumeGroups.Delete(g.ID)
 	for _, p := range []ProjectID{g.Project, ""} {
 		s.t.volumeGroupsIn.Delete(bornKey(p, g.Times.Created, string(g.ID)))

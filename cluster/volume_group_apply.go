@@ -12,7 +12,7 @@ func checkGroupTexts(name, description string) *Error {
 	return firstOf(checkText("The name", name), checkLines("The description", description, maxText))
 }
 
-func (s *State) createVolumeGroup(o *CreateVolumeGroup) ([]string, *Error) {
+func (s *state) createVolumeGroup(o *CreateVolumeGroup) ([]string, *Error) {
 	g := o.Group
 	if _, exists := s.t.volumeGroups.Get(g.ID); exists {
 		return nil, Errorf(Conflict, "Group %s exists already", g.ID)
@@ -156,7 +156,7 @@ func (v *Volume) checkUngrouped(action string) *Error {
 	return nil
 }
 
-func (s *State) updateVolumeGroup(o *UpdateVolumeGroup) ([]string, *Error) {
+func (s *state) updateVolumeGroup(o *UpdateVolumeGroup) ([]string, *Error) {
 	old, ok := s.t.volumeGroups.Get(o.ID)
 	switch {
 	case !ok:
@@ -229,7 +229,7 @@ func (t *tables) regroup(o *UpdateVolumeGroup) (changed []*Volume, err *Error) {
 	return changed, nil
 }
 
-func (s *State) deleteVolumeGroup(o *DeleteVolumeGroup) ([]string, *Error) {
+func (s *state) deleteVolumeGroup(o *DeleteVolumeGroup) ([]string, *Error) {
 	old, ok := s.t.volumeGroups.Get(o.ID)
 	if !ok {
 		return nil, missingVolumeGroup(o.ID)
@@ -265,7 +265,7 @@ func (s *State) deleteVolumeGroup(o *DeleteVolumeGroup) ([]string, *Error) {
 
 // settleVolumeGroup ends the creation or the deletion of a group once its volumes allow that. It is
 // called for each change of a volume, most of which are in no group.
-func (s *State) settleVolumeGroup(id VolumeGroupID) {
+func (s *state) settleVolumeGroup(id VolumeGroupID) {
 	old, ok := s.t.volumeGroups.Get(id)
 	if !ok || !old.Remove && old.Status != VolumeGroupCreating {
 		return

@@ -36,7 +36,7 @@ func (h *VolumeHints) Empty() bool {
 	return len(h.SameHost)+len(h.DifferentHost) == 0 && h.Instance == ""
 }
 
-func (s *State) scheduleVolume(o *ScheduleVolume) ([]string, *Error) {
+func (s *state) scheduleVolume(o *ScheduleVolume) ([]string, *Error) {
 	if t, ok := s.t.volumeType(o.Volume.Type); ok && t.MissingCapability() != "" {
 		return s.createFailedVolume(o, t)
 	}
@@ -58,7 +58,7 @@ func (s *State) scheduleVolume(o *ScheduleVolume) ([]string, *Error) {
 
 // createFailedVolume stores a volume that no backend can hold. It counts towards quotas until it
 // is deleted.
-func (s *State) createFailedVolume(o *ScheduleVolume, t *VolumeType) ([]string, *Error) {
+func (s *state) createFailedVolume(o *ScheduleVolume, t *VolumeType) ([]string, *Error) {
 	v := o.Volume.Clone()
 	if _, exists := s.t.volumes.Get(v.ID); exists {
 		return nil, Errorf(Conflict, "Volume %s exists already", v.ID)
@@ -89,7 +89,7 @@ func unsatisfiable(format string, args ...any) *Error {
 }
 
 // hintedPeers returns the volumes of a hint that are on the same backend as v.
-func (s *State) hintedPeers(v *Volume, ids []VolumeID) ([]*Volume, *Error) {
+func (s *state) hintedPeers(v *Volume, ids []VolumeID) ([]*Volume, *Error) {
 	if err := checkAmount("The number of volumes in a scheduler hint", int64(len(ids)), 0, MaxHintedVolumes); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *State) hintedPeers(v *Volume, ids []VolumeID) ([]*Volume, *Error) {
 
 // placeByHints chooses the node of a new volume, and stores the nodes of the volumes in the hints
 // that had none. It stores nothing if it refuses.
-func (s *State) placeByHints(v *Volume, o *ScheduleVolume) *Error {
+func (s *state) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 	same, sameErr := s.hintedPeers(v, o.Hints.SameHost)
 	different, differentErr := s.hintedPeers(v, o.Hints.DifferentHost)
 	if err := firstOf(sameErr, differentErr); err != nil {
@@ -147,7 +147,7 @@ func (s *State) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 }
 
 // hintedNodes returns the nodes that the volume's source and the hint about an instance leave.
-func (s *State) hintedNodes(v *Volume, o *ScheduleVolume) ([]*Node, *Error) {
+func (s *state) hintedNodes(v *Volume, o *ScheduleVolume) ([]*Node, *Error) {
 	nodes := s.volumeNodes(o.Silent)
 	only := func(id NodeID) { nodes = slices.DeleteFunc(nodes, func(n *Node) bool { return n.ID != id }) }
 	if v.File.Node != "" { // a copy is made where its original is
@@ -167,7 +167,7 @@ func (s *State) hintedNodes(v *Volume, o *ScheduleVolume) ([]*Node, *Error) {
 }
 
 // volumeNodes returns the nodes that take new volumes, those with the most free space first.
-func (s *State) volumeNodes(silent []NodeID) []*Node {
+func (s *state) volumeNodes(silent []NodeID) []*Node {
 	nodes := chosen(&s.t.nodes, func(n *Node) bool {
 		return !n.Witness && n.Host.Ready && !n.Service.Disabled && !n.Service.Draining &&
 			!s.t.isDead(n.ID) && !slices.Contains(silent, n.ID)
@@ -176,14 +176,14 @@ func (s *State) volumeNodes(silent []NodeID) []*Node {
 	return nodes
 }
 
-func (s *State) freeDiskGiB(n *Node) int64 {
+func (s *state) freeDiskGiB(n *Node) int64 {
 	used, _ := s.t.allocated.Get(n.ID)
 	return n.Capacity.Limit().DiskGiB - used.DiskGiB
 }
 
 // hintPlan is one attempt to satisfy the hints, with the new volume on a given node.
 type hintPlan struct {
-	state  *State
+	state  *state
 	silent []NodeID
 	added  map[NodeID]int64 // GiB that the plan puts on each node
 	placed []*Volume        // copies of the existing volumes that get a node

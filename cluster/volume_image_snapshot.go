@@ -66,7 +66,7 @@ func (t *tables) reimageSource(image ImageID) *VolumeSource {
 
 // checkRestorable refuses to reimage a volume from a snapshot that the volume's node cannot copy.
 // The volume v has its new source and its old file.
-func (s *State) checkRestorable(v *Volume) *Error {
+func (s *state) checkRestorable(v *Volume) *Error {
 	n, _ := s.t.snapshots.Get(v.Source.Snapshot)
 	if !bytes.Equal(n.Secret, v.Secret) {
 		return invalidVolume("Volume %s and snapshot %s are not encrypted with the same key. Create a new volume from the image.", v.ID, n.ID)

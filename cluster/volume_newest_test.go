@@ -12,7 +12,7 @@ import (
 // shop is a few nodes that do what the state asks of them, each in its own time, with files whose content is a number that guests raise.
 type shop struct {
 	t       *rapid.T
-	s       *State
+	s       *state
 	index   uint64
 	files   map[string]int      // by node and directory
 	newest  map[VolumeID]int    // what guests have written
@@ -248,7 +248,7 @@ func TestVolumes_AGuestAlwaysHasWhatWasWrittenLast(t *testing.T) {
 }
 
 func keepShop(t *rapid.T) {
-	w := &shop{t: t, s: NewState(), files: map[string]int{}, newest: map[VolumeID]int{}, domains: map[InstanceID]*run{}}
+	w := &shop{t: t, s: newState(), files: map[string]int{}, newest: map[VolumeID]int{}, domains: map[InstanceID]*run{}}
 	for _, op := range foundation() {
 		w.do(op)
 	}

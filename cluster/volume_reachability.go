@@ -4,7 +4,7 @@ import "fmt"
 
 // volumesAccept tells why an instance's volumes cannot be on a node; nil: they can. What the instance itself takes there counts, too. r is the replica
 // there that it goes on from, with what that has; nil: none.
-func (s *State) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
+func (s *state) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
 	if err := s.volumesReach(in, id, r); err != nil {
 		return err
 	}
@@ -17,7 +17,7 @@ func (s *State) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
 }
 
 // volumesReach is volumesAccept for a node that has the room.
-func (s *State) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
+func (s *state) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
 	needs := s.t.volumeNeeds(in.ID, r)
 	n, ok := s.t.nodes.Get(id)
 	apart := needs.Split || needs.Node != "" && needs.Node != id
@@ -70,7 +70,7 @@ func (t *tables) onlyOn(node NodeID, in *Instance, r *Replica) *Volume {
 }
 
 // comingTo is the room that those of an instance's volumes take on a node which have to be brought there. What the replica there has does not.
-func (s *State) comingTo(in *Instance, id NodeID, r *Replica) (gib int64) {
+func (s *state) comingTo(in *Instance, id NodeID, r *Replica) (gib int64) {
 	for _, v := range s.volumesOf(in.ID) {
 		if _, copied := r.Copy(v.ID); !copied && !v.Backend().ClusterWide() && v.File.Node != "" && v.File.Node != id && v.Home() != id {
 			gib += v.taken().DiskGiB
@@ -80,7 +80,7 @@ func (s *State) comingTo(in *Instance, id NodeID, r *Replica) (gib int64) {
 }
 
 // bringVolumes has the volumes of an instance be on the node that it was just given, which volumesAccept found fit.
-func (s *State) bringVolumes(in *Instance) {
+func (s *state) bringVolumes(in *Instance) {
 	for _, v := range s.volumesOf(in.ID) {
 		c := v.Clone()
 		if err := s.bringVolume(c, in.Node); err != nil {

@@ -1,6 +1,6 @@
 package cluster
 
-func (s *State) reportVolumes(o *ReportVolumes) ([]string, *Error) {
+func (s *state) reportVolumes(o *ReportVolumes) ([]string, *Error) {
 	if _, ok := s.t.nodes.Get(o.Node); !ok {
 		return nil, missing("Node", string(o.Node))
 	}
@@ -23,7 +23,7 @@ func (s *State) reportVolumes(o *ReportVolumes) ([]string, *Error) {
 	return nil, nil
 }
 
-func (s *State) volumeSaid(node NodeID, r *VolumeReport) {
+func (s *state) volumeSaid(node NodeID, r *VolumeReport) {
 	old, ok := s.t.volumes.Get(r.ID)
 	switch {
 	case ok && (r.Retyped != 0 || old.Retype != nil && r.Error != "" && old.File.Node == node):
@@ -99,7 +99,7 @@ func (v *Volume) hear(r *VolumeReport) {
 	}
 }
 
-func (s *State) snapshotSaid(node NodeID, r *SnapshotReport) {
+func (s *state) snapshotSaid(node NodeID, r *SnapshotReport) {
 	old, ok := s.t.snapshots.Get(r.ID)
 	if ok && old.File.Next == node {
 		s.snapshotMoveReported(old, r)
@@ -138,14 +138,14 @@ func (s *State) snapshotSaid(node NodeID, r *SnapshotReport) {
 }
 
 // changeDomain has an instance's node look at its domain again: it is wanted otherwise than a moment ago.
-func (s *State) changeDomain(in *Instance) {
+func (s *state) changeDomain(in *Instance) {
 	c := in.Clone()
 	c.Generation++
 	s.saveInstance(c)
 }
 
 // extended ends what the instances that have a volume say of its growth.
-func (s *State) extended(v *Volume, result, details string) {
+func (s *state) extended(v *Volume, result, details string) {
 	for i := range v.Attachments {
 		id := v.Attachments[i].Instance
 		a := s.lastAction(id) // where it began when a former build took part

@@ -54,7 +54,7 @@ func (v *Volume) retypeTaken() Resources {
 	return Resources{DiskGiB: v.SizeGiB}
 }
 
-func (s *State) retypeVolume(o *RetypeVolume) ([]string, *Error) {
+func (s *state) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
 	if !ok {
 		return nil, missingVolume(o.ID)
@@ -83,7 +83,7 @@ func (s *State) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 }
 
 // checkRetype refuses what no retype allows, whether or not it copies data.
-func (s *State) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
+func (s *state) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
 	switch {
 	case v.Group != "":
 		return v.checkUngrouped("retyped")
@@ -104,7 +104,7 @@ func (s *State) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
 	return s.checkRetypeQuota(v, r)
 }
 
-func (s *State) checkRetypeQuota(v *Volume, r *VolumeRetype) *Error {
+func (s *state) checkRetypeQuota(v *Volume, r *VolumeRetype) *Error {
 	if r.Type == v.Type {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (v *Volume) takeType(t *VolumeType, r *VolumeRetype) {
 
 // beginRetype asks a node for the copy. A volume that has no file yet just gets the type. Nothing is
 // changed if the retype is refused.
-func (s *State) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
+func (s *state) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
 	if err := s.checkIdle(v); err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (s *State) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
 }
 
 // checkIdle refuses to migrate a volume that something reads or may write.
-func (s *State) checkIdle(v *Volume) *Error {
+func (s *state) checkIdle(v *Volume) *Error {
 	if v.File.SizeGiB == 0 && (v.File.Node != "" || v.Source.Copies()) {
 		return invalidVolume("Volume %s has not been created yet.", v.ID)
 	}
@@ -179,7 +179,7 @@ func (i *Instance) leavesVolumesAlone() bool {
 
 // retypeNode chooses the node that copies a volume, and that keeps the copy if that is local. It is
 // the node of the file or of the instance, if there is one; only a free shared volume can go anywhere.
-func (s *State) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
+func (s *state) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
 	bound := cmp.Or(s.t.attachedOn(v)...)
 	if !v.Backend().ClusterWide() {
 		if bound != "" && bound != v.File.Node {
@@ -206,7 +206,7 @@ func (s *State) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
 	return "", invalidVolume("No enabled node has both the shared directory and free space for volume %s.", v.ID)
 }
 
-func (s *State) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Error {
+func (s *state) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Error {
 	n, ok := s.t.nodes.Get(id)
 	switch {
 	case !ok || s.t.isDead(id):
@@ -224,7 +224,7 @@ func (s *State) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Error {
 }
 
 // retypeSaid takes in that a node has made the copy of a retype, or why it could not.
-func (s *State) retypeSaid(old *Volume, node NodeID, r *VolumeReport) {
+func (s *state) retypeSaid(old *Volume, node NodeID, r *VolumeReport) {
 	if old.Retype == nil || old.File.Node != node {
 		return
 	}
@@ -244,7 +244,7 @@ func (s *State) retypeSaid(old *Volume, node NodeID, r *VolumeReport) {
 }
 
 // finishRetype makes the copy the volume's file, and permits the removal of the original.
-func (s *State) finishRetype(v *Volume) {
+func (s *state) finishRetype(v *Volume) {
 	r := v.Retype
 	t, ok := s.t.volumeType(r.Type)
 	if !ok {
@@ -264,7 +264,7 @@ func (s *State) finishRetype(v *Volume) {
 }
 
 // cancelRetype leaves a volume as it was, and permits the node to remove what it has copied.
-func (s *State) cancelRetype(v *Volume, node NodeID, why string) {
+func (s *state) cancelRetype(v *Volume, node NodeID, why string) {
 	s.orphanFile(v, VolumePlace{node, v.Retype.Place}, v.Retype.Backend())
 	v.Retype, v.MigrationStatus = nil, MigrationFailed
 	v.Fault = cmp.Or(v.Fault, clip("The retype failed, and the volume keeps its type and its data: "+why, maxText))
@@ -275,7 +275,7 @@ func (s *State) cancelRetype(v *Volume, node NodeID, why string) {
 }
 
 // orphanFile permits a node to remove a volume's file at a place in a backend.
-func (s *State) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
+func (s *state) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
 	r := &OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, Shared: b.Name() == BackendShared, Pool: b.Pool(), Created: s.t.meta.Time}
 	if !b.ClusterWide() {
 		r.SizeGiB = v.SizeGiB
@@ -288,7 +288,7 @@ func (s *State) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
 }
 
 // handOverOrphan has another node remove a shared file that a removed node was to remove.
-func (s *State) handOverOrphan(r *OrphanedFile) {
+func (s *state) handOverOrphan(r *OrphanedFile) {
 	if !r.Backend().ClusterWide() {
 		return
 	}
@@ -300,7 +300,7 @@ func (s *State) handOverOrphan(r *OrphanedFile) {
 
 // settleRetype cancels a retype whose premises another command has changed. Every change of a volume
 // passes through it, so the other commands need not know of retypes.
-func (s *State) settleRetype(v *Volume) {
+func (s *state) settleRetype(v *Volume) {
 	old, ok := s.t.volumes.Get(v.ID)
 	if !ok || old.Retype == nil || v.MigrationStatus != MigrationRunning {
 		return
@@ -318,7 +318,7 @@ func (s *State) settleRetype(v *Volume) {
 
 // yieldRetypes cancels the retypes of an instance's volumes as soon as the instance may use them. A
 // server's start never waits for a copy.
-func (s *State) yieldRetypes(in *Instance) {
+func (s *state) yieldRetypes(in *Instance) {
 	for _, old := range s.volumesOf(in.ID) {
 		if old.Retype != nil && (!in.leavesVolumesAlone() || in.Replica != nil) {
 			v := old.Clone()

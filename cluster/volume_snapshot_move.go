@@ -61,7 +61,7 @@ func (v *View) SnapshotAsVolume(n *VolumeSnapshot) *Volume {
 		File: VolumeFile{Node: n.File.Node, Next: VolumePlace{Node: n.File.Next}}}
 }
 
-func (s *State) moveSnapshot(o *MoveSnapshot) ([]string, *Error) {
+func (s *state) moveSnapshot(o *MoveSnapshot) ([]string, *Error) {
 	old, ok := s.t.snapshots.Get(o.ID)
 	switch {
 	case !ok:
@@ -87,7 +87,7 @@ func (s *State) moveSnapshot(o *MoveSnapshot) ([]string, *Error) {
 }
 
 // recallSnapshot cancels the move of a snapshot that is being changed, if there is one.
-func (s *State) recallSnapshot(n *VolumeSnapshot) {
+func (s *state) recallSnapshot(n *VolumeSnapshot) {
 	if n.File.Next != "" {
 		s.orphanSnapshotFile(n, n.File.Next)
 		n.File.Next = ""
@@ -96,13 +96,13 @@ func (s *State) recallSnapshot(n *VolumeSnapshot) {
 }
 
 // orphanSnapshotFile permits a node to remove what it has of a local snapshot.
-func (s *State) orphanSnapshotFile(n *VolumeSnapshot, node NodeID) {
+func (s *state) orphanSnapshotFile(n *VolumeSnapshot, node NodeID) {
 	s.orphanFile(&Volume{ID: VolumeID(n.ID), SizeGiB: n.SizeGiB}, VolumePlace{Node: node}, n.Backend())
 }
 
 // snapshotMoveReported handles the report of the node that a snapshot is moving to. A report of an
 // earlier generation may be about a copy that has been deleted since.
-func (s *State) snapshotMoveReported(old *VolumeSnapshot, r *SnapshotReport) {
+func (s *state) snapshotMoveReported(old *VolumeSnapshot, r *SnapshotReport) {
 	n := old.Clone()
 	switch {
 	case r.Generation != old.Generation:
@@ -121,14 +121,14 @@ func (s *State) snapshotMoveReported(old *VolumeSnapshot, r *SnapshotReport) {
 }
 
 // settleSnapshotMove cancels the move of a snapshot that is being deleted or was lost.
-func (s *State) settleSnapshotMove(n *VolumeSnapshot) {
+func (s *state) settleSnapshotMove(n *VolumeSnapshot) {
 	if n.File.Remove || n.File.Node == "" {
 		s.recallSnapshot(n)
 	}
 }
 
 // recallSnapshotsFrom cancels the moves to a node that is being removed.
-func (s *State) recallSnapshotsFrom(node NodeID) {
+func (s *state) recallSnapshotsFrom(node NodeID) {
 	for _, old := range collect(resolved(&s.t.snapshotsTo, &s.t.snapshots, string(node)+sep)) {
 		n := old.Clone()
 		s.recallSnapshot(n)

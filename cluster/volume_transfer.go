@@ -38,7 +38,7 @@ func (*AcceptVolume) Kind() Kind   { return KindAcceptVolume }
 
 func missingTransfer(id TransferID) *Error { return missing("Transfer", string(id)) }
 
-func (s *State) offerVolume(o *OfferVolume) ([]string, *Error) {
+func (s *state) offerVolume(o *OfferVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.Volume)
 	if !ok {
 		return nil, missingVolume(o.Volume)
@@ -73,7 +73,7 @@ func (s *State) offerVolume(o *OfferVolume) ([]string, *Error) {
 }
 
 // goAlong are the snapshots of a volume that change their project with it. Those of another project were left there by an earlier transfer.
-func (s *State) goAlong(v *Volume, t *VolumeTransfer) (all []*VolumeSnapshot) {
+func (s *state) goAlong(v *Volume, t *VolumeTransfer) (all []*VolumeSnapshot) {
 	for n := range resolved(&s.t.snapshotsOf, &s.t.snapshots, string(v.ID)+sep) {
 		if !t.Alone && !n.File.Remove && n.Project == v.Project {
 			all = append(all, n)
@@ -82,7 +82,7 @@ func (s *State) goAlong(v *Volume, t *VolumeTransfer) (all []*VolumeSnapshot) {
 	return all
 }
 
-func (s *State) withdrawVolume(o *WithdrawVolume) ([]string, *Error) {
+func (s *state) withdrawVolume(o *WithdrawVolume) ([]string, *Error) {
 	old, ok := named(&s.t.transfers, &s.t.volumes, string(o.Transfer))
 	if !ok {
 		return nil, missingTransfer(o.Transfer)
@@ -94,7 +94,7 @@ func (s *State) withdrawVolume(o *WithdrawVolume) ([]string, *Error) {
 	return []string{string(o.Transfer)}, nil
 }
 
-func (s *State) acceptVolume(o *AcceptVolume) ([]string, *Error) {
+func (s *state) acceptVolume(o *AcceptVolume) ([]string, *Error) {
 	old, ok := named(&s.t.transfers, &s.t.volumes, string(o.Transfer))
 	switch {
 	case !ok:

@@ -24,7 +24,7 @@ func missingType(id string) *Error {
 	return Errorf(NotFound, "Volume type %.64s could not be found.", id)
 }
 
-func (s *State) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
+func (s *state) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 	t := o.Type.Clone()
 	old, exists := s.t.volumeTypes.Get(t.ID)
 	before := VolumeType{}
@@ -99,7 +99,7 @@ func sameEncryption(a, b *TypeEncryption) bool {
 	return *a == *b
 }
 
-func (s *State) deleteVolumeType(o *DeleteVolumeType) ([]string, *Error) {
+func (s *state) deleteVolumeType(o *DeleteVolumeType) ([]string, *Error) {
 	t, ok := s.t.volumeType(o.ID)
 	switch {
 	case !ok:
@@ -118,7 +118,7 @@ func (s *State) deleteVolumeType(o *DeleteVolumeType) ([]string, *Error) {
 }
 
 // withdrawProjects takes projects that are removed out of the volume types that they might use: a type that names one could not be changed any more.
-func (s *State) withdrawProjects(gone map[ProjectID]bool) {
+func (s *state) withdrawProjects(gone map[ProjectID]bool) {
 	if !s.t.allKnow(Version8Commands) {
 		return
 	}
@@ -148,7 +148,7 @@ func (t *tables) typeInUse(id string) bool {
 	return t.anyVolumeGroup(func(g *VolumeGroup) bool { return slices.Contains(g.VolumeTypes, id) })
 }
 
-func (s *State) putVolumeType(t *VolumeType) {
+func (s *state) putVolumeType(t *VolumeType) {
 	if old, ok := s.t.volumeTypes.Get(t.ID); ok {
 		s.t.typeByName.Delete(old.Name)
 	}
@@ -157,7 +157,7 @@ func (s *State) putVolumeType(t *VolumeType) {
 }
 
 // retype gives a volume another type. Its bytes stay where and as they are, so the two must be of one kind.
-func (s *State) retype(v *Volume, name string) *Error {
+func (s *state) retype(v *Volume, name string) *Error {
 	t, ok := s.t.volumeType(name)
 	switch {
 	case !ok:

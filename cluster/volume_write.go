@@ -18,7 +18,7 @@ func (v *Volume) taken() Resources {
 }
 
 // putVolume stores a volume. Its ID and time of creation never change.
-func (s *State) putVolume(v *Volume) {
+func (s *state) putVolume(v *Volume) {
 	old, had := s.t.volumes.Get(v.ID)
 	if had {
 		s.unindexVolume(old)
@@ -66,14 +66,14 @@ func (s *State) putVolume(v *Volume) {
 	s.allocate(v.File.Next.Node, v.taken())
 }
 
-func (s *State) dropVolume(v *Volume) {
+func (s *state) dropVolume(v *Volume) {
 	s.t.volumes.Delete(v.ID)
 	s.t.volumeNotes.Delete(string(v.ID))
 	s.unindexVolume(v)
 	s.settleVolumeGroup(v.Group)
 }
 
-func (s *State) unindexVolume(v *Volume) {
+func (s *state) unindexVolume(v *Volume) {
 	s.touchBackupsOfVolume(v)
 	s.touch(v)
 	s.t.volumesIn.Delete(bornKey(v.Project, v.Times.Created, string(v.ID)))
@@ -101,7 +101,7 @@ func (s *State) unindexVolume(v *Volume) {
 }
 
 // saveVolume stores a changed volume.
-func (s *State) saveVolume(v *Volume) {
+func (s *state) saveVolume(v *Volume) {
 	s.settleRetype(v)
 	s.settleRevertOfVolume(v)
 	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {
@@ -114,14 +114,14 @@ func (s *State) saveVolume(v *Volume) {
 
 func (r *OrphanedFile) taken() Resources { return Resources{DiskGiB: r.SizeGiB} }
 
-func (s *State) putOrphanedFile(r *OrphanedFile) {
+func (s *state) putOrphanedFile(r *OrphanedFile) {
 	if old, had := s.t.orphanedFiles.Set(orphanedFileKey(r), r); had {
 		s.allocate(old.Node, Resources{}.Sub(old.taken()))
 	}
 	s.allocate(r.Node, r.taken())
 }
 
-func (s *State) dropOrphanedFile(r *OrphanedFile) {
+func (s *state) dropOrphanedFile(r *OrphanedFile) {
 	s.t.orphanedFiles.Delete(orphanedFileKey(r))
 	s.allocate(r.Node, Resources{}.Sub(r.taken()))
 }
@@ -137,7 +137,7 @@ func (n *VolumeSnapshot) taken() Resources {
 	return Resources{DiskGiB: n.SizeGiB}
 }
 
-func (s *State) putSnapshot(n *VolumeSnapshot) {
+func (s *state) putSnapshot(n *VolumeSnapshot) {
 	if old, had := s.t.snapshots.Get(n.ID); had {
 		s.unindexSnapshot(old)
 	}
@@ -161,14 +161,14 @@ func (s *State) putSnapshot(n *VolumeSnapshot) {
 	s.allocate(n.File.Node, n.taken())
 }
 
-func (s *State) dropSnapshot(n *VolumeSnapshot) {
+func (s *state) dropSnapshot(n *VolumeSnapshot) {
 	s.t.snapshots.Delete(n.ID)
 	s.t.volumeNotes.Delete(string(n.ID))
 	s.unindexSnapshot(n)
 	s.settleGroupSnapshot(n.GroupSnapshot())
 }
 
-func (s *State) unindexSnapshot(n *VolumeSnapshot) {
+func (s *state) unindexSnapshot(n *VolumeSnapshot) {
 	s.touchBackupsOf(string(n.Volume))
 	s.t.snapshotsIn.Delete(bornKey(n.Project, n.Times.Created, string(n.ID)))
 	s.t.snapshotsIn.Delete(bornKey("", n.Times.Created, string(n.ID)))
@@ -184,7 +184,7 @@ func (s *State) unindexSnapshot(n *VolumeSnapshot) {
 	s.allocate(n.File.Node, Resources{}.Sub(n.taken()))
 }
 
-func (s *State) saveSnapshot(n *VolumeSnapshot) {
+func (s *state) saveSnapshot(n *VolumeSnapshot) {
 	s.settleRevertOfSnapshot(n)
 	s.settleSnapshotMove(n)
 	n.Revision, n.Times.Updated = s.t.meta.Index, s.t.meta.Time
@@ -193,6 +193,6 @@ func (s *State) saveSnapshot(n *VolumeSnapshot) {
 }
 
 // volumesOf gives an instance's volumes, in the order in which they were attached. Unlike the view's it may be written through.
-func (s *State) volumesOf(id InstanceID) []*Volume {
+func (s *state) volumesOf(id InstanceID) []*Volume {
 	return slices.Collect(resolved(&s.t.volumesOf, &s.t.volumes, string(id)+sep))
 }
