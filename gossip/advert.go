@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -26,7 +27,7 @@ const (
 // Advert is what a node tells all others about itself.
 type Advert struct {
 	Commands uint32         // newest command version that its binary knows
-	Version  string         // of its binary; at most 32 bytes
+	Version  string         // of its binary; others get it shortened to 32 bytes of ASCII
 	API      netip.AddrPort // where it answers the API
 	Role     Role
 	Total    cluster.Resources // what the machine has, before ratios and reserves
@@ -57,9 +58,6 @@ var errAdvert = errors.New("malformed advert")
 // encode packs an advert: format, role, flags and levels in one byte each, then varints, then the API address and the
 // version with their lengths. Later builds may add to the end.
 func (a *Advert) encode() ([]byte, error) {
-	if len(a.Version) > maxVersion {
-		return nil, fmt.Errorf("encode advert: version of %d bytes: %w", len(a.Version), errAdvert)
-	}
 	var full byte
 	if a.Load.DiskFull {
 		full = 1
@@ -77,11 +75,26 @@ func (a *Advert) encode() ([]byte, error) {
 	if err != nil || a.API.Addr().Zone() != "" {
 		return nil, fmt.Errorf("encode advert: API address %s: %w", a.API, errAdvert)
 	}
-	for _, part := range [][]byte{address, []byte(a.Version)} {
+	for _, part := range [][]byte{address, shortVersion(a.Version)} {
 		b = append(b, byte(len(part)))
 		b = append(b, part...)
 	}
 	return b, nil
+}
+
+// shortVersion makes any version one that decodeAdvert accepts, in every release. It keeps both
+// ends of a long one, because Go's pseudo-versions end with the commit.
+func shortVersion(version string) []byte {
+	b := []byte(version)
+	if keep := (maxVersion - len("..")) / 2; len(b) > maxVersion {
+		b = slices.Concat(b[:keep], []byte(".."), b[len(b)-keep:])
+	}
+	for i := range b {
+		if !printable(b[i : i+1]) {
+			b[i] = '?'
+		}
+	}
+	return b
 }
 
 // decodeAdvert reads what encode wrote, in this build or a later one. It takes nothing that encode would not write.

@@ -94,3 +94,21 @@ func TestSettle_WaveringKeepsTheLevel(t *testing.T) {
 		}
 	}
 }
+
+// The version is only displayed, so one that does not fit is shortened. The decoder is that of every
+// release: it takes at most 32 bytes of printable ASCII.
+func TestAdvert_AnyVersionCanBeSent(t *testing.T) {
+	for version, want := range map[string]string{
+		"v0.2.0":                             "v0.2.0",
+		"v0.0.0-20261227122526-98a5d2d0abcd": "v0.0.0-20261227..26-98a5d2d0abcd",
+		"1.0\n-é":                            "1.0?-??",
+	} {
+		b, err := (&Advert{Version: version}).encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := decodeAdvert(b); err != nil || got.Version != want {
+			t.Errorf("%q arrives as %q (%v), want %q", version, got.Version, err, want)
+		}
+	}
+}

@@ -290,7 +290,6 @@ func TestOpen_RefusesWhatIsNotSafe(t *testing.T) {
 		"an upper-case ID":   func(c *Config) { c.ID = "0000000A-0000-4000-8000-000000000000" },
 		"no address":         func(c *Config) { c.Addr = netip.Addr{} },
 		"all addresses":      func(c *Config) { c.Addr = netip.IPv4Unspecified() },
-		"a huge version":     func(c *Config) { c.Advert.Version = strings.Repeat("v", 100) },
 	} {
 		c := good
 		spoil(&c)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -155,7 +156,10 @@ func (c *Config) Validate() error {
 		return err
 	}
 	a := netip.MustParseAddr(c.Bind).Unmap()
-	c.Bind = a.String()
+	c.Bind, c.Version = a.String(), displayed(c.Version)
+	if c.SharedDir != "" {
+		c.SharedDir = filepath.Clean(c.SharedDir)
+	}
 	if !c.APITLS && !a.IsLoopback() {
 		return fmt.Errorf("--api-tls=off is for loopback addresses only, and --bind is %s", c.Bind)
 	}

@@ -37,6 +37,9 @@ func begin(cfg Config, enrolled func(*dataDir, enrolment, *Config) error, establ
 	if err := cfg.Validate(); err != nil {
 		return "", err
 	}
+	if err := checkBeforeEnrolment(&cfg); err != nil {
+		return "", err
+	}
 	dir, err := openDataDir(cfg.DataDir)
 	if err != nil {
 		return "", err
@@ -48,12 +51,6 @@ func begin(cfg Config, enrolled func(*dataDir, enrolment, *Config) error, establ
 	case err == nil:
 		return dir.file(cloudsFile), enrolled(dir, id, &cfg)
 	case !errors.Is(err, ErrNotEnrolled):
-		return "", err
-	}
-	if err := checkBind(&cfg); err != nil {
-		return "", err
-	}
-	if err := checkFirstAPIAddress(&cfg); err != nil {
 		return "", err
 	}
 	if err := setAside(dir.file(raftDir)); err != nil {

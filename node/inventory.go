@@ -169,7 +169,12 @@ const (
 	maxTrouble    = 1024 // bytes
 	maxQuarantine = 200  // domains
 	maxStrange    = 200  // bytes about each
+	maxDisplayed  = 255  // bytes of a short text, such as a version
 )
+
+// displayed fits a text that is only shown to users into the node's record, which would otherwise be
+// refused as a whole.
+func displayed(text string) string { return printable.Text(text, maxDisplayed) }
 
 // listed bounds what is told about strange domains: there may be thousands, and their names are anybody's.
 func listed(strange []string) []string {
@@ -207,9 +212,9 @@ func facts(h virt.Host, given []string) cluster.HostFacts {
 		traits = append(traits, cluster.TraitGuestsAtBoot)
 	}
 	return cluster.HostFacts{
-		Type: h.Type, Version: h.Version, Arch: h.CPU.Arch, CPUModel: h.CPU.Model, CPUVendor: h.CPU.Vendor,
+		Type: h.Type, Version: h.Version, Arch: h.CPU.Arch, CPUModel: displayed(h.CPU.Model), CPUVendor: displayed(h.CPU.Vendor),
 		Sockets: h.CPU.Sockets, Cores: h.CPU.Cores, Threads: h.CPU.Threads, KVM: h.KVM,
-		Traits: orNil(slices.Compact(slices.Sorted(slices.Values(traits)))), Ready: true, Confinement: h.Confinement,
+		Traits: orNil(slices.Compact(slices.Sorted(slices.Values(traits)))), Ready: true, Confinement: displayed(h.Confinement),
 	}
 }
 

@@ -31,6 +31,9 @@ func Join(ctx context.Context, cfg Config, through, token string) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	if err := checkBeforeEnrolment(&cfg); err != nil {
+		return err
+	}
 	dir, err := openDataDir(cfg.DataDir)
 	if err != nil {
 		return err
@@ -45,9 +48,6 @@ func Join(ctx context.Context, cfg Config, through, token string) error {
 	}
 	parsed, err := pki.ParseJoinToken(token)
 	if err != nil {
-		return err
-	}
-	if err := checkBind(&cfg); err != nil {
 		return err
 	}
 	// What an interrupted Init left is of a cluster that nobody knows. Its first entries look to a leader as if they were those of its own.
