@@ -165,3 +165,20 @@ func TestPostCopy_WhatIsNotSettledIsNotSaid(t *testing.T) {
 		}
 	})
 }
+
+// The destination fails to resume a guest that has left its source in post-copy. The disks were
+// copied before that, so the guest reboots there with everything that it wrote.
+func TestPostCopy_AGuestThatNeverResumesKeepsItsDisks(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.hosts[n1].sim.SetFault(sim.OpMigrate, sim.Fault{Restless: true, At: 50})
+		w.hosts[n2].sim.SetFault(sim.OpLand, sim.Fault{FailRate: 1})
+		w.begin(cluster.OpLive, n2)
+		w.settle(30 * time.Second)
+		w.must(&cluster.SignalMove{ID: one, Operation: op1, Signal: cluster.SignalForce})
+		w.settle(10 * time.Minute)
+		w.expect("rebooted", n2, cluster.VMActive, virt.PowerRunning)
+		if got := w.disk(n2); got != "written on n1\n" {
+			t.Errorf("the disk holds %q", got)
+		}
+	})
+}

@@ -167,6 +167,15 @@ type migrationData struct {
 	disks  map[virt.DiskID]diskWrite
 }
 
+// writeTo stores what was received of the guest's own disks.
+func (m migrationData) writeTo(s *storage) {
+	for id, w := range m.disks {
+		if f := s.own(id); f != nil {
+			f.Notes, f.Bytes = w.Notes, max(f.Bytes, w.Bytes)
+		}
+	}
+}
+
 // arrive takes a guest in. What it returns is the answer to the begin; if that is errSilent, all was answered, and the
 // connection is at its end.
 func (d *Driver) arrive(s *stream, m message) error {
@@ -188,6 +197,15 @@ func (d *Driver) arrive(s *stream, m message) error {
 	}
 	var next message
 	err := s.in.Decode(&next) // the finish, or the end of a source that gave up
+	if err == nil && next.Call == callDisks {
+		if err := d.storeDisks(m, next.Disks, disks); err != nil {
+			return err
+		}
+		next = message{}
+		if err = s.out.Encode(message{}); err == nil {
+			err = s.in.Decode(&next)
+		}
+	}
 	if err != nil || next.Call != callFinish {
 		cancel()
 		<-came
@@ -195,7 +213,7 @@ func (d *Driver) arrive(s *stream, m message) error {
 	}
 	lose := false
 	if next.Half != nil {
-		lose, err = d.arriveHalf(ctx, m, next, disks, came)
+		lose, err = d.arriveHalf(ctx, m, next, came)
 	} else {
 		// The source has sent everything, and a stream that was not even opened by now was lost on its way.
 		lost := time.AfterFunc(restPatience, cancel)
@@ -331,11 +349,7 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 		for i := range r.Storage.Volumes {
 			r.Storage.Volumes[i].Path = l.Disks[r.Storage.Volumes[i].ID]
 		}
-		for id, w := range load.disks {
-			if f := r.Storage.own(id); f != nil {
-				f.Notes, f.Bytes = w.Notes, max(f.Bytes, w.Bytes)
-			}
-		}
+		load.writeTo(&r.Storage)
 		b := *load.boot
 		b.Here, b.Since, b.Off = b.Ran, time.Time{}, time.Time{}
 		r.Boots, r.Saved = []boot{b}, false

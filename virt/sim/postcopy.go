@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -33,6 +34,11 @@ func (f *migrationSender) split() error {
 	if err := errors.Join(f.sendDisks(r, true), f.nbd.Close()); err != nil {
 		return errors.Join(err, f.stay())
 	}
+	silence := time.AfterFunc(answerPatience, func() { f.daemon.Close() })
+	_, err = f.daemon.call(message{Call: callDisks, Disks: f.options.CopyDisks})
+	if silence.Stop(); err != nil {
+		return errors.Join(err, f.stay())
+	}
 	r, err = f.change(func(r *record, _ time.Time) error {
 		r.Reason, r.Torn = "post-copy", true
 		f.half, f.job.half = true, true
@@ -44,7 +50,7 @@ func (f *migrationSender) split() error {
 	if f.options.BeforePostCopy != nil {
 		f.options.BeforePostCopy()
 	}
-	return f.daemon.out.Encode(message{Call: callFinish, Record: &r, Disks: f.options.CopyDisks, Half: r.lastBoot()})
+	return f.daemon.out.Encode(message{Call: callFinish, Record: &r, Half: r.lastBoot()})
 }
 
 // unite ends a migration whose guest went on there, when all of its memory was sent, or err kept it from that.
@@ -71,19 +77,36 @@ type unloaded struct {
 	err  error
 }
 
-// arriveHalf takes a guest in that goes on at once, when its disks have come, and waits for the rest of its memory.
-func (d *Driver) arriveHalf(ctx context.Context, m, finish message, disks <-chan map[virt.DiskID]diskWrite, rest <-chan unloaded) (lose bool, err error) {
-	load := migrationData{boot: finish.Half}
+// storeDisks waits for the guest's disks and stores them. Like QEMU's disk mirrors, it ends before
+// post-copy begins, so the disks are at the destination even if the guest never runs there.
+func (d *Driver) storeDisks(m message, want []virt.DiskID, copied <-chan map[virt.DiskID]diskWrite) error {
+	var load migrationData
 	select {
-	case load.disks = <-disks:
-	case end := <-rest:
-		return false, errors.Join(end.err, errors.New("the guest's disks were not received"))
+	case load.disks = <-copied:
+	case <-time.After(restPatience):
+	case <-d.done:
 	}
+	if slices.ContainsFunc(want, func(id virt.DiskID) bool { return !load.disks[id].Last }) {
+		return errors.New("the guest's disks were not received")
+	}
+	if err := unpackVolumes(load, m.Landing); err != nil {
+		return err
+	}
+	_, err := locked(d, OpLand, func() (struct{}, error) {
+		r := d.records[m.ID]
+		if r.Arriving == nil || *r.Arriving != m.Landing.Stamp {
+			return struct{}{}, errors.New("the destination no longer expects the guest")
+		}
+		load.writeTo(&r.Storage)
+		return struct{}{}, d.put(m.ID, r)
+	})
+	return err
+}
+
+// arriveHalf resumes a guest whose disks are stored, and waits for the rest of its memory.
+func (d *Driver) arriveHalf(ctx context.Context, m, finish message, rest <-chan unloaded) (lose bool, err error) {
 	if lose, err = d.injectFault(ctx, OpLand); err == nil {
-		err = unpackVolumes(load, m.Landing)
-	}
-	if err == nil {
-		err = d.land(finish, m.Landing, m.ID, load)
+		err = d.land(finish, m.Landing, m.ID, migrationData{boot: finish.Half})
 	}
 	if err != nil {
 		return lose, err

@@ -21,6 +21,7 @@ const maxTraffic = 16 << 20
 // What the source asks of the destination's daemon.
 const (
 	callBegin  = "begin"  // get ready for the guest of Record
+	callDisks  = "disks"  // before post-copy: answer when the disks are stored
 	callFinish = "finish" // all was sent and the guest stands still: take it
 )
 
