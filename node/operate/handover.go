@@ -95,9 +95,9 @@ func (w *work) switchOver(ctx context.Context, in *cluster.Instance) {
 	if !ok || !reconcile.UsesSwitch(in, view, in.Op.Move.To) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
+	bounded, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
-	if err := peers.SwitchOver(ctx, in.Op.Move.To, inName(in)); err != nil {
+	if err := peers.SwitchOver(bounded, in.Op.Move.To, inName(in)); err != nil {
 		w.log.Warn("failed to redirect traffic on the destination, it will follow when the guest runs there", "err", err)
 	}
 }
