@@ -82,21 +82,18 @@ func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, calle
 	}
 	inUse := d.backups.session(id) != caller // One that opens later waits for the lock.
 	dom, err := d.find(ctx, id)
-	if errors.Is(err, virt.ErrNotFound) {
-		err = removeFile(at.paused())
-	} else if err == nil {
-		var done func()
-		if done, err = d.takeOverPause(ctx, dom); err != nil {
-			return err
-		}
-		if done(); inUse {
+	if err == nil {
+		err = d.cleanUpDomain(ctx, dom, at, inUse)
+		if err == nil && inUse {
 			return nil
 		}
-		if err = d.removeBackupNodes(ctx, dom, at); err != nil {
-			if on, lookErr := d.active(ctx, dom); lookErr == nil && !on {
-				err = nil // The nodes ended with QEMU.
+		if err != nil {
+			if _, findErr := d.find(ctx, id); errors.Is(findErr, virt.ErrNotFound) {
+				err = removeFile(at.paused()) // The domain was removed meanwhile.
 			}
 		}
+	} else if errors.Is(err, virt.ErrNotFound) {
+		err = removeFile(at.paused())
 	}
 	if err != nil {
 		return err
@@ -108,6 +105,23 @@ func (d *Driver) cleanUpBackup(ctx context.Context, id cluster.InstanceID, calle
 		}
 	}
 	return removeFile(at.backup())
+}
+
+// cleanUpDomain is the part of cleanUpBackup that needs the domain.
+func (d *Driver) cleanUpDomain(ctx context.Context, dom rpc.Domain, at place, keepNodes bool) error {
+	done, err := d.takeOverPause(ctx, dom)
+	if err != nil {
+		return err
+	}
+	if done(); keepNodes {
+		return nil
+	}
+	if err = d.removeBackupNodes(ctx, dom, at); err != nil {
+		if on, lookErr := d.active(ctx, dom); lookErr == nil && !on {
+			return nil // The nodes ended with QEMU.
+		}
+	}
+	return err
 }
 
 func (d *Driver) removeBackupNodes(ctx context.Context, dom rpc.Domain, at place) error {

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ type daemon struct {
 	cmd    *exec.Cmd
 	log    *bytes.Buffer
 	ended  chan struct{}
-	pid    int // of libvirtd, as seen here
+	pid    atomic.Int64 // of libvirtd, as seen here
 }
 
 // rootScript prepares the namespaces and runs libvirtd. $1 is a directory of ours, $2 the host's name. The shell stays as process 1
@@ -134,7 +135,7 @@ func (d *daemon) await() error {
 			conn.Close()
 			var pid int
 			if pid, err = d.find(); err == nil { // the socket may still be that of one that was killed
-				d.pid = pid
+				d.pid.Store(int64(pid))
 				return nil
 			}
 		}
@@ -167,7 +168,7 @@ func (d *daemon) find() (int, error) {
 func (d *daemon) restart(t *testing.T) {
 	t.Helper()
 	d.kill(t)
-	for old := d.pid; d.pid == old; {
+	for old := d.pid.Load(); d.pid.Load() == old; {
 		if err := d.await(); err != nil {
 			t.Fatal(err)
 		}
@@ -180,7 +181,7 @@ func (d *daemon) kill(t *testing.T) {
 	if err := d.await(); err != nil { // it may have been another since the last look
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(d.pid, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(int(d.pid.Load()), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -212,7 +213,7 @@ func (d *daemon) freeze(t *testing.T) (resume func()) {
 	if err := d.await(); err != nil { // it may have been another since the last look
 		t.Fatal(err)
 	}
-	pid := d.pid
+	pid := int(d.pid.Load())
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
