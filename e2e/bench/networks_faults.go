@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -68,7 +67,6 @@ func (t *topology) countLoss(ctx context.Context, what string, disturb func()) f
 // source NAT. If that node leads, an election comes first, so the two cases are separate figures.
 func (t *topology) gatewayFailover(ctx context.Context, runs int) (figures []figure, err error) {
 	t.ShortenLeases()
-	t.Await(t.checkLeasesSettled)
 	for _, role := range []struct {
 		name string
 		find func(context.Context) (*cloud.Node, error)
@@ -89,19 +87,6 @@ func (t *topology) gatewayFailover(ctx context.Context, runs int) (figures []fig
 		figures = append(figures, f)
 	}
 	return figures, nil
-}
-
-// checkLeasesSettled fails while the leader still waits for the former, longer lease-dead.
-func (t *topology) checkLeasesSettled() error {
-	var shown struct {
-		Settings struct {
-			Former string `json:"lease_dead_former"`
-		}
-	}
-	if t.Admin(http.MethodGet, "/cluster/v1/settings", nil, &shown); shown.Settings.Former != "" {
-		return fmt.Errorf("lease-dead is still %s", shown.Settings.Former)
-	}
-	return nil
 }
 
 func (t *topology) cutGateway(ctx context.Context, victim *cloud.Node) (time.Duration, error) {

@@ -94,7 +94,7 @@ func (t *testCluster) createResources(ctx context.Context) error {
 			return put("/volume/v3/"+t.project+"/os-quota-sets/"+t.project, map[string]any{"quota_set": map[string]int{"volumes": -1, "gigabytes": -1}}, http.StatusOK)
 		},
 		func() error {
-			return put("/cluster/v1/settings", map[string]any{"settings": map[string]string{"lease_stop": "4s", "lease_kill": "2s", "lease_dead": leaseDead.String()}}, http.StatusOK)
+			return t.SetLease(ctx, t.Nodes[0], 4*time.Second, 2*time.Second, leaseDead)
 		},
 	} {
 		if err := do(); err != nil {

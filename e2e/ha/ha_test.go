@@ -33,7 +33,7 @@ func TestHA(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Flags: []string{"--shared-dir", t.TempDir()}})
 	s.CreateGuestResources(small)
-	s.Kilonova(s.Nodes[0], "cluster", "settings", "--lease-stop", "4s", "--lease-kill", "2s", "--lease-dead", leaseDead.String())
+	s.Must(s.SetLease(s.Ctx, s.Nodes[0], 4*time.Second, 2*time.Second, leaseDead))
 	var l *harness.Guest
 	var w *harness.QEMUWatcher
 	s.Run("its node guards it", func(s *harness.Cluster) {

@@ -59,7 +59,7 @@ const ReplicaDeadAfter = 17 * time.Second
 // SetReplicaLease sets the lease times that go with ReplicaDeadAfter.
 func (s *Cluster) SetReplicaLease() {
 	s.T.Helper()
-	s.Kilonova(s.Nodes[0], "cluster", "settings", "--lease-stop", "12s", "--lease-kill", "3s", "--lease-dead", ReplicaDeadAfter.String())
+	s.Must(s.SetLease(s.Ctx, s.Nodes[0], 12*time.Second, 3*time.Second, ReplicaDeadAfter))
 }
 
 // Replica is the API's description of a server's replica.

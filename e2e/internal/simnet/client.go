@@ -154,8 +154,9 @@ const ShortLeaseDead = 7 * time.Second
 
 // ShortenLeases makes the cluster declare a silent node dead after ShortLeaseDead.
 func (c *Client) ShortenLeases() {
-	settings := Object{"lease_stop": "4s", "lease_kill": "2s", "lease_dead": ShortLeaseDead.String()}
-	c.Admin(http.MethodPut, "/cluster/v1/settings", Object{"settings": settings}, nil)
+	if c.err == nil {
+		c.Check(c.cloud.SetLease(c.ctx, c.Via, 4*time.Second, 2*time.Second, ShortLeaseDead))
+	}
 }
 
 // NewProject creates a project without quotas, and a member who makes its requests.
