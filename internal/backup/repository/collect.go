@@ -23,11 +23,25 @@ const (
 	tempFileAge = 24 * time.Hour
 )
 
-// CollectOptions are all optional. No backup's safety depends on them.
+// CollectOptions are all optional. While the store's listings are right, no backup's safety depends
+// on them.
 type CollectOptions struct {
 	// Confirm is called before the first deletion and at short intervals. An error ends the
 	// collection, for example because the caller is no longer the collector.
 	Confirm func(context.Context) error
+
+	// Catalog returns what the caller knows of the repository at the time of the call. It protects
+	// those backups from a listing that omits their manifests or leases.
+	Catalog func(context.Context) (Catalog, error)
+
+	// Wait keeps a chunk until collections that are this far apart have both found it unused.
+	Wait time.Duration
+}
+
+// Catalog is a record of the backups that is kept outside the repository.
+type Catalog struct {
+	Complete []string // the IDs of the backups that are meant to stay
+	Writing  []string // the projects with a backup from before its Begin until it is in Complete
 }
 
 // CollectReport is the result of a garbage collection.
@@ -37,12 +51,15 @@ type CollectReport struct {
 	DeletedBytes  int64
 	// DeferredBytes is in unused chunks that stay because their project has a running backup.
 	DeferredBytes int64
+	// WaitingBytes is in unused chunks that stay because of CollectOptions.Wait.
+	WaitingBytes int64
 }
 
 // garbage is a chunk that no manifest referred to.
 type garbage struct {
-	chunk ref
-	size  int64
+	chunk   ref
+	size    int64
+	written int64 // Unix time, by the target's clock
 }
 
 type collector struct {
@@ -51,15 +68,17 @@ type collector struct {
 	report    CollectReport
 	used      map[uint64]bool // fingerprints of the chunks of all manifests seen
 	manifests map[string]bool // that were read
+	marked    map[string]bool // the IDs of those manifests
 	segments  map[ref]bool    // that were read
 }
 
 // Collect deletes the chunks that no backup uses. It is safe beside backups and other collections.
 // It leaves out projects with a running backup, and deletes nothing if a manifest or an index
-// cannot be read. The report is valid as far as the collection came.
+// cannot be read, or if a backup of the catalog has no manifest. The report is valid as far as the
+// collection came.
 func (r *Repository) Collect(ctx context.Context, o CollectOptions) (CollectReport, error) {
 	c := &collector{Repository: r, CollectOptions: o,
-		used: map[uint64]bool{}, manifests: map[string]bool{}, segments: map[ref]bool{}}
+		used: map[uint64]bool{}, manifests: map[string]bool{}, marked: map[string]bool{}, segments: map[ref]bool{}}
 	err := c.run(ctx)
 	c.report.StoredBytes -= c.report.DeletedBytes
 	if err != nil {
@@ -72,7 +91,11 @@ func (c *collector) run(ctx context.Context) error {
 	if err := c.confirm(ctx); err != nil {
 		return err
 	}
-	if err := c.mark(ctx); err != nil {
+	catalog, err := c.catalog(ctx)
+	if err == nil {
+		err = c.mark(ctx, catalog)
+	}
+	if err != nil {
 		return err
 	}
 	// Temporary files go first, because a full target needs some space for the tombstones.
@@ -80,26 +103,34 @@ func (c *collector) run(ctx context.Context) error {
 		return err
 	}
 	unused := map[string][]garbage{}
-	err := c.store.List(ctx, chunkPrefix, func(o store.Object) error {
+	err = c.store.List(ctx, chunkPrefix, func(o store.Object) error {
 		dir, chunk, ok := refOf(o.Name)
 		if !ok {
 			return nil
 		}
 		c.report.StoredBytes += o.Size
 		if !c.used[chunk.fingerprint()] {
-			unused[dir] = append(unused[dir], garbage{chunk, o.Size})
+			unused[dir] = append(unused[dir], garbage{chunk, o.Size, o.Modified.Unix()})
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
+	var full error
 	for dir, chunks := range unused {
-		if err := c.sweepProject(ctx, dir, chunks); err != nil {
-			return err
+		due, err := c.dueChunks(ctx, dir, chunks)
+		if errors.Is(err, store.ErrFull) {
+			full, err = err, nil // The chunks that are due still free some space.
+		}
+		if err == nil {
+			err = c.sweepProject(ctx, dir, due)
+		}
+		if err != nil {
+			return errors.Join(full, err)
 		}
 	}
-	return c.removeUnusedMarks(ctx)
+	return errors.Join(full, c.removeUnusedLists(ctx, unused), c.removeUnusedMarks(ctx))
 }
 
 func (c *collector) sweepProject(ctx context.Context, dir string, chunks []garbage) error {
@@ -125,8 +156,16 @@ func (c *collector) confirm(ctx context.Context) error {
 	return c.Confirm(ctx)
 }
 
-// mark adds the chunks of the manifests that it has not read before to c.used.
-func (c *collector) mark(ctx context.Context) error {
+func (c *collector) catalog(ctx context.Context) (Catalog, error) {
+	if c.Catalog == nil {
+		return Catalog{}, nil
+	}
+	return c.Catalog(ctx)
+}
+
+// mark adds the chunks of the manifests that it has not read before to c.used. It fails unless these
+// include all backups of a catalog from before the call, except those that were deleted since.
+func (c *collector) mark(ctx context.Context, before Catalog) error {
 	names, err := c.manifestNames(ctx, "")
 	if err != nil {
 		return err
@@ -144,7 +183,23 @@ func (c *collector) mark(ctx context.Context) error {
 			}
 			return fmt.Errorf("backup %.64q: %w", idOfManifest(name), err)
 		}
-		c.manifests[name] = true
+		c.manifests[name], c.marked[idOfManifest(name)] = true, true
+	}
+	missing := without(before.Complete, c.marked)
+	if len(missing) == 0 {
+		return nil
+	}
+	after, err := c.catalog(ctx)
+	if err != nil {
+		return err
+	}
+	kept := slices.Sorted(slices.Values(after.Complete))
+	missing = slices.DeleteFunc(missing, func(id string) bool {
+		_, found := slices.BinarySearch(kept, id)
+		return !found
+	})
+	if err := c.unlisted(missing); err != nil {
+		return fmt.Errorf("%w; nothing is collected until their manifests are back or these backups are deleted", err)
 	}
 	return nil
 }
@@ -174,7 +229,7 @@ func (c *collector) markManifest(ctx context.Context, name string) error {
 }
 
 // sweep deletes chunks of one project. The order of its steps is what makes it safe: tombstones,
-// then leases, then manifests, then deletions.
+// then leases and the catalog, then manifests, then deletions.
 func (c *collector) sweep(ctx context.Context, dir string, chunks []garbage) error {
 	if err := c.confirm(ctx); err != nil {
 		return err
@@ -195,8 +250,13 @@ func (c *collector) sweep(ctx context.Context, dir string, chunks []garbage) err
 		return err
 	}
 	busy, err := c.checkLeases(ctx, dir, name)
+	if err != nil {
+		return err
+	}
+	catalog, err := c.catalog(ctx)
+	busy = busy || slices.ContainsFunc(catalog.Writing, func(id string) bool { return c.project(id).dir == dir })
 	if err == nil && !busy {
-		err = c.mark(ctx)
+		err = c.mark(ctx, catalog)
 	}
 	if err != nil {
 		return err
@@ -302,7 +362,8 @@ func (c *collector) removeUnusedMarks(ctx context.Context) error {
 		if chunk.UnmarshalText([]byte(text)) != nil {
 			return nil
 		}
-		if _, err := c.store.Stat(ctx, chunkName(dir, chunk)); !errors.Is(err, store.ErrNotFound) {
+		name := chunkName(dir, chunk)
+		if _, err := c.store.Stat(ctx, name); !errors.Is(err, store.ErrNotFound) || !c.deleted(ctx, name) {
 			return nil
 		}
 		return c.store.Delete(ctx, marks[i].Name)

@@ -101,6 +101,15 @@ func findEntry(entries []entry, position int64) (ref, bool) {
 // Range is a part of a disk, in bytes.
 type Range struct{ Offset, Length int64 }
 
+// appendRange adds a range that follows the others, and joins it with the last if they touch.
+func appendRange(ranges []Range, r Range) []Range {
+	if last := len(ranges) - 1; last >= 0 && ranges[last].Offset+ranges[last].Length == r.Offset {
+		ranges[last].Length += r.Length
+		return ranges
+	}
+	return append(ranges, r)
+}
+
 // chunkSet has one bit for each chunk of a disk.
 type chunkSet []uint64
 

@@ -135,6 +135,7 @@ func idOfManifest(name string) string {
 }
 
 // manifestNames returns the sorted names of the manifests of one backup, or of all if id is empty.
+// It skips the files that other programs leave in the folder.
 func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, error) {
 	prefix := manifestPrefix
 	if id != "" {
@@ -143,7 +144,9 @@ func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, er
 	objects, err := r.list(ctx, prefix)
 	var names []string
 	for _, o := range objects {
-		names = append(names, o.Name)
+		if attemptName.MatchString(o.Name) {
+			names = append(names, o.Name)
+		}
 	}
 	slices.Sort(names)
 	return names, err
@@ -188,11 +191,9 @@ func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error)
 // lastAttempts keeps the manifest that counts for each backup. The names are sorted.
 func lastAttempts(names []string) (last []string) {
 	for _, name := range names {
-		switch {
-		case !attemptName.MatchString(name):
-		case len(last) > 0 && idOfManifest(last[len(last)-1]) == idOfManifest(name):
+		if len(last) > 0 && idOfManifest(last[len(last)-1]) == idOfManifest(name) {
 			last[len(last)-1] = name
-		default:
+		} else {
 			last = append(last, name)
 		}
 	}
@@ -208,11 +209,17 @@ type Problem struct {
 // List returns all backups, newest first, and separately those whose manifests are damaged or too
 // new. It fails only if the store does.
 func (r *Repository) List(ctx context.Context) (backups []*Manifest, unreadable []Problem, err error) {
+	return r.ListExcept(ctx, func(string) bool { return false })
+}
+
+// ListExcept is like List. It calls skip with the ID of each backup, and leaves out those for which
+// that returns true, without reading them.
+func (r *Repository) ListExcept(ctx context.Context, skip func(id string) bool) (backups []*Manifest, unreadable []Problem, err error) {
 	names, err := r.manifestNames(ctx, "")
 	if err != nil {
 		return nil, nil, err
 	}
-	names = lastAttempts(names)
+	names = slices.DeleteFunc(lastAttempts(names), func(name string) bool { return skip(idOfManifest(name)) })
 	manifests, errs := make([]*Manifest, len(names)), make([]error, len(names))
 	err = inParallel(ctx, len(names), func(ctx context.Context, i int) error {
 		manifests[i], errs[i] = r.readManifest(ctx, names[i])
@@ -236,6 +243,55 @@ func (r *Repository) List(ctx context.Context) (backups []*Manifest, unreadable 
 	}
 	slices.SortStableFunc(backups, func(a, b *Manifest) int { return b.Time.Compare(a.Time) })
 	return backups, unreadable, nil
+}
+
+// CheckListed returns ErrUnlisted unless the store lists a manifest for each of the IDs.
+func (r *Repository) CheckListed(ctx context.Context, ids []string) error {
+	listed := map[string]bool{}
+	_, _, err := r.ListExcept(ctx, func(id string) bool {
+		listed[id] = true
+		return true
+	})
+	return cmp.Or(err, r.unlisted(without(ids, listed)))
+}
+
+func without(ids []string, set map[string]bool) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return set[id] })
+}
+
+// unlisted returns the error about backups without a manifest, or nil if there are none.
+func (r *Repository) unlisted(ids []string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	const shown = 3
+	text := strings.Join(ids[:min(len(ids), shown)], ", ")
+	if len(ids) > shown {
+		text += fmt.Sprintf(" and %d more", len(ids)-shown)
+	}
+	return fmt.Errorf("%w in %s/%s: %s", ErrUnlisted, r.store, manifestPrefix, text)
+}
+
+// Chunks returns the object names of all chunks that a backup needs, including those of its index.
+func (r *Repository) Chunks(ctx context.Context, id string) (names []string, err error) {
+	m, err := r.Manifest(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	p := r.project(m.Project)
+	for _, d := range m.Disks {
+		for _, s := range d.index {
+			entries, err := p.readSegment(ctx, s, d.Size)
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, chunkName(p.dir, s.Chunk))
+			for _, e := range entries {
+				names = append(names, chunkName(p.dir, e.chunk))
+			}
+		}
+	}
+	return names, nil
 }
 
 // Delete removes a backup, even a damaged one, and makes a running attempt to write it fail. Collect

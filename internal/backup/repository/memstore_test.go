@@ -29,7 +29,8 @@ type memoryObject struct {
 // memStore is one client of a memory. It has no conditional writes.
 type memStore struct {
 	*memory
-	before func(op, name string) error // runs before each operation, and may block or fail it
+	before   func(op, name string) error // runs before each operation, and may block or fail it
+	unlisted func(name string) bool      // chooses the objects that lists omit; may be nil
 }
 
 func newMemStore() *memStore {
@@ -43,7 +44,7 @@ func (s *memStore) clone() *memStore {
 // as returns the repository as a client with a hook sees it.
 func (s *memStore) as(r *Repository, before func(op, name string) error) *Repository {
 	client := *r
-	client.store = &memStore{s.memory, before}
+	client.store = &memStore{memory: s.memory, before: before}
 	return &client
 }
 
@@ -58,11 +59,12 @@ func (s *memStore) do(op, name string, f func() error) error {
 	return f()
 }
 
+// names returns the objects with a prefix, except the empty lists of tombstones, which always stay.
 func (s *memStore) names(prefix string) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name := range s.objects {
-		if strings.HasPrefix(name, prefix) {
+		if strings.HasPrefix(name, prefix) && !strings.HasSuffix(name, "/"+emptyTombstones) {
 			names = append(names, name)
 		}
 	}
@@ -112,7 +114,7 @@ func (s *memStore) List(_ context.Context, prefix string, each func(store.Object
 	var found []store.Object
 	err := s.do("list", prefix, func() error {
 		for name, o := range s.objects {
-			if strings.HasPrefix(name, prefix) {
+			if strings.HasPrefix(name, prefix) && (s.unlisted == nil || !s.unlisted(name)) {
 				found = append(found, store.Object{Name: name, Size: int64(len(o.data)), Modified: o.modified})
 			}
 		}

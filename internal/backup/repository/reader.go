@@ -142,12 +142,7 @@ func (d *DiskReader) Ranges(ctx context.Context) ([]Range, error) {
 	ranges := []Range{}
 	err := d.eachSegment(ctx, func(entries []entry) error {
 		for _, e := range entries {
-			offset, length := e.position*ChunkSize, chunkLength(e.position, d.disk.Size)
-			if last := len(ranges) - 1; last >= 0 && ranges[last].Offset+ranges[last].Length == offset {
-				ranges[last].Length += length
-			} else {
-				ranges = append(ranges, Range{offset, length})
-			}
+			ranges = appendRange(ranges, Range{e.position * ChunkSize, chunkLength(e.position, d.disk.Size)})
 		}
 		return nil
 	})
@@ -160,23 +155,40 @@ func (d *DiskReader) Ranges(ctx context.Context) ([]Range, error) {
 // CopyTo writes the ranges that hold data to w, concurrently and in no fixed order. It writes
 // nothing else, so w must already have the disk's size and read as zeros. Progress may be nil.
 func (d *DiskReader) CopyTo(ctx context.Context, w io.WriterAt, progress func(Progress)) error {
+	return d.copyTo(ctx, w, progress, func(_ Range, err error) error { return err })
+}
+
+// copyTo calls failed, possibly concurrently, for each range that it cannot read. It skips the range
+// if that returns nil.
+func (d *DiskReader) copyTo(ctx context.Context, w io.WriterAt, progress func(Progress), failed func(Range, error) error) error {
 	m := meter{report: progress}
 	m.add(Progress{Total: d.disk.DataBytes})
-	return d.eachSegment(ctx, func(entries []entry) error {
-		return inParallel(ctx, len(entries), func(ctx context.Context, i int) error {
-			return withBuffers(func(b *buffers) error {
-				data, err := d.project.readEntry(ctx, entries[i], d.disk.Size, b)
-				if err != nil {
-					return err
-				}
-				if _, err := w.WriteAt(data, entries[i].position*ChunkSize); err != nil {
-					return err
-				}
-				m.add(Progress{Done: int64(len(data)), Read: int64(len(data))})
-				return nil
+	for _, s := range d.disk.index {
+		entries, err := d.project.readSegment(ctx, s, d.disk.Size)
+		if err != nil {
+			offset := s.Number * segmentChunks * ChunkSize
+			err = failed(Range{offset, min(segmentChunks*ChunkSize, d.disk.Size-offset)}, err)
+		} else {
+			err = inParallel(ctx, len(entries), func(ctx context.Context, i int) error {
+				at := Range{entries[i].position * ChunkSize, chunkLength(entries[i].position, d.disk.Size)}
+				return withBuffers(func(b *buffers) error {
+					data, err := d.project.readEntry(ctx, entries[i], d.disk.Size, b)
+					if err != nil {
+						return failed(at, err)
+					}
+					if _, err := w.WriteAt(data, at.Offset); err != nil {
+						return err
+					}
+					m.add(Progress{Done: at.Length, Read: at.Length})
+					return nil
+				})
 			})
-		})
-	})
+		}
+		if err != nil {
+			return fmt.Errorf("disk %s: %w", d.disk.Name, err)
+		}
+	}
+	return nil
 }
 
 // cache keeps the values that were used last, and loads each of them once. It keeps no failure.

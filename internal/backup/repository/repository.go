@@ -37,6 +37,7 @@ var (
 	ErrNewerFormat  = errors.New("a newer version of Kilonova is needed")
 	ErrNotOwner     = errors.New("the repository belongs to another cluster")
 	ErrNotFound     = errors.New("not found")
+	ErrUnlisted     = errors.New("backups that the catalog knows have no manifest")
 	ErrDamaged      = errors.New("damaged")
 	ErrLeaseLost    = errors.New("the backup was deleted, restarted or taken for abandoned while it was written")
 )
@@ -92,10 +93,14 @@ func Init(ctx context.Context, st store.Store, key Key, owner Owner) (*Repositor
 	if err := r.checkEmpty(ctx); err != nil {
 		return nil, err
 	}
-	r.id = randomHex(16)
+	return r.createConfig(ctx, randomHex(16))
+}
+
+func (r *Repository) createConfig(ctx context.Context, id string) (*Repository, error) {
+	r.id = id
 	return r.saveConfig(ctx, config{
 		About:  "Encrypted backups of Kilonova. Read them with 'kilonova backup list' and the recovery key.",
-		Format: Format, ID: r.id, Created: time.Now().UTC().Truncate(time.Second), KeyCheck: key.check(), Owner: owner,
+		Format: Format, ID: r.id, Created: time.Now().UTC().Truncate(time.Second), KeyCheck: r.key.check(), Owner: r.owner,
 	})
 }
 

@@ -2,8 +2,11 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"os"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +21,30 @@ func (d *DiskReader) CopyToFile(ctx context.Context, f *os.File, progress func(P
 		return err
 	}
 	return d.CopyTo(ctx, &sparseFile{file: f}, progress)
+}
+
+// SalvageToFile is like CopyToFile, but leaves zeros where the backup is damaged. It returns those
+// ranges, in order.
+func (d *DiskReader) SalvageToFile(ctx context.Context, f *os.File, progress func(Progress)) (gaps []Range, err error) {
+	if err := f.Truncate(d.disk.Size); err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	var damaged []Range
+	err = d.copyTo(ctx, &sparseFile{file: f}, progress, func(r Range, err error) error {
+		if !errors.Is(err, ErrDamaged) {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		damaged = append(damaged, r)
+		return nil
+	})
+	slices.SortFunc(damaged, func(a, b Range) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, r := range damaged {
+		gaps = appendRange(gaps, r)
+	}
+	return gaps, err
 }
 
 // sparseFile writes chunks to a file that reads as zeros, and leaves out their zeros.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
@@ -14,6 +15,14 @@ import (
 // delete, before it deletes any. Writers neither use nor store these chunks. Only the collector
 // itself removes the list, once it knows that none of its deletions can still arrive.
 const tombstonePrefix = "tombstones/"
+
+// emptyTombstones is the name of a list without entries, which stays in a project's folder for good.
+// A listing without it is not to be trusted: an NFS client, for example, remembers for some time that
+// a folder did not exist.
+const emptyTombstones = "empty"
+
+// tombstoneName matches the names that a collector gives to its lists.
+var tombstoneName = regexp.MustCompile(`^` + tombstonePrefix + `[0-9a-f]+/[0-9a-f]{32}$`)
 
 func encodeTombstones(chunks []garbage) []byte {
 	var out []byte
@@ -37,9 +46,28 @@ func (r *Repository) writeTombstones(ctx context.Context, name string, chunks []
 	return r.store.Put(ctx, name, r.records.seal(nil, name, encodeTombstones(chunks)))
 }
 
+// listTombstones returns the lists of a project. It creates the empty one if necessary.
+func (r *Repository) listTombstones(ctx context.Context, dir string) ([]store.Object, error) {
+	prefix := tombstonePrefix + dir + "/"
+	for written := false; ; written = true {
+		lists, err := r.list(ctx, prefix)
+		switch {
+		case err != nil:
+			return nil, err
+		case slices.ContainsFunc(lists, func(o store.Object) bool { return o.Name == prefix+emptyTombstones }):
+			return slices.DeleteFunc(lists, func(o store.Object) bool { return !tombstoneName.MatchString(o.Name) }), nil
+		case written:
+			return nil, fmt.Errorf("%w: it does not list %s, which was just written", store.ErrOutage, prefix+emptyTombstones)
+		}
+		if err := r.writeTombstones(ctx, prefix+emptyTombstones, nil); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // readTombstones returns the tombstones of a project.
 func (r *Repository) readTombstones(ctx context.Context, dir string) (map[uint64]bool, error) {
-	lists, err := r.list(ctx, tombstonePrefix+dir+"/")
+	lists, err := r.listTombstones(ctx, dir)
 	if err != nil {
 		return nil, err
 	}

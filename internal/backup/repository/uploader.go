@@ -54,7 +54,7 @@ func (u *uploader) preload(ctx context.Context, expected int64) error {
 		return nil
 	}
 	err := u.store.List(ctx, chunkPrefix+u.dir+"/", func(o store.Object) error {
-		if _, c, ok := refOf(o.Name); ok && o.Size > sealOverhead {
+		if _, c, ok := refOf(o.Name); ok && o.Size > sealOverhead && !o.Archived {
 			u.listed = append(u.listed, c.fingerprint())
 		}
 		if len(u.listed) == limit {
@@ -91,12 +91,13 @@ func (u *uploader) trusted(c ref) bool {
 }
 
 // exists asks the store whether it has a chunk, unless that chunk is damaged or has a tombstone.
+// An archived chunk counts as missing.
 func (u *uploader) exists(ctx context.Context, c ref) (bool, error) {
 	if !u.trusted(c) {
 		return false, nil
 	}
 	size, err := u.batch.Size(ctx, chunkName(u.dir, c))
-	if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrCorrupt) {
+	if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrArchived) {
 		return false, nil
 	}
 	return size > sealOverhead, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"sync"
+	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
@@ -31,6 +32,10 @@ func (p *project) damagedChunks(ctx context.Context) (map[ref]bool, error) {
 type VerifyOptions struct {
 	IDs      []string       // the backups to verify; all if empty
 	Progress func(Progress) // optional; called often and never concurrently
+
+	// Round, unless it is zero, is the start of a series of verifications that read each chunk once
+	// between them. The repository's owner records what they have read, and skips it.
+	Round time.Time
 }
 
 // VerifyReport is the result of a verification.
@@ -38,7 +43,9 @@ type VerifyReport struct {
 	Intact []string // IDs
 	// Damaged has the first fault of each backup that cannot be restored whole. It wraps ErrDamaged,
 	// ErrNewerFormat or, for a backup that was asked for by ID, ErrNotFound.
-	Damaged       []Problem
+	Damaged []Problem
+	// Archived has the other backups that cannot be read whole. Their faults wrap store.ErrArchived.
+	Archived      []Problem
 	Chunks        int64 // that were read
 	DamagedChunks int64
 	ReadBytes     int64 // of content
@@ -48,8 +55,11 @@ type VerifyReport struct {
 
 // verifier remembers the chunks that it has read.
 type verifier struct {
-	owner bool
-	meter meter
+	*Repository
+	isOwner bool
+	meter   meter
+	round   time.Time
+	lists   map[string]*verifiedChunks // by project directory; empty without a round
 
 	mu     sync.Mutex
 	seen   map[[16]byte]bool // by the end of the ref
@@ -58,19 +68,23 @@ type verifier struct {
 }
 
 // Verify reads every chunk of the chosen backups once, and checks it against its hash. If the
-// repository was opened by its owner, damaged chunks are marked, and the next backup that has their
-// content stores them again, which also repairs the older backups. Damage is reported in the
+// repository was opened by its owner, damaged and archived chunks are marked, and the next backup
+// with their content stores them again, which also repairs the older backups. Damage is reported in the
 // result; an error means that the verification could not be completed.
 func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport, error) {
-	err := r.CheckOwner(ctx)
-	if err != nil && !errors.Is(err, ErrNotOwner) {
+	v := &verifier{Repository: r, meter: meter{report: o.Progress}, round: o.Round,
+		lists: map[string]*verifiedChunks{}, seen: map[[16]byte]bool{}, faults: map[ref]error{}}
+	if r.owner.Token != "" {
+		err := r.CheckOwner(ctx)
+		if v.isOwner = err == nil; err != nil && !errors.Is(err, ErrNotOwner) {
+			return VerifyReport{}, err
+		}
+	}
+	manifests, problems, err := r.manifests(ctx, o.IDs)
+	if err != nil {
 		return VerifyReport{}, err
 	}
-	v := &verifier{owner: err == nil, meter: meter{report: o.Progress}, seen: map[[16]byte]bool{}, faults: map[ref]error{}}
-	var manifests []*Manifest
-	if manifests, v.report.Damaged, err = r.manifests(ctx, o.IDs); err != nil {
-		return VerifyReport{}, err
-	}
+	defer v.saveVerified(ctx)
 	var total int64
 	for _, m := range manifests {
 		for _, d := range m.Disks {
@@ -94,7 +108,14 @@ func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport,
 			}
 			fault = fmt.Errorf("backup %s was %w any more", m.ID, ErrNotFound)
 		}
-		v.report.Damaged = append(v.report.Damaged, Problem{m.ID, fault})
+		problems = append(problems, Problem{m.ID, fault})
+	}
+	for _, p := range problems {
+		if errors.Is(p.Err, store.ErrArchived) {
+			v.report.Archived = append(v.report.Archived, p)
+		} else {
+			v.report.Damaged = append(v.report.Damaged, p)
+		}
 	}
 	v.report.ReadBytes = v.meter.sum.Read
 	return v.report, nil
@@ -120,15 +141,23 @@ func (r *Repository) manifests(ctx context.Context, ids []string) (found []*Mani
 
 // unusable reports whether an error is about one backup, and not about the store.
 func unusable(err error) bool {
-	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrNewerFormat)
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrNewerFormat) || needsRewrite(err)
+}
+
+// needsRewrite reports whether an error is about one object, which can be read once it is stored again.
+func needsRewrite(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, store.ErrArchived)
 }
 
 // checkBackup returns the first fault of a backup. It reads on after a fault, to mark all damage.
 func (v *verifier) checkBackup(ctx context.Context, p *project, m *Manifest) (fault, err error) {
+	if err := v.loadVerified(ctx, p); err != nil {
+		return nil, err
+	}
 	for _, d := range m.Disks {
 		for _, s := range d.index {
 			entries, err := p.readSegment(ctx, s, d.Size)
-			if errors.Is(err, ErrDamaged) {
+			if needsRewrite(err) {
 				v.noteDamage(ctx, p, s.Chunk, err)
 			} else if err != nil {
 				return nil, err
@@ -150,9 +179,10 @@ func (v *verifier) checkBackup(ctx context.Context, p *project, m *Manifest) (fa
 func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry, diskSize int64) error {
 	var unread []entry
 	var skipped int64
+	verified := v.lists[p.dir]
 	for _, e := range entries {
 		key := [16]byte(e.chunk[len(e.chunk)-16:])
-		if v.seen[key] {
+		if v.seen[key] || verified.has(e.chunk) {
 			skipped += chunkLength(e.position, diskSize)
 			continue
 		}
@@ -170,10 +200,13 @@ func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry
 			}
 			return err
 		})
-		if errors.Is(err, ErrDamaged) {
+		switch {
+		case needsRewrite(err):
 			v.noteDamage(ctx, p, e.chunk, err)
-		} else if err != nil {
+		case err != nil:
 			return err
+		default:
+			verified.add(e.chunk)
 		}
 		length := chunkLength(e.position, diskSize)
 		v.meter.add(Progress{Done: length, Read: length})
@@ -183,7 +216,7 @@ func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry
 
 func (v *verifier) noteDamage(ctx context.Context, p *project, c ref, fault error) {
 	var err error
-	if v.owner {
+	if v.isOwner {
 		err = p.store.Put(ctx, damageMark(p.dir, c), []byte("This chunk must be stored again.\n"))
 	}
 	v.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
@@ -126,4 +127,25 @@ func TestList_FailsIfAListedManifestIsNotReturned(t *testing.T) {
 		return nil
 	}).List(t.Context())
 	wantError(t, err, store.ErrUnavailable)
+}
+
+// A chunk rots after a round has read it, and another verification finds that. The round must not
+// call its backup intact.
+func TestVerify_ARoundSkipsNoChunkThatIsKnownToBeDamaged(t *testing.T) {
+	s := newMemStore()
+	r := newRepo(t, s)
+	backup(t, r, "a", source(content(100)))
+	verify := func(o VerifyOptions, chunks int64, damaged int) {
+		t.Helper()
+		if report, err := r.Verify(t.Context(), o); err != nil || report.Chunks != chunks || len(report.Damaged) != damaged {
+			t.Fatalf("the verification gives %+v, %v", report, err)
+		}
+	}
+	round := VerifyOptions{Round: time.Unix(1e9, 0)}
+	verify(round, 1, 0)
+	verify(round, 0, 0)
+	verify(VerifyOptions{Round: round.Round.Add(time.Hour)}, 1, 0)
+	s.flipBit(nameOf(r, content(100)))
+	verify(VerifyOptions{}, 1, 1)
+	verify(round, 1, 1)
 }

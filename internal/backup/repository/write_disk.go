@@ -2,7 +2,6 @@ package repository
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -143,7 +142,7 @@ func (d *diskWriter) writeChunks(ctx context.Context, number int64) ([]entry, er
 	var inherited []entry
 	if s, ok := d.parent.segment(number); ok && len(entries) > 0 {
 		var err error
-		if inherited, err = d.chunks.readSegment(ctx, s, d.parent.Size); errors.Is(err, ErrDamaged) {
+		if inherited, err = d.chunks.readSegment(ctx, s, d.parent.Size); needsRewrite(err) {
 			d.chunks.distrust(s.Chunk)
 			d.changed.add(first, end)
 		} else if err != nil {

@@ -74,7 +74,7 @@ func (r *Repository) Begin(ctx context.Context, info Info) (*Writer, error) {
 	w.stopHeartbeat = func() { stop(); heartbeat.Wait() }
 
 	names, err := r.manifestNames(ctx, info.ID)
-	if err == nil && len(lastAttempts(names)) > 0 {
+	if err == nil && len(names) > 0 {
 		err = fmt.Errorf("backup %s %w", info.ID, ErrExists)
 	}
 	if err == nil {

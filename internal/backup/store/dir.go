@@ -51,7 +51,7 @@ func (d *dirStore) run(ctx context.Context, action, name string, f func() error)
 	return nil
 }
 
-var errDirTimeout = fmt.Errorf("%w: no answer within %v", ErrUnavailable, dirTimeout)
+var errDirTimeout = fmt.Errorf("%w: no answer within %v", ErrOutage, dirTimeout)
 
 // classify turns an error of the file system into one of this package.
 func (d *dirStore) classify(name string, err error) error {
@@ -64,6 +64,9 @@ func (d *dirStore) classify(name string, err error) error {
 		return fmt.Errorf("%w: %w", ErrFull, errno)
 	case syscall.EACCES, syscall.EPERM, syscall.EROFS:
 		return fmt.Errorf("%w: %w", ErrDenied, errno)
+	case syscall.EIO, syscall.ESTALE, syscall.ETIMEDOUT, syscall.EAGAIN, syscall.ENOTCONN, syscall.ECONNRESET,
+		syscall.ECONNABORTED, syscall.ECONNREFUSED, syscall.EHOSTDOWN, syscall.EHOSTUNREACH, syscall.ENETUNREACH:
+		return fmt.Errorf("%w: %w", ErrOutage, errno) // Soft NFS mounts, SMB and FUSE report outages so.
 	case syscall.ENOENT:
 		if _, err := os.Stat(d.root); err != nil {
 			return fmt.Errorf("%w: the directory %s does not exist", ErrUnavailable, d.root)
@@ -76,9 +79,13 @@ func (d *dirStore) classify(name string, err error) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, errno)
 }
 
+// mounted reports whether the directory holds a repository, even one that has lost its marker.
 func (d *dirStore) mounted() bool {
-	_, err := os.Stat(d.path(Marker))
-	return err == nil
+	has := func(name string) bool {
+		_, err := os.Stat(d.path(name))
+		return err == nil
+	}
+	return has(Marker) || has("backups") && has("chunks")
 }
 
 // mkdir creates a subdirectory, but only in a directory that has the marker. It works through one
@@ -216,7 +223,7 @@ func (d *dirStore) Stat(ctx context.Context, name string) (Object, error) {
 		if err != nil {
 			return err
 		}
-		o = Object{name, info.Size(), info.ModTime()}
+		o = Object{Name: name, Size: info.Size(), Modified: info.ModTime()}
 		return f.Close()
 	})
 	if err != nil {
@@ -281,8 +288,8 @@ func (d *dirStore) List(ctx context.Context, prefix string, each func(Object) er
 }
 
 // readPage returns the next entries of a directory whose names begin with start. The name of a
-// subdirectory ends with a slash. Hidden files and lost+found belong to the file system or its
-// users, and are left out.
+// subdirectory ends with a slash. Hidden files, lost+found and names such as @eaDir and #recycle
+// belong to the file system, a NAS or its users, and are left out.
 func readPage(f *os.File, dir, start string) (page []Object, more bool, err error) {
 	entries, err := f.ReadDir(listPage)
 	if err == io.EOF {
@@ -292,7 +299,7 @@ func readPage(f *os.File, dir, start string) (page []Object, more bool, err erro
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasPrefix(name, start) || name[0] == '.' || name == "lost+found" {
+		if !strings.HasPrefix(name, start) || strings.ContainsAny(name[:1], ".@#") || name == "lost+found" {
 			continue
 		}
 		if e.IsDir() {
@@ -309,7 +316,7 @@ func readPage(f *os.File, dir, start string) (page []Object, more bool, err erro
 		} else if err != nil {
 			return nil, false, err
 		}
-		page = append(page, Object{dir + name, info.Size(), info.ModTime()})
+		page = append(page, Object{Name: dir + name, Size: info.Size(), Modified: info.ModTime()})
 	}
 	return page, true, nil
 }

@@ -2,8 +2,11 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -41,17 +44,19 @@ func (s *s3Store) Close() error {
 }
 
 // run calls request until it succeeds, fails in a way that a retry cannot change, or has used all
-// attempts.
+// attempts and the time of WithRetryFor.
 func (s *s3Store) run(ctx context.Context, action, name string, request func(context.Context) error) error {
-	for attempt := 1; ; attempt++ {
+	retryFor, _ := ctx.Value(retryForKey{}).(time.Duration)
+	for attempt, began := 1, time.Now(); ; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, s3Timeout)
 		err := request(limited)
 		cancel()
 		if err == nil {
 			return nil
 		}
-		transient, err := s.classify(err)
-		if transient && attempt < s3Attempts && ctx.Value(noRetryKey{}) == nil {
+		// A bucket that is not found is mostly a typing error, which a user wants to see at once.
+		again := attempt < s3Attempts && !is404(err) || time.Since(began) < retryFor
+		if err = s.classify(err); again && errors.Is(err, ErrOutage) && ctx.Value(noRetryKey{}) == nil {
 			select {
 			case <-time.After(s.retry.After(attempt)):
 				continue
@@ -65,31 +70,59 @@ func (s *s3Store) run(ctx context.Context, action, name string, request func(con
 	}
 }
 
-// classify turns an error of the client into one of this package, and tells if a retry may help.
-func (s *s3Store) classify(err error) (transient bool, _ error) {
-	if errors.Is(err, ErrCorrupt) {
-		return false, err
-	}
+// classify turns an error of the client into one of this package.
+func (s *s3Store) classify(err error) error {
 	var answer minio.ErrorResponse
-	if !errors.As(err, &answer) {
-		return !permanent(err), fmt.Errorf("%w: %w", ErrUnavailable, err)
+	switch {
+	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrNotFound):
+		return err
+	case permanent(err):
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	case !errors.As(err, &answer):
+		return fmt.Errorf("%w: %w", ErrOutage, err)
 	}
 	// The server chooses this text, so it is cut short and quoted.
 	text := strings.ReplaceAll(strings.TrimSuffix(answer.Code+": "+answer.Message, ": "), s.secret, "***")
 	text = fmt.Sprintf("HTTP %d %.200q", answer.StatusCode, text)
 	switch status := answer.StatusCode; {
-	case answer.Code == "NoSuchKey":
-		return false, ErrNotFound
-	case answer.Code == "NoSuchBucket":
-		return false, fmt.Errorf("%w: the bucket %s does not exist", ErrUnavailable, s.location.bucket)
+	case status == http.StatusNotFound: // A proxy answers the same while its backend restarts.
+		return fmt.Errorf("%w: HTTP 404: the bucket %s does not exist%s", ErrOutage, s.location.bucket, s.location.hint())
+	case answer.Code == "InvalidObjectState":
+		return fmt.Errorf("%w: %s", ErrArchived, text)
 	case strings.Contains(answer.Code, "QuotaExceeded") || status == http.StatusInsufficientStorage:
-		return false, fmt.Errorf("%w: %s", ErrFull, text)
+		return fmt.Errorf("%w: %s", ErrFull, text)
 	case status == http.StatusForbidden || status == http.StatusUnauthorized:
-		return false, fmt.Errorf("%w: %s", ErrDenied, text)
-	default:
-		again := status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
-		return again || answer.Code == "RequestTimeout", fmt.Errorf("%w: %s", ErrUnavailable, text)
+		return fmt.Errorf("%w: %s", ErrDenied, text)
+	case status >= 500, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
+		answer.Code == "RequestTimeout":
+		return fmt.Errorf("%w: %s", ErrOutage, text)
 	}
+	return fmt.Errorf("%w: %s", ErrUnavailable, text)
+}
+
+func is404(err error) bool { return minio.ToErrorResponse(err).StatusCode == http.StatusNotFound }
+
+// confirmMissing turns a 404 into ErrNotFound if a list agrees with it. Other errors stay as they are.
+func (s *s3Store) confirmMissing(ctx context.Context, name string, err error) error {
+	if minio.ToErrorResponse(err).Code != minio.NoSuchKey {
+		return err
+	}
+	options := minio.ListObjectsOptions{Prefix: s.key(name), Recursive: true}
+	for info := range s.client.ListObjectsIter(ctx, s.location.bucket, options) {
+		if info.Err != nil {
+			return info.Err
+		}
+		if info.Key == s.key(name) {
+			return errors.New("the server answers HTTP 404 for an object that it lists")
+		}
+	}
+	return cmp.Or(ctx.Err(), ErrNotFound)
+}
+
+func objectOf(name string, info minio.ObjectInfo) Object {
+	class := cmp.Or(info.StorageClass, info.Metadata.Get("X-Amz-Storage-Class"))
+	archived := class == "GLACIER" || class == "DEEP_ARCHIVE"
+	return Object{Name: name, Size: info.Size, Modified: info.LastModified, Archived: archived}
 }
 
 func (s *s3Store) key(name string) string { return s.location.prefix + name }
@@ -99,13 +132,14 @@ func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	// The server checks the hash. DisableContentSha256 only turns off the slower streaming signature.
-	sum := sha256.Sum256(data)
+	// A bucket with Object Lock also demands Content-MD5.
+	sum, md5Sum := sha256.Sum256(data), md5.Sum(data)
 	options := minio.PutObjectOptions{DisableContentSha256: true}
 	return s.run(ctx, "write", name, func(ctx context.Context) error {
 		body := newRequestBody(data)
 		defer body.detach()
 		_, err := s.client.PutObject(ctx, s.location.bucket, s.key(name), body, int64(len(data)),
-			"", hex.EncodeToString(sum[:]), options)
+			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sum[:]), options)
 		return err
 	})
 }
@@ -117,7 +151,7 @@ func (s *s3Store) Get(ctx context.Context, name string, buf []byte, limit int) (
 	err = s.run(ctx, "read", name, func(ctx context.Context) error {
 		body, info, _, err := s.client.GetObject(ctx, s.location.bucket, s.key(name), minio.GetObjectOptions{})
 		if err != nil {
-			return err
+			return s.confirmMissing(ctx, name, err)
 		}
 		defer body.Close()
 		if info.Size < 0 { // A proxy left out the length.
@@ -141,7 +175,10 @@ func (s *s3Store) Stat(ctx context.Context, name string) (o Object, err error) {
 	}
 	err = s.run(ctx, "look up", name, func(ctx context.Context) error {
 		info, err := s.client.StatObject(ctx, s.location.bucket, s.key(name), minio.StatObjectOptions{})
-		o = Object{name, info.Size, info.LastModified}
+		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+			return ErrNotFound
+		}
+		o = objectOf(name, info)
 		return err
 	})
 	return o, err
@@ -152,7 +189,8 @@ func (s *s3Store) Delete(ctx context.Context, name string) error {
 		return err
 	}
 	err := s.run(ctx, "delete", name, func(ctx context.Context) error {
-		return s.client.RemoveObject(ctx, s.location.bucket, s.key(name), minio.RemoveObjectOptions{})
+		err := s.client.RemoveObject(ctx, s.location.bucket, s.key(name), minio.RemoveObjectOptions{})
+		return s.confirmMissing(ctx, name, err)
 	})
 	if errors.Is(err, ErrNotFound) {
 		return nil
@@ -182,7 +220,7 @@ func (s *s3Store) List(ctx context.Context, prefix string, each func(Object) err
 		for _, info := range page {
 			// A key that ends with a slash is a folder that somebody made in a web console.
 			if name, ok := strings.CutPrefix(info.Key, s.location.prefix); ok && !strings.HasSuffix(info.Key, "/") {
-				if err := each(Object{name, info.Size, info.LastModified}); err != nil {
+				if err := each(objectOf(name, info)); err != nil {
 					return err
 				}
 			}
@@ -198,6 +236,18 @@ func (s *s3Store) List(ctx context.Context, prefix string, each func(Object) err
 	}
 }
 
+// versioned asks for the bucket's setting. A key that may not read it still sees version IDs.
+func (s *s3Store) versioned(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, s3Timeout)
+	defer cancel()
+	config, err := s.client.GetBucketVersioning(ctx, s.location.bucket)
+	if minio.ToErrorResponse(err).StatusCode != http.StatusForbidden {
+		return config.Enabled()
+	}
+	info, _ := s.client.StatObject(ctx, s.location.bucket, s.key(Marker), minio.StatObjectOptions{})
+	return info.VersionID != "" && info.VersionID != "null"
+}
+
 // s3Batch writes at once, because S3 makes each object durable by itself.
 type s3Batch struct{ *s3Store }
 
@@ -205,6 +255,9 @@ func (s *s3Store) NewBatch() Batch { return s3Batch{s} }
 
 func (b s3Batch) Size(ctx context.Context, name string) (int64, error) {
 	o, err := b.Stat(ctx, name)
+	if o.Archived {
+		err = ErrArchived
+	}
 	return o.Size, err
 }
 

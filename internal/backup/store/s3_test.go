@@ -142,9 +142,11 @@ func FuzzParseS3URL(f *testing.F) {
 	f.Add("https://s3.example:9000/bucket/a/b/")
 	f.Add("http://[::1]/bucket")
 	f.Fuzz(func(t *testing.T, text string) {
-		l, err := parseS3URL(text)
-		if err == nil && (l.bucket == "" || l.prefix != "" && checkName(l.prefix+"x") != nil) {
-			t.Errorf("%q gives %+v", text, l)
+		for _, virtualHosted := range []bool{false, true} {
+			l, err := parseS3URL(text, virtualHosted)
+			if err == nil && (l.bucket == "" || l.prefix != "" && checkName(l.prefix+"x") != nil) {
+				t.Errorf("%q gives %+v", text, l)
+			}
 		}
 	})
 }

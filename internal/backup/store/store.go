@@ -31,6 +31,10 @@ var (
 	ErrFull        = errors.New("the backup target is full")
 	ErrDenied      = errors.New("the backup target denies access")
 	ErrUnavailable = errors.New("the backup target is unavailable")
+	ErrArchived    = errors.New("the object was moved to an archive storage class")
+
+	// ErrOutage is an ErrUnavailable that may end without a change of the configuration.
+	ErrOutage = fmt.Errorf("%w", ErrUnavailable)
 )
 
 // Object describes a stored object.
@@ -38,6 +42,7 @@ type Object struct {
 	Name     string
 	Size     int64
 	Modified time.Time // by the target's clock
+	Archived bool      // it cannot be read until it is restored from an archive storage class
 }
 
 // Store is a set of objects with slash-separated names.
@@ -45,7 +50,7 @@ type Store interface {
 	// Put creates or replaces an object.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get returns an object's content, in buf if it fits there. An object of more than limit bytes
-	// is ErrCorrupt.
+	// is ErrCorrupt. Unlike that of Stat, its ErrNotFound is confirmed by a second request.
 	Get(ctx context.Context, name string, buf []byte, limit int) ([]byte, error)
 	// Stat describes an object.
 	Stat(ctx context.Context, name string) (Object, error)
@@ -66,7 +71,7 @@ type Store interface {
 type Batch interface {
 	// Put creates or replaces an object, at the latest when Flush is called.
 	Put(ctx context.Context, name string, data []byte) error
-	// Size returns the size of an object in the batch or in the store, or ErrNotFound.
+	// Size returns the size of an object in the batch or in the store, ErrNotFound or ErrArchived.
 	Size(ctx context.Context, name string) (int64, error)
 	// Flush makes the objects durable that Put wrote or Size found. No Put may run at the same time.
 	Flush(ctx context.Context) error
@@ -97,6 +102,20 @@ type noRetryKey struct{}
 // succeeds, no copy of it can reach the target later.
 func WithoutRetry(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noRetryKey{}, true)
+}
+
+type retryForKey struct{}
+
+// WithRetryFor returns a context in which a request to S3 that meets ErrOutage is retried for at
+// least the given time. Otherwise it is retried for a few seconds.
+func WithRetryFor(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, retryForKey{}, d)
+}
+
+// Versioned reports whether a store is known to keep deleted objects as old versions.
+func Versioned(ctx context.Context, s Store) bool {
+	bucket, ok := s.(*s3Store)
+	return ok && bucket.versioned(ctx)
 }
 
 func checkName(name string) error {
