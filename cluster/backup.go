@@ -96,6 +96,9 @@ type StoredBackup struct {
 
 	Damaged         bool `json:"damaged,omitempty"` // according to the last verification
 	VerifyRequested bool `json:"verify_requested,omitempty"`
+
+	// Unreadable is the time of the last verification if that could not read the backup, and else 0.
+	Unreadable Time `json:"unreadable,omitempty"`
 }
 
 // BackupDisk is one disk of a backup.
@@ -182,6 +185,7 @@ const (
 	backupsByCharge   = "q" // largest first; see chargeGroup
 	failedBackups     = "f" // by schedule; they have no data
 	damagedBackups    = "x"
+	unreadableBackups = "u" // by target
 
 	workTake   = "n" // by node
 	workSource = "s" // by the server or volume that is being saved
@@ -277,5 +281,8 @@ func (s *state) countBackup(b *Backup, times int64) {
 	add(key(backupsByProject, string(b.Project)), s.t.addedCharge(b))
 	if b.Stored.Damaged {
 		add(damagedBackups, whole)
+	}
+	if b.Stored.Unreadable != 0 {
+		add(key(unreadableBackups, b.Target), whole)
 	}
 }

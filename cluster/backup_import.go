@@ -13,7 +13,8 @@ type ImportBackup struct {
 }
 
 // ForgetBackup removes a backup from the catalog because its manifest is gone from its target. It is
-// for the backups that a restored cluster inherited, which the original may have deleted since.
+// for the backups that a restored cluster inherited, which the original may have deleted since,
+// and for those of a read-only target.
 type ForgetBackup struct {
 	ID BackupID `json:"id"`
 }
@@ -97,7 +98,7 @@ func (s *state) importBackup(o *ImportBackup) ([]string, *Error) {
 		}
 	}
 	b.Target, b.Status, b.Fault, b.Run = target.ID, BackupAvailable, "", BackupRun{Progress: BackupProgress{Percent: 100}}
-	b.Stored.Damaged, b.Stored.VerifyRequested, b.Times.Verified = false, false, 0
+	b.Stored.Damaged, b.Stored.VerifyRequested, b.Stored.Unreadable, b.Times.Verified = false, false, 0, 0
 	if damaged != nil {
 		b.Status, b.Fault, b.Stored.Damaged, b.Times.Verified = BackupError, damaged.Fault, true, damaged.Times.Verified
 	}
@@ -110,7 +111,7 @@ func (s *state) forgetBackup(o *ForgetBackup) ([]string, *Error) {
 	if !ok {
 		return nil, missingBackup(o.ID)
 	}
-	if !s.t.inherited(b) {
+	if target, _ := lookup(&s.t.backupTargets, b.Target); !target.ReadOnly && !s.t.inherited(b) {
 		return nil, Errorf(Conflict, "Backup %s was taken by this cluster.", b.ID)
 	}
 	s.announceBackup(b, "backup.deleted", false, "Its target no longer has it.")

@@ -1,6 +1,9 @@
 package cluster
 
-import "iter"
+import (
+	"fmt"
+	"iter"
+)
 
 // This file applies the commands about the work of a target's collector.
 
@@ -11,6 +14,47 @@ type AbandonedManifest struct {
 	Manifest string    `json:"manifest"`
 	Project  ProjectID `json:"project,omitempty"`
 	At       Time      `json:"at"`
+}
+
+// MaintainBackupTarget asks the collector to verify all backups, to collect garbage, or both.
+type MaintainBackupTarget struct {
+	ID      string `json:"id"`
+	Verify  bool   `json:"verify,omitempty"`
+	Collect bool   `json:"collect,omitempty"`
+
+	// Now makes the collection delete unused chunks without their day of waiting. It needs
+	// BackupTargetOptionCommands.
+	Now bool `json:"now,omitempty"`
+}
+
+// AssignBackupCollector replaces a target's collector. It is Stale unless From is the collector.
+type AssignBackupCollector struct {
+	ID   string `json:"id"`
+	From NodeID `json:"from,omitempty"`
+	To   NodeID `json:"to"`
+}
+
+// ReportBackupTarget is the collector's report. It is Stale from any other node.
+type ReportBackupTarget struct {
+	ID   string `json:"id"`
+	Node NodeID `json:"node"`
+
+	// Checked says that the collector has tried the target. Fault is then empty if it works.
+	Checked bool   `json:"checked,omitempty"`
+	Fault   string `json:"fault,omitempty"`
+
+	// Verified and Collected are the times at which a run began, or 0.
+	Verified  Time `json:"verified,omitempty"`
+	Collected Time `json:"collected,omitempty"`
+
+	// These go with Collected.
+	StoredBytes  int64  `json:"stored_bytes,omitempty"`
+	FreedBytes   int64  `json:"freed_bytes,omitempty"`
+	CollectError string `json:"collect_error,omitempty"` // why it failed
+	WaitingBytes int64  `json:"waiting_bytes,omitempty"` // needs BackupTargetOptionCommands
+	Versioned    bool   `json:"versioned,omitempty"`     // needs BackupTargetOptionCommands
+
+	Removed []string `json:"removed,omitempty"` // abandoned manifests that are gone for good
 }
 
 // VerifyBackup asks the collector to verify one backup.
@@ -24,6 +68,9 @@ type ReportBackupVerified struct {
 	ID     BackupID `json:"id"`
 	Node   NodeID   `json:"node"`
 	Damage string   `json:"damage,omitempty"`
+
+	// Unreadable says why the verification has no result. It needs BackupTargetOptionCommands.
+	Unreadable string `json:"unreadable,omitempty"`
 }
 
 // ReportBackupDeleted records that the manifest of a backup that is being deleted is gone, or why it
@@ -70,12 +117,18 @@ func (s *state) maintainBackupTarget(o *MaintainBackupTarget) ([]string, *Error)
 	if !ok {
 		return nil, missingBackupTarget(o.ID)
 	}
+	if err := s.t.checkTargetOptionGate(o.Now); err != nil {
+		return nil, err
+	}
 	t := *old
 	if o.Verify {
 		t.Health.VerifyRequested = s.t.meta.Time
 	}
 	if o.Collect {
-		t.Health.CollectRequested = s.t.meta.Time
+		if err := s.t.checkWritable(t.ID); err != nil {
+			return nil, err
+		}
+		t.Health.CollectRequested, t.Health.CollectNow = s.t.meta.Time, t.Health.CollectNow || o.Now
 	}
 	s.saveBackupTarget(t)
 	return []string{t.ID}, nil
@@ -130,7 +183,8 @@ func (s *state) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 		if h.LastVerified = o.Verified; h.VerifyRequested <= o.Verified {
 			h.VerifyRequested = 0
 		}
-		s.announceBackupTarget(&t, "backup_target.verified", false, "")
+		h.VerifyFault = s.t.verifyFault(&t)
+		s.announceBackupTarget(&t, "backup_target.verified", h.VerifyFault != "", "%s", h.VerifyFault)
 	}
 	if o.Collected != 0 {
 		s.recordCollection(&t, o)
@@ -145,14 +199,21 @@ func (s *state) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error) {
 func (s *state) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
 	h := &t.Health
 	if h.CollectRequested <= o.Collected {
-		h.CollectRequested = 0
+		h.CollectRequested, h.CollectNow = 0, false
 	}
 	if h.CollectFault = eventText(o.CollectError, maxBackupFault); h.CollectFault != "" {
 		s.announceBackupTarget(t, "backup_target.collected", true, "%s", h.CollectFault)
 		return
 	}
-	h.LastCollected, h.StoredBytes = o.Collected, o.StoredBytes
-	s.announceBackupTarget(t, "backup_target.collected", false, "Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
+	h.LastCollected, h.StoredBytes, h.WaitingBytes, h.Versioned = o.Collected, o.StoredBytes, o.WaitingBytes, o.Versioned
+	text := fmt.Sprintf("Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
+	if o.WaitingBytes > 0 {
+		text += fmt.Sprintf(" Of these, %d bytes are unused and will be freed later.", o.WaitingBytes)
+	}
+	if o.Versioned {
+		text += " The bucket keeps deleted data until its old versions expire."
+	}
+	s.announceBackupTarget(t, "backup_target.collected", false, "%s", text)
 }
 
 func (s *state) verifyBackup(o *VerifyBackup) ([]string, *Error) {
@@ -181,7 +242,11 @@ func (s *state) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 		return nil, Errorf(Stale, "Backup %s is being deleted.", o.ID)
 	}
 	b := *old
+	if o.Unreadable != "" {
+		return s.recordUnreadable(&b, o.Unreadable)
+	}
 	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
+	b.Stored.Unreadable = 0
 	switch {
 	case b.Stored.Damaged:
 		b.Status, b.Fault = BackupError, s.t.backupFault(&b, "The backup is damaged: "+o.Damage)
@@ -196,6 +261,23 @@ func (s *state) reportBackupVerified(o *ReportBackupVerified) ([]string, *Error)
 		s.announceBackup(&b, "backup.verified", false, "")
 	}
 	s.saveBackup(&b)
+	return []string{string(b.ID)}, nil
+}
+
+// recordUnreadable records a verification that could not read a backup. The backup keeps its status,
+// because its data may well be intact.
+func (s *state) recordUnreadable(b *Backup, why string) ([]string, *Error) {
+	if err := s.t.checkTargetOptionGate(true); err != nil {
+		return nil, err
+	}
+	if b.Stored.VerifyRequested {
+		s.announceBackup(b, "backup.verified", true, s.t.backupFault(b, "The backup could not be read: "+why))
+	}
+	b.Stored.VerifyRequested, b.Stored.Unreadable = false, s.t.meta.Time
+	s.saveBackup(b)
+	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) {
+		h.VerifyFault = eventText(fmt.Sprintf("Backup %s could not be read: %s", b.ID, why), maxBackupFault)
+	})
 	return []string{string(b.ID)}, nil
 }
 

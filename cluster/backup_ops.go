@@ -100,6 +100,9 @@ func (s *state) createBackup(o *CreateBackup) ([]string, *Error) {
 	if !ok {
 		return nil, missingBackupTarget(o.Target)
 	}
+	if err := s.t.checkWritable(target.ID); err != nil {
+		return nil, err
+	}
 	if o.Cluster {
 		if err := target.checkMayHoldState(); err != nil {
 			return nil, err
@@ -266,6 +269,9 @@ func (s *state) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 	case s.t.sharesManifest(old):
 		s.dropBackup(old)
 	default:
+		if err := s.t.checkWritable(b.Target); err != nil {
+			return nil, err
+		}
 		b.Status, b.Fault = BackupDeleting, ""
 		s.saveBackup(&b)
 	}

@@ -223,6 +223,7 @@ func (s *state) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
 		checkBackupSchedule(&b),
 		revised("Backup schedule", b.ID, b.Revision, old.Revision, exists),
 		s.t.checkScheduleReferences(&b, old),
+		s.t.checkWritable(b.Target),
 	); err != nil {
 		return nil, err
 	}

@@ -55,6 +55,11 @@ type BackupTarget struct {
 	Collector NodeID `json:"collector,omitempty"`
 
 	Health BackupTargetHealth `json:"health,omitzero"`
+
+	// ReadOnly says that another cluster owns the repository. This one only lists, verifies and
+	// restores its backups.
+	ReadOnly   bool `json:"read_only,omitempty"`
+	VerifyDays int  `json:"verify_days,omitempty"` // 0 means the default; see VerifyInterval
 }
 
 // BackupS3 locates a bucket, or a prefix in one.
@@ -64,6 +69,9 @@ type BackupS3 struct {
 	AccessKey string `json:"access_key"`
 	SecretKey string `json:"secret_key"`
 	CACert    string `json:"ca_cert,omitempty"` // PEM; empty means the host's CAs
+
+	VirtualHosted bool   `json:"virtual_hosted,omitempty"` // the URL's host name begins with the bucket
+	Proxy         string `json:"proxy,omitempty"`          // a URL, which may hold a password
 }
 
 // BackupTargetHealth is the state of a target and of its maintenance.
@@ -83,6 +91,11 @@ type BackupTargetHealth struct {
 	// These are the times of the requests that no run has answered yet, or 0.
 	VerifyRequested  Time `json:"verify_requested,omitempty"`
 	CollectRequested Time `json:"collect_requested,omitempty"`
+
+	CollectNow   bool   `json:"collect_now,omitempty"`   // see MaintainBackupTarget.Now
+	WaitingBytes int64  `json:"waiting_bytes,omitempty"` // unused, but kept by the last collection
+	Versioned    bool   `json:"versioned,omitempty"`     // the bucket keeps what is deleted
+	VerifyFault  string `json:"verify_fault,omitempty"`  // the newest one; see View.VerifyFault
 }
 
 // String returns the name, which keeps the secrets out of formatted text.
@@ -91,8 +104,9 @@ func (t BackupTarget) String() string { return t.Name }
 // LogValue returns the name, which keeps the secrets out of logs.
 func (t BackupTarget) LogValue() slog.Value { return slog.StringValue(t.Name) }
 
-// CreateBackupTarget adds a target whose repository exists. The first target becomes the default.
-// Target.Home should name the node that tried it. Apply sets Collector, Created and Health.
+// CreateBackupTarget adds a target whose repository exists. The first writable target becomes the
+// default. Target.Home should name the node that tried it. Apply sets Collector, Created and, except
+// for Versioned, Health.
 type CreateBackupTarget struct {
 	Target BackupTarget `json:"target"`
 }
@@ -105,48 +119,16 @@ type UpdateBackupTarget struct {
 	Default bool      `json:"default,omitempty"` // makes it the default
 	Dir     string    `json:"dir,omitempty"`
 	S3      *BackupS3 `json:"s3,omitempty"`
+
+	VerifyDays int  `json:"verify_days,omitempty"`
+	Writable   bool `json:"writable,omitempty"` // the proposer has adopted a read-only target
 }
 
 // DeleteBackupTarget removes a target from the catalog, and never changes its repository. It is
-// refused while the target has backups or schedules. With Force, they are forgotten too.
+// refused while a writable target has backups or schedules. With Force, they are forgotten too.
 type DeleteBackupTarget struct {
 	ID    string `json:"id"`
 	Force bool   `json:"force,omitempty"`
-}
-
-// MaintainBackupTarget asks the collector to verify all backups, to collect garbage, or both.
-type MaintainBackupTarget struct {
-	ID      string `json:"id"`
-	Verify  bool   `json:"verify,omitempty"`
-	Collect bool   `json:"collect,omitempty"`
-}
-
-// AssignBackupCollector replaces a target's collector. It is Stale unless From is the collector.
-type AssignBackupCollector struct {
-	ID   string `json:"id"`
-	From NodeID `json:"from,omitempty"`
-	To   NodeID `json:"to"`
-}
-
-// ReportBackupTarget is the collector's report. It is Stale from any other node.
-type ReportBackupTarget struct {
-	ID   string `json:"id"`
-	Node NodeID `json:"node"`
-
-	// Checked says that the collector has tried the target. Fault is then empty if it works.
-	Checked bool   `json:"checked,omitempty"`
-	Fault   string `json:"fault,omitempty"`
-
-	// Verified and Collected are the times at which a run began, or 0.
-	Verified  Time `json:"verified,omitempty"`
-	Collected Time `json:"collected,omitempty"`
-
-	// These go with Collected.
-	StoredBytes  int64  `json:"stored_bytes,omitempty"`
-	FreedBytes   int64  `json:"freed_bytes,omitempty"`
-	CollectError string `json:"collect_error,omitempty"` // why it failed
-
-	Removed []string `json:"removed,omitempty"` // abandoned manifests that are gone for good
 }
 
 func (*CreateBackupTarget) Kind() Kind    { return KindCreateBackupTarget }
@@ -237,6 +219,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 		checkName("The repository's ID", t.Repository),
 		checkText("The owner token", t.OwnerToken),
 		checkRunes("The directory", t.Dir, maxBackupLocation, unicode.IsControl),
+		all.checkTargetOptions(t),
 	); err != nil {
 		return err
 	}
@@ -269,7 +252,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 		checkText("The S3 region", t.S3.Region),
 		checkText("The S3 access key", t.S3.AccessKey),
 		checkText("The S3 secret key", t.S3.SecretKey),
-		checkLines("The CA certificate", t.S3.CACert, maxLongText),
+		checkLines("The CA certificate", t.S3.CACert, all.maxTargetCA()),
 	)
 }
 
@@ -284,12 +267,18 @@ func (s *state) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
 	if !s.hasNode(t.Home) {
 		t.Home = ""
 	}
-	if t.Default = t.Default || s.t.backupTargets.Len() == 0; t.Default {
+	if t.Default = t.Default || s.t.becomesDefault(&t); t.Default {
 		s.clearDefaultBackupTarget()
 	}
-	t.Created, t.Collector, t.Health = s.t.meta.Time, t.Home, BackupTargetHealth{}
+	t.Created, t.Collector, t.Health = s.t.meta.Time, t.Home, BackupTargetHealth{Versioned: t.Health.Versioned}
 	s.saveBackupTarget(t)
 	return []string{t.ID}, nil
+}
+
+// becomesDefault reports whether a target is the first that this cluster can write to.
+func (t *tables) becomesDefault(target *BackupTarget) bool {
+	_, taken := t.backupTarget("")
+	return !taken && !target.ReadOnly
 }
 
 func (s *state) clearDefaultBackupTarget() {
@@ -306,7 +295,8 @@ func (s *state) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error) {
 		return nil, missingBackupTarget(o.ID)
 	}
 	t := *old
-	t.Name, t.Default = cmp.Or(o.Name, t.Name), t.Default || o.Default
+	t.VerifyDays, t.ReadOnly = cmp.Or(o.VerifyDays, t.VerifyDays), t.ReadOnly && !o.Writable
+	t.Name, t.Default = cmp.Or(o.Name, t.Name), t.Default || o.Default || s.t.becomesDefault(&t)
 	if o.Dir != "" || o.S3 != nil {
 		t.Dir, t.S3 = o.Dir, o.S3
 	}
@@ -326,7 +316,7 @@ func (s *state) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 		return nil, missingBackupTarget(o.ID)
 	}
 	backups := collect(s.t.findBackups(BackupQuery{Target: t.ID}))
-	if len(backups) > 0 && !o.Force {
+	if len(backups) > 0 && !o.Force && !t.ReadOnly {
 		return nil, Errorf(Conflict, "The backup target %s has %d backups. Delete them first, or force the removal, "+
 			"which forgets them and leaves their data in place.", t.Name, len(backups))
 	}
@@ -350,7 +340,7 @@ func (s *state) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 	s.t.backupTargets.Delete(t.ID)
 	var oldest *BackupTarget
 	for other := range values(&s.t.backupTargets) {
-		if oldest == nil || other.Created < oldest.Created {
+		if !other.ReadOnly && (oldest == nil || other.Created < oldest.Created) {
 			oldest = other
 		}
 	}
