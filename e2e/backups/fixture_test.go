@@ -12,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/cloud"
 	"github.com/kilonova/kilonova/e2e/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/internal/backup/backuptest"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -28,6 +29,7 @@ type fixture struct {
 	image   []byte // the root disk before the first boot
 	target  string // a directory that all hosts see
 	keyFile string
+	checker *backuptest.Checker
 }
 
 // newFixture starts everything. target is an empty directory.
@@ -48,6 +50,7 @@ func newFixture(t *testing.T, target string) *fixture {
 	s.Must(s.Do(s.Ctx, s.Nodes[0], cloud.Request{Method: http.MethodPost, Path: "/cluster/v1/backup-targets",
 		Body: harness.Object{"backup_target": harness.Object{"name": "disk", "dir": target}}}, &added, http.StatusCreated))
 	s.Must(os.WriteFile(f.keyFile, []byte(added.Target.Key), 0o600))
+	f.checker = newChecker(t, target, added.Target.Key)
 
 	f.volume = s.MakeVolume("data", nil)
 	server := s.PlainServer("writer")
@@ -132,6 +135,7 @@ func (f *fixture) runHere(argv ...string) {
 // check restores a backup, checks that it shows one moment after its request, and returns that step.
 func (f *fixture) check(b *backup) int {
 	f.T.Helper()
+	f.checkChunks()
 	n := f.checkOneMoment(f.restoreOffline(b))
 	if n < b.requestedAt {
 		f.T.Fatalf("the backup shows step %d, but step %d was complete before the request", n, b.requestedAt)

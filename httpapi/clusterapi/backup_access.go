@@ -15,9 +15,10 @@ import (
 // backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
 func (s *server) backupRoutes(r chi.Router) {
 	r.Get("/backup-targets", s.forBackups(http.StatusOK, (*backupCall).listTargets))
-	r.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
+	withCA := r.With(rest.WithBodyLimit(maxTargetBody))
+	withCA.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
 	r.Get("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).showTarget))
-	r.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))
+	withCA.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))
 	r.Delete("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).deleteTarget))
 	r.Get("/backup-targets/{target}/recovery-key", func(w http.ResponseWriter, r *http.Request) {
 		rest.AuditRead(r)

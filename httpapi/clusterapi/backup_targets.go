@@ -23,7 +23,8 @@ type BackupRepositories interface {
 	Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error
 }
 
-// BackupTarget is a backup target as administrators see it. Others see only ID, Name, Default and Status.
+// BackupTarget is a backup target as administrators see it. Others see only ID, Name, Default,
+// ReadOnly and Status.
 type BackupTarget struct {
 	ID            string     `json:"id"`
 	Name          string     `json:"name"`
@@ -31,7 +32,7 @@ type BackupTarget struct {
 	HoldsState    bool       `json:"may_hold_cluster_state"` // root added it on a node
 	Dir           string     `json:"dir,omitempty"`
 	S3            *BackupS3  `json:"s3,omitempty"`
-	Status        string     `json:"status"` // "available" or "error"
+	Status        string     `json:"status"` // "available", "degraded" or "error"
 	Fault         string     `json:"fault"`
 	StoredBytes   int64      `json:"stored_bytes"`
 	Collector     string     `json:"collector"`     // the name of the node that verifies and collects garbage
@@ -42,16 +43,18 @@ type BackupTarget struct {
 	LastCollected *time.Time `json:"last_collected"`
 	Created       time.Time  `json:"created"`
 
+	ReadOnly bool `json:"read_only"` // another cluster writes to it
+	BackupTargetMaintenance
+
 	RecoveryKey string `json:"recovery_key,omitempty"` // only in the response that creates the target
 }
 
-// BackupS3 locates a bucket. SecretKey and CACert are only in requests.
-type BackupS3 struct {
-	URL       string  `json:"url,omitempty"`
-	Region    string  `json:"region,omitempty"`
-	AccessKey string  `json:"access_key,omitempty"`
-	SecretKey string  `json:"secret_key,omitempty"`
-	CACert    *string `json:"ca_cert,omitempty"` // PEM; an empty string removes it
+// BackupTargetMaintenance has more on the verification and the garbage collection of a target.
+type BackupTargetMaintenance struct {
+	VerifyDays   int    `json:"verify_days"`   // in which each chunk is verified once; 0 if that is off
+	VerifyFault  string `json:"verify_fault"`  // why a verification could not read a backup
+	WaitingBytes int64  `json:"waiting_bytes"` // of StoredBytes, unused at the last garbage collection
+	Warning      string `json:"warning"`       // about a setting of the storage
 }
 
 // BackupTargetRequest is the body of a request to create or change a target, below the key
@@ -65,26 +68,14 @@ type BackupTargetRequest struct {
 	// Adopt takes a repository over from another cluster. A new target needs RecoveryKey for that.
 	RecoveryKey string `json:"recovery_key,omitempty"`
 	Adopt       bool   `json:"adopt,omitempty"`
+
+	// ReadOnly adds another cluster's repository without taking it over. It needs RecoveryKey too.
+	ReadOnly   bool `json:"read_only,omitempty"`
+	VerifyDays *int `json:"verify_days,omitempty"` // 0 turns automatic verification off
 }
 
 type backupTargetBody struct {
 	Target BackupTargetRequest `json:"backup_target"`
-}
-
-// over returns the location that results from changing old, which may be nil.
-func (s *BackupS3) over(old *cluster.BackupS3) *cluster.BackupS3 {
-	if s == nil {
-		return nil
-	}
-	old = cmp.Or(old, &cluster.BackupS3{})
-	next := &cluster.BackupS3{
-		URL: cmp.Or(s.URL, old.URL), Region: cmp.Or(s.Region, old.Region), AccessKey: cmp.Or(s.AccessKey, old.AccessKey),
-		SecretKey: cmp.Or(s.SecretKey, old.SecretKey), CACert: old.CACert,
-	}
-	if s.CACert != nil {
-		next.CACert = *s.CACert
-	}
-	return next
 }
 
 func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
@@ -94,12 +85,20 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 		Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
 		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
+		ReadOnly: t.ReadOnly,
 	}
+	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
 	if t.S3 != nil {
-		out.S3 = &BackupS3{URL: t.S3.URL, Region: t.S3.Region, AccessKey: t.S3.AccessKey}
+		out.S3 = describeS3(t.S3)
 	}
 	if h.Fault != "" {
 		out.Status = "error"
+	} else if out.CollectFault != "" || out.VerifyFault != "" {
+		out.Status = "degraded"
+	}
+	if h.Versioned && t.S3 != nil {
+		out.Warning = "The bucket keeps old versions, so deleted backups free no space until a lifecycle rule " +
+			"expires those. The stored size leaves them out."
 	}
 	if n, ok := c.view.Node(t.Collector); ok {
 		out.Collector = n.Name
@@ -109,7 +108,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 
 func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
 	if !c.admin {
-		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default, "status": c.describeTarget(t).Status}
+		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default, "read_only": t.ReadOnly, "status": c.describeTarget(t).Status}
 	}
 	return c.describeTarget(t)
 }
@@ -155,6 +154,26 @@ func (c *backupCall) listTargets() (any, error) {
 
 func (c *backupCall) showTarget() (any, error) { return c.replyTarget(rest.Param(c.r, "target"), nil) }
 
+// newTarget returns the target that a request describes, without its repository.
+func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err error) {
+	switch {
+	case req.Adopt && req.ReadOnly:
+		return t, cluster.Errorf(cluster.Invalid, "A target is either adopted or read-only.")
+	case req.ReadOnly && req.RecoveryKey == "":
+		return t, cluster.Errorf(cluster.Invalid, "A read-only target needs the recovery_key of its repository.")
+	case !req.ReadOnly && req.Adopt != (req.RecoveryKey != ""):
+		return t, cluster.Errorf(cluster.Invalid, "Taking over an existing repository needs both adopt and recovery_key. A new repository needs neither.")
+	}
+	t = cluster.BackupTarget{
+		ID: rest.NewUUID(), Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir,
+		RecoveryKey: req.RecoveryKey, Home: c.Self, AddedThroughAPI: !c.socket, ReadOnly: req.ReadOnly,
+	}
+	if t.S3, err = req.S3.over(nil); err == nil {
+		t.VerifyDays, err = req.verifyDays()
+	}
+	return t, err
+}
+
 func (c *backupCall) createTarget() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil {
 		return nil, err
@@ -164,12 +183,9 @@ func (c *backupCall) createTarget() (any, error) {
 		return nil, err
 	}
 	req := &body.Target
-	if req.Adopt != (req.RecoveryKey != "") {
-		return nil, cluster.Errorf(cluster.Invalid, "Taking over an existing repository needs both adopt and recovery_key. A new repository needs neither.")
-	}
-	t := cluster.BackupTarget{
-		ID: rest.NewUUID(), Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir, S3: req.S3.over(nil),
-		RecoveryKey: req.RecoveryKey, Home: c.Self, AddedThroughAPI: !c.socket,
+	t, err := c.newTarget(req)
+	if err != nil {
+		return nil, err
 	}
 	var undo func(context.Context)
 	if !rest.Repeats(c.r, c.view) {
@@ -208,7 +224,8 @@ func (c *backupCall) createTarget() (any, error) {
 const targetTimeout = 20 * time.Second
 
 var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. To take it over "+
-	"with its backups, send adopt and its recovery_key (--adopt --recovery-key-file FILE). Otherwise use an empty location.")
+	"with its backups, send adopt and its recovery_key (--adopt --recovery-key-file FILE). "+
+	"To only restore from it, send read_only in place of adopt (--read-only). Otherwise use an empty location.")
 
 // reachTarget runs a call to BackupRepositories. It first makes the checks of Apply, so that a
 // request that is going to be refused changes nothing on the target.
@@ -244,11 +261,24 @@ func (c *backupCall) updateTarget() (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
 	case req.Default != nil && !*req.Default && old.Default:
 		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
+	case req.ReadOnly && (!old.ReadOnly || req.Adopt):
+		return nil, cluster.Errorf(cluster.Invalid, "Only a new target can be made read-only. Remove this one and add it again.")
 	}
-	op := &cluster.UpdateBackupTarget{ID: old.ID, Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir, S3: req.S3.over(old.S3)}
+	op := &cluster.UpdateBackupTarget{ID: old.ID, Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir}
+	if op.S3, err = req.S3.over(old.S3); err == nil {
+		op.VerifyDays, err = req.verifyDays()
+	}
+	if err != nil {
+		return nil, err
+	}
+	op.Writable = old.ReadOnly && req.Adopt
 	next, moves := *old, op.Dir != "" || op.S3 != nil
 	if next.Name = cmp.Or(op.Name, old.Name); moves {
 		next.Dir, next.S3 = op.Dir, op.S3
+	}
+	next.VerifyDays, next.ReadOnly = cmp.Or(op.VerifyDays, old.VerifyDays), old.ReadOnly && !op.Writable
+	if err := c.view.CheckBackupTarget(next); op.VerifyDays != 0 && err != nil {
+		return nil, err // A node of an earlier version would stop at the new field.
 	}
 	if moves || req.Adopt {
 		try := func(ctx context.Context) error { return c.Repositories.Try(ctx, c.view, &next, req.Adopt) }
@@ -288,7 +318,14 @@ func (c *backupCall) verifyTarget() (any, error) {
 }
 
 func (c *backupCall) collectTarget() (any, error) {
-	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true})
+	now, err := c.flag("now")
+	if err != nil {
+		return nil, err
+	}
+	if now && !c.view.AllKnow(cluster.BackupTargetOptionCommands) {
+		return nil, cluster.Errorf(cluster.Conflict, "The wait of unused chunks cannot be skipped until all nodes are upgraded.")
+	}
+	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true, Now: now})
 }
 
 func (c *backupCall) maintainTarget(op *cluster.MaintainBackupTarget) (any, error) {

@@ -37,6 +37,8 @@ type BackupState struct {
 	Fault     string `json:"fault"`
 	Verifying bool   `json:"verifying"` // a requested verification has not ended
 	Damaged   bool   `json:"damaged"`   // according to the last verification
+
+	Unreadable bool `json:"unreadable"` // the last verification could not read it
 }
 
 // BackupSource is the server, the volume or the cluster that was saved, with its name at the time.
@@ -73,11 +75,14 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 		Source: BackupSource{ID: b.Source.ID, Name: b.Source.Name},
 		BackupState: BackupState{
 			Status: string(b.Status), Progress: b.Run.Progress.Percent, Waiting: b.Run.Waiting, Fault: b.Fault,
-			Verifying: b.Stored.VerifyRequested, Damaged: b.Stored.Damaged,
+			Verifying: b.Stored.VerifyRequested, Damaged: b.Stored.Damaged, Unreadable: b.Stored.Unreadable != 0,
 		},
 		SizeBytes: b.Bytes(), ReadBytes: b.Run.Progress.ReadBytes, UploadedBytes: b.Run.Progress.UploadedBytes,
 		Quiesced: b.Stored.Quiesced, Disks: []BackupDisk{},
 		Created: b.Times.Created.Std(), Finished: optionalTime(b.Times.Finished), Verified: optionalTime(b.Times.Verified),
+	}
+	if t, ok := c.view.BackupTarget(b.Target); ok && t.Health.Fault != "" && b.Status == cluster.BackupCreating && b.Run.Manifest == "" {
+		out.Waiting = cmp.Or(out.Waiting, "its target cannot be used")
 	}
 	for _, d := range b.Stored.Disks {
 		out.Disks = append(out.Disks, BackupDisk{Name: d.Name, SizeBytes: d.Bytes})

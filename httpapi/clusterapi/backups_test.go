@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -237,4 +238,31 @@ func TestBackupSchedules_StayWithinTheCallersProject(t *testing.T) {
 	}
 	a.as("demo", 403, "POST /backup-schedules/n/run", "")
 	a.as("admin", 409, "GET /backup-schedules/n", "")
+}
+
+func TestBackupTargets_ReadTheirS3Settings(t *testing.T) {
+	a := newAPI(t)
+	a.as("admin", 201, "POST /backup-targets", strings.Replace(s3Target, "https://s3.example/b", " s3:https://s3.example/b ", 1))
+	stored := func() cluster.BackupTarget { target, _ := a.Local().BackupTarget("offsite"); return *target }
+	if got := stored().S3.URL; got != "https://s3.example/b" {
+		t.Errorf("the URL is stored as %q", got)
+	}
+	patch := func(status int, fields string) string {
+		return a.as("admin", status, "PATCH /backup-targets/offsite", `{"backup_target":{`+fields+`}}`)
+	}
+	for _, proxy := range []string{"me:hidden@proxy.example:3128", "http://me:xxxxx@proxy.example:3128"} { // as typed, and as shown
+		shown := patch(200, `"s3":{"proxy":"`+proxy+`"}`)
+		if strings.Contains(shown, "hidden") || stored().S3.Proxy != "http://me:hidden@proxy.example:3128" {
+			t.Errorf("the proxy is stored as %q and shown as %s", stored().S3.Proxy, shown)
+		}
+	}
+	patch(400, `"verify_days":-1`)
+	if shown := patch(200, `"verify_days":0`); !strings.Contains(shown, `"verify_days":0`) {
+		t.Errorf("the target is %s", shown)
+	}
+	patch(400, `"s3":{"ca_cert":"text"}`)
+	if bundle, err := os.ReadFile("/etc/ssl/certs/ca-certificates.crt"); err == nil {
+		patch(200, fmt.Sprintf(`"s3":{"ca_cert":%q}`, bundle))
+	}
+
 }

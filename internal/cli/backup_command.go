@@ -221,16 +221,18 @@ func newBackupVerifyCommand() *cobra.Command {
 		}
 		return damageOf(all)
 	})
-	cmd.Long = "Read all data of the backups from their target and check it. The command fails if one is damaged."
+	cmd.Long = "Read all data of the backups from their target and check it. The command fails if one is damaged\nor cannot be read."
 	return w.addFlags(cmd)
 }
 
-// damageOf returns an error that names the damaged backups, or nil if there are none.
+// damageOf returns an error that names the damaged and unreadable backups, or nil if there are none.
 func damageOf(backups []clusterapi.Backup) error {
 	var errs []error
 	for _, b := range backups {
 		if b.Damaged {
 			errs = append(errs, fmt.Errorf("backup %s: %s", b.ID, b.Fault))
+		} else if b.Unreadable {
+			errs = append(errs, fmt.Errorf("backup %s could not be read; an administrator sees why with 'kilonova backup target show'", b.ID))
 		}
 	}
 	return errors.Join(errs...)

@@ -86,6 +86,44 @@ func TestBackupCommands_FromATargetToARestoreAndAnAdoption(t *testing.T) {
 	c.fails("damaged", "backup target verify old")
 }
 
+// A second cluster restores from a target that the first keeps writing to. Later the first is lost with
+// the target's marker file, and the second takes over.
+func TestBackupCommands_ReadAnotherClustersTarget(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	owner, dir := startNode(t), t.TempDir()
+	owner.must("volume create data --size 1")
+	key := writeTemp(t, "key", fmt.Sprint(owner.one("backup target add nas --dir %s --verify-every off", dir)["recovery_key"]))
+	first := owner.one("backup create --volume data --name first")
+
+	reader := startNode(t)
+	added := reader.one("backup target add theirs --dir %s --read-only --recovery-key-file %s", dir, key)
+	if added["read_only"] != true || added["default"] != false || added["verify_days"] != 0.0 {
+		t.Errorf("the target is %v", added)
+	}
+	reader.eventuallyLists("first", "backup list")
+	id := first["id"]
+	reader.must("backup restore %s --project admin --name copy", id)
+	reader.must("backup target verify theirs")
+	reader.fails("read-only", "backup delete %s", id)
+	reader.fails("read-only", "backup target collect theirs")
+	t.Setenv("KILONOVA_DATA_DIR", owner.dir)
+	owner.must("backup create --volume data --name second")
+	t.Setenv("KILONOVA_DATA_DIR", reader.dir)
+
+	if err := os.Remove(filepath.Join(dir, "kilonova-backups.json")); err != nil {
+		t.Fatal(err)
+	}
+	if set := reader.one("backup target set theirs --adopt --verify-every 90d"); set["read_only"] != false || set["verify_days"] != 90.0 {
+		t.Errorf("after the adoption the target is %v", set)
+	}
+	reader.eventuallyLists("second first", "backup list")
+	reader.must("backup create --volume copy")
+	reader.must("backup target collect theirs --now")
+	t.Setenv("KILONOVA_DATA_DIR", owner.dir)
+	owner.fails("another cluster", "backup create --volume data")
+}
+
 // A wrong secret key is refused when the target is added and when it is changed, and the target keeps
 // working with the right one.
 func TestBackupCommands_WriteToRadosgw(t *testing.T) {

@@ -9,13 +9,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/s3url"
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // The variables that stand in for flags of the offline commands.
@@ -29,7 +32,17 @@ const (
 type offlineTarget struct {
 	dir, url, region, accessKey string
 	secretKeyFile, caFile       string
-	recoveryKeyFile             string
+	recoveryKeyFile, proxy      string
+	virtualHosted               bool
+}
+
+// offlineRetryFor is how long a command waits for the end of an outage, once the target has answered.
+const offlineRetryFor = 5 * time.Minute
+
+// addConnectionFlags adds the flags that say how requests reach an S3 server.
+func (t *offlineTarget) addConnectionFlags(f *pflag.FlagSet) {
+	f.BoolVar(&t.virtualHosted, "virtual-hosted", false, "the bucket is in the host name: --s3 https://BUCKET.HOST[/PREFIX]")
+	f.StringVar(&t.proxy, "proxy", "", "HTTP proxy for S3: http://[USER:PASSWORD@]HOST:PORT (default: none)")
 }
 
 // offlineCommand is the variant of a backup command that runs when --dir or --s3 is given.
@@ -52,6 +65,7 @@ func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
 	own.StringVar(&t.accessKey, "access-key", "", "S3 access key ID (default: $"+s3AccessKeyVariable+")")
 	own.StringVar(&t.secretKeyFile, "secret-key-file", "", "file with the S3 secret key, or - for standard input (default: $"+s3SecretKeyVariable+")")
 	own.StringVar(&t.caFile, "ca-cert", "", "PEM file with the CA of the S3 server (default: the system's CAs)")
+	t.addConnectionFlags(own)
 	cmd.Flags().AddFlagSet(own)
 	cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + "\n\n" + o.help
 
@@ -79,10 +93,14 @@ func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		defer st.Close()
-		repo, err := repository.Open(cmd.Context(), st, key, repository.Owner{})
+		repo, err := repository.OpenToRead(cmd.Context(), st, key)
 		if err != nil {
 			return err
 		}
+		if repo.ID() == "" {
+			printLine(cmd.ErrOrStderr(), "Warning: %s is missing or damaged. The backups can be read without it.", store.Marker)
+		}
+		cmd.SetContext(store.WithRetryFor(cmd.Context(), offlineRetryFor))
 		return o.run(cmd, repo, printer{to: cmd.OutOrStdout(), json: output == asJSON}, args)
 	}
 	return cmd
@@ -110,8 +128,8 @@ func (t offlineTarget) open(stdin io.Reader) (st store.Store, key repository.Key
 		err = usagef("only one key can come from standard input")
 	case t.url != "":
 		c.S3, err = t.s3(stdin)
-	case t.region+t.accessKey+t.secretKeyFile+t.caFile != "":
-		err = usagef("--region, --access-key, --secret-key-file and --ca-cert need --s3")
+	case t.region+t.accessKey+t.secretKeyFile+t.caFile+t.proxy != "" || t.virtualHosted:
+		err = usagef("--region, --access-key, --secret-key-file, --ca-cert, --virtual-hosted and --proxy need --s3")
 	default:
 		c.Dir, err = filepath.Abs(t.dir)
 	}
@@ -125,10 +143,16 @@ func (t offlineTarget) open(stdin io.Reader) (st store.Store, key repository.Key
 }
 
 func (t offlineTarget) s3(stdin io.Reader) (*store.S3Config, error) {
-	c := &store.S3Config{URL: t.url, Region: t.region,
-		AccessKey: cmp.Or(t.accessKey, strings.TrimSpace(os.Getenv(s3AccessKeyVariable))),
+	location, err := s3url.Normalize(t.url, t.virtualHosted)
+	if err != nil {
+		return nil, fmt.Errorf("read --s3: %w", err)
+	}
+	c := &store.S3Config{URL: location.URL, VirtualHosted: location.VirtualHosted, Region: usertext.Trim(t.region),
+		AccessKey: cmp.Or(usertext.Trim(t.accessKey), strings.TrimSpace(os.Getenv(s3AccessKeyVariable))),
 		SecretKey: strings.TrimSpace(os.Getenv(s3SecretKeyVariable))}
-	var err error
+	if c.Proxy, err = s3url.Proxy(t.proxy); err != nil {
+		return nil, fmt.Errorf("read --proxy: %w", err)
+	}
 	if t.secretKeyFile != "" {
 		if c.SecretKey, err = readSecret(stdin, t.secretKeyFile); err != nil {
 			return nil, keyFileError("--secret-key-file", err)
@@ -140,11 +164,21 @@ func (t offlineTarget) s3(stdin io.Reader) (*store.S3Config, error) {
 	case c.SecretKey == "":
 		return nil, usagef("give --secret-key-file, or set %s", s3SecretKeyVariable)
 	case t.caFile != "":
-		if c.CACert, err = readAtMost(stdin, t.caFile, 1<<20); err != nil {
-			return nil, fmt.Errorf("read --ca-cert: %w", err)
-		}
+		c.CACert, err = t.caBundle(stdin)
 	}
-	return c, nil
+	return c, err
+}
+
+// caBundle returns the certificates of --ca-cert as plain PEM. An empty file stands for the system's.
+func (t offlineTarget) caBundle(stdin io.Reader) (string, error) {
+	text, err := readAtMost(stdin, t.caFile, 1<<20)
+	if err == nil && text != "" {
+		text, err = usertext.CABundle([]byte(text))
+	}
+	if err != nil {
+		return "", fmt.Errorf("read --ca-cert: %w", err)
+	}
+	return text, nil
 }
 
 func (t offlineTarget) recoveryKey(stdin io.Reader) (key repository.Key, err error) {

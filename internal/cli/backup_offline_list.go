@@ -130,8 +130,11 @@ func verifyOfflineBackups(cmd *cobra.Command, repo *repository.Repository, out p
 	for _, p := range report.Damaged {
 		rows = append(rows, verdict{p.ID, "damaged", p.Err.Error()})
 	}
-	if err := printList(out, verdictColumns, rows); err != nil || len(report.Damaged) == 0 {
+	for _, p := range report.Archived {
+		rows = append(rows, verdict{p.ID, "archived", p.Err.Error()})
+	}
+	if err := printList(out, verdictColumns, rows); err != nil || len(report.Intact) == len(rows) {
 		return err
 	}
-	return fmt.Errorf("%d of %d backups cannot be restored", len(report.Damaged), len(rows))
+	return fmt.Errorf("%d of %d backups cannot be restored", len(rows)-len(report.Intact), len(rows))
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,8 +25,9 @@ const descriptionFile = "backup.json"
 
 // offlineRestore writes a backup to files.
 type offlineRestore struct {
-	dir   string
-	disks []string
+	dir     string
+	disks   []string
+	salvage bool
 }
 
 func offlineBackupRestore() offlineCommand {
@@ -33,23 +35,34 @@ func offlineBackupRestore() offlineCommand {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.StringVar(&r.dir, "to", "", "with --dir or --s3: write the files to this directory")
 	flags.StringArrayVar(&r.disks, "disk", nil, "with --dir or --s3: restore only this disk; may be repeated")
+	flags.BoolVar(&r.salvage, "salvage", false, "with --dir or --s3: write zeros where a disk is damaged, and list those ranges")
 	return offlineCommand{args: cobra.ExactArgs(1), flags: flags, run: r.run,
 		help: `With --dir or --s3, the command needs no cluster, and writes files to the directory of --to: a
 sparse raw image NAME.raw for each disk, and backup.json, which describes the server or volume. A
 backup of the cluster state becomes cluster.backup, for "kilonova node init --restore". The files
-are not encrypted, even those of an encrypted volume. No existing file is overwritten.`}
+are not encrypted, even those of an encrypted volume. No existing file is overwritten.
+
+A damaged disk yields no file, unless you pass --salvage. The command fails in both cases.`}
 }
 
 // restoredFile is a file that a restore writes. The description has no disk.
 type restoredFile struct {
 	path string
 	disk repository.Disk
+	gaps []repository.Range // that were damaged, and are zeros in the file
 }
 
 var restoredFileColumns = []column[restoredFile]{
 	{"File", "file", func(f restoredFile) any { return f.path }},
 	{"Disk", "disk", func(f restoredFile) any { return f.disk.Name }},
 	{"Size", "size_bytes", func(f restoredFile) any { return bytesSize(f.disk.Size) }},
+	{"", "gaps", func(f restoredFile) any {
+		gaps := []map[string]int64{}
+		for _, g := range f.gaps {
+			gaps = append(gaps, map[string]int64{"offset": g.Offset, "length": g.Length})
+		}
+		return gaps
+	}},
 }
 
 // diskFileName is never a path, whatever the disk is called.
@@ -75,7 +88,7 @@ func (r *offlineRestore) plan(m *repository.Manifest) (files []restoredFile, err
 		if _, err := os.Lstat(path); err == nil {
 			return nil, fmt.Errorf("%s already exists: choose another directory, or other disks with --disk", path)
 		}
-		files = append(files, restoredFile{path, d})
+		files = append(files, restoredFile{path: path, disk: d})
 	}
 	for _, name := range r.disks {
 		if !slices.Contains(names, name) {
@@ -107,7 +120,7 @@ func (r *offlineRestore) run(cmd *cobra.Command, repo *repository.Repository, ou
 	written, faults := []restoredFile{description}, []string(nil)
 	for _, f := range files {
 		// A damaged disk does not keep the others from being restored.
-		switch err := f.restore(cmd, repo, m); {
+		switch err := f.restore(cmd, repo, m, r.salvage); {
 		case err == nil:
 			written = append(written, f)
 		case errors.Is(err, repository.ErrDamaged):
@@ -117,9 +130,24 @@ func (r *offlineRestore) run(cmd *cobra.Command, repo *repository.Repository, ou
 		}
 	}
 	if err := printList(out, restoredFileColumns, written); err != nil || len(faults) == 0 {
-		return err
+		return cmp.Or(err, gapsIn(written))
 	}
-	return fmt.Errorf("%d of %d disks were not restored:%s", len(faults), len(files), indented(faults))
+	return fmt.Errorf("%d of %d disks were not restored; --salvage writes what is left of them:%s",
+		len(faults), len(files), indented(faults))
+}
+
+// gapsIn returns an error that lists the gaps of salvaged files, or nil if they have none.
+func gapsIn(files []restoredFile) error {
+	var lines []string
+	for _, f := range files {
+		for _, g := range f.gaps {
+			lines = append(lines, fmt.Sprintf("%s: %d bytes at offset %d", f.path, g.Length, g.Offset))
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the backup is damaged, and these ranges were written as zeros:%s", indented(lines))
 }
 
 // describe writes the description, unless an earlier restore of the same backup has done so.
@@ -136,7 +164,7 @@ func (r *offlineRestore) describe(m *repository.Manifest) (restoredFile, error) 
 		return restoredFile{}, err
 	}
 	text = append(escapeControls(text), '\n')
-	file := restoredFile{filepath.Join(r.dir, descriptionFile), repository.Disk{Size: int64(len(text))}}
+	file := restoredFile{path: filepath.Join(r.dir, descriptionFile), disk: repository.Disk{Size: int64(len(text))}}
 	if info, err := os.Stat(file.path); err == nil && info.Size() == file.disk.Size {
 		if have, _ := os.ReadFile(file.path); bytes.Equal(have, text) {
 			return file, nil
@@ -148,7 +176,7 @@ func (r *offlineRestore) describe(m *repository.Manifest) (restoredFile, error) 
 	})
 }
 
-func (f restoredFile) restore(cmd *cobra.Command, repo *repository.Repository, m *repository.Manifest) error {
+func (f *restoredFile) restore(cmd *cobra.Command, repo *repository.Repository, m *repository.Manifest, salvage bool) error {
 	disk, err := repo.OpenDisk(cmd.Context(), m, f.disk.Name)
 	if err != nil {
 		return err
@@ -156,7 +184,13 @@ func (f restoredFile) restore(cmd *cobra.Command, repo *repository.Repository, m
 	defer disk.Close()
 	report, end := offlineProgress(cmd.ErrOrStderr(), filepath.Base(f.path))
 	defer end()
-	return createWhole(f.path, func(to *os.File) error { return disk.CopyToFile(cmd.Context(), to, report) })
+	return createWhole(f.path, func(to *os.File) (err error) {
+		if !salvage {
+			return disk.CopyToFile(cmd.Context(), to, report)
+		}
+		f.gaps, err = disk.SalvageToFile(cmd.Context(), to, report)
+		return err
+	})
 }
 
 // createWhole creates a private file that gets its name only when it is complete and synced, and

@@ -189,3 +189,22 @@ func TestOfflineBackup_BadInputGetsAClearError(t *testing.T) {
 	t.Setenv(recoveryKeyVariable, s.key.Text())
 	s.must("backup list --dir %s", dir)
 }
+
+// A target has lost its marker file and one chunk. The rest of the disk can still be had.
+func TestOfflineBackup_SalvagesADiskWithoutTheMarker(t *testing.T) {
+	dir, to := t.TempDir(), t.TempDir()
+	s := newSavedTarget(t, store.Config{Dir: dir}, "--dir "+dir)
+	disk := bytes.Repeat([]byte{1}, repository.ChunkSize+1)
+	s.save(repository.Info{ID: "b1", Kind: "volume"}, map[string][]byte{"data": disk})
+	chunks, err := s.repo.Chunks(t.Context(), "b1")
+	s.check(err)
+	s.check(os.Remove(filepath.Join(dir, chunks[1])))
+	s.check(os.Remove(filepath.Join(dir, store.Marker)))
+
+	s.fails("does not belong", "backup list --dir %s --recovery-key-file %s", dir, s.file(repository.NewKey().Text()))
+	s.fails("1 of 1 backups cannot be restored", "backup verify %s", s.flags)
+	s.fails("--salvage", "backup restore b1 --to %s %s", to, s.flags)
+	s.fails("data.raw: 1048576 bytes at offset 0", "backup restore b1 --salvage --to %s %s", to, s.flags)
+	clear(disk[:repository.ChunkSize])
+	s.wantFiles(to, map[string][]byte{"data.raw": disk})
+}

@@ -3,11 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,22 +24,31 @@ var targetColumns = []column[backupTarget]{
 	{"Default", "default", func(t backupTarget) any { return t.Default }},
 	{"Status", "status", func(t backupTarget) any { return t.Status }},
 	{"Location", "dir", func(t backupTarget) any { return t.Dir + s3Of(t).URL }},
-	{"Stored", "stored_bytes", func(t backupTarget) any {
-		if t.Created.IsZero() { // only administrators see the size
-			return nil
-		}
-		return bytesSize(t.StoredBytes)
-	}},
+	{"Stored", "stored_bytes", func(t backupTarget) any { return forAdmins(t, bytesSize(t.StoredBytes)) }},
+}
+
+// forAdmins returns nil in place of a value that the response has only for administrators.
+func forAdmins(t backupTarget, value any) any {
+	if t.Created.IsZero() {
+		return nil
+	}
+	return value
 }
 
 var targetDetails = append(targetColumns[:len(targetColumns):len(targetColumns)], []column[backupTarget]{
 	{"Region", "region", func(t backupTarget) any { return s3Of(t).Region }},
 	{"Access key", "access_key", func(t backupTarget) any { return s3Of(t).AccessKey }},
+	{"Virtual-hosted", "virtual_hosted", func(t backupTarget) any { return s3Of(t).VirtualHosted }},
+	{"Proxy", "proxy", func(t backupTarget) any { return *cmp.Or(s3Of(t).Proxy, new("")) }},
+	{"Read-only", "read_only", func(t backupTarget) any { return t.ReadOnly }},
+	{"Unused", "waiting_bytes", func(t backupTarget) any { return forAdmins(t, bytesSize(t.WaitingBytes)) }},
+	{"Verify every", "verify_days", func(t backupTarget) any { return forAdmins(t, (*verifyInterval)(&t.VerifyDays).String()) }},
 	{"Collector", "collector", func(t backupTarget) any { return t.Collector }},
 	{"Last verified", "last_verified", func(t backupTarget) any { return timeOrZero(t.LastVerified) }},
 	{"Last collected", "last_collected", func(t backupTarget) any { return timeOrZero(t.LastCollected) }},
 	{"Created", "created", func(t backupTarget) any { return t.Created }},
-	{"Fault", "fault", func(t backupTarget) any { return cmp.Or(t.Fault, t.CollectFault) }},
+	{"Fault", "fault", func(t backupTarget) any { return cmp.Or(t.Fault, t.CollectFault, t.VerifyFault) }},
+	{"Warning", "warning", func(t backupTarget) any { return t.Warning }},
 	{"Recovery key", "recovery_key", func(t backupTarget) any { return t.RecoveryKey }},
 }...)
 
@@ -97,7 +108,32 @@ func printRecoveryKey(cmd *cobra.Command, l *clusterClient, args []string) error
 // targetFlags are the flags that add or change a target.
 type targetFlags struct {
 	offlineTarget
-	adopt, isDefault bool
+	adopt, isDefault, readOnly bool
+	verifyEvery                verifyInterval
+}
+
+// verifyInterval is the value of --verify-every: a number of days, or 0 for off.
+type verifyInterval int
+
+func (v *verifyInterval) Type() string { return "days" }
+
+func (v *verifyInterval) String() string {
+	if *v == 0 {
+		return "off"
+	}
+	return fmt.Sprintf("%dd", *v)
+}
+
+func (v *verifyInterval) Set(text string) error {
+	if text = strings.ToLower(strings.TrimSpace(text)); text == "off" || text == "never" {
+		text = "0"
+	}
+	days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16)
+	if err != nil {
+		return errors.New("give a number of days, such as 90d, or off")
+	}
+	*v = verifyInterval(days)
+	return nil
 }
 
 func (t *targetFlags) add(cmd *cobra.Command) {
@@ -109,14 +145,20 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.StringVar(&t.secretKeyFile, "secret-key-file", "", "file with the S3 secret key, or - for standard input")
 	f.StringVar(&t.caFile, "ca-cert", "", "PEM file with the CA of the S3 server (default: the nodes' CAs)")
 	f.BoolVar(&t.isDefault, "default", false, "make this the default target")
-	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert"} {
+	f.Var(&t.verifyEvery, "verify-every", "read all data once in this many days to verify it, or off (at first 30d, and off for a read-only target)")
+	f.Lookup("verify-every").DefValue = ""
+	t.addConnectionFlags(f)
+	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert", "virtual-hosted", "proxy"} {
 		cmd.MarkFlagsMutuallyExclusive("dir", flag)
 	}
 }
 
 // request returns the part of a request that adding and changing share.
-func (t *targetFlags) request(l *clusterClient, name string) (req clusterapi.BackupTargetRequest, err error) {
-	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt}
+func (t *targetFlags) request(cmd *cobra.Command, l *clusterClient, name string) (req clusterapi.BackupTargetRequest, err error) {
+	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt, ReadOnly: t.readOnly}
+	if cmd.Flags().Changed("verify-every") {
+		req.VerifyDays = new(int(t.verifyEvery))
+	}
 	if t.isDefault {
 		req.Default = new(true)
 	}
@@ -136,7 +178,8 @@ The command prints the target's recovery key. Store it outside the cluster: with
 the key, the backups cannot be read.
 
 With --adopt, the cluster takes over a target that holds backups and lists them as its own. The
-cluster that wrote them can no longer write to the target.
+cluster that wrote them can no longer write to the target. With --read-only, the cluster lists and
+restores those backups, and the other cluster keeps the target.
 
 The variables ` + s3AccessKeyVariable + `, ` + s3SecretKeyVariable + ` and ` + recoveryKeyVariable + `
 stand in for --access-key, --secret-key-file and --recovery-key-file.`
@@ -145,18 +188,21 @@ stand in for --access-key, --secret-key-file and --recovery-key-file.`
   kilonova backup target add old --dir /mnt/backups --adopt --recovery-key-file key`
 	t.add(cmd)
 	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take over the backups that the target already holds")
-	cmd.Flags().StringVar(&t.recoveryKeyFile, "recovery-key-file", "", "with --adopt: file with the recovery key, or - for standard input")
+	cmd.Flags().StringVar(&t.recoveryKeyFile, "recovery-key-file", "", "with --adopt or --read-only: file with the recovery key, or - for standard input")
+	cmd.Flags().BoolVar(&t.readOnly, "read-only", false, "restore another cluster's backups without writing to its target")
 	cmd.MarkFlagsOneRequired("dir", "s3")
+	cmd.MarkFlagsMutuallyExclusive("read-only", "adopt")
 	return cmd
 }
 
 func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []string) error {
-	req, err := t.request(l, args[0])
+	req, err := t.request(cmd, l, args[0])
+	existing := t.adopt || t.readOnly
 	switch {
 	case err != nil:
 		return err
-	case t.recoveryKeyFile != "" && !t.adopt:
-		return usagef("--recovery-key-file needs --adopt; a new target gets a new key")
+	case t.recoveryKeyFile != "" && !existing:
+		return usagef("--recovery-key-file needs --adopt or --read-only; a new target gets a new key")
 	case t.recoveryKeyFile == "-" && t.secretKeyFile == "-":
 		return usagef("only one key can come from standard input")
 	}
@@ -166,8 +212,11 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 			return err
 		}
 		req.S3 = &clusterapi.BackupS3{URL: c.URL, Region: c.Region, AccessKey: c.AccessKey, SecretKey: c.SecretKey, CACert: &c.CACert}
+		if req.S3.VirtualHosted = c.VirtualHosted; c.Proxy != "" {
+			req.S3.Proxy = &c.Proxy
+		}
 	}
-	if t.adopt {
+	if existing {
 		key, err := t.recoveryKey(cmd.InOrStdin())
 		if err != nil {
 			return err
@@ -178,7 +227,7 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 	if err != nil {
 		return err
 	}
-	if t.adopt {
+	if existing {
 		added.RecoveryKey = "" // the operator has it
 	} else {
 		defer printLine(cmd.ErrOrStderr(), "Store the recovery key outside this cluster. If the cluster is lost, only the key can read the backups.")
@@ -189,11 +238,11 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 func newTargetSetCommand() *cobra.Command {
 	t, name := &targetFlags{}, ""
 	cmd := clusterCommand("set TARGET", "Change a backup target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		req, err := t.request(l, name)
+		req, err := t.request(cmd, l, name)
 		if err != nil {
 			return err
 		}
-		if req.S3, err = t.changedS3(cmd.InOrStdin()); err != nil {
+		if req.S3, err = t.changedS3(cmd); err != nil {
 			return err
 		}
 		if req == (clusterapi.BackupTargetRequest{}) {
@@ -205,26 +254,30 @@ func newTargetSetCommand() *cobra.Command {
 		}
 		return printRecord(l.out, targetDetails, changed)
 	})
-	cmd.Long = `Change a backup target's name, credentials or location. No data is moved: a new location must already
-hold the target's backups. The node tries the new settings before they take effect.`
+	cmd.Long = `Change a backup target's name, credentials, verification or location. No data is moved: a new location
+must already hold all of the target's backups. The node tries the new settings before they take effect.`
 	t.add(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "new name")
-	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take the target back from another cluster that adopted it")
+	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take the target over from the cluster that owns it now")
 	return cmd
 }
 
 // changedS3 returns the S3 settings that were given, or nil if there are none.
-func (t *targetFlags) changedS3(stdin io.Reader) (_ *clusterapi.BackupS3, err error) {
-	s3 := clusterapi.BackupS3{URL: t.url, Region: t.region, AccessKey: t.accessKey}
+func (t *targetFlags) changedS3(cmd *cobra.Command) (_ *clusterapi.BackupS3, err error) {
+	stdin := cmd.InOrStdin()
+	s3 := clusterapi.BackupS3{URL: t.url, Region: t.region, AccessKey: t.accessKey, VirtualHosted: t.virtualHosted}
+	if cmd.Flags().Changed("proxy") {
+		s3.Proxy = &t.proxy
+	}
 	if t.secretKeyFile != "" {
 		if s3.SecretKey, err = readSecret(stdin, t.secretKeyFile); err != nil {
 			return nil, keyFileError("--secret-key-file", err)
 		}
 	}
 	if t.caFile != "" {
-		pem, err := readAtMost(stdin, t.caFile, 1<<20)
+		pem, err := t.caBundle(stdin)
 		if err != nil {
-			return nil, fmt.Errorf("read --ca-cert: %w", err)
+			return nil, err
 		}
 		s3.CACert = &pem
 	}
@@ -246,51 +299,4 @@ func newTargetRemoveCommand() *cobra.Command {
 its recovery key. Save that first if you may need the backups.`
 	cmd.Flags().BoolVar(&force, "force", false, "also forget the target's backups and delete its schedules")
 	return cmd
-}
-
-// maintainTarget requests a verification or a garbage collection, and waits while busy holds.
-func (w *backupWait) maintainTarget(cmd *cobra.Command, l *clusterClient, arg, verb string, busy func(backupTarget) bool) (backupTarget, error) {
-	t, err := l.askTarget(cmd.Context(), http.MethodPost, segment(arg)+"/"+verb, nil)
-	if err != nil {
-		return t, err
-	}
-	id := t.ID
-	var faulty faultWatch
-	err = w.until(cmd, "target "+t.Name, func(ctx context.Context) (_ workState, err error) {
-		if t, err = l.askTarget(ctx, http.MethodGet, "/"+id, nil); err != nil || !busy(t) {
-			return workState{done: true}, err
-		}
-		return workState{text: verb + "ing", percent: -1}, faulty.check(t)
-	})
-	if err != nil {
-		return t, err
-	}
-	return t, printRecord(l.out, targetDetails, t)
-}
-
-func newTargetVerifyCommand() *cobra.Command {
-	var w backupWait
-	cmd := clusterCommand("verify TARGET", "Check all backups of a target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		t, err := w.maintainTarget(cmd, l, args[0], "verify", func(t backupTarget) bool { return t.Verifying })
-		if err != nil || w.skip {
-			return err
-		}
-		failed, err := l.backups(cmd.Context(), url.Values{"target": {t.ID}, "status": {"error"}})
-		return cmp.Or(err, damageOf(failed))
-	})
-	cmd.Long = "Read all backups of a target and check them. The command fails if one is damaged."
-	return w.addFlags(cmd)
-}
-
-func newTargetCollectCommand() *cobra.Command {
-	var w backupWait
-	cmd := clusterCommand("collect TARGET", "Free the data that no backup uses", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		t, err := w.maintainTarget(cmd, l, args[0], "collect", func(t backupTarget) bool { return t.Collecting })
-		if err == nil && !w.skip && t.CollectFault != "" {
-			return fmt.Errorf("the garbage collection failed: %s", t.CollectFault)
-		}
-		return err
-	})
-	cmd.Long = "Run a garbage collection on a target. Backups and restores continue meanwhile."
-	return w.addFlags(cmd)
 }

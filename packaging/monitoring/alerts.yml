@@ -196,6 +196,15 @@ groups:
           summary: "The garbage collection of a backup target fails."
           description: Deleted backups free no space. The event backup_target.collected has the reason.
 
+      - alert: KilonovaBackupVerificationFailing
+        expr: max by (job) (kilonova_backup_targets_verification_failed) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A verification could not read backups from their target."
+          description: These backups may not be restorable. Run kilonova backup target show for the reason.
+
       - alert: KilonovaWebhookFailing
         expr: sum by (job) (increase(kilonova_webhook_failures_total[15m])) > 0
         for: 30m

@@ -325,6 +325,21 @@ tests:
               summary: "The garbage collection of a backup target fails."
               description: Deleted backups free no space. The event backup_target.collected has the reason.
 
+  - name: KilonovaBackupVerificationFailing
+    interval: 1m
+    input_series:
+      - series: 'kilonova_backup_targets_verification_failed{job="kilonova",instance="n1:8774"}'
+        values: 0x10 1x30
+    alert_rule_test:
+      - {alertname: KilonovaBackupVerificationFailing, eval_time: 20m}
+      - alertname: KilonovaBackupVerificationFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "A verification could not read backups from their target."
+              description: These backups may not be restorable. Run kilonova backup target show for the reason.
+
   - name: KilonovaWebhookFailing
     interval: 1m
     input_series:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/printable"
 )
@@ -29,17 +30,11 @@ type attempt struct {
 	advanced time.Time // when progress was last made
 }
 
-// retryable marks the failure of one attempt, after which another may succeed. Any other error, such
-// as one of the target, whose store has retried already, fails the backup.
+// retryable marks the failure of one attempt, after which another may succeed. The same holds
+// for store.ErrOutage. Any other error fails the backup.
 type retryable struct{ error }
 
 func (r retryable) Unwrap() error { return r.error }
-
-// hang records that a target did not answer.
-type hang struct {
-	at  time.Time
-	err error
-}
 
 func (l *Loop) newAttempt(b *cluster.Backup) *attempt {
 	a := &attempt{Loop: l, queued: b, manifest: string(b.ID)}
@@ -64,6 +59,10 @@ func (a *attempt) run(ctx context.Context) error {
 	if orphan := a.queued.Run.Manifest; orphan != "" { // No task of this process has it.
 		return propose(ctx, a.cfg.Cluster, &cluster.ReportBackup{ID: id, Manifest: orphan, Retry: true, Error: "its node was restarted"})
 	}
+	wait, unreachable := a.checkTarget(ctx)
+	if wait {
+		return nil
+	}
 	if err := commit(ctx, a.cfg.Cluster, &cluster.StartBackup{ID: id, Node: a.cfg.Node, Attempts: a.queued.Run.Attempts, Manifest: a.manifest}); err != nil {
 		return err
 	}
@@ -73,6 +72,9 @@ func (a *attempt) run(ctx context.Context) error {
 		return nil
 	}
 	a.started.Store(view.Index())
+	if unreachable != nil {
+		return commit(ctx, a.cfg.Cluster, a.failure(view, b, unreachable))
+	}
 	a.cfg.Metrics.running.Inc()
 	defer a.cfg.Metrics.running.Dec()
 
@@ -97,7 +99,7 @@ func (a *attempt) run(ctx context.Context) error {
 
 // failure logs an error and returns its report.
 func (a *attempt) failure(view *cluster.View, b *cluster.Backup, err error) *cluster.ReportBackup {
-	report := &cluster.ReportBackup{ID: b.ID, Manifest: a.manifest, Retry: errors.As(err, &retryable{})}
+	report := &cluster.ReportBackup{ID: b.ID, Manifest: a.manifest, Retry: errors.As(err, &retryable{}) || errors.Is(err, store.ErrOutage)}
 	report.Error = printable.Text(err.Error(), maxErrorBytes)
 	if report.Retry && b.Run.Attempts < cluster.MaxBackupAttempts {
 		a.cfg.Metrics.attempts.WithLabelValues(resultInterrupted).Inc()
@@ -192,28 +194,14 @@ func (a *attempt) reportProgress(ctx context.Context) {
 	}
 }
 
-// openTarget opens the repository. A backup that was already queued when another one found the target
-// hung fails at once, so that a long queue does not hold up the backups to other targets.
-func (a *attempt) openTarget(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) (*Repository, error) {
-	if h, ok := a.hung.Load(t.ID); ok {
-		if h := h.(hang); a.queued.Times.Created.Std().Before(h.at) && time.Since(h.at) < a.timing.open {
-			return nil, h.err
-		}
-	}
-	r, err := openWithin(ctx, view, t, a.timing.open)
-	if errors.Is(err, errNoAnswer) {
-		a.hung.Store(t.ID, hang{time.Now(), err})
-	}
-	return r, err
-}
-
 // save writes the backup, and returns the report that makes it available.
 func (a *attempt) save(ctx context.Context, view *cluster.View, c *capture) (*cluster.ReportBackup, error) {
 	if err := hit(ctx, PointStarted); err != nil {
 		return nil, err
 	}
 	b := *c.backup
-	r, err := a.openTarget(ctx, view, c.target)
+	ctx = store.WithRetryFor(ctx, a.timing.retryFor)
+	r, err := openWithin(ctx, view, c.target, a.timing.open)
 	if err != nil {
 		return nil, err
 	}

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/printable"
 )
@@ -24,6 +24,7 @@ type collector struct {
 	probed      time.Time
 	removed     map[string]bool // abandoned manifests that were deleted once
 	recollectAt time.Time       // zero unless the last collection had to leave garbage
+	collected   cluster.Time    // when the last collection ended
 }
 
 // duty is one kind of maintenance.
@@ -32,7 +33,7 @@ type duty struct {
 
 	// due reports whether there is work, and the time of the newest request for it.
 	due func(*cluster.View, *cluster.BackupTarget) (due bool, request cluster.Time)
-	run func(context.Context, *cluster.View, *cluster.BackupTarget) error
+	run dutyFunc
 
 	minDelay, maxDelay time.Duration // after a failure
 
@@ -43,14 +44,23 @@ type duty struct {
 	notBefore time.Time
 }
 
+type dutyFunc func(context.Context, *cluster.View, *cluster.BackupTarget) error
+
+// outlasting lets the requests of a long duty wait for the end of an outage.
+func (c *collector) outlasting(run dutyFunc) dutyFunc {
+	return func(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
+		return run(store.WithRetryFor(ctx, c.timing.retryFor), view, t)
+	}
+}
+
 func (l *Loop) newCollector() *collector {
 	c, t := &collector{Loop: l, removed: map[string]bool{}}, &l.timing
 	c.duties = []*duty{
 		{name: "check", due: c.probeDue, run: c.probe, maxDelay: t.probe},
 		{name: "delete", due: c.deleteDue, run: c.delete, maxDelay: t.probe},
 		{name: "remove abandoned manifests", due: c.removeDue, run: c.remove, maxDelay: t.recollect},
-		{name: "verify", due: c.verifyDue, run: c.verify, maxDelay: t.recollect},
-		{name: "collect garbage", due: c.collectDue, run: c.collect, minDelay: t.recollect, maxDelay: t.recollect},
+		{name: "verify", due: c.verifyDue, run: c.outlasting(c.verify), maxDelay: t.recollect},
+		{name: "collect garbage", due: c.collectDue, run: c.outlasting(c.collect), minDelay: t.recollect, maxDelay: t.recollect},
 	}
 	return c
 }
@@ -94,6 +104,9 @@ func (c *collector) probeDue(_ *cluster.View, t *cluster.BackupTarget) (bool, cl
 // probe checks that the target answers and is this cluster's, and reports when that changes.
 func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
 	err := c.with(ctx, view, t, func(r *Repository) error {
+		if t.ReadOnly {
+			return nil
+		}
 		err := r.CheckOwner(ctx)
 		if restored := view.Restored(); restored != nil && errors.Is(err, repository.ErrNotOwner) {
 			// The operator has confirmed that the cluster is gone from which this one was restored.
@@ -205,97 +218,4 @@ func (c *collector) remove(ctx context.Context, _ *cluster.View, t *cluster.Back
 // overdue reports whether a period has passed since the last run, or else since the target was added.
 func overdue(t *cluster.BackupTarget, last cluster.Time, period time.Duration) bool {
 	return t.Health.Fault == "" && time.Since(max(last, t.Created).Std()) >= period
-}
-
-func (c *collector) verifyDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
-	for b := range view.BackupsToVerify(t.ID) {
-		return true, max(b.Times.Updated, t.Health.VerifyRequested)
-	}
-	return t.Health.VerifyRequested != 0 || overdue(t, t.Health.LastVerified, c.timing.verify), t.Health.VerifyRequested
-}
-
-// verify checks one batch of backups: those that a user has asked for, or else those that a requested
-// or periodic run has yet to check. The state records each result, so a run survives a restart.
-func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
-	due := slices.Collect(view.BackupsToVerify(t.ID))
-	if len(due) == 0 {
-		now := time.Now()
-		before := max(t.Health.VerifyRequested, cluster.At(now.Add(-c.timing.reverify)))
-		for b := range view.Backups(cluster.BackupQuery{Target: t.ID}) {
-			if b.Verifiable() && b.Times.Verified < before {
-				due = append(due, b)
-			}
-		}
-		if len(due) == 0 {
-			return c.report(ctx, t, cluster.ReportBackupTarget{Verified: cmp.Or(t.Health.VerifyRequested, cluster.At(now))})
-		}
-	}
-	slices.SortStableFunc(due, func(a, b *cluster.Backup) int { return cmp.Compare(a.Source.ID, b.Source.ID) })
-	due = due[:min(len(due), verifyBatch)]
-	return c.with(ctx, view, t, func(r *Repository) error { return c.verifyBackups(ctx, r, due) })
-}
-
-func (c *collector) verifyBackups(ctx context.Context, r *Repository, backups []*cluster.Backup) error {
-	var manifests []string
-	for _, b := range backups {
-		manifests = append(manifests, b.Stored.Manifest)
-	}
-	result, err := r.Verify(ctx, repository.VerifyOptions{IDs: manifests})
-	if err = cmp.Or(err, failpoint.Hit(ctx, PointVerified)); err != nil {
-		return err
-	}
-	if result.MarkErr != nil {
-		c.cfg.Log.Warn("failed to mark damaged chunks, new backups may use them until the next verification", "err", result.MarkErr)
-	}
-	for _, b := range backups {
-		report := &cluster.ReportBackupVerified{ID: b.ID, Node: c.cfg.Node}
-		if i := slices.IndexFunc(result.Damaged, func(p repository.Problem) bool { return p.ID == b.Stored.Manifest }); i >= 0 {
-			report.Damage = printable.Text(result.Damaged[i].Err.Error(), maxErrorBytes)
-		}
-		err := commit(ctx, c.cfg.Cluster, report)
-		if err != nil && !superseded(err) {
-			return err
-		}
-		if err == nil && report.Damage != "" {
-			c.cfg.Log.Error("found a damaged backup, it goes to error", "backup", b.ID, "err", report.Damage)
-		}
-	}
-	return nil
-}
-
-func (c *collector) collectDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
-	if deleting, _ := c.deleteDue(view, t); deleting && t.Health.Fault == "" {
-		return false, t.Health.CollectRequested // The user expects the space of those backups back.
-	}
-	again := !c.recollectAt.IsZero() && time.Now().After(c.recollectAt)
-	return again || t.Health.CollectRequested != 0 || overdue(t, t.Health.LastCollected, c.timing.collect), t.Health.CollectRequested
-}
-
-// collect deletes the chunks that no manifest in the repository uses, whether or not the catalog knows
-// the manifest. The repository's protocol makes that safe beside backups and other collectors; asking
-// the cluster only keeps a former collector from doing needless work.
-func (c *collector) collect(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
-	began := max(cluster.At(time.Now()), t.Health.CollectRequested)
-	var result repository.CollectReport
-	err := c.with(ctx, view, t, func(r *Repository) (err error) {
-		result, err = r.Collect(ctx, repository.CollectOptions{Confirm: func(ctx context.Context) error {
-			now, err := c.cfg.Cluster.Read(ctx)
-			if err != nil {
-				return err
-			}
-			if target, ok := now.BackupTarget(t.ID); !ok || target.Collector != c.cfg.Node {
-				return errSuperseded
-			}
-			return failpoint.Hit(ctx, PointCollecting)
-		}})
-		return err
-	})
-	if err = cmp.Or(err, failpoint.Hit(ctx, PointCollected)); err != nil {
-		c.recollectAt = time.Now() // The duty's delay comes first.
-		return errors.Join(err, c.report(ctx, t, cluster.ReportBackupTarget{Collected: began, CollectError: c.describe(view, err)}))
-	}
-	if c.recollectAt = (time.Time{}); result.DeferredBytes > 0 {
-		c.recollectAt = time.Now().Add(c.timing.recollect)
-	}
-	return c.report(ctx, t, cluster.ReportBackupTarget{Collected: began, StoredBytes: result.StoredBytes, FreedBytes: result.DeletedBytes})
 }

@@ -59,7 +59,10 @@ func TestCollector_FreesOnlyWhatWasDeleted(t *testing.T) {
 
 	n.inject(PointDeleting + "=1*error;" + PointDeleted + "=1*error")
 	n.delete("deleted")
-	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true}); h.StoredBytes/mib != 6 || h.LastCollected == 0 {
+	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true}); h.StoredBytes/mib != 7 || h.WaitingBytes/mib != 1 {
+		t.Errorf("before the day of waiting the target has %+v", h)
+	}
+	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true, Now: true}); h.StoredBytes/mib != 6 || h.LastCollected == 0 {
 		t.Errorf("after the collection the target has %+v", h)
 	}
 	n.matches(kept, "root")
@@ -68,10 +71,47 @@ func TestCollector_FreesOnlyWhatWasDeleted(t *testing.T) {
 	}
 }
 
+// A target is copied without its manifests. The copy is refused as the new location. At the present
+// location, their loss stops the collection, even after a verification has found the backup damaged.
+func TestCollector_DeletesNothingWhileAKnownBackupIsNotListed(t *testing.T) {
+	n := newTestNode(t)
+	n.run()
+	b := n.take(cluster.CreateBackup{ID: "b", Server: server})
+	folder, aside := filepath.Join(n.dir, "backups"), filepath.Join(n.files, "backups")
+	n.check(os.Rename(folder, aside))
+	moved := *n.target()
+	moved.Dir = t.TempDir()
+	n.check(os.CopyFS(moved.Dir, os.DirFS(n.dir)))
+	if err := (Targets{}).Try(t.Context(), n.Local(), &moved, false); err == nil || !strings.Contains(err.Error(), "have no manifest") {
+		t.Errorf("the incomplete copy gives %v", err)
+	}
+	n.check(Targets{}.Try(t.Context(), n.Local(), n.target(), false)) // New credentials can still be set.
+
+	n.maintain(cluster.MaintainBackupTarget{Verify: true})
+	n.finished("b", cluster.BackupError, "damaged")
+	h := n.maintain(cluster.MaintainBackupTarget{Collect: true, Now: true})
+	if e := n.lastEvent("backup_target.collected"); !strings.Contains(h.CollectFault, "have no manifest") || !e.Failed {
+		t.Errorf("the target has %+v, and the event is %+v", h, e)
+	}
+	n.check(os.Rename(aside, folder))
+	if n.matches(b, "root"); n.maintain(cluster.MaintainBackupTarget{Collect: true}).CollectFault != "" {
+		t.Error("the fault stays although the manifest is back")
+	}
+}
+
+func (n *testNode) lastEvent(action string) (last cluster.LogEvent) {
+	for e := range n.Local().Events("", 0) {
+		if e.Action == action {
+			last = *e
+		}
+	}
+	return last
+}
+
 // A backup uses the chunks of a deleted one, and garbage is collected before its manifest is written.
 func TestCollector_IsSafeBesideABackup(t *testing.T) {
 	n := newTestNode(t)
-	n.timing.recollect = 10 * time.Millisecond
+	n.timing.recollect, n.timing.unused = 10*time.Millisecond, 0
 	n.run()
 	n.take(cluster.CreateBackup{ID: "old", Server: server})
 	n.write("root", 0, mib)

@@ -65,6 +65,8 @@ type timing struct {
 	stall    time.Duration // without progress, after which a backup fails
 	progress time.Duration // between two reports of progress
 	linger   time.Duration // for a cancelled task that may hang in a system call
+	retryFor time.Duration // for which one request to a target is retried during an outage
+	outage   time.Duration // for which a backup waits for a target that cannot be opened
 
 	attempts backoff.Policy // between the attempts of one backup
 	retries  backoff.Policy // after a failed task
@@ -76,7 +78,7 @@ type timing struct {
 	collect      time.Duration // between garbage collections
 	recollect    time.Duration // before garbage is collected that a running backup protected
 	verify       time.Duration // between runs that verify the backups that are due
-	reverify     time.Duration // after which a verified backup is due again
+	unused       time.Duration // for which a chunk stays after a collection has found it unused
 }
 
 const day = 24 * time.Hour
@@ -84,10 +86,11 @@ const day = 24 * time.Hour
 var defaultTiming = timing{
 	pace: 20 * time.Millisecond, tick: time.Second, open: 30 * time.Second, stall: 10 * time.Minute,
 	moment: 20 * time.Second, progress: 2 * time.Second, linger: 3 * time.Second,
+	retryFor: 5 * time.Minute, outage: 10 * time.Minute,
 	attempts: backoff.Policy{Min: 3 * time.Second, Max: time.Minute},
 	retries:  backoff.Policy{Min: time.Second, Max: time.Hour},
 	probe:    time.Minute, probeFaulty: 10 * time.Second, deleteWithin: 10 * time.Minute, abandonedFor: time.Hour,
-	collect: day, recollect: time.Hour, verify: 7 * day, reverify: 30 * day,
+	collect: day, recollect: time.Hour, verify: 7 * day, unused: day,
 }
 
 // propose commits a command once.

@@ -9,7 +9,9 @@
 //     crash at any step, the attempt is abandoned and a new one begins.
 //   - A manifest is deleted only if the state says so: its backup is being deleted, or its attempt
 //     was abandoned.
-//   - A target that is slow, hung, full or gone fails its backups within a bounded time.
+//   - A target that is slow, hung, full or gone fails its backups within a bounded time. They
+//     outlast an outage of minutes.
+//   - A collection deletes nothing while a backup in the catalog has no manifest.
 //
 // # Requirements
 //

@@ -24,7 +24,7 @@ type Loop struct {
 	done       chan func()           // what Run does when a task has ended
 	tasks      sync.WaitGroup
 
-	hung sync.Map // by target: the hang that a backup last ran into
+	outages sync.Map // by target: its outage, until a backup finds it working
 }
 
 // job is a backup that this node is working on.
@@ -90,7 +90,7 @@ func (l *Loop) start(loop context.Context, task func(context.Context) error, fin
 }
 
 // passBackups cancels the attempts that have ended and starts the backups that are due, oldest
-// first. It reports whether a backup waits for its next attempt.
+// first. It reports whether a backup waits for its next attempt or for its target.
 func (l *Loop) passBackups(ctx context.Context, view *cluster.View) (waiting bool) {
 	for _, j := range l.jobs {
 		if j.attempt.endedIn(view) {
@@ -105,6 +105,10 @@ func (l *Loop) passBackups(ctx context.Context, view *cluster.View) (waiting boo
 			continue
 		}
 		if b.Run.Attempts > 0 && b.Run.Manifest == "" && time.Since(b.Run.Since.Std()) < l.timing.attempts.After(b.Run.Attempts) {
+			waiting = true
+			continue
+		}
+		if l.waitsForTarget(b) {
 			waiting = true
 			continue
 		}

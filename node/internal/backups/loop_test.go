@@ -197,7 +197,7 @@ func TestLoop_IsNotHeldUpByAHungTarget(t *testing.T) {
 		ID: "s3", Name: "hung", RecoveryKey: n.target().RecoveryKey, Repository: "other", Home: n.Node.ID,
 		S3: &cluster.BackupS3{URL: "http://" + listener.Addr().String() + "/bucket", Region: "r", AccessKey: "a", SecretKey: "s3cret"},
 	}})
-	n.timing.open = 50 * time.Millisecond
+	n.timing.open, n.timing.outage = 50*time.Millisecond, 100*time.Millisecond
 	hung := []cluster.BackupID{"1", "2", "3"}
 	for _, id := range hung {
 		n.do(&cluster.CreateBackup{ID: id, Server: server, Target: "hung"})

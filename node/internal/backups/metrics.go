@@ -57,6 +57,8 @@ var (
 		"Bytes in all backup targets, as of their last garbage collection and the backups since. Leader only.", nil, nil)
 	uncollectedDesc = prometheus.NewDesc("kilonova_backup_targets_collection_failed",
 		"Backup targets whose last garbage collection failed. Leader only.", nil, nil)
+	unverifiedDesc = prometheus.NewDesc("kilonova_backup_targets_verification_failed",
+		"Backup targets with a backup that its last verification could not read. Leader only.", nil, nil)
 )
 
 // catalogCollector exports the catalog. It reads totals, so a scrape does not grow with the backups.
@@ -64,7 +66,7 @@ type catalogCollector struct{ leading func() *cluster.View }
 
 // Describe implements prometheus.Collector.
 func (catalogCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{backupsDesc, damagedDesc, successDesc, failureDesc, targetsDesc, storedDesc, uncollectedDesc} {
+	for _, d := range []*prometheus.Desc{backupsDesc, damagedDesc, successDesc, failureDesc, targetsDesc, storedDesc, uncollectedDesc, unverifiedDesc} {
 		out <- d
 	}
 }
@@ -78,7 +80,7 @@ func (c catalogCollector) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, n int64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
 	}
-	var all, faulty, uncollected, stored int64
+	var all, faulty, uncollected, unverified, stored int64
 	var failure cluster.Time
 	for t := range view.BackupTargets() {
 		all, stored, failure = all+1, stored+t.Health.StoredBytes, max(failure, t.Health.LastFailure)
@@ -88,10 +90,14 @@ func (c catalogCollector) Collect(out chan<- prometheus.Metric) {
 		if t.Health.CollectFault != "" {
 			uncollected++
 		}
+		if view.VerifyFault(t) != "" {
+			unverified++
+		}
 	}
 	gauge(targetsDesc, all-faulty, "available")
 	gauge(targetsDesc, faulty, "error")
 	gauge(uncollectedDesc, uncollected)
+	gauge(unverifiedDesc, unverified)
 	gauge(storedDesc, stored)
 	gauge(failureDesc, unixSeconds(failure))
 	gauge(damagedDesc, view.DamagedBackups())

@@ -13,7 +13,7 @@ import (
 )
 
 // errNoAnswer is the cause of an Open that took too long.
-var errNoAnswer = errors.New("it does not answer")
+var errNoAnswer = fmt.Errorf("%w: it does not answer", store.ErrOutage)
 
 // Repository is the open repository of a target.
 type Repository struct {
@@ -32,13 +32,17 @@ func Open(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) (*Re
 }
 
 func openWithin(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, limit time.Duration) (*Repository, error) {
-	r, err := connect(ctx, t, ownerOf(view, t), limit, repository.Open)
+	return openWith(ctx, view, t, limit, repository.Open)
+}
+
+func openWith(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, limit time.Duration, open opener) (*Repository, error) {
+	r, err := connect(ctx, t, ownerOf(view, t), limit, open)
 	if err == nil && r.ID() != t.Repository {
 		err = fmt.Errorf("%s holds another repository", r.store)
 		r.Close()
 	}
 	elsewhere := errors.Is(err, repository.ErrNoRepository) || errors.Is(err, repository.ErrWrongKey) ||
-		errors.Is(err, store.ErrUnavailable) || r != nil
+		errors.Is(err, store.ErrUnavailable) && !errors.Is(err, store.ErrOutage) || r != nil
 	switch {
 	case err == nil:
 		return r, nil
@@ -48,7 +52,11 @@ func openWithin(ctx context.Context, view *cluster.View, t *cluster.BackupTarget
 	return nil, fmt.Errorf("open backup target %s: %w", t.Name, err)
 }
 
+// ownerOf returns the zero Owner, with which nothing can be written, for a read-only target.
 func ownerOf(view *cluster.View, t *cluster.BackupTarget) repository.Owner {
+	if t.ReadOnly {
+		return repository.Owner{}
+	}
 	owner := repository.Owner{Token: t.OwnerToken}
 	if a := view.Authority(); a != nil {
 		owner.Cluster = a.ClusterID
@@ -59,6 +67,13 @@ func ownerOf(view *cluster.View, t *cluster.BackupTarget) repository.Owner {
 // opener is repository.Open or repository.Init.
 type opener func(context.Context, store.Store, repository.Key, repository.Owner) (*repository.Repository, error)
 
+// toAdopt returns an opener that replaces a lost configuration of the target's repository.
+func toAdopt(t *cluster.BackupTarget) opener {
+	return func(ctx context.Context, st store.Store, key repository.Key, owner repository.Owner) (*repository.Repository, error) {
+		return repository.OpenToAdopt(ctx, st, key, owner, t.Repository)
+	}
+}
+
 func connect(ctx context.Context, t *cluster.BackupTarget, owner repository.Owner, limit time.Duration, open opener) (*Repository, error) {
 	key, err := repository.ParseKey(t.RecoveryKey)
 	if err != nil {
@@ -66,13 +81,16 @@ func connect(ctx context.Context, t *cluster.BackupTarget, owner repository.Owne
 	}
 	config := store.Config{Dir: t.Dir}
 	if s := t.S3; s != nil {
-		config.S3 = &store.S3Config{URL: s.URL, Region: s.Region, AccessKey: s.AccessKey, SecretKey: s.SecretKey, CACert: s.CACert}
+		config.S3 = &store.S3Config{
+			URL: s.URL, Region: s.Region, AccessKey: s.AccessKey, SecretKey: s.SecretKey, CACert: s.CACert,
+			VirtualHosted: s.VirtualHosted, Proxy: s.Proxy,
+		}
 	}
 	st, err := store.Open(config)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, errNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(store.WithRetryFor(ctx, 0), limit, errNoAnswer)
 	defer cancel()
 	r, err := open(ctx, st, key, owner)
 	if err != nil {
@@ -91,8 +109,9 @@ type Targets struct{}
 
 // Prepare makes a new target ready for cluster.CreateBackupTarget. It creates a repository at the
 // target's location, with t.RecoveryKey or else a new key. With adopt, it instead takes over the
-// repository that is there, whose former cluster can then no longer write to it. It sets
-// t.RecoveryKey, t.Repository and t.OwnerToken.
+// repository that is there, whose former cluster can then no longer write to it. The repository
+// of a read-only target is only opened. Prepare sets t.RecoveryKey, t.Repository, t.OwnerToken and
+// t.Health.Versioned.
 //
 // The caller calls undo if the command is refused, but not if its outcome is unknown.
 func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) (undo func(context.Context), err error) {
@@ -105,6 +124,8 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 	t.RecoveryKey, t.OwnerToken = key.Text(), repository.NewOwnerToken()
 	open := opener(repository.Init)
 	if adopt {
+		open = toAdopt(t)
+	} else if t.ReadOnly {
 		open = repository.Open
 	}
 	r, err := connect(ctx, t, ownerOf(view, t), defaultTiming.open, open)
@@ -112,7 +133,10 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 		return nil, unusableTarget(err)
 	}
 	defer r.Close() // undo may still use it: Close only drops idle connections.
-	t.Repository = r.ID()
+	if t.Repository = r.ID(); t.ReadOnly {
+		return func(context.Context) {}, nil
+	}
+	t.Health.Versioned = view.AllKnow(cluster.BackupTargetOptionCommands) && store.Versioned(ctx, r.store)
 	if !adopt {
 		return func(ctx context.Context) { _ = r.RemoveIfEmpty(ctx) }, nil
 	}
@@ -136,21 +160,44 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 }
 
 // Try checks that this node can use an existing target, for example with a new location or new
-// credentials. With adopt, it first takes the repository back from whichever cluster owns it.
+// credentials. A new location must list all backups that the catalog knows. With adopt, Try takes the
+// repository over from whichever cluster owns it.
 func (Targets) Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error {
-	r, err := Open(ctx, view, t)
+	open := opener(repository.Open)
+	if adopt {
+		open = toAdopt(t)
+	}
+	r, err := openWith(ctx, view, t, defaultTiming.open, open)
 	if err != nil {
 		return unusableTarget(err)
 	}
 	defer r.Close()
-	check := r.CheckOwner
-	if adopt {
-		check = r.Adopt
+	if t.ReadOnly {
+		return nil
 	}
-	if err := check(ctx); err != nil {
+	if old, ok := view.BackupTarget(t.ID); ok && locationOf(old) != locationOf(t) {
+		if err = r.CheckListed(ctx, catalogOf(view, t.ID).Complete); errors.Is(err, repository.ErrUnlisted) {
+			err = fmt.Errorf("%w; copy the whole target first, or delete these backups", err)
+		}
+	}
+	switch {
+	case err != nil:
+	case adopt:
+		err = r.Adopt(ctx)
+	default:
+		err = r.CheckOwner(ctx)
+	}
+	if err != nil {
 		return unusableTarget(err)
 	}
 	return nil
+}
+
+func locationOf(t *cluster.BackupTarget) string {
+	if t.S3 != nil {
+		return t.S3.URL
+	}
+	return t.Dir
 }
 
 func unusableTarget(err error) error {

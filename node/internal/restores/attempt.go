@@ -50,7 +50,7 @@ func (l *Loop) restore(ctx context.Context, r *cluster.BackupRestore) {
 	a, began := &attempt{Loop: l, id: r.ID, written: map[string]bool{}}, time.Now()
 	var failingSince time.Time
 	for failures := 1; ; failures++ {
-		firmware, err := a.run(ctx)
+		firmware, err := a.run(store.WithRetryFor(ctx, maxOutage))
 		if failures == 1 {
 			failingSince = time.Now()
 		}
@@ -91,6 +91,8 @@ func explain(err error) string {
 		return "the backup is no longer on its target"
 	case is(repository.ErrNewerFormat):
 		return "the backup was written by a newer version of Kilonova"
+	case is(store.ErrArchived):
+		return "a part of the backup was moved to an archive storage class, from which it must be restored first"
 	case is(errTarget, store.ErrUnavailable, store.ErrDenied):
 		return "the backup target cannot be read"
 	case is(disk.ErrFull, syscall.ENOSPC, syscall.EDQUOT):
@@ -103,7 +105,7 @@ func explain(err error) string {
 func isFinal(err error, failures int, failingFor time.Duration) bool {
 	for _, final := range []error{
 		repository.ErrDamaged, repository.ErrNotFound, repository.ErrWrongKey, repository.ErrNewerFormat,
-		disk.ErrFull, disk.ErrTimeLimit,
+		store.ErrArchived, disk.ErrFull, disk.ErrTimeLimit,
 	} {
 		if errors.Is(err, final) {
 			return true

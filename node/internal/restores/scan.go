@@ -3,7 +3,6 @@ package restores
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +13,9 @@ import (
 )
 
 var scanDelay = backoff.Policy{Min: time.Second, Max: 5 * time.Minute}
+
+// rescanEvery is the time between two scans of a read-only target, whose owner keeps changing it.
+const rescanEvery = time.Minute
 
 // scanner compares each target with the catalog once when this node becomes its collector, and again
 // when the target is changed. That covers a target that is adopted, and a cluster that was restored.
@@ -31,10 +33,11 @@ type scan struct {
 type targetSettings struct {
 	dir, owner string
 	s3         cluster.BackupS3
+	readOnly   bool
 }
 
 func settingsOf(t *cluster.BackupTarget) targetSettings {
-	s := targetSettings{dir: t.Dir, owner: t.OwnerToken}
+	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly}
 	if t.S3 != nil {
 		s.s3 = *t.S3
 	}
@@ -60,21 +63,38 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 			s.scans = map[string]scan{}
 		}
 		s.scans[t.ID] = scan{settingsOf(t), cancel}
-		wg.Go(func() {
-			for failures := 1; ; failures++ {
-				err := s.scan(own, t)
-				if err == nil || own.Err() != nil {
-					return
-				}
-				s.cfg.Log.Warn("failed to compare backup target with the catalog, will retry", "target", t, "err", err)
-				sleep(own, scanDelay.After(failures))
-			}
-		})
+		wg.Go(func() { s.run(own, t) })
 	}
 }
 
-// scan adds the backups that only the target has to the catalog, and forgets the inherited ones that
-// only the catalog has.
+// run scans a target until that has succeeded, or a read-only one until ctx ends.
+func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget) {
+	for failures := 0; ; {
+		switch err := s.scan(ctx, t); {
+		case ctx.Err() != nil, err == nil && !t.ReadOnly:
+			return
+		case err == nil:
+			failures = 0
+			sleep(ctx, rescanEvery)
+		default:
+			failures++
+			s.cfg.Log.Warn("failed to compare backup target with the catalog, will retry", "target", t, "err", err)
+			sleep(ctx, scanDelay.After(failures))
+		}
+	}
+}
+
+// manifestsIn returns the IDs of the manifests that the catalog has for a target.
+func manifestsIn(view *cluster.View, target *cluster.BackupTarget) map[string]bool {
+	known := map[string]bool{}
+	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
+		known[b.Stored.Manifest], known[b.Run.Manifest] = true, true
+	}
+	return known
+}
+
+// scan adds the backups that only the target has to the catalog, and forgets those of other clusters
+// that only the catalog has.
 func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error {
 	view, _ := s.cfg.Cluster.Latest()
 	repo, err := backups.Open(ctx, view, target)
@@ -82,34 +102,48 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 		return err
 	}
 	defer repo.Close()
-	manifests, unreadable, err := repo.List(ctx)
+	listed, known := map[string]bool{}, manifestsIn(view, target)
+	manifests, unreadable, err := repo.ListExcept(ctx, func(id string) bool {
+		listed[id] = true
+		return known[id]
+	})
 	if err != nil {
 		return err
 	}
 	if view, err = s.cfg.Cluster.Read(ctx); err != nil {
 		return err
 	}
-	listed, known := map[string]bool{}, map[string]bool{}
 	for _, p := range unreadable {
-		listed[p.ID] = true
 		s.cfg.Log.Warn("failed to read manifest on backup target, skipping it", "target", target, "manifest", p.ID, "err", p.Err)
 	}
-	for _, m := range manifests {
-		listed[m.ID] = true
+	if err := s.forget(ctx, view, repo, target, listed); err != nil {
+		return err
 	}
-	for _, b := range slices.Collect(view.Backups(cluster.BackupQuery{Target: target.ID})) {
-		known[b.Stored.Manifest], known[b.Run.Manifest] = true, true
-		if view.Inherited(b) && !listed[b.Stored.Manifest] {
-			if err := s.commit(ctx, &cluster.ForgetBackup{ID: b.ID}); err != nil {
-				return err
-			}
-		}
-	}
+	known = manifestsIn(view, target)
 	for _, m := range manifests { // Of several attempts at one backup, the newest comes first and wins.
 		if !known[m.ID] && !view.ManifestAbandoned(target.ID, m.ID) {
 			if err := s.adopt(ctx, repo, target, m.ID); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// forget removes the backups from the catalog that another cluster has deleted. A forgotten backup no
+// longer stops a collection, so it takes a second listing, and on a writable target a first one that
+// is not empty: that is what an unfinished copy of the target looks like.
+func (s *scanner) forget(ctx context.Context, view *cluster.View, repo *backups.Repository, target *cluster.BackupTarget, listed map[string]bool) error {
+	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
+		if listed[b.Stored.Manifest] || !target.ReadOnly && (len(listed) == 0 || !view.Inherited(b)) {
+			continue
+		}
+		_, err := repo.Manifest(ctx, b.Stored.Manifest)
+		if errors.Is(err, repository.ErrNotFound) {
+			err = s.commit(ctx, &cluster.ForgetBackup{ID: b.ID})
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

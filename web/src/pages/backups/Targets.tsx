@@ -2,6 +2,7 @@ import { useState } from "react";
 import { api } from "../../api/client";
 import { poll } from "../../api/query";
 import {
+  CheckField,
   CopyBlock,
   FormDialog,
   InfoDialog,
@@ -30,6 +31,7 @@ function showKey(target: Target, key: string): void {
         Anybody who has the key and the target can read them all.
       </p>
       <CopyBlock label="Recovery key" text={key} />
+      {target.warning && <p>{target.warning}</p>}
     </InfoDialog>,
   );
 }
@@ -46,12 +48,13 @@ export function Targets() {
         disabled: target.may_hold_cluster_state && "Only root on a node can read it.",
         run: () => perform(fetchKey),
       },
-      !target.default && {
+      !(target.default || target.read_only) && {
         label: "Make default",
         run: () => perform(() => api.patch(url, { backup_target: { default: true } })),
       },
+      { label: "Set verification", run: () => openDialog(<VerificationDialog target={target} />) },
       { label: "Verify", run: () => perform(() => api.post(`${url}/verify`), "The verification has begun.") },
-      {
+      !target.read_only && {
         label: "Collect garbage",
         run: () => perform(() => api.post(`${url}/collect`), "The garbage collection has begun."),
       },
@@ -80,6 +83,7 @@ export function Targets() {
                 cell: (t) => (
                   <>
                     {nameOf(t)} {t.default && <span className="muted">(default)</span>}
+                    {t.read_only && <span className="muted">(read-only)</span>}
                     <div className="muted">{printable(t.dir ?? t.s3?.url ?? "")}</div>
                   </>
                 ),
@@ -89,7 +93,9 @@ export function Targets() {
                 cell: (t) => (
                   <>
                     <Status value={t.verifying ? "verifying" : t.collecting ? "collecting" : t.status} />
-                    <div className="muted">{printable(t.fault)}</div>
+                    <div className="muted">
+                      {printable(t.fault || t.collect_fault || t.verify_fault || t.warning)}
+                    </div>
                   </>
                 ),
               },
@@ -107,10 +113,30 @@ export function Targets() {
   );
 }
 
+function VerificationDialog({ target }: { target: Target }) {
+  const save = (v: FormValues) =>
+    api.patch(`${targetsUrl}/${target.id}`, { backup_target: { verify_days: v.number("verify_days") } });
+  return (
+    <FormDialog title={`Verification of ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
+      <TextField
+        label="Interval in days"
+        name="verify_days"
+        type="number"
+        min={0}
+        required
+        defaultValue={target.verify_days}
+        hint="All data is downloaded once in this time. 0 turns automatic verification off."
+      />
+    </FormDialog>
+  );
+}
+
 function AddTargetDialog() {
   const [s3, setS3] = useState(false);
   const add = async (v: FormValues) => {
     const key = v.optional("recovery_key");
+    const readOnly = v.checked("read_only");
+    const existing = { recovery_key: key, adopt: !!key && !readOnly, read_only: readOnly };
     const location = s3
       ? {
           s3: {
@@ -119,12 +145,14 @@ function AddTargetDialog() {
             access_key: v.text("access_key"),
             secret_key: v.text("secret_key"),
             ca_cert: v.optional("ca_cert"),
+            virtual_hosted: v.checked("virtual_hosted"),
+            proxy: v.optional("proxy"),
           },
         }
       : { dir: v.text("dir") };
     const { backup_target: target } = await api.post<{ backup_target: Target & { recovery_key: string } }>(
       targetsUrl,
-      { backup_target: { name: v.text("name"), ...location, recovery_key: key, adopt: !!key } },
+      { backup_target: { name: v.text("name"), ...location, ...existing } },
     );
     if (!key) showKey(target, target.recovery_key);
   };
@@ -144,10 +172,12 @@ function AddTargetDialog() {
       {s3 ? (
         <>
           <TextField label="URL" name="url" required placeholder="https://s3.example.com/bucket/prefix" />
+          <CheckField label="Virtual-hosted" name="virtual_hosted" hint="The bucket is part of the host." />
           <TextField label="Region" name="region" />
           <TextField label="Access key" name="access_key" required />
           <TextField label="Secret key" name="secret_key" type="password" required />
           <TextAreaField label="CA certificate" name="ca_cert" hint="In PEM, if the hosts do not trust it." />
+          <TextField label="HTTP proxy" name="proxy" placeholder="http://proxy.example.com:3128" />
         </>
       ) : (
         <TextField label="Directory" name="dir" required hint="Every host must mount it at this path." />
@@ -156,8 +186,9 @@ function AddTargetDialog() {
         label="Recovery key"
         name="recovery_key"
         type="password"
-        hint="Only to adopt another cluster's backups. That cluster can then no longer write to the target."
+        hint="Only for another cluster's backups. That cluster loses the target, unless you add it read-only."
       />
+      <CheckField label="Read-only" name="read_only" hint="Restore from the target, and write nothing." />
     </FormDialog>
   );
 }

@@ -43,16 +43,21 @@ export interface Schedule {
   last_fault: string;
 }
 
-/** Only administrators see more than the ID, the name and the default flag. */
+/** Only administrators see more than the ID, the name, the status and the two flags. */
 export interface Target {
   id: string;
   name: string;
   default: boolean;
+  read_only: boolean;
   may_hold_cluster_state: boolean;
   dir?: string;
   s3?: { url: string };
   status: string;
   fault: string;
+  collect_fault: string;
+  verify_fault: string;
+  warning: string;
+  verify_days: number;
   stored_bytes: number;
   verifying: boolean;
   collecting: boolean;

@@ -12,7 +12,7 @@ export function TargetField({ defaultValue }: { defaultValue?: string }) {
   return (
     <Loaded query={useTargets()}>
       {(targets) =>
-        targets.length === 0 ? (
+        targets.every((target) => target.read_only) ? (
           <Notice tone="warn">
             The cluster has no backup target.{" "}
             {isAdmin ? <Link to="/backups/targets">Add one first.</Link> : "Ask an administrator to add one."}
@@ -21,7 +21,7 @@ export function TargetField({ defaultValue }: { defaultValue?: string }) {
           <SelectField
             label="Target"
             name="target"
-            options={optionsOf(targets)}
+            options={optionsOf(targets.filter((target) => !target.read_only))}
             defaultValue={defaultValue ?? targets.find((target) => target.default)?.id}
           />
         )

@@ -1,0 +1,89 @@
+package clusterapi
+
+import (
+	"cmp"
+	"net/url"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/s3url"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// maxTargetBody leaves space for a CA file as people save it, with comments and escaped line breaks.
+const maxTargetBody = 2 * usertext.MaxCABundle
+
+// BackupS3 locates a bucket. SecretKey and CACert are only in requests.
+type BackupS3 struct {
+	URL       string  `json:"url,omitempty"`
+	Region    string  `json:"region,omitempty"`
+	AccessKey string  `json:"access_key,omitempty"`
+	SecretKey string  `json:"secret_key,omitempty"`
+	CACert    *string `json:"ca_cert,omitempty"` // PEM; an empty string removes it
+
+	// VirtualHosted puts the bucket in the host name of each request. A request with a new URL must
+	// say so again.
+	VirtualHosted bool `json:"virtual_hosted,omitempty"`
+
+	// Proxy is the URL of an HTTP proxy. An empty string removes it. Responses hide its password.
+	Proxy *string `json:"proxy,omitempty"`
+}
+
+func describeS3(s *cluster.BackupS3) *BackupS3 {
+	out := &BackupS3{URL: s3url.Escape(s.URL), Region: s.Region, AccessKey: s.AccessKey, VirtualHosted: s.VirtualHosted}
+	if s.Proxy != "" {
+		out.Proxy = new(withoutPassword(s.Proxy))
+	}
+	return out
+}
+
+func withoutPassword(proxy string) string {
+	u, _ := url.Parse(proxy)
+	return u.Redacted() // empty for nil
+}
+
+// over returns the location that results from changing old, which may be nil.
+func (s *BackupS3) over(old *cluster.BackupS3) (_ *cluster.BackupS3, err error) {
+	if s == nil {
+		return nil, nil
+	}
+	next := *cmp.Or(old, &cluster.BackupS3{})
+	next.Region, next.AccessKey = cmp.Or(usertext.Trim(s.Region), next.Region), cmp.Or(usertext.Trim(s.AccessKey), next.AccessKey)
+	next.SecretKey = cmp.Or(s.SecretKey, next.SecretKey)
+	// A stored URL is never read again unless it changes, because that could change its meaning.
+	if changed := s.URL != "" && s.URL != next.URL; changed || s.VirtualHosted && !next.VirtualHosted {
+		text := s.URL
+		if !changed {
+			text = s3url.Escape(next.URL)
+		}
+		l, err := s3url.Normalize(text, s.VirtualHosted)
+		if err != nil {
+			return nil, cluster.Errorf(cluster.Invalid, "The S3 URL cannot be used: %v.", err)
+		}
+		next.URL, next.VirtualHosted = l.URL, l.VirtualHosted
+	}
+	if s.CACert != nil {
+		if next.CACert = ""; strings.TrimSpace(*s.CACert) != "" {
+			if next.CACert, err = usertext.CABundle([]byte(*s.CACert)); err != nil {
+				return nil, cluster.Errorf(cluster.Invalid, "The CA certificate cannot be used: %v.", err)
+			}
+		}
+	}
+	if s.Proxy != nil && *s.Proxy != withoutPassword(next.Proxy) {
+		if next.Proxy, err = s3url.Proxy(*s.Proxy); err != nil {
+			return nil, cluster.Errorf(cluster.Invalid, "The proxy's URL cannot be used: %v.", err)
+		}
+	}
+	return &next, nil
+}
+
+// verifyDays returns the value of cluster.BackupTarget.VerifyDays, or 0 if the request has none.
+func (r *BackupTargetRequest) verifyDays() (int, error) {
+	switch {
+	case r.VerifyDays == nil:
+		return 0, nil
+	case *r.VerifyDays < 0 || *r.VerifyDays > cluster.MaxVerifyDays:
+		return 0, cluster.Errorf(cluster.Invalid, "verify_days must be between 1 and %d, or 0 for off.", cluster.MaxVerifyDays)
+	}
+	return cmp.Or(*r.VerifyDays, cluster.VerifyNever), nil
+}
