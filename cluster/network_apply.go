@@ -40,7 +40,10 @@ func (s *state) saveNetwork(o *PutNetwork) ([]string, *Error) {
 		return nil, err
 	}
 	if n.Type == NetworkVXLAN && n.Segment == 0 {
-		n.Segment = s.nextVNI()
+		var err *Error
+		if n.Segment, err = s.nextVNI(); err != nil {
+			return nil, err
+		}
 	}
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putNetwork(&n)

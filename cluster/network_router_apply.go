@@ -37,7 +37,11 @@ func (s *state) saveRouter(o *PutRouter) ([]string, *Error) {
 		if err := firstOf(s.checkProjectIs(in.Project), s.checkNetworkQuota(in.Project, QuotaRouters, u.Routers)); err != nil {
 			return nil, err
 		}
-		r.ID, r.Project, r.Created, r.TransitVNI = in.ID, in.Project, s.t.meta.Time, s.nextVNI()
+		vni, err := s.nextVNI()
+		if err != nil {
+			return nil, err
+		}
+		r.ID, r.Project, r.Created, r.TransitVNI = in.ID, in.Project, s.t.meta.Time, vni
 	}
 	r.Name, r.Description, r.Down, r.Tags, r.Routes = in.Name, in.Description, in.Down, in.Tags, in.Routes
 	if o.Gateway != nil {

@@ -60,14 +60,3 @@ const (
 	FirstVNI = 1
 	LastVNI  = 1<<24 - 2 // nodes probe their tunnels with the highest one
 )
-
-// nextVNI returns an identifier that no network or router has. It continues after the last one
-// that it returned, so an identifier is not reused while a slow node still has its former owner.
-func (s *state) nextVNI() uint32 {
-	for {
-		s.t.meta.VNI = s.t.meta.VNI%LastVNI + FirstVNI
-		if _, taken := s.t.vnis.Get(sortable(uint64(s.t.meta.VNI))); !taken {
-			return s.t.meta.VNI
-		}
-	}
-}

@@ -91,6 +91,8 @@ type Settings struct {
 	// APIAddress is the virtual API address, or "". See APIHolder. It needs APIAddressCommands.
 	APIAddress string `json:"api_address,omitempty"`
 
+	Tunnel TunnelSettings `json:"tunnel,omitzero"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be in force; 0: there are none.
 	Former time.Duration `json:"former,omitempty"`
 }

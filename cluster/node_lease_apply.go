@@ -132,7 +132,11 @@ func (s *state) saveSettings(o *PutSettings) ([]string, *Error) {
 		if err != nil {
 			return nil, err
 		}
-		next = o.Settings
+		if next = o.Settings; !s.t.allKnow(HostNetworkCommands) {
+			next.Tunnel = present.Tunnel
+		} else if err := s.t.checkTunnelSettings(present.Tunnel, next.Tunnel); err != nil {
+			return nil, err
+		}
 		next.NeutronDefaults = next.NeutronDefaults && s.t.allKnow(NetworkingCommands)
 		if next.Former = present.Former; present.Lease != next.Lease {
 			next.Former = max(present.Former, present.Lease.Dead)

@@ -26,6 +26,9 @@ type Settings struct {
 	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
 
 	APIAddress *string `json:"api_address,omitempty"` // the virtual API address; "": none
+
+	TunnelPort *int   `json:"tunnel_port,omitempty"` // the UDP port of VXLAN
+	VNIRange   string `json:"vni_range,omitempty"`   // FIRST-LAST, for new private networks and routers
 }
 
 // The values of Settings.NetworkDefaults.
@@ -61,6 +64,7 @@ func renderSettings(s cluster.Settings) Settings {
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
 		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress,
 	}
+	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	if s.NeutronDefaults {
 		out.NetworkDefaults = NeutronDefaults
 	}
@@ -94,6 +98,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if address := body.Settings.APIAddress; err == nil && address != nil {
 			next.APIAddress, err = s.apiAddress(v, *address)
+		}
+		if err == nil {
+			next.Tunnel, err = body.Settings.changeTunnel(v)
 		}
 		changed = next
 		return &cluster.PutSettings{Settings: next}, err

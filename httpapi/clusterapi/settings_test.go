@@ -52,6 +52,13 @@ func TestSettings_AreShownAndChanged(t *testing.T) {
 		}
 	}
 	a.refused(http.StatusBadRequest, "badRequest", "want flat or neutron", "PUT", "/settings", `{"settings":{"network_defaults":"x"}}`)
+	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"tunnel_port":8472,"vni_range":"5000 : 5999"}}`, nil)
+	if a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"restarts":3}}`, &got); *got.Settings.TunnelPort != 8472 || got.Settings.VNIRange != "5000-5999" {
+		t.Errorf("the tunnel settings are %+v", got.Settings)
+	}
+	for _, bad := range []string{`"tunnel_port":0`, `"tunnel_port":65536`, `"vni_range":"7"`, `"vni_range":"0-9"`, `"vni_range":"9-8"`, `"vni_range":"1-16777215"`} {
+		a.refused(http.StatusBadRequest, "badRequest", "from 1 through", "PUT", "/settings", `{"settings":{`+bad+`}}`)
+	}
 	var check clusterapi.Check
 	if a.want(http.StatusOK, "GET", "/check", "", &check); check.Reserve.Nodes != 2 || check.Reserve.Kept {
 		t.Errorf("the check says %+v", check.Reserve)

@@ -25,6 +25,11 @@ func newClusterCommand() *cobra.Command {
 const networkDefaultsUsage = "flat networks and open default security groups (flat), or private networks and " +
 	"default groups that admit only their members (neutron)"
 
+const (
+	tunnelPortUsage = "UDP port of the VXLAN tunnels between nodes"
+	vniRangeUsage   = "VXLAN network identifiers of new private networks and routers"
+)
+
 // neutronDefaults reads the flag --network-defaults of "node init".
 func neutronDefaults(value, backup string) (bool, error) {
 	switch {
@@ -37,11 +42,14 @@ func neutronDefaults(value, backup string) (bool, error) {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement, networks, apiAddress string
-	var restarts, reserve int
+	var stop, kill, dead, placement, networks, apiAddress, vniRange string
+	var restarts, reserve, tunnelPort int
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
-		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks}
+		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange}
+		if cmd.Flags().Changed("tunnel-port") {
+			want.TunnelPort = &tunnelPort
+		}
 		if cmd.Flags().Changed("restarts") {
 			want.Restarts = &restarts
 		}
@@ -87,6 +95,8 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
 	cmd.Flags().StringVar(&networks, "network-defaults", "", networkDefaultsUsage)
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
+	cmd.Flags().IntVar(&tunnelPort, "tunnel-port", 0, tunnelPortUsage)
+	cmd.Flags().StringVar(&vniRange, "vni-range", "", vniRangeUsage+", as FIRST-LAST")
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	return cmd
@@ -109,6 +119,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	}
 	if s.APIAddress != nil {
 		fmt.Fprintf(w, "api-address\t%s\t%s\n", cmp.Or(*s.APIAddress, "none"), apiAddressUsage)
+	}
+	if s.TunnelPort != nil {
+		fmt.Fprintf(w, "tunnel-port\t%d\t%s\nvni-range\t%s\t%s\n", *s.TunnelPort, tunnelPortUsage, s.VNIRange, vniRangeUsage)
 	}
 }
 
