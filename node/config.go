@@ -49,6 +49,13 @@ type Networks struct {
 	// DNSForwarders answer guests' queries for names outside their network. Empty: the host's own.
 	DNSForwarders []netip.AddrPort
 
+	// NoHostResolver keeps guests' queries from the host's own DNS servers if DNSForwarders is empty.
+	NoHostResolver bool
+
+	// PortConnections limits the tracked connections that a port opens, and those that it accepts.
+	// Zero is the default, and a negative number is no limit.
+	PortConnections int
+
 	API APIAccess
 }
 

@@ -16,7 +16,7 @@ import (
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and
 // serves all metrics. Those of instances are only for callers who may see the instances.
 func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, recorder *usage.Recorder) http.Handler {
-	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api})
+	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api}, n.host.networking)
 	n.exportCertificateExpiries()
 	public := promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{})
 	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"sync"
@@ -14,6 +15,9 @@ import (
 	"github.com/kilonova/kilonova/node/internal/printable"
 	"github.com/kilonova/kilonova/node/operate"
 )
+
+// DefaultPortConnections is the default of Networks.PortConnections.
+const DefaultPortConnections = hostnet.DefaultPortConnections
 
 // resolvConf names the host's DNS servers.
 const resolvConf = "/etc/resolv.conf"
@@ -51,7 +55,7 @@ func (n *node) openNetworking() *networking {
 	}
 	w.loop = network.New(network.Config{
 		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir, Tunnel: netip.MustParseAddr(n.cfg.Bind),
-		Bridges: n.cfg.Bridges, GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders,
+		Bridges: n.cfg.Bridges, GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders, PortConnections: n.cfg.portConnections(),
 		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
 		Up: func(id cluster.NodeID) bool {
 			up, _ := n.members.Liveness(id)
@@ -62,9 +66,14 @@ func (n *node) openNetworking() *networking {
 	return w
 }
 
+// portConnections returns the connection limit of a port, or 0 for none.
+func (c *Config) portConnections() int {
+	return max(cmp.Or(c.PortConnections, DefaultPortConnections), 0)
+}
+
 // dnsForwarders returns the servers that answer guests' queries for names outside their network.
 func (c *Config) dnsForwarders() []netip.AddrPort {
-	if len(c.DNSForwarders) > 0 {
+	if len(c.DNSForwarders) > 0 || c.NoHostResolver {
 		return c.DNSForwarders
 	}
 	servers, err := services.ReadNameservers(resolvConf)

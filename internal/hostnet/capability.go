@@ -89,8 +89,7 @@ func probe(ctx context.Context, dir *netns.Dir) (err error) {
 			return fmt.Errorf("the kernel cannot create a %s device: %w", link.Type(), err)
 		}
 	}
-	_, err = ns.Nft(ctx, "table bridge probe { chain c { type filter hook forward priority 0; }; }")
-	return err
+	return probeFeatures(ctx, ns)
 }
 
 // MTUOf returns the MTU of the interface that has an address. It returns 0 if none has it, or only

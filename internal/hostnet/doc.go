@@ -8,6 +8,7 @@
 //   - services answers the guests' DHCP, DNS and metadata requests and advertises routers.
 //   - routing builds each router's namespace, with its routes and address translation.
 //   - balancer builds each load balancer's namespace, and checks the health of its members.
+//   - neighbors and limits keep one project from filling the kernel tables that all namespaces share.
 //
 // None of them knows the replicated state. What they build outlives the daemon, and a new daemon
 // adopts it. docs/design/networking.md explains the design.

@@ -34,6 +34,8 @@ type Config struct {
 	GuestVeths bool       // guests are namespaces on veths, not virtual machines on taps
 	Log        *slog.Logger
 
+	PortConnections int // see vswitch.Config and RaiseLimits
+
 	Metadata   func(port string) http.Handler
 	Names      services.Names
 	Forwarders func() []netip.AddrPort
@@ -71,7 +73,7 @@ type Host struct {
 func New(c Config) *Host {
 	h := &Host{dir: c.Dir, syncing: make(chan struct{}, 1)}
 	h.work, h.abort = context.WithCancelCause(context.Background())
-	h.switches = vswitch.New(vswitch.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths})
+	h.switches = vswitch.New(vswitch.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, PortConnections: c.PortConnections})
 	h.routing = routing.New(routing.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, Changed: c.UplinksChanged})
 	h.networks = newResources[spec.Network]("network", spec.NetworkPrefix,
 		h.switches,
@@ -171,14 +173,18 @@ func describe[T any](r *resources[T]) []string {
 	return problems
 }
 
-// Protect keeps provider networks from sending VXLAN packets to the given addresses of the cluster's
-// hosts. With tunnels, it also makes this host accept such packets only from them.
-func (h *Host) Protect(ctx context.Context, members []netip.Addr, tunnels bool) error {
-	if !tunnels {
-		return h.switches.ProtectMembers(ctx, members)
-	}
-	return h.switches.Protect(ctx, members)
+// Protect decides who may send VXLAN packets. See vswitch.Switches.Protect.
+func (h *Host) Protect(ctx context.Context, f vswitch.Filter) error {
+	return h.switches.Protect(ctx, f)
 }
+
+// WatchFilter calls changed whenever Protect may have something to restore, until ctx ends.
+func (h *Host) WatchFilter(ctx context.Context, changed func()) error {
+	return h.switches.WatchFilter(ctx, changed)
+}
+
+// ForeignVNIs returns the VNIs of the operator's own VXLAN devices on the tunnel port.
+func (h *Host) ForeignVNIs() []uint32 { return h.switches.ForeignVNIs() }
 
 // DeadUplinks returns the routers whose gateway port is here and whose upstream router is silent.
 func (h *Host) DeadUplinks() []string { return h.routing.DeadUplinks() }

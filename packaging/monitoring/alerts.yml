@@ -21,6 +21,42 @@ groups:
           summary: "Node {{ $labels.node }} is down."
           description: Its servers are down unless they have failed over. Run kilonova node list.
 
+      - alert: KilonovaNeighborTableFull
+        expr: increase(kilonova_neighbor_table_overflows_total[10m]) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The {{ $labels.family }} neighbour table of {{ $labels.instance }} is full."
+          description: Guests of all projects lose packets. Raise gc_thresh3 on that host.
+
+      - alert: KilonovaConntrackTableFull
+        expr: kilonova_conntrack_entries / ignoring (of) group_left kilonova_conntrack_limit > 0.9
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A connection table ({{ $labels.of }}) on {{ $labels.instance }} is nearly full."
+          description: A full table refuses new connections. Run kilonova node show, which names its owner.
+
+      - alert: KilonovaConntrackHashOverloaded
+        expr: kilonova_conntrack_entries_per_bucket >= 8
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The hash table of tracked connections on {{ $labels.instance }} is overloaded."
+          description: It slows all networks down, and can refuse connections. Raise nf_conntrack_buckets on that host.
+
+      - alert: KilonovaPortAtConnectionLimit
+        expr: kilonova_ports_at_connection_limit > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A port on {{ $labels.instance }} is at its connection limit."
+          description: Its new connections are refused. Run kilonova node show, which names the port.
+
       - alert: KilonovaCephFenceProblem
         expr: max by (job) (kilonova_ceph_fence_problems) > 0
         for: 5m

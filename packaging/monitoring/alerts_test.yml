@@ -355,6 +355,68 @@ tests:
               summary: "Events cannot be delivered to a webhook."
               description: Run kilonova webhook list, and read its last error.
 
+  - name: KilonovaNeighborTableFull
+    interval: 1m
+    input_series:
+      - series: 'kilonova_neighbor_table_overflows_total{job="kilonova",instance="n1:8774",family="ipv4"}'
+        values: 3x9 4+1x20
+    alert_rule_test:
+      - {alertname: KilonovaNeighborTableFull, eval_time: 9m}
+      - alertname: KilonovaNeighborTableFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", instance: "n1:8774", family: "ipv4", severity: "critical"}
+            exp_annotations:
+              summary: The ipv4 neighbour table of n1:8774 is full.
+              description: Guests of all projects lose packets. Raise gc_thresh3 on that host.
+
+  - name: KilonovaConntrackTableFull
+    interval: 1m
+    input_series:
+      - series: 'kilonova_conntrack_entries{job="kilonova",instance="n1:8774",of="router"}'
+        values: 10x9 950x20
+      - series: 'kilonova_conntrack_limit{job="kilonova",instance="n1:8774"}'
+        values: 1000x30
+    alert_rule_test:
+      - {alertname: KilonovaConntrackTableFull, eval_time: 9m}
+      - alertname: KilonovaConntrackTableFull
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", instance: "n1:8774", of: "router", severity: "warning"}
+            exp_annotations:
+              summary: A connection table (router) on n1:8774 is nearly full.
+              description: A full table refuses new connections. Run kilonova node show, which names its owner.
+
+  - name: KilonovaConntrackHashOverloaded
+    interval: 1m
+    input_series:
+      - series: 'kilonova_conntrack_entries_per_bucket{job="kilonova",instance="n1:8774"}'
+        values: 1x9 9x20
+    alert_rule_test:
+      - {alertname: KilonovaConntrackHashOverloaded, eval_time: 9m}
+      - alertname: KilonovaConntrackHashOverloaded
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", instance: "n1:8774", severity: "warning"}
+            exp_annotations:
+              summary: The hash table of tracked connections on n1:8774 is overloaded.
+              description: It slows all networks down, and can refuse connections. Raise nf_conntrack_buckets on that host.
+
+  - name: KilonovaPortAtConnectionLimit
+    interval: 1m
+    input_series:
+      - series: 'kilonova_ports_at_connection_limit{job="kilonova",instance="n1:8774"}'
+        values: 0x9 1x20
+    alert_rule_test:
+      - {alertname: KilonovaPortAtConnectionLimit, eval_time: 9m}
+      - alertname: KilonovaPortAtConnectionLimit
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", instance: "n1:8774", severity: "warning"}
+            exp_annotations:
+              summary: A port on n1:8774 is at its connection limit.
+              description: Its new connections are refused. Run kilonova node show, which names the port.
+
   - name: A problem with a fence in Ceph lasts
     interval: 1m
     input_series:

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/kilonova/kilonova/internal/hostnet/neighbors"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
@@ -58,6 +59,7 @@ type balancer struct {
 	spec   *spec.Balancer
 	checks map[string]*check // by member
 	loaded *ruleset          // nil: what the kernel has is unknown
+	guard  neighbors.Guard
 }
 
 // New returns a Balancers that runs nothing yet.
@@ -139,7 +141,7 @@ func (h *Balancers) Forget(id string) {
 	if b := h.find(id); b != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.loaded = nil
+		b.loaded, b.guard = nil, neighbors.Guard{}
 	}
 }
 
@@ -163,6 +165,9 @@ func (b *balancer) apply(ctx context.Context, s *spec.Balancer) error {
 	b.spec = s
 	// The rules come first, so the virtual IP is never reachable without them.
 	if err := b.load(ctx); err != nil {
+		return err
+	}
+	if err := b.guard.Apply(ctx, b.ns, knownHops(s)); err != nil {
 		return err
 	}
 	if err := configureLink(b.ns, s); err != nil {

@@ -3,6 +3,7 @@ package balancer
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -78,6 +79,17 @@ func wantedRoutes(s *spec.Balancer) map[netip.Prefix]netip.Addr {
 		}
 	}
 	return routes
+}
+
+// knownHops returns the next hops that the load balancer may look up without limit.
+func knownHops(s *spec.Balancer) []netip.Addr {
+	known := slices.Collect(maps.Values(wantedRoutes(s)))
+	for _, p := range s.Pools {
+		for _, m := range p.Members {
+			known = append(known, m.Address.Addr(), m.Probe.Addr())
+		}
+	}
+	return known
 }
 
 func configureRoutes(ns *netns.Namespace, link netlink.Link, family int, s *spec.Balancer) error {

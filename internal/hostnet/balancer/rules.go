@@ -21,6 +21,14 @@ const (
 
 	// longestTimeout stands for no timeout. The kernel keeps one in 31 bits of milliseconds.
 	longestTimeout = 24 * 24 * time.Hour
+
+	// A closed connection holds one of a member's 64,512 source ports for timeWait seconds, as long as
+	// a Linux member keeps it in TIME_WAIT. That suffices for slowRate connections a second. Those
+	// beyond hold their port for briefTimeWait: meeting the member's TIME_WAIT costs a new connection
+	// one retransmission, whereas it would fail without a port.
+	timeWait      = 60
+	briefTimeWait = 5
+	slowRate      = 500
 )
 
 // ruleset is the nftables table of one load balancer.
@@ -65,7 +73,7 @@ func render(s *spec.Balancer, failed []string) *ruleset {
 			protocol, refusal = "udp", "reject"
 		}
 		chain := fmt.Sprintf("%s_%d", protocol, l.Port)
-		w.declare("chain", chain, append(w.admission(chain, l), w.choice(s, l, protocol, failed))...)
+		w.declare("chain", chain, append(w.admission(chain, l), w.choice(s, l, protocol, failed)...)...)
 		prerouting = append(prerouting, fmt.Sprintf("%s dport %d goto %s", protocol, l.Port, chain))
 		// What a listener did not translate arrives at the input hook.
 		input = append(input, fmt.Sprintf("%s dport %d %s", protocol, l.Port, refusal))
@@ -91,20 +99,34 @@ func (w *ruleWriter) admission(chain string, l spec.Listener) []string {
 		w.declare("set", name, "type inet_proto; size 2; flags dynamic;")
 		rules = append(rules, fmt.Sprintf("add @%s { meta l4proto ct count over %d } accept", name, l.ConnectionLimit))
 	}
-	if !l.UDP {
-		idle, connect := seconds(l.IdleTimeout), seconds(l.ConnectTimeout)
-		name := fmt.Sprintf("timeout_%d_%d", idle, connect)
-		w.declare("ct timeout", name, fmt.Sprintf("protocol tcp; policy = { established: %d, syn_sent: %d };", idle, connect))
-		rules = append(rules, fmt.Sprintf("ct timeout set %q", name))
-	}
 	return rules
 }
 
-// choice returns the rule that translates a listener's new connections, and records its targets.
-func (w *ruleWriter) choice(s *spec.Balancer, l spec.Listener, protocol string, failed []string) string {
+// timeouts returns the rules that set the timeouts of a new TCP connection to one of the members.
+func (w *ruleWriter) timeouts(l spec.Listener, members []spec.Member) []string {
+	if l.UDP {
+		return nil
+	}
+	idle, connect := seconds(l.IdleTimeout), seconds(l.ConnectTimeout)
+	set := func(closed int) string {
+		name := fmt.Sprintf("timeout_%d_%d_%d", idle, connect, closed)
+		w.declare("ct timeout", name, fmt.Sprintf("protocol tcp; policy = { established: %d, syn_sent: %d, time_wait: %d, close: %d };",
+			idle, connect, closed, min(closed, 10)))
+		return fmt.Sprintf("ct timeout set %q", name)
+	}
+	total, heaviest := 0, 1
+	for _, m := range members {
+		total, heaviest = total+m.Weight, max(heaviest, m.Weight)
+	}
+	rate := slowRate * max(total, 1) / heaviest // at which the busiest member gets slowRate
+	return []string{set(timeWait), fmt.Sprintf("limit rate over %d/second burst %[1]d packets %s", rate, set(briefTimeWait))}
+}
+
+// choice returns the rules that translate a listener's new connections, and records its targets.
+func (w *ruleWriter) choice(s *spec.Balancer, l spec.Listener, protocol string, failed []string) []string {
 	i := slices.IndexFunc(s.Pools, func(p spec.Pool) bool { return p.ID == l.Pool })
 	if i < 0 {
-		return "accept"
+		return []string{"accept"}
 	}
 	var healthy []spec.Member
 	for _, m := range s.Pools[i].Members {
@@ -115,13 +137,13 @@ func (w *ruleWriter) choice(s *spec.Balancer, l spec.Listener, protocol string, 
 	}
 	members := eligible(healthy)
 	if len(members) == 0 {
-		return "accept"
+		return append(w.timeouts(l, nil), "accept") // the objects stay for the connections that exist
 	}
 	chain := fmt.Sprintf("pool_%s_%d", protocol, i)
 	if !slices.Contains(w.objects, object{"chain", chain}) { // listeners can share a pool
 		w.declare("chain", chain, w.translation(protocol, s.Pools[i].Algorithm, members))
 	}
-	return "goto " + chain
+	return append(w.timeouts(l, members), "goto "+chain)
 }
 
 func (w *ruleWriter) translation(protocol string, algorithm spec.Algorithm, members []spec.Member) string {

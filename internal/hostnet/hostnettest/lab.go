@@ -147,7 +147,7 @@ func (l *Lab) AddHost() *Host {
 
 // Restart replaces the host's Switches by new ones, which remember nothing.
 func (h *Host) Restart() {
-	h.Switches = vswitch.New(vswitch.Config{Dir: h.Dir, Tunnel: h.Tunnel, GuestVeths: true})
+	h.Switches = vswitch.New(vswitch.Config{Dir: h.Dir, Tunnel: h.Tunnel, GuestVeths: true, PortConnections: vswitch.DefaultPortConnections})
 }
 
 // Apply applies networks to the host's switches.

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 )
 
@@ -166,4 +168,28 @@ func Echo(conn net.Conn, timeout time.Duration) error {
 	}
 	_, err := io.ReadFull(conn, b)
 	return err
+}
+
+// Scan sends one UDP datagram to each of count addresses, beginning with first.
+func Scan(t testing.TB, from *netns.Namespace, first netip.Addr, count int) {
+	t.Helper()
+	var conn *net.UDPConn
+	Must(t, from.Do(func() (err error) { conn, err = net.ListenUDP("udp", nil); return err }))
+	defer conn.Close()
+	raw, err := conn.SyscallConn()
+	Must(t, err)
+	// Datagrams count against the socket while they wait for a neighbour.
+	Must(t, raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, 64<<20) }))
+	Must(t, err)
+	for a := first; count > 0; a, count = a.Next(), count-1 {
+		_, _ = conn.WriteToUDPAddrPort([]byte("x"), netip.AddrPortFrom(a, 9)) // a full neighbour table refuses some
+	}
+}
+
+// Nft runs an nftables script that must succeed.
+func Nft(t testing.TB, ns *netns.Namespace, script string) string {
+	t.Helper()
+	out, err := ns.Nft(t.Context(), script)
+	Must(t, err)
+	return out
 }

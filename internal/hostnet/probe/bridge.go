@@ -29,29 +29,36 @@ var ipPacket = []byte{
 	0, 9, 0, 9, 0, 8, 0, 0,
 }
 
-// filtersBridges reports whether the host's IP firewall sees bridged packets.
+// ipv6Packet is the same from 2001:db8::1 to 2001:db8::2 (RFC 3849).
+var ipv6Packet = []byte{
+	0x60, 0, 0, 0, 0, 8, unix.IPPROTO_UDP, 1, 0x20, 0x01, 0x0d, 0xb8, 23: 1, 0x20, 0x01, 0x0d, 0xb8, 39: 2,
+	0, 9, 0, 9, 0, 8, 0xa4, 0x57,
+}
+
+// filtersBridges reports whether the host's IP firewall sees bridged packets. The settings are
+// missing unless br_netfilter is loaded.
 func filtersBridges(host *netns.Namespace) bool {
-	var setting []byte
-	_ = host.Do(func() (err error) { // the file is missing unless br_netfilter is loaded
-		setting, err = os.ReadFile("/proc/sys/net/bridge/bridge-nf-call-iptables")
-		return err
-	})
-	return bytes.HasPrefix(setting, []byte("1"))
+	return setting(host, "bridge/bridge-nf-call-iptables") == "1" || setting(host, "bridge/bridge-nf-call-ip6tables") == "1"
 }
 
 // checkBridges sends an IP packet and another frame between two ports of each bridge. If only the
 // other frame arrives, a firewall has dropped the packet. Neither reaches the physical network.
-func (p *Prober) checkBridges(ns *netns.Namespace, bridges []string) (findings []Finding, err error) {
+func (p *Prober) checkBridges(ns *netns.Namespace, plan Plan) (findings []Finding, err error) {
 	var names []string
-	for _, bridge := range bridges {
+	for _, bridge := range plan.Bridges {
 		from, to := ends[0]+spec.Token(bridge), ends[1]+spec.Token(bridge)
 		names = append(names, from, to)
 		sender, sendErr := p.ensurePort(ns, bridge, from)
 		receiver, receiveErr := p.ensurePort(ns, bridge, to)
 		if failed := errors.Join(sendErr, receiveErr); failed != nil {
 			err = errors.Join(err, fmt.Errorf("probe bridge %s: %w", bridge, failed))
-		} else if p.crosses(ns, sender, receiver, experimental) && !p.crosses(ns, sender, receiver, unix.ETH_P_IP) {
-			findings = append(findings, Finding{BridgeFiltered, bridge})
+		} else if p.crosses(ns, sender, receiver, experimental) {
+			if !p.crosses(ns, sender, receiver, unix.ETH_P_IP) {
+				findings = append(findings, Finding{BridgeFiltered, bridge})
+			}
+			if slices.Contains(plan.IPv6Bridges, bridge) && !p.crosses(ns, sender, receiver, unix.ETH_P_IPV6) {
+				findings = append(findings, Finding{BridgeFilteredIPv6, bridge})
+			}
 		}
 	}
 	unused := func(l netlink.Link) bool { return l.Type() == "veth" && !slices.Contains(names, l.Attrs().Name) }
@@ -98,6 +105,10 @@ func (p *Prober) ensurePort(ns *netns.Namespace, bridgeName, name string) (netli
 // crosses reports whether a frame of an EtherType gets from one link to the other.
 func (p *Prober) crosses(ns *netns.Namespace, from, to netlink.Link, etherType uint16) bool {
 	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, etherType))
+	packet := ipPacket
+	if etherType == unix.ETH_P_IPV6 {
+		packet = ipv6Packet
+	}
 	var fd int
 	err := ns.Do(func() (err error) {
 		fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
@@ -110,15 +121,15 @@ func (p *Prober) crosses(ns *netns.Namespace, from, to netlink.Link, etherType u
 	defer socket.Close()
 	target := &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: from.Attrs().Index, Halen: 6}
 	copy(target.Addr[:], to.Attrs().HardwareAddr)
-	if unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: to.Attrs().Index}) != nil || unix.Sendto(fd, ipPacket, 0, target) != nil {
+	if unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: to.Attrs().Index}) != nil || unix.Sendto(fd, packet, 0, target) != nil {
 		return false
 	}
 	_ = socket.SetReadDeadline(time.Now().Add(p.Wait))
-	for buffer := make([]byte, len(ipPacket)); ; { // the bridge also floods other hosts' packets here
+	for buffer := make([]byte, len(packet)); ; { // the bridge also floods other hosts' packets here
 		if _, err := socket.Read(buffer); err != nil {
 			return false
 		}
-		if bytes.Equal(buffer, ipPacket) {
+		if bytes.Equal(buffer, packet) {
 			return true
 		}
 	}

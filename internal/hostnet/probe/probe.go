@@ -1,6 +1,7 @@
 // Package probe finds faults of a host's surroundings that make guests lose packets without an
 // error: a blocked tunnel port, a path with too small an MTU, and a host firewall that drops bridged
-// packets. It sends real packets from a namespace of its own, along the paths that guests use.
+// packets. It also finds bridges through which guests reach the host. It sends real packets
+// from a namespace of its own, along the paths that guests use.
 //
 // The kernel answers other hosts' probes, so a stopped daemon does not look like a fault. A Prober
 // is not safe for concurrent use.
@@ -9,11 +10,13 @@ package probe
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
 // namespace is the name of the namespace that probes are sent from.
@@ -22,9 +25,13 @@ const namespace = "kn-check"
 // Plan says what to probe.
 type Plan struct {
 	Self    Host
-	Peers   []Host   // the other hosts that can have private networks
+	Peers   []Host // the other hosts that can have private networks
+	Port    spec.UDPPort
 	MTU     int      // of the largest private network; 0: there is none, and tunnels are not probed
 	Bridges []string // the provider bridges that are in use
+
+	IPv6Bridges  []string // those of Bridges whose guests use IPv6
+	GuestBridges []string // the bridges that carry a flat network, also for the guests of other hosts
 }
 
 // Host is a host of the cluster.
@@ -38,11 +45,14 @@ type Host struct {
 // Fault is a kind of finding.
 type Fault int
 
-// The faults. The subject of the first two is a host's name, and that of the third is a bridge.
+// The faults. The subject of the first two is a host's name, and that of the others is a bridge.
 const (
 	TunnelBlocked Fault = iota
 	MTUTooSmall
 	BridgeFiltered
+	BridgeFilteredIPv6
+	HostExposedIPv4
+	HostExposedIPv6
 )
 
 // Finding is a probe that failed. One lost packet can cause it, so callers wait for it to repeat.
@@ -61,11 +71,12 @@ type Prober struct {
 
 // Check sets up what the plan needs, removes what it does not, and sends one round of probes.
 func (p *Prober) Check(plan Plan) ([]Finding, error) {
+	exposed := checkExposure(p.Dir.Host(), plan.GuestBridges)
 	if !filtersBridges(p.Dir.Host()) {
 		plan.Bridges = nil
 	}
 	if plan.MTU == 0 && len(plan.Bridges) == 0 {
-		return nil, p.remove()
+		return exposed, p.remove()
 	}
 	ns, err := p.Dir.Ensure(namespace)
 	if err != nil {
@@ -76,8 +87,8 @@ func (p *Prober) Check(plan Plan) ([]Finding, error) {
 		return nil, err
 	}
 	tunnels, tunnelErr := p.checkTunnels(ns, plan)
-	bridges, bridgeErr := p.checkBridges(ns, plan.Bridges)
-	return append(tunnels, bridges...), errors.Join(tunnelErr, bridgeErr)
+	bridges, bridgeErr := p.checkBridges(ns, plan)
+	return slices.Concat(tunnels, bridges, exposed), errors.Join(tunnelErr, bridgeErr)
 }
 
 func (p *Prober) remove() error {

@@ -62,6 +62,14 @@ func TestCheck_NamesABlockedPortASmallMTUAndAFirewall(t *testing.T) {
 	nft(hosts[0], "add rule ip operator forward accept")
 	expect()
 
+	hostnettest.Must(t, hosts[0].Dir.Host().Sysctl("bridge/bridge-nf-call-iptables=0", "bridge/bridge-nf-call-ip6tables=1"))
+	plan.IPv6Bridges = plan.Bridges
+	expect()
+	nft(hosts[0], "table ip6 operator { chain forward { type filter hook forward priority 0; policy drop; }; }")
+	expect(probe.Finding{Fault: probe.BridgeFilteredIPv6, Subject: hostnettest.ProviderBridge})
+	plan.IPv6Bridges = nil
+	expect()
+
 	plan = probe.Plan{}
 	expect()
 	if names, _ := hosts[0].Dir.List("kn-"); len(names) > 0 {

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
 const (
@@ -64,7 +63,7 @@ func (p *Prober) checkTunnels(ns *netns.Namespace, plan Plan) ([]Finding, error)
 // ensureTunnel replaces the VXLAN device if it is not the one that this Prober made for the plan.
 func (p *Prober) ensureTunnel(ns *netns.Namespace, plan Plan) error {
 	link, err := ns.LinkByName(tunnelLink)
-	if err != nil || p.peers == nil || link.Attrs().MTU != plan.MTU {
+	if v, ok := link.(*netlink.Vxlan); !ok || p.peers == nil || v.MTU != plan.MTU || v.Port != plan.Port.Number() {
 		if err := removeLinks(ns, func(l netlink.Link) bool { return l.Attrs().Name == tunnelLink }); err != nil {
 			return err
 		}
@@ -91,7 +90,7 @@ func (p *Prober) ensureTunnel(ns *netns.Namespace, plan Plan) error {
 func (p *Prober) addTunnel(ns *netns.Namespace, plan Plan) (netlink.Link, error) {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.HardwareAddr, attrs.Namespace = tunnelLink, plan.MTU, plan.Self.mac(), ns.Fd()
-	vxlan := &netlink.Vxlan{LinkAttrs: attrs, VxlanId: probeVNI, SrcAddr: plan.Self.Tunnel.AsSlice(), Port: spec.TunnelPort, UDPCSum: true}
+	vxlan := &netlink.Vxlan{LinkAttrs: attrs, VxlanId: probeVNI, SrcAddr: plan.Self.Tunnel.AsSlice(), Port: plan.Port.Number(), UDPCSum: true}
 	if err := p.Dir.Host().LinkAdd(vxlan); err != nil {
 		return nil, err
 	}

@@ -63,6 +63,7 @@ type testRouter struct {
 	internal bool // it has no external gateway
 	noSNAT   bool
 	routes   []spec.Route
+	foreign  []netip.Prefix
 	floating []*floatingIP
 }
 
@@ -145,7 +146,7 @@ func (c *cloud) plan(h *host) (networks []*spec.Network, routers []*spec.Router)
 	}
 	for _, r := range c.routers {
 		router := &spec.Router{
-			ID: r.id(), Routes: r.routes,
+			ID: r.id(), Routes: r.routes, Foreign: r.foreign,
 			Transit: spec.Transit{VNI: uint32(9000 + r.number), MTU: 1450, IsGateway: r.gateway == h, Gateway: r.gateway.Tunnel},
 		}
 		for _, number := range r.networks {

@@ -26,6 +26,7 @@ type link struct {
 	mac   spec.MAC
 	up    bool
 	vni   uint32     // of a VXLAN device
+	port  int        // of a VXLAN device
 	local netip.Addr // of a VXLAN device
 }
 
@@ -34,7 +35,7 @@ func linkOf(device netlink.Link) link {
 	l := link{index: a.Index, mtu: a.MTU, up: a.Flags&net.FlagUp != 0}
 	copy(l.mac[:], a.HardwareAddr)
 	if vxlan, ok := device.(*netlink.Vxlan); ok {
-		l.vni, l.local = uint32(vxlan.VxlanId), addrOf(vxlan.SrcAddr)
+		l.vni, l.port, l.local = uint32(vxlan.VxlanId), vxlan.Port, addrOf(vxlan.SrcAddr)
 	}
 	return l
 }
@@ -92,7 +93,7 @@ func (rs *Routers) syncTransit(ns *netns.Namespace, want *spec.Router, links map
 	needed := t.VNI != 0 && (t.IsGateway || want.HasExternal || len(want.Central) > 0)
 	mac := transitMAC(local)
 	have, exists := links[transitLink]
-	if exists && (!needed || have.vni != t.VNI || have.local != local || have.mac != mac) {
+	if exists && (!needed || have.vni != t.VNI || have.port != t.Port.Number() || have.local != local || have.mac != mac) {
 		if err := deleteTransit(ns); err != nil {
 			return err
 		}
@@ -110,7 +111,7 @@ func (rs *Routers) syncTransit(ns *netns.Namespace, want *spec.Router, links map
 		attrs := netlink.NewLinkAttrs()
 		attrs.Name, attrs.MTU, attrs.HardwareAddr, attrs.Namespace = transitLink, t.MTU, mac[:], ns.Fd()
 		err = rs.config.Dir.Host().LinkAdd(&netlink.Vxlan{
-			LinkAttrs: attrs, VxlanId: int(t.VNI), SrcAddr: local.AsSlice(), Port: spec.TunnelPort, UDPCSum: true,
+			LinkAttrs: attrs, VxlanId: int(t.VNI), SrcAddr: local.AsSlice(), Port: t.Port.Number(), UDPCSum: true,
 		})
 	}
 	var device netlink.Link

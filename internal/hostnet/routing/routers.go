@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/kilonova/kilonova/internal/hostnet/neighbors"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
@@ -40,6 +41,7 @@ type router struct {
 	links map[string]link
 	have  *state // nil: unknown
 	rules string // the nftables script in effect; valid if have is set
+	guard neighbors.Guard
 }
 
 // New returns Routers that know no router yet, and starts the probes of upstream gateways.
@@ -105,6 +107,7 @@ func (rs *Routers) apply(ctx context.Context, r *router, want *spec.Router) erro
 	}
 	known := r.have != nil && r.ns == ns
 	if r.ns = ns; !known {
+		r.guard = neighbors.Guard{}
 		if err := enableForwarding(ns); err != nil {
 			return err
 		}
@@ -126,14 +129,16 @@ func (rs *Routers) apply(ctx context.Context, r *router, want *spec.Router) erro
 	if !known || !maps.Equal(links, r.links) {
 		r.have = nil
 	}
+	next := l.state()
+	guardErr := r.guard.Apply(ctx, ns, l.knownHops(next))
 	upErr := l.enableLinks(ns, links)
 	r.links = links
-	rerouted, syncErr := r.sync(l.state())
+	rerouted, syncErr := r.sync(next)
 	if replaced || rerouted && r.rules != "" {
 		syncErr = errors.Join(syncErr, deleteStaleConnections(ns, l))
 	}
 	rs.uplinks.watch(want.ID, l.probe(r))
-	return errors.Join(transitErr, missingErr, upErr, syncErr)
+	return errors.Join(transitErr, missingErr, guardErr, upErr, syncErr)
 }
 
 // Remove deletes a router's namespace. Removing a router that does not exist is not an error.

@@ -213,21 +213,27 @@ func TestApply_AdoptsAndRepairsARouter(t *testing.T) {
 	c.call(a.Namespace, ht.Far, 22, public(20))
 }
 
-// Neither a router without external ports nor one more neighbour needs nft.
+// An unchanged router needs no nft, and one more neighbour leaves its rules and connections alone.
 func TestApply_RunsNftOnlyWhenRulesChange(t *testing.T) {
 	c := newCloud(t, 2)
-	c.addRouter(10, c.hosts[1], 1)
-	for _, h := range c.hosts {
-		networks, routers := c.plan(h)
-		h.Apply(networks...)
-		if err := h.routers.Apply(cancelled(), routers[0]); (err != nil) != routers[0].Transit.IsGateway {
-			t.Fatalf("host %d: without nft, Apply returns %v", h.number, err)
-		}
-	}
+	r := c.addRouter(10, c.hosts[1], 1)
 	c.apply()
+	for _, h := range c.hosts {
+		_, routers := c.plan(h)
+		must(t, h.routers.Apply(cancelled(), routers[0]))
+	}
+	rules := func() string {
+		listing, err := c.namespace(c.hosts[1], r).Nft(t.Context(), "list table ip router")
+		must(t, err)
+		return listing
+	}
+	_, err := c.namespace(c.hosts[1], r).Nft(t.Context(), "add rule ip router input counter")
+	must(t, err)
+	before := rules()
 	c.addGuest(c.hosts[0], 1, 11)
-	_, routers := c.plan(c.hosts[1])
-	must(t, c.hosts[1].routers.Apply(cancelled(), routers[0]))
+	if c.apply(); rules() != before {
+		t.Error("the router's rules were loaded again")
+	}
 }
 
 // A port whose link is missing is reported, and does not hold up the rest of its router.

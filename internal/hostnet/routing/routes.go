@@ -210,3 +210,21 @@ func internalPrefixes(destinations map[netip.Prefix]destination) []netip.Prefix 
 	visit(everyIPv6, false, all)
 	return result
 }
+
+// knownHops returns the next hops that the router may look up without limit: the addresses of ports
+// and address pairs, and the gateways of its routes.
+func (l *layout) knownHops(s *state) []netip.Addr {
+	var known []netip.Addr
+	for h := range s.neighbors {
+		known = append(known, h.address)
+	}
+	for _, r := range s.routes {
+		for _, h := range r.hops {
+			known = append(known, h.address)
+		}
+	}
+	for _, i := range l.interfaces {
+		known = append(known, i.Movable...)
+	}
+	return known
+}

@@ -87,6 +87,8 @@ type ruleset struct {
 	held        set // the floating IPs
 	internal4   set
 	internal6   set
+	foreign4    set // sources that are not the router's, whatever its subnets and routes are
+	foreign6    set
 
 	inward, outward set // floating IP to fixed address, and the reverse
 	selfCalls       set // fixed address . its own floating IP
@@ -120,6 +122,13 @@ func (l *layout) ruleset() *ruleset {
 			r.internal4.add("%s", p)
 		}
 	}
+	for _, p := range l.foreign() {
+		if isIPv6(p) {
+			r.foreign6.add("%s", p)
+		} else {
+			r.foreign4.add("%s", p)
+		}
+	}
 	sources := l.sources()
 	for _, f := range l.floating {
 		r.held.add("%s", f.Address)
@@ -145,6 +154,21 @@ func (l *layout) ruleset() *ruleset {
 		*s = slices.Compact(*s)
 	}
 	return r
+}
+
+// foreign returns the prefixes of other projects and of the external network, sorted and disjoint.
+func (l *layout) foreign() []netip.Prefix {
+	all := slices.Clone(l.Foreign)
+	for _, s := range l.External {
+		all = append(all, s.Prefix.Masked())
+	}
+	var outermost []netip.Prefix
+	for _, p := range slices.SortedFunc(slices.Values(all), netip.Prefix.Compare) {
+		if len(outermost) == 0 || !outermost[len(outermost)-1].Contains(p.Addr()) {
+			outermost = append(outermost, p)
+		}
+	}
+	return outermost
 }
 
 // sources maps fixed addresses to the floating IPs that their own connections leave by.
@@ -295,6 +319,7 @@ func (r *ruleset) toOutside(w *ruleWriter) {
 		w.rule("%s ip saddr set ip saddr map %s", match, r.outward)
 	}
 	w.rule("ip saddr %s accept", r.own)
+	w.rule("ip saddr %s drop", r.foreign4)
 	w.rule("oifname %s ip saddr %s accept", r.plainLink, r.internal4)
 	w.rule("drop")
 }
@@ -304,6 +329,7 @@ func (r *ruleset) forwardIPv6(w *ruleWriter) {
 	w.rule("iifname %s ip6 saddr %s drop", r.links, r.internal6)
 	w.rule("iifname %s ip6 daddr %s accept", r.links, r.internal6)
 	w.rule("iifname %s drop", r.links)
+	w.rule("oifname %s ip6 saddr %s drop", r.links, r.foreign6)
 	w.rule("oifname %s ip6 saddr %s accept", r.links, r.internal6)
 	w.rule("oifname %s drop", r.links)
 }

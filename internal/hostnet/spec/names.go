@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"net"
@@ -27,11 +28,17 @@ const (
 	DeviceLinkPrefix = "r" // the port of a router or a load balancer
 )
 
-// TunnelPort is the UDP port of VXLAN, and TunnelOverhead what it adds to a packet over IPv4.
+// TunnelPort is the default UDP port of VXLAN, and TunnelOverhead what it adds to a packet over IPv4.
 const (
 	TunnelPort     = 4789
 	TunnelOverhead = 50
 )
+
+// UDPPort is the port of the cluster's tunnels. Zero stands for TunnelPort.
+type UDPPort uint16
+
+// Number returns the port that is in effect.
+func (p UDPPort) Number() int { return cmp.Or(int(p), TunnelPort) }
 
 // The bits of a packet's mark in a network's namespace.
 const (

@@ -15,6 +15,8 @@ type Network struct {
 	Hosts  []netip.Addr // the other hosts that have the network; they get its broadcasts
 	Remote []RemotePort // the ports on other hosts, by MAC
 
+	TunnelPort UDPPort // on a provider network, the port of other hosts that guests must not reach
+
 	Domain     string // the DNS domain of the servers' names, without a final dot
 	ForwardDNS bool   // the network has a way out, so queries for other names are forwarded
 }

@@ -27,11 +27,16 @@ type Router struct {
 
 	// Translated are the fixed addresses that have a floating IP on any host.
 	Translated []netip.Addr
+
+	// Foreign are other projects' prefixes. Packets from them do not leave by the gateway port, although
+	// the router has a subnet or a route that overlaps them.
+	Foreign []netip.Prefix
 }
 
 // Transit is the tunnel that carries a router's traffic from other hosts to its gateway host.
 type Transit struct {
 	VNI       uint32
+	Port      UDPPort
 	MTU       int
 	IsGateway bool
 	Gateway   netip.Addr // the gateway host's tunnel address; invalid while there is none
@@ -46,6 +51,9 @@ type Interface struct {
 	// Neighbors are the ports of the network whose addresses cannot move. Other addresses, such as
 	// those of address pairs, are found by ARP and neighbour discovery.
 	Neighbors []Neighbor
+
+	// Movable are the single addresses of the network's address pairs, in order.
+	Movable []netip.Addr
 }
 
 // Neighbor is a fixed address and the MAC of its port.

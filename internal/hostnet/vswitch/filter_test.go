@@ -7,6 +7,7 @@ import (
 
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
 )
 
 var (
@@ -225,7 +226,7 @@ func TestProviderUplink_FiltersWhatMustNotCross(t *testing.T) {
 		probe{"an untagged frame", mac(99), mac(12), other(0x8137), true})
 	check(t, openWire(t, router.ns, spec.PeerName(router.ID)), outside, probe{"the distributed MAC", mac(1), broadcast, other(0x8137), false})
 
-	ht.Must(t, h1.Switches.Protect(t.Context(), []netip.Addr{h2.Tunnel, h2.Tunnel6}))
+	ht.Must(t, h1.Switches.Protect(t.Context(), vswitch.Filter{Members: []netip.Addr{h2.Tunnel, h2.Tunnel6}, Tunnels: true}))
 	for range 2 { // the second time after a restart, before the members are known
 		check(t, open, outside,
 			probe{"a tagged frame", mac(12), mac(99), inVLAN(other(0x8137)), false},

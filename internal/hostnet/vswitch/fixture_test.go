@@ -47,6 +47,7 @@ type tenant struct {
 	t       testing.TB
 	id      string
 	uplink  spec.Uplink
+	port    spec.UDPPort
 	mtu     int
 	hosts   []*ht.Host
 	ports   []*placedPort
@@ -104,7 +105,7 @@ func (n *tenant) device(host *ht.Host, number int, distributed bool) *placedPort
 }
 
 func (n *tenant) spec(host *ht.Host) *spec.Network {
-	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets}
+	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets, TunnelPort: n.port}
 	for _, p := range n.ports {
 		if p.host == host {
 			s.Ports = append(s.Ports, p.Port)

@@ -83,7 +83,7 @@ func (n *network) apply(ctx context.Context, want *spec.Network, members []netip
 }
 
 func (n *network) applyRules(ctx context.Context, want *spec.Network, members []netip.Addr) error {
-	next, ignored := render(want, members)
+	next, ignored := render(want, members, n.config.PortConnections)
 	script := next.scriptFrom(n.rules)
 	if script != "" {
 		for _, id := range ignored {

@@ -10,6 +10,7 @@ import (
 
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
 )
 
 // VXLAN packets reach a guest only from a member, over the underlay and for the tunnel address.
@@ -26,7 +27,9 @@ func TestProtect_OnlyMembersReachTheTunnel(t *testing.T) {
 	}
 	check(t, provider, guest, vxlan("without protection, a forged packet", ht.ProviderBridge, 1, h2.Tunnel, h1.Tunnel, true))
 
-	protect := func() { ht.Must(t, h1.Switches.Protect(t.Context(), []netip.Addr{h2.Tunnel})) }
+	protect := func() {
+		ht.Must(t, h1.Switches.Protect(t.Context(), vswitch.Filter{Members: []netip.Addr{h2.Tunnel}, Tunnels: true}))
+	}
 	for range 2 {
 		protect()
 		check(t, provider, guest,
@@ -44,7 +47,7 @@ func TestProtect_OnlyMembersReachTheTunnel(t *testing.T) {
 	protect()
 	check(t, underlay, openWire(t, host, "theirs"), vxlan("the operator's VNI", "eth0", 7, stranger, h1.Tunnel, true))
 	check(t, underlay, guest, vxlan("a stranger's packet", "eth0", 1, stranger, h1.Tunnel, false))
-	if err := h1.Switches.Protect(cancelled(), []netip.Addr{h2.Tunnel}); err != nil {
+	if err := h1.Switches.Protect(cancelled(), vswitch.Filter{Members: []netip.Addr{h2.Tunnel}, Tunnels: true}); err != nil {
 		t.Errorf("Protect ran nft although nothing had changed: %v", err)
 	}
 }

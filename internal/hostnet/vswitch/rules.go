@@ -35,7 +35,7 @@ type renderer struct {
 
 // render returns the rules of a network, and the IDs of the security group rules that make no sense.
 // members are the tunnel addresses of the cluster; nil means that they are not known yet.
-func render(n *spec.Network, members []netip.Addr) (ruleset, []string) {
+func render(n *spec.Network, members []netip.Addr, portConnections int) (ruleset, []string) {
 	r := &renderer{table: newTable(), network: n, provider: n.Uplink.Bridge != "", tracking: needsTracking(n)}
 	r.sources, r.egress, r.ingress = r.addVerdictMap("sources"), r.addVerdictMap("egress"), r.addVerdictMap("ingress")
 	r.baseChain("prerouting", "prerouting", -300, "drop").add("iifname vmap @sources")
@@ -58,7 +58,11 @@ func render(n *spec.Network, members []netip.Addr) (ruleset, []string) {
 	if !r.tracking {
 		return ruleset{filter: r.table}, r.ignored
 	}
-	return ruleset{filter: r.table, tracking: trackingRules()}, r.ignored
+	tracking := trackingRules()
+	if portConnections > 0 {
+		limitConnections(tracking, n.Ports, portConnections)
+	}
+	return ruleset{filter: r.table, tracking: tracking}, r.ignored
 }
 
 // trackingRules copies the verdict of connection tracking into the mark, where the bridge family
@@ -104,14 +108,14 @@ func (r *renderer) port(p *spec.Port) {
 			c.add("accept")
 		})
 	case !p.Guest.PortSecurity:
-		r.sources[link] = "goto " + r.shared("from_open", func(c *chain) {
+		r.sources[link] = "goto " + r.limitSolicitations(p, r.shared("from_open", func(c *chain) {
 			c.add("meta protocol %#x drop", claimEtherType)
 			c.add("ether saddr %s drop", spec.ServiceMAC)
 			r.acceptUnfiltered(c)
-		})
+		}))
 		r.ingress[link] = "accept"
 	default:
-		r.sources[link] = "goto " + r.antiSpoofing(p)
+		r.sources[link] = "goto " + r.limitSolicitations(p, r.antiSpoofing(p))
 		r.egress[link] = "jump " + r.securityGroups(p, false)
 		r.ingress[link] = "goto " + r.securityGroups(p, true)
 	}
@@ -220,7 +224,7 @@ func (r *renderer) providerUplink(from, to *chain, members []netip.Addr) {
 				s.add(m)
 			}
 		}
-		to.add("ether type %s udp dport %d %[1]s daddr @members_%[1]s drop", f.header, spec.TunnelPort)
+		to.add("ether type %s udp dport %d %[1]s daddr @members_%[1]s drop", f.header, r.network.TunnelPort.Number())
 	}
 	if r.network.Uplink.VLAN != 0 {
 		// Unlike a veth, a VLAN device carries the mark into the host's namespace.

@@ -41,11 +41,11 @@ func exampleNetwork() *spec.Network {
 
 func TestRender_MatchesTheGoldenFiles(t *testing.T) {
 	members := []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")}
-	overlay, _ := render(exampleNetwork(), members)
-	provider, _ := render(&spec.Network{Uplink: spec.Uplink{Bridge: "br0", VLAN: 7}, Ports: exampleNetwork().Ports[:1]}, members)
+	overlay, _ := render(exampleNetwork(), members, DefaultPortConnections)
+	provider, _ := render(&spec.Network{Uplink: spec.Uplink{Bridge: "br0", VLAN: 7}, Ports: exampleNetwork().Ports[:1]}, members, DefaultPortConnections)
 	for name, got := range map[string]string{
 		"overlay": overlay.scriptFrom(ruleset{}), "provider": provider.scriptFrom(ruleset{}),
-		"host": tunnelScript(members[0], members, []string{"42"}),
+		"host": hostFilter{members[0], spec.TunnelPort, members, []uint32{42}}.script(),
 	} {
 		path := "testdata/" + name + ".nft"
 		if *update {
@@ -72,12 +72,12 @@ func TestScript_DoesNotGrowWithTheNetwork(t *testing.T) {
 		for i := range size {
 			addPort(10 + i)
 		}
-		before, _ := render(n, nil)
+		before, _ := render(n, nil, DefaultPortConnections)
 		if script := before.scriptFrom(before); script != "" {
 			t.Errorf("equal rules need a script:\n%s", script)
 		}
 		addPort(250)
-		after, _ := render(n, nil)
+		after, _ := render(n, nil, DefaultPortConnections)
 		return after.scriptFrom(before)
 	}
 	if small, large := scripts(0), scripts(200); small != large || !strings.Contains(small, "{ 10.0.0.250 }") {
@@ -90,7 +90,7 @@ func TestRender_ARemoteGroupAppliesInBothIPVersions(t *testing.T) {
 	n := exampleNetwork()
 	n.Sets = append(n.Sets, spec.AddressSet{ID: "web", IPv6: true, Prefixes: []netip.Prefix{netip.MustParsePrefix("fd00::2/128")}})
 	n.Ports[1].Guest.Rules[2] = spec.Rule{ID: exampleID(0xa4), Ingress: true, IPv6: true, Protocol: -1, Min: -1, Max: -1, Set: "web"}
-	rules, ignored := render(n, nil)
+	rules, ignored := render(n, nil, DefaultPortConnections)
 	script := rules.scriptFrom(ruleset{})
 	if len(ignored) > 0 || !strings.Contains(script, "ip saddr @hosts_ip_") || !strings.Contains(script, "ip6 saddr @hosts_ip6_") {
 		t.Errorf("the rules %q were ignored, and the script is\n%s", ignored, script)
@@ -107,7 +107,7 @@ func TestRender_UsesNoFreeText(t *testing.T) {
 		n.Ports[i].ID += text
 		n.Ports[i].Addresses[1] = n.Ports[i].Addresses[1].WithZone(text)
 	}
-	rules, ignored := render(n, nil)
+	rules, ignored := render(n, nil, DefaultPortConnections)
 	if script := rules.scriptFrom(ruleset{}); len(ignored) > 0 || strings.Contains(script, "flush ruleset") {
 		t.Errorf("the rules %q were ignored, and the script is\n%s", ignored, script)
 	}

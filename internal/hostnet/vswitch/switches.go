@@ -19,6 +19,10 @@ type Config struct {
 	Log    *slog.Logger
 	Tunnel netip.Addr // this host's address on the underlay; invalid: no VXLAN networks
 
+	// PortConnections limits the tracked connections that a port opens, and those that it accepts.
+	// Zero is no limit.
+	PortConnections int
+
 	// GuestVeths replaces each tap by a veth pair, for guests that are namespaces. The far end is
 	// named GuestVethName, has the port's MAC, and is left down in the host's namespace.
 	GuestVeths bool

@@ -12,6 +12,7 @@ import (
 
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
 )
 
 // Two tenants use the same addresses and MACs on the same two hosts. Each reaches only its own guests.
@@ -103,7 +104,7 @@ func TestApply_IPv6UnderlayAndANewMTU(t *testing.T) {
 	for _, h := range []*ht.Host{h1, h2} {
 		h.Tunnel = h.Tunnel6
 		h.Restart()
-		ht.Must(t, h.Switches.Protect(t.Context(), []netip.Addr{h1.Tunnel6, h2.Tunnel6}))
+		ht.Must(t, h.Switches.Protect(t.Context(), vswitch.Filter{Members: []netip.Addr{h1.Tunnel6, h2.Tunnel6}, Tunnels: true}))
 	}
 	n := newTenant(t, 1, h1, h2)
 	n.mtu = 1300

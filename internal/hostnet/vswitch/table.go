@@ -46,7 +46,7 @@ type set struct {
 	elements   map[string]string // the values are empty in a set
 
 	refill  bool // a change replaces all elements
-	unknown bool // the elements are not known yet, so those in the kernel stay
+	unknown bool // the elements are not known yet, or packets add them, so those in the kernel stay
 }
 
 func newTable() *table { return &table{chains: map[string]*chain{}, sets: map[string]*set{}} }

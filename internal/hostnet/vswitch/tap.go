@@ -26,7 +26,7 @@ func (n *network) applyGuest(id string, have *port, veth netlink.Link, want port
 		return want, err
 	}
 	for _, pair := range [][2]netlink.Link{{veth, tap}, {tap, veth}} {
-		if err := errors.Join(disableIPv6(n.host, pair[0]), redirect(n.host, pair[0], pair[1])); err != nil {
+		if err := errors.Join(disableIPv6(n.host, pair[0]), Redirect(n.host, pair[0], pair[1])); err != nil {
 			return want, err
 		}
 	}
@@ -76,9 +76,9 @@ func (n *network) ensureTap(id string, want portSettings) (netlink.Link, error) 
 	return n.host.LinkByName(name)
 }
 
-// redirect sends every frame that arrives on one link out of another. It replaces an earlier
+// Redirect sends every frame that arrives on one link out of another. It replaces an earlier
 // redirect atomically.
-func redirect(host *netns.Namespace, from, to netlink.Link) error {
+func Redirect(host *netns.Namespace, from, to netlink.Link) error {
 	const firstFilter = 0x80000800 // 800::800 in the notation of tc
 	index, ingress := from.Attrs().Index, netlink.MakeHandle(0xffff, 0)
 	err := host.QdiscAdd(&netlink.Ingress{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: index, Parent: netlink.HANDLE_INGRESS, Handle: ingress}})

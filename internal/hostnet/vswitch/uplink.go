@@ -15,7 +15,7 @@ import (
 
 func (n *network) applyUplink(want *spec.Network) error {
 	hairpin := slices.ContainsFunc(want.Remote, func(r spec.RemotePort) bool { return r.Relay })
-	known := n.applied != nil && n.applied.Uplink == want.Uplink
+	known := n.applied != nil && n.applied.Uplink == want.Uplink && n.applied.TunnelPort == want.TunnelPort
 	if known && n.applied.MTU == want.MTU && n.hairpin == hairpin {
 		return nil
 	}
@@ -56,10 +56,10 @@ func (n *network) deleteUplink() error {
 // ensureVXLAN creates the device from the host's namespace, so that its socket stays there.
 func (n *network) ensureVXLAN(want *spec.Network) error {
 	vni, local := int(want.Uplink.VNI), net.IP(n.config.Tunnel.AsSlice())
-	if v, ok := n.uplink.(*netlink.Vxlan); ok && v.VxlanId == vni && v.SrcAddr.Equal(local) && v.Port == spec.TunnelPort && !v.Learning {
+	if v, ok := n.uplink.(*netlink.Vxlan); ok && v.VxlanId == vni && v.SrcAddr.Equal(local) && v.Port == want.TunnelPort.Number() && !v.Learning {
 		return nil
 	}
-	err := n.replaceUplink(want, &netlink.Vxlan{VxlanId: vni, SrcAddr: local, Port: spec.TunnelPort, UDPCSum: true})
+	err := n.replaceUplink(want, &netlink.Vxlan{VxlanId: vni, SrcAddr: local, Port: want.TunnelPort.Number(), UDPCSum: true})
 	if errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("create the VXLAN device: another device has the VNI %d: %w", vni, err)
 	}

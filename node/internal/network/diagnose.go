@@ -67,6 +67,7 @@ func (l *Loop) probePlan() probe.Plan {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	plan.Port = l.planner.port
 	for n := range view.Networks() {
 		if n.Type == cluster.NetworkVXLAN && l.planner.tunnels {
 			plan.MTU = max(plan.MTU, n.MTU)
@@ -78,6 +79,7 @@ func (l *Loop) probePlan() probe.Plan {
 		}
 	}
 	slices.Sort(plan.Bridges)
+	l.planBridgeChecks(&plan, view)
 	return plan
 }
 
@@ -94,17 +96,14 @@ func describeFaults(plan probe.Plan, hostMTU int, findings []probe.Finding) []st
 	}
 	var faults []string
 	if nodes := subjects[probe.TunnelBlocked]; nodes != nil {
-		faults = append(faults, fmt.Sprintf("VXLAN packets to %s get no answer: open UDP port %d in both directions", nameSome(nodes), spec.TunnelPort))
+		faults = append(faults, fmt.Sprintf("VXLAN packets to %s get no answer: open UDP port %d in both directions", nameSome(nodes), plan.Port.Number()))
 	}
 	if plan.MTU > 0 && hostMTU > 0 && hostMTU < needed {
 		faults = append(faults, fmt.Sprintf("the interface of %s has the MTU %d, and private networks need %d", plan.Self.Tunnel, hostMTU, needed))
 	} else if nodes := subjects[probe.MTUTooSmall]; nodes != nil {
 		faults = append(faults, fmt.Sprintf("full-size VXLAN packets to %s are lost: every link between the hosts needs an MTU of %d", nameSome(nodes), needed))
 	}
-	for _, bridge := range subjects[probe.BridgeFiltered] {
-		faults = append(faults, fmt.Sprintf("the host's firewall drops packets that cross bridge %s: accept bridged traffic in its FORWARD chain", bridge))
-	}
-	return faults
+	return append(faults, describeBridgeFaults(subjects)...)
 }
 
 func nameSome(names []string) string {

@@ -50,6 +50,8 @@ type Config struct {
 	Metadata   func(port string) http.Handler
 	Forwarders func() []netip.AddrPort // the DNS servers that guests' queries are forwarded to
 
+	PortConnections int // see hostnet.Config
+
 	// Up reports whether another node is alive.
 	Up func(cluster.NodeID) bool
 
@@ -67,23 +69,22 @@ type Loop struct {
 	mu      sync.Mutex
 	planner *Planner
 
-	filterMu sync.Mutex
-	members  []netip.Addr // that the tunnel filter admits
-	tunnels  bool         // the filter covers the host's own namespace
-	filter   error        // why it could not be set
+	filter tunnelFilter
+	usage  usageReport
 
 	faults atomic.Pointer[[]string] // what diagnose has found
 
 	problems []string // the last that Run logged
 }
 
-// New returns a Loop.
+// New returns a Loop. It raises the limits of the kernel's shared tables.
 func New(c Config) *Loop {
 	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node), health: newMemberHealth(c)}
 	l.planner.bridges = c.Bridges
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
 		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
+		PortConnections: hostnet.RaiseLimits(c.Dir, c.PortConnections, c.Log),
 	})
 	return l
 }
@@ -101,6 +102,8 @@ func (l *Loop) Run(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() { l.health.run(ctx) })
 	background.Go(func() { l.diagnose(ctx) })
+	background.Go(func() { l.restoreFilter(ctx) })
+	background.Go(func() { l.watchUsage(ctx) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	rechecked := time.Now()
@@ -162,21 +165,6 @@ func (l *Loop) sync(ctx context.Context) error {
 	return l.host.Sync(ctx)
 }
 
-// filterTunnels admits VXLAN packets from the cluster's nodes only. A cluster that uses no VXLAN
-// leaves the port to other software. Unless restore is set, an unchanged filter is left alone.
-func (l *Loop) filterTunnels(ctx context.Context, restore bool) {
-	l.filterMu.Lock()
-	defer l.filterMu.Unlock()
-	l.mu.Lock()
-	members, tunnels := l.planner.members, l.planner.tunnels
-	l.mu.Unlock()
-	if !restore && tunnels == l.tunnels && slices.Equal(members, l.members) {
-		return
-	}
-	l.members, l.tunnels = members, tunnels
-	l.filter = l.host.Protect(context.WithoutCancel(ctx), members, tunnels)
-}
-
 // report logs new problems and has the node's record updated.
 func (l *Loop) report() {
 	problems := l.allProblems()
@@ -197,13 +185,7 @@ func (l *Loop) allProblems() []string {
 	if faults := l.faults.Load(); faults != nil {
 		problems = slices.Clone(*faults)
 	}
-	problems = append(problems, l.host.Problems()...)
-	l.filterMu.Lock()
-	defer l.filterMu.Unlock()
-	if l.filter != nil {
-		problems = append(problems, "the filter for VXLAN packets could not be set up: "+l.filter.Error())
-	}
-	return problems
+	return slices.Concat(problems, l.filter.problems(), l.host.Problems(), l.usage.problems())
 }
 
 // Facts returns what the node should report about its networking.

@@ -17,7 +17,7 @@ const ethernetMTU = 1500
 // planNetwork describes a network that has the given ports on this host. It returns nil if the host
 // does not need the network or has no bridge for it.
 func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Network {
-	plan := &spec.Network{ID: string(n.ID), MTU: cmp.Or(n.MTU, ethernetMTU), Ports: ports, Domain: n.Domain()}
+	plan := &spec.Network{ID: string(n.ID), MTU: cmp.Or(n.MTU, ethernetMTU), Ports: ports, Domain: n.Domain(), TunnelPort: t.port}
 	if n.Type == cluster.NetworkVXLAN {
 		plan.Uplink.VNI = n.Segment
 	} else {

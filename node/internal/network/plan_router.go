@@ -2,6 +2,7 @@ package network
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -24,7 +25,7 @@ func (t *topology) planRouter(r *cluster.Router) *routerPlan {
 	isGateway := r.Node == t.self.ID
 	router := &spec.Router{
 		ID: string(r.ID), Routes: routesOf(r.Routes), HasExternal: r.Gateway.Port != "", SNAT: r.Gateway.SNAT,
-		Transit: spec.Transit{VNI: r.TransitVNI, IsGateway: isGateway, Gateway: t.tunnelAddress(r.Node)},
+		Transit: spec.Transit{VNI: r.TransitVNI, Port: t.port, IsGateway: isGateway, Gateway: t.tunnelAddress(r.Node)},
 	}
 	for _, i := range r.Interfaces {
 		port, ok := t.view.Port(i.Port)
@@ -59,6 +60,7 @@ func (t *topology) planInterface(port *cluster.Port, private bool) spec.Interfac
 		return plan // the router is in one place there, so ARP and neighbour discovery work as usual
 	}
 	m := t.membersOf(port.Network)
+	plan.Movable = slices.SortedFunc(maps.Keys(m.movable), netip.Addr.Compare)
 	add := func(other *cluster.Port) {
 		for _, a := range addressesOf(other) {
 			if !m.movable[a] {

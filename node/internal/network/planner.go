@@ -23,8 +23,9 @@ type Planner struct {
 	planned bool
 	index   uint64                    // of the last view
 	nodes   map[cluster.NodeID]string // what plans use of each node; see describeNode
-	members []netip.Addr              // the sorted tunnel addresses of all nodes; replaced, never changed
-	tunnels bool                      // some plan has used VXLAN, here or on another host
+	members []netip.Addr              // the sorted tunnel addresses of the nodes that may send VXLAN; replaced, never changed
+	port    spec.UDPPort
+	tunnels bool // the cluster has had a private network or a router
 
 	handovers map[cluster.InstanceID]handover
 	touched   set[cluster.NetworkID] // to plan again, whatever the feeds say
@@ -32,6 +33,8 @@ type Planner struct {
 	networks  map[cluster.NetworkID]*spec.Network
 	groups    map[cluster.NetworkID]set[cluster.SecurityGroupID] // that the networks' rules depend on
 	routers   map[cluster.RouterID]*routerPlan
+	claims    map[cluster.RouterID][]prefixClaim // of the routers on all hosts
+	pools     map[cluster.SubnetPoolID]bool      // whether the claims from each pool are pooled
 	balancers map[cluster.NetworkID]map[string]*spec.Balancer
 }
 
@@ -43,7 +46,8 @@ func NewPlanner(self cluster.NodeID) *Planner {
 		self: self, nodes: map[cluster.NodeID]string{}, handovers: map[cluster.InstanceID]handover{},
 		touched: set[cluster.NetworkID]{}, networks: map[cluster.NetworkID]*spec.Network{},
 		groups: map[cluster.NetworkID]set[cluster.SecurityGroupID]{}, routers: map[cluster.RouterID]*routerPlan{},
-		balancers: map[cluster.NetworkID]map[string]*spec.Balancer{},
+		balancers: map[cluster.NetworkID]map[string]*spec.Balancer{}, claims: map[cluster.RouterID][]prefixClaim{},
+		pools: map[cluster.SubnetPoolID]bool{},
 	}
 }
 
@@ -68,6 +72,7 @@ func (p *Planner) Update(view *cluster.View) spec.Changes {
 			routers[r.ID] = true
 		}
 	}
+	p.updateClaims(view, routers)
 	for id := range routers {
 		p.updateRouter(t, id, networks, &changes)
 	}
@@ -85,12 +90,17 @@ func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[clust
 	networkIDs, networksKnown := view.NetworksChanged(p.index)
 	routerIDs, routersKnown := view.RoutersChanged(p.index)
 	groupIDs, groupsKnown := view.SecurityGroupsChanged(p.index)
-	if p.nodesChanged(view) || !p.planned || !networksKnown || !routersKnown || !groupsKnown {
+	oldPort := p.port
+	p.port = spec.UDPPort(view.Settings().Tunnel.Port)
+	if p.nodesChanged(view) || p.port != oldPort || p.poolsChanged(view) || !p.planned || !networksKnown || !routersKnown || !groupsKnown {
 		for n := range view.Networks() {
 			networks[n.ID] = true
 		}
 		for r := range view.Routers() {
 			routers[r.ID] = true
+		}
+		for id := range p.claims {
+			routers[id] = true
 		}
 		networkIDs, routerIDs, groupIDs = maps.Keys(p.networks), maps.Keys(p.routers), slices.Values([]cluster.SecurityGroupID{})
 	}
@@ -133,7 +143,9 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 	if changed {
 		p.members = nil
 		for n := range view.Nodes() {
-			p.members = append(p.members, parseAddress(n.Address))
+			if maySendVXLAN(n) {
+				p.members = append(p.members, parseAddress(n.Address))
+			}
 		}
 		slices.SortFunc(p.members, netip.Addr.Compare)
 	}
@@ -141,14 +153,17 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 }
 
 func describeNode(n *cluster.Node) string {
-	return fmt.Sprint(n.Address, n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges)
+	return fmt.Sprint(n.Address, n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, maySendVXLAN(n))
 }
 
 // updateRouter plans one router, and adds the networks that follow from it to networks.
 func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cluster.NetworkID], changes *spec.Changes) {
 	var plan *routerPlan
 	if r, ok := t.view.Router(id); ok {
-		plan = t.planRouter(r)
+		p.tunnels = true
+		if plan = t.planRouter(r); plan != nil && plan.router.Gateway != nil {
+			plan.router.Foreign = p.foreignPrefixes(r)
+		}
 		for _, i := range r.Interfaces {
 			networks[i.Network] = true // the hosts of a router have all of its networks
 		}
@@ -171,7 +186,7 @@ func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cl
 		changes.SetRouter(string(id), nil)
 		return
 	}
-	p.routers[id], p.tunnels = plan, true
+	p.routers[id] = plan
 	changes.SetRouter(string(id), plan.router)
 }
 

@@ -15,6 +15,7 @@ type topology struct {
 	self      *cluster.Node
 	handovers map[cluster.InstanceID]handover
 	bridges   map[string]string // see Planner
+	port      spec.UDPPort
 
 	guests  map[cluster.NetworkID][]guestPort // on this host
 	members map[cluster.NetworkID]*members
@@ -45,7 +46,7 @@ type members struct {
 func (p *Planner) newTopology(view *cluster.View) *topology {
 	self := p.self
 	t := &topology{
-		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges,
+		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges, port: p.port,
 		guests: map[cluster.NetworkID][]guestPort{}, members: map[cluster.NetworkID]*members{},
 		sets: map[setKey]spec.AddressSet{},
 	}

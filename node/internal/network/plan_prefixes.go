@@ -1,0 +1,128 @@
+package network
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// minClaimBits is the length of the shortest IPv6 prefix that a project can claim without a subnet
+// pool: that of a whole site (RFC 6177). One subnet could otherwise claim all addresses.
+const minClaimBits = 48
+
+// prefixClaim is a subnet whose addresses a router sends to an external network without NAT.
+type prefixClaim struct {
+	prefix   netip.Prefix
+	external cluster.NetworkID
+	subnet   cluster.SubnetID
+	project  cluster.ProjectID
+	pooled   bool // it is from a subnet pool that an administrator has shared
+	created  cluster.Time
+}
+
+// outranks reports whether c has the better right to the addresses that it shares with other.
+func (c prefixClaim) outranks(other prefixClaim) bool {
+	if c.pooled != other.pooled {
+		return c.pooled
+	}
+	return cmp.Or(cmp.Compare(c.created, other.created), cmp.Compare(c.subnet, other.subnet)) <= 0
+}
+
+// routesUnchanged reports whether a router forwards a prefix to its external network without NAT.
+func routesUnchanged(r *cluster.Router, p netip.Prefix) bool {
+	return r.Gateway.Port != "" && (p.Addr().Is6() || !r.Gateway.SNAT)
+}
+
+// isOperatorsPool reports whether a pool has an attribute that only administrators can set.
+func isOperatorsPool(view *cluster.View, id cluster.SubnetPoolID) bool {
+	pool, ok := view.SubnetPool(id)
+	return ok && (pool.Shared || pool.Default)
+}
+
+// poolsChanged reports whether a claim's pool was shared or unshared, which no feed of a view tells.
+func (p *Planner) poolsChanged(view *cluster.View) bool {
+	for id, was := range p.pools {
+		if isOperatorsPool(view, id) != was {
+			clear(p.pools)
+			return true
+		}
+	}
+	return false
+}
+
+func (p *Planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim {
+	var claims []prefixClaim
+	for _, i := range r.Interfaces {
+		port, ok := view.Port(i.Port)
+		if !ok {
+			continue
+		}
+		for _, ip := range port.FixedIPs {
+			if s, ok := view.Subnet(ip.Subnet); ok && routesUnchanged(r, parsePrefix(s.CIDR)) {
+				pooled := isOperatorsPool(view, s.Pool)
+				if s.Pool != "" {
+					p.pools[s.Pool] = pooled
+				}
+				claims = append(claims, prefixClaim{parsePrefix(s.CIDR), r.Gateway.Network, s.ID, s.Project, pooled, s.Created})
+			}
+		}
+	}
+	return claims
+}
+
+// updateClaims records the claims of the changed routers. If any differ, it adds the routers whose
+// gateway port is on this host.
+func (p *Planner) updateClaims(view *cluster.View, routers set[cluster.RouterID]) {
+	changed := false
+	for id := range routers {
+		var claims []prefixClaim
+		if r, ok := view.Router(id); ok {
+			claims = p.claimsOf(view, r)
+		}
+		changed = changed || !slices.Equal(claims, p.claims[id])
+		if p.claims[id] = claims; claims == nil {
+			delete(p.claims, id)
+		}
+	}
+	if changed {
+		for r := range view.RoutersAt(p.self) {
+			routers[r.ID] = true
+		}
+	}
+}
+
+// foreignPrefixes returns the parts of a router's subnets and routes that belong to other projects
+// on its external network. A route has no claim of its own, because its project can add any.
+func (p *Planner) foreignPrefixes(r *cluster.Router) []netip.Prefix {
+	own := p.claims[r.ID]
+	var routed, foreign []netip.Prefix
+	for _, c := range own {
+		routed = append(routed, c.prefix)
+	}
+	for _, route := range routesOf(r.Routes) {
+		if route.Destination.Bits() > 0 && routesUnchanged(r, route.Destination) {
+			routed = append(routed, route.Destination)
+		}
+	}
+	if len(routed) == 0 {
+		return nil
+	}
+	for _, claims := range p.claims {
+		for _, other := range claims {
+			tooWide := !other.pooled && other.prefix.Addr().Is6() && other.prefix.Bits() < minClaimBits
+			if other.external != r.Gateway.Network || other.project == r.Project || tooWide || !slices.ContainsFunc(routed, other.prefix.Overlaps) {
+				continue
+			}
+			wins := func(c prefixClaim) bool {
+				return c.prefix.Overlaps(other.prefix) && (c.project == other.project || c.outranks(other))
+			}
+			if !slices.ContainsFunc(own, wins) {
+				foreign = append(foreign, other.prefix)
+			}
+		}
+	}
+	slices.SortFunc(foreign, netip.Prefix.Compare)
+	return slices.Compact(foreign)
+}
