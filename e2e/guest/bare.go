@@ -3,6 +3,7 @@ package guest
 import (
 	"compress/gzip"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,7 +35,8 @@ func BuildBare(ctx context.Context, cacheDir, dir string, b Bare) (image, ramdis
 		return "", "", err
 	}
 	for to, from := range b.Files {
-		if err := copyFile(from, filepath.Join(root, to)); err != nil {
+		to = filepath.Join(root, to)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), copyFile(from, to)); err != nil {
 			return "", "", err
 		}
 	}
