@@ -56,10 +56,19 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 	}
 }
 
-// A snapshot of command set 10 is read, passes every consistency check and is written back unchanged,
+// releasedCommandSets are those of the releases 0.1.0 and 0.2.0.
+var releasedCommandSets = []uint32{10, 14}
+
+// A snapshot of each release is read, passes every consistency check and is written back unchanged,
 // so that old and new nodes can exchange snapshots and agree on the state hash.
-func TestUpgrade_SnapshotOfCommandSet10IsReproduced(t *testing.T) {
-	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", "v10.snapshot"))
+func TestUpgrade_SnapshotOfEachReleaseIsReproduced(t *testing.T) {
+	for _, version := range releasedCommandSets {
+		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) { reproduceSnapshot(t, version) })
+	}
+}
+
+func reproduceSnapshot(t *testing.T, version uint32) {
+	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.snapshot", version)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,9 +88,15 @@ func TestUpgrade_SnapshotOfCommandSet10IsReproduced(t *testing.T) {
 	}
 }
 
-// A backup of command set 10 is restored as a new cluster that has the original one's resources.
-func TestUpgrade_BackupOfCommandSet10IsRestored(t *testing.T) {
-	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", "v10.backup"))
+// A backup of each release is restored as a new cluster that has the original one's resources.
+func TestUpgrade_BackupOfEachReleaseIsRestored(t *testing.T) {
+	for _, version := range releasedCommandSets {
+		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) { restoreBackup(t, version) })
+	}
+}
+
+func restoreBackup(t *testing.T, version uint32) {
+	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.backup", version)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +106,7 @@ func TestUpgrade_BackupOfCommandSet10IsRestored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if head.Commands != 10 || head.Instances != 3 {
+	if head.Commands != version || head.Instances != 3 {
 		t.Errorf("the backup's header is %+v", head)
 	}
 	n := l.run(cfg)
@@ -216,6 +231,11 @@ func (f *fixture) holds(version uint32) {
 		{12, "/network/v2.0/networks?name=yard", "networks", "provider:network_type", "vxlan"},
 		{12, "/network/v2.0/routers", "routers", "name", "gate"},
 		{12, "/network/v2.0/ports?fixed_ips=ip_address%3D10.201.0.1", "ports", "device_owner", "network:router_interface"},
+		{14, "/load-balancer/v2/lbaas/loadbalancers", "loadbalancers", "name", "front"},
+		{14, "/cluster/v1/backup-targets", "backup_targets", "name", "vault"},
+		{14, "/cluster/v1/backups", "backups", "status", "available"},
+		{14, "/cluster/v1/backup-schedules", "backup_schedules", "time_zone", "Europe/Berlin"},
+		{14, "/cluster/v1/webhooks", "webhooks", "name", "alerts"},
 	} {
 		if version < noun.since {
 			continue
