@@ -58,6 +58,24 @@ func TestCreate_AnISOImageIsACDROM(t *testing.T) {
 	l.wantDisks(id, "vda:virtio:0 sr0:scsi:0 sr1:sata:1")
 }
 
+// A system is installed from an ISO image onto a blank volume. The server has the hardware that the
+// image asks for, and the volume keeps it for the next server that boots from it.
+func TestCreate_ABlankBootVolumeTakesItsInstallersHardware(t *testing.T) {
+	l := newLab(t)
+	iso := l.addISO()
+	l.change(iso, func(i *cluster.Image) { i.Properties = map[string]string{"hw_disk_bus": "sata"} })
+	id := l.server("demo", "s", object{"imageRef": "", "block_device_mapping_v2": []object{
+		{"source_type": "blank", "destination_type": "volume", "volume_size": 2, "boot_index": 0},
+		{"source_type": "image", "destination_type": "volume", "volume_size": 1, "boot_index": 1, "uuid": iso},
+	}})
+	l.wantDisks(id, "sda:sata:1 sr0:sata:3 sr1:sata:0")
+	for v, a := range l.Local().VolumesOf(id) {
+		if a.Boot && (!v.Traits.Bootable || len(v.ImageMetadata) != 1 || v.ImageMetadata["hw_disk_bus"] != "sata") {
+			t.Errorf("the boot volume is %+v", v)
+		}
+	}
+}
+
 // While a node is of the release, servers get no layout, and requests that need one are refused. A
 // server from that time gets a layout only when it is rebuilt from an ISO image.
 func TestCreate_LayoutWaitsForTheUpgrade(t *testing.T) {

@@ -286,7 +286,7 @@ func (o *order) newVolume(d *blockDevice, server string) *cluster.Volume {
 	v := &cluster.Volume{ID: cluster.VolumeID(rest.NewUUID()), Project: o.Caller.ProjectID(), User: o.Caller.User.ID, SizeGiB: int64(d.Size),
 		Type: cmp.Or(d.Type, o.View.DefaultVolumeTypeOf(o.Caller.ProjectID()))}
 	if d.Source == "blank" {
-		v.Name = server + "-blank-vol"
+		v.Name, v.Traits.Bootable, v.ImageMetadata = server+"-blank-vol", d == o.root, o.imageMetadata(d)
 	}
 	switch d.Source {
 	case "image":

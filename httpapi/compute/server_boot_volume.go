@@ -100,6 +100,12 @@ func (o *order) imageMetadata(d *blockDevice) map[string]string {
 		if n, ok := o.View.Snapshot(cluster.SnapshotID(d.UUID)); ok {
 			return n.ImageMeta
 		}
+	case "blank": // A system is installed on it for the hardware that its installer asks for.
+		for _, other := range o.devices {
+			if d == o.root && other.Source != "blank" && other.Kind == cdromKind && other.laterBootIndex() == 1 {
+				return hardware(o.imageMetadata(other))
+			}
+		}
 	}
 	return nil
 }

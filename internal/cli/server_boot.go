@@ -19,7 +19,7 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&b.image, "image", "", "image to boot, by name or ID")
 	fl.StringVar(&b.volume, "volume", "", "existing volume to boot from instead of an image, by name or ID")
-	fl.IntVar(&b.sizeGiB, "boot-from-volume", 0, "copy the image to a new volume of this many GiB, and boot from that")
+	fl.IntVar(&b.sizeGiB, "boot-from-volume", 0, "copy the image to a new volume of this many GiB, and boot from that; with an ISO image, the volume is empty and the image is a CD-ROM")
 	fl.StringVar(&b.volumeType, "volume-type", "", "type of the volume that --boot-from-volume creates, e.g. shared")
 	fl.BoolVar(&b.deleteWithServer, "delete-volume", false, "delete the boot volume when the server is deleted")
 	cmd.MarkFlagsOneRequired("image", "volume")
@@ -55,5 +55,13 @@ func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpt
 	}
 	root.SourceType, root.UUID, root.VolumeSize, root.VolumeType = servers.SourceImage, image.ID, b.sizeGiB, b.volumeType
 	opts.BlockDevice = []servers.BlockDevice{root}
+	if image.DiskFormat == "iso" { // It is an installer, which needs an empty disk to install on.
+		const gib = 1 << 30
+		cd := root
+		cd.BootIndex, cd.DeleteOnTermination = 1, true
+		cd.VolumeSize = max(int((max(image.SizeBytes, image.VirtualSize)+gib-1)/gib), image.MinDiskGigabytes, 1)
+		root.SourceType, root.UUID = servers.SourceBlank, ""
+		opts.BlockDevice = []servers.BlockDevice{root, cd}
+	}
 	return err
 }

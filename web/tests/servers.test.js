@@ -152,9 +152,11 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       metadata: s.metadata,
       userData: atob(s["OS-EXT-SRV-ATTR:user_data"] ?? ""),
       serverGroups: s.server_groups,
-      volumeSizes: await Promise.all(
-        volumes.map(async (v) => (await api("GET", `/volume/v3/volumes/${v.id}`)).volume.size),
-      ),
+      volumeSizes: (
+        await Promise.all(
+          volumes.map(async (v) => (await api("GET", `/volume/v3/volumes/${v.id}`)).volume.size),
+        )
+      ).sort((a, b) => a - b),
     };
     for (const server of [s, ...others]) await api("DELETE", `${serversPath}/${server.id}`);
     await eventually("the servers to go", async () => (await findServers(api, name)).length === 0);
@@ -234,6 +236,22 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       [names, volumeSizes, serverGroups, addresses],
       [["pair-1", "pair-2"], [3], [group.id], []],
     );
+  });
+
+  await it("an ISO image onto a volume gives an empty disk and a CD-ROM", async (t) => {
+    const format = { disk_format: "iso", container_format: "bare" };
+    const iso = await api("POST", "/image/v2/images", { name: "installer", ...format });
+    const data9660 = Buffer.alloc(1 << 16);
+    data9660.write("\x01CD001\x01", 0x8000, "latin1");
+    const octets = { "Content-Type": "application/octet-stream" };
+    await api("PUT", `/image/v2/images/${iso.id}/file`, data9660, octets);
+    const page = await open(t, data.member, `/new?image=${iso.id}`);
+    await page.getByLabel("Name").fill("from-iso");
+    await page.getByLabel("An image, copied to a new volume").check();
+    await page.getByLabel("Volume size").fill("20");
+    await page.getByText("The volume starts empty").waitFor();
+    const { volumeSizes } = await createBothWays(page, "kilonova", "from-iso");
+    assert.deepEqual(volumeSizes, [1, 20]);
   });
 
   await it("a server boots from an existing volume", async (t) => {

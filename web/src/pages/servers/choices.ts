@@ -12,6 +12,8 @@ export interface Image extends Named {
   owner: string;
   visibility: string;
   disk_format: string | null;
+  size: number | null;
+  virtual_size: number | null;
   min_disk: number;
   min_ram: number;
 }

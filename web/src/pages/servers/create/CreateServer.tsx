@@ -98,7 +98,10 @@ function CreateForm({ catalog }: { catalog: Catalog }) {
   const n = countOf(order);
 
   const create = async () => {
-    const { server } = await api.post<{ server: { id: string } }>(`${compute}/servers`, requestOf(order));
+    const { server } = await api.post<{ server: { id: string } }>(
+      `${compute}/servers`,
+      requestOf(order, catalog.images),
+    );
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
     // The server exists from here on, so a failure must not leave the form open to be submitted again.
     if (order.floatingNetwork && canHaveFloatingIp(order)) {

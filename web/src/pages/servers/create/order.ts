@@ -58,16 +58,27 @@ function metadataOf(order: Order): Record<string, string> {
   return { ...(order.ha && { [haKey]: "true" }), ...(order.replica && { [replicasKey]: "2" }) };
 }
 
-function bootDevice(order: Order) {
-  const source =
-    order.source === "volume"
-      ? { source_type: "volume", uuid: order.volume }
-      : { source_type: "image", uuid: order.image, volume_size: Number(order.volumeSize) };
-  return { ...source, destination_type: "volume", boot_index: 0 };
+/** Returns the ISO image that is to be installed on a new volume, if that is the order. */
+export function installerOf(order: Order, images: Image[]): Image | undefined {
+  if (order.source !== "new-volume") return undefined;
+  return images.find((image) => image.id === order.image && image.disk_format === "iso");
+}
+
+function bootDevices(order: Order, images: Image[]): object[] {
+  const root = { destination_type: "volume", boot_index: 0 };
+  if (order.source === "volume") return [{ ...root, source_type: "volume", uuid: order.volume }];
+  const sized = { ...root, volume_size: Number(order.volumeSize) };
+  const iso = installerOf(order, images);
+  if (!iso) return [{ ...sized, source_type: "image", uuid: order.image }];
+  const volume_size = Math.max(Math.ceil((iso.virtual_size ?? iso.size ?? 0) / 2 ** 30), iso.min_disk, 1);
+  return [
+    { ...sized, source_type: "blank" },
+    { ...root, source_type: "image", uuid: iso.id, volume_size, boot_index: 1, delete_on_termination: true },
+  ];
 }
 
 /** Returns the body of the request that creates the servers. */
-export function requestOf(order: Order) {
+export function requestOf(order: Order, images: Image[]) {
   const userData = new TextEncoder().encode(userDataOf(order));
   if (userData.length > maxUserDataBytes) {
     throw new Error(`The user data has ${userData.length} bytes, but the limit is ${maxUserDataBytes}.`);
@@ -79,7 +90,7 @@ export function requestOf(order: Order) {
       flavorRef: order.flavor,
       ...(order.source === "image"
         ? { imageRef: order.image }
-        : { block_device_mapping_v2: [bootDevice(order)] }),
+        : { block_device_mapping_v2: bootDevices(order, images) }),
       networks: connected ? order.networks.map((uuid) => ({ uuid })) : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],
       key_name: order.key || undefined,
@@ -112,9 +123,12 @@ function flag(name: string, value: string): string {
   return `--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
 }
 
-/** Returns the shell command that does the same. Boot volumes and server groups need "openstack". */
+/**
+ * Returns the shell command that does the same. Boot volumes and server groups use "openstack", but
+ * only "kilonova" installs an ISO image on a volume.
+ */
 export function commandOf(order: Order, catalog: Catalog): string {
-  const openstack = order.source !== "image" || !!order.serverGroup;
+  const openstack = !installerOf(order, catalog.images) && (order.source !== "image" || !!order.serverGroup);
   const name = orPlaceholder(order.name.trim(), "NAME");
   const count = countOf(order);
   const connected = order.networks.length > 0;
@@ -135,7 +149,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
       : [openstack ? "--nic none" : "--network none"]),
     order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
     ...Object.entries(metadataOf(order)).map(([key, value]) => flag("property", `${key}=${value}`)),
-    order.serverGroup && flag("hint", `group=${order.serverGroup}`),
+    openstack && order.serverGroup && flag("hint", `group=${order.serverGroup}`),
     count > 1 && (openstack ? `--min ${count} --max ${count}` : `--count ${count}`),
     userData && "--user-data /dev/stdin",
     (name.startsWith("-") ? "-- " : "") + shellWord(name),
@@ -148,6 +162,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
     while (userData.includes(end)) end += "_";
     command += ` <<'${end}'\n${userData}${end}`;
   }
+  if (order.serverGroup && !openstack) command += "\n# This command cannot name the server group.";
   if (floating) {
     const from = shellWord(reference(catalog.networks, floating));
     command += `\nkilonova floating-ip create ${from} ${flag("server", name)}`;

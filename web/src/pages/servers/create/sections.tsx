@@ -14,7 +14,7 @@ import {
 import { printable } from "../../../format";
 import { flavorOptions, optionsOf, volumeOptions, type Network } from "../choices";
 import { haKey, isTrue, replicasKey } from "../server";
-import { canHaveFloatingIp, countOf, type Catalog, type Order } from "./order";
+import { canHaveFloatingIp, countOf, installerOf, type Catalog, type Order } from "./order";
 
 interface Props {
   order: Order;
@@ -94,7 +94,11 @@ export function Basics(props: Props) {
           type="number"
           min={1}
           {...bind(props, "volumeSize")}
-          hint="The volume is kept when the server is deleted."
+          hint={
+            installerOf(order, offer.images)
+              ? "The volume starts empty, and the ISO image is a CD-ROM. The volume is kept when the server is deleted."
+              : "The volume is kept when the server is deleted."
+          }
           required
         />
       )}
