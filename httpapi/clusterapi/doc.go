@@ -19,6 +19,7 @@
 //	GET    /cluster/v1/keys                       progress of the gossip key and CA rotations
 //	POST   /cluster/v1/keys/{keys}/rotate         gossip or authority: {"keep": "24h", "force": false}
 //	GET    /cluster/v1/instances/{id}/placement   how the node was chosen
+//	GET    /cluster/v1/instances/{id}/protection  whether it would fail over, also for its project
 //	GET    /cluster/v1/instances/{id}/replica     the state of the replica
 //	GET    /cluster/v1/instances/{id}/usage       usage history, also for the instance's project
 //	GET    /cluster/v1/nodes/{node}/usage         usage history: ?range=hour, day or week

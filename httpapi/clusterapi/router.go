@@ -153,6 +153,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		// These routes need only authentication. Their handlers call scope.
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
+		r.Get("/instances/{instance}/protection", handle(s.protection))
 		r.Get("/events", s.events)
 		s.backupRoutes(r)
 

@@ -230,16 +230,7 @@ func (s *server) check(r *http.Request) (any, error) {
 // Config.Placer.
 func CheckCluster(c Config, view *cluster.View) Check {
 	s := &server{Config: c}
-	members := s.Members.Members()
-	voters, up := 0, 0
-	for _, m := range members {
-		if m.Voter {
-			voters++
-			if m.Up {
-				up++
-			}
-		}
-	}
+	keepsQuorum := quorumWithout(s.Members.Members())
 	res := Check{Nodes: []Forecast{}}
 	kept := map[cluster.NodeID]int{}
 	for in := range view.InstancesLackingReplica() {
@@ -260,11 +251,7 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	for n := range view.Nodes() {
 		f := s.forecast(view, n)
 		f.Replicas = kept[n.ID]
-		left := up
-		if m := members[n.ID]; m.Voter && m.Up {
-			left--
-		}
-		f.Quorum = left > voters/2
+		f.Quorum = keepsQuorum(n.ID)
 		res.Nodes = append(res.Nodes, f)
 	}
 	slices.SortFunc(res.Nodes, func(a, b Forecast) int { return strings.Compare(a.Node, b.Node) })

@@ -41,24 +41,33 @@ type UsageReader interface {
 	Latest(ctx context.Context) []NodeUsage
 }
 
-func (s *server) instanceUsage(r *http.Request) (any, error) {
+// visibleInstance returns the instance that a request names, if the caller may see it, and whether
+// the caller sees all projects.
+func (s *server) visibleInstance(r *http.Request) (view *cluster.View, in *cluster.Instance, all bool, err error) {
 	all, project, err := s.scope(r)
 	if err != nil {
-		return nil, err
+		return nil, nil, false, err
 	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
+	if view, err = rest.View(r, s.Backend); err != nil {
+		return nil, nil, false, err
 	}
 	id := cluster.InstanceID(chi.URLParam(r, "instance"))
 	in, ok := view.Instance(id)
 	if !ok || !all && in.Project != project {
-		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
+		return nil, nil, false, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
+	}
+	return view, in, all, nil
+}
+
+func (s *server) instanceUsage(r *http.Request) (any, error) {
+	_, in, _, err := s.visibleInstance(r)
+	if err != nil {
+		return nil, err
 	}
 	if in.Node == "" {
-		return nil, cluster.Errorf(cluster.Conflict, "Instance %s is not on a host, so its usage is not available.", id)
+		return nil, cluster.Errorf(cluster.Conflict, "Instance %s is not on a host, so its usage is not available.", in.ID)
 	}
-	return s.history(r, in.Node, id)
+	return s.history(r, in.Node, in.ID)
 }
 
 func (s *server) nodeUsage(r *http.Request) (any, error) {

@@ -59,9 +59,10 @@ func (w *waitFlags) add(cmd *cobra.Command) {
 // serverRow is a server with the name of its image.
 type serverRow struct {
 	servers.Server
-	image   string
-	replica string // where the copy of its disk is, and what it is good for
-	extras  serverExtras
+	image      string
+	replica    string // where the copy of its disk is, and what it is good for
+	protection string
+	extras     serverExtras
 }
 
 func serverColumns(all bool) []column[serverRow] {
@@ -92,6 +93,7 @@ func serverDetails() []column[serverRow] {
 		{"Zone", "zone", func(s serverRow) any { return s.AvailabilityZone }},
 		{"Key name", "key_name", func(s serverRow) any { return s.KeyName }},
 		{"", "key", func(s serverRow) any { return s.KeyName }},
+		{"High availability", "high_availability", func(s serverRow) any { return s.protection }},
 		{"Replica", "replica", func(s serverRow) any { return s.replica }},
 		{"Security groups", "security_groups", func(s serverRow) any {
 			return namesOf(s.SecurityGroups, func(g map[string]any) string { return fmt.Sprint(g["name"]) })
@@ -224,6 +226,9 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 		return err
 	}
 	if rows[0].replica, err = c.replicaOf(ctx, s); err != nil {
+		return err
+	}
+	if rows[0].protection, err = c.protectionOf(ctx, s); err != nil {
 		return err
 	}
 	if rows[0].extras, err = c.extrasOf(ctx, s.ID); err != nil {

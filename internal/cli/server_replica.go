@@ -21,8 +21,7 @@ func (c *cloud) replicaOf(ctx context.Context, s servers.Server) (string, error)
 	}
 	var out clusterapi.Copies
 	err = l.call(ctx, http.MethodGet, "/instances/"+s.ID+"/replica", nil, &out)
-	var refusal *apiError
-	if err = doing("get the replica of server "+s.ID, err); errors.As(err, &refusal) && (refusal.status == http.StatusForbidden || refusal.status == http.StatusNotFound) {
+	if err = doing("get the replica of server "+s.ID, err); isHidden(err) {
 		return "", nil
 	}
 	if err != nil {
@@ -44,4 +43,32 @@ func replicaText(c *clusterapi.Copies) string {
 		return fmt.Sprintf("%s on %s: %s", r.State, r.Node, r.Why)
 	}
 	return fmt.Sprintf("%s on %s", r.State, r.Node)
+}
+
+// protectionOf says whether a server would fail over. It returns "" for a server that does not ask
+// for that, and on a cloud that does not have the route.
+func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, error) {
+	l, err := c.cluster()
+	if err != nil {
+		return "", err
+	}
+	var p clusterapi.Protection
+	err = doing("get the protection of server "+s.ID, l.call(ctx, http.MethodGet, "/instances/"+s.ID+"/protection", nil, &p))
+	switch {
+	case isHidden(err):
+		return "", nil
+	case err != nil || p.HA == "off":
+		return "", err
+	case p.NeedsReplica:
+		return fmt.Sprintf("not protected: %s; set the property %s=2 to add a disk replica", p.Reason, cluster.KeyReplicas), nil
+	case p.Reason != "":
+		return "not protected: " + p.Reason, nil
+	}
+	return "protected", nil
+}
+
+// isHidden reports whether the API answered 403 or 404.
+func isHidden(err error) bool {
+	var refusal *apiError
+	return errors.As(err, &refusal) && (refusal.status == http.StatusForbidden || refusal.status == http.StatusNotFound)
 }

@@ -46,7 +46,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
       await page.getByRole("menuitem").allTextContents(),
-      "Start,Hard reboot,Shelve,Rename,Snapshot,Resize,Rescue,Lock,Rebuild,Delete".split(","),
+      "Start,Hard reboot,Shelve,Rename,Snapshot,Back up,Resize,Rescue,Lock,Rebuild,Delete".split(","),
     );
     await page.keyboard.press("Escape");
     await act("Start", "ACTIVE");
@@ -105,6 +105,15 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await choose(page, "Actions for changing", "Delete permanently");
     await submitDialog(page);
     await eventually("the server to go", () => assert.rejects(show(), /404/).then(() => true));
+  });
+
+  await it("a server that could not fail over says why, and gets a replica", async (t) => {
+    const { page } = await open(t, data.member, "exposed", { metadata: { "kilonova:ha": "true" } });
+    await page.getByText("its root disk is only on its host").waitFor();
+    await checkScreen(page, "server-unprotected");
+    await page.getByRole("button", { name: "Add a disk replica" }).click();
+    await submitDialog(page);
+    await page.locator("dt:text-is('High availability') + dd").getByText("On", { exact: true }).waitFor();
   });
 
   await it("the name, tags and metadata can be edited, and stay text", async (t) => {

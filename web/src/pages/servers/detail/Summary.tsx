@@ -17,7 +17,8 @@ import {
 } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { HostLink, LinkTo } from "../display";
-import { describeSize, haKey, isTrue, replicasKey, serverPath, type Server } from "../server";
+import { describeSize, serverPath, type Server } from "../server";
+import { DiskReplica, HighAvailability } from "./protection";
 
 interface Props {
   server: Server;
@@ -48,8 +49,6 @@ function Details({ server }: Props) {
     once,
   ).data;
   const owner = useGet<{ project: Named }>(isAdmin && `${identity}/projects/${server.tenant_id}`, once).data;
-  const option = (key: string) => server.metadata[key] ?? server.flavor.extra_specs?.[key];
-  const hasVolumes = server["os-extended-volumes:volumes_attached"].length > 0;
   return (
     <Properties
       items={[
@@ -70,11 +69,8 @@ function Details({ server }: Props) {
           ),
         ],
         ["SSH key", printable(server.key_name ?? "")],
-        ["High availability", isTrue(option(haKey)) ? "On" : "Off"],
-        [
-          "Disk replica",
-          option(replicasKey) === "2" ? "On" : hasVolumes ? "Off, unless a volume asks for one" : "Off",
-        ],
+        ["High availability", <HighAvailability server={server} />],
+        ["Disk replica", <DiskReplica server={server} />],
         !!groupId && [
           "Server group",
           <Link to="/server-groups">{nameOf(group?.server_group ?? { id: groupId })}</Link>,

@@ -1,0 +1,96 @@
+package clusterapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// Protection says whether a server would fail over if its host died now.
+type Protection struct {
+	Instance cluster.InstanceID `json:"instance"`
+
+	// HA is "off" if the server does not ask for high availability, and otherwise "protected" or
+	// "unprotected".
+	HA string `json:"ha"`
+
+	// Reason says why the server is unprotected. Only administrators see the names of hosts in it.
+	Reason string `json:"reason,omitempty"`
+
+	// Replica is "off", "missing" if one is asked for, or the replica's state.
+	Replica string `json:"replica"`
+
+	// NeedsReplica is true if the server is unprotected because it has local disks and asks for no
+	// replica.
+	NeedsReplica bool `json:"needs_replica"`
+}
+
+func (s *server) protection(r *http.Request) (any, error) {
+	view, in, admin, err := s.visibleInstance(r)
+	if err != nil {
+		return nil, err
+	}
+	p := Protection{Instance: in.ID, HA: "off", Replica: "off"}
+	switch c := in.Replica; {
+	case c != nil && c.Of != in.Epoch:
+		p.Replica = string(cluster.ReplicaStale)
+	case c != nil:
+		p.Replica = string(c.State)
+	case view.AsksReplica(in):
+		p.Replica = "missing"
+	}
+	if !in.HA() {
+		return p, nil
+	}
+	p.HA, p.Reason = "protected", s.whyUnprotected(view, in, admin)
+	if p.Reason != "" {
+		withReplica := *in
+		withReplica.Spec.Metadata = map[string]string{cluster.KeyReplicas: "2"}
+		p.HA, p.NeedsReplica = "unprotected", !view.AsksReplica(in) && view.AsksReplica(&withReplica)
+	}
+	return p, nil
+}
+
+// whyUnprotected returns what keeps an instance from failing over, or "".
+func (s *server) whyUnprotected(view *cluster.View, in *cluster.Instance, admin bool) string {
+	node, placed := view.Node(in.Node)
+	if !placed {
+		return "it is not on a host"
+	}
+	host, why := node.Name, view.Stays(in)
+	if !admin {
+		host = "its host"
+		why, _, _ = strings.Cut(why, " (") // The details name the replica's host.
+	}
+	switch {
+	case why != "":
+		return strings.Replace(why, "only on its node", "only on "+host, 1)
+	case !quorumWithout(s.Members.Members())(node.ID):
+		return "the cluster would lose its quorum with " + host
+	case s.Placer.WithoutNode(node.ID)[in.ID] == "":
+		return "no other host could take it"
+	case !in.Protected():
+		return host + " has not confirmed the protection yet"
+	}
+	return ""
+}
+
+// quorumWithout returns a function that reports whether a quorum would be left without a node.
+func quorumWithout(members map[cluster.NodeID]Member) func(cluster.NodeID) bool {
+	voters, up := 0, 0
+	for _, m := range members {
+		if m.Voter {
+			voters++
+			if m.Up {
+				up++
+			}
+		}
+	}
+	return func(node cluster.NodeID) bool {
+		if m := members[node]; m.Voter && m.Up {
+			return up-1 > voters/2
+		}
+		return up > voters/2
+	}
+}
