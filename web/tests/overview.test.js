@@ -221,6 +221,9 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       return inState("building") === 0 && inState("active") > 201 && inState("active");
     });
     const page = await login(t, browser, cluster.url, cluster.admin);
+    // A problem names a server whose replica is rebuilt, as it may still be after a node was killed.
+    const { servers: replicated } = await memberApi("GET", "/compute/v2.1/servers?name=^db-");
+    const forProblems = (url) => url.includes("status=ERROR") || replicated.some((s) => url.endsWith(s.id));
     const lists = [];
     page.on("request", (request) => request.url().includes("/servers") && lists.push(request.url()));
     await page.goto("/ui/");
@@ -228,7 +231,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "overview-many");
     assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("img").count(), 3);
     assert.deepEqual(
-      lists.filter((url) => !url.includes("status=ERROR")),
+      lists.filter((url) => !forProblems(url)),
       [],
     );
   });
