@@ -45,10 +45,7 @@ func TestUpgrade_GuestsOnTheBridgeNoticeNothing(t *testing.T) {
 	if got := definitionOf(old); got != definition || !strings.Contains(got, "<filterref") {
 		t.Errorf("the old guest's NIC was\n%s\nand is\n%s", definition, got)
 	}
-	summary := old.Command(`killall ping; awk -F'[= ]' '/seq=/ { if ($6 != n++) gaps++ } END { print n, "answers with", gaps+0, "gaps" }' /pings`)
-	if t.Log(summary); !strings.HasSuffix(summary, " answers with 0 gaps") || strings.HasPrefix(summary, "answers") {
-		t.Error("the old guest lost pings")
-	}
+	lostNoPings(old)
 	followsGroup(old, fresh, group)
 
 	before := old.Report()
