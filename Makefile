@@ -30,13 +30,13 @@ LDFLAGS  := -s -w -X main.version=$(VERSION)
 # One way to compile for all but the race detector: what one target compiled, the next finds in Go's cache.
 PLAIN     = CGO_ENABLED=0 $(GO)
 # The version is our own (VERSION), and a clone may belong to somebody else than who builds it.
-BUILD     = $(PLAIN) build -trimpath -buildvcs=false
+BUILD     = CGO_ENABLED=0 scripts/compile $(GO) build -trimpath -buildvcs=false
 # For programs that compile something themselves: the version of Go that go.mod names comes first in their PATH.
 WITH_GO   = PATH="$$($(GO) env GOROOT)/bin:$$PATH"
 
 SUITE     = GO='$(GO)' TIMEOUT='$(TIMEOUT)' STORIES='$(STORIES)' scripts/test
 # Runs a long suite against bin/kilonova, without a timeout.
-LONG      = KILONOVA_BIN=$(CURDIR)/bin/kilonova $(WITH_GO) $(PLAIN) test -trimpath -tags long -count=1 -timeout 0 -v
+LONG      = KILONOVA_BIN=$(CURDIR)/bin/kilonova $(WITH_GO) $(PLAIN) test -trimpath -vet=off -tags long -count=1 -timeout 0 -v
 
 # Packages with tests that start a Ceph on loopback. Such a test has Ceph, RBD or Radosgw in its name.
 WITH_CEPH = ./internal/cephtest $(sort $(dir $(shell grep -rl --include='*_test.go' 'cephtest\.Local' ./internal ./node ./virt)))
@@ -69,7 +69,8 @@ deps: ## install what is missing: Debian packages, a kernel for guests, Go (root
 	@GO='$(GO)' scripts/deps
 
 .PHONY: test
-test: deps build ## run the gate: lint, unit tests, simulated nodes, a real guest (root)
+test: ## run the gate: lint, unit tests, simulated nodes, a real guest (root)
+	@$(MAKE) --no-print-directory $(if $(shell scripts/find-go),-j2) deps build
 	@$(SUITE) gate
 
 .PHONY: test-race
@@ -87,6 +88,10 @@ test-timing: deps build ## run the tests that judge by the clock, such as failov
 .PHONY: test-all
 test-all: deps build ## run test, test-race, test-e2e and test-timing, one after the other (root)
 	@$(SUITE) gate race e2e timing
+
+.PHONY: test-release
+test-release: ## run every suite, for most of a day, and print a table; run it again to resume (root; a part of it: SUITES='test sim')
+	@scripts/test-release $(SUITES)
 
 .PHONY: test-operations
 test-operations: deps build ## run every operation on real guests, with the slowest scenarios: hours (root; STORY=regex, PLACES=regex)
