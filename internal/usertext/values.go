@@ -48,3 +48,15 @@ func Float(text string) (float64, error) {
 	}
 	return f, nil
 }
+
+// Canonical returns a function that rewrites a text as the value that read makes of it is printed.
+// That function returns a text that read refuses unchanged.
+func Canonical[T any](read func(string) (T, error)) func(string) string {
+	return func(text string) string {
+		value, err := read(text)
+		if err != nil {
+			return text
+		}
+		return fmt.Sprint(value)
+	}
+}
