@@ -4,6 +4,8 @@ import "slices"
 
 // Network is a layer 2 segment. A private network is a VXLAN between the nodes. A provider network
 // is the Linux bridge that each node's configuration names for the Physical label, or a VLAN on it.
+//
+// tidy: one field for each attribute of a Neutron network.
 type Network struct {
 	ID           NetworkID `json:"id"`
 	Revision     uint64    `json:"revision"`
@@ -26,6 +28,9 @@ type Network struct {
 	DNSDomain string      `json:"dns_domain,omitempty"`
 	Default   bool        `json:"default,omitempty"` // the external network of automatically allocated topologies
 	NoDHCP    []NodeID    `json:"no_dhcp,omitempty"` // the nodes on which an administrator has turned its DHCP off
+
+	// ZoneHints are only stored and shown. They need NetworkCheckCommands.
+	ZoneHints []string `json:"zone_hints,omitempty"`
 
 	// ExternalByPolicy limits External to the owner and the targets of RBAC policies. Apply sets it.
 	ExternalByPolicy bool `json:"external_by_policy,omitempty"`
@@ -53,6 +58,9 @@ type Subnet struct {
 	AddressMode IPv6Mode     `json:"address_mode,omitempty"`
 	RAMode      IPv6Mode     `json:"ra_mode,omitempty"`
 	Pool        SubnetPoolID `json:"pool,omitempty"` // the subnet pool that CIDR is from
+
+	// WrittenDNS is DNS as the user wrote it, if that differs. It is only shown, and needs NetworkCheckCommands.
+	WrittenDNS []string `json:"written_dns,omitempty"`
 }
 
 // AddressPool is an inclusive range of addresses.
@@ -135,7 +143,7 @@ func (p *Port) Clone() *Port {
 // Clone returns a copy that may be changed.
 func (n *Network) Clone() *Network {
 	c := *n
-	c.Tags, c.NoDHCP = slices.Clone(n.Tags), slices.Clone(n.NoDHCP)
+	c.Tags, c.NoDHCP, c.ZoneHints = slices.Clone(n.Tags), slices.Clone(n.NoDHCP), slices.Clone(n.ZoneHints)
 	return &c
 }
 
@@ -143,6 +151,6 @@ func (n *Network) Clone() *Network {
 func (s *Subnet) Clone() *Subnet {
 	c := *s
 	c.Pools, c.DNS, c.Routes = slices.Clone(s.Pools), slices.Clone(s.DNS), slices.Clone(s.Routes)
-	c.Tags = slices.Clone(s.Tags)
+	c.Tags, c.WrittenDNS = slices.Clone(s.Tags), slices.Clone(s.WrittenDNS)
 	return &c
 }

@@ -67,7 +67,7 @@ func (s *state) freeAddress(n *Subnet) (netip.Addr, bool) {
 	p := s.poolsOf(n)
 	for i := range p.pools {
 		pool := &p.pools[i]
-		a := s.firstGap(n.ID, p, pool)
+		a := s.t.firstGap(n.ID, p, pool)
 		if a.IsValid() && !pool.end.Less(a) {
 			pool.next = a
 			return a, true
@@ -77,12 +77,31 @@ func (s *state) freeAddress(n *Subnet) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
+// SubnetsWithFreeAddress returns the subnets of a network that can give out an address: those of
+// IPv4 first, and otherwise by ID.
+func (v *View) SubnetsWithFreeAddress(id NetworkID) []*Subnet {
+	var ipv4, ipv6 []*Subnet
+	for n := range v.SubnetsOf(id) {
+		p := parsePools(n)
+		free := n.Autoconfigured() || slices.ContainsFunc(p.pools, func(pool addressPool) bool {
+			a := tablesOf(v).firstGap(n.ID, p, &pool)
+			return a.IsValid() && !pool.end.Less(a)
+		})
+		if free && p.cidr.Addr().Is4() {
+			ipv4 = append(ipv4, n)
+		} else if free {
+			ipv6 = append(ipv6, n)
+		}
+	}
+	return append(ipv4, ipv6...)
+}
+
 // firstGap walks the addresses in use from the pool's mark to the first that is not, which may lie behind the
 // pool's end. It is not valid when the numbers end there.
-func (s *state) firstGap(id SubnetID, p *subnetPools, pool *addressPool) netip.Addr {
+func (t *tables) firstGap(id SubnetID, p *subnetPools, pool *addressPool) netip.Addr {
 	free := pool.next
 	prefix := string(id) + sep
-	s.t.addresses.Ascend(prefix+addressBytes(free), func(k string, _ PortID) bool {
+	t.addresses.Ascend(prefix+addressBytes(free), func(k string, _ PortID) bool {
 		for p.isReserved(free) {
 			free = free.Next()
 		}

@@ -13,8 +13,13 @@ func (s *state) saveNetwork(o *PutNetwork) ([]string, *Error) {
 		n.Type, n.Segment, n.DNSDomain, n.Default = old.Type, old.Segment, old.DNSDomain, old.Default
 		n.NoDHCP = old.NoDHCP
 	}
+	if !s.t.allKnow(NetworkCheckCommands) {
+		n.ZoneHints = nil
+	}
 	n.ExternalByPolicy = old.ExternalByPolicy && n.External
-	if err := firstOf(s.t.checkNetwork(&n), revised("Network", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
+	if err := firstOf(
+		s.t.checkNetwork(&n), checkZoneHints(n.ZoneHints), revised("Network", string(n.ID), n.Revision, old.Revision, exists),
+	); err != nil {
 		return nil, err
 	}
 	if exists {
@@ -127,6 +132,9 @@ func (s *state) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	old, exists := lookup(&s.t.subnets, n.ID)
 	if exists || !s.t.allKnow(NetworkingCommands) { // they cannot change, and earlier builds do not read them
 		n.AddressMode, n.RAMode, n.Pool = old.AddressMode, old.RAMode, old.Pool
+	}
+	if !s.t.allKnow(NetworkCheckCommands) || !slices.EqualFunc(n.WrittenDNS, n.DNS, isSpellingOf) {
+		n.WrittenDNS = nil
 	}
 	if !exists && n.Pool != "" && n.CIDR == "" {
 		if err := s.t.allocateSubnet(&n, o.Request); err != nil {

@@ -25,6 +25,16 @@ func (v *View) PortName(p *Port) string {
 	return strings.ToLower(label)
 }
 
+// AddressNamePrefix begins every result of AddressName.
+const AddressNamePrefix = "host-"
+
+var addressSeparators = strings.NewReplacer(".", "-", ":", "-")
+
+// AddressName returns the DNS label of an address of a port that has no name, such as host-10-0-0-5.
+func AddressName(address string) string {
+	return AddressNamePrefix + addressSeparators.Replace(address)
+}
+
 // The limits on DNS names, in characters (RFC 1035, section 2.3.4).
 const (
 	maxDNSLabel = 63

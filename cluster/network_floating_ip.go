@@ -55,6 +55,15 @@ func (f *FloatingIP) Clone() *FloatingIP {
 	return &c
 }
 
+// DeleteCommand returns the command that deletes the floating IP, or a Conflict while it has port
+// forwardings. The command is Stale if the floating IP changes in between.
+func (f *FloatingIP) DeleteCommand() (Op, error) {
+	if len(f.Forwardings) > 0 {
+		return nil, Errorf(Conflict, "Floating IP %s in use by Port Forwarding resources. Delete them first.", f.ID)
+	}
+	return &DeleteFloatingIP{ID: f.ID, Revision: f.Revision}, nil
+}
+
 // targets returns the ports that receive the floating IP's traffic.
 func (f *FloatingIP) targets() []PortID {
 	if f.Target != "" {

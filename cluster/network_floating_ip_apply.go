@@ -130,7 +130,7 @@ func (s *state) floatingTarget(id PortID, address string) (FixedIP, *Error) {
 		return !isIPv4(ip) || address != "" && ip.Address != address
 	})
 	switch {
-	case s.t.isServicePort(p):
+	case s.t.isServicePort(p) && (p.DeviceOwner != OwnerRouterInterface || !s.t.allKnow(NetworkCheckCommands)):
 		return FixedIP{}, badFloatingIPRequest("Port %s is unable to be assigned a floating IP", id)
 	case strings.Contains(address, ":"):
 		return FixedIP{}, badFloatingIPRequest("Cannot process floating IP association with %.80s, since that is not an IPv4 address", address)

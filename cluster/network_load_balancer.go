@@ -112,6 +112,11 @@ type BalancerMember struct {
 	Backup         bool     `json:"backup,omitempty"`          // it is used only while no other member is
 	MonitorAddress string   `json:"monitor_address,omitempty"` // empty: Address
 	MonitorPort    int      `json:"monitor_port,omitempty"`    // 0: Port
+
+	// These are the two addresses as the user wrote them, if that differs. They are only shown, and
+	// need NetworkCheckCommands.
+	WrittenAddress        string `json:"written_address,omitempty"`
+	WrittenMonitorAddress string `json:"written_monitor_address,omitempty"`
 }
 
 // BalancerMonitor checks the health of a pool's members. A pool has at most one.

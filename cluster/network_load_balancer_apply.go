@@ -214,7 +214,7 @@ func (s *state) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Error {
 	return firstOf(
 		putParts(&s.t.meta, "Listener", &b.Listeners, put.Listeners),
 		putParts(&s.t.meta, "Pool", &b.Pools, put.Pools),
-		putParts(&s.t.meta, "Member", &b.Members, put.Members),
+		putParts(&s.t.meta, "Member", &b.Members, s.t.withValidSpellings(put.Members)),
 		putParts(&s.t.meta, "Health monitor", &b.Monitors, put.Monitors),
 	)
 }

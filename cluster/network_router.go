@@ -35,6 +35,7 @@ type Router struct {
 	Interfaces []RouterInterface `json:"interfaces,omitempty"`
 	Gateway    RouterGateway     `json:"gateway,omitzero"`
 	Routes     []Route           `json:"routes,omitempty"`
+	Hints      RouterHints       `json:"hints,omitzero"`
 
 	TransitVNI uint32 `json:"transit_vni"`     // of the tunnel from the other nodes to Node
 	Node       NodeID `json:"node,omitempty"`  // the gateway node; empty while no node is suitable
@@ -58,6 +59,7 @@ type RouterGateway struct {
 func (r *Router) Clone() *Router {
 	c := *r
 	c.Tags, c.Interfaces, c.Routes = slices.Clone(r.Tags), slices.Clone(r.Interfaces), slices.Clone(r.Routes)
+	c.Hints.Zones = slices.Clone(r.Hints.Zones)
 	return &c
 }
 

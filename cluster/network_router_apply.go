@@ -44,6 +44,12 @@ func (s *state) saveRouter(o *PutRouter) ([]string, *Error) {
 		r.ID, r.Project, r.Created, r.TransitVNI = in.ID, in.Project, s.t.meta.Time, vni
 	}
 	r.Name, r.Description, r.Down, r.Tags, r.Routes = in.Name, in.Description, in.Down, in.Tags, in.Routes
+	if s.t.allKnow(NetworkCheckCommands) {
+		if err := checkZoneHints(in.Hints.Zones); err != nil {
+			return nil, err
+		}
+		r.Hints = in.Hints
+	}
 	if o.Gateway != nil {
 		if err := s.changeGateway(r, o.Gateway); err != nil {
 			return nil, err

@@ -137,6 +137,8 @@ type ServiceState struct {
 	// DrainCold lets a drain stop, move and restart a guest that it cannot migrate live. It counts
 	// only with Draining, and needs GuestCPUCommands.
 	DrainCold bool `json:"drain_cold,omitempty"`
+
+	Agents AgentDescriptions `json:"agents,omitzero"` // needs NetworkCheckCommands
 }
 
 // Clone returns a copy that may be changed.

@@ -172,6 +172,12 @@ func (s *state) setNodeService(o *SetNodeService) ([]string, *Error) {
 	}
 	n := old.Clone()
 	n.Service = o.Service
+	if !s.t.allKnow(NetworkCheckCommands) {
+		n.Service.Agents = AgentDescriptions{}
+	}
+	if err := n.Service.Agents.check(); err != nil {
+		return nil, err
+	}
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
 	if n.Service.ForcedDown {
