@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/raftfsm"
 )
@@ -73,10 +74,11 @@ type Config struct {
 	Capacity   Ratios
 	Live       Live
 	Networks
-	SharedDir string // directory that other nodes have, too, for volumes of the shared types; "": none
-	APITLS    bool
-	TokenLife time.Duration
-	Lifecycle lead.Lifecycle
+	SharedDir      string // directory that other nodes have, too, for volumes of the shared types; "": none
+	APITLS         bool
+	TokenLife      time.Duration
+	NoTokenRescope bool // a scoped token cannot be exchanged for another scope
+	Lifecycle      lead.Lifecycle
 
 	SnapshotEvery uint64 // entries of the log from one snapshot of the state to the next; 0: raftfsm's default
 	Log           *slog.Logger
@@ -159,15 +161,15 @@ func (c *Config) Validate() error {
 	if c.Bind == "" {
 		return errors.New("--bind is missing: set it to the IP address at which other nodes reach this machine")
 	}
+	c.Bind = canonicalAddress(c.Bind)
 	if err := checkReachable(c.Bind); err != nil {
 		return err
 	}
-	a := netip.MustParseAddr(c.Bind).Unmap()
-	c.Bind, c.Version = a.String(), displayed(c.Version)
+	c.Version = displayed(c.Version)
 	if c.SharedDir != "" {
 		c.SharedDir = filepath.Clean(c.SharedDir)
 	}
-	if !c.APITLS && !a.IsLoopback() {
+	if !c.APITLS && !netip.MustParseAddr(c.Bind).IsLoopback() {
 		return fmt.Errorf("--api-tls=off is for loopback addresses only, and --bind is %s", c.Bind)
 	}
 	if c.Name == "" {
@@ -199,6 +201,14 @@ func (c *Config) Validate() error {
 		return errors.New("--token-life must be above 0")
 	}
 	return errors.Join(c.API.validate(c.APITLS), c.Capacity.validate(), c.Live.validate(), c.Hypervisor.validate(), c.Hypervisor.validateCPU())
+}
+
+// canonicalAddress returns a setting's address as the state stores it, or unchanged if it is none.
+func canonicalAddress(text string) string {
+	if a, err := usertext.Addr(text); err == nil {
+		return a.Unmap().String()
+	}
+	return text
 }
 
 // checkReachable refuses what cannot be an address that peers reach one machine by.

@@ -144,7 +144,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 // apiHandler is everything that clients reach.
 func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s *servers) http.Handler {
 	return httpapi.New(httpapi.Config{
-		Identity: identity.Router(identity.Config{Backend: n.state, Tokens: tokens}),
+		Identity: identity.Router(identity.Config{Backend: n.state, Tokens: tokens, NoRescope: n.cfg.NoTokenRescope}),
 		Compute: compute.Router(compute.Config{
 			Backend: n.state, Verifier: tokens, Console: s.guests, Liveness: n.members, Log: n.cfg.Log,
 			Inside: s.guests, ConsoleURL: consoleproxy.URL, DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Unsuited: placement.Unsuited,

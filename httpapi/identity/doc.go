@@ -10,6 +10,8 @@
 // A derived token never outlives its parent. A token from an application credential has at most the
 // credential's roles in the credential's project, and rest.Authenticate enforces the credential's
 // access rules. A token from a trust or an EC2 credential cannot be exchanged for another token.
+// Any other token of a project or a domain can be exchanged for another scope of its user, unless
+// Config.NoRescope is set.
 //
 // Passwords are stored as argon2id PHC strings. At most two are hashed at a time, with a short
 // queue. An unknown user takes as long to refuse as a wrong password. Failed logins are

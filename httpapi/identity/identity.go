@@ -17,6 +17,9 @@ type Config struct {
 	Backend rest.Backend
 	Tokens  *Tokens
 	Catalog []Service // nil: DefaultCatalog
+
+	// NoRescope refuses to exchange a scoped token for another scope.
+	NoRescope bool
 }
 
 // server serves Keystone's API.
@@ -28,13 +31,14 @@ type server struct {
 	limiter *limiter
 
 	providers *openid.Clients
+	noRescope bool
 }
 
 // Router gives the service. It expects to be mounted at /identity in a chi router, behind rest.RequestID.
 func Router(c Config) http.Handler {
 	limiter := newLimiter()
 	s := &server{backend: c.Backend, tokens: c.Tokens, catalog: c.Catalog, gate: newGate(limiter.knows), limiter: limiter}
-	s.providers = openid.NewClients()
+	s.providers, s.noRescope = openid.NewClients(), c.NoRescope
 	if s.catalog == nil {
 		s.catalog = DefaultCatalog()
 	}

@@ -38,10 +38,13 @@ type api struct {
 	handler http.Handler
 }
 
-func newAPI(t *testing.T) *api {
+func newAPI(t *testing.T) *api { return newAPIWith(t, identity.Config{}) }
+
+func newAPIWith(t *testing.T, c identity.Config) *api {
 	a := &api{Cloud: resttest.NewCloudWith(t, passwordHash), t: t, tokens: identity.NewTokens(0)}
 	r := chi.NewRouter()
-	r.Mount("/identity", identity.Router(identity.Config{Backend: a.Cloud, Tokens: a.tokens}))
+	c.Backend, c.Tokens = a.Cloud, a.tokens
+	r.Mount("/identity", identity.Router(c))
 	log := slog.New(slog.NewTextHandler(io.Discard, nil))
 	a.handler = rest.Service{Name: "identity", Errors: rest.KeystoneErrors, Log: log}.Wrap(r)
 	return a

@@ -26,11 +26,15 @@ func (s *server) claim(view *cluster.View, p *proof, scope *scopeInput) (*claims
 		return c, bindCredential(view, c, p.cred, scope)
 	}
 	err := c.aim(view, p, scope)
-	if p.parent != nil && p.parent.bound() && (err != nil || p.parent.scope() != c.scope() || c.Trust != "") { // whether there is such a scope is not told
+	if p.parent != nil && s.keepsScope(p.parent) && (err != nil || p.parent.scope() != c.scope() || c.Trust != "") { // whether there is such a scope is not told
 		return nil, cluster.Errorf(cluster.Forbidden, "You are not authorized to perform the requested action: rescope a scoped token.")
 	}
 	return c, err
 }
+
+// keepsScope reports whether a token can be exchanged only for its own scope. As in Keystone, that
+// always holds for a token of the system.
+func (s *server) keepsScope(c *claims) bool { return c.System || s.noRescope && c.bound() }
 
 // aim gives a token the scope that was asked for.
 func (c *claims) aim(view *cluster.View, p *proof, scope *scopeInput) error {

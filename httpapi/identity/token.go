@@ -76,7 +76,7 @@ type tokenScope struct {
 
 func (c *claims) scope() tokenScope { return tokenScope{c.Project, c.Domain, c.System} }
 
-// bound tells whether a token is exchanged for its own scope only. One whose scope nobody asked for is exchanged for any.
+// bound reports whether a token has a scope that its user asked for.
 func (c *claims) bound() bool { return c.scope() != (tokenScope{}) && !c.ByDefault }
 
 // id is the token's own audit ID.

@@ -310,14 +310,16 @@ func BenchmarkVerify(b *testing.B) {
 	}
 }
 
-// A user reads in one project and administers another. A token for the first may be handed to a program that is to read: nobody makes one of it that does more.
+// A user reads in one project and administers another. A token for the first may be handed to a program that is to read: with NoRescope, nobody makes one of it that does more.
 func TestToken_OfAScopedOneHasItsScope(t *testing.T) {
-	a := newAPI(t)
+	a := newAPIWith(t, identity.Config{NoRescope: true})
 	a.Must(&cluster.PutAssignment{Assignment: cluster.Assignment{User: a.Users["viewer"], Project: a.Projs["admin"], Role: a.Roles["admin"]}})
 	reader := a.login("viewer", projectScope("demo"))
 	for _, scope := range []string{projectScope("admin"), projectScope("nowhere"), `"unscoped"`} {
 		a.want(http.StatusForbidden, "POST", "/v3/auth/tokens", "", rescopeBody(reader, scope))
 	}
+	trust := a.trust(a.login("demo", projectScope("demo")), "demo", "viewer", `"impersonation":true,"roles":[{"name":"reader"}]`)
+	a.want(http.StatusForbidden, "POST", "/v3/auth/tokens", "", rescopeBody(reader, trustScope(trust)))
 	for _, scope := range []string{projectScope("demo"), "null"} {
 		a.want(http.StatusForbidden, "GET", "/v3/users", a.tokenFor(rescopeBody(reader, scope)), "")
 	}
@@ -328,4 +330,22 @@ func TestToken_OfAScopedOneHasItsScope(t *testing.T) {
 	for _, asked := range []string{`"unscoped"`, ""} { // without a word the token is for the default project, and can be exchanged all the same
 		a.want(http.StatusOK, "GET", "/v3/users", a.tokenFor(rescopeBody(a.login("viewer", asked), projectScope("admin"))), "")
 	}
+}
+
+// A dashboard switches projects with the token that it has. The new token ends with the old one,
+// and neither a delegated token nor one of the system leaves its scope.
+func TestToken_IsExchangedForAnotherProjectOfItsUser(t *testing.T) {
+	a := newAPI(t)
+	a.Must(&cluster.PutAssignment{Assignment: cluster.Assignment{User: a.Users["demo"], Project: a.Projs["other"], Role: a.Roles["member"]}})
+	parent := a.login("demo", projectScope("demo"))
+	_, credential := a.credential("demo", parent, `"name":"c","unrestricted":true`)
+	a.want(http.StatusUnauthorized, "POST", "/v3/auth/tokens", "", rescopeBody(a.tokenFor(credential), projectScope("other")))
+	a.want(http.StatusUnauthorized, "POST", "/v3/auth/tokens", "", rescopeBody(parent, projectScope("admin")))
+	a.want(http.StatusForbidden, "POST", "/v3/auth/tokens", "", rescopeBody(a.login("admin", `{"system":{"all":true}}`), projectScope("admin")))
+	child := a.tokenFor(rescopeBody(parent, projectScope("other")))
+	if c, err := a.tokens.Verify(a.Local(), child, time.Now()); err != nil || c.ProjectID() != a.Projs["other"] {
+		t.Fatalf("the new token gives %v, %v", c, err)
+	}
+	a.call("DELETE", "/v3/auth/tokens", parent, "", "X-Subject-Token", parent)
+	a.want(http.StatusUnauthorized, "GET", "/v3/auth/projects", child, "")
 }

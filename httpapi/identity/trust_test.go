@@ -78,7 +78,8 @@ func TestTrust_CannotWidenRights(t *testing.T) {
 	for _, scope := range []string{`"unscoped"`, projectScope("demo"), trustScope(id)} {
 		a.want(http.StatusForbidden, "POST", "/v3/auth/tokens", "", rescopeBody(token, scope))
 	}
-	a.want(http.StatusForbidden, "POST", "/v3/auth/tokens", "", rescopeBody(a.login("other", projectScope("other")), trustScope(id)))
+	_, ofTrustee := a.credential("other", a.login("other", projectScope("other")), `"name":"c","unrestricted":true`)
+	a.want(http.StatusUnauthorized, "POST", "/v3/auth/tokens", "", rescopeBody(a.tokenFor(ofTrustee), trustScope(id)))
 	a.want(http.StatusForbidden, "POST", a.credentialPath("demo"), token, `{"application_credential":{"name":"more"}}`)
 }
 

@@ -55,6 +55,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&s.cfg.Lifecycle.ResizeConfirm, "resize-confirm", 0, "confirm resizes and cold migrations automatically after this time; 0 disables this")
 	f.DurationVar(&s.cfg.Lifecycle.DeferredDelete, "deferred-delete", 0, "how long a deleted server can be restored; 0 deletes immediately")
 	f.DurationVar(&s.cfg.TokenLife, "token-life", s.cfg.TokenLife, "lifetime of API tokens")
+	f.BoolVar(&s.cfg.NoTokenRescope, "no-token-rescope", false, "refuse to exchange a scoped token for another scope; set it on every node")
 	f.Uint64Var(&s.cfg.SnapshotEvery, "snapshot-entries", 0, "largest number of Raft log entries between state snapshots (default 8192)")
 	f.StringVar(&s.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	f.StringVar(&s.logFormat, "log-format", "text", "log format: text or json")
