@@ -119,11 +119,12 @@ func (e *estate) furnish() {
 	gift := e.mine(at+"/os-volume-transfer", fmt.Sprintf(`{"transfer":{"volume_id":%q}}`, e.volume("gift")))
 	e.Must(&cluster.AttachVolume{Volume: cluster.VolumeID(e.volume("data")), Attachment: cluster.Attachment{ID: cluster.AttachmentID(data), Instance: in.ID}})
 	e.Must(&cluster.PutMetadefs{Metadefs: cluster.Metadefs{Name: "words", Owner: demo}})
-	e.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "public", Project: e.Projs["admin"], Physical: "lan", External: true}})
-	e.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "public", Project: e.Projs["admin"], Network: "public", CIDR: "203.0.113.0/24",
+	public := cluster.NetworkID(rest.NewUUID())
+	e.Must(&cluster.PutNetwork{Network: cluster.Network{ID: public, Project: e.Projs["admin"], Physical: "lan", External: true}})
+	e.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "public", Project: e.Projs["admin"], Network: public, CIDR: "203.0.113.0/24",
 		Pools: []cluster.AddressPool{{Start: "203.0.113.2", End: "203.0.113.9"}}}})
 	router := e.mine("/network/v2.0/routers", `{"router":{}}`)
-	floating := e.mine("/network/v2.0/floatingips", `{"floatingip":{"floating_network_id":"public"}}`)
+	floating := e.mine("/network/v2.0/floatingips", `{"floatingip":{"floating_network_id":"`+string(public)+`"}}`)
 	addresses := e.mine("/network/v2.0/address-groups", `{"address_group":{"addresses":["192.0.2.0/24"]}}`)
 	pool := e.mine("/network/v2.0/subnetpools", `{"subnetpool":{"name":"p","prefixes":["10.0.0.0/8"]}}`)
 	scope := e.mine("/network/v2.0/address-scopes", `{"address_scope":{"ip_version":4}}`)

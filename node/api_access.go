@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/internal/apicert"
 )
 
@@ -46,7 +47,7 @@ func (a *APIAccess) names() ([]string, error) {
 	var all []string
 	for _, text := range listItems(a.Names) {
 		name := strings.TrimSuffix(strings.ToLower(text), ".")
-		if ip, err := netip.ParseAddr(name); err == nil && ip.Zone() == "" {
+		if ip, err := usertext.Addr(name); err == nil {
 			name = ip.Unmap().String()
 		} else if len(name) > 253 || !dnsNames.MatchString(name) {
 			return nil, fmt.Errorf("--api-name %.80q is not a DNS name or an IP address, e.g. cloud.example.com", text)
@@ -79,9 +80,9 @@ func (a *APIAccess) firstAddress() string {
 func (a *APIAccess) proxies() (httpapi.TrustedProxies, error) {
 	var all httpapi.TrustedProxies
 	for _, text := range listItems(a.TrustedProxies) {
-		p, err := netip.ParsePrefix(text)
-		if ip, notOne := netip.ParseAddr(text); notOne == nil {
-			p, err = ip.Unmap().Prefix(ip.Unmap().BitLen())
+		p, err := usertext.Prefix(text)
+		if ip := p.Addr().Unmap(); p.IsSingleIP() {
+			p = netip.PrefixFrom(ip, ip.BitLen())
 		}
 		if err != nil || p.Addr().Is4In6() {
 			return nil, fmt.Errorf("--trusted-proxy %.80q is not an IP address or CIDR range, e.g. 10.0.5.0/24", text)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -31,9 +30,7 @@ func errRunningAt(address string) error {
 // Moving with its machine, and being copied to another, look the same from here: hence the word. Should it be wrong, nothing is done when the node
 // answers where it was; and when that was off, and both are run, one is told by the others when it starts (see membershipCheck), or by settle.
 func (d *dataDir) relocate(ctx context.Context, id enrolment, cfg *Config) (enrolment, error) {
-	if a, err := netip.ParseAddr(cfg.Bind); err == nil {
-		cfg.Bind = a.Unmap().String()
-	}
+	cfg.Bind, cfg.MovedFrom = canonicalAddress(cfg.Bind), canonicalAddress(cfg.MovedFrom)
 	if cfg.Bind == "" || cfg.Bind == id.Bind {
 		return id, nil
 	}

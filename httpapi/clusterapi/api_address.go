@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // AddressChecker knows this node's network interfaces.
@@ -19,9 +20,9 @@ func (s *server) apiAddress(view *cluster.View, text string) (string, error) {
 	if text = strings.TrimSpace(text); text == "" || text == view.Settings().APIAddress {
 		return text, nil
 	}
-	ip, err := netip.ParseAddr(text)
+	ip, err := usertext.Addr(text)
 	switch {
-	case err != nil || ip.Zone() != "":
+	case err != nil:
 		return "", cluster.Errorf(cluster.Invalid, "api_address is %.80q: want an IP address without a prefix length, such as 192.0.2.10", text)
 	case !view.AllKnow(cluster.APIAddressCommands):
 		return "", cluster.Errorf(cluster.Conflict, "A node runs a version that does not support a virtual API address: upgrade it first")

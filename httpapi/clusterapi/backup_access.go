@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
@@ -120,7 +120,7 @@ func (c *backupCall) requireUnrestrictedAdmin() error {
 // flag reads a boolean query parameter, which is false if it is absent.
 func (c *backupCall) flag(name string) (bool, error) {
 	text := c.r.URL.Query().Get(name)
-	value, err := strconv.ParseBool(text)
+	value, err := usertext.Bool(text)
 	if text != "" && err != nil {
 		return false, cluster.Errorf(cluster.Invalid, "The parameter %s must be true or false.", name)
 	}

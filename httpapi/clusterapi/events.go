@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // defaultEventLimit is the size of a page of events unless the request names another.
@@ -66,7 +67,7 @@ func eventQueryOf(v url.Values, resume string) (*eventQuery, error) {
 		return cluster.Errorf(cluster.Invalid, "The parameter %s must be %s.", name, want)
 	}
 	var err error
-	if q.follow, err = strconv.ParseBool(cmp.Or(v.Get("follow"), "false")); err != nil {
+	if q.follow, err = usertext.Bool(cmp.Or(v.Get("follow"), "false")); err != nil {
 		return nil, invalid("follow", "true or false")
 	}
 	after := v.Get("after")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Removal is what would become of what a node has, if it were removed by force now.
@@ -67,7 +68,7 @@ func (s *server) removeNode(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	force := r.URL.Query().Get("force") == "true"
+	force, _ := usertext.Bool(r.URL.Query().Get("force")) // Anything else means no.
 	members := s.Members.Members()
 	if n.ID == s.Self && isLastUp(view, members, n.ID) {
 		return nil, cluster.Errorf(cluster.Conflict,

@@ -32,11 +32,12 @@ func addAddress(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		if p.Network != cluster.NetworkID(body.Network) {
 			return false, nil
 		}
-		for s := range c.View.SubnetsOf(p.Network) {
-			p.FixedIPs = append(p.FixedIPs, cluster.FixedIP{Subnet: s.ID})
-			return true, nil
+		// A port has only one address of an autoconfigured subnet. If all others are full, Apply says so.
+		subnets := slices.DeleteFunc(c.View.SubnetsWithFreeAddress(p.Network), (*cluster.Subnet).Autoconfigured)
+		if subnets = slices.AppendSeq(subnets, c.View.SubnetsOf(p.Network)); len(subnets) > 0 {
+			p.FixedIPs = append(p.FixedIPs, cluster.FixedIP{Subnet: subnets[0].ID})
 		}
-		return false, nil
+		return len(subnets) > 0, nil
 	}, bad("Network %s could not be found for instance %s.", body.Network, in.ID))
 }
 

@@ -1,9 +1,12 @@
 package compute_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // A project without networks asks for a server with "auto", gets a network behind a router, and
@@ -46,4 +49,32 @@ func TestFloatingIPs_ReachAServerOnAnAutomaticNetwork(t *testing.T) {
 	}
 	l.do("demo", "", "DELETE", path, nil).want(202)
 	l.do("demo", "", "GET", path, nil).fails(404, "not found")
+}
+
+// A server's first network has no router, and the first subnet of its second network is full.
+// addFloatingIp and addFixedIp take the first candidate that can be used.
+func TestAddresses_AreAddedWhereTheyCanBe(t *testing.T) {
+	l := newLab(t)
+	demo, inner := l.Projs["demo"], cluster.NetworkID(rest.NewUUID())
+	subnet := func(id cluster.SubnetID, network cluster.NetworkID, base string, last int) {
+		l.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: id, Project: demo, Network: network, CIDR: base + ".0/24", Gateway: base + ".1",
+			Pools: []cluster.AddressPool{{Start: base + ".2", End: fmt.Sprintf("%s.%d", base, last)}}}})
+	}
+	l.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "public", Project: demo, Physical: "lan", External: true}})
+	l.Must(&cluster.PutNetwork{Network: cluster.Network{ID: inner, Project: demo, Type: cluster.NetworkVXLAN}})
+	subnet("public4", "public", "203.0.113", 9)
+	subnet("a", inner, "10.5.0", 2)
+	subnet("b", inner, "10.5.1", 9)
+	l.Must(&cluster.PutRouter{Router: cluster.Router{ID: "r", Project: demo},
+		Gateway: &cluster.GatewayChange{Network: "public", NewPort: cluster.PortIdentity{ID: "gw", MAC: "fa:00:00:00:00:01"}}})
+	l.Must(&cluster.AddRouterInterface{Router: "r", Subnet: "a", NewPort: cluster.PortIdentity{ID: "in", MAC: "fa:00:00:00:00:02"}})
+	id := l.server("demo", "s", object{"accessIPv6": "2001:DB8:0::1", "networks": []object{{"uuid": l.network}, {"uuid": inner}}})
+	l.do("demo", "", "POST", "/os-floating-ips", nil).want(200)
+	l.act("demo", "", id, object{"addFloatingIp": object{"address": "203.0.113.3"}}).want(202)
+	l.act("demo", "", id, object{"addFixedIp": object{"networkId": inner}}).want(202)
+	for _, filter := range []string{"ip=10.5.1.2", "access_ip_v6=2001:DB8:0::1", "uuid=" + strings.ToUpper(string(id))} {
+		if a := l.do("admin", "", "GET", "/servers?all_tenants=1&"+filter, nil).want(200); a.count("servers") != 1 {
+			t.Errorf("%s finds %s", filter, a.body)
+		}
+	}
 }

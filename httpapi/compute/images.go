@@ -116,7 +116,7 @@ func (c *call) imageTests() ([]func(*cluster.Image) bool, error) {
 	if status := strings.ToUpper(v.Get("status")); status != "" {
 		tests = append(tests, func(i *cluster.Image) bool { word, _ := statusOfImage(i); return word == status })
 	}
-	if server := lastPart(v.Get("server")); server != "" {
+	if server := rest.FilterID(lastPart(v.Get("server"))); server != "" {
 		tests = append(tests, func(i *cluster.Image) bool { return i.Properties["instance_uuid"] == server })
 	}
 	for name, get := range map[string]func(*cluster.Image) int64{

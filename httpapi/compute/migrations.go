@@ -84,6 +84,7 @@ func (c *call) pageOfMigrations(q *migrationQuery) (page []*cluster.Migration, n
 // migrationQuery reads the query of a listing of migrations.
 func (c *call) migrationQuery() (*migrationQuery, error) {
 	v := c.R.URL.Query()
+	convertAll(v["instance_uuid"], rest.FilterID)
 	known := []string{"hidden", "host", "instance_uuid", "source_compute", "status", "migration_type", "limit", "marker", "changes-since"}
 	if c.Version >= migrationBefore {
 		known = append(known, "changes-before")

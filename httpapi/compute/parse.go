@@ -2,11 +2,11 @@ package compute
 
 import (
 	"encoding/base64"
-	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // decodeBase64 reads standard base64, which white space may break up. Nova passes over every other foreign character, too, and so gives
@@ -18,17 +18,12 @@ func decodeBase64(s string) ([]byte, error) {
 func encodeBase64(b []byte) string { return base64.StdEncoding.EncodeToString(b) }
 
 func isIP(s string, six bool) bool {
-	a, err := netip.ParseAddr(s)
-	return err == nil && a.Zone() == "" && a.Is6() == six
+	a, err := usertext.Addr(s)
+	return err == nil && a.Is6() == six
 }
 
 // canonicalIP writes an address as RFC 5952 wants it; anything else it leaves as it is.
-func canonicalIP(s string) string {
-	if a, err := netip.ParseAddr(s); err == nil {
-		return a.String()
-	}
-	return s
-}
+var canonicalIP = usertext.Canonical(usertext.Addr)
 
 // timeLayouts are the forms of ISO 8601 in which clients write times.
 var timeLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04",
@@ -49,3 +44,10 @@ const (
 	firstYear = 1678
 	lastYear  = 2261
 )
+
+// convertAll converts the values of a filter in place.
+func convertAll(values []string, convert func(string) string) {
+	for i, text := range values {
+		values[i] = convert(text)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
@@ -135,10 +136,14 @@ func (c *call) createFloatingIP() error {
 }
 
 func (c *call) deleteFloatingIP() error {
-	f, err := c.floatingIP(c.Param("floating"))
-	if err == nil {
-		_, err = c.Change(&cluster.DeleteFloatingIP{ID: f.ID})
-	}
+	err := c.Update(func(v *cluster.View) (cluster.Op, error) {
+		c.View = v
+		f, err := c.floatingIP(c.Param("floating"))
+		if err != nil {
+			return nil, err
+		}
+		return f.DeleteCommand()
+	})
 	if err != nil && c.unlessRepeated(err) != nil {
 		return err
 	}
@@ -197,9 +202,24 @@ func (c *call) floatingIPAt(address string) (found *cluster.FloatingIP, err erro
 	return found, nil
 }
 
+// routedFirst reorders ports so that those whose network has a router to an external network come first.
+func (c *call) routedFirst(ports []cluster.PortID, external cluster.NetworkID) []cluster.PortID {
+	var routed, others []cluster.PortID
+	for _, id := range ports {
+		p, ok := c.View.Port(id)
+		leadsOut := func(r *cluster.Router) bool { return r.Gateway.Network == external }
+		if ok && slices.ContainsFunc(slices.Collect(c.View.RoutersOn(p.Network)), leadsOut) {
+			routed = append(routed, id)
+		} else {
+			others = append(others, id)
+		}
+	}
+	return append(routed, others...)
+}
+
 func addFloatingIP(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	return c.changeFloatingIP(raw, func(f *cluster.FloatingIP, fixed string) error {
-		for _, id := range in.Ports {
+		for _, id := range c.routedFirst(in.Ports, f.Network) {
 			p, ok := c.View.Port(id)
 			if !ok || !c.Caller.Sees(p.Project) {
 				continue

@@ -2,7 +2,6 @@ package compute
 
 import (
 	"net/http"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Nova's proxy of security groups, which knows incoming rules only.
@@ -200,7 +200,7 @@ func (b *groupRuleBody) rule(id cluster.SecurityGroupID) (cluster.SecurityGroupR
 		if cidr == "" {
 			cidr = "0.0.0.0/0"
 		}
-		p, err := netip.ParsePrefix(cidr)
+		p, err := usertext.Prefix(cidr)
 		if err != nil {
 			return r, bad("Invalid CIDR %.80s given as IP prefix.", cidr)
 		}

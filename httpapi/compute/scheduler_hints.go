@@ -2,13 +2,14 @@ package compute
 
 import (
 	"encoding/json"
-	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // schemaHints is what os:scheduler_hints takes. Hints that no filter knows are kept and have no effect, as in Nova.
@@ -35,13 +36,17 @@ func (o *order) readHints() error {
 		text := hintText(raw)
 		if name == "group" || name == "same_host" || name == "different_host" {
 			text = canonicalIDs(text)
+		} else if name == "build_near_host_ip" {
+			text = canonicalIP(text)
 		}
 		o.spec.Scheduling.Hints[name] = text
 	}
 	if host, bits := o.spec.Scheduling.Hints["build_near_host_ip"], o.spec.Scheduling.Hints["cidr"]; host != "" && bits != "" {
-		if _, err := netip.ParsePrefix(host + bits); err != nil {
+		p, err := usertext.CIDR(host + "/" + strings.TrimPrefix(bits, "/"))
+		if err != nil {
 			return bad("Invalid scheduler hint cidr: %.64s is not a prefix length for %s.", bits, host)
 		}
+		o.spec.Scheduling.Hints["cidr"] = "/" + strconv.Itoa(p.Bits())
 	}
 	for _, name := range []string{"same_host", "different_host"} {
 		if ids := o.spec.Scheduling.Hints[name]; ids != "" && !o.Caller.Admin() {

@@ -12,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // serverQuery is what a listing of servers asks for.
@@ -185,6 +186,9 @@ func (c *call) readTexts(q *serverQuery, v url.Values) error {
 		if s == "" || (name == "ip6" && c.Version < 5 || strings.HasSuffix(name, "_at") && c.Version < 83) && !c.may(admin) {
 			continue
 		}
+		if name == "ip" || name == "ip6" {
+			s = canonicalIP(s)
+		}
 		re, err := compile(s)
 		if err != nil {
 			return bad("Invalid input for query parameters %s. Value: %s. '%s' is not a 'regex'", name, s, s)
@@ -227,7 +231,7 @@ func matchTime(re *regexp.Regexp, t cluster.Time) bool {
 func (c *call) hasAddress(in *cluster.Instance, version int, text string, re *regexp.Regexp) bool {
 	matches := func(address string) bool {
 		at := re.FindStringIndex(address)
-		return ipVersion(address) == version && (strings.Contains(address, text) || at != nil && at[0] == 0)
+		return ipVersion(address) == version && (strings.Contains(address, strings.ToLower(text)) || at != nil && at[0] == 0)
 	}
 	for _, id := range in.Ports {
 		p, ok := c.View.Port(id)
@@ -318,12 +322,19 @@ func (c *call) readFields(q *serverQuery, v url.Values) error {
 				return bad("Invalid input for query parameters %s. Value: %s. '%s' is not a boolean", name, want[0], want[0])
 			}
 			want = []string{strconv.FormatBool(truth)}
-		case "flavor", "image":
+		case "flavor":
 			want = []string{lastPart(want[0])}
+		case "image":
+			want = []string{rest.FilterID(lastPart(want[0]))}
+		case "uuid", "image_ref", "kernel_id", "ramdisk_id":
+			convertAll(want, rest.FilterID)
+		case "access_ip_v4", "access_ip_v6":
+			convertAll(want, canonicalIP)
 		case "power_state", "progress", "launch_index":
 			if _, err := strconv.Atoi(want[0]); err != nil {
 				return bad("Invalid input for query parameters %s. Value: %s. '%s' does not match '^[0-9]*$'", name, want[0], want[0])
 			}
+			convertAll(want, usertext.Canonical(usertext.Int))
 		}
 		q.tests = append(q.tests, func(in *cluster.Instance) bool { return slices.Contains(want, f.text(c, in)) })
 		c.indexByField(q, name, want)

@@ -7,6 +7,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // nic is a network card that a new server gets: an existing port, or one to be made on a network.
@@ -169,7 +170,7 @@ func (o *order) connect(n *cluster.Network, address string) error {
 
 // subnetFor finds the subnet that an address belongs to, and the address's canonical form.
 func (o *order) subnetFor(n *cluster.Network, address string) (cluster.SubnetID, string, bool) {
-	a, err := netip.ParseAddr(address)
+	a, err := usertext.Addr(address)
 	if err != nil {
 		return "", "", false
 	}

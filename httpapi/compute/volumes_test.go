@@ -209,6 +209,8 @@ func TestCreate_FromVolumes(t *testing.T) {
 		t.Errorf("with an image beside the volume: %+v", beside.Spec)
 	}
 	l.do("demo", "2.92", "POST", "/servers", l.request("x", both(nobody))).fails(400, "Can not find requested image")
+	l.server("demo", "u", object{"block_device_mapping_v2": []object{ // With an imageRef, the volume need not be bootable.
+		{"uuid": l.volume("demo", "local", nil), "boot_index": 0, "source_type": "volume", "destination_type": "volume"}}})
 	for _, order := range [][]any{{0, 0}, {0, 2}, {1}, {0, 1, 1}} {
 		var devices []object
 		for _, index := range order {

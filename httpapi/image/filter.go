@@ -10,6 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // filter tells whether an image is wanted.
@@ -134,11 +135,21 @@ func parseFilter(key, value string) (filter, error) {
 			return nil, err
 		}
 	}
+	for i, text := range wanted {
+		switch key {
+		case "id":
+			wanted[i] = rest.FilterID(text)
+		case "min_disk", "min_ram", "size":
+			wanted[i] = usertext.Canonical(usertext.Int)(text)
+		case "checksum", "os_hash_value":
+			wanted[i] = strings.ToLower(text)
+		}
+	}
 	return func(i *cluster.Image) bool { return slices.Contains(wanted, of(i)) }, nil
 }
 
 func parseFlag(key, value string, of filter) (filter, error) {
-	want, err := strconv.ParseBool(value)
+	want, err := usertext.Bool(value)
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid value '%s' for '%s' filter. Valid values are case-insensitive 'true' or 'false'.", clip(value), key)
 	}

@@ -69,12 +69,12 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) error {
 		if keep(i) || string(i.ID) == p.Marker && sees(c, i) { // a page begins behind its marker, also when that was changed since
 			images = append(images, i)
 		}
-		if newestFirst && len(images) > p.Limit+1 { // the marker, the page, and one that shows a next page
+		if newestFirst && len(images) > p.Limit { // the marker and the page
 			break
 		}
 	}
 	order(images, p.Sort)
-	images, more, err := rest.Cut(images, p, func(i *cluster.Image) string { return string(i.ID) })
+	images, _, err = rest.Cut(images, p, func(i *cluster.Image) string { return string(i.ID) })
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) error {
 	body := map[string]any{"images": shown, "schema": "/v2/schemas/images"}
 	q.Del("marker")
 	body["first"] = withQuery(imagesPath, q)
-	if more && len(images) > 0 {
+	if len(images) == p.Limit && len(images) > 0 { // As in Glance, the next page may be empty.
 		q.Set("marker", string(images[len(images)-1].ID))
 		body["next"] = withQuery(imagesPath, q)
 	}

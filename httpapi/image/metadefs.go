@@ -146,7 +146,7 @@ func (s *server) listNamespaces(w http.ResponseWriter, r *http.Request) error {
 	if len(page.Sort) > 0 && page.Sort[0].Descending {
 		slices.Reverse(all)
 	}
-	all, more, err := rest.Cut(all, page, func(m *cluster.Metadefs) string { return m.Name })
+	all, _, err = rest.Cut(all, page, func(m *cluster.Metadefs) string { return m.Name })
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (s *server) listNamespaces(w http.ResponseWriter, r *http.Request) error {
 	const path = "/v2/metadefs/namespaces"
 	q.Del("marker")
 	body := map[string]any{"namespaces": shown, "schema": "/v2/schemas/metadefs/namespaces", "first": withQuery(path, q)}
-	if more && len(all) > 0 {
+	if len(all) == page.Limit && len(all) > 0 { // As in Glance, the next page may be empty.
 		q.Set("marker", all[len(all)-1].Name)
 		body["next"] = withQuery(path, q)
 	}

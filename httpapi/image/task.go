@@ -178,7 +178,7 @@ func (s *server) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if p.Sort[0].Descending {
 		slices.Reverse(all)
 	}
-	all, more, err := rest.Cut(all, p, func(t task) string { return t.ID })
+	all, _, err = rest.Cut(all, p, func(t task) string { return t.ID })
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (s *server) listTasks(w http.ResponseWriter, r *http.Request) error {
 	}
 	q.Del("marker")
 	body := object{"tasks": shown, "schema": "/v2/schemas/tasks", "first": withQuery(tasksPath, q)}
-	if more && len(all) > 0 {
+	if len(all) == p.Limit && len(all) > 0 { // As in Glance, the next page may be empty.
 		q.Set("marker", all[len(all)-1].ID)
 		body["next"] = withQuery(tasksPath, q)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // maxBulk bounds how many things one request makes.
@@ -42,6 +43,12 @@ func objects(r *http.Request, name string, allowed []string) (all []attributes, 
 		if err := json.Unmarshal(raw, &all); err != nil || len(all) == 0 || len(all) > maxBulk {
 			return nil, true, cluster.Errorf(cluster.Invalid, "Bulk operation: %ss must be a list of 1 to %d objects", name, maxBulk)
 		}
+		for i, a := range all { // An item may be wrapped like the body of a single request.
+			var inner attributes
+			if len(a) == 1 && json.Unmarshal(a[name], &inner) == nil && inner != nil {
+				all[i] = inner
+			}
+		}
 	} else {
 		var a attributes
 		raw, ok := body[name]
@@ -53,7 +60,9 @@ func objects(r *http.Request, name string, allowed []string) (all []attributes, 
 	for _, a := range all {
 		var unknown []string
 		for key := range a {
-			if !slices.Contains(allowed, key) {
+			if slices.Contains(unsupportedAttributes[name], key) && a.isUnset(key) {
+				delete(a, key)
+			} else if !slices.Contains(allowed, key) {
 				unknown = append(unknown, key)
 			}
 		}
@@ -61,8 +70,49 @@ func objects(r *http.Request, name string, allowed []string) (all []attributes, 
 			slices.Sort(unknown)
 			return nil, many, cluster.Errorf(cluster.Invalid, "Unrecognized attribute(s) '%s'", strings.Join(unknown, ", "))
 		}
+		if err := a.checkIDs(); err != nil {
+			return nil, many, err
+		}
 	}
 	return all, many, nil
+}
+
+// unsupportedAttributes belong to extensions that are not served. Tools that copy resources from
+// another cloud send them, so they are accepted with a value that asks for nothing.
+var unsupportedAttributes = map[string][]string{
+	"network": {"vlan_transparent", "qinq", "qos_policy_id"},
+	"subnet":  {"segment_id", "dns_publish_fixed_ip"},
+	"port":    {"qos_policy_id", "dns_domain", "propagate_uplink_status", "device_profile", "numa_affinity_policy", "hints"},
+	"router":  {"enable_ndp_proxy", "enable_default_route_bfd", "enable_default_route_ecmp"},
+}
+
+// isUnset reports whether an attribute is null, false or empty.
+func (a attributes) isUnset(key string) bool {
+	yes, isBool := truth(a.scalar(key))
+	return isBool && !yes || slices.Contains(nothings, string(bytes.TrimSpace(a[key])))
+}
+
+// idAttributes are the attributes that Neutron requires to be UUIDs, whatever the resource.
+var idAttributes = []string{
+	"network_id", "subnet_id", "port_id", "floating_network_id", "internal_port_id", "subnetpool_id", "address_scope_id", "object_id",
+}
+
+// checkIDs refuses a malformed ID, which a lookup would report as not found.
+func (a attributes) checkIDs() error {
+	for _, key := range idAttributes {
+		var id string
+		if err := read(a, key, &id); err != nil {
+			return err
+		}
+		if id != "" && !rest.IsUUID(id) && (key != "subnetpool_id" || id != prefixDelegation) {
+			return notUUID(key, id)
+		}
+	}
+	return nil
+}
+
+func notUUID(key, id string) error {
+	return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid UUID.", key, clip(id))
 }
 
 // has tells whether an attribute was given at all.
@@ -107,13 +157,8 @@ func (a attributes) scalar(key string) string {
 
 // truth reads a boolean in the spellings that Neutron takes.
 func truth(text string) (value, ok bool) {
-	switch strings.ToLower(strings.TrimSpace(text)) {
-	case "true", "t", "yes", "y", "on", "1":
-		return true, true
-	case "false", "f", "no", "n", "off", "0":
-		return false, true
-	}
-	return false, false
+	value, err := usertext.Bool(text)
+	return value, err == nil
 }
 
 // boolean decodes a boolean.
@@ -175,7 +220,7 @@ func clip(s string) string {
 }
 
 // owner is the project that a new thing belongs to: the caller's, or, for administrators, the one that the body names.
-func (a attributes) owner(c *rest.Caller, kind string) (cluster.ProjectID, error) {
+func (a attributes) owner(c *rest.Caller) (cluster.ProjectID, error) {
 	project := string(c.ProjectID())
 	for _, key := range []string{"tenant_id", "project_id"} {
 		if err := a.text(key, &project, 64); err != nil {
@@ -186,7 +231,8 @@ func (a attributes) owner(c *rest.Caller, kind string) (cluster.ProjectID, error
 		return "", cluster.Errorf(cluster.Invalid, "'project_id' and 'tenant_id' do not match")
 	}
 	if project != string(c.ProjectID()) && !c.Admin() {
-		return "", denied("create_" + kind + ":tenant_id")
+		return "", cluster.Errorf(cluster.Invalid,
+			"Specifying 'project_id' or 'tenant_id' other than the authenticated project in request requires admin privileges")
 	}
 	if project == "" {
 		return "", cluster.Errorf(cluster.Invalid, "Running without keystone AuthN requires that tenant_id is specified")
@@ -235,5 +281,5 @@ func (a attributes) network() (string, error) {
 	if id == "" {
 		return "", cluster.Errorf(cluster.Invalid, "Failed to parse request. Required attribute 'network_id' not specified")
 	}
-	return id, nil
+	return id, a.checkIDs()
 }

@@ -6,11 +6,12 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // parseCIDR reads a range. Bits beyond the prefix are dropped, as Neutron does.
 func parseCIDR(cidr string, version int) (netip.Prefix, error) {
-	p, err := netip.ParsePrefix(cidr)
+	p, err := usertext.CIDR(cidr)
 	switch {
 	case cidr == "":
 		return p, cluster.Errorf(cluster.Invalid, "Bad subnets request: a subnetpool must be specified in the absence of a cidr.")

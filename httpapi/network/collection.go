@@ -78,10 +78,12 @@ func (k *collection[T]) find(v *cluster.View, c *rest.Caller, id string) (*T, er
 
 // own finds the record of the path if the caller may change it, and checks If-Match.
 func (k *collection[T]) own(r *http.Request, v *cluster.View, c *rest.Caller) (*T, error) {
-	id := chi.URLParam(r, "id")
-	x, ok := k.get(v, id)
-	if !ok || !c.Sees(k.head(x).project) {
-		return nil, missing(k.kind, clip(id))
+	x, err := k.find(v, c, chi.URLParam(r, "id"))
+	if err != nil {
+		return nil, err
+	}
+	if !c.Sees(k.head(x).project) {
+		return nil, notOwner(r, k.name)
 	}
 	if err := requireNetworking(v, k.plural()); err != nil {
 		return nil, err
@@ -150,7 +152,7 @@ func (k *collection[T]) serveCreate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	project, err := a.owner(c, k.name)
+	project, err := a.owner(c)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/go-chi/chi/v5"
-	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -32,27 +31,6 @@ func (s *server) dhcpAgentRoutes(r chi.Router) {
 	}))
 }
 
-func dhcpAgentID(n *cluster.Node) string {
-	return uuid.NewSHA1(uuid.NameSpaceOID, []byte("dhcp "+n.ID)).String()
-}
-
-func (s *server) dhcpAgentItem(v *cluster.View, n *cluster.Node) item {
-	a := s.agentItem(v, n).body.(agent)
-	a.ID, a.Type, a.Configurations = cluster.NodeID(dhcpAgentID(n)), "DHCP agent", map[string]any{}
-	return plainItem(a.ID, a, nil)
-}
-
-// findDHCPAgent finds the node of the agent in the path. Only administrators see agents.
-func findDHCPAgent(r *http.Request, v *cluster.View, c *rest.Caller) (*cluster.Node, error) {
-	id := chi.URLParam(r, "id")
-	for n := range v.Hypervisors() {
-		if c.Admin() && n.Host.Network.Ready && dhcpAgentID(n) == id {
-			return n, nil
-		}
-	}
-	return nil, missing("Agent", clip(id))
-}
-
 func (s *server) listDHCPAgentsOfNetwork(r *http.Request) (any, error) {
 	v, c, err := s.reader(r)
 	if err != nil {
@@ -68,7 +46,7 @@ func (s *server) listDHCPAgentsOfNetwork(r *http.Request) (any, error) {
 	var items []item
 	for n := range v.Hypervisors() {
 		if n.ServesDHCP(network) {
-			items = append(items, s.dhcpAgentItem(v, n))
+			items = append(items, s.agentItem(v, n, dhcpAgent))
 		}
 	}
 	return list(r, "agents", items)
@@ -79,7 +57,7 @@ func (s *server) listNetworksOfDHCPAgent(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, err := findDHCPAgent(r, v, c)
+	node, _, err := findAgent(r, v, c, dhcpAgent)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +71,7 @@ func (s *server) hostDHCP(r *http.Request, network string, on bool) error {
 		return err
 	}
 	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		node, err := findDHCPAgent(r, v, c)
+		node, _, err := findAgent(r, v, c, dhcpAgent)
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +94,7 @@ func (s *server) hostDHCP(r *http.Request, network string, on bool) error {
 
 func checkDHCPChange(node *cluster.Node, n *cluster.Network, on bool) error {
 	conflict := func(kind, format string) error {
-		return typed(cluster.Errorf(cluster.Conflict, format, n.ID, dhcpAgentID(node)), map[cluster.Code]string{cluster.Conflict: kind})
+		return typed(cluster.Errorf(cluster.Conflict, format, n.ID, dhcpAgent.idOn(node)), map[cluster.Code]string{cluster.Conflict: kind})
 	}
 	switch hosted := node.ServesDHCP(n); {
 	case on && hosted:

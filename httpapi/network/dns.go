@@ -23,9 +23,13 @@ type assignmentBody struct {
 func portDNS(v *cluster.View, p *cluster.Port) portDNSBody {
 	name := v.PortName(p)
 	b := portDNSBody{DNSName: cmp.Or(p.DNSName, name), Assignment: []assignmentBody{}}
-	if n, ok := v.Network(p.Network); ok && name != "" {
+	if n, ok := v.Network(p.Network); ok {
 		for _, ip := range p.FixedIPs {
-			b.Assignment = append(b.Assignment, assignmentBody{ip.Address, name, name + "." + n.Domain() + "."})
+			host := name
+			if host == "" {
+				host = cluster.AddressName(ip.Address)
+			}
+			b.Assignment = append(b.Assignment, assignmentBody{ip.Address, host, host + "." + n.Domain() + "."})
 		}
 	}
 	return b

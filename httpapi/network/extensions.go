@@ -3,12 +3,10 @@ package network
 import (
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // extension is a part of Neutron's API that is served.
@@ -35,6 +33,7 @@ var extensions = []extension{
 	{"Remote address group id field for security group rules", "security-groups-remote-address-group", "Rules can name an address group.", "2020-08-25T10:00:00-00:00", []string{}},
 	{"Neutron Service Type Management", "service-type", "The providers of each service.", "2013-01-20T10:00:00-00:00", []string{}},
 	{"Subnet Allocation", "subnet_allocation", "Subnets can come from subnet pools.", "2015-03-30T10:00:00-00:00", []string{}},
+	{"Subnet belonging to an external network", "subnet-external-network", "Every project that sees an external network sees its subnets.", "2024-02-05T18:00:00-00:00", []string{}},
 	{"Subnet Pool Prefix Operations", "subnetpool-prefix-ops", "Prefixes can be added to and removed from a subnet pool.", "2019-02-08T10:00:00-00:00", []string{}},
 	{"agent", "agent", "The nodes of the cluster, as agents.", "2013-02-03T10:00:00-00:00", []string{}},
 	{"Allowed Address Pairs", "allowed-address-pairs", "Addresses that a port may send from besides its own.", "2013-07-23T10:00:00-00:00", []string{}},
@@ -80,88 +79,6 @@ func (s *server) showExtension(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Extension with alias %s does not exist", clip(alias))
 	}
 	return map[string]any{"extension": allExtensions[i]}, nil
-}
-
-type agent struct {
-	ID             cluster.NodeID `json:"id"`
-	Type           string         `json:"agent_type"`
-	Binary         string         `json:"binary"`
-	Topic          string         `json:"topic"`
-	Host           string         `json:"host"`
-	AdminStateUp   bool           `json:"admin_state_up"`
-	CreatedAt      string         `json:"created_at"`
-	StartedAt      string         `json:"started_at"`
-	Heartbeat      string         `json:"heartbeat_timestamp"`
-	Description    *string        `json:"description"`
-	Synced         *bool          `json:"resources_synced"`
-	Zone           string         `json:"availability_zone"`
-	Alive          bool           `json:"alive"`
-	Configurations map[string]any `json:"configurations"`
-}
-
-// agentTime is how Neutron writes the times of agents, and of nothing else.
-func agentTime(t cluster.Time) string { return t.Std().UTC().Format(time.DateTime) }
-
-// listAgents shows each node as the agent that wires its bridges, and as a DHCP agent.
-func (s *server) listAgents(r *http.Request) (any, error) {
-	v, c, err := s.reader(r)
-	if err != nil {
-		return nil, err
-	}
-	if !c.Admin() { // as in Neutron, where a policy hides each agent instead of the list
-		return list(r, "agents", nil)
-	}
-	// With flat defaults, clients may rely on one agent for each node.
-	withDHCP := v.Settings().NeutronDefaults || r.URL.Query().Has("agent_type")
-	var items []item
-	for n := range v.Hypervisors() {
-		items = append(items, s.agentItem(v, n))
-		if withDHCP && n.Host.Network.Ready {
-			items = append(items, s.dhcpAgentItem(v, n))
-		}
-	}
-	return list(r, "agents", items)
-}
-
-func (s *server) agentItem(v *cluster.View, n *cluster.Node) item {
-	up, heard := s.Liveness.Liveness(n.ID)
-	if up {
-		heard = time.Now()
-	}
-	a := agent{
-		ID: n.ID, Type: "Linux bridge agent", Binary: "kilonova", Topic: "N/A", Host: n.Name, AdminStateUp: !n.Service.Disabled,
-		CreatedAt: agentTime(n.Enrolled), StartedAt: agentTime(n.Enrolled), Heartbeat: agentTime(cluster.At(heard)),
-		Zone: v.ZoneOf(n), Alive: up, Configurations: map[string]any{"bridge_mappings": n.Bridges},
-	}
-	return item{id: string(n.ID), body: a, values: map[string][]string{
-		"id": one(string(n.ID)), "host": one(n.Name), "agent_type": one(a.Type), "binary": one(a.Binary), "alive": flag(up),
-		"admin_state_up": flag(a.AdminStateUp), "availability_zone": one(a.Zone),
-	}}
-}
-
-func (s *server) showAgent(r *http.Request) (any, error) {
-	v, c, err := s.reader(r)
-	if err != nil {
-		return nil, err
-	}
-	id := chi.URLParam(r, "id")
-	if n, ok := v.Node(cluster.NodeID(id)); ok && !n.Witness && c.Admin() {
-		return show(r, "agent", s.agentItem(v, n))
-	}
-	n, err := findDHCPAgent(r, v, c)
-	if err != nil {
-		return nil, err
-	}
-	return show(r, "agent", s.dhcpAgentItem(v, n))
-}
-
-// changeAgent refuses to change or delete an agent, which is only another view of a node.
-func (s *server) changeAgent(r *http.Request) (any, error) {
-	if _, err := s.showAgent(r); err != nil {
-		return nil, err
-	}
-	return nil, &rest.HTTPError{Status: http.StatusNotImplemented, Code: cluster.Unsupported,
-		Message: "An agent cannot be changed apart from its node. Use 'openstack compute service set' or 'kilonova node remove'."}
 }
 
 // listServiceProviders lists the one implementation of routers.

@@ -190,7 +190,7 @@ func newFloatingIP(v *cluster.View, c *rest.Caller, a attributes) (*cluster.PutF
 	f := cluster.FloatingIP{ID: cluster.FloatingIPID(rest.NewUUID()), Port: port.ID}
 	var network, subnet string
 	var err error
-	f.Project, err = a.owner(c, "floatingip")
+	f.Project, err = a.owner(c)
 	if err := firstError(err, a.required("floating_network_id"), a.text("floating_network_id", &network, maxName),
 		a.text("subnet_id", &subnet, maxName), a.ipAddress("floating_ip_address", &f.Address)); err != nil {
 		return nil, err
@@ -272,8 +272,8 @@ func (s *server) deleteFloatingIP(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, unlessRepeated(r, v, err)
 		}
-		revision, err := constrainedRevision(r, v, f.Revision)
-		return &cluster.DeleteFloatingIP{ID: f.ID, Revision: revision}, err
+		op, err := f.DeleteCommand()
+		return op, firstError(checkRevision(r, v, f.Revision), err)
 	})
-	return nil, err
+	return nil, l3Refusal(err)
 }

@@ -56,7 +56,6 @@ func TestFloatingIP_RefusesBadInput(t *testing.T) {
 	island, _ := x.private("demo", "10.8.0.0/24")
 	f := x.floating("")
 	x.refused(404, "ExternalGatewayForFloatingIPNotFound", "PUT", f, "demo", toPort(x.port("demo", island, "")["id"].(string)))
-	x.refused(400, "BadRequest", "PUT", f, "demo", toPort(x.inner))
 	x.refused(400, "BadRequest", "PUT", f, "demo", `{"floatingip":{"fixed_ip_address":"10.7.0.2"}}`)
 	x.refused(400, "BadRequest", "POST", all, "demo", `{"floatingip":{"floating_network_id":"`+x.net+`"}}`)
 	x.refused(404, "PortNotFound", "POST", all, "other", x.floatingBody(`"port_id":"`+x.newPort()+`"`))

@@ -28,7 +28,7 @@ func TestNetwork_BadInput(t *testing.T) {
 		{"HTTPBadRequest", `{"network":{"mtu":"big"}}`}, {"HTTPBadRequest", `{"network":{"mtu":1e99}}`}, {"HTTPBadRequest", `{"network":{"shared":"x"}}`},
 		{"InvalidInput", `{"network":{"provider:network_type":"gre"}}`}, {"InvalidInput", `{"network":{"provider:segmentation_id":7}}`},
 		{"InvalidInput", `{"network":{"provider:physical_network":"nope"}}`}, {"InvalidInput", `{"network":{"is_default":true}}`},
-		{"InvalidInput", `{"network":{"availability_zone_hints":["a"]}}`}, {"HTTPBadRequest", `{"network":` + strings.Repeat("[", 10000)},
+		{"HTTPBadRequest", `{"network":{"availability_zone_hints":"a"}}`}, {"HTTPBadRequest", `{"network":` + strings.Repeat("[", 10000)},
 		{"HTTPBadRequest", `{"network":` + strings.Repeat(`{"a":`, 10000) + `1` + strings.Repeat("}", 10001)},
 		{"HTTPBadRequest", "{\"network\":{\"name\":\"\xff\"}}"},
 	} {
@@ -86,14 +86,14 @@ func TestSubnet_BadInput(t *testing.T) {
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","dns_nameservers":"10.0.0.1"`},
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","host_routes":[{"destination":"x","nexthop":"10.0.0.1"}]`},
 		{400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","host_routes":[{"destination":"10.2.0.0/16","nexthop":"x"}]`},
-		{400, "InvalidInput", `"cidr":"fd00::/80","ipv6_ra_mode":"slaac"`}, {404, "SubnetPoolNotFound", `"cidr":"10.0.0.0/24","subnetpool_id":"x"`},
+		{400, "InvalidInput", `"cidr":"fd00::/80","ipv6_ra_mode":"slaac"`}, {404, "SubnetPoolNotFound", `"cidr":"10.0.0.0/24","subnetpool_id":"` + unknownID + `"`},
 		{400, "InvalidInput", `"cidr":"10.0.0.0/24","service_types":["compute:nova"]`}, {400, "HTTPBadRequest", `"cidr":"10.0.0.0/24","zzz":1`},
-		{400, "InvalidInput", `"cidr":"fd00::/64","dns_nameservers":["fe80::1%eth0"]`},
+		{400, "HTTPBadRequest", `"cidr":"fd00::/64","dns_nameservers":["fe80::1%eth0"]`},
 	} {
 		a.refused(x.status, x.kind, "POST", "/v2.0/subnets", "demo", fmt.Sprintf(`{"subnet":{"network_id":%q,%s}}`, n, x.attributes))
 	}
 	a.refused(400, "HTTPBadRequest", "POST", "/v2.0/subnets", "demo", `{"subnet":{"cidr":"10.0.0.0/24"}}`)
-	a.refused(404, "NetworkNotFound", "POST", "/v2.0/subnets", "demo", `{"subnet":{"cidr":"10.0.0.0/24","network_id":"nope"}}`)
+	a.refused(404, "NetworkNotFound", "POST", "/v2.0/subnets", "demo", `{"subnet":{"cidr":"10.0.0.0/24","network_id":"`+unknownID+`"}}`)
 	if got := len(a.want(200, "GET", "/v2.0/subnets", "demo", "")["subnets"].([]any)); got != 1 {
 		t.Errorf("%d subnets instead of the first", got)
 	}
@@ -111,7 +111,7 @@ func TestPort_BadInput(t *testing.T) {
 		a.refused(400, x.kind, "POST", "/v2.0/ports", "demo", fmt.Sprintf(`{"port":{"network_id":%q,%s}}`, n, x.attributes))
 	}
 	a.refused(400, "HTTPBadRequest", "POST", "/v2.0/ports", "demo", `{"port":{}}`)
-	a.refused(404, "NetworkNotFound", "POST", "/v2.0/ports", "demo", `{"port":{"network_id":"nope"}}`)
+	a.refused(404, "NetworkNotFound", "POST", "/v2.0/ports", "demo", `{"port":{"network_id":"`+unknownID+`"}}`)
 	a.port("demo", n, `"security_groups":[],"allowed_address_pairs":[],"binding:vnic_type":"normal","admin_state_up":true`)
 }
 

@@ -50,7 +50,7 @@ func (s *server) listAvailabilities(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	versions := r.URL.Query()["ip_version"]
+	versions := listQuery(r)["ip_version"]
 	return listRecords(r, "network_ip_availabilities", records[*cluster.Network]{
 		all:  v.Networks(),
 		id:   func(x *cluster.Network) string { return string(x.ID) },

@@ -2,12 +2,12 @@ package network
 
 import (
 	"net/http"
-	"net/netip"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // l3Routes serves routers, floating IPs and what belongs to them.
@@ -35,6 +35,8 @@ var l3Extensions = []extension{
 		"2019-11-01T10:00:00-00:00", []string{}},
 	{"Floating IP port forwarding with port ranges", "floating-ip-port-forwarding-port-ranges", "Ranges of ports can be forwarded.",
 		"2020-07-01T10:00:00-00:00", []string{}},
+	{"Floating IP Port Forwarding Detail", "floating-ip-port-forwarding-detail", "A floating IP shows the IDs and ports of its port forwardings.",
+		"2021-01-04T10:00:00-00:00", []string{}},
 	{"Expose Port Forwarding in Floating IP", "expose-port-forwarding-in-fip", "A floating IP shows its port forwardings.",
 		"2018-07-23T10:00:00-00:00", []string{}},
 }
@@ -116,8 +118,8 @@ func (a attributes) ipAddress(key string, into *string) error {
 	if err := a.text(key, into, maxName); err != nil || *into == "" {
 		return err
 	}
-	addr, err := netip.ParseAddr(*into)
-	if err != nil || addr.Zone() != "" {
+	addr, err := usertext.Addr(*into)
+	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid IP address.", key, clip(*into))
 	}
 	*into = addr.String()

@@ -2,7 +2,6 @@ package network
 
 import (
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -73,7 +72,7 @@ var notFilters = []string{"limit", "marker", "page_reverse", "sort_key", "sort_d
 
 // list replies with the items that the query asks for. Attributes that are no filters are ignored, as Neutron does.
 func list(r *http.Request, name string, items []item) (any, error) {
-	q := r.URL.Query()
+	q := listQuery(r)
 	since, err := changedSince(q.Get("changed_since"))
 	if err != nil {
 		return nil, err
@@ -124,20 +123,15 @@ func (i *item) passes(q url.Values, since string) bool {
 			continue
 		}
 		if key == "fixed_ips" && !hasAddress(have, wanted) ||
-			key != "fixed_ips" && !slices.ContainsFunc(wanted, func(w string) bool { return matches(key, have, w) }) {
+			key != "fixed_ips" && !slices.ContainsFunc(wanted, func(w string) bool { return matches(have, w) }) {
 			return false
 		}
 	}
 	return true
 }
 
-// matches compares a filter's value with an attribute's. Booleans come in the spellings of Python, too, and MACs in capitals.
-func matches(key string, have []string, want string) bool {
-	if key == "mac_address" {
-		if mac, err := net.ParseMAC(want); err == nil {
-			want = mac.String()
-		}
-	}
+// matches compares a filter's value with an attribute's. A boolean may have any spelling.
+func matches(have []string, want string) bool {
 	if slices.Contains(have, want) {
 		return true
 	}

@@ -60,12 +60,13 @@ func page(r *http.Request, items []item) ([]item, []rest.Link, error) {
 		return nil, nil, err
 	}
 	p := rest.Page{Limit: len(items), Marker: q.Get("marker")}
+	limited := false
 	if text := q.Get("limit"); text != "" {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
 			return nil, nil, cluster.Errorf(cluster.Invalid, "Bad limit: limit must be an integer 0 or greater and not '%s'", text)
 		}
-		if n > 0 {
+		if limited = n > 0; limited {
 			p.Limit = int(n)
 		}
 	}
@@ -73,33 +74,25 @@ func page(r *http.Request, items []item) ([]item, []rest.Link, error) {
 	if reverse {
 		slices.Reverse(items)
 	}
-	items, more, err := rest.Cut(items, p, func(i item) string { return i.id })
-	if err != nil || len(items) == 0 {
-		return items, nil, err
-	}
-	hasNext, hasPrevious := more, false // clients that page forwards stop at a page without links
+	items, _, err := rest.Cut(items, p, func(i item) string { return i.id })
 	if reverse {
 		slices.Reverse(items)
-		hasNext, hasPrevious = p.Marker != "", more
 	}
+	if err != nil || !limited {
+		return items, nil, err
+	}
+	first, last := "", ""
+	if len(items) > 0 {
+		first, last = items[0].id, items[len(items)-1].id
+	}
+	// As in Neutron, only a short page ends a list, and only in the direction of reading.
+	full := len(items) == p.Limit
 	var links []rest.Link
-	if hasNext {
-		links = append(links, pageLink(r, "next", items[len(items)-1].id))
+	if full || reverse {
+		links = append(links, rest.PageLink(r, "next", last))
 	}
-	if hasPrevious {
-		links = append(links, pageLink(r, "previous", items[0].id))
+	if full || !reverse {
+		links = append(links, rest.PageLink(r, "previous", first))
 	}
 	return items, links, nil
-}
-
-// pageLink is the link to the next or the previous page.
-func pageLink(r *http.Request, rel, marker string) rest.Link {
-	q := r.URL.Query()
-	q.Del("page_reverse")
-	if rel == "previous" {
-		q.Set("page_reverse", "True")
-	}
-	other := r.Clone(r.Context())
-	other.URL.RawQuery = q.Encode()
-	return rest.Link{Rel: rel, Href: rest.NextURL(other, marker)}
 }

@@ -9,13 +9,24 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+// nextLink returns the address of the next page of a list, or "".
+func nextLink(body map[string]any, name string) string {
+	links, _ := body[name+"_links"].([]any)
+	for _, link := range links {
+		if link := link.(map[string]any); link["rel"] == "next" {
+			return link["href"].(string)
+		}
+	}
+	return ""
+}
+
 // checkPages compares a list in pages of two with the whole list, and returns the IDs.
 func (a *api) checkPages(token, query, name, idField string) (ids []string) {
 	a.t.Helper()
 	whole, paged := a.want(200, "GET", "/v2.0/"+query, token, "")[name].([]any), []any{}
 	for marker := ""; len(paged) <= len(whole); marker = "&marker=" + str(a.t, paged[len(paged)-1], idField) {
 		body := a.want(200, "GET", "/v2.0/"+query+"&limit=2"+marker, token, "")
-		if paged = append(paged, body[name].([]any)...); body[name+"_links"] == nil {
+		if paged = append(paged, body[name].([]any)...); nextLink(body, name) == "" {
 			break
 		}
 	}

@@ -30,7 +30,7 @@ func (table records[T]) quickTest(q url.Values) func(T) bool {
 		if wanted, ok := q[key]; ok {
 			tests = append(tests, func(record T) bool {
 				have := [1]string{value(record)}
-				return slices.ContainsFunc(wanted, func(w string) bool { return matches(key, have[:], w) })
+				return slices.ContainsFunc(wanted, func(w string) bool { return matches(have[:], w) })
 			})
 		}
 	}
@@ -63,7 +63,7 @@ func hasFilters(q url.Values) bool {
 // listRecords replies like list. In the order of the IDs it renders only the records that it reads
 // until the page is full. Any other order needs all of them.
 func listRecords[T any](r *http.Request, name string, table records[T]) (any, error) {
-	q := r.URL.Query()
+	q := listQuery(r)
 	since, err := changedSince(q.Get("changed_since"))
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func listRecords[T any](r *http.Request, name string, table records[T]) (any, er
 			items = append(items, i)
 		} else if !filtered || i.passes(q, since) {
 			items = append(items, i)
-			if found++; inOrder && limit > 0 && found > limit { // The last one shows that there is a next page.
+			if found++; inOrder && limit > 0 && found == limit {
 				break
 			}
 		}

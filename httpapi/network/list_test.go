@@ -117,14 +117,7 @@ func TestList_Pages(t *testing.T) {
 			}
 			seen[id] = true
 		}
-		path = ""
-		if links, ok := body["networks_links"].([]any); ok {
-			next, err := url.Parse(str(t, links[0], "href"))
-			if err != nil || str(t, links[0], "rel") != "next" {
-				t.Fatalf("link %v", links)
-			}
-			path = strings.TrimPrefix(next.RequestURI(), "/network")
-		}
+		_, path, _ = strings.Cut(nextLink(body, "networks"), ":8774/network")
 	}
 	if len(seen) != 7 || pages != 3 {
 		t.Errorf("%d networks on %d pages", len(seen), pages)

@@ -159,7 +159,7 @@ func ids(t testing.TB, v map[string]any, list string, names map[string]string) s
 
 // TestRecorded_ShapesAreNeutrons replays what clients asked a real Neutron, and compares statuses, headers and the shapes
 // of bodies with what that one replied. Places are left out where the other cloud had what ours has not: security groups
-// and QoS, and the segment of an overlay network. That cloud had no DNS attributes.
+// and QoS, and the segment of an overlay network. That cloud had no DNS attributes, and no router:external on subnets.
 func TestRecorded_ShapesAreNeutrons(t *testing.T) {
 	golden := resttest.LoadGoldens(t, "testdata/shapes.txt")
 	a := newAPI(t)
@@ -183,9 +183,9 @@ func TestRecorded_ShapesAreNeutrons(t *testing.T) {
 	check("161-network-set", "PUT", "/v2.0/networks/"+id, `{"network":{"description":"d"}}`, provider...)
 
 	subnet := str(t, check("162-subnet-create", "POST", "/v2.0/subnets",
-		`{"subnet":{"ip_version":4,"cidr":"10.66.0.0/24","network_id":"`+id+`","name":"labsub"}}`), "subnet/id")
-	check("163-subnet-list", "GET", "/v2.0/subnets", "")
-	check("164-subnet-show", "GET", "/v2.0/subnets?name=labsub", "")
+		`{"subnet":{"ip_version":4,"cidr":"10.66.0.0/24","network_id":"`+id+`","name":"labsub"}}`, "/subnet/router:external"), "subnet/id")
+	check("163-subnet-list", "GET", "/v2.0/subnets", "", "/subnets/*/router:external")
+	check("164-subnet-show", "GET", "/v2.0/subnets?name=labsub", "", "/subnets/*/router:external")
 	check("158-network-list", "GET", "/v2.0/networks", "", provider...)
 
 	made := str(t, check("165-port-create", "POST", "/v2.0/ports",

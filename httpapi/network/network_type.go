@@ -113,7 +113,12 @@ func defaultMTUOf(v *cluster.View, n *cluster.Network) int {
 
 // requireNetworking refuses a feature of cluster.NetworkingCommands while older nodes remain.
 func requireNetworking(v *cluster.View, feature string) error {
-	if v.AllKnow(cluster.NetworkingCommands) {
+	return requireCommands(v, cluster.NetworkingCommands, feature)
+}
+
+// requireCommands refuses a feature until all nodes have a version of the command set.
+func requireCommands(v *cluster.View, version uint32, feature string) error {
+	if v.AllKnow(version) {
 		return nil
 	}
 	return typed(cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature),

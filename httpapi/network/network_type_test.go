@@ -136,15 +136,14 @@ func TestSecurityGroup_DefaultFollowsTheSettingAtCreation(t *testing.T) {
 	}
 }
 
-// With Neutron's defaults, other projects list the subnets of an external network only if it is shared.
-func TestPolicy_ExternalSubnetsAreListedAsTheDefaultsSay(t *testing.T) {
+// Whatever the defaults, other projects list the subnets of an external network, and of no other.
+func TestPolicy_ExternalSubnetsAreListed(t *testing.T) {
 	a := newAPI(t)
 	n := a.network("admin", `"router:external":true`)
 	subnet := a.subnet("admin", n, `"cidr":"203.0.113.0/24"`)
 	a.contains("demo", "subnets", subnet)
 	a.useNeutronDefaults(true)
-	a.contains("demo", "subnets", "subnets:[]")
-	a.contains("admin", "subnets", subnet)
-	a.want(200, "PUT", "/v2.0/networks/"+n, "admin", `{"network":{"shared":true}}`)
 	a.contains("demo", "subnets", subnet)
+	a.want(200, "PUT", "/v2.0/networks/"+n, "admin", `{"network":{"router:external":false}}`)
+	a.contains("demo", "subnets", "subnets:[]")
 }

@@ -87,7 +87,7 @@ func networkItem(v *cluster.View, n *cluster.Network, c *rest.Caller) item {
 func networkItemIn(v *cluster.View, n *cluster.Network, c *rest.Caller, zones []string) item {
 	b := networkBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, AdminStateUp: !n.Down, MTU: n.MTU, Status: "ACTIVE",
-		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: []string{}, Zones: zones, External: n.External,
+		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: orEmpty(n.ZoneHints), Zones: zones, External: n.External,
 		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
 		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain,
@@ -173,7 +173,7 @@ func (s *server) createNetworks(r *http.Request) (any, error) {
 	var puts []cluster.Op
 	for _, a := range all {
 		n := cluster.Network{ID: cluster.NetworkID(rest.NewUUID()), PortSecurity: true}
-		if n.Project, err = a.owner(c, "network"); err != nil {
+		if n.Project, err = a.owner(c); err != nil {
 			return nil, err
 		}
 		if err := applyNetwork(v, c, a, &n, "create_network"); err != nil {
@@ -211,12 +211,11 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 		return err
 	}
 	up := !n.Down
-	var hints []string
 	for _, err := range []error{
 		a.text("name", &n.Name, maxName), a.text("description", &n.Description, maxDescription),
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
-		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), read(a, "availability_zone_hints", &hints),
+		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), readZoneHints(v, a, &n.ZoneHints),
 	} {
 		if err != nil {
 			return err
@@ -235,14 +234,27 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 	switch {
 	case err != nil:
 		return err
-	case len(hints) > 0:
-		return invalid("availability_zone_hints are not supported")
 	case n.MTU < minMTU || n.MTU > maxMTU:
 		return cluster.Errorf(cluster.Invalid, "Invalid input for mtu. Reason: '%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
 	case n.Default:
 		return requireNetworking(v, "is_default")
 	}
 	return nil
+}
+
+// readZoneHints reads availability_zone_hints, which are only stored. They may name the zones of
+// another cloud.
+func readZoneHints(v *cluster.View, a attributes, into *[]string) error {
+	const key = "availability_zone_hints"
+	if a.scalar(key) == "" {
+		return nil
+	}
+	var zones []string
+	if err := read(a, key, &zones); err != nil || len(zones) == 0 {
+		return err
+	}
+	*into = zones
+	return requireCommands(v, cluster.NetworkCheckCommands, key)
 }
 
 func (s *server) updateNetwork(r *http.Request) (any, error) {
@@ -265,7 +277,7 @@ func (s *server) updateNetwork(r *http.Request) (any, error) {
 // changeNetwork changes the network of the path, and replies with it.
 func (s *server) changeNetwork(r *http.Request, c *rest.Caller, change func(*cluster.View, *cluster.Network) error) (any, error) {
 	res, err := rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		n, err := ownNetwork(v, c, chi.URLParam(r, "id"))
+		n, err := ownNetwork(r, v, c)
 		if err != nil {
 			return nil, err
 		}
@@ -285,19 +297,18 @@ func (s *server) changeNetwork(r *http.Request, c *rest.Caller, change func(*clu
 	return map[string]any{"network": body}, err
 }
 
-// ownNetwork finds a network that the caller may change. One that it may only see is as good as not there: so Neutron
-// answers whoever tries to change it.
-func ownNetwork(v *cluster.View, c *rest.Caller, id string) (*cluster.Network, error) {
-	n, err := findNetwork(v, c, id)
+// ownNetwork finds the network of the path, if the caller may change it.
+func ownNetwork(r *http.Request, v *cluster.View, c *rest.Caller) (*cluster.Network, error) {
+	n, err := findNetwork(v, c, chi.URLParam(r, "id"))
 	if err == nil && !c.Sees(n.Project) {
-		err = missing("Network", id)
+		err = notOwner(r, "network")
 	}
 	return n, err
 }
 
 func (s *server) deleteNetwork(r *http.Request) (any, error) {
 	return nil, typed(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
-		n, err := ownNetwork(v, c, chi.URLParam(r, "id"))
+		n, err := ownNetwork(r, v, c)
 		if err != nil {
 			return removal{}, err
 		}

@@ -48,10 +48,10 @@ func TestPolicy_SharedNetworkIsForUseOnly(t *testing.T) {
 	a.want(200, "GET", "/v2.0/subnets/"+s, "demo", "")
 	p := a.port("demo", n, fmt.Sprintf(`"fixed_ips":[{"subnet_id":%q}]`, s))["id"].(string)
 
-	a.refused(404, "NetworkNotFound", "PUT", "/v2.0/networks/"+n, "demo", `{"network":{"name":"mine"}}`)
-	a.refused(404, "NetworkNotFound", "DELETE", "/v2.0/networks/"+n, "demo", "")
-	a.refused(404, "SubnetNotFound", "PUT", "/v2.0/subnets/"+s, "demo", `{"subnet":{"name":"mine"}}`)
-	a.refused(404, "SubnetNotFound", "DELETE", "/v2.0/subnets/"+s, "demo", "")
+	a.refused(403, "PolicyNotAuthorized", "PUT", "/v2.0/networks/"+n, "demo", `{"network":{"name":"mine"}}`)
+	a.refused(403, "PolicyNotAuthorized", "DELETE", "/v2.0/networks/"+n, "demo", "")
+	a.refused(403, "PolicyNotAuthorized", "PUT", "/v2.0/subnets/"+s, "demo", `{"subnet":{"name":"mine"}}`)
+	a.refused(403, "PolicyNotAuthorized", "DELETE", "/v2.0/subnets/"+s, "demo", "")
 	a.refused(403, "PolicyNotAuthorized", "POST", "/v2.0/subnets", "demo", fmt.Sprintf(`{"subnet":{"network_id":%q,"cidr":"10.1.0.0/24"}}`, n))
 	for _, bad := range []string{`"mac_address":"02:00:00:00:00:01"`, `"fixed_ips":[{"ip_address":"10.0.0.9"}]`, `"port_security_enabled":false`, `"device_owner":"network:dhcp"`,
 		`"fixed_ips":[]`, `"fixed_ips":null`, `"allowed_address_pairs":[{"ip_address":"10.0.0.9"}]`} {
@@ -70,7 +70,7 @@ func TestPolicy_NetworkOwnerSeesPortsOnIt(t *testing.T) {
 	a.want(200, "PUT", "/v2.0/networks/"+n, "admin", `{"network":{"shared":true}}`)
 	p := a.port("other", n, "")["id"].(string)
 	a.want(200, "GET", "/v2.0/ports/"+p, "demo", "")
-	a.refused(404, "PortNotFound", "PUT", "/v2.0/ports/"+p, "demo", `{"port":{"name":"x"}}`)
+	a.refused(403, "PolicyNotAuthorized", "PUT", "/v2.0/ports/"+p, "demo", `{"port":{"name":"x"}}`)
 	a.want(204, "DELETE", "/v2.0/ports/"+p, "demo", "")
 }
 
@@ -108,7 +108,7 @@ func TestPolicy_OnlyAdministratorsSetThese(t *testing.T) {
 		"/v2.0/ports":    `{"port":{"network_id":"` + n + `","project_id":%q}}`,
 		"/v2.0/subnets":  `{"subnet":{"network_id":"` + n + `","cidr":"10.7.0.0/24","project_id":%q}}`,
 	} {
-		a.refused(403, "PolicyNotAuthorized", "POST", path, "demo", fmt.Sprintf(body, elsewhere))
+		a.refused(400, "HTTPBadRequest", "POST", path, "demo", fmt.Sprintf(body, elsewhere))
 	}
 	if got := str(t, a.want(201, "POST", "/v2.0/networks", "admin", fmt.Sprintf(`{"network":{"tenant_id":%q}}`, elsewhere)), "network/project_id"); got != elsewhere {
 		t.Errorf("project %s", got)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // applyFixedIPs reads the addresses that a request asks for. An address without a subnet finds its own.
@@ -27,7 +28,7 @@ func applyFixedIPs(v *cluster.View, a attributes, p *cluster.Port) error {
 	for _, ip := range asked {
 		f := cluster.FixedIP{Subnet: cluster.SubnetID(ip.Subnet)}
 		if ip.Address != "" {
-			addr, err := netip.ParseAddr(ip.Address)
+			addr, err := usertext.Addr(ip.Address)
 			if err != nil {
 				return cluster.Errorf(cluster.Invalid, "Invalid input for fixed_ips. Reason: '%s' is not a valid IP address.", clip(ip.Address))
 			}

@@ -93,9 +93,5 @@ func portOfServer(p *cluster.Port, attribute, remedy string) error {
 
 // upgraded refuses a feature that older nodes do not have.
 func upgraded(v *cluster.View, feature string) error {
-	if v.AllKnow(cluster.RequestFieldCommands) {
-		return nil
-	}
-	return typed(cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature),
-		map[cluster.Code]string{cluster.Conflict: "HTTPConflict"})
+	return requireCommands(v, cluster.RequestFieldCommands, feature)
 }

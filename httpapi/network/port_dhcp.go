@@ -2,7 +2,9 @@ package network
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/dhcpoption"
@@ -63,7 +65,9 @@ func readDHCPOption(entry attributes) (cluster.DHCPOption, error) {
 		return o, cluster.Errorf(cluster.Invalid,
 			"Invalid input for extra_dhcp_opts. Reason: an option has opt_name, opt_value, and optionally ip_version 4 or 6.")
 	}
-	if _, _, err := dhcpoption.Encode(o.Name, o.Value, o.IPVersion == 6); err != nil {
+	// As in Neutron, an option with an unknown name is stored, and the DHCP server leaves it out.
+	_, _, err = dhcpoption.Encode(o.Name, o.Value, o.IPVersion == 6)
+	if err != nil && (!errors.Is(err, dhcpoption.ErrUnknown) || strings.TrimSpace(o.Name) == "") {
 		return o, cluster.Errorf(cluster.Invalid, "Invalid input for extra_dhcp_opts. Reason: %v.", err)
 	}
 	return o, nil

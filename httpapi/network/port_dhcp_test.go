@@ -44,7 +44,7 @@ func TestPort_DHCPOptionsAreMerged(t *testing.T) {
 		`"extra_dhcp_opts":[{"opt_name":"mtu","opt_value":"1400"},{"opt_name":"tftp-server","opt_value":"a"}]`)["id"].(string)
 	options := func(list string) string { return `{"port":{"extra_dhcp_opts":[` + list + `]}}` }
 	a.want(200, "PUT", "/v2.0/ports/"+id, "demo", options(`{"opt_name":"mtu","opt_value":null},{"opt_name":"dns-server","opt_value":"[::1]","ip_version":6}`))
-	for _, bad := range []string{`{"opt_name":"mtu","opt_value":"x"}`, `{"opt_name":"nothing","opt_value":"x"}`, `{"opt_name":"mtu"}`,
+	for _, bad := range []string{`{"opt_name":"mtu","opt_value":"x"}`, `{"opt_name":"","opt_value":"x"}`, `{"opt_name":"mtu"}`,
 		`{"opt_name":"mtu","opt_value":"1","ip_version":5}`, `{"opt_name":"mtu","opt_value":"1","tag":"x"}`} {
 		a.refused(400, "HTTPBadRequest", "PUT", "/v2.0/ports/"+id, "demo", options(bad))
 	}

@@ -3,13 +3,13 @@ package network
 import (
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 var forwardingAttributes = []string{
@@ -66,16 +66,11 @@ func readPortRange(a attributes, key string, into *cluster.PortRange) error {
 		if !a.has(name) || a.null(name) {
 			continue
 		}
-		low, high, isRange := strings.Cut(a.scalar(name), ":")
-		if !isRange {
-			high = low
-		}
-		first, badFirst := strconv.ParseUint(low, 10, 16)
-		last, badLast := strconv.ParseUint(high, 10, 16)
-		if badFirst != nil || badLast != nil || first == 0 || last < first || isRange && name == key {
+		first, last, err := usertext.PortRange(a.scalar(name))
+		if err != nil || first == 0 || first != last && name == key {
 			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not within the ports 1 to 65535.", name, clip(a.scalar(name)))
 		}
-		r := cluster.PortRange{First: uint16(first), Last: uint16(last)}
+		r := cluster.PortRange{First: first, Last: last}
 		if found != nil && *found != r {
 			return badRequest("port_forwarding", "%s and %s disagree", key, name)
 		}
@@ -151,7 +146,7 @@ func (s *server) createForwarding(r *http.Request) (any, error) {
 		return nil, err
 	}
 	x := cluster.PortForwarding{ID: rest.NewUUID(), Protocol: "tcp"}
-	_, err = a.owner(c, "port_forwarding")
+	_, err = a.owner(c)
 	if err := firstError(err, a.required("internal_port_id"), applyForwarding(v, c, a, &x)); err != nil {
 		return nil, err
 	}

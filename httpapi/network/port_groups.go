@@ -14,6 +14,11 @@ func applyGroups(v *cluster.View, a attributes, p *cluster.Port) error {
 	if err := read(a, "security_groups", &asked); err != nil {
 		return err
 	}
+	for _, id := range asked {
+		if !rest.IsUUID(string(id)) {
+			return notUUID("security_groups", string(id))
+		}
+	}
 	if !p.PortSecurity {
 		p.Groups, p.NoGroups = nil, false
 		if len(asked) > 0 {
@@ -26,7 +31,8 @@ func applyGroups(v *cluster.View, a attributes, p *cluster.Port) error {
 		}
 		return nil
 	}
-	if _, exists := v.Port(p.ID); !a.has("security_groups") || a.null("security_groups") && !exists {
+	// Only a new port gets the default group. One whose port security is turned on had no group, and gets none.
+	if old, exists := v.Port(p.ID); !exists && asked == nil || exists && old.PortSecurity && !a.has("security_groups") {
 		return nil
 	}
 	var groups []cluster.SecurityGroupID

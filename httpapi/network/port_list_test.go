@@ -29,7 +29,7 @@ func TestPorts_PagesHaveEveryVisiblePortOnce(t *testing.T) {
 				for _, p := range body["ports"].([]any) {
 					got = append(got, str(t, p, "id"))
 				}
-				_, more = body["ports_links"]
+				more = nextLink(body, "ports") != ""
 			}
 			if want := slices.Sorted(slices.Values(visible[token+filter])); !slices.Equal(got, want) {
 				t.Errorf("%s with %q: got %v, want %v", token, filter, got, want)

@@ -2,14 +2,13 @@ package network
 
 import (
 	"maps"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // pairBody is an address pair as clients see it.
@@ -46,14 +45,13 @@ func applyPairs(v *cluster.View, a attributes, p *cluster.Port) error {
 			return &rest.HTTPError{Status: http.StatusBadRequest, Code: cluster.Invalid, Type: "AllowedAddressPairsMissingIP",
 				Message: "AllowedAddressPair must contain ip_address"}
 		}
-		if r, err := netip.ParsePrefix(address); err == nil && r != r.Masked() {
-			if err := upgraded(v, "An allowed address range with host bits"); err != nil {
-				return err
-			}
+		address, err := pairAddress(v, address)
+		if err != nil {
+			return err
 		}
 		next := cluster.AddressPair{Address: address}
 		if mac, ok := one["mac_address"]; ok {
-			hw, err := net.ParseMAC(mac)
+			hw, err := usertext.MAC(mac)
 			if err != nil {
 				return cluster.Errorf(cluster.Invalid, "'%s' is not a valid MAC address.", clip(mac))
 			}
@@ -72,6 +70,30 @@ func applyPairs(v *cluster.View, a attributes, p *cluster.Port) error {
 		return nil
 	}
 	return v.MayPairAddresses()
+}
+
+// pairAddress returns the address or range of a pair as it was written, as Neutron does. A spelling
+// that the state cannot read, such as one with a netmask, is returned in canonical form.
+func pairAddress(v *cluster.View, text string) (string, error) {
+	p, err := usertext.Prefix(text)
+	switch {
+	case err != nil || strings.Contains(text, "%"):
+		return text, nil // Apply refuses it.
+	case p.Addr().IsMulticast():
+		return "", cluster.Errorf(cluster.Invalid,
+			"Invalid input for allowed_address_pairs. Reason: '%s' is a multicast address, which no port can send from.", clip(text))
+	case p != p.Masked():
+		if err := upgraded(v, "An allowed address range with host bits"); err != nil {
+			return "", err
+		}
+	}
+	if _, err := (cluster.AddressPair{Address: text}).Prefix(); err == nil {
+		return text, nil
+	}
+	if !strings.Contains(text, "/") {
+		return p.Addr().String(), nil
+	}
+	return p.String(), nil
 }
 
 // portWords are those of refusals of ports, most of them of address pairs.

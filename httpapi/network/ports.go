@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 var portAttributes = []string{
@@ -130,7 +131,7 @@ func (s *server) portNow(r *http.Request, c *rest.Caller, id string) (any, error
 func newPort(v *cluster.View, c *rest.Caller, a attributes) (cluster.Port, error) {
 	p := cluster.Port{ID: cluster.PortID(rest.NewUUID())}
 	var err error
-	if p.Project, err = a.owner(c, "port"); err != nil {
+	if p.Project, err = a.owner(c); err != nil {
 		return p, err
 	}
 	id, err := a.network()
@@ -196,11 +197,11 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 		mac = NewMAC()
 	}
 	p.Down = !up
-	hw, err := net.ParseMAC(mac)
-	if err != nil || len(hw) != 6 || hw[0]&1 == 1 {
+	hw, err := usertext.MAC(mac)
+	if err != nil || hw[0]&1 == 1 {
 		return cluster.Errorf(cluster.Invalid, "Invalid input for mac_address. Reason: '%s' is not a valid MAC address.", clip(mac))
 	}
-	p.MAC = strings.ToLower(hw.String())
+	p.MAC = hw.String()
 	if err := applyGroups(v, a, p); err != nil {
 		return err
 	}
@@ -269,7 +270,7 @@ func (s *server) changePort(r *http.Request, c *rest.Caller, change func(*cluste
 			return nil, err
 		}
 		if !c.Sees(p.Project) { // the owner of the network sees its ports, and may remove them
-			return nil, missing("Port", string(p.ID))
+			return nil, notOwner(r, "port")
 		}
 		if err := checkRevision(r, v, p.Revision); err != nil {
 			return nil, err

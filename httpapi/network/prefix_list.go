@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // prefixes decodes a list of prefixes into their canonical form, each once. A single address stands
@@ -19,8 +20,8 @@ func (a attributes) prefixes(key string, into *[]string) error {
 	*into = nil
 	seen := map[netip.Prefix]bool{}
 	for _, text := range texts {
-		p, err := cluster.AddressPair{Address: text}.Prefix()
-		if err != nil || p.Addr().Is4In6() {
+		p, err := usertext.Prefix(text)
+		if p = p.Masked(); err != nil || p.Addr().Is4In6() {
 			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid IP subnet.", key, clip(text))
 		}
 		if !seen[p] {

@@ -2,8 +2,11 @@ package network
 
 import (
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // checkOverlap refuses a range that shares addresses with another on the same wire, as the state would, in Neutron's words.
@@ -27,7 +30,7 @@ func canonicalSubnet(n *cluster.Subnet) error {
 		addresses = append(addresses, &n.DNS[i])
 	}
 	for i := range n.Routes {
-		p, err := netip.ParsePrefix(n.Routes[i].Destination)
+		p, err := usertext.CIDR(n.Routes[i].Destination)
 		if err != nil {
 			return cluster.Errorf(cluster.Invalid, "Invalid input for host_routes. Reason: '%s' is not a valid IP subnet.", clip(n.Routes[i].Destination))
 		}
@@ -35,7 +38,7 @@ func canonicalSubnet(n *cluster.Subnet) error {
 		addresses = append(addresses, &n.Routes[i].NextHop)
 	}
 	for _, a := range addresses {
-		parsed, err := netip.ParseAddr(*a)
+		parsed, err := usertext.Addr(*a)
 		if err != nil {
 			return cluster.Errorf(cluster.Invalid, "'%s' is not a valid IP address.", clip(*a))
 		}
@@ -49,4 +52,15 @@ func ipVersion(cidr string) int {
 		return 6
 	}
 	return 4
+}
+
+// spellingsOf returns the DNS servers as a request wrote them, or nil if that is their canonical form.
+func spellingsOf(written, canonical []string) []string {
+	for i := range written {
+		written[i] = strings.Trim(strings.TrimSpace(written[i]), "[]")
+	}
+	if slices.Equal(written, canonical) {
+		return nil
+	}
+	return written
 }

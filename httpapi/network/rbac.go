@@ -73,8 +73,19 @@ func applyPolicy(v *cluster.View, c *rest.Caller, a attributes, p *cluster.RBACP
 	case p.Target == cluster.AllProjects && !c.Admin():
 		return deniedAttribute(rule, "target_tenant")
 	}
-	if owner, ok := v.OwnerOf(p.Type, p.Object); !ok || !c.Sees(owner) {
-		return missing(kind, clip(p.Object))
+	switch owner, ok := v.OwnerOf(p.Type, p.Object); {
+	case ok && c.Sees(owner):
+		return nil
+	case ok && seesSharedObject(v, c, p):
+		return invalid("Only admins can manipulate policies on objects they do not own")
 	}
-	return nil
+	return missing(kind, clip(p.Object))
+}
+
+// seesSharedObject reports whether the object of a policy is visible to a caller who does not own it.
+func seesSharedObject(v *cluster.View, c *rest.Caller, p *cluster.RBACPolicy) bool {
+	if n, ok := v.Network(cluster.NetworkID(p.Object)); ok {
+		return seesNetwork(v, c, n)
+	}
+	return v.SharedByPolicy(c.ProjectID(), p.Object)
 }

@@ -2,6 +2,7 @@ package network
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -57,8 +58,8 @@ func Router(c Config) http.Handler {
 		r.Get("/extensions/{alias}", handle(http.StatusOK, s.showExtension))
 		r.Get("/agents", handle(http.StatusOK, s.listAgents))
 		r.Get("/agents/{id}", handle(http.StatusOK, s.showAgent))
-		r.Put("/agents/{id}", handle(http.StatusOK, s.changeAgent))
-		r.Delete("/agents/{id}", handle(http.StatusNoContent, s.changeAgent))
+		r.Put("/agents/{id}", handle(http.StatusOK, s.updateAgent))
+		r.Delete("/agents/{id}", handle(http.StatusNoContent, s.deleteAgent))
 		r.Get("/availability_zones", handle(http.StatusOK, s.listZones))
 	})
 	return r
@@ -105,6 +106,14 @@ func (s *server) resources(w http.ResponseWriter, r *http.Request) {
 func denied(rule string) error {
 	return &rest.HTTPError{Status: http.StatusForbidden, Code: cluster.Forbidden, Type: "PolicyNotAuthorized",
 		Message: "rule:" + rule + " is disallowed by policy"}
+}
+
+// notOwner refuses to change or delete a resource of another project that the caller can see.
+func notOwner(r *http.Request, resource string) error {
+	if r.Method == http.MethodDelete && strings.HasSuffix(r.URL.Path, chi.URLParam(r, "id")) { // not one of its tags
+		return denied("delete_" + resource)
+	}
+	return denied("update_" + resource)
 }
 
 // invalid is a refusal of a value, as Neutron's own checks word it.

@@ -27,7 +27,7 @@ func (s *server) listRouterAgents(r *http.Request) (any, error) {
 	}
 	var items []item
 	if n, ok := v.Node(router.Node); ok {
-		items = append(items, s.agentItem(v, n))
+		items = append(items, s.agentItem(v, n, l3Agent))
 	}
 	return list(r, "agents", items)
 }
@@ -41,12 +41,8 @@ func (s *server) pathAgent(r *http.Request, rule string) (*cluster.View, *cluste
 	if !c.Admin() {
 		return nil, nil, denied(rule)
 	}
-	id := chi.URLParam(r, "id")
-	n, ok := v.Node(cluster.NodeID(id))
-	if !ok || n.Witness {
-		return nil, nil, missing("Agent", clip(id))
-	}
-	return v, n, nil
+	n, _, err := findAgent(r, v, c, l3Agent, bridgeAgent) // Scripts for 0.2.0 name the node's bridge agent.
+	return v, n, err
 }
 
 func (s *server) listAgentRouters(r *http.Request) (any, error) {

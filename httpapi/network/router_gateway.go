@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
-	"net/netip"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // gatewayBody is a router's external_gateway_info.
@@ -90,8 +90,8 @@ func readRouterRoutes(a attributes, into *[]cluster.Route) error {
 		return err
 	}
 	for i, route := range asked {
-		destination, badDestination := netip.ParsePrefix(route.Destination)
-		hop, badHop := netip.ParseAddr(route.NextHop)
+		destination, badDestination := usertext.CIDR(route.Destination)
+		hop, badHop := usertext.Addr(route.NextHop)
 		if badDestination != nil || badHop != nil {
 			text, _ := json.Marshal(route) // two strings always encode
 			return cluster.Errorf(cluster.Invalid, "Invalid input for routes. Reason: %s needs a CIDR as destination and an IP address as nexthop.",

@@ -25,7 +25,7 @@ func (s *server) readInterfaceRequest(r *http.Request) (q interfaceRequest, err 
 		return q, err
 	}
 	a, err := rest.Decode[attributes](r)
-	if err := firstError(err, a.text("subnet_id", &q.subnet, maxName), a.text("port_id", &q.port, maxName)); err != nil {
+	if err := firstError(err, a.text("subnet_id", &q.subnet, maxName), a.text("port_id", &q.port, maxName), a.checkIDs()); err != nil {
 		return q, err
 	}
 	if q.subnet == "" && q.port == "" {

@@ -65,7 +65,8 @@ type routerBody struct {
 func routerItem(v *cluster.View, r *cluster.Router) item {
 	b := routerBody{
 		ID: r.ID, Name: r.Name, TenantID: r.Project, ProjectID: r.Project, AdminStateUp: !r.Down, Status: "ERROR",
-		Gateway: gatewayOf(v, r), Description: r.Description, Zones: []string{}, Distributed: true, HA: true, ZoneHints: []string{},
+		Gateway: gatewayOf(v, r), Description: r.Description, Zones: []string{},
+		Distributed: !r.Hints.NotDistributed, HA: !r.Hints.NotHA, ZoneHints: orEmpty(r.Hints.Zones),
 		Routes: append([]cluster.Route{}, r.Routes...), Tags: orEmpty(r.Tags),
 		CreatedAt: rest.Nova(r.Created), UpdatedAt: rest.Nova(r.Updated), RevisionNumber: r.Revision,
 	}
@@ -138,7 +139,7 @@ func (s *server) createRouters(r *http.Request) (any, error) {
 	var puts []cluster.Op
 	for _, a := range all {
 		put := &cluster.PutRouter{Router: cluster.Router{ID: cluster.RouterID(rest.NewUUID())}}
-		if put.Router.Project, err = a.owner(c, "router"); err != nil {
+		if put.Router.Project, err = a.owner(c); err != nil {
 			return nil, err
 		}
 		if err := applyRouter(v, c, a, put, "create_router"); err != nil {
@@ -166,19 +167,21 @@ func (s *server) createRouters(r *http.Request) (any, error) {
 // applyRouter reads the attributes of a request into a command.
 func applyRouter(v *cluster.View, c *rest.Caller, a attributes, put *cluster.PutRouter, rule string) error {
 	r := &put.Router
-	up, distributed, ha := !r.Down, true, true
+	up, distributed, ha := !r.Down, !r.Hints.NotDistributed, !r.Hints.NotHA
 	err := firstError(
 		a.text("name", &r.Name, maxName), a.text("description", &r.Description, maxDescription), a.boolean("admin_state_up", &up),
 		read(a, "tags", &r.Tags), a.boolean("distributed", &distributed), a.boolean("ha", &ha),
-		a.onlyUnset("availability_zone_hints", "flavor_id"), readRouterRoutes(a, &r.Routes),
+		readZoneHints(v, a, &r.Hints.Zones), a.onlyUnset("flavor_id"), readRouterRoutes(a, &r.Routes),
 	)
 	if err != nil {
 		return err
 	}
 	if !distributed || !ha {
-		return invalid("distributed and ha cannot be false: every router is distributed, and its gateway fails over")
+		if err := requireCommands(v, cluster.NetworkCheckCommands, "The value false for distributed or ha"); err != nil {
+			return err
+		}
 	}
-	r.Down = !up
+	r.Down, r.Hints.NotDistributed, r.Hints.NotHA = !up, !distributed, !ha
 	put.Gateway, err = readGateway(v, c, a, r, rule)
 	return err
 }

@@ -80,6 +80,8 @@ func l3Proofs(a *api) map[string][3]string {
 		"floating-ip-port-forwarding":             {forwardings, "", "internal_port:8"},
 		"floating-ip-port-forwarding-description": {forwardings, "", "description:web"},
 		"floating-ip-port-forwarding-port-ranges": {forwardings, "", "external_port_range:80:81"},
+		"floating-ip-port-forwarding-detail":      {"GET " + floating, "", "internal_port_id:"},
+		"subnet-external-network":                 {"GET /subnets/" + x.publicSubnet, "", "router:external:true"},
 		"expose-port-forwarding-in-fip":           {"GET " + floating, "", "protocol:tcp"},
 	}
 }
@@ -141,7 +143,7 @@ func TestRouter_RefusesBadInput(t *testing.T) {
 		{400, "InvalidRoutes", x.router, fmt.Sprintf(route, "10.9.0.1/16", "10.7.0.9")},
 		{400, "InvalidRoutes", x.router, fmt.Sprintf(route, "fd00::/64", "10.7.0.9")},
 		{400, "HTTPBadRequest", x.router, fmt.Sprintf(route, "default", "10.7.0.9")},
-		{400, "InvalidInput", x.router, `{"router":{"distributed":false}}`},
+		{400, "HTTPBadRequest", x.router, `{"router":{"distributed":"maybe"}}`},
 	} {
 		x.refused(c.status, c.kind, "PUT", c.path, "demo", c.body)
 	}

@@ -78,7 +78,7 @@ func ruleItem(g *cluster.SecurityGroup, r *cluster.SecurityGroupRule) item {
 	return item{id: string(r.ID), body: b, values: map[string][]string{
 		"id": one(string(r.ID)), "security_group_id": one(string(g.ID)), "ethertype": one(string(r.EtherType)), "direction": one(string(r.Direction)),
 		"tenant_id": one(string(g.Project)), "project_id": one(string(g.Project)), "description": one(r.Description),
-		"protocol": some(r.Protocol), "remote_ip_prefix": some(r.RemotePrefix), "remote_group_id": some(string(r.RemoteGroup)),
+		"protocol": one(r.Protocol), "remote_ip_prefix": some(r.RemotePrefix), "remote_group_id": some(string(r.RemoteGroup)),
 		"port_range_min": number(r.PortMin), "port_range_max": number(r.PortMax),
 	}}
 }
@@ -128,7 +128,7 @@ func (s *server) createRules(r *http.Request) (any, error) {
 	var puts []cluster.Op
 	projects := map[string]cluster.ProjectID{}
 	for _, a := range all {
-		if _, err := a.owner(c, "security_group_rule"); err != nil {
+		if _, err := a.owner(c); err != nil {
 			return nil, err
 		}
 		rule, err := newRule(a)
@@ -140,7 +140,10 @@ func (s *server) createRules(r *http.Request) (any, error) {
 				return nil, err
 			}
 		}
-		g, err := ownGroup(v, c, string(rule.Group))
+		g, err := findGroup(v, c, string(rule.Group))
+		if err == nil && !c.Sees(g.Project) {
+			err = noGroup(string(g.ID))
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -185,18 +188,9 @@ func newRule(a attributes) (cluster.SecurityGroupRule, error) {
 			return r, cluster.Errorf(cluster.Invalid, "Failed to parse request. Required attribute '%s' not specified", key)
 		}
 	}
-	r.EtherType = cluster.EtherType(cmp.Or(kind, "IPv4"))
-	for _, known := range []cluster.EtherType{cluster.IPv4, cluster.IPv6} {
-		if strings.EqualFold(kind, string(known)) {
-			r.EtherType = known
-		}
-	}
-	if p, err := netip.ParsePrefix(r.RemotePrefix); err == nil {
-		r.RemotePrefix = p.String()
-	} else if ip, err := netip.ParseAddr(r.RemotePrefix); err == nil {
-		r.RemotePrefix = netip.PrefixFrom(ip, ip.BitLen()).String()
-	}
-	r.Protocol = a.protocol(r.EtherType)
+	r.EtherType = etherTypeOf(cmp.Or(kind, "IPv4"))
+	r.RemotePrefix = canonicalPrefix(r.RemotePrefix)
+	r.Protocol = protocolOf(a.scalar("protocol"), r.EtherType)
 	if r.AllPorts() {
 		r.PortMin, r.PortMax = nil, nil // as Neutron keeps it, and clients look for it
 	}
@@ -209,7 +203,7 @@ func (a attributes) portNumber(key string, into **int) error {
 	if raw == "" || raw == "null" {
 		return nil
 	}
-	n, err := strconv.Atoi(raw)
+	n, err := strconv.Atoi(strings.TrimSpace(raw))
 	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "Invalid value for port %s", clip(raw))
 	}
@@ -217,9 +211,19 @@ func (a attributes) portNumber(key string, into **int) error {
 	return nil
 }
 
-// protocol reads a protocol, by its name or its number. That of ICMP in IPv6 has a name and a number of its own, whatever old clients call it.
-func (a attributes) protocol(kind cluster.EtherType) string {
-	p := strings.ToLower(a.scalar("protocol"))
+// etherTypeOf reads an ethertype in any case. Apply refuses an unknown one.
+func etherTypeOf(text string) cluster.EtherType {
+	for _, known := range []cluster.EtherType{cluster.IPv4, cluster.IPv6} {
+		if strings.EqualFold(text, string(known)) {
+			return known
+		}
+	}
+	return cluster.EtherType(text)
+}
+
+// protocolOf reads a protocol, by its name or its number. That of ICMP in IPv6 has a name and a number of its own, whatever old clients call it.
+func protocolOf(text string, kind cluster.EtherType) string {
+	p := strings.ToLower(text)
 	switch {
 	case p == "null" || p == "any" || p == "ip" || p == "0":
 		return ""

@@ -88,11 +88,11 @@ func seesGroup(v *cluster.View, c *rest.Caller, g *cluster.SecurityGroup) bool {
 	return c.Sees(g.Project) || v.SharedByPolicy(c.ProjectID(), string(g.ID))
 }
 
-// ownGroup finds a group that the caller may change.
-func ownGroup(v *cluster.View, c *rest.Caller, id string) (*cluster.SecurityGroup, error) {
-	g, err := findGroup(v, c, id)
+// ownGroup finds the group of the path, if the caller may change it.
+func ownGroup(r *http.Request, v *cluster.View, c *rest.Caller) (*cluster.SecurityGroup, error) {
+	g, err := findGroup(v, c, chi.URLParam(r, "id"))
 	if err == nil && !c.Sees(g.Project) {
-		err = noGroup(id)
+		err = notOwner(r, "security_group")
 	}
 	return g, err
 }
@@ -173,7 +173,7 @@ func (s *server) createGroups(r *http.Request) (any, error) {
 	var puts []cluster.Op
 	for _, a := range all {
 		g := cluster.SecurityGroup{ID: cluster.SecurityGroupID(rest.NewUUID())}
-		if g.Project, err = a.owner(c, "security_group"); err != nil {
+		if g.Project, err = a.owner(c); err != nil {
 			return nil, err
 		}
 		if err := applyGroup(a, &g); err != nil {
@@ -223,7 +223,8 @@ func (s *server) updateGroup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := a.readOnly("tenant_id", "project_id"); err != nil {
+	// Bad values are refused before the group is looked at.
+	if err := cmp.Or(a.readOnly("tenant_id", "project_id"), applyGroup(a, &cluster.SecurityGroup{})); err != nil {
 		return nil, err
 	}
 	return s.changeGroup(r, c, func(g *cluster.SecurityGroup) error {
@@ -237,7 +238,7 @@ func (s *server) updateGroup(r *http.Request) (any, error) {
 // changeGroup changes the group of the path, and replies with it.
 func (s *server) changeGroup(r *http.Request, c *rest.Caller, change func(*cluster.SecurityGroup) error) (any, error) {
 	res, err := rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		g, err := ownGroup(v, c, chi.URLParam(r, "id"))
+		g, err := ownGroup(r, v, c)
 		if err != nil {
 			return nil, err
 		}
@@ -261,7 +262,7 @@ func (s *server) changeGroup(r *http.Request, c *rest.Caller, change func(*clust
 // delete projects delete their groups first.
 func (s *server) deleteGroup(r *http.Request) (any, error) {
 	return nil, groupRefusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
-		g, err := ownGroup(v, c, chi.URLParam(r, "id"))
+		g, err := ownGroup(r, v, c)
 		if err != nil {
 			return removal{}, err
 		}

@@ -135,9 +135,9 @@ func TestRBAC_SharedGroupsAreForUseOnly(t *testing.T) {
 	g, _ := a.Local().SecurityGroup(cluster.SecurityGroupID(group))
 	a.refused(403, "PolicyNotAuthorized", "DELETE", "/v2.0/security-group-rules/"+string(a.Local().SecurityGroupRules(g)[0].ID), "other", "")
 	a.refused(404, "SecurityGroupNotFound", "POST", "/v2.0/security-group-rules", "other", ruleBody(group, `"direction":"ingress"`))
-	a.refused(404, "SecurityGroupNotFound", "PUT", "/v2.0/security-groups/"+group, "other", `{"security_group":{"name":"x"}}`)
-	a.refused(404, "SecurityGroupNotFound", "DELETE", "/v2.0/security-groups/"+group, "other", "")
-	a.refused(404, "AddressGroupNotFound", "PUT", "/v2.0/address-groups/"+addresses+"/add_addresses", "other", `{"addresses":["0.0.0.0/0"]}`)
+	a.refused(403, "PolicyNotAuthorized", "PUT", "/v2.0/security-groups/"+group, "other", `{"security_group":{"name":"x"}}`)
+	a.refused(403, "PolicyNotAuthorized", "DELETE", "/v2.0/security-groups/"+group, "other", "")
+	a.refused(403, "PolicyNotAuthorized", "PUT", "/v2.0/address-groups/"+addresses+"/add_addresses", "other", `{"addresses":["0.0.0.0/0"]}`)
 	for _, policy := range policies {
 		a.refused(409, "RbacPolicyInUse", "DELETE", policy, "demo", "")
 	}

@@ -150,6 +150,9 @@ func readPoolLimits(a attributes, p *cluster.SubnetPool) error {
 	return err
 }
 
+// prefixDelegation is the subnetpool_id that asks Neutron for IPv6 prefix delegation.
+const prefixDelegation = "prefix_delegation"
+
 // choosePool finds the subnet pool that the request for a subnet names, or nil if it names none.
 func choosePool(v *cluster.View, c *rest.Caller, a attributes, ipVersion int) (*cluster.SubnetPool, error) {
 	var id cluster.SubnetPoolID
@@ -171,7 +174,7 @@ func choosePool(v *cluster.View, c *rest.Caller, a attributes, ipVersion int) (*
 	switch {
 	case byDefault && id != "":
 		return nil, invalid("subnetpool_id and use_default_subnetpool cannot both be specified")
-	case id == "prefix_delegation":
+	case id == prefixDelegation:
 		return nil, invalid("IPv6 prefix delegation is not supported")
 	case !ok && byDefault:
 		return nil, invalid("No default subnetpool found for IPv%d", cmp.Or(ipVersion, 4))

@@ -29,7 +29,7 @@ func TestSubnetPool_GivesOutRangesThatDoNotOverlap(t *testing.T) {
 	a.subnet("other", theirs, from+`,"cidr":"10.0.0.64/26"`)
 
 	path := "/v2.0/subnetpools/" + pool
-	a.refused(404, "SubnetPoolNotFound", "PUT", path, "demo", `{"subnetpool":{"name":"mine"}}`)
+	a.refused(403, "PolicyNotAuthorized", "PUT", path, "demo", `{"subnetpool":{"name":"mine"}}`)
 	a.refused(400, "IllegalSubnetPoolPrefixUpdate", "PUT", path, "admin", `{"subnetpool":{"prefixes":["10.0.0.0/24"]}}`)
 	a.refused(409, "IllegalSubnetPoolPrefixUpdate", "PUT", path+"/remove_prefixes", "admin", `{"prefixes":["10.0.0.0/24"]}`)
 	a.want(200, "PUT", path+"/remove_prefixes", "admin", `{"prefixes":["10.0.0.128/25"]}`)
@@ -54,7 +54,7 @@ func TestSubnetPool_BadInput(t *testing.T) {
 		{400, "HTTPBadRequest", `["10.0.0.0/8"],"default_quota":-1`},
 		{403, "PolicyNotAuthorized", `["10.0.0.0/8"],"shared":true`},
 		{403, "PolicyNotAuthorized", `["10.0.0.0/8"],"is_default":true`},
-		{404, "AddressScopeNotFound", `["10.0.0.0/8"],"address_scope_id":"x"`},
+		{404, "AddressScopeNotFound", `["10.0.0.0/8"],"address_scope_id":"` + unknownID + `"`},
 	} {
 		a.refused(x.status, x.kind, "POST", "/v2.0/subnetpools", "demo", `{"subnetpool":{"name":"p","prefixes":`+x.attributes+`}}`)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/go-chi/chi/v5"
 
@@ -68,15 +69,22 @@ type subnetBody struct {
 	UpdatedAt      string                `json:"updated_at"`
 	RevisionNumber uint64                `json:"revision_number"`
 	ProjectID      cluster.ProjectID     `json:"project_id"`
+	External       bool                  `json:"router:external"` // of its network
 }
 
-func subnetItem(n *cluster.Subnet) item {
+func subnetItem(v *cluster.View, n *cluster.Subnet) item {
 	b := subnetBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, NetworkID: n.Network, IPVersion: ipVersion(n.CIDR),
 		DHCP: n.DHCP, Gateway: rest.OrNull(n.Gateway), CIDR: n.CIDR, Pools: n.Pools, Routes: n.Routes, DNS: orEmpty(n.DNS),
 		Pool: rest.OrNull(string(n.Pool)), RAMode: rest.OrNull(string(n.RAMode)), AddressMode: rest.OrNull(string(n.AddressMode)),
 		Description: n.Description, ServiceTypes: []string{}, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
+	}
+	if network, ok := v.Network(n.Network); ok {
+		b.External = network.External
+	}
+	if len(n.WrittenDNS) > 0 {
+		b.DNS = n.WrittenDNS
 	}
 	if b.Pools == nil {
 		b.Pools = []cluster.AddressPool{}
@@ -100,16 +108,6 @@ func seesSubnet(v *cluster.View, c *rest.Caller, n *cluster.Subnet) bool {
 	return c.Sees(n.Project) || ok && seesNetwork(v, c, network)
 }
 
-// listsSubnet is like seesSubnet, for lists. With Neutron's defaults, they leave out the subnets of
-// a network that the caller sees only because it is external.
-func listsSubnet(v *cluster.View, c *rest.Caller, n *cluster.Subnet) bool {
-	network, ok := v.Network(n.Network)
-	if !ok || !v.Settings().NeutronDefaults {
-		return seesSubnet(v, c, n)
-	}
-	return c.Sees(n.Project) || v.MayUseNetwork(c.ProjectID(), network)
-}
-
 func findSubnet(v *cluster.View, c *rest.Caller, id string) (*cluster.Subnet, error) {
 	n, ok := v.Subnet(cluster.SubnetID(id))
 	if !ok || !seesSubnet(v, c, n) {
@@ -126,11 +124,11 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 	return listRecords(r, "subnets", records[*cluster.Subnet]{
 		all:  v.Subnets(),
 		id:   func(x *cluster.Subnet) string { return string(x.ID) },
-		sees: func(x *cluster.Subnet) bool { return listsSubnet(v, c, x) },
+		sees: func(x *cluster.Subnet) bool { return seesSubnet(v, c, x) },
 		item: func(x *cluster.Subnet) item {
-			i := subnetItem(x)
-			if network, ok := v.Network(x.Network); ok { // filters that are not attributes of the subnet itself
-				i.values["shared"], i.values["router:external"] = flag(v.IsSharedWith(c.ProjectID(), network)), flag(network.External)
+			i := subnetItem(v, x)
+			if network, ok := v.Network(x.Network); ok { // a filter that is not an attribute of the subnet itself
+				i.values["shared"] = flag(v.IsSharedWith(c.ProjectID(), network))
 			}
 			return i
 		},
@@ -152,7 +150,7 @@ func (s *server) showSubnet(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return show(r, "subnet", subnetItem(n))
+	return show(r, "subnet", subnetItem(v, n))
 }
 
 func (s *server) createSubnets(r *http.Request) (any, error) {
@@ -198,7 +196,7 @@ func (s *server) subnetNow(r *http.Request, c *rest.Caller, id string) (any, err
 	if err != nil {
 		return nil, err
 	}
-	return subnetItem(n).body, nil
+	return subnetItem(v, n).body, nil
 }
 
 // newSubnet reads the request for a subnet, and fills in what Neutron would: the first address is the gateway, and all
@@ -207,7 +205,7 @@ func newSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes) (
 	put := &cluster.PutSubnet{Subnet: cluster.Subnet{ID: cluster.SubnetID(rest.NewUUID()), DHCP: true}}
 	n := &put.Subnet
 	var err error
-	if n.Project, err = a.owner(c, "subnet"); err != nil {
+	if n.Project, err = a.owner(c); err != nil {
 		return nil, err
 	}
 	id, err := a.network()
@@ -261,7 +259,12 @@ func applySubnet(a attributes, n *cluster.Subnet) error {
 			return err
 		}
 	}
-	return canonicalSubnet(n)
+	written := slices.Clone(n.DNS)
+	err := canonicalSubnet(n)
+	if a.has("dns_nameservers") {
+		n.WrittenDNS = spellingsOf(written, n.DNS)
+	}
+	return err
 }
 
 func (s *server) updateSubnet(r *http.Request) (any, error) {
@@ -286,7 +289,7 @@ func (s *server) updateSubnet(r *http.Request) (any, error) {
 
 func (s *server) changeSubnet(r *http.Request, c *rest.Caller, change func(*cluster.Subnet) error) (any, error) {
 	res, err := rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		n, err := ownSubnet(v, c, chi.URLParam(r, "id"))
+		n, err := ownSubnet(r, v, c)
 		if err != nil {
 			return nil, err
 		}
@@ -307,17 +310,17 @@ func (s *server) changeSubnet(r *http.Request, c *rest.Caller, change func(*clus
 }
 
 // ownSubnet is to subnets what ownNetwork is to networks.
-func ownSubnet(v *cluster.View, c *rest.Caller, id string) (*cluster.Subnet, error) {
-	n, err := findSubnet(v, c, id)
+func ownSubnet(r *http.Request, v *cluster.View, c *rest.Caller) (*cluster.Subnet, error) {
+	n, err := findSubnet(v, c, chi.URLParam(r, "id"))
 	if err == nil && !c.Sees(n.Project) {
-		err = missing("Subnet", id)
+		err = notOwner(r, "subnet")
 	}
 	return n, err
 }
 
 func (s *server) deleteSubnet(r *http.Request) (any, error) {
 	return nil, typed(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
-		n, err := ownSubnet(v, c, chi.URLParam(r, "id"))
+		n, err := ownSubnet(r, v, c)
 		if err != nil {
 			return removal{}, err
 		}

@@ -2,13 +2,14 @@ package network
 
 import (
 	"net/http"
-	"net/netip"
 	"strconv"
+	"strings"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/network/internal/trace"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // tracePacket says how a packet from a server travels. It is Kilonova's own extension.
@@ -32,12 +33,12 @@ func (s *server) tracePacket(r *http.Request) (any, error) {
 
 func readTraceQuery(r *http.Request) (request trace.Request, err error) {
 	query := r.URL.Query()
-	request.To, err = netip.ParseAddr(query.Get("address"))
-	if err != nil || request.To.Zone() != "" || request.To.IsUnspecified() || request.To.IsMulticast() {
+	request.To, err = usertext.Addr(query.Get("address"))
+	if err != nil || request.To.IsUnspecified() || request.To.IsMulticast() {
 		return request, invalid("address '%.80s' is not a unicast IP address", query.Get("address"))
 	}
 	request.To = request.To.Unmap()
-	switch protocol := query.Get("protocol"); {
+	switch protocol := strings.ToLower(query.Get("protocol")); {
 	case protocol == "icmp" && query.Has("port"):
 		return request, invalid("protocol icmp has no port")
 	case protocol == "icmp", protocol == "" && !query.Has("port"):

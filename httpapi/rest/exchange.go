@@ -120,6 +120,14 @@ var uuids = regexp.MustCompile(`^[0-9a-fA-F]{8}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-
 // IsUUID tells whether s looks like a UUID to OpenStack: case and dashes do not matter.
 func IsUUID(s string) bool { return uuids.MatchString(s) }
 
+// FilterID returns the value of a filter by ID in canonical form, or unchanged if it is not a UUID.
+func FilterID(s string) string {
+	if id, ok := CanonicalUUID(s); ok {
+		return id
+	}
+	return s
+}
+
 // CanonicalUUID gives a UUID in the form that IDs have in the state; ok is false when it is none.
 func CanonicalUUID(s string) (id string, ok bool) {
 	if !IsUUID(s) {

@@ -57,6 +57,21 @@ func NextLinks(r *http.Request, marker string) []Link {
 	return []Link{{Rel: "next", Href: NextURL(r, marker)}}
 }
 
+// PageLink is the link to the "next" or the "previous" page of a list that takes page_reverse.
+// Without a marker it leads to the first or the last page.
+func PageLink(r *http.Request, rel, marker string) Link {
+	q := r.URL.Query()
+	q.Del("marker")
+	q.Del("page_reverse")
+	if marker != "" {
+		q.Set("marker", marker)
+	}
+	if rel == "previous" {
+		q.Set("page_reverse", "True")
+	}
+	return Link{Rel: rel, Href: BaseURL(r) + r.URL.EscapedPath() + "?" + q.Encode()}
+}
+
 // Param returns a part of the path that the route names, unescaped.
 func Param(r *http.Request, name string) string {
 	raw := chi.URLParam(r, name)

@@ -53,7 +53,7 @@ func listAttachments(detailed bool) func(*call) error {
 // attachmentCandidates yields, newest first, attachments that include the marker and all that the
 // query asks for.
 func (c *call) attachmentCandidates() iter.Seq[cluster.VolumeAttachment] {
-	q, scope := c.R.URL.Query(), c.scope()
+	q, scope := c.listQuery(), c.scope()
 	marker, hasMarker := c.View.Attachment(scope, cluster.AttachmentID(q.Get("marker")))
 	volumes := map[cluster.VolumeID]*cluster.Volume{}
 	switch {

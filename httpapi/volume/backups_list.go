@@ -9,7 +9,7 @@ import (
 
 func listBackups(detailed bool) func(*call) error {
 	return func(c *call) error {
-		q := c.R.URL.Query()
+		q := c.listQuery()
 		query := cluster.BackupQuery{Project: c.scope(), Kind: cluster.BackupOfVolume, Source: q.Get("volume_id")}
 		var items []item
 		wanted := c.backupsWanted()
@@ -32,7 +32,7 @@ func listBackups(detailed bool) func(*call) error {
 // backupsWanted returns how many matching backups, in the order of the index, are enough for the
 // requested page. It returns 0 if the request needs them all.
 func (c *call) backupsWanted() int {
-	q := c.R.URL.Query()
+	q := c.listQuery()
 	page, err := rest.ParsePage(c.R, true, "created_at")
 	newestFirst := len(page.Sort) == 0 || len(page.Sort) == 1 && page.Sort[0].Descending
 	if err != nil || !newestFirst || q.Has("offset") || q.Has("with_count") || q.Has("created_at") || q.Has("updated_at") {

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // strictFiltersVersion is the microversion from which Cinder refuses a filter that a list does not have.
@@ -118,4 +120,25 @@ func (c *call) flag(name string) (bool, error) {
 		return false, cluster.Errorf(cluster.Invalid, "Value '%s' for '%s' is not a boolean.", clip(q.Get(name)), name)
 	}
 	return value, nil
+}
+
+// listQuery returns the query of a list, with each filter's value in the form in which the same
+// value in a body is stored.
+func (c *call) listQuery() url.Values {
+	q := c.R.URL.Query()
+	for key, values := range q {
+		for i, text := range values {
+			switch key {
+			case "name", "display_name":
+				values[i] = strings.TrimSpace(text)
+			case "size":
+				values[i] = usertext.Canonical(usertext.Int)(text)
+			case "status":
+				values[i] = strings.ToLower(text)
+			case "id", "volume_id", "snapshot_id", "source_volid", "group_id", "group_snapshot_id", "instance_id", "resource_uuid":
+				values[i] = rest.FilterID(text)
+			}
+		}
+	}
+	return q
 }

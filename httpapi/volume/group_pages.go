@@ -12,7 +12,7 @@ var wholeListParameters = []string{"sort", "sort_key", "sort_dir", "offset", "wi
 
 // pageStart returns the marker of a list, and whether the page follows it in the default order.
 func (c *call) pageStart() (marker string, ordered bool) {
-	q := c.R.URL.Query()
+	q := c.listQuery()
 	return q.Get("marker"), !slices.ContainsFunc(wholeListParameters, q.Has)
 }
 
@@ -23,7 +23,7 @@ func listPage[T any](c *call, name string, records iter.Seq[T], describe func(T)
 	if err != nil {
 		return err
 	}
-	q := c.R.URL.Query()
+	q := c.listQuery()
 	marker, ordered := c.pageStart()
 	var items []item
 	for record := range records {

@@ -40,7 +40,7 @@ func (c *call) scope() cluster.ProjectID {
 
 // list replies with the items that the query asks for.
 func (c *call) list(name string, items []item) error {
-	q := c.R.URL.Query()
+	q := c.listQuery()
 	if err := c.checkFilters(name, q); err != nil {
 		return err
 	}

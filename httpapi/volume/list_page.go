@@ -19,7 +19,7 @@ func (c *call) newestFirst() bool {
 // plain page in that order it stops when the page is full.
 func itemsForPage[T any](c *call, records iter.Seq[T], itemOf func(T) item) []item {
 	var items []item
-	q, plain := c.R.URL.Query(), c.newestFirst()
+	q, plain := c.listQuery(), c.newestFirst()
 	p, _ := rest.ParsePage(c.R, true, sortKeys...)
 	tests, _ := timeTests(q) // call.list refuses a bad query
 	behindMarker, found := p.Marker == "", 0

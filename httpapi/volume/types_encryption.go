@@ -21,7 +21,7 @@ type encryptionBody struct {
 
 func encryptionSchema(required ...string) *schema.Schema {
 	return schema.Wrap("encryption", schema.Loose(map[string]*schema.Schema{
-		"provider": schema.Text(1, maxText), "cipher": schema.Text(1, maxText).OrNull(), "key_size": schema.Int(1, maxSize).OrNull(),
+		"provider": schema.Text(1, maxText), "cipher": schema.Text(0, maxText).OrNull(), "key_size": schema.Int(0, maxSize).OrNull(),
 		"control_location": schema.OneOf("front-end", "back-end"),
 	}, required...))
 }

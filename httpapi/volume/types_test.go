@@ -197,3 +197,13 @@ func FuzzTypes(f *testing.F) {
 		}
 	})
 }
+
+func TestTypes_TakeAnEmptyCipher(t *testing.T) {
+	s := newSite(t)
+	s.newType(`"name": "gold"`)
+	s.get(200, "admin", "POST /types/ID/encryption", `{"encryption": {"provider": "luks", "cipher": "aes-xts-plain64"}}`)
+	s.get(200, "admin", "PUT /types/ID/encryption/x", `{"encryption": {"cipher": ""}}`)
+	if got := s.get(200, "admin", "GET /types/ID/encryption", "")["cipher"]; got != nil {
+		t.Errorf("the cipher is %v", got)
+	}
+}

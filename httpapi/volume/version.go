@@ -16,7 +16,7 @@ const (
 	newest version = 70
 )
 
-var microversions = osapi.Versions{Service: "volume", Major: 3, Min: oldest, Max: newest, LastWins: true}
+var microversions = osapi.Versions{Service: "volume", Major: 3, Min: oldest, Max: newest, LastWins: true, PartialName: true}
 
 // negotiate chooses the microversion of a request and names it in the response. Vary and the
 // request ID are set on errors too.

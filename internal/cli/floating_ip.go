@@ -9,12 +9,14 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 type floatingIP = floatingips.FloatingIP
 
 var floatingIPResource = networkResource[floatingIP]{
-	kind: "floating-ip", noun: "floating IP", key: "floatingip", arg: "ADDRESS",
+	kind: "floating-ip", noun: "floating IP", key: "floatingip", arg: "ADDRESS", parts: "port_forwardings",
 	named: func(f floatingIP) named { return named{f.ID, f.FloatingIP} },
 	columns: []column[floatingIP]{
 		{"ID", "id", func(f floatingIP) any { return f.ID }},
@@ -101,6 +103,7 @@ func (c *cloud) floatingTarget(ctx context.Context, arg, fixed string) (attribut
 	if err != nil {
 		return nil, err
 	}
+	fixed = usertext.Canonical(usertext.Addr)(fixed)
 	var target attributes
 	var addresses []string
 	for _, p := range all {

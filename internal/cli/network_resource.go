@@ -20,6 +20,9 @@ type networkResource[T any] struct {
 	columns []column[T]
 	named   func(T) named
 	project func(T) string // if set, a name means the resource of the token's project before those of others
+
+	// parts, if set, is a collection below a resource whose items must be deleted before it.
+	parts string
 }
 
 // attributes are the members of a request's JSON object.
@@ -114,7 +117,24 @@ func (r networkResource[T]) deleteCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return doing("delete "+r.noun+" "+arg, c.networkCall(ctx, http.MethodDelete, r.path(x), nil, "", nil))
+			return doing("delete "+r.noun+" "+arg, r.delete(ctx, c, x))
 		})
 	})
+}
+
+// delete deletes a resource with its parts.
+func (r networkResource[T]) delete(ctx context.Context, c *cloud, x T) error {
+	var parts []struct{ ID string }
+	collection := r.path(x) + "/" + r.parts
+	if r.parts != "" {
+		if err := c.networkCall(ctx, http.MethodGet, collection, nil, r.parts, &parts); err != nil {
+			return err
+		}
+	}
+	for _, part := range parts {
+		if err := c.networkCall(ctx, http.MethodDelete, collection+"/"+url.PathEscape(part.ID), nil, "", nil); err != nil {
+			return err
+		}
+	}
+	return c.networkCall(ctx, http.MethodDelete, r.path(x), nil, "", nil)
 }

@@ -33,6 +33,10 @@ func TestCLI_AServerBehindARouter(t *testing.T) {
 	c.must("security-group create web")
 	rule := c.one("security-group rule add web --port 80-81 --remote-group default")
 	has(c.must("security-group show web"), "tcp", "80-81")
+	spelled := c.one("security-group rule add web --port 8000:8100 --remote 192.0.2.7")
+	if spelled["ports"] != "8000-8100" || spelled["remote"] != "192.0.2.7/32" {
+		t.Errorf("the rule is %v", spelled)
+	}
 	c.fails("neither a port", "security-group rule add web --port http")
 	c.must("server create web --image debian --flavor small --network private --security-group web --wait")
 	c.fails("in use", "security-group delete web")

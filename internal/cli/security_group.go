@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/groups"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/rules"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 var securityGroupResource = networkResource[groups.SecGroup]{
@@ -127,8 +128,8 @@ func newRuleAddCommand(f *cloudFlags) *cobra.Command {
   kilonova security-group rule add db --port 5432 --remote-group web`
 	fl := cmd.Flags()
 	fl.StringVar(&q.protocol, "protocol", "", "IP protocol, by name or number (default: tcp with --port, otherwise any)")
-	fl.StringVar(&q.ports, "port", "", "destination port, or a range as FIRST-LAST (default: any)")
-	fl.StringVar(&q.remote, "remote", "", "address range of the other side in CIDR notation (default: any)")
+	fl.StringVar(&q.ports, "port", "", "destination port, or a range as FIRST-LAST or FIRST:LAST (default: any)")
+	fl.StringVar(&q.remote, "remote", "", "address or CIDR range of the other side (default: any)")
 	fl.StringVar(&q.remoteGroup, "remote-group", "", "security group of the other side, by name or ID")
 	fl.BoolVar(&q.egress, "egress", false, "allow outgoing traffic instead of incoming traffic")
 	fl.BoolVar(&q.ipv6, "ipv6", false, "allow IPv6 instead of IPv4 (default: the version of --remote)")
@@ -142,24 +143,19 @@ func (q ruleRequest) attributes() (attributes, error) {
 		a["direction"] = "egress"
 	}
 	if q.remote != "" {
-		p, err := netip.ParsePrefix(q.remote)
+		p, err := usertext.Prefix(q.remote)
 		if err != nil {
-			return nil, usagef("--remote %q is not a CIDR range, e.g. 192.0.2.0/24", q.remote)
+			return nil, usagef("--remote %v, e.g. 192.0.2.0/24", err)
 		}
-		a["remote_ip_prefix"], q.ipv6 = q.remote, q.ipv6 || p.Addr().Is6()
+		a["remote_ip_prefix"], q.ipv6 = p.String(), q.ipv6 || p.Addr().Is6()
 	}
 	if q.ipv6 {
 		a["ethertype"] = "IPv6"
 	}
 	if q.ports != "" {
-		low, high, isRange := strings.Cut(q.ports, "-")
-		if !isRange {
-			high = low
-		}
-		first, badFirst := strconv.ParseUint(low, 10, 16)
-		last, badLast := strconv.ParseUint(high, 10, 16)
-		if badFirst != nil || badLast != nil {
-			return nil, usagef("--port %q is neither a port nor FIRST-LAST", q.ports)
+		first, last, err := usertext.PortRange(q.ports)
+		if err != nil {
+			return nil, usagef("--port %v", err)
 		}
 		if strings.Contains(strings.ToLower(q.protocol), "icmp") {
 			return nil, usagef("--port cannot be used with --protocol %s", q.protocol)

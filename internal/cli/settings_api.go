@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -23,11 +24,11 @@ func addAPIFlags(f *pflag.FlagSet, a *node.APIAccess) {
 
 // firstAPIAddress reads the flag --api-address of "node init".
 func firstAPIAddress(value, backup string) (netip.Addr, error) {
-	ip, err := netip.ParseAddr(value)
+	ip, err := usertext.Addr(value)
 	switch {
 	case value == "":
 		return netip.Addr{}, nil
-	case err != nil || ip.Zone() != "":
+	case err != nil:
 		return netip.Addr{}, fmt.Errorf("--api-address %q is not an IP address without a prefix length, e.g. 192.0.2.10", value)
 	case backup != "":
 		return netip.Addr{}, errors.New("--api-address cannot be used with --restore: the backup has the cluster's settings")

@@ -5,15 +5,14 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // parsePrefixes reads blocks of addresses. One address is a block, too.
 func parsePrefixes(texts []string) (all []netip.Prefix, err error) {
 	for _, text := range texts {
-		p, err := netip.ParsePrefix(text)
-		if one, aerr := netip.ParseAddr(text); aerr == nil {
-			p, err = one.Prefix(one.BitLen())
-		}
+		p, err := usertext.Prefix(text)
 		if err != nil {
 			return nil, fmt.Errorf("--import-from %q is not an IP address or CIDR range, e.g. 10.0.5.0/24", text)
 		}
@@ -26,11 +25,8 @@ func parsePrefixes(texts []string) (all []netip.Prefix, err error) {
 func parseForwarders(texts []string) (all []netip.AddrPort, err error) {
 	const dnsPort = 53
 	for _, text := range texts {
-		server, err := netip.ParseAddrPort(text)
-		if address, aerr := netip.ParseAddr(text); aerr == nil {
-			server, err = netip.AddrPortFrom(address, dnsPort), nil
-		}
-		if err != nil || server.Port() == 0 {
+		server, err := usertext.AddrPort(text, dnsPort)
+		if err != nil {
 			return nil, fmt.Errorf("--dns-forwarder %q is not an IP address with an optional port, e.g. 10.0.0.1 or 10.0.0.1:5353", text)
 		}
 		all = append(all, server)

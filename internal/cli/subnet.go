@@ -2,12 +2,12 @@ package cli
 
 import (
 	"context"
-	"net/netip"
-	"strings"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 func newSubnetCommand() *cobra.Command {
@@ -132,11 +132,11 @@ func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
 
 func (q *subnetRequest) options(name string) (subnets.CreateOpts, error) {
 	opts := subnets.CreateOpts{Name: name, CIDR: q.cidr, DNSNameservers: q.dns, IPVersion: gophercloud.IPv4}
-	p, err := netip.ParsePrefix(q.cidr)
+	p, err := usertext.CIDR(q.cidr)
 	if err != nil {
 		return opts, usagef("--range %q is not a CIDR range, e.g. 192.0.2.0/24", q.cidr)
 	}
-	if p.Addr().Is6() {
+	if opts.CIDR = p.String(); p.Addr().Is6() {
 		opts.IPVersion = gophercloud.IPv6
 	}
 	if q.noRA && q.ipv6Mode == "" {
@@ -154,11 +154,11 @@ func (q *subnetRequest) options(name string) (subnets.CreateOpts, error) {
 		opts.GatewayIP = &q.gateway
 	}
 	for _, pool := range q.pools {
-		first, last, ok := strings.Cut(pool, "-")
-		if !ok {
-			return opts, usagef("--pool %q is not FIRST-LAST", pool)
+		first, last, err := usertext.AddrRange(pool)
+		if err != nil {
+			return opts, usagef("--pool %v", err)
 		}
-		opts.AllocationPools = append(opts.AllocationPools, subnets.AllocationPool{Start: first, End: last})
+		opts.AllocationPools = append(opts.AllocationPools, subnets.AllocationPool{Start: first.String(), End: last.String()})
 	}
 	if q.noDHCP {
 		dhcp := false

@@ -41,6 +41,9 @@ func Encode(name, value string, ipv6 bool) (code uint16, data []byte, err error)
 	return o.code, data, nil
 }
 
+// ErrUnknown is in the error of Encode for a name that stands for no option of the IP version.
+var ErrUnknown = errors.New("is not a known name or number")
+
 func find(name string, ipv6 bool) (option, error) {
 	table, prefix, bits, version := options4, "option:", 8, "DHCPv4"
 	if ipv6 {
@@ -58,7 +61,7 @@ func find(name string, ipv6 bool) (option, error) {
 		}
 	}
 	if !numbered {
-		return option{}, fmt.Errorf("is not the name or number of a %s option", version)
+		return option{}, fmt.Errorf("%w for %s", ErrUnknown, version)
 	}
 	if ipv6 {
 		return option{code: uint16(number), encode: guess(addresses6)}, nil

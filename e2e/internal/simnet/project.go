@@ -265,6 +265,14 @@ func (p *Project) DeleteAll() {
 	})
 	own := "project_id=" + p.ID
 	for _, f := range p.List("floatingips", own) {
+		var forwarded struct {
+			Forwardings []Resource `json:"port_forwardings"`
+		}
+		collection := "floatingips/" + f.ID + "/port_forwardings"
+		p.Do(http.MethodGet, neutron+collection, nil, &forwarded)
+		for _, x := range forwarded.Forwardings {
+			p.Delete(collection, x.ID)
+		}
 		p.Delete("floatingips", f.ID)
 	}
 	ports := p.List("ports", own)

@@ -43,7 +43,7 @@ func newAPI(t testing.TB) *api {
 func (a *api) privateNetwork(project, cidr string) (network, subnet string) {
 	network = rest.NewUUID()
 	a.Must(&cluster.PutNetwork{Network: cluster.Network{
-		ID: cluster.NetworkID(network), Project: a.Projs[project], Type: cluster.NetworkVXLAN, PortSecurity: true,
+		ID: cluster.NetworkID(network), Project: a.Projs[project], Type: cluster.NetworkVXLAN, MTU: 1450, PortSecurity: true,
 	}})
 	return network, a.createAs(project, neutron+"/subnets", `{"subnet":{"network_id":%q,"ip_version":4,"cidr":%q}}`, network, cidr)
 }

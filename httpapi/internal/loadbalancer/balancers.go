@@ -139,7 +139,7 @@ func (c *call) usableSubnet(id cluster.SubnetID) (*cluster.Subnet, bool) {
 }
 
 // chooseVIPSubnet completes the network and the subnet of a new load balancer. Among the subnets of
-// a network it prefers IPv4, as Octavia does.
+// a network it takes one with a free address and prefers IPv4, as Octavia does.
 func (c *call) chooseVIPSubnet(b *cluster.LoadBalancer) error {
 	if b.Subnet != "" {
 		s, ok := c.usableSubnet(b.Subnet)
@@ -159,17 +159,16 @@ func (c *call) chooseVIPSubnet(b *cluster.LoadBalancer) error {
 	case b.Subnet != "":
 		return nil
 	}
-	address, _ := netip.ParseAddr(b.Address)
-	for s := range c.view.SubnetsOf(n.ID) {
-		if cidr, _ := netip.ParsePrefix(s.CIDR); b.Address == "" || cidr.Contains(address) {
-			if b.Subnet = s.ID; cidr.Addr().Is4() {
-				break
-			}
-		}
+	subnets := slices.Collect(c.view.SubnetsOf(n.ID))
+	if address, err := netip.ParseAddr(b.Address); err == nil {
+		subnets = slices.DeleteFunc(subnets, func(s *cluster.Subnet) bool { return !netip.MustParsePrefix(s.CIDR).Contains(address) })
+	} else if free := c.view.SubnetsWithFreeAddress(n.ID); len(free) > 0 { // If all are full, Apply says so.
+		subnets = free
 	}
-	if b.Subnet == "" {
+	if len(subnets) == 0 {
 		return invalid("Network %s has no subnet for the virtual IP.", n.ID)
 	}
+	b.Subnet = subnets[0].ID
 	return nil
 }
 

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // attributes are the members of a JSON object in a request.
@@ -105,16 +105,21 @@ func (in *input) number(name string, into *int, byDefault int) {
 	*into = n
 }
 
-// address reads an IP address, and stores it in canonical form.
-func (in *input) address(name string, into *string) {
-	if !read(in, name, into) || *into == "" {
-		return
+// address reads an IP address, and stores it in canonical form. It returns the address as it was
+// written if that differs, and whether the attribute was given.
+func (in *input) address(name string, into *string) (written string, given bool) {
+	if given = read(in, name, into); !given || *into == "" {
+		return "", given
 	}
-	a, err := netip.ParseAddr(*into)
-	if err != nil || a.Zone() != "" {
+	written = strings.Trim(strings.TrimSpace(*into), "[]")
+	a, err := usertext.Addr(*into)
+	if err != nil {
 		in.reject(name, []byte(*into), "Value should be IPv4 or IPv6 format.")
 	}
-	*into = a.Unmap().String()
+	if *into = a.Unmap().String(); written == *into {
+		return "", true
+	}
+	return written, true
 }
 
 // choice reads one of the supported values. known are Octavia's other values.

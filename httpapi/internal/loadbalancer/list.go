@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // pagingParameters are the query parameters that are not filters.
@@ -50,19 +50,24 @@ func (c *call) list(name string, items []object) (object, error) {
 		slices.Reverse(items)
 	}
 	id := func(item object) string { return text(cmp.Or(item["id"], item["name"])) }
-	items, more, err := rest.Cut(items, page, id)
+	items, _, err = rest.Cut(items, page, id)
 	if err != nil {
 		return nil, err
 	}
-	links := []rest.Link{}
-	if more {
-		links = rest.NextLinks(c.Request, id(items[len(items)-1]))
-	}
 	if reverse {
 		slices.Reverse(items)
-		for i := range links {
-			links[i].Rel = "previous"
-		}
+	}
+	// As in Octavia, a full page has a link onwards, and a page behind a marker has a link back.
+	next, previous := len(items) == page.Limit, page.Marker != "" && len(items) > 0
+	if reverse {
+		next, previous = previous, next
+	}
+	links := []rest.Link{}
+	if next {
+		links = append(links, rest.PageLink(c.Request, "next", id(items[len(items)-1])))
+	}
+	if previous {
+		links = append(links, rest.PageLink(c.Request, "previous", id(items[0])))
 	}
 	return object{name: renderAll(items, c.selectFields), name + "_links": links}, nil
 }
@@ -110,7 +115,7 @@ func (c *call) filter(items []object) ([]object, error) {
 				return nil, cluster.Errorf(cluster.Invalid, "One or more arguments are either duplicate or invalid: %.64s", key)
 			}
 			passes = func(item object) bool {
-				return slices.ContainsFunc(wanted, func(w string) bool { return matches(item[attribute], w) })
+				return slices.ContainsFunc(wanted, func(w string) bool { return matches(attribute, item[attribute], w) })
 			}
 		}
 		items = slices.DeleteFunc(items, func(item object) bool { return !passes(item) })
@@ -118,11 +123,24 @@ func (c *call) filter(items []object) ([]object, error) {
 	return items, nil
 }
 
-func matches(value any, wanted string) bool {
+// addressAttributes are compared as addresses, whatever their spelling.
+var addressAttributes = []string{"vip_address", "address", "monitor_address"}
+
+// matches compares an attribute with a filter's value, which it reads as a body's value is read.
+func matches(attribute string, value any, wanted string) bool {
+	if slices.Contains(addressAttributes, attribute) {
+		have, badHave := usertext.Addr(text(value))
+		if want, badWant := usertext.Addr(wanted); badHave == nil && badWant == nil {
+			return have.Unmap() == want.Unmap()
+		}
+	}
 	switch value := value.(type) {
 	case bool:
-		b, err := strconv.ParseBool(wanted)
+		b, err := usertext.Bool(wanted)
 		return err == nil && b == value
+	case int:
+		n, err := usertext.Int(wanted)
+		return err == nil && n == int64(value)
 	case []object:
 		return slices.ContainsFunc(value, func(o object) bool { return text(o["id"]) == wanted })
 	}

@@ -32,8 +32,8 @@ func (e entry) mayMatch(q url.Values) bool {
 	return passes("id", e.id) && passes("name", e.attributes.Name) && passes("project_id", project) && passes("tenant_id", project)
 }
 
-// renderPage renders the entries that call.list needs. In the default order these are the marker,
-// the page, and one more to show that the list goes on.
+// renderPage renders the entries that call.list needs. In the default order these are the marker
+// and the page.
 func (k *kind) renderPage(c *call, entries []entry) ([]object, error) {
 	render := func(e entry) object { return k.render(e.tree, e.id) }
 	page, err := rest.ParsePage(c.Request, false) // This fails for any sort key.
@@ -43,7 +43,7 @@ func (k *kind) renderPage(c *call, entries []entry) ([]object, error) {
 	slices.SortStableFunc(entries, func(a, b entry) int { // created_at has whole seconds
 		return cmp.Compare(a.attributes.Created.Std().Unix(), b.attributes.Created.Std().Unix())
 	})
-	start, wanted := 0, cmp.Or(page.Limit, rest.MaxPage)+1
+	start, wanted := 0, cmp.Or(page.Limit, rest.MaxPage)
 	if page.Marker != "" {
 		// If the marker is not in the list, call.list refuses it, unless the list is empty.
 		start = max(0, slices.IndexFunc(entries, func(e entry) bool { return e.id == page.Marker }))

@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-// listed returns the IDs of a list, and whether it has a link to another page.
+// listed returns the IDs of a list, and whether it has a link to a next page.
 func (a *api) listed(token, path, name string) (ids []string, more bool) {
 	a.t.Helper()
 	code, answer := a.send(token, "GET", lbaas+path, "")
-	var body map[string][]struct{ ID string }
+	var body map[string][]struct{ ID, Rel string }
 	if err := json.Unmarshal([]byte(answer), &body); err != nil || code != 200 {
 		a.t.Fatalf("GET %s: %d %s", path, code, answer)
 	}
 	for _, x := range body[name] {
 		ids = append(ids, x.ID)
 	}
-	return ids, len(body[name+"_links"]) > 0
+	return ids, len(body[name+"_links"]) > 0 && body[name+"_links"][0].Rel == "next"
 }
 
 // A sort key makes the service render everything. The default order must give the same list.

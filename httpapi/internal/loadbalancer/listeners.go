@@ -1,10 +1,10 @@
 package loadbalancer
 
 import (
-	"net/netip"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Octavia's defaults.
@@ -47,10 +47,8 @@ func readListener(in *input, l *cluster.BalancerListener) {
 	in.number("timeout_member_connect", &l.ConnectTimeoutMillis, defaultConnectTimeoutMillis)
 	if read(in, "allowed_cidrs", &l.Allowed) {
 		for i, text := range l.Allowed {
-			p, err := netip.ParsePrefix(text)
-			if a, notAddress := netip.ParseAddr(text); notAddress == nil {
-				p = netip.PrefixFrom(a, a.BitLen())
-			} else if err != nil {
+			p, err := usertext.Prefix(text)
+			if err != nil {
 				in.reject("allowed_cidrs", []byte(text), "Value should be IPv4 or IPv6 CIDR format.")
 			}
 			l.Allowed[i] = p.Masked().String()

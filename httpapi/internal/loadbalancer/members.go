@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -22,8 +23,8 @@ var members = &kind{
 
 func (t tree) member(m cluster.BalancerMember) object {
 	return t.common(m.ID, m.BalancerAttributes, t.memberStatus(m), object{
-		"address": m.Address, "protocol_port": m.Port, "subnet_id": orNull(m.Subnet), "weight": m.Weight, "backup": m.Backup,
-		"monitor_address": orNull(m.MonitorAddress), "monitor_port": orNull(m.MonitorPort),
+		"address": cmp.Or(m.WrittenAddress, m.Address), "protocol_port": m.Port, "subnet_id": orNull(m.Subnet), "weight": m.Weight, "backup": m.Backup,
+		"monitor_address": orNull(cmp.Or(m.WrittenMonitorAddress, m.MonitorAddress)), "monitor_port": orNull(m.MonitorPort),
 	})
 }
 
@@ -32,14 +33,16 @@ func readMember(in *input, m *cluster.BalancerMember) {
 	in.common(&m.BalancerAttributes)
 	in.number("weight", &m.Weight, 1)
 	read(in, "backup", &m.Backup)
-	in.address("monitor_address", &m.MonitorAddress)
+	if written, given := in.address("monitor_address", &m.MonitorAddress); given {
+		m.WrittenMonitorAddress = written
+	}
 	in.number("monitor_port", &m.MonitorPort, 0)
 }
 
 func (c *call) newMember(in *input, b *cluster.LoadBalancer, pool string) cluster.BalancerMember {
 	m := cluster.BalancerMember{BalancerPart: in.newPart(), Pool: pool, Weight: 1}
 	in.require("address", "protocol_port")
-	in.address("address", &m.Address)
+	m.WrittenAddress, _ = in.address("address", &m.Address)
 	in.number("protocol_port", &m.Port, 0)
 	in.refuse("request_sriov")
 	readMember(in, &m)

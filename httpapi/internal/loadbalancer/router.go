@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const (
@@ -140,7 +141,7 @@ func (c *call) param(name string) string { return rest.Param(c.Request, name) }
 // flag reads a boolean from the query.
 func (c *call) flag(name string) (bool, error) {
 	text := c.URL.Query().Get(name)
-	value, err := strconv.ParseBool(text)
+	value, err := usertext.Bool(text)
 	if err != nil && text != "" {
 		return false, cluster.Errorf(cluster.Invalid, "%.64s is not a valid option for %s", text, name)
 	}
@@ -196,12 +197,16 @@ const ownProvider = "kilonova"
 
 // providers are the names that a load balancer's provider can have. Clients send Octavia's names by
 // default, and all of them mean the same here.
-var providers = []string{ownProvider, "amphora", "octavia", "ovn"}
+var providers = []string{ownProvider, "amphora", "amphorav2", "haproxy", "octavia", "ovn"}
 
 func listProviders(c *call) (object, error) {
 	list := []object{{"name": ownProvider, "description": "Layer 4 load balancing in the kernel of a node."}}
 	for _, name := range providers[1:] {
-		list = append(list, object{"name": name, "description": "Another name for the provider " + ownProvider + "."})
+		description := "Another name for the provider " + ownProvider + "."
+		if name == "ovn" {
+			description += " Unlike OVN, it does not keep the client's address: members see the virtual IP."
+		}
+		list = append(list, object{"name": name, "description": description})
 	}
 	return c.list("providers", list)
 }

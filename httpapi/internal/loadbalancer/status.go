@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -66,7 +67,8 @@ func (t tree) listenerStatus(l cluster.BalancerListener) string {
 }
 
 func (t tree) poolStatus(p cluster.BalancerPool) string {
-	if t.Down || p.Down || t.Node == "" {
+	used := slices.ContainsFunc(t.Listeners, func(l cluster.BalancerListener) bool { return l.Pool == p.ID })
+	if t.Down || p.Down || t.Node == "" || !used {
 		return offline
 	}
 	var statuses []string
@@ -132,7 +134,7 @@ func (t tree) poolStatuses(p cluster.BalancerPool) object {
 	node := statusNode(p.ID, p.Name, t.poolStatus(p))
 	node["members"] = renderAll(slices.Collect(t.MembersOf(p.ID)), func(m cluster.BalancerMember) object {
 		member := statusNode(m.ID, m.Name, t.memberStatus(m))
-		member["address"], member["protocol_port"] = m.Address, m.Port
+		member["address"], member["protocol_port"] = cmp.Or(m.WrittenAddress, m.Address), m.Port
 		return member
 	})
 	if m, ok := t.MonitorOf(p.ID); ok {

@@ -1,6 +1,7 @@
 package osapi
 
 import (
+	"cmp"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -34,6 +35,10 @@ type Versions struct {
 	// LastWins selects the last entry when a request names the service more than once. By default
 	// the first entry counts.
 	LastWins bool
+
+	// PartialName accepts any entry whose name contains Service, such as "volumev3", as Cinder does.
+	// An entry with the exact name comes first.
+	PartialName bool
 
 	// EchoUnsupported makes a 406 response name the requested version in its headers, as Nova does.
 	EchoUnsupported bool
@@ -70,23 +75,28 @@ func (vs *Versions) Parse(requested string) (Microversion, error) {
 
 // requested returns the version that a request asks of this service, or "" if it names none.
 func (vs *Versions) requested(r *http.Request) string {
-	version := ""
+	version, partial := "", ""
 	if vs.LegacyHeader != "" {
 		version = r.Header.Get(vs.LegacyHeader)
 	}
 	for _, line := range r.Header.Values(VersionHeader) {
 		for _, part := range strings.Split(line, ",") {
-			name, v, ok := strings.Cut(strings.TrimSpace(part), " ")
-			if !ok || !strings.EqualFold(name, vs.Service) {
+			words := strings.Fields(part)
+			if len(words) < 2 {
 				continue
 			}
-			if !vs.LastWins {
-				return strings.TrimSpace(v)
+			name, v := strings.ToLower(words[0]), strings.Join(words[1:], " ")
+			switch {
+			case name == vs.Service && !vs.LastWins:
+				return v
+			case name == vs.Service:
+				version = v
+			case vs.PartialName && strings.Contains(name, vs.Service):
+				partial = cmp.Or(partial, v)
 			}
-			version = v
 		}
 	}
-	return strings.TrimSpace(version)
+	return cmp.Or(strings.TrimSpace(version), partial)
 }
 
 // Negotiate chooses the microversion of a request and names it in the response headers. It returns

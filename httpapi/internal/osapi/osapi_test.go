@@ -8,7 +8,7 @@ import (
 
 var (
 	nova   = Versions{Service: "compute", Major: 2, Min: 1, Max: 96, LegacyHeader: "X-Legacy", EchoUnsupported: true}
-	cinder = Versions{Service: "volume", Major: 3, Max: 70, LastWins: true}
+	cinder = Versions{Service: "volume", Major: 3, Max: 70, LastWins: true, PartialName: true}
 )
 
 // The services differ in which of two entries counts, and in the headers of a 406 response.
@@ -27,6 +27,9 @@ func TestNegotiate_KeepsTheDifferencesBetweenServices(t *testing.T) {
 		{&cinder, "", "3.9", "volume 3.0", false},
 		{&cinder, "volume 3.5, volume 3.7", "", "volume 3.7", false},
 		{&cinder, "Volume latest", "", "volume 3.70", false},
+		{&cinder, "compute 2.5, volumev3 latest", "", "volume 3.70", false},
+		{&cinder, "volume\t3.5, volumev3 3.7", "", "volume 3.5", false},
+		{&nova, "computev21 2.5", "", "compute 2.1", false},
 		{&cinder, "volume 3.71", "", "", true},
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)

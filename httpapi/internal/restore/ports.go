@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
@@ -138,11 +139,27 @@ func (p *Planner) addresses(n *cluster.Network, saved []cluster.SavedAddress, an
 			_, taken := p.View.AddressTaken(s.ID, address.String())
 			if !taken && !s.Autoconfigured() && (anywhere || inPools(s, address) && address.String() != s.Gateway) {
 				ip.Address = address.String()
+			} else {
+				ip.Subnet = p.subnetLike(s)
 			}
 			fixed = append(fixed, ip)
 		}
 	}
 	return fixed
+}
+
+// subnetLike returns s or, if s is full, another subnet of its network and IP version that is not.
+func (p *Planner) subnetLike(s *cluster.Subnet) cluster.SubnetID {
+	free := p.View.SubnetsWithFreeAddress(s.Network)
+	if slices.ContainsFunc(free, func(o *cluster.Subnet) bool { return o.ID == s.ID }) {
+		return s.ID
+	}
+	for _, o := range free {
+		if !o.Autoconfigured() && strings.Contains(o.CIDR, ":") == strings.Contains(s.CIDR, ":") {
+			return o.ID
+		}
+	}
+	return s.ID
 }
 
 func inPools(s *cluster.Subnet, a netip.Addr) bool {

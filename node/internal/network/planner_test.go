@@ -251,4 +251,11 @@ func TestNames_ResolveWithinOneNetwork(t *testing.T) {
 	c.want("its address", name, "web")
 	_, found := n.Reverse("other", parseAddress("10.0.1.10"))
 	c.want("the same address on another network", found, "false")
+	c.want("the name of an address of a named port", n.Lookup("a", "host-10-0-1-10"), "[]")
+	c.do(&cluster.PutPort{Port: cluster.Port{ID: "bare", Project: project, Network: "a", MAC: "fa:00:00:00:00:63",
+		FixedIPs: []cluster.FixedIP{{Address: "10.0.1.99"}}}})
+	n = names{fixedView{view: c.state.View()}}
+	c.want("a port without a name", n.Lookup("a", "host-10-0-1-99"), "[10.0.1.99]")
+	name, _ = n.Reverse("a", parseAddress("10.0.1.99"))
+	c.want("its address", name, "host-10-0-1-99")
 }

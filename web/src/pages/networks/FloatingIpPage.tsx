@@ -25,6 +25,7 @@ export function useFloatingIpActions(): (ip: FloatingIp, n: Networking) => Actio
     const url = `${floatingIpsUrl}/${ip.id}`;
     const address = ip.floating_ip_address;
     const release = async () => {
+      for (const { id } of ip.port_forwardings) await api.delete(`${url}/port_forwardings/${id}`);
       await api.delete(url);
       if (pathname.endsWith(ip.id)) await navigate("/floating-ips", { replace: true });
     };
