@@ -221,7 +221,9 @@ func newBackupVerifyCommand() *cobra.Command {
 		}
 		return damageOf(all)
 	})
-	cmd.Long = "Read all data of the backups from their target and check it. The command fails if one is damaged\nor cannot be read."
+	cmd.Long = `Read the data of the backups from their target and check it. The command fails if one is damaged or
+cannot be read. The first verification of a backup skips unchanged data that was verified recently with
+another backup. A repeated one reads everything.`
 	return w.addFlags(cmd)
 }
 

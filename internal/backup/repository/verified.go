@@ -15,18 +15,24 @@ const verifiedPrefix = "verified/"
 type verifiedChunks struct {
 	round   int64
 	earlier []uint64
+	written time.Time    // by the target's clock
 	damaged map[ref]bool // found since, possibly by a verification outside the round
 
 	mu    sync.Mutex
 	added []uint64
 }
 
-func (l *verifiedChunks) has(c ref) bool {
+// covers reports whether a chunk need not be read: the round has found it intact, and the store still
+// has it, with a modification time before that of the list.
+func (l *verifiedChunks) covers(ctx context.Context, p *project, c ref) bool {
 	if l == nil || l.damaged[c] {
 		return false
 	}
-	_, found := slices.BinarySearch(l.earlier, c.fingerprint())
-	return found
+	if _, found := slices.BinarySearch(l.earlier, c.fingerprint()); !found {
+		return false
+	}
+	o, err := p.store.Stat(ctx, chunkName(p.dir, c))
+	return err == nil && !o.Archived && o.Modified.Before(l.written)
 }
 
 func (l *verifiedChunks) add(c ref) {
@@ -50,7 +56,8 @@ func (v *verifier) loadVerified(ctx context.Context, p *project) error {
 	if len(numbers) > 0 {
 		// A later round counts for this one too, unless a clock that was wrong put it in the future.
 		if round := int64(numbers[0]); round == l.round || round > l.round && round <= time.Now().UnixNano() {
-			l.round, l.earlier = round, numbers[1:]
+			list, _ := v.store.Stat(ctx, verifiedPrefix+p.dir) // Without its time, the list covers nothing.
+			l.round, l.earlier, l.written = round, numbers[1:], list.Modified
 		}
 	}
 	if l.damaged, err = p.damagedChunks(ctx); err == nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
@@ -34,7 +35,7 @@ type VerifyOptions struct {
 	Progress func(Progress) // optional; called often and never concurrently
 
 	// Round, unless it is zero, is the start of a series of verifications that read each chunk once
-	// between them. The repository's owner records what they have read, and skips it.
+	// between them. The repository's owner records what they have read, and only looks those chunks up.
 	Round time.Time
 }
 
@@ -58,6 +59,7 @@ type verifier struct {
 	*Repository
 	isOwner bool
 	meter   meter
+	read    atomic.Int64 // chunks
 	round   time.Time
 	lists   map[string]*verifiedChunks // by project directory; empty without a round
 
@@ -117,7 +119,7 @@ func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport,
 			v.report.Damaged = append(v.report.Damaged, p)
 		}
 	}
-	v.report.ReadBytes = v.meter.sum.Read
+	v.report.Chunks, v.report.ReadBytes = v.read.Load(), v.meter.sum.Read
 	return v.report, nil
 }
 
@@ -182,17 +184,22 @@ func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry
 	verified := v.lists[p.dir]
 	for _, e := range entries {
 		key := [16]byte(e.chunk[len(e.chunk)-16:])
-		if v.seen[key] || verified.has(e.chunk) {
+		if v.seen[key] {
 			skipped += chunkLength(e.position, diskSize)
 			continue
 		}
 		v.seen[key] = true
 		unread = append(unread, e)
 	}
-	v.report.Chunks += int64(len(unread))
 	v.meter.add(Progress{Done: skipped})
 	return inParallel(ctx, len(unread), func(ctx context.Context, i int) error {
 		e := unread[i]
+		length := chunkLength(e.position, diskSize)
+		if verified.covers(ctx, p, e.chunk) {
+			v.meter.add(Progress{Done: length})
+			return nil
+		}
+		v.read.Add(1)
 		err := withBuffers(func(b *buffers) error {
 			data, err := p.readEntry(ctx, e, diskSize, b)
 			if err == nil && p.refFor(data).hash() != e.chunk.hash() {
@@ -208,7 +215,6 @@ func (v *verifier) checkEntries(ctx context.Context, p *project, entries []entry
 		default:
 			verified.add(e.chunk)
 		}
-		length := chunkLength(e.position, diskSize)
 		v.meter.add(Progress{Done: length, Read: length})
 		return nil
 	})

@@ -129,14 +129,15 @@ func TestList_FailsIfAListedManifestIsNotReturned(t *testing.T) {
 	wantError(t, err, store.ErrUnavailable)
 }
 
-// A chunk rots after a round has read it, and another verification finds that. The round must not
-// call its backup intact.
-func TestVerify_ARoundSkipsNoChunkThatIsKnownToBeDamaged(t *testing.T) {
+// A round reads a chunk again only if it may have changed: it was written since, or another
+// verification has found it damaged.
+func TestVerify_ARoundSkipsOnlyChunksThatAreUnchanged(t *testing.T) {
 	s := newMemStore()
 	r := newRepo(t, s)
 	backup(t, r, "a", source(content(100)))
 	verify := func(o VerifyOptions, chunks int64, damaged int) {
 		t.Helper()
+		s.now = s.now.Add(time.Second)
 		if report, err := r.Verify(t.Context(), o); err != nil || report.Chunks != chunks || len(report.Damaged) != damaged {
 			t.Fatalf("the verification gives %+v, %v", report, err)
 		}
@@ -145,7 +146,14 @@ func TestVerify_ARoundSkipsNoChunkThatIsKnownToBeDamaged(t *testing.T) {
 	verify(round, 1, 0)
 	verify(round, 0, 0)
 	verify(VerifyOptions{Round: round.Round.Add(time.Hour)}, 1, 0)
-	s.flipBit(nameOf(r, content(100)))
-	verify(VerifyOptions{}, 1, 1)
+
+	name := nameOf(r, content(100))
+	intact := s.objects[name]
+	s.flipBit(name)
+	verify(round, 1, 1)
+	s.objects[name] = memoryObject{s.objects[name].data, intact.modified} // as if it had rotted
+	verify(round, 1, 1)
+	check(t, s.Delete(t.Context(), damageMark(r.project("p").dir, r.project("p").refFor(content(100)))))
+	delete(s.objects, name)
 	verify(round, 1, 1)
 }

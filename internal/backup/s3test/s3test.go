@@ -27,6 +27,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	objects   map[string]object
+	now       time.Time // advances by a second with each write
 	intercept func(http.ResponseWriter, *http.Request) bool
 }
 
@@ -39,7 +40,7 @@ type object struct {
 
 // New starts a server, which ends with the test.
 func New(t testing.TB) *Server {
-	s := &Server{objects: map[string]object{}}
+	s := &Server{objects: map[string]object{}, now: time.Now().UTC()}
 	server := httptest.NewServer(http.HandlerFunc(s.serve))
 	t.Cleanup(server.Close)
 	s.URL = server.URL
@@ -89,7 +90,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPut && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
 		Refuse(w, http.StatusBadRequest, "InvalidRequest")
 	case r.Method == http.MethodPut:
-		s.objects[key] = object{data: body, modified: time.Now().UTC()}
+		s.now = s.now.Add(time.Second)
+		s.objects[key] = object{data: body, modified: s.now}
 	case r.Method == http.MethodDelete:
 		delete(s.objects, key)
 		w.WriteHeader(http.StatusNoContent)

@@ -104,8 +104,8 @@ func TestCollector_ReportsArchivedChunksAndStoresThemAgain(t *testing.T) {
 	}
 }
 
-// Automatic verification reads a chunk once in its interval, even if the backup with which it read the
-// chunk is gone. A request reads everything, and the setting "off" nothing.
+// Verification reads a chunk once in its interval, even if the backup with which it read the chunk is
+// gone. A repeated request, or one for the target, reads everything.
 func TestCollector_VerifiesEachChunkOnceInItsInterval(t *testing.T) {
 	n := newTestNode(t)
 	s3 := n.useS3()
@@ -137,9 +137,19 @@ func TestCollector_VerifiesEachChunkOnceInItsInterval(t *testing.T) {
 	n.delete("first")
 	n.write("root", 0, 100)
 	wantReads("second", 1)
+	n.do(&cluster.UpdateBackupTarget{ID: "t", VerifyDays: cluster.VerifyNever})
+	n.delete("second")
+	n.take(cluster.CreateBackup{ID: "third", Server: server})
+	for _, want := range []int64{0, 4} {
+		reads.Store(0)
+		n.do(&cluster.VerifyBackup{ID: "third"})
+		if n.finished("third", cluster.BackupAvailable, ""); reads.Load()-2 != want {
+			t.Errorf("a requested verification read %d chunks, want %d", reads.Load()-2, want)
+		}
+	}
 	reads.Store(0)
 	if n.maintain(cluster.MaintainBackupTarget{Verify: true}); reads.Load()-2 != 4 {
-		t.Errorf("a requested verification made %d reads", reads.Load())
+		t.Errorf("the verification of the target made %d reads", reads.Load())
 	}
 	created := n.target().Created.Std()
 	if got := roundOf(n.target(), created.Add(65*day)); got != cluster.At(created.Add(60*day)) {

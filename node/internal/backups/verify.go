@@ -15,8 +15,8 @@ import (
 )
 
 // A target is verified in rounds, each of which reads every chunk once. A round starts with each of
-// the target's intervals, counted from its creation, and with each request. The weekly runs in between
-// verify the new backups, and read only the chunks that the round has not read.
+// the target's intervals, counted from its creation, and with each request to verify the target. In
+// between, the first verification of a backup reads only the chunks that the round has not read.
 
 func (c *collector) verifyDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {
 	for b := range view.BackupsToVerify(t.ID) {
@@ -31,10 +31,10 @@ func (c *collector) verifyDue(view *cluster.View, t *cluster.BackupTarget) (bool
 
 // roundOf returns the start of a target's current round.
 func roundOf(t *cluster.BackupTarget, now time.Time) cluster.Time {
-	interval := time.Duration(t.VerifyInterval()) * day
-	if t.Health.VerifyRequested != 0 || interval == 0 {
+	if t.Health.VerifyRequested != 0 {
 		return t.Health.VerifyRequested
 	}
+	interval := time.Duration(cmp.Or(t.VerifyInterval(), cluster.DefaultVerifyDays)) * day
 	return cluster.At(now.Add(-max(now.Sub(t.Created.Std()), 0) % interval))
 }
 
@@ -46,14 +46,23 @@ func needsVerification(b *cluster.Backup, round cluster.Time, now time.Time) boo
 	return b.Verifiable() && (last == 0 || last < round || faulty && now.Sub(last.Std()) > day/2)
 }
 
-// verify checks one batch of backups: those that a user has asked for, which are read whole, or else
-// those that the round has yet to check. The state records each result, so a run survives a restart.
+// doubted reports whether a request to verify a backup is a repeated one, or follows a failed restore.
+// All its chunks are then read.
+func doubted(b *cluster.Backup) bool {
+	return b.Times.Verified != 0 || b.Stored.Unreadable != 0 || b.Fault != ""
+}
+
+// verify checks one batch of backups: those that a user has asked for, or else those that the round
+// has yet to check. The state records each result, so a run survives a restart.
 func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
-	var options repository.VerifyOptions
+	now := time.Now()
+	round := roundOf(t, now)
+	options := repository.VerifyOptions{Round: round.Std()}
 	due := slices.Collect(view.BackupsToVerify(t.ID))
+	if slices.ContainsFunc(due, doubted) {
+		options.Round = time.Time{}
+	}
 	if len(due) == 0 {
-		now := time.Now()
-		round := roundOf(t, now)
 		for b := range view.Backups(cluster.BackupQuery{Target: t.ID}) {
 			if needsVerification(b, round, now) {
 				due = append(due, b)
@@ -62,7 +71,6 @@ func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.B
 		if len(due) == 0 {
 			return c.report(ctx, t, cluster.ReportBackupTarget{Verified: cmp.Or(t.Health.VerifyRequested, cluster.At(now))})
 		}
-		options.Round = round.Std()
 	}
 	slices.SortStableFunc(due, func(a, b *cluster.Backup) int { return cmp.Compare(a.Source.ID, b.Source.ID) })
 	due = due[:min(len(due), verifyBatch)]
@@ -76,7 +84,7 @@ func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.B
 			return err
 		}
 		latest, _ := c.cfg.Cluster.Latest()
-		if now, ok := latest.BackupTarget(t.ID); !options.Round.IsZero() && (!ok || now.Health.VerifyRequested != t.Health.VerifyRequested) {
+		if next, ok := latest.BackupTarget(t.ID); !options.Round.IsZero() && (!ok || next.Health.VerifyRequested != t.Health.VerifyRequested) {
 			return nil // A new request must not be answered with chunks that were skipped.
 		}
 		if result.MarkErr != nil {
