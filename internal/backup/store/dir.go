@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -261,11 +262,21 @@ func (d *dirStore) List(ctx context.Context, prefix string, each func(Object) er
 	} else if err != nil {
 		return err
 	}
-	defer func() { go f.Close() }() // Close waits for a read that hangs.
+	// A read that was abandoned may still be running, and ReadDir panics if Close overtakes it.
+	var reading sync.Mutex
+	defer func() {
+		go func() {
+			reading.Lock()
+			defer reading.Unlock()
+			f.Close()
+		}()
+	}()
 	for more := true; more; {
 		var page []Object
 		var hasMore bool
 		err := d.run(ctx, "list", dir, func() (err error) {
+			reading.Lock()
+			defer reading.Unlock()
 			page, hasMore, err = readPage(f, dir, start)
 			return err
 		})
