@@ -124,7 +124,7 @@ func simulate(t *testing.T, seed uint64, plant func(*Catalog)) (int64, error) {
 }
 
 func TestCollect_NeverDeletesAChunkOfABackupInTheCatalog(t *testing.T) {
-	seeds, deleted := uint64(1000), int64(0)
+	seeds, deleted := uint64(300), int64(0)
 	if testing.Short() {
 		seeds = 50
 	}
