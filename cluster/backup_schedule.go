@@ -96,6 +96,8 @@ func (backupScheduleTables) commands() []commandDef {
 		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", (*state).deleteBackupSchedule),
 		op(KindBeginScheduledRun, "BeginScheduledRun", (*state).beginScheduledRun),
 		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", (*state).advanceScheduledRun),
+		op(KindRetryScheduledRun, "RetryScheduledRun", (*state).retryScheduledRun),
+		op(KindCorrectNextRun, "CorrectNextRun", (*state).correctNextRun),
 		op(KindPruneScheduledBackups, "PruneScheduledBackups", (*state).pruneScheduledBackups),
 	}
 }
@@ -112,6 +114,9 @@ func (backupScheduleTables) tables() []tableDef {
 func (b *BackupSchedule) Due() Time {
 	if b.Run.Open || b.Unpruned > 0 {
 		return b.Created
+	}
+	if b.Run.RetryAt != 0 && (b.NextRun == 0 || b.Run.RetryAt < b.NextRun) {
+		return b.Run.RetryAt
 	}
 	return b.NextRun
 }
@@ -236,7 +241,7 @@ func (s *state) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error) {
 	b.Run, b.Unpruned = old.Run, old.Unpruned
 	switch {
 	case b.Disabled:
-		b.NextRun = 0
+		b.NextRun, b.Run.RetryAt = 0, 0
 	case old.NextRun != 0 && b.Calendar == old.Calendar && b.TimeZone == old.TimeZone:
 		b.NextRun = old.NextRun
 	}

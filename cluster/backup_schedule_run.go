@@ -17,8 +17,11 @@ type ScheduledRun struct {
 	Open   bool   `json:"open,omitempty"`  // not all backups have been requested
 	After  string `json:"after,omitempty"` // the ID of the last source that was handled
 
-	Failures int    `json:"failures,omitempty"` // backups that were refused or failed since the run began
+	Failures int    `json:"failures,omitempty"` // backups that were refused or failed since the run or its last retry began
 	Fault    string `json:"fault,omitempty"`    // the first of them
+
+	Retries int  `json:"retries,omitempty"`  // how often the run was opened again
+	RetryAt Time `json:"retry_at,omitempty"` // when it will be; 0 if no retry is planned
 }
 
 // Summary describes the run's failures, or returns "" if it has none.
@@ -194,7 +197,7 @@ func (s *state) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Error) {
 // requestScheduledBackup creates one backup of a run, unless the source's last one is under way. The
 // new backup replaces the schedule's failed ones. The caller stores b.
 func (s *state) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, name string) {
-	if !s.t.schedules(b, next) {
+	if !s.t.schedules(b, next) || b.Run.Retries > 0 && s.t.savedByRun(b, next.Source) {
 		return
 	}
 	for _, earlier := range collect(s.t.findBackups(BackupQuery{Source: next.Source, Schedule: b.ID})) {
@@ -217,12 +220,12 @@ func (s *state) requestScheduledBackup(b *BackupSchedule, next ScheduledBackup, 
 	}
 	if _, err := s.createBackup(o); err != nil {
 		source := cmp.Or(s.t.describeObject(string(next.Kind), next.Source).name, next.Source)
-		s.failScheduledRun(b, fmt.Sprintf("The backup of %s %s was refused. %s", next.Kind, source, err.Message))
+		s.failScheduledBackup(b, fmt.Sprintf("The backup of %s %s was refused. %s", next.Kind, source, err.Message))
 	}
 }
 
-// failScheduledRun records a failure. Only a run's first one is an event, so that a large project
-// over its quota does not flood the log. The caller stores b.
+// failScheduledRun records a failure. Only the first one of each try is an event, so that a large
+// project over its quota does not flood the log. The caller stores b.
 func (s *state) failScheduledRun(b *BackupSchedule, fault string) {
 	if b.Run.Failures++; b.Run.Failures == 1 {
 		b.Run.Fault = eventText(fault, maxBackupFault)
@@ -246,7 +249,7 @@ func (s *state) endScheduledBackup(ended *Backup) {
 	if ended.Status == BackupAvailable {
 		b.Unpruned++
 	} else {
-		s.failScheduledRun(&b, "The backup of "+ended.subject()+" failed. "+ended.Fault)
+		s.failScheduledBackup(&b, "The backup of "+ended.subject()+" failed. "+ended.Fault)
 	}
 	s.putBackupSchedule(&b)
 }

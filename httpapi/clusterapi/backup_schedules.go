@@ -2,11 +2,13 @@ package clusterapi
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backup/schedule"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project and Cluster
@@ -27,6 +29,7 @@ type BackupSchedule struct {
 	Managed   bool       `json:"managed"` // an administrator created it, and members cannot change it
 	Running   bool       `json:"running"` // the last run has not requested all of its backups yet
 	NextRun   *time.Time `json:"next_run"`
+	NextRetry *time.Time `json:"next_retry"` // when the failed backups of the last run are tried again
 	LastRun   *time.Time `json:"last_run"`
 	LastFault string     `json:"last_fault"`
 	Created   time.Time  `json:"created"`
@@ -69,7 +72,7 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
 		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began), LastFault: s.Run.Summary(),
-		Created: s.Created.Std(),
+		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(),
 	}
 }
 
@@ -198,7 +201,10 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 		return err
 	}
 	s.Name, s.Target = cmp.Or(req.Name, s.Name), target.ID
-	s.Calendar, s.TimeZone = cmp.Or(req.Schedule, s.Calendar), cmp.Or(req.TimeZone, s.TimeZone)
+	stored := s.Calendar
+	if req.Schedule != "" {
+		s.Calendar = strings.Join(strings.Fields(usertext.Trim(req.Schedule)), " ")
+	}
 	if req.Enabled != nil {
 		s.Disabled = !*req.Enabled
 	}
@@ -209,11 +215,14 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 		}
 		*rules[name] = n
 	}
-	calendar, err := schedule.Parse(s.Calendar, s.TimeZone)
+	calendar, err := schedule.Parse(s.Calendar, cmp.Or(usertext.Trim(req.TimeZone), s.TimeZone))
 	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
 	}
-	s.NextRun = cluster.At(calendar.Next(time.Now()))
+	if calendar.Extended() && s.Calendar != stored && !c.view.AllKnow(cluster.ScheduleRetryCommands) {
+		return cluster.Errorf(cluster.Conflict, `The schedule %q cannot be used until all nodes are upgraded. Use plain cron fields such as "30 2 * * *".`, s.Calendar)
+	}
+	s.TimeZone, s.NextRun = calendar.Zone().String(), cluster.At(calendar.Next(time.Now()))
 	return nil
 }
 
@@ -227,6 +236,8 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.Cluster); {
 	case n == 0 && s.Revision != 0:
 		return nil
+	case strings.ContainsAny(req.Tag, ",/"):
+		return cluster.Errorf(cluster.Invalid, "No server can have a tag with a comma or a slash. A backup schedule takes one tag.")
 	case n != 1:
 		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project and cluster.")
 	}

@@ -32,6 +32,7 @@ var scheduleColumns = []column[backupSchedule]{
 
 var scheduleDetails = append(scheduleColumns[:len(scheduleColumns):len(scheduleColumns)], []column[backupSchedule]{
 	{"Last run", "last_run", func(s backupSchedule) any { return timeOrZero(s.LastRun) }},
+	{"Next retry", "next_retry", func(s backupSchedule) any { return timeOrZero(s.NextRetry) }},
 	{"Project", "project_id", func(s backupSchedule) any { return s.ProjectID }},
 	{"Target", "target_id", func(s backupSchedule) any { return s.TargetID }},
 	{"Managed", "managed", func(s backupSchedule) any { return s.Managed }},
@@ -118,7 +119,7 @@ func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
 	f := cmd.Flags()
 	f.StringVar(&s.req.Server, "server", "", "back up this server, by name or ID")
 	f.StringVar(&s.req.Tag, "tag", "", "back up the project's servers that have this tag")
-	f.StringVar(&s.req.Schedule, "schedule", defaultSchedule, `hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
+	f.StringVar(&s.req.Schedule, "schedule", defaultSchedule, `a time such as 02:30 or "sun 02:30", hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
 	f.StringVar(&s.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (a new schedule has UTC)")
 	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
 	s.keep = map[string]*int{"last": f.Int("keep-last", 0, "keep this many of the newest backups of each server or volume")}

@@ -197,7 +197,6 @@ var owners = map[string][]string{
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
 	"github.com/miekg/dns":                {"internal/hostnet", "e2e/lab"},
 	"github.com/klauspost/compress":       {"virt/image", "internal/backup/repository"},
-	"github.com/netresearch/go-cron":      {"internal/backup/schedule"},
 	"github.com/minio/minio-go":           {"internal/backup/store"},
 	"github.com/mikelolasagasti/xz":       {"virt/image"},
 	"github.com/anishathalye/porcupine":   {"e2e/audit"},

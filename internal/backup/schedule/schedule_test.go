@@ -26,6 +26,15 @@ func TestCalendar_GivesTheNextTimes(t *testing.T) {
 		{"monthly", "", "2026-01-31T10:00 2026-02-01T00:00 2026-03-01T00:00"},
 		{"0 3 * * 7", "", "2026-01-01T10:00 2026-01-04T03:00"},
 		{"0 0 13 * fri", "", "2026-01-08T10:00 2026-01-09T00:00 2026-01-13T00:00"},
+		{"0 3 8-14 * */7", "", "2026-12-27T10:00 2027-01-10T03:00 2027-02-14T03:00"}, // a star has both days apply
+		{"0 0 */2 * mon", "", "2026-01-01T10:00 2026-01-05T00:00 2026-01-19T00:00"},
+		{"0\t1\t*  *\tSunday", "utc", "2026-01-01T10:00 2026-01-04T01:00"},
+		{"0 */24 * * *", "", "2026-01-01T10:00 2026-01-02T00:00 2026-01-03T00:00"},
+		{"@midnight", "europe/berlin ", "2026-01-01T10:00 2026-01-01T23:00"},
+		{"@yearly", "", "2026-01-01T10:00 2027-01-01T00:00"},
+		{"02:30", "", "2026-01-01T10:00 2026-01-02T02:30 2026-01-03T02:30"},
+		{"Mon-Fri 2:30", "", "2026-01-01T10:00 2026-01-02T02:30 2026-01-05T02:30"},
+		{"50/5 23-1 ? * sat-sun", "", "2026-01-03T23:50 2026-01-03T23:55 2026-01-04T00:50"}, // as 0.2.0 took them
 		{"0 0 29 2 *", "", "2026-01-01T10:00 2028-02-29T00:00"},
 		{"30 2 * * *", "Europe/Berlin", "2026-03-28T01:30 2026-03-29T01:30 2026-03-30T00:30"},
 		{"30 2 * * *", "Europe/Berlin", "2026-10-24T00:30 2026-10-25T01:30 2026-10-26T01:30"},
@@ -52,10 +61,23 @@ func TestParse_RefusesBadInput(t *testing.T) {
 		{"", "", "five cron fields"}, {"nightly", "", "five cron fields"}, {"* * * * * *", "", "five cron fields"},
 		{"@every 1s", "", "five cron fields"}, {"TZ=UTC * * * *", "", "five cron fields"}, {"61 * * * *", "", "not valid"},
 		{"0 0 30 2 *", "", "does not exist"}, {"daily", "Mars/Olympus", "time zone"}, {"daily", "Local", "time zone"},
+		{"0 0 L * *", "", "day of the month must be a number from 1 to 31"}, {"0 1 * * sundae", "", "a name such as mon"},
+		{"24:00", "", "hour must be"}, {"*/0 * * * *", "", "step"}, {"@reboot", "", "five cron fields"}, {", * * * *", "", "does not exist"},
 		{"daily", "../passwd", "time zone"}, {strings.Repeat("1,", 200), "", "at most"},
 	} {
 		if _, err := Parse(c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) {
 			t.Errorf("%q in %q: %v, want %q", c[0], c[1], err, c[2])
+		}
+	}
+}
+
+func TestCalendar_KnowsWhatOlderLeadersMisread(t *testing.T) {
+	for expression, want := range map[string]bool{
+		"daily": false, "*/15 2 1,15 * mon-fri": false, "0 0 */2 * *": false,
+		"02:30": true, "@midnight": true, "0 */24 * * *": true, "0 1 * * sunday": true, "0 3 8-14 * */7": true,
+	} {
+		if c, err := Parse(expression, ""); err != nil || c.Extended() != want {
+			t.Errorf("%q: want Extended to be %v (%v)", expression, want, err)
 		}
 	}
 }

@@ -11,6 +11,29 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/schedule"
 )
 
+// maxClockSkew is the difference between two leaders' clocks that is not taken for an error. A leader
+// that is behind by less does not repeat the run that the last one has just begun.
+const maxClockSkew = 10 * time.Minute
+
+// corrections returns a command for each schedule whose next run is later than its calendar allows.
+func corrections(view *cluster.View, now time.Time) []cluster.Op {
+	if view.Restored().Held() || !view.AllKnow(cluster.ScheduleRetryCommands) {
+		return nil
+	}
+	var ops []cluster.Op
+	calendars := map[[2]string]*schedule.Calendar{}
+	for s := range view.BackupSchedulesDue() {
+		key := [2]string{s.Calendar, s.TimeZone}
+		if calendars[key] == nil {
+			calendars[key], _ = schedule.Parse(s.Calendar, s.TimeZone) // the next run reports an error
+		}
+		if c := calendars[key]; c != nil && s.NextRun > cluster.At(c.Next(now.Add(maxClockSkew))) {
+			ops = append(ops, &cluster.CorrectNextRun{ID: s.ID, Revision: s.Revision, Wrong: s.NextRun, Next: cluster.At(c.Next(now))})
+		}
+	}
+	return ops
+}
+
 // plan returns the next commands of a schedule that is due, to be committed in order.
 func plan(view *cluster.View, s *cluster.BackupSchedule, now time.Time) []cluster.Op {
 	calendar, err := schedule.Parse(s.Calendar, s.TimeZone)
@@ -32,10 +55,12 @@ func plan(view *cluster.View, s *cluster.BackupSchedule, now time.Time) []cluste
 			begin.Fault = "The schedule has no further time."
 		}
 		return []cluster.Op{begin}
+	case s.Run.RetryAt != 0 && s.Run.RetryAt <= cluster.At(now):
+		return []cluster.Op{&cluster.RetryScheduledRun{ID: s.ID, Number: s.Run.Number, Retries: s.Run.Retries, Due: s.Run.RetryAt}}
 	case err != nil: // without the time zone, the wrong backups might expire
 		return deletions(s, nil)
 	}
-	return deletions(s, expired(view, s, zone))
+	return deletions(s, expired(view, s, zone, now))
 }
 
 // requests returns the commands that finish an open run.
@@ -70,10 +95,13 @@ func deletions(s *cluster.BackupSchedule, backups []cluster.BackupID) []cluster.
 
 // expired returns the backups that a schedule's retention does not keep. A backup in error never
 // takes the place of a good one. If it has data, it expires when it would have as a good one.
-func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location) []cluster.BackupID {
+//
+// Backups that are dated in the future are left out. After a leader's clock was ahead, the cluster's
+// time stands still until that time has come, so their order is not known.
+func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.BackupID {
 	bySource := map[string][]*cluster.Backup{}
 	for b := range view.Backups(cluster.BackupQuery{Schedule: s.ID}) {
-		if b.Verifiable() {
+		if b.Verifiable() && b.Times.Created <= cluster.At(now.Add(maxClockSkew)) {
 			bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
 		}
 	}

@@ -32,7 +32,12 @@ type Cluster interface {
 func Run(ctx context.Context, c Cluster, log *slog.Logger) {
 	timer := time.NewTimer(maxWait)
 	defer timer.Stop()
+	var corrected time.Time
 	for {
+		if time.Since(corrected) >= maxWait {
+			corrected = time.Now()
+			correct(ctx, c, corrected, log)
+		}
 		view, changed := c.Latest()
 		wait, worked := pass(ctx, c, view, time.Now(), log)
 		if worked {
@@ -48,6 +53,18 @@ func Run(ctx context.Context, c Cluster, log *slog.Logger) {
 	}
 }
 
+// correct brings forward the next runs that are too far off.
+func correct(ctx context.Context, c Cluster, now time.Time, log *slog.Logger) {
+	view, _ := c.Latest()
+	for _, op := range corrections(view, now) {
+		_, err := c.Propose(ctx, cluster.Command{Time: cluster.At(now), Op: op})
+		if code := cluster.CodeOf(err); err != nil && code != cluster.Stale && code != cluster.NotFound && ctx.Err() == nil {
+			log.Warn("failed to correct the next run of a backup schedule, will retry", "err", err)
+			return
+		}
+	}
+}
+
 // pass does the work that is due at a time, and returns how long to wait for the next pass.
 func pass(ctx context.Context, c Cluster, view *cluster.View, now time.Time, log *slog.Logger) (wait time.Duration, worked bool) {
 	if view.Restored().Held() {
@@ -56,8 +73,8 @@ func pass(ctx context.Context, c Cluster, view *cluster.View, now time.Time, log
 	rest := restAfterWork
 	wait = maxWait
 	for s := range view.BackupSchedulesDue() {
-		if !s.Run.Open && s.Unpruned == 0 && s.NextRun > cluster.At(now) {
-			wait = min(wait, s.NextRun.Std().Sub(now))
+		if !s.Run.Open && s.Unpruned == 0 && s.Due() > cluster.At(now) {
+			wait = min(wait, s.Due().Std().Sub(now))
 			break
 		}
 		worked = true

@@ -137,3 +137,80 @@ func TestPass_KeepsTheGoodBackupsOfEachSource(t *testing.T) {
 		t.Errorf("the fault is %q", s.Run.Summary())
 	}
 }
+
+func (c *testCloud) schedule() *cluster.BackupSchedule {
+	s, _ := c.Local().BackupSchedule("s")
+	return s
+}
+
+// One of two backups fails, and so does its first retry. Only that source is tried again.
+func TestPass_RetriesOnlyTheSourcesThatFailed(t *testing.T) {
+	c := newTestCloud(t, 2, cluster.BackupRetention{})
+	c.settle(t)
+	first := c.backups()[0]
+	c.Must(&cluster.StartBackup{ID: first.ID, Node: c.Node.ID, Manifest: string(first.ID)})
+	c.Must(&cluster.ReportBackup{ID: first.ID, Manifest: string(first.ID), Done: true})
+	for _, delay := range []time.Duration{10 * time.Minute, time.Hour} {
+		c.finish("the target is down")
+		c.now = c.now.Add(delay - time.Second)
+		if wait := c.settle(t); wait != time.Second || c.schedule().Run.Summary() == "" {
+			t.Fatalf("the loop waits for %v, and the run is %+v", wait, c.schedule().Run)
+		}
+		c.now = c.now.Add(time.Second)
+		stale := c.Local()
+		c.settle(t)
+		c.pass(stale)
+	}
+	c.finish("")
+	c.settle(t)
+	all := c.backups()
+	if run := c.schedule().Run; len(all) != 2 || all[0].Status != cluster.BackupAvailable || all[1].ID != first.ID || run.Summary() != "" || run.RetryAt != 0 {
+		t.Errorf("there are %d backups, and the run is %+v", len(all), run)
+	}
+}
+
+func TestPass_RetriesThreeTimesAndOnlyInAnUpgradedCluster(t *testing.T) {
+	for version, want := range map[uint32]int{cluster.ScheduleRetryCommands: 3, cluster.ScheduleRetryCommands - 1: 0} {
+		c := newTestCloud(t, 1, cluster.BackupRetention{})
+		node := c.Node.Clone()
+		node.Commands = version
+		c.Must(&cluster.UpdateNode{Node: *node})
+		for range 20 {
+			c.settle(t)
+			c.finish("the target is down")
+			c.now = c.now.Add(time.Hour)
+		}
+		if run := c.schedule().Run; run.Number != 1 || run.Retries != want || run.RetryAt != 0 || run.Summary() == "" {
+			t.Errorf("with command set %d the run is %+v", version, run)
+		}
+	}
+}
+
+// A leader that is a little behind must not repeat a run. After one that was a month ahead, the schedule
+// runs each day again, and the retention leaves the backups whose order is not known.
+func TestCorrect_RecoversFromAClockThatWasAhead(t *testing.T) {
+	c := newTestCloud(t, 1, cluster.BackupRetention{Last: 1})
+	today := c.now
+	step := func(at time.Time) {
+		c.now = at
+		correct(t.Context(), c, c.now, slog.New(slog.DiscardHandler))
+		c.settle(t)
+		c.finish("")
+		c.settle(t)
+	}
+	step(today)
+	step(today.Add(-time.Minute))
+	if s := c.schedule(); s.NextRun != cluster.At(today.AddDate(0, 0, 1)) {
+		t.Fatalf("the next run is at %v", s.NextRun.Std())
+	}
+	step(today.AddDate(0, 1, 0))
+	step(today.Add(time.Hour))
+	step(today.AddDate(0, 0, 1))
+	good := slices.Collect(c.Local().Backups(cluster.BackupQuery{Status: cluster.BackupAvailable}))
+	if s := c.schedule(); s.Run.Number != 3 || s.NextRun != cluster.At(today.AddDate(0, 0, 2)) || len(good) != 2 {
+		t.Errorf("after %d runs there are %d backups, and the next run is at %v", s.Run.Number, len(good), s.NextRun.Std())
+	}
+	if !slices.ContainsFunc(slices.Collect(c.Local().Events("", 0)), func(e *cluster.LogEvent) bool { return e.Action == "backup_schedule.rescheduled" }) {
+		t.Error("there is no event")
+	}
+}

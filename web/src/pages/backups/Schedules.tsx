@@ -143,7 +143,7 @@ function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
         name="schedule"
         required
         defaultValue={schedule?.schedule ?? "daily"}
-        hint="hourly, daily, weekly, or five cron fields such as 30 2 * * *"
+        hint="A time such as 02:30, hourly, daily, weekly, or five cron fields such as 30 2 * * *"
       />
       <TextField
         label="Time zone"
