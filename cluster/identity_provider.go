@@ -122,13 +122,13 @@ func (p *IdentityProvider) MappedGroups(groups []string) []string {
 // Check returns an error with the code Invalid if a field is malformed. It does not check that the
 // projects and roles of the mappings exist.
 func (p *IdentityProvider) Check() error {
-	if err := p.check(); err != nil {
+	if err := p.check(maxCABundle); err != nil {
 		return err
 	}
 	return nil
 }
 
-func (p *IdentityProvider) check() *Error {
+func (p *IdentityProvider) check(caLimit int) *Error {
 	if checkID("", p.ID) != nil {
 		return Errorf(Invalid, "The identity provider's name %.80q is not valid: use up to %d letters, digits, '.', '_' and '-'", p.ID, maxID)
 	}
@@ -145,13 +145,25 @@ func (p *IdentityProvider) check() *Error {
 		checkIssuer(p.Issuer),
 		checkName("The client ID", p.ClientID),
 		checkRunes("The client secret", p.ClientSecret, maxPropertyLen, unicode.IsControl),
-		checkLines("The CA certificate", p.CA, maxLongText),
+		checkLines("The CA certificate", p.CA, caLimit),
 		checkTexts("the audiences", p.Audiences, maxProviderListed, maxText),
 		checkTexts("the scopes", p.Scopes, maxProviderListed, maxText),
 		checkName("The user name claim", p.UserClaim),
 		checkName("The groups claim", p.GroupsClaim),
 		checkAmount("The number of mappings", int64(len(p.Mappings)), 0, maxRoleMappings),
 	)
+}
+
+// maxCABundle is the length of the longest list of CA certificates that a record holds. A distribution's
+// bundle fits, and so does the record into a log entry.
+const maxCABundle = 384 << 10
+
+// caLimit returns the length of the longest list of CA certificates that every node accepts.
+func (t *tables) caLimit() int {
+	if t.allKnow(CABundleCommands) {
+		return maxCABundle
+	}
+	return maxLongText
 }
 
 // checkIssuer requires TLS except on loopback, because the issuer's keys decide who logs in. The
@@ -174,7 +186,7 @@ func (s *state) saveIdentityProvider(o *PutIdentityProvider) ([]string, *Error) 
 	p := o.Provider
 	old, exists := lookup(&s.t.identityProviders, p.ID)
 	if err := firstOf(
-		p.check(),
+		p.check(s.t.caLimit()),
 		revised("Identity provider", p.ID, p.Revision, old.Revision, exists),
 		checkCount("identity providers", exists, s.t.identityProviders.Len(), maxIdentityProviders),
 		s.checkMappings(p.Mappings),

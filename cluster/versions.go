@@ -213,11 +213,15 @@ const (
 	// BackupTargetOptionCommands gates read-only targets, verification settings and S3 options.
 	BackupTargetOptionCommands uint32 = 15
 
-	// ScheduleRetryCommands gates retrying a failed run of a backup schedule.
+	// ScheduleRetryCommands gates retrying a failed run of a backup schedule, correcting its next
+	// run, and the spellings of schedules that older leaders do not read.
 	ScheduleRetryCommands uint32 = 15
 
 	// WebhookOptionCommands gates the formats, headers and further filters of webhooks.
 	WebhookOptionCommands uint32 = 15
+
+	// CABundleCommands gates lists of CA certificates that are as long as a distribution's bundle.
+	CABundleCommands uint32 = 15
 
 	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
 	CephLayoutCommands uint32 = 15

@@ -49,6 +49,21 @@ func rulesOf(view *cluster.View, c *cluster.Credential) []*cluster.AccessRule {
 
 var ruleMethods = []string{http.MethodDelete, http.MethodGet, http.MethodHead, http.MethodPatch, http.MethodPost, http.MethodPut}
 
+// serviceTypeOf returns the type of the built-in service that a name or a type in any case stands for.
+// It returns "" for other text, which may be the type of a service outside Kilonova.
+func serviceTypeOf(text string) string {
+	text = strings.ToLower(strings.TrimSpace(text))
+	for name, serviceType := range map[string]string{
+		"nova": "compute", "neutron": "network", "glance": "image", "cinder": "volume", "cinderv3": "volumev3",
+		"keystone": "identity", "octavia": "load-balancer",
+	} {
+		if text == name || text == serviceType {
+			return serviceType
+		}
+	}
+	return ""
+}
+
 // resolve returns the rule that the client means: one of known, or a new one.
 func (b ruleBody) resolve(user cluster.UserID, known []*cluster.AccessRule) (*cluster.AccessRule, error) {
 	same := func(r *cluster.AccessRule) bool {
@@ -64,6 +79,7 @@ func (b ruleBody) resolve(user cluster.UserID, known []*cluster.AccessRule) (*cl
 	if rule, ok := firstWhere(known, same); ok {
 		return rule, nil
 	}
+	meant := serviceTypeOf(b.Service)
 	switch {
 	case onlyID:
 		return nil, missing("access rule", b.ID)
@@ -73,6 +89,10 @@ func (b ruleBody) resolve(user cluster.UserID, known []*cluster.AccessRule) (*cl
 		return nil, invalid("access_rules", "The method of a rule must be one of %s", strings.Join(ruleMethods, ", "))
 	case !strings.HasPrefix(b.Path, "/"):
 		return nil, invalid("access_rules", "The path of a rule must start with a slash")
+	case strings.ContainsAny(b.Path, "?#") || strings.TrimSpace(b.Path) != b.Path:
+		return nil, invalid("access_rules", "The path of a rule must have no query and no space at its end, because no request would match it")
+	case meant != "" && meant != b.Service:
+		return nil, invalid("access_rules", "No request would match the service %.64q. Use the type %s", b.Service, meant)
 	}
 	return &cluster.AccessRule{ID: cmp.Or(b.ID, rest.NewHexID()), User: user, Service: b.Service, Method: b.Method, Path: b.Path}, nil
 }

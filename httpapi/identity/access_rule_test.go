@@ -85,3 +85,15 @@ func TestAccessRules_CannotBeShed(t *testing.T) {
 		t.Errorf("the token's rules are %v", got)
 	}
 }
+
+func TestAccessRules_ThatCannotMatchAreRefused(t *testing.T) {
+	a := newAPI(t)
+	for words, rule := range map[string]string{
+		"the type compute": `"service":"nova","path":"/v2.1/servers"`,
+		"the type image":   `"service":"Image","path":"/v2/images"`,
+		"no query":         `"service":"compute","path":"/v2.1/servers?name=a"`,
+	} {
+		a.refused(http.StatusBadRequest, words, "POST", "/v3/users/"+string(a.Users["admin"])+"/application_credentials", a.admin(),
+			`{"application_credential":{"name":"x","access_rules":[{"method":"GET",`+rule+`}]}}`)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 func (s *server) catalogRoutes(r chi.Router) {
@@ -150,7 +151,9 @@ func (in *endpointInput) op(_ *cluster.View, old *cluster.Endpoint) (cluster.Op,
 	x := *cmp.Or(old, &cluster.Endpoint{ID: rest.NewHexID()})
 	put(&x.Service, in.Service)
 	put(&x.Interface, in.Interface)
-	put(&x.URL, in.URL)
+	if in.URL != nil {
+		x.URL = usertext.Trim(*in.URL) // a template of any scheme, which usertext.URL does not read
+	}
 	region := cmp.Or(in.RegionID, in.Region)
 	if put(&x.Region, region); region == nil && (in.null("region_id") || in.null("region")) {
 		x.Region = ""

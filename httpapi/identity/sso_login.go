@@ -221,7 +221,7 @@ func (s *server) issueFederatedToken(w http.ResponseWriter, r *http.Request, p *
 
 // noMappedGroup names the groups that the provider sent, which an administrator needs for a mapping.
 func noMappedGroup(p *cluster.IdentityProvider, user openid.User) error {
-	detail := fmt.Sprintf("The provider sent no groups in the claim %q.", p.GroupsClaim)
+	detail := cmp.Or(user.Unusable, fmt.Sprintf("The provider sent no groups in the claim %q.", p.GroupsClaim))
 	if len(p.MappedGroups(user.Groups)) > 0 {
 		detail = "A newer token of the provider has removed the groups of this one."
 	} else if len(user.Groups) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/identity/internal/openid"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // providersPath is Kilonova's own. Keystone's identity providers leave the issuer and the client to
@@ -54,9 +55,9 @@ type mappingInput struct {
 
 func (s *server) providerRoutes(r chi.Router) {
 	r.Get(providersPath, s.do(s.listProviders))
-	r.Post(providersPath, s.do(s.createProvider))
+	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post(providersPath, s.do(s.createProvider))
 	r.Get(providersPath+"/{idp}", s.do(s.showProvider))
-	r.Patch(providersPath+"/{idp}", s.do(s.updateProvider))
+	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Patch(providersPath+"/{idp}", s.do(s.updateProvider))
 	r.Delete(providersPath+"/{idp}", s.do(s.deleteProvider))
 	r.Get("/OS-FEDERATION/projects", s.do(s.authProjects))
 	r.Get("/OS-FEDERATION/domains", s.do(s.authDomains))
@@ -193,7 +194,8 @@ func (s *server) updateProvider(w http.ResponseWriter, r *http.Request) error {
 		if err := in.apply(view, &p); err != nil {
 			return nil, err
 		}
-		return &cluster.PutIdentityProvider{Provider: p}, checkReachable(r, old, &p)
+		err := checkReachable(r, old, &p)
+		return &cluster.PutIdentityProvider{Provider: p}, err
 	})
 	if err != nil {
 		return err
@@ -222,19 +224,16 @@ func (s *server) deleteProvider(w http.ResponseWriter, r *http.Request) error {
 
 // apply changes a record as the client wants, and checks the result.
 func (in *providerInput) apply(view *cluster.View, p *cluster.IdentityProvider) error {
-	if in.Issuer != nil && *in.Issuer != p.Issuer && p.ClientSecret != "" && in.ClientSecret == nil {
-		return invalid("client_secret", "Give it again when you change the issuer, so that it is not sent to the wrong provider")
+	if err := cmp.Or(in.applyIssuer(p), in.applyCA(p)); err != nil {
+		return err
 	}
 	put(&p.DisplayName, in.DisplayName)
-	put(&p.Issuer, in.Issuer)
 	put(&p.ClientID, in.ClientID)
 	put(&p.ClientSecret, in.ClientSecret)
-	put(&p.CA, in.CA)
 	put(&p.Audiences, in.Audiences)
 	put(&p.Scopes, in.Scopes)
 	put(&p.UserClaim, in.UserClaim)
 	put(&p.GroupsClaim, in.GroupsClaim)
-	p.CA = strings.TrimSpace(strings.TrimPrefix(p.CA, "\ufeff"))
 	if in.Enabled != nil {
 		p.Disabled = !*in.Enabled
 	}
@@ -245,7 +244,7 @@ func (in *providerInput) apply(view *cluster.View, p *cluster.IdentityProvider) 
 	if in.Mappings != nil {
 		p.Mappings = make([]cluster.RoleMapping, len(*in.Mappings)) // so that Check limits their number
 	}
-	if err := cmp.Or(p.Check(), openid.CheckCA(p.CA)); err != nil || in.Mappings == nil {
+	if err := p.Check(); err != nil || in.Mappings == nil {
 		return err
 	}
 	p.Mappings = nil
@@ -257,6 +256,38 @@ func (in *providerInput) apply(view *cluster.View, p *cluster.IdentityProvider) 
 		if !slices.Contains(p.Mappings, mapping) {
 			p.Mappings = append(p.Mappings, mapping)
 		}
+	}
+	return nil
+}
+
+// applyIssuer also takes the URL of the discovery document, which is what many providers show.
+func (in *providerInput) applyIssuer(p *cluster.IdentityProvider) error {
+	if in.Issuer == nil || *in.Issuer == p.Issuer && p.Issuer != "" {
+		return nil
+	}
+	u, err := usertext.URL(*in.Issuer)
+	if err != nil {
+		return invalid("issuer", "It must be an https URL, but %v", err)
+	}
+	issuer := strings.TrimSuffix(u.String(), "/.well-known/openid-configuration")
+	if !openid.SameIssuer(issuer, p.Issuer) && p.ClientSecret != "" && in.ClientSecret == nil {
+		return invalid("client_secret", "Give it again when you change the issuer, so that it is not sent to the wrong provider")
+	}
+	p.Issuer = issuer
+	return nil
+}
+
+func (in *providerInput) applyCA(p *cluster.IdentityProvider) error {
+	switch {
+	case in.CA == nil || usertext.Trim(*in.CA) == p.CA:
+	case usertext.Trim(*in.CA) == "":
+		p.CA = ""
+	default:
+		bundle, err := usertext.CABundle([]byte(*in.CA))
+		if err != nil {
+			return cluster.Errorf(cluster.Invalid, "The CA certificate cannot be used: %v.", err)
+		}
+		p.CA = strings.TrimSpace(bundle)
 	}
 	return nil
 }
@@ -289,15 +320,18 @@ func (m mappingInput) resolve(view *cluster.View) (cluster.RoleMapping, error) {
 }
 
 // checkReachable reads the discovery document when a provider is enabled or gets another issuer or
-// CA. Other changes must be possible while the provider is down.
+// CA, and gives p the provider's own spelling of the issuer. Other changes must be possible while the
+// provider is down.
 func checkReachable(r *http.Request, old, p *cluster.IdentityProvider) error {
 	if p.Disabled || !old.Disabled && old.Issuer == p.Issuer && old.CA == p.CA {
 		return nil
 	}
 	return rest.WaitOutside(r, func() error {
-		if err := openid.Check(r.Context(), p); err != nil {
-			return cluster.Errorf(cluster.Invalid, "The issuer %s cannot be used: %v. Check the issuer and the CA certificate.", p.Issuer, err)
+		issuer, err := openid.FindIssuer(r.Context(), *p)
+		if err != nil {
+			return cluster.Errorf(cluster.Invalid, "The issuer %s cannot be used: %v.", p.Issuer, err)
 		}
+		p.Issuer = issuer
 		return nil
 	})
 }

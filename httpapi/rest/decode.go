@@ -22,6 +22,9 @@ const (
 	// max_request_body_size.
 	MaxBody = 114688
 
+	// MaxBodyWithCA is the limit for a body that may hold a distribution's bundle of CA certificates.
+	MaxBodyWithCA = 1 << 20
+
 	// bodyTime is how long a client may take to send such a body.
 	bodyTime = 30 * time.Second
 

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// maxSSOFile limits the files with a client secret or CA certificates, in bytes.
+// maxSSOFile limits the file with a client secret, in bytes.
 const maxSSOFile = 64 << 10
 
 // ssoTexts are the flags whose text is a provider's field as it is.
 var ssoTexts = []struct{ flag, field, usage string }{
-	{"issuer", "issuer", "`URL` of the issuer, exactly as in its tokens"},
+	{"issuer", "issuer", "`URL` of the issuer, as in its tokens"},
 	{"client-id", "client_id", "`ID` of Kilonova's client at the provider"},
 	{"display-name", "display_name", "name on the login page (default: the provider's name)"},
 	{"user-claim", "user_claim", "claim with the user's name (default: preferred_username)"},
@@ -101,7 +101,7 @@ func (o *ssoFlags) fields(cmd *cobra.Command, current []ssoMapping) (map[string]
 		}
 	}
 	if o.caFile != "" {
-		if fields["ca_certificate"], err = readSSOFile(cmd, o.caFile); err != nil {
+		if fields["ca_certificate"], err = readCAFile(cmd.InOrStdin(), o.caFile); err != nil {
 			return nil, fmt.Errorf("read the CA certificate: %w", err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,6 +22,9 @@ type User struct {
 	Email   string
 	Groups  []string
 	Stated  time.Time // when the provider stated Groups, in whole seconds
+
+	// Unusable says why the groups claim gave no groups, if the provider sent one with a value.
+	Unusable string
 }
 
 // claims is a JSON object: a token's payload, or a reply of the provider.
@@ -57,6 +62,59 @@ func (c claims) texts(name string) []string {
 		}
 	}
 	return texts
+}
+
+// groups returns the groups in a claim: a string, the strings of a list, or the keys of an object, as
+// Zitadel sends its roles. If the claim has a value and no groups, unusable is a sentence that says why.
+func (c claims) groups(name string) (groups []string, unusable string) {
+	if c.unverified(name) {
+		return nil, fmt.Sprintf("The provider has not verified the claim %q, so it is not used as a group.", name)
+	}
+	shape := ""
+	switch value := c.find(name).(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			if value[key] != false && value[key] != "false" && value[key] != nil {
+				groups = append(groups, key)
+			}
+		}
+		return groups, ""
+	case []any:
+		if groups = c.texts(name); len(groups) > 0 || len(value) == 0 {
+			return groups, ""
+		}
+		shape = "a list of " + jsonType(value[0]) + "s"
+	case string, nil:
+		return c.texts(name), ""
+	default:
+		shape = "a " + jsonType(value)
+	}
+	return nil, fmt.Sprintf("The claim %q is %s, but groups must be a string, a list of strings or the keys of an object.", name, shape)
+}
+
+func jsonType(value any) string {
+	switch value.(type) {
+	case float64:
+		return "number"
+	case bool:
+		return "boolean"
+	case []any:
+		return "list"
+	case map[string]any:
+		return "object"
+	}
+	return "null"
+}
+
+// verifiable are the claims that a user may set, and of which another claim says whether the provider
+// has verified them (OpenID Connect Core, section 5.1).
+var verifiable = map[string]string{"email": "email_verified", "phone_number": "phone_number_verified"}
+
+// unverified reports whether the provider says that it has not verified a claim. Amazon Cognito says
+// so in a string. Providers whose users cannot set the claim often say nothing.
+func (c claims) unverified(name string) bool {
+	flag, ok := verifiable[name]
+	return ok && c[flag] != nil && c[flag] != true && c[flag] != "true"
 }
 
 // time returns the zero time if the claim is not a number.
@@ -109,14 +167,16 @@ func (c *call) user(ctx context.Context, stated claims, accessToken string) (Use
 	p := c.config
 	u := User{
 		Subject: stated.text("sub"), Name: stated.text(p.UserClaim), Email: stated.text("email"),
-		Groups: stated.texts(p.GroupsClaim), Stated: stated.time("iat"),
+		Stated: stated.time("iat"),
 	}
+	u.Groups, u.Unusable = stated.groups(p.GroupsClaim)
 	if u.Subject == "" {
 		return User{}, refused("The token has no subject.")
 	}
 	now, hasGroups := time.Now().Truncate(time.Second), stated.find(p.GroupsClaim) != nil
+	flag, needsFlag := verifiable[p.GroupsClaim]
 	var info claims
-	if c.UserInfo != "" && (u.Name == "" || !hasGroups) {
+	if c.UserInfo != "" && (u.Name == "" || !hasGroups || needsFlag && stated[flag] == nil) {
 		var err error
 		if info, err = c.userInfo(ctx, accessToken); err != nil {
 			return User{}, err
@@ -125,8 +185,9 @@ func (c *call) user(ctx context.Context, stated claims, accessToken string) (Use
 			return User{}, refused("The identity provider's UserInfo endpoint describes another user than the token.")
 		}
 		u.Name, u.Email = cmp.Or(u.Name, info.text(p.UserClaim)), cmp.Or(u.Email, info.text("email"))
-		if !hasGroups && info != nil {
-			u.Groups, u.Stated = info.texts(p.GroupsClaim), now
+		if info != nil && (!hasGroups && u.Unusable == "" || info.unverified(p.GroupsClaim)) {
+			u.Groups, u.Unusable = info.groups(p.GroupsClaim)
+			u.Stated = now
 		}
 	}
 	if u.Stated.IsZero() || u.Stated.After(now) {

@@ -18,7 +18,7 @@ func TestClaims_FindGroupsInEveryUsualShape(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &c); err != nil {
 			t.Fatal(err)
 		}
-		if got := c.texts(name); !slices.Equal(got, []string{"dev"}) {
+		if got, _ := c.groups(name); !slices.Equal(got, []string{"dev"}) {
 			t.Errorf("%s in %s is %q", name, text, got)
 		}
 	}
@@ -32,6 +32,7 @@ func FuzzClaims(f *testing.F) {
 		var c claims
 		_ = json.Unmarshal([]byte(text), &c) // what it leaves after an error must be safe too
 		_, _, _, _ = c.texts(name), c.time("iat"), c.checkBearer(), algorithmOf(name)
+		_, _ = c.groups(name)
 		if c.checkRecipient(nil) == nil {
 			t.Errorf("%s is accepted", text)
 		}

@@ -3,7 +3,6 @@ package openid
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest/recent"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const (
@@ -97,12 +97,42 @@ func Check(ctx context.Context, p *cluster.IdentityProvider) error {
 	return NewClients().with(ctx, p, func(context.Context, *call) error { return nil })
 }
 
+// otherIssuer is a discovery document that names another issuer than the one that it is below.
+type otherIssuer struct {
+	error
+	named string
+}
+
+func (e otherIssuer) Unwrap() error { return e.error }
+
+// FindIssuer is Check, and returns the issuer as the provider spells it, which its tokens must match.
+func FindIssuer(ctx context.Context, p cluster.IdentityProvider) (string, error) {
+	err := Check(ctx, &p)
+	if other, ok := errors.AsType[otherIssuer](err); ok && SameIssuer(p.Issuer, other.named) {
+		p.Issuer = other.named
+		err = Check(ctx, &p)
+	}
+	return p.Issuer, err
+}
+
+// SameIssuer reports whether two issuers differ at most in a final slash and in the case of the host.
+func SameIssuer(a, b string) bool {
+	x, errA := usertext.URL(a)
+	y, errB := usertext.URL(b)
+	return errA == nil && errB == nil && strings.TrimSuffix(x.String(), "/") == strings.TrimSuffix(y.String(), "/")
+}
+
 func discover(ctx context.Context, h *http.Client, issuer string) (*discovery, error) {
 	const action = "read the discovery document"
 	provider, err := oidc.NewProvider(ctx, issuer)
+	if mismatch, ok := errors.AsType[*oidc.IssuerMismatchError](err); ok {
+		return nil, otherIssuer{unavailable(action, fmt.Errorf("it says that the issuer is %q", mismatch.Discovered)), mismatch.Discovered}
+	}
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return nil, unavailable(action, fmt.Errorf("check the CA certificate, because the provider's certificate is not trusted: %w", untrusted.Err))
+	}
 	if err != nil {
-		_, unreachable := errors.AsType[*url.Error](err)
-		if _, mismatch := errors.AsType[*oidc.IssuerMismatchError](err); !unreachable && !mismatch {
+		if _, unreachable := errors.AsType[*url.Error](err); !unreachable {
 			// The library's error has the reply's body, and the address may be any service's.
 			err = errors.New("/.well-known/openid-configuration below the issuer is missing or malformed")
 		}
@@ -119,31 +149,10 @@ func discover(ctx context.Context, h *http.Client, issuer string) (*discovery, e
 	return d, nil
 }
 
-// CheckCA refuses text that is not empty and holds no certificate, or holds a private key.
-func CheckCA(pem string) error {
-	_, err := certificates(pem)
-	return err
-}
-
-// certificates returns nil for empty text, which selects the host's trust store.
-func certificates(pem string) (*x509.CertPool, error) {
-	if pem == "" {
-		return nil, nil
-	}
-	if strings.Contains(pem, "PRIVATE KEY-----") {
-		return nil, cluster.Errorf(cluster.Invalid, "The CA certificate contains a private key. Give only the certificate.")
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM([]byte(pem)) {
-		return nil, cluster.Errorf(cluster.Invalid, "The CA certificate is not a certificate in PEM format.")
-	}
-	return pool, nil
-}
-
 func newHTTPClient(p *cluster.IdentityProvider) (*http.Client, error) {
-	roots, err := certificates(p.CA)
-	if err != nil {
-		return nil, err
+	roots, err := usertext.CertPool([]byte(p.CA)) // nil selects the host's trust store
+	if roots == nil && p.CA != "" {
+		return nil, unavailable("read the CA certificate", err)
 	}
 	// Logins are rare, and without idle connections a client needs no Close.
 	next := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}
