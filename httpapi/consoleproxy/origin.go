@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Origin is a site whose pages may open consoles (RFC 6454). Use ParseOrigin to make one.
@@ -23,7 +25,7 @@ var (
 // ParseOrigin reads an allowed origin. With a scheme, as in https://horizon.example.com, it matches
 // that scheme and port only. Without one it matches HTTP and HTTPS, and any port unless it names one.
 func ParseOrigin(text string) (Origin, error) {
-	address := strings.ToLower(text)
+	address := strings.ToLower(usertext.Trim(text))
 	if !strings.Contains(address, "://") {
 		address = "//" + address
 	}

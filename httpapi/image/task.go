@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Glance's task types: one for POST /images/ID/import, and one for POST /tasks.
@@ -42,7 +43,7 @@ func (s *server) newTask(r *http.Request, kind string, input object) (*cluster.I
 
 // withoutQuery removes the part of a URL that may hold a signature or a token.
 func withoutQuery(address string) string {
-	u, err := url.Parse(address)
+	u, err := usertext.URL(address)
 	if err != nil {
 		return ""
 	}

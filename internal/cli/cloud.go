@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/config"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -98,6 +99,12 @@ func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
 }
 
 func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error) {
+	if _, err := usertext.URL(creds.Auth.IdentityEndpoint); err != nil {
+		return nil, fmt.Errorf("read the credentials (%s): auth_url cannot be used: %w", creds.source, err)
+	}
+	if creds.Warning != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", creds.Warning)
+	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.ResponseHeaderTimeout = creds.TLS, creds.Timeout
 	var next http.RoundTripper = transport

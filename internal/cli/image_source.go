@@ -17,6 +17,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 	virtimage "github.com/kilonova/kilonova/virt/image"
 )
 
@@ -47,12 +48,15 @@ func (s *imageSource) name() string {
 
 // check validates the flags, and takes a missing format from the file's extension.
 func (s *imageSource) check() error {
-	u, err := url.Parse(s.url)
+	u, err := usertext.URL(s.url)
+	if err == nil {
+		s.url = u.String()
+	}
 	switch {
 	case (s.file == "") == (s.url == ""):
 		return usagef("give either --file or --url, or --catalog")
-	case s.url != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == ""):
-		return usagef("--url must be an http or https URL")
+	case s.url != "" && err != nil:
+		return usagef("--url must be an http or https URL: %v", err)
 	case s.maxUnpackedGiB < 0 || s.maxUnpackedGiB > virtimage.MaxUnpackedBytes>>30:
 		return usagef("--max-unpacked-size must be between 1 and %d GiB", virtimage.MaxUnpackedBytes>>30)
 	}

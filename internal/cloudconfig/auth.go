@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // authOptions builds the login of the cloud's auth_type. Settings that this type does not use are
@@ -15,6 +17,9 @@ func (s settings) authOptions() (gophercloud.AuthOptions, error) {
 	o := gophercloud.AuthOptions{IdentityEndpoint: s.expand(s.get("auth_url"))}
 	if o.IdentityEndpoint == "" {
 		return o, errors.New("auth_url is missing")
+	}
+	if u, err := usertext.URL(o.IdentityEndpoint); err == nil { // the login reports an error
+		o.IdentityEndpoint = u.String()
 	}
 	var err error
 	switch kind := s.authType(); strings.TrimPrefix(kind, "v3") {

@@ -3,7 +3,6 @@ package cloudconfig
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"strings"
@@ -19,6 +18,7 @@ type Cloud struct {
 	Auth    gophercloud.AuthOptions
 	TLS     *tls.Config
 	Timeout time.Duration // for the start of each response; 0 means none
+	Warning string        // what is wrong with the settings without preventing their use
 
 	settings settings
 }
@@ -29,7 +29,7 @@ func newCloud(s settings) (*Cloud, error) {
 	if c.Auth, err = s.authOptions(); err != nil {
 		return nil, err
 	}
-	if c.TLS, err = s.tlsConfig(); err != nil {
+	if c.TLS, err = c.tlsConfig(); err != nil {
 		return nil, err
 	}
 	seconds, err := usertext.Float(cmp.Or(s.get("api_timeout"), "0"))
@@ -40,7 +40,8 @@ func newCloud(s settings) (*Cloud, error) {
 	return c, nil
 }
 
-func (s settings) tlsConfig() (*tls.Config, error) {
+func (c *Cloud) tlsConfig() (*tls.Config, error) {
+	s := c.settings
 	verify, err := usertext.Bool(cmp.Or(s.get("verify"), "true"))
 	if err != nil {
 		return nil, fmt.Errorf("verify: %w", err)
@@ -55,19 +56,40 @@ func (s settings) tlsConfig() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cacert: %w", err)
 		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM([]byte(strings.TrimPrefix(string(pem), "\ufeff"))) {
-			return nil, fmt.Errorf("cacert: %s holds no certificate in PEM format", path)
+		if config.RootCAs, err = usertext.CertPool(pem); config.RootCAs == nil {
+			return nil, fmt.Errorf("cacert: %s: %w", path, err)
+		} else if err != nil {
+			c.Warning = fmt.Sprintf("only a part of cacert %s is used: %v.", path, err)
 		}
 	}
 	if cert := expandHome(s.get("cert")); cert != "" {
-		pair, err := tls.LoadX509KeyPair(cert, cmp.Or(expandHome(s.get("key")), cert))
+		pair, err := loadKeyPair(cert, cmp.Or(expandHome(s.get("key")), cert))
 		if err != nil {
 			return nil, fmt.Errorf("cert and key: %w", err)
 		}
-		config.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{*pair}
 	}
 	return config, nil
+}
+
+func loadKeyPair(certFile, keyFile string) (*tls.Certificate, error) {
+	certText, certErr := os.ReadFile(certFile)
+	keyText, keyErr := os.ReadFile(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return nil, err
+	}
+	chain, err := usertext.Certificates(certText)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", certFile, err)
+	}
+	key, err := usertext.PrivateKey(keyText)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", keyFile, err)
+	}
+	if pair := usertext.KeyPair(chain, key, time.Now()); pair != nil {
+		return pair, nil
+	}
+	return nil, fmt.Errorf("the certificate in %s does not match the key in %s", certFile, keyFile)
 }
 
 // Locator wraps a lookup in the catalog with the cloud's region and interface, and with settings
@@ -85,8 +107,12 @@ func (c *Cloud) Locator(catalog gophercloud.EndpointLocator) gophercloud.Endpoin
 			return ""
 		}
 		if url := own("endpoint_override", "endpoint"); url != "" {
+			u, err := usertext.URL(c.settings.expand(url))
+			if err != nil {
+				return "", fmt.Errorf("the endpoint override for %s cannot be used: %w", o.Type, err)
+			}
 			// Gophercloud appends the version for images and networks.
-			url = strings.TrimRight(c.settings.expand(url), "/")
+			url = strings.TrimRight(u.String(), "/")
 			url = strings.TrimSuffix(url, map[string]string{"image": "/v2", "network": "/v2.0"}[o.Type])
 			return url + "/", nil
 		}
