@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -21,6 +23,19 @@ const (
 	MaxWebhooks       = 32
 	maxWebhookURL     = 2048
 	maxWebhookActions = 64
+	maxWebhookHeaders = 16
+	maxWebhookHeader  = 4096
+)
+
+// WebhookFormat is the shape of the requests to a webhook.
+type WebhookFormat string
+
+// The formats of webhooks.
+const (
+	WebhookJSON       WebhookFormat = "" // a list of events
+	WebhookSlack      WebhookFormat = "slack"
+	WebhookMattermost WebhookFormat = "mattermost"
+	WebhookDiscord    WebhookFormat = "discord"
 )
 
 // Webhook is an HTTP endpoint to which the leader sends events.
@@ -32,13 +47,33 @@ type Webhook struct {
 	Actions []string `json:"actions,omitempty"` // prefixes of the actions to send; none: all
 	Created Time     `json:"created,omitempty"`
 
-	Cursor    uint64 `json:"cursor,omitempty"` // all events up to this ID were delivered
+	Cursor    uint64 `json:"cursor,omitempty"` // all events up to this ID were delivered or skipped
 	LastError string `json:"last_error,omitempty"`
+
+	// The other fields need WebhookOptionCommands.
+	Format     WebhookFormat     `json:"format,omitempty"`
+	FailedOnly bool              `json:"failed_only,omitempty"`
+	Headers    map[string]string `json:"headers,omitempty"`  // the values are secret
+	CA         string            `json:"ca,omitempty"`       // PEM; "": the leader's trust store
+	Skipped    uint64            `json:"skipped,omitempty"`  // the number of events that the receiver refused for good
+	Skipping   bool              `json:"skipping,omitempty"` // no delivery has succeeded since the last of them
 }
 
-// Wants reports whether the webhook receives an event. It always learns of dropped events.
+// HasOptions reports whether a webhook has a setting that needs WebhookOptionCommands.
+func (w *Webhook) HasOptions() bool {
+	return w.Format != WebhookJSON || w.FailedOnly || len(w.Headers) > 0 || w.CA != ""
+}
+
+// Wants reports whether the webhook receives an event. It always learns of dropped events, and of
+// skipped ones once it takes events again.
 func (w *Webhook) Wants(e *LogEvent) bool {
-	return len(w.Actions) == 0 || e.Action == ActionEventsDropped ||
+	switch {
+	case e.Action == ActionEventsDropped, e.Action == "webhook.recovered" && e.Object == w.ID:
+		return true
+	case w.FailedOnly && !e.Failed, e.Action == "webhook.failed" && e.Object == w.ID:
+		return false
+	}
+	return len(w.Actions) == 0 ||
 		slices.ContainsFunc(w.Actions, func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) })
 }
 
@@ -57,6 +92,9 @@ type AdvanceWebhook struct {
 	ID     string `json:"id"`
 	Cursor uint64 `json:"cursor,omitempty"`
 	Error  string `json:"error,omitempty"` // why the last delivery failed
+
+	// Skipped is the webhook's new total. It needs WebhookOptionCommands.
+	Skipped uint64 `json:"skipped,omitempty"`
 }
 
 func (*CreateWebhook) Kind() Kind  { return KindCreateWebhook }
@@ -90,12 +128,17 @@ func checkWebhook(w *Webhook) *Error {
 	if strings.Contains(w.Name, "/") {
 		return Errorf(Invalid, "The webhook's name must not contain a slash")
 	}
+	if !slices.Contains([]WebhookFormat{WebhookJSON, WebhookSlack, WebhookMattermost, WebhookDiscord}, w.Format) {
+		return Errorf(Invalid, "The webhook's format must be json, slack, mattermost or discord")
+	}
 	return firstOf(
 		checkID("Webhook", w.ID),
 		checkName("The webhook's name", w.Name),
 		checkRunes("The webhook's URL", w.URL, maxWebhookURL, unicode.IsControl),
 		checkText("The webhook's secret", w.Secret),
 		checkTexts("The webhook's list of actions", w.Actions, maxWebhookActions, maxID),
+		checkMap("The webhook's list of headers", w.Headers, maxWebhookHeaders, maxWebhookHeader),
+		checkLines("The CA certificate", w.CA, maxCABundle),
 	)
 }
 
@@ -103,6 +146,9 @@ func (s *state) createWebhook(o *CreateWebhook) ([]string, *Error) {
 	w := o.Webhook
 	if !s.t.logsEvents() {
 		return nil, Errorf(Conflict, "Webhooks cannot be used until all nodes are upgraded.")
+	}
+	if w.HasOptions() && !s.t.allKnow(WebhookOptionCommands) {
+		return nil, Errorf(Conflict, "The options of webhooks cannot be used until all nodes are upgraded.")
 	}
 	if err := checkWebhook(&w); err != nil {
 		return nil, err
@@ -116,6 +162,7 @@ func (s *state) createWebhook(o *CreateWebhook) ([]string, *Error) {
 		return nil, Errorf(Conflict, "A cluster can have at most %d webhooks.", MaxWebhooks)
 	}
 	w.Created, w.Cursor, w.LastError = s.t.meta.Time, s.t.lastEventID(), ""
+	w.Skipped, w.Skipping = 0, false
 	s.putWebhook(&w)
 	return []string{w.ID}, nil
 }
@@ -134,6 +181,17 @@ func (s *state) advanceWebhook(o *AdvanceWebhook) ([]string, *Error) {
 	}
 	w := *old
 	w.Cursor, w.LastError = max(w.Cursor, min(o.Cursor, s.t.lastEventID())), eventText(o.Error, maxText)
+	announce := func(action string, failed bool, message string) {
+		s.announce(&LogEvent{Action: action, Failed: failed, Message: message, ObjectType: "webhook", Object: w.ID, ObjectName: w.Name})
+	}
+	if o.Skipped > w.Skipped && !w.Skipping {
+		w.Skipping = true
+		announce("webhook.failed", true, "The receiver keeps refusing events, so they are skipped: "+cmp.Or(w.LastError, "it has stopped doing so")+".")
+	}
+	if w.Skipped = max(w.Skipped, o.Skipped); w.Skipping && w.LastError == "" {
+		w.Skipping = false
+		announce("webhook.recovered", false, fmt.Sprintf("Events that were skipped since its creation: %d.", w.Skipped))
+	}
 	s.putWebhook(&w)
 	return []string{w.ID}, nil
 }

@@ -113,6 +113,9 @@ func TestAudit_EveryWriteRouteMakesOneEvent(t *testing.T) {
 				t.Errorf("%s %s: status %d, events %q", method, route, status, summarize(events))
 				return nil
 			}
+			if _, err := rest.ActionPrefixes(events[0].Action); err != nil {
+				t.Errorf("%s %s: add %s to rest/audit_actions.txt, so that filters can name it", method, route, events[0].Action)
+			}
 			t.Logf("%s %s: %s", method, route, events[0].Action)
 			return nil
 		})

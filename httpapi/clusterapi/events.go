@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,8 +35,9 @@ type eventQuery struct {
 	admin   bool
 	project cluster.ProjectID // "": all events
 
-	object, objectType, user, action, result string
-	since                                    cluster.Time
+	object, objectType, user, result string
+	actions                          []string // prefixes; none: all
+	since                            cluster.Time
 
 	after, before, limit uint64
 	forward              bool // "after" was given
@@ -50,7 +52,8 @@ func (q *eventQuery) matches(e *cluster.LogEvent) bool {
 	if e.Time < q.since {
 		return false
 	}
-	return e.Action == cluster.ActionEventsDropped || strings.HasPrefix(e.Action, q.action) &&
+	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
+	return e.Action == cluster.ActionEventsDropped || (len(q.actions) == 0 || slices.ContainsFunc(q.actions, begins)) &&
 		(q.object == "" || q.object == e.Object || q.object == e.ObjectName) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
 		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
@@ -60,13 +63,23 @@ func (q *eventQuery) matches(e *cluster.LogEvent) bool {
 // eventQueryOf reads the parameters of a request. resume is the header Last-Event-ID.
 func eventQueryOf(v url.Values, resume string) (*eventQuery, error) {
 	q := &eventQuery{
-		project: cluster.ProjectID(v.Get("project")), object: v.Get("object"), objectType: v.Get("type"), user: v.Get("user"),
-		action: v.Get("action"), result: v.Get("result"), before: math.MaxUint64, limit: defaultEventLimit,
+		project: cluster.ProjectID(v.Get("project")), object: v.Get("object"), user: v.Get("user"),
+		result: strings.ToLower(v.Get("result")), before: math.MaxUint64, limit: defaultEventLimit,
 	}
 	invalid := func(name, want string) error {
 		return cluster.Errorf(cluster.Invalid, "The parameter %s must be %s.", name, want)
 	}
 	var err error
+	if q.actions, err = rest.ActionPrefixes(v["action"]...); err != nil {
+		return nil, err
+	}
+	if text := strings.TrimSpace(v.Get("type")); text != "" {
+		types, err := rest.ActionPrefixes(text + ".")
+		if err != nil || len(types) != 1 {
+			return nil, invalid("type", "one type of object, such as server or volume")
+		}
+		q.objectType = strings.TrimSuffix(types[0], ".")
+	}
 	if q.follow, err = usertext.Bool(cmp.Or(v.Get("follow"), "false")); err != nil {
 		return nil, invalid("follow", "true or false")
 	}

@@ -164,8 +164,8 @@ func TestEvents_AReaderIsToldOfDroppedEvents(t *testing.T) {
 	if _, err := a.Propose(t.Context(), cluster.Command{Time: later, Op: &cluster.RecordEvents{}}); err != nil {
 		t.Fatal(err)
 	}
-	a.record("third", "demo", false)
-	if _, next := a.follow(t, "demo", "after=1&action=third"); next()+", "+next() != "2 events.dropped, 3 third" {
+	a.record("server.stop", "demo", false)
+	if _, next := a.follow(t, "demo", "after=1&action=server.stop"); next()+", "+next() != "2 events.dropped, 3 server.stop" {
 		t.Error("the stream skips the dropped event silently")
 	}
 	for after, want := range []bool{true, true, false} {
@@ -193,7 +193,7 @@ func TestWebhooks_AreCreatedListedAndDeleted(t *testing.T) {
 	body := func(url string) string {
 		return fmt.Sprintf(`{"webhook":{"name":"chat","url":%q,"secret":"hunter2","actions":["node."]}}`, url)
 	}
-	for _, url := range []string{"", "ftp://example.org/hunter2", "https://me:hunter2@example.org/", "http://10.0.0.1/hunter2"} {
+	for _, url := range []string{"", "ftp://example.org/hunter2", "https://me:hunter2#@example.org/", "http://10.0.0.1/hunter2"} {
 		if status, _, text := a.ask("POST", "/webhooks", "admin", body(url)); status != http.StatusBadRequest || strings.Contains(text, "hunter2") {
 			t.Errorf("%s: %d %s", url, status, text)
 		}
@@ -208,6 +208,32 @@ func TestWebhooks_AreCreatedListedAndDeleted(t *testing.T) {
 	}
 	a.want(http.StatusNoContent, "DELETE", "/webhooks/chat", "", nil)
 	a.want(http.StatusNotFound, "DELETE", "/webhooks/chat", "", nil)
+}
+
+func TestWebhooks_ReadOptionsAndShowNoSecret(t *testing.T) {
+	a := newEventAPI(t)
+	for i, x := range [][2]string{
+		{`"url":"https://hooks.slack.com/services/T0/B0/hunter2 ","failed_only":true`, `"format":"slack","failed_only":true`},
+		{`"url":"https://discord.com/api/webhooks/123456789012345678/hunter2"`, `"format":"discord"`},
+		{`"url":"https://chat.example.org/hooks/hunter2aaaaaaaaaaaaaaaaaaa"`, `"format":"mattermost"`},
+		{`"url":"https://me:hunter2@example.org/a ","headers":{"x-token":"hunter2"}`, `"headers":["Authorization","X-Token"]`},
+		{`"url":"https://example.org/a ","actions":["server.*","node.,backup"]`, `/a","actions":["server.","node.","backup"]`},
+		{`"url":"https://example.org/","actions":["vm."]`, "No action begins"},
+		{`"url":"https://example.org/","format":"teams"`, "format must be"},
+		{`"url":"https://example.org/","headers":{"Host":"hunter2"}`, "cannot be set"},
+		{`"url":"https://example.org/","headers":{"A":"hunter2\r\nB: c"}`, "one line"},
+		{`"url":"https://example.org/","ca_cert":"hunter2"`, "no certificate"},
+	} {
+		_, _, text := a.ask("POST", "/webhooks", "admin", fmt.Sprintf(`{"webhook":{"name":"h%d",%s}}`, i, x[0]))
+		if !strings.Contains(text, x[1]) || strings.Contains(text, "hunter2") {
+			t.Errorf("%s gives %s", x[0], text)
+		}
+	}
+	old := a.Node.Clone()
+	old.Commands = cluster.WebhookOptionCommands - 1
+	a.Must(&cluster.UpdateNode{Node: *old})
+	a.want(http.StatusConflict, "POST", "/webhooks", `{"webhook":{"name":"new","url":"https://example.org/","failed_only":true}}`, nil)
+	a.want(http.StatusCreated, "POST", "/webhooks", `{"webhook":{"name":"old","url":"https://hooks.slack.com/services/a"}}`, nil)
 }
 
 // Whatever the query, a member gets an answer without another project's events.

@@ -178,7 +178,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Post("/confirm-restore", handle(s.confirmRestore))
 		s.cephRoutes(r)
 		r.Get("/webhooks", handle(s.listWebhooks))
-		r.Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
+		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
 		r.Get("/tokens", handle(s.listTokens))
 		r.Post("/tokens", reply(http.StatusCreated, s.createToken))

@@ -1,6 +1,8 @@
 package clusterapi
 
 import (
+	"cmp"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // URLChecker knows which addresses the cluster may send requests to.
@@ -16,7 +19,8 @@ type URLChecker interface {
 	CheckURL(address string) error
 }
 
-// Webhook is a webhook as the API shows it. The secret is never shown.
+// Webhook is a webhook as the API shows it. The secret, the values of headers and the path of a chat
+// service's URL are never shown.
 type Webhook struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
@@ -24,23 +28,30 @@ type Webhook struct {
 	Actions   []string  `json:"actions"` // prefixes; empty: all
 	Signed    bool      `json:"signed"`  // it has a secret
 	Created   time.Time `json:"created"`
-	Delivered uint64    `json:"delivered"` // all events up to this ID were delivered
+	Delivered uint64    `json:"delivered"` // all events up to this ID were delivered or skipped
 	LastError string    `json:"last_error"`
-}
 
-// NewWebhook is the body of a request to create a webhook, below the key "webhook".
-type NewWebhook struct {
-	Name    string   `json:"name"`
-	URL     string   `json:"url"`
-	Secret  string   `json:"secret,omitempty"`
-	Actions []string `json:"actions,omitempty"`
+	Format     string   `json:"format"`
+	FailedOnly bool     `json:"failed_only"`
+	Headers    []string `json:"headers"` // their names
+	HasCA      bool     `json:"has_ca_cert"`
+	Skipped    uint64   `json:"skipped"` // the number of events that the receiver refused for good
 }
 
 func renderWebhook(w *cluster.Webhook) Webhook {
-	return Webhook{
+	shown := Webhook{
 		ID: w.ID, Name: w.Name, URL: w.URL, Actions: append([]string{}, w.Actions...), Signed: w.Secret != "",
-		Created: w.Created.Std(), Delivered: w.Cursor, LastError: w.LastError,
+		Created: w.Created.Std(), Delivered: w.Cursor, LastError: w.LastError, Skipped: w.Skipped,
+		Format: cmp.Or(string(w.Format), "json"), FailedOnly: w.FailedOnly, HasCA: w.CA != "",
+		Headers: append([]string{}, slices.Sorted(maps.Keys(w.Headers))...),
 	}
+	if u, err := usertext.URL(w.URL); err == nil && w.Format != cluster.WebhookJSON {
+		shown.URL = u.Scheme + "://" + u.Host + "/..." // the path is the credential
+	}
+	if _, err := rest.ActionPrefixes(w.Actions...); err != nil && w.LastError == "" { // 0.2.0 stored any filter
+		shown.LastError = err.Error()
+	}
+	return shown
 }
 
 func (s *server) listWebhooks(r *http.Request) (any, error) {
@@ -67,16 +78,12 @@ func (s *server) createWebhook(r *http.Request) (any, error) {
 	if s.URLs == nil {
 		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support webhooks.")
 	}
-	if err := s.URLs.CheckURL(req.URL); err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "The webhook's URL cannot be used: %v.", err)
-	}
 	res, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
 		if !view.AllKnow(cluster.EventCommands) {
 			return nil, cluster.Errorf(cluster.Conflict, "Webhooks cannot be used until all nodes are upgraded.")
 		}
-		return &cluster.CreateWebhook{Webhook: cluster.Webhook{
-			ID: rest.NewUUID(), Name: req.Name, URL: req.URL, Secret: req.Secret, Actions: req.Actions,
-		}}, nil
+		w, err := req.webhook(s.URLs, view.AllKnow(cluster.WebhookOptionCommands))
+		return &cluster.CreateWebhook{Webhook: w}, err
 	})
 	if err != nil {
 		return nil, err

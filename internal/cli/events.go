@@ -23,10 +23,11 @@ const eventPageSize = 1000
 
 // eventFlags are the flags of "kilonova events".
 type eventFlags struct {
-	follow, failed                               bool
-	since, server, object, project, user, action string
-	after                                        uint64
-	limit                                        int
+	follow, failed                       bool
+	since, server, object, project, user string
+	actions                              []string
+	after                                uint64
+	limit                                int
 }
 
 func newEventsCommand() *cobra.Command {
@@ -47,7 +48,7 @@ and "-o json" prints one event on each line.`
 	p.StringVar(&f.object, "object", "", "only the events of this object of any type, by name or ID")
 	p.StringVar(&f.project, "project", "", "only the events of this project, by name or ID")
 	p.StringVar(&f.user, "user", "", "only the requests of this user, by name or ID")
-	p.StringVar(&f.action, "action", "", "only actions that begin with this, e.g. server. or node.drain")
+	p.StringArrayVar(&f.actions, "action", nil, "only actions that begin with this, e.g. server. or node.drain; may be a list or given more than once")
 	p.BoolVar(&f.failed, "failed", false, "only failures")
 	cmd.MarkFlagsMutuallyExclusive("server", "object")
 	cmd.MarkFlagsMutuallyExclusive("limit", "since")
@@ -79,7 +80,7 @@ func (f *eventFlags) query() (url.Values, error) {
 	if f.limit < 0 || f.limit > cluster.MaxLogEvents {
 		return nil, usagef("--limit must be between 0 and %d", cluster.MaxLogEvents)
 	}
-	q := url.Values{"object": {cmp.Or(f.server, f.object)}, "project": {f.project}, "user": {f.user}, "action": {f.action}}
+	q := url.Values{"object": {cmp.Or(f.server, f.object)}, "project": {f.project}, "user": {f.user}, "action": {strings.Join(f.actions, ",")}}
 	if f.server != "" {
 		q.Set("type", "server")
 	}

@@ -11,19 +11,28 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // maxSecretFile is far above the longest secret that the API accepts.
 const maxSecretFile = 4096
+
+// maxHeaderFile is the size in bytes of the largest file with headers.
+const maxHeaderFile = 64 << 10
 
 var webhookColumns = []column[clusterapi.Webhook]{
 	{"ID", "id", func(w clusterapi.Webhook) any { return w.ID }},
 	{"Name", "name", func(w clusterapi.Webhook) any { return w.Name }},
 	{"URL", "url", func(w clusterapi.Webhook) any { return w.URL }},
 	{"Actions", "actions", func(w clusterapi.Webhook) any { return w.Actions }},
+	{"Format", "format", func(w clusterapi.Webhook) any { return w.Format }},
+	{"Failures only", "failed_only", func(w clusterapi.Webhook) any { return w.FailedOnly }},
+	{"", "headers", func(w clusterapi.Webhook) any { return w.Headers }},
+	{"", "has_ca_cert", func(w clusterapi.Webhook) any { return w.HasCA }},
 	{"Signed", "signed", func(w clusterapi.Webhook) any { return w.Signed }},
 	{"", "created", func(w clusterapi.Webhook) any { return w.Created }},
 	{"", "delivered", func(w clusterapi.Webhook) any { return w.Delivered }},
+	{"Skipped", "skipped", func(w clusterapi.Webhook) any { return w.Skipped }},
 	{"Last error", "last_error", func(w clusterapi.Webhook) any { return w.LastError }},
 }
 
@@ -48,29 +57,81 @@ func newWebhookCommand() *cobra.Command {
 	return cmd
 }
 
+// webhookFlags are the flags of "webhook create".
+type webhookFlags struct {
+	hook               clusterapi.NewWebhook
+	secretFile, caFile string
+	headers            []string
+}
+
 func newWebhookCreateCommand() *cobra.Command {
-	var hook clusterapi.NewWebhook
-	var secretFile string
-	cmd := clusterCommand("create NAME URL", "Create a webhook", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
-		hook.Name, hook.URL = args[0], args[1]
-		if secretFile != "" {
-			if hook.Secret, err = readSecret(cmd.InOrStdin(), secretFile); err != nil {
-				return fmt.Errorf("--secret-file: %w", err)
-			}
+	var o webhookFlags
+	cmd := clusterCommand("create NAME URL", "Create a webhook", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		o.hook.Name, o.hook.URL = args[0], args[1]
+		if err := o.readFiles(cmd.InOrStdin()); err != nil {
+			return err
 		}
 		var res struct{ Webhook clusterapi.Webhook }
-		if err := l.call(cmd.Context(), http.MethodPost, "/webhooks", map[string]any{"webhook": hook}, &res); err != nil {
+		if err := l.call(cmd.Context(), http.MethodPost, "/webhooks", map[string]any{"webhook": o.hook}, &res); err != nil {
 			return err
 		}
 		return printOne(l.out, webhookColumns, res.Webhook)
 	})
-	cmd.Long = `Create a webhook. The leader sends every later event to the URL in a POST request.
+	cmd.Long = `Create a webhook. The leader sends every later event to the URL in a POST request. Slack,
+Mattermost and Discord are recognized by their URLs, and get a sentence for each event.
 
-The URL must be on the public internet, or in an address range of the setting import-from.`
-	cmd.Example = "  kilonova webhook create alerts https://hooks.example.com/kilonova --action node. --action server.error"
-	cmd.Flags().StringVar(&secretFile, "secret-file", "", "file with the secret that signs each request; - reads standard input")
-	cmd.Flags().StringArrayVar(&hook.Actions, "action", nil, "send only actions that begin with this; may be given more than once (default: all)")
+The URL must be on the public internet, or in an address range of the setting import-from. A user
+and a password in it are sent with basic authentication. If URL is -, it is read from standard input.`
+	cmd.Example = `  kilonova webhook create chat https://hooks.slack.com/services/T0/B0/TOKEN --failed
+  kilonova webhook create alerts https://hooks.example.com/kilonova --action node. --action server.error`
+	f := cmd.Flags()
+	f.StringVar(&o.secretFile, "secret-file", "", "file with the secret that signs each request; - reads standard input")
+	f.StringArrayVar(&o.hook.Actions, "action", nil, "send only actions that begin with this; may be a list or given more than once (default: all)")
+	f.BoolVar(&o.hook.FailedOnly, "failed", false, "send only failures")
+	f.StringVar(&o.hook.Format, "format", "", "json, slack, mattermost or discord (default: by the URL, else json)")
+	f.StringArrayVar(&o.headers, "header", nil, "header to send, as `'NAME: VALUE'`, or @FILE with one on each line; may be given more than once")
+	f.StringVar(&o.caFile, "ca-file", "", "`file` with the CA certificates of the receiver (default: the leader's trust store)")
+	choices(cmd, "format", "json", "slack", "mattermost", "discord")
 	return cmd
+}
+
+// readFiles completes the request from the files that the flags name.
+func (o *webhookFlags) readFiles(stdin io.Reader) (err error) {
+	if o.hook.URL == "-" {
+		if o.hook.URL, err = readSecret(stdin, "-"); err != nil {
+			return fmt.Errorf("read the URL: %w", err)
+		}
+	}
+	if o.secretFile != "" {
+		if o.hook.Secret, err = readSecret(stdin, o.secretFile); err != nil {
+			return fmt.Errorf("--secret-file: %w", err)
+		}
+	}
+	if o.caFile != "" {
+		if o.hook.CACert, err = readCAFile(stdin, o.caFile); err != nil {
+			return fmt.Errorf("--ca-file: %w", err)
+		}
+	}
+	o.hook.Headers = map[string]string{}
+	for _, text := range o.headers {
+		if path, ok := strings.CutPrefix(text, "@"); ok {
+			if text, err = readAtMost(stdin, path, maxHeaderFile); err != nil {
+				return fmt.Errorf("--header: %w", err)
+			}
+		}
+		lines := strings.FieldsFunc(usertext.Trim(text), func(r rune) bool { return r == '\n' || r == '\r' })
+		if len(lines) == 0 {
+			return usagef("--header is empty")
+		}
+		for _, line := range lines {
+			name, value, ok := strings.Cut(line, ":")
+			if _, twice := o.hook.Headers[name]; !ok || twice { // the line may hold a secret
+				return usagef("each --header must have the form 'NAME: VALUE', and a name of its own")
+			}
+			o.hook.Headers[name] = value
+		}
+	}
+	return nil
 }
 
 // readSecret reads a file's one line, without a byte order mark and surrounding white space.

@@ -23,6 +23,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const (
@@ -78,11 +80,20 @@ func New(inside []netip.Prefix, ours func(netip.Addr) bool) *Client {
 
 // Check refuses what is no address of a file on the web. Whether it may be reached shows when it is asked.
 func Check(address string) error {
-	u, err := url.Parse(address)
+	_, err := checked(address)
+	return err
+}
+
+// checked reads an address as people write it, and checks it.
+func checked(address string) (*url.URL, error) {
+	u, err := usertext.URL(address)
 	if err != nil {
-		return Refusal("it is not a URL")
+		if other, notURL := url.Parse(address); notURL == nil && check(other) != nil {
+			return nil, check(other)
+		}
+		return nil, Refusal(err.Error())
 	}
-	return check(u)
+	return u, check(u)
 }
 
 func check(u *url.URL) error {
@@ -134,10 +145,11 @@ func bare(err error) error {
 // Open asks for a file, and gives its bytes and how many there are; -1: that is not said. They come as long as ctx lasts. The caller closes them. A Refusal says that the address is
 // not to be asked.
 func (c *Client) Open(ctx context.Context, address string) (io.ReadCloser, int64, error) {
-	if err := Check(address); err != nil {
+	u, err := checked(address)
+	if err != nil {
 		return nil, 0, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return nil, 0, Refusal("it is not a URL")
 	}

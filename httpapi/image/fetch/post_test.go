@@ -1,13 +1,16 @@
 package fetch
 
 import (
+	"encoding/pem"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // A server on loopback is reached only if the operator allows it, by address or by name, and its
@@ -42,5 +45,24 @@ func TestPost_ObeysTheAddressRules(t *testing.T) {
 	}
 	if closed.CheckURL(server.URL) == nil || open.CheckURL(server.URL) != nil {
 		t.Error("CheckURL does not apply the rules to a literal address")
+	}
+}
+
+func TestSend_TrustsTheGivenCAAndReportsTheStatus(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Retry-After", "7")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}))
+	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	server.StartTLS()
+	defer server.Close()
+	client := New(prefixes("127.0.0.1/32"), func(netip.Addr) bool { return false })
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	err := client.Send(t.Context(), Message{URL: server.URL + " ", Header: http.Header{}, CA: string(ca)})
+	if err != (StatusError{Code: http.StatusTooManyRequests, RetryAfter: 7 * time.Second}) {
+		t.Errorf("with the CA: %v", err)
+	}
+	if err := client.Post(t.Context(), server.URL, http.Header{}, nil); err == nil || !strings.Contains(err.Error(), "not trusted") {
+		t.Errorf("without the CA: %v", err)
 	}
 }

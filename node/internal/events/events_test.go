@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/image/fetch"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 )
 
@@ -133,7 +133,8 @@ type receivers struct {
 	got    []string
 }
 
-func (r *receivers) Post(ctx context.Context, address string, header http.Header, body []byte) error {
+func (r *receivers) Send(ctx context.Context, m fetch.Message) error {
+	address, header, body := m.URL, m.Header, m.Body
 	if address == "hangs" {
 		<-ctx.Done()
 		return ctx.Err()

@@ -3,12 +3,15 @@ import { useList } from "../../api/query";
 import {
   Badge,
   Button,
+  CheckField,
   confirmDelete,
   FormDialog,
   Loaded,
   openDialog,
   Section,
+  SelectField,
   Table,
+  TextAreaField,
   TextField,
 } from "../../components";
 import { nameOf, printable } from "../../format";
@@ -18,6 +21,9 @@ interface Webhook {
   name: string;
   url: string;
   actions: string[];
+  format: string;
+  failed_only: boolean;
+  skipped: number;
   last_error: string;
 }
 
@@ -25,6 +31,24 @@ const path = `${cluster}/webhooks`;
 
 /** Leaves out the path and the query, which often hold a token. */
 const siteOf = (url: string) => (URL.canParse(url) ? new URL(url).origin : "");
+
+const formats = [
+  { value: "", label: "Recognize from the URL" },
+  { value: "slack", label: "Slack" },
+  { value: "mattermost", label: "Mattermost" },
+  { value: "discord", label: "Discord" },
+  { value: "json", label: "JSON" },
+];
+
+/** Reads one "Name: value" from each line. The API refuses the empty name of a line without a colon. */
+function headersOf(text: string): Record<string, string> {
+  const lines = text.split("\n").filter((line) => line.trim());
+  const pairs = lines.map((line): [string, string] => {
+    const colon = line.indexOf(":");
+    return colon < 0 ? ["", line] : [line.slice(0, colon), line.slice(colon + 1)];
+  });
+  return Object.fromEntries(pairs);
+}
 
 function AddWebhookDialog() {
   return (
@@ -42,12 +66,17 @@ function AddWebhookDialog() {
               .text("actions")
               .split(/[\s,]+/)
               .filter(Boolean),
+            failed_only: values.checked("failed"),
+            format: values.text("format"),
+            headers: headersOf(values.raw("headers")),
+            ca_cert: values.raw("ca"),
           },
         })
       }
     >
       <TextField name="name" label="Name" required />
       <TextField name="url" label="URL" type="url" required placeholder="https://" />
+      <SelectField name="format" label="Format" options={formats} />
       <TextField
         name="secret"
         label="Secret"
@@ -60,6 +89,14 @@ function AddWebhookDialog() {
         label="Actions"
         placeholder="node. server.error"
         hint="Optional. Only events whose action starts with one of these are sent."
+      />
+      <CheckField name="failed" label="Send only failures" />
+      <TextAreaField name="headers" label="Headers" rows={2} hint="Optional. One Name: value on each line." />
+      <TextAreaField
+        name="ca"
+        label="CA certificates"
+        rows={2}
+        hint="Optional. In PEM format, for a receiver with a private CA."
       />
     </FormDialog>
   );
@@ -94,9 +131,16 @@ export function Webhooks() {
               { title: "Name", cell: nameOf },
               { title: "Site", optional: true, cell: (hook) => <code>{siteOf(hook.url)}</code> },
               {
+                title: "Format",
+                optional: true,
+                cell: (hook) => formats.find(({ value }) => value === hook.format)?.label ?? "JSON",
+              },
+              {
                 title: "Actions",
                 optional: true,
-                cell: (hook) => printable(hook.actions.join(", ")) || "All",
+                cell: (hook) =>
+                  (printable(hook.actions.join(", ")) || "All") +
+                  (hook.failed_only ? " (failures only)" : ""),
               },
               {
                 title: "Delivery",
@@ -109,6 +153,7 @@ export function Webhooks() {
                     <Badge tone="good">no errors</Badge>
                   ),
               },
+              { title: "Skipped events", optional: true, cell: (hook) => hook.skipped },
             ]}
           />
         )}

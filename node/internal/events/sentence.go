@@ -1,0 +1,130 @@
+package events
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// The most characters that a sentence has of a name and of a message. With them, any sentence fits
+// into a message of every chat service.
+const (
+	maxSentenceName    = 80
+	maxSentenceMessage = 400
+)
+
+// predicates say what happened to the object of an event that the cluster made itself, after a success
+// and after a failure. Other actions are spelled out as they are.
+var predicates = map[string][2]string{
+	"server.active": {"is running"}, "server.stopped": {"has stopped"}, "server.paused": {"is paused"},
+	"server.suspended": {"is suspended"}, "server.rescued": {"is in rescue mode"}, "server.shelved": {"is shelved"},
+	"server.shelved_offloaded": {"is shelved and has left its node"}, "server.soft_deleted": {"is deleted and can still be restored"},
+	"server.deleted": {"is deleted"}, "server.error": {"is in the state ERROR"}, "server.fenced": {"is restarted"},
+	"server.migration_ended":  {"was migrated", "could not be migrated"},
+	"server.resize_ended":     {"was resized", "could not be resized"},
+	"server.evacuation_ended": {"was evacuated", "could not be evacuated"},
+	"server.failover_ended":   {"has failed over", "could not fail over"},
+
+	"node.joined": {"has joined the cluster"}, "node.became_leader": {"is the leader"}, "node.down": {"does not answer"},
+	"node.up": {"answers again"}, "node.declared_dead": {"was declared dead"}, "node.returned": {"is back"},
+	"node.fenced": {"was fenced"}, "node.unfenced": {"is no longer fenced"}, "node.fence_lost": {"has lost its fence"},
+	"node.fence_problem": {"has a problem with fencing"},
+	"cluster.restored":   {"has restored the cluster"}, "cluster.recovered": {"has recovered the cluster"},
+
+	"backup.completed": {"is complete"}, "backup.failed": {"has failed"}, "backup.damaged": {"is damaged"},
+	"backup.restored": {"was restored", "could not be restored"}, "backup.deleted": {"was deleted", "could not be deleted"},
+	"backup.verified":      {"was verified", "could not be verified"},
+	"backup_target.failed": {"cannot be used"}, "backup_target.recovered": {"can be used again"},
+	"backup_target.verified":  {"was verified", "could not be verified"},
+	"backup_target.collected": {"had its garbage collected", "could not have its garbage collected"},
+	"backup_schedule.failed":  {"did not save everything"}, "backup_schedule.skipped": {"skipped a backup"},
+	"backup_schedule.rescheduled": {"was rescheduled"},
+
+	"webhook.failed": {"is losing events"}, "webhook.recovered": {"receives events again"},
+	"events.suppressed": {"did not record some events"}, cluster.ActionEventsDropped: {"has lost events"},
+}
+
+// clusterByID is how messages name the source of a backup of the cluster's state.
+var clusterByID = regexp.MustCompile(`\bcluster [0-9a-f-]{36}`)
+
+// sentence describes an event in one line, in the Markdown that Slack, Mattermost and Discord share.
+func sentence(e *cluster.LogEvent, now time.Time) string {
+	object := strings.ReplaceAll(e.ObjectType, "_", " ")
+	if name := cmp.Or(e.ObjectName, e.Object); name != "" {
+		object += " " + literal(name, maxSentenceName)
+	}
+	if project := cmp.Or(e.ProjectName, string(e.Project)); project != "" && e.ObjectType != "project" && object != "" {
+		object += " in project " + literal(project, maxSentenceName)
+	}
+	_, verb, _ := strings.Cut(e.Action, ".")
+	verb = strings.ReplaceAll(verb, "_", " ")
+	var text string
+	predicate, known := predicates[e.Action]
+	if e.Failed {
+		predicate[0] = cmp.Or(predicate[1], predicate[0])
+	}
+	switch user := cmp.Or(e.UserName, string(e.User)); {
+	case known:
+		text = cmp.Or(object, "the event log") + " " + predicate[0]
+	case user != "":
+		text = "user " + literal(user, maxSentenceName) + request(verb, object, e.Failed)
+	default:
+		text = cmp.Or(object, "the cluster") + " reports: " + verb
+	}
+	if at := e.Time.Std(); now.Sub(at) > time.Minute { // the chat shows only when the message arrived
+		text += " (" + at.UTC().Format("2 Jan 15:04 UTC") + ")"
+	}
+	if text = strings.ToUpper(text[:1]) + text[1:]; e.Failed {
+		text = "⚠️ " + text
+	}
+	if e.Message == "" {
+		return text + "."
+	}
+	return text + ": " + literal(clusterByID.ReplaceAllString(e.Message, "the cluster's state"), maxSentenceMessage)
+}
+
+// request returns the predicate for a user's request.
+func request(verb, object string, failed bool) string {
+	switch {
+	case verb == "login":
+		verb = "log in"
+	case verb == "action":
+		verb = "act on"
+	case strings.Contains(verb, " ") && !strings.HasPrefix(verb, "live ") && !strings.HasPrefix(verb, "force "):
+		verb += " for" // the verb has its own object, as in "attach volume"
+	}
+	if failed {
+		return strings.TrimRight(" failed to "+verb+" "+object, " ")
+	}
+	return strings.TrimRight(" asked to "+verb+" "+object, " ")
+}
+
+// mention matches an @ that does not follow a letter or a digit, as it does in an email address.
+var mention = regexp.MustCompile(`\B@|_@`)
+
+// literal returns users' text as a code span, in which no service reads Markdown. Slack and Mattermost
+// read <!channel> and <URL|label> even there, so angle brackets are replaced, and a zero-width space
+// breaks up each mention.
+func literal(text string, limit int) string {
+	runes := []rune(strings.Map(func(r rune) rune {
+		switch {
+		case r == '`':
+			return '\''
+		case r == '<':
+			return '‹'
+		case r == '>':
+			return '›'
+		case !unicode.IsGraphic(r): // line ends, and changes of the writing direction
+			return ' '
+		}
+		return r
+	}, text))
+	if len(runes) > limit {
+		runes = append(runes[:limit-1], '…')
+	}
+	return "`" + mention.ReplaceAllString(string(runes), "$0\u200b") + "`"
+}
