@@ -252,7 +252,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 		checkText("The S3 region", t.S3.Region),
 		checkText("The S3 access key", t.S3.AccessKey),
 		checkText("The S3 secret key", t.S3.SecretKey),
-		checkLines("The CA certificate", t.S3.CACert, all.maxTargetCA()),
+		checkLines("The CA certificate", t.S3.CACert, all.caLimit()),
 	)
 }
 

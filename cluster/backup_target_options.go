@@ -62,11 +62,3 @@ func (t *tables) checkWritable(targetID string) *Error {
 	}
 	return nil
 }
-
-// maxTargetCA is the limit of a target's CA certificates. The larger one holds a system's whole bundle.
-func (t *tables) maxTargetCA() int {
-	if t.allKnow(BackupTargetOptionCommands) {
-		return 384 << 10
-	}
-	return maxLongText
-}

@@ -15,7 +15,7 @@ import (
 // backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
 func (s *server) backupRoutes(r chi.Router) {
 	r.Get("/backup-targets", s.forBackups(http.StatusOK, (*backupCall).listTargets))
-	withCA := r.With(rest.WithBodyLimit(maxTargetBody))
+	withCA := r.With(rest.WithBodyLimit(rest.MaxBodyWithCA))
 	withCA.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
 	r.Get("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).showTarget))
 	withCA.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))

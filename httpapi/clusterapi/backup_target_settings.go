@@ -10,9 +10,6 @@ import (
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
-// maxTargetBody leaves space for a CA file as people save it, with comments and escaped line breaks.
-const maxTargetBody = 2 * usertext.MaxCABundle
-
 // BackupS3 locates a bucket. SecretKey and CACert are only in requests.
 type BackupS3 struct {
 	URL       string  `json:"url,omitempty"`
