@@ -22,7 +22,7 @@ func (t *tables) bestNetworkNode(networks []NetworkID, load func(NodeID) int, av
 		if !t.suitsNetworks(n, records) || slices.Contains(avoid, n.ID) {
 			continue
 		}
-		penalty, used := networkPenalty(n, networks), load(n.ID)
+		penalty, used := networkPenalty(n, records), load(n.ID)
 		if best == "" || cmp.Or(cmp.Compare(penalty, bestPenalty), cmp.Compare(used, bestLoad)) < 0 {
 			best, bestPenalty, bestLoad = n.ID, penalty, used
 		}
@@ -30,12 +30,15 @@ func (t *tables) bestNetworkNode(networks []NetworkID, load func(NodeID) int, av
 	return best
 }
 
-func networkPenalty(n *Node, networks []NetworkID) int {
+func networkPenalty(n *Node, networks []*Network) int {
 	penalty := 0
 	if n.Service.Draining || n.Service.Disabled {
 		penalty++
 	}
-	if slices.ContainsFunc(n.Host.Network.DeadUplinks, func(id NetworkID) bool { return slices.Contains(networks, id) }) {
+	if slices.ContainsFunc(networks, func(network *Network) bool { return slices.Contains(n.Host.Network.DeadUplinks, network.ID) }) {
+		penalty += 2
+	}
+	if slices.ContainsFunc(networks, func(network *Network) bool { return network.External && n.CutOffFrom(network.ID) }) {
 		penalty += 2
 	}
 	return penalty

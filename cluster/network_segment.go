@@ -38,6 +38,12 @@ type HostNetwork struct {
 	DeadUplinks []NetworkID `json:"dead_uplinks,omitempty"`
 
 	Problems []string `json:"problems,omitempty"` // sentences for operators
+
+	// The remaining fields need HostNetworkCommands.
+
+	Tunnel      string         `json:"tunnel,omitempty"`      // its address for VXLAN; "": Node.Address
+	BridgeMTUs  map[string]int `json:"bridge_mtus,omitempty"` // by physical network
+	Unreachable []NetworkID    `json:"unreachable,omitempty"` // provider networks whose gateway does not answer it
 }
 
 // Reaches reports whether the node can attach ports to a network.

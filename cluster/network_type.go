@@ -22,7 +22,7 @@ func (v *View) PrivateMTU() int { return tablesOf(v).privateMTU() }
 func (t *tables) privateMTU() int {
 	underlay, overhead := 0, vxlanOverIPv4
 	for n := range values(&t.nodes) {
-		if a, err := netip.ParseAddr(n.Address); err == nil && a.Unmap().Is6() {
+		if a, err := netip.ParseAddr(n.TunnelAddress()); err == nil && a.Unmap().Is6() {
 			overhead = vxlanOverIPv6
 		}
 		if host := n.Host.Network; host.Ready && host.MTU > 0 && (underlay == 0 || host.MTU < underlay) {

@@ -148,6 +148,8 @@ func (n *Node) Clone() *Node {
 	c.Host.Traits = append([]string(nil), n.Host.Traits...)
 	c.Host.Quarantine = append([]string(nil), n.Host.Quarantine...)
 	c.Host.Network.DeadUplinks = slices.Clone(n.Host.Network.DeadUplinks)
+	c.Host.Network.Unreachable = slices.Clone(n.Host.Network.Unreachable)
+	c.Host.Network.BridgeMTUs = maps.Clone(n.Host.Network.BridgeMTUs)
 	c.Host.Network.Problems = slices.Clone(n.Host.Network.Problems)
 	if n.Lost != nil {
 		lost := *n.Lost

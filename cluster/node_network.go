@@ -1,0 +1,39 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+)
+
+// MaxUnreachable is how many networks a node's record can name as unreachable.
+const MaxUnreachable = 64
+
+// TunnelAddress returns the address at which the node sends and receives VXLAN packets.
+func (n *Node) TunnelAddress() string { return cmp.Or(n.Host.Network.Tunnel, n.Address) }
+
+// CutOffFrom reports whether the node has found that a provider network's gateway does not answer it.
+func (n *Node) CutOffFrom(id NetworkID) bool { return slices.Contains(n.Host.Network.Unreachable, id) }
+
+// BridgeMTUs returns the smallest and the largest MTU of the nodes' bridges for a physical network.
+// Both are 0 if no node has reported one.
+func (v *View) BridgeMTUs(physical string) (smallest, largest int) {
+	for n := range v.Nodes() {
+		if mtu := n.Host.Network.BridgeMTUs[physical]; mtu > 0 {
+			smallest, largest = min(cmp.Or(smallest, mtu), mtu), max(largest, mtu)
+		}
+	}
+	return smallest, largest
+}
+
+// check checks the fields that HostNetworkCommands added.
+func (h *HostNetwork) check() *Error {
+	if h.Tunnel != "" {
+		if err := checkAddress("The node's tunnel address", h.Tunnel); err != nil {
+			return err
+		}
+	}
+	return firstOf(
+		checkAmount("The number of the node's unreachable networks", int64(len(h.Unreachable)), 0, MaxUnreachable),
+		checkAmount("The number of the node's bridge MTUs", int64(len(h.BridgeMTUs)), 0, maxBridges),
+	)
+}
