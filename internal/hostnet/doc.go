@@ -6,6 +6,8 @@
 //   - vswitch builds each network's namespace, with its bridge, uplink, ports and security groups.
 //   - fence announces the external addresses that the host holds, and silences former holders.
 //   - services answers the guests' DHCP, DNS and metadata requests and advertises routers.
+//   - provider reads the operator's bridges, follows the host's links, and probes the gateways of
+//     provider networks.
 //   - routing builds each router's namespace, with its routes and address translation.
 //   - balancer builds each load balancer's namespace, and checks the health of its members.
 //   - neighbors and limits keep one project from filling the kernel tables that all namespaces share.

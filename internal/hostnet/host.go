@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/internal/hostnet/balancer"
 	"github.com/kilonova/kilonova/internal/hostnet/fence"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/routing"
 	"github.com/kilonova/kilonova/internal/hostnet/services"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -43,8 +44,11 @@ type Config struct {
 	// Confirm tells from a current view whether this host holds a port, and that view's index.
 	Confirm func(ctx context.Context, network, port string) (epoch uint64, held bool, err error)
 
-	// UplinksChanged is called when DeadUplinks may have another answer.
+	// UplinksChanged is called when DeadUplinks or Gateways may have another answer.
 	UplinksChanged func()
+
+	// AnswersOthers reports whether the gateway of a provider network answers another host.
+	AnswersOthers func(network string) bool
 
 	// ReportHealth receives the failed members of a load balancer. See balancer.Config.Report.
 	ReportHealth func(balancer string, down []string)
@@ -55,6 +59,7 @@ type Host struct {
 	dir       *netns.Dir
 	switches  *vswitch.Switches
 	routing   *routing.Routers
+	gateways  *provider.Gateways
 	networks  *resources[spec.Network]
 	routers   *resources[spec.Router]
 	balancers *resources[spec.Balancer]
@@ -67,6 +72,7 @@ type Host struct {
 
 	syncing chan struct{} // holds a value during Sync
 	epoch   atomic.Uint64 // the index of the plan that Sync applies
+	tunnel  atomic.Pointer[netip.Addr]
 }
 
 // New returns a Host. It changes nothing in the kernel until Sync.
@@ -74,11 +80,16 @@ func New(c Config) *Host {
 	h := &Host{dir: c.Dir, syncing: make(chan struct{}, 1)}
 	h.work, h.abort = context.WithCancelCause(context.Background())
 	h.switches = vswitch.New(vswitch.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, PortConnections: c.PortConnections})
-	h.routing = routing.New(routing.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, Changed: c.UplinksChanged})
+	h.routing = routing.New(routing.Config{Dir: c.Dir, Log: c.Log, Tunnel: c.Tunnel, Changed: c.UplinksChanged, Settling: h.settling})
+	h.gateways = provider.NewGateways(provider.Config{
+		Dir: c.Dir, Log: c.Log, Changed: c.UplinksChanged, AnswersOthers: c.AnswersOthers, Settling: h.settling,
+	})
+	h.tunnel.Store(&c.Tunnel)
 	h.networks = newResources[spec.Network]("network", spec.NetworkPrefix,
 		h.switches,
 		fence.New(fence.Config{Dir: c.Dir, Log: c.Log, Epoch: h.epoch.Load, Confirm: c.Confirm}),
 		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forwarders: c.Forwarders}),
+		h.gateways,
 	)
 	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
 	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix,

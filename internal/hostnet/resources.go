@@ -153,12 +153,17 @@ func (r *resources[T]) recheck(count int) {
 		chosen = append(chosen, r.cursor)
 	}
 	r.mu.Unlock()
-	for _, id := range chosen {
+	r.repair(chosen)
+}
+
+// repair has the next batch compare some resources with the kernel.
+func (r *resources[T]) repair(ids []string) {
+	for _, id := range ids {
 		for _, l := range r.layers {
 			l.Forget(id)
 		}
 	}
-	r.schedule(chosen...)
+	r.schedule(ids...)
 }
 
 func (r *resources[T]) close() {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -66,16 +67,16 @@ func (p *Prober) checkBridges(ns *netns.Namespace, plan Plan) (findings []Findin
 }
 
 // ensurePort returns the near end of a veth pair whose other end is a port of the bridge. That end
-// has the highest MAC and the bridge's MTU, so the bridge keeps its own.
+// has the highest MAC and a large MTU, so the bridge keeps its own.
 func (p *Prober) ensurePort(ns *netns.Namespace, bridgeName, name string) (netlink.Link, error) {
 	host := p.Dir.Host()
-	bridge, err := host.LinkByName(bridgeName)
+	bridge, err := provider.ReadBridge(host, bridgeName)
 	if err != nil {
 		return nil, err
 	}
 	near, nearErr := ns.LinkByName(name)
 	if far, err := host.LinkByName(name); err == nil {
-		if nearErr == nil && far.Attrs().MasterIndex == bridge.Attrs().Index && near.Attrs().Flags&net.FlagUp != 0 {
+		if nearErr == nil && far.Attrs().MasterIndex == bridge.Index && far.Attrs().MTU == bridge.PortMTU() && near.Attrs().Flags&net.FlagUp != 0 {
 			return near, nil
 		}
 		if err := host.LinkDel(far); err != nil {
@@ -83,7 +84,7 @@ func (p *Prober) ensurePort(ns *netns.Namespace, bridgeName, name string) (netli
 		}
 	}
 	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU, attrs.HardwareAddr = name, bridge.Attrs().MTU, net.HardwareAddr{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}
+	attrs.Name, attrs.MTU, attrs.HardwareAddr = name, bridge.PortMTU(), net.HardwareAddr{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}
 	far := netlink.NewVeth(attrs)
 	far.PeerName, far.PeerNamespace = name, ns.Fd()
 	if err := host.LinkAdd(far); err != nil {
@@ -96,7 +97,7 @@ func (p *Prober) ensurePort(ns *netns.Namespace, bridgeName, name string) (netli
 	entry := &netlink.Neigh{
 		LinkIndex: far.Index, Family: unix.AF_BRIDGE, Flags: netlink.NTF_MASTER, State: netlink.NUD_NOARP, HardwareAddr: near.Attrs().HardwareAddr,
 	}
-	if err := errors.Join(host.LinkSetMaster(far, bridge), host.LinkSetUp(far), host.NeighSet(entry)); err != nil {
+	if err := errors.Join(host.LinkSetMasterByIndex(far, bridge.Index), host.LinkSetUp(far), host.NeighSet(entry)); err != nil {
 		return nil, err
 	}
 	return near, ns.LinkSetUp(near)

@@ -63,7 +63,8 @@ func (p *Prober) checkTunnels(ns *netns.Namespace, plan Plan) ([]Finding, error)
 // ensureTunnel replaces the VXLAN device if it is not the one that this Prober made for the plan.
 func (p *Prober) ensureTunnel(ns *netns.Namespace, plan Plan) error {
 	link, err := ns.LinkByName(tunnelLink)
-	if v, ok := link.(*netlink.Vxlan); !ok || p.peers == nil || v.MTU != plan.MTU || v.Port != plan.Port.Number() {
+	v, ok := link.(*netlink.Vxlan)
+	if !ok || p.peers == nil || v.MTU != plan.MTU || v.Port != plan.Port.Number() || !v.SrcAddr.Equal(plan.Self.Tunnel.AsSlice()) {
 		if err := removeLinks(ns, func(l netlink.Link) bool { return l.Attrs().Name == tunnelLink }); err != nil {
 			return err
 		}

@@ -11,17 +11,19 @@ import (
 type neighborProbe struct {
 	router  *router
 	gateway hop
+	network string // the ID of the external network
 	subnets string // of the external network
+	config  *Config
 }
 
 // probe returns nil if the router has no upstream gateway on this host. It prefers IPv4's.
-func (l *layout) probe(r *router) prober {
+func (l *layout) probe(r *router, config *Config) prober {
 	if l.gateway == nil {
 		return nil
 	}
 	for _, ipv6 := range []bool{false, true} {
 		if _, gateway := l.upstream(l.gateway, ipv6); gateway.IsValid() {
-			p := neighborProbe{router: r, gateway: hop{l.gateway.index, gateway}}
+			p := neighborProbe{router: r, gateway: hop{l.gateway.index, gateway}, network: l.ExternalNetwork, config: config}
 			for _, s := range l.External {
 				p.subnets += " " + s.Prefix.String()
 			}
@@ -53,6 +55,10 @@ func (p neighborProbe) send() (known bool) {
 func (p neighborProbe) answered() (answered bool) {
 	p.withEntry(func(n netlink.Neigh) { answered = n.State&(netlink.NUD_REACHABLE|netlink.NUD_PERMANENT) != 0 })
 	return answered
+}
+
+func (p neighborProbe) settling() bool {
+	return p.config.Settling != nil && p.config.Settling(p.network)
 }
 
 // withEntry calls f with the gateway's neighbour entry, or with the zero value if there is none.

@@ -23,6 +23,10 @@ type Config struct {
 
 	// Changed is called when DeadUplinks has another answer. It may be nil, and must not block.
 	Changed func()
+
+	// Settling reports whether spanning tree still blocks this host's new link to a network. It may
+	// be nil.
+	Settling func(network string) bool
 }
 
 // Routers is the routers of one host. Create it with New.
@@ -54,6 +58,10 @@ func New(c Config) *Routers {
 
 // Close stops the probes. The routers keep forwarding.
 func (rs *Routers) Close() { rs.uplinks.close() }
+
+// SetTunnel changes the host's address for VXLAN, from each router's next Apply on. It must not run
+// concurrently with Apply.
+func (rs *Routers) SetTunnel(address netip.Addr) { rs.config.Tunnel = address }
 
 // DeadUplinks returns the sorted IDs of the routers whose gateway port is on this host and whose
 // upstream gateway has not answered for about three seconds. An upstream gateway that has not yet
@@ -137,7 +145,7 @@ func (rs *Routers) apply(ctx context.Context, r *router, want *spec.Router) erro
 	if replaced || rerouted && r.rules != "" {
 		syncErr = errors.Join(syncErr, deleteStaleConnections(ns, l))
 	}
-	rs.uplinks.watch(want.ID, l.probe(r))
+	rs.uplinks.watch(want.ID, l.probe(r, &rs.config))
 	return errors.Join(transitErr, missingErr, guardErr, upErr, syncErr)
 }
 

@@ -31,6 +31,7 @@ type prober interface {
 	upstream() string   // equal for the routers that share a gateway
 	send() (known bool) // known: the gateway has answered this router before
 	answered() bool     // since send
+	settling() bool     // spanning tree does not let the probes pass yet
 }
 
 // uplinkMonitor finds the routers whose upstream gateway does not answer. Routers that share a
@@ -132,7 +133,13 @@ func (m *uplinkMonitor) watch(id string, p prober) {
 func (m *uplinkMonitor) round() {
 	answers := map[*watchedRouter]bool{}
 	for _, w := range m.pending {
-		answers[w] = w.answered()
+		m.mu.Lock()
+		seen := w.group.seen
+		m.mu.Unlock()
+		// A link that never worked gets the time that spanning tree needs. One that did is an outage.
+		if answered := w.answered(); answered || seen || !w.settling() {
+			answers[w] = answered
+		}
 	}
 	m.mu.Lock()
 	m.count(answers)

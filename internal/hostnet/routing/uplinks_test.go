@@ -13,6 +13,7 @@ import (
 // fakeUpstream answers the probes of all routers but the broken one, unless it is down.
 type fakeUpstream struct {
 	down   bool
+	waits  bool // spanning tree blocks the link
 	broken int
 	probes int
 }
@@ -24,6 +25,7 @@ type fakeProbe struct {
 
 func (p fakeProbe) upstream() string { return "gateway" }
 func (p fakeProbe) send() bool       { p.probes++; return false }
+func (p fakeProbe) settling() bool   { return p.waits }
 func (p fakeProbe) answered() bool   { return !p.down && p.broken != p.router }
 
 // roundsUntil runs rounds until a number of routers is dead, and returns how many it took.
@@ -105,5 +107,24 @@ func TestDeadUplinks_FollowsTheProviderLink(t *testing.T) {
 			must(t, c.Wire.LinkSetUp(ht.Link(t, c.Wire, "x1")))
 			eventually(t, "both routers are alive", func() bool { return len(h.routers.DeadUplinks()) == 0 })
 		})
+	}
+}
+
+// Spanning tree blocks a new link for longer than a gateway gets for its first answer. The router
+// stays. Once the link has worked, the same blocking is an outage.
+func TestUplinks_ANewLinkMayWaitForSpanningTree(t *testing.T) {
+	u := &fakeUpstream{down: true, waits: true}
+	m := newUplinkMonitor(slog.New(slog.DiscardHandler), nil)
+	m.watch("1", fakeProbe{u, 1})
+	for range 3 * maxFirstMisses {
+		if m.round(); len(m.deadRouters()) > 0 {
+			t.Fatal("the uplink is dead while spanning tree blocks it")
+		}
+	}
+	u.down = false
+	m.round()
+	u.down = true
+	if rounds := roundsUntil(t, m, 1); rounds != maxMisses {
+		t.Errorf("an outage was found after %d rounds, want %d", rounds, maxMisses)
 	}
 }

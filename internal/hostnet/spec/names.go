@@ -81,6 +81,9 @@ func Token(id string) string {
 // TapName returns the name of a guest port's tap device in the host's namespace.
 func TapName(port string) string { return "knt" + Token(port) }
 
+// UplinkPeerName returns the name of the port by which a flat network is in its provider bridge.
+func UplinkPeerName(network string) string { return "knu" + Token(network) }
+
 // PeerName returns the name of a port's link in the namespace of its router or load balancer.
 func PeerName(port string) string { return "e" + Token(port) }
 

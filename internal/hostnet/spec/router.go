@@ -20,8 +20,9 @@ type Router struct {
 
 	// External are the subnets of the external network. The first of each IP version that has a
 	// Gateway and an address of the gateway port provides the default route.
-	External []Subnet
-	Gateway  *ExternalPort // only on the gateway host
+	External        []Subnet
+	ExternalNetwork string        // its ID
+	Gateway         *ExternalPort // only on the gateway host
 
 	FloatingIPs []FloatingIP // those that this host holds or is about to hold
 

@@ -131,6 +131,14 @@ func (s *Switches) Remove(_ context.Context, id string) error {
 	return nil
 }
 
+// SetTunnel changes the host's address for VXLAN. A network follows when it is forgotten and
+// applied again. It must not run concurrently with Apply.
+func (s *Switches) SetTunnel(address netip.Addr) {
+	s.protection.mu.Lock()
+	defer s.protection.mu.Unlock()
+	s.config.Tunnel = address.Unmap()
+}
+
 // Forget makes the next Apply of the network compare its spec with the kernel, and repair what
 // somebody else has changed.
 func (s *Switches) Forget(id string) {

@@ -61,9 +61,10 @@ func TestApply_FlatNetworkLeavesTheProviderBridgeAsItIs(t *testing.T) {
 		t.Errorf("the bridge changed from %s and %d to %s and %d", before.HardwareAddr, before.MTU, after.HardwareAddr, after.MTU)
 	}
 
-	// A bridge without ports would take the MAC of its first one.
+	// A bridge that the host uses and that has no ports would take the MAC of its first one.
 	host := h2.Dir.Host()
 	ht.Must(t, host.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "uplink"}}))
+	ht.Configure(t, host, "uplink", prefixes(200)...)
 	empty := ht.Link(t, host, "uplink").Attrs().HardwareAddr.String()
 	h2.Apply(&spec.Network{ID: "isolated", MTU: 1500, Uplink: spec.Uplink{Bridge: "uplink"}})
 	if got := ht.Link(t, host, "uplink").Attrs().HardwareAddr.String(); got != empty {

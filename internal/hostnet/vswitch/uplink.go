@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -76,10 +77,8 @@ func (n *network) ensureVLAN(want *spec.Network) error {
 		return err
 	}
 	id := want.Uplink.VLAN
-	if bridge.VlanFiltering != nil && *bridge.VlanFiltering {
-		if err := n.host.BridgeVlanAdd(bridge, id, false, false, true, false); err != nil {
-			return fmt.Errorf("add VLAN %d to provider bridge %s: %w", id, bridge.Name, err)
-		}
+	if err := bridge.Admit(n.host, want); err != nil {
+		return err
 	}
 	if v, ok := n.uplink.(*netlink.Vlan); ok && v.VlanId == int(id) && v.ParentIndex == bridge.Index {
 		return nil
@@ -130,13 +129,13 @@ func (n *network) replaceUplink(want *spec.Network, link netlink.Link) error {
 }
 
 // ensureFlat joins the switch to the provider bridge by a veth pair. A bridge takes the lowest MAC
-// and the smallest MTU of its ports, so the end that is in it has a high MAC and the bridge's MTU.
+// and the smallest MTU of its ports, so the end that is in it has a high MAC and a large MTU.
 func (n *network) ensureFlat(want *spec.Network) error {
 	bridge, err := n.providerBridge(want)
 	if err != nil {
 		return err
 	}
-	name := uplinkPrefix + spec.Token(want.ID)
+	name := spec.UplinkPeerName(want.ID)
 	var peer netlink.Link
 	if n.uplink != nil {
 		if peer, err = findPeer(n.uplink, n.host, name); err != nil {
@@ -148,7 +147,7 @@ func (n *network) ensureFlat(want *spec.Network) error {
 			return err
 		}
 		veth := newVeth(spec.UplinkLink, want.MTU, name, n.host)
-		veth.PeerMTU, veth.PeerHardwareAddr = uint32(bridge.MTU), net.HardwareAddr{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}
+		veth.PeerMTU, veth.PeerHardwareAddr = uint32(bridge.PortMTU()), net.HardwareAddr{0xfe, 0xff, 0xff, 0xff, 0xff, 0xff}
 		if err := addVeth(n.ns, n.host, veth); err != nil {
 			return err
 		}
@@ -157,37 +156,41 @@ func (n *network) ensureFlat(want *spec.Network) error {
 			return err
 		}
 	}
-	if err := errors.Join(setMTU(n.host, peer, bridge.MTU), disableIPv6(n.host, peer)); err != nil {
+	if err := errors.Join(setMTU(n.host, peer, bridge.PortMTU()), disableIPv6(n.host, peer)); err != nil {
 		return err
 	}
 	if peer.Attrs().MasterIndex != bridge.Index {
 		if err := n.joinProvider(peer, bridge); err != nil {
 			return fmt.Errorf("add %s to provider bridge %s: %w", name, bridge.Name, err)
 		}
+		if bridge, err = n.providerBridge(want); err != nil { // it has the new port now
+			return err
+		}
+	}
+	if err := bridge.Admit(n.host, want); err != nil {
+		return err
 	}
 	return errors.Join(setUp(n.ns, n.uplink, true), setUp(n.host, peer, true), syncCarrier(n.host, peer), syncCarrier(n.ns, n.uplink))
 }
 
-func (n *network) joinProvider(link netlink.Link, bridge *netlink.Bridge) error {
-	if err := n.host.LinkSetMaster(link, bridge); err != nil {
+func (n *network) joinProvider(link netlink.Link, bridge *provider.Bridge) error {
+	if err := n.host.LinkSetMasterByIndex(link, bridge.Index); err != nil {
 		return err
 	}
 	// A bridge that had no port takes the MAC of its first one, however high that is.
 	after, err := n.host.LinkByIndex(bridge.Index)
-	if err != nil || bytes.Equal(after.Attrs().HardwareAddr, bridge.HardwareAddr) || len(bridge.HardwareAddr) == 0 {
+	if err != nil || bytes.Equal(after.Attrs().HardwareAddr, bridge.MAC) || len(bridge.MAC) == 0 {
 		return err
 	}
-	return n.host.LinkSetHardwareAddr(bridge, bridge.HardwareAddr)
+	// Setting a MAC fixes it for good. A bridge without an address may be one that a network manager
+	// is still building, and must stay free to take the MAC of its NIC.
+	addresses, err := consistent(func() ([]netlink.Addr, error) { return n.host.AddrList(after, netlink.FAMILY_ALL) })
+	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.IP.IsGlobalUnicast() }) {
+		return err
+	}
+	return n.host.LinkSetHardwareAddr(after, bridge.MAC)
 }
 
-func (n *network) providerBridge(want *spec.Network) (*netlink.Bridge, error) {
-	link, err := findLink(n.host, want.Uplink.Bridge)
-	if err != nil {
-		return nil, err
-	}
-	bridge, ok := link.(*netlink.Bridge)
-	if !ok {
-		return nil, fmt.Errorf("this host has no bridge named %q", want.Uplink.Bridge)
-	}
-	return bridge, nil
+func (n *network) providerBridge(want *spec.Network) (*provider.Bridge, error) {
+	return provider.ReadBridge(n.host, want.Uplink.Bridge)
 }
