@@ -57,6 +57,12 @@ type Networks struct {
 	// Zero is the default, and a negative number is no limit.
 	PortConnections int
 
+	// TunnelAddress is this host's address for VXLAN. The zero value stands for the bind address.
+	TunnelAddress netip.Addr
+
+	// TunnelMTU is the MTU of the path between the hosts' tunnel addresses. 0: that of the interface.
+	TunnelMTU int
+
 	API APIAccess
 }
 
@@ -200,7 +206,7 @@ func (c *Config) Validate() error {
 	if c.TokenLife <= 0 {
 		return errors.New("--token-life must be above 0")
 	}
-	return errors.Join(c.API.validate(c.APITLS), c.Capacity.validate(), c.Live.validate(), c.Hypervisor.validate(), c.Hypervisor.validateCPU())
+	return errors.Join(c.validateTunnel(), c.API.validate(c.APITLS), c.Capacity.validate(), c.Live.validate(), c.Hypervisor.validate(), c.Hypervisor.validateCPU())
 }
 
 // canonicalAddress returns a setting's address as the state stores it, or unchanged if it is none.

@@ -74,7 +74,7 @@ func checkBind(cfg *Config) error {
 	if err != nil {
 		return fmt.Errorf("--bind %s is not an address of this machine: %w", cfg.Bind, err)
 	}
-	return l.Close()
+	return errors.Join(l.Close(), cfg.checkTunnelAddress())
 }
 
 // setAside renames what an interrupted Init left. Nothing was acknowledged yet, and still nothing is deleted.

@@ -47,6 +47,7 @@ type inventory struct {
 	networking *networking
 	customCert *apicert.Source
 	log        *slog.Logger
+	caughtUp   bool // it has read a current view
 }
 
 var errNotInState = errors.New("this node is not in the state yet")
@@ -81,6 +82,14 @@ func (i *inventory) tell(ctx context.Context) error {
 	want := i.observe(ctx, view, have)
 	if reflect.DeepEqual(have, want) {
 		return nil
+	}
+	if i.cfg.TunnelAddress.IsValid() && !i.caughtUp {
+		// A view from before the upgrade, in a log that is being replayed, would withdraw the address.
+		if _, err := i.consensus.Read(ctx); err != nil {
+			return err
+		}
+		i.caughtUp = true
+		return i.tell(ctx)
 	}
 	_, err := i.consensus.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: &cluster.UpdateNode{Node: *want}})
 	return err

@@ -54,7 +54,8 @@ func (n *node) openNetworking() *networking {
 		return w
 	}
 	w.loop = network.New(network.Config{
-		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir, Tunnel: netip.MustParseAddr(n.cfg.Bind),
+		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir,
+		Tunnel:  network.TunnelSettings{Bind: netip.MustParseAddr(n.cfg.Bind), Address: n.cfg.TunnelAddress, MTU: n.cfg.TunnelMTU},
 		Bridges: n.cfg.Bridges, GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders, PortConnections: n.cfg.portConnections(),
 		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
 		Up: func(id cluster.NodeID) bool {
@@ -100,7 +101,8 @@ func (w *networking) facts() cluster.HostNetwork {
 func (w *networking) run(ctx context.Context) {
 	var upgrade sync.WaitGroup
 	defer upgrade.Wait()
-	upgrade.Go(func() { w.reportAfterUpgrade(ctx) })
+	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.NetworkingCommands) })
+	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.HostNetworkCommands) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
 	}
@@ -108,10 +110,10 @@ func (w *networking) run(ctx context.Context) {
 
 // reportAfterUpgrade has the facts reported as soon as every node can store them. The API accepts
 // private networks from that moment, and no server could be placed on them until the next inventory.
-func (w *networking) reportAfterUpgrade(ctx context.Context) {
+func (w *networking) reportAfterUpgrade(ctx context.Context, version uint32) {
 	for {
 		view, changed := w.latest()
-		if view.Authority() != nil && view.AllKnow(cluster.NetworkingCommands) {
+		if view.Authority() != nil && view.AllKnow(version) {
 			w.factsChanged()
 			return
 		}

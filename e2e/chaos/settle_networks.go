@@ -78,6 +78,9 @@ func (r networkRecords) compare(host string, f simnet.Footprint) (violations []s
 		}
 	}
 	for _, router := range r.routers {
+		if external := router.Gateway.Network; external != "" { // every host probes it
+			namespaces[spec.NetworkPrefix+external] = true
+		}
 		if !slices.Contains(f.Namespaces, spec.RouterPrefix+router.ID) {
 			continue
 		}

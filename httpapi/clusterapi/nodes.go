@@ -76,6 +76,19 @@ type Networks struct {
 	Open    []string          `json:"open_networks,omitempty"` // members may make networks there
 
 	Problems []string `json:"network_problems,omitempty"` // that make guests lose packets
+
+	TunnelAddress string         `json:"tunnel_address,omitempty"`
+	TunnelMTU     int            `json:"tunnel_mtu,omitempty"`
+	BridgeMTUs    map[string]int `json:"bridge_mtus,omitempty"` // by physical network
+}
+
+func networksOf(n *cluster.Node) Networks {
+	host := &n.Host.Network
+	shown := Networks{Bridges: n.Bridges, Open: n.Open, Problems: host.Problems, BridgeMTUs: host.BridgeMTUs}
+	if host.Ready {
+		shown.TunnelAddress, shown.TunnelMTU = n.TunnelAddress(), host.MTU
+	}
+	return shown
 }
 
 // Lease is what hangs on a node's lease.
@@ -183,7 +196,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	out := Node{
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m)}, Used: view.Allocated(n.ID), Limit: n.Capacity.Limit(),
-		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Platform: platformOf(n)}, Networks: Networks{n.Bridges, n.Open, n.Host.Network.Problems},
+		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: n.Version, Enrolled: n.Enrolled.Std(),
 	}
 	if !m.Up {

@@ -108,7 +108,22 @@ func defaultMTUOf(v *cluster.View, n *cluster.Network) int {
 	if n.Type == cluster.NetworkVXLAN {
 		return v.PrivateMTU()
 	}
+	if smallest, _ := v.BridgeMTUs(n.Physical); smallest > 0 {
+		return min(smallest, defaultMTU) // a larger bridge does not prove that the switches behind it agree
+	}
 	return defaultMTU
+}
+
+// checkProviderMTU refuses a new MTU that no node's bridge can carry. If only some cannot, those
+// nodes report it.
+func checkProviderMTU(v *cluster.View, n *cluster.Network) error {
+	if old, ok := v.Network(n.ID); n.Type == cluster.NetworkVXLAN || ok && n.MTU <= old.MTU {
+		return nil
+	}
+	if _, largest := v.BridgeMTUs(n.Physical); largest > 0 && n.MTU > largest {
+		return invalid("Requested MTU is too big, maximum is %d", largest)
+	}
+	return nil
 }
 
 // requireNetworking refuses a feature of cluster.NetworkingCommands while older nodes remain.

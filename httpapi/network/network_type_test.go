@@ -147,3 +147,23 @@ func TestPolicy_ExternalSubnetsAreListed(t *testing.T) {
 	a.want(200, "PUT", "/v2.0/networks/"+n, "admin", `{"network":{"router:external":false}}`)
 	a.contains("demo", "subnets", "subnets:[]")
 }
+
+// A provider network's default MTU fits the bridges, and stays 1500 on larger ones. An MTU that no
+// bridge carries is refused, but a network keeps the one that it has.
+func TestNetwork_MTUFollowsTheBridges(t *testing.T) {
+	a := newAPI(t)
+	report := func(mtu int) {
+		a.changeNode(func(n *cluster.Node) { n.Host.Network.BridgeMTUs = map[string]int{"lan": mtu} })
+	}
+	report(9000)
+	ordinary, jumbo := a.network("admin", ""), a.network("admin", `"mtu":9000`)
+	report(1400)
+	for id, want := range map[string]int{ordinary: 1500, jumbo: 9000, a.network("admin", ""): 1400} {
+		if got := a.segmentOf(id); got != fmt.Sprint("flat lan <nil> ", want) {
+			t.Errorf("got %s, want the MTU %d", got, want)
+		}
+	}
+	a.want(400, "POST", "/v2.0/networks", "admin", `{"network":{"mtu":9000}}`)
+	a.want(400, "PUT", "/v2.0/networks/"+ordinary, "admin", `{"network":{"mtu":9000}}`)
+	a.want(200, "PUT", "/v2.0/networks/"+jumbo, "admin", `{"network":{"name":"renamed"}}`)
+}

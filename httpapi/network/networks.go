@@ -236,10 +236,10 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 		return err
 	case n.MTU < minMTU || n.MTU > maxMTU:
 		return cluster.Errorf(cluster.Invalid, "Invalid input for mtu. Reason: '%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
-	case n.Default:
+	case n.Default && !v.AllKnow(cluster.NetworkingCommands):
 		return requireNetworking(v, "is_default")
 	}
-	return nil
+	return checkProviderMTU(v, n)
 }
 
 // readZoneHints reads availability_zone_hints, which are only stored. They may name the zones of

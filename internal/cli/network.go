@@ -190,6 +190,6 @@ Without --private, --physical, --vlan or --external, the cluster's network defau
 	fl.BoolVar(&shared, "shared", false, "share the network with all projects (administrators only)")
 	fl.BoolVar(&q.external, "external", false, "let routers and floating IPs use the network (administrators only)")
 	fl.BoolVar(&q.isDefault, "default", false, "with --external, connect automatically created networks to this one")
-	fl.IntVar(&q.mtu, "mtu", 0, "MTU in bytes (default: 1500, or for a private network what fits into the tunnel)")
+	fl.IntVar(&q.mtu, "mtu", 0, "MTU in bytes (default: what fits into the tunnel, or for a provider network what its bridges carry, up to 1500)")
 	return cmd
 }

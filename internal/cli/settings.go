@@ -34,6 +34,7 @@ type settings struct {
 	importFrom []string
 	forwarders []string
 	guests     guestNetworkSettings
+	tunnel     string
 }
 
 const envPrefix = "KILONOVA_"
@@ -66,6 +67,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&s.cfg.ConsoleOrigins, "console-origin", nil, "site whose pages may open consoles, e.g. https://horizon.example.com; may be given more than once")
 	f.StringArrayVar(&s.forwarders, "dns-forwarder", nil, "DNS server that answers guests' queries for outside names, as ADDRESS or ADDRESS:PORT; may be given more than once (default: those in /etc/resolv.conf)")
 	s.guests.addFlags(f)
+	s.addTunnelFlags(f)
 	h := &s.cfg.Hypervisor
 	f.StringVar(&h.Driver, "driver", h.Driver, "hypervisor driver: libvirt, or sim for a simulated one")
 	f.StringVar(&h.VirtType, "virt-type", h.VirtType, "virtualization type: auto, kvm or qemu; auto uses KVM if a test shows that it works")
@@ -120,6 +122,9 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 		return s.cfg, err
 	}
 	if err := s.guests.apply(&s.cfg.Networks); err != nil {
+		return s.cfg, err
+	}
+	if s.cfg.TunnelAddress, err = parseTunnelAddress(s.tunnel); err != nil {
 		return s.cfg, err
 	}
 	if s.cfg.Hypervisor.Traits, err = parseTraits(s.traits); err != nil {

@@ -48,6 +48,7 @@ type Resource struct {
 	Target   string     `json:"port_id"`
 
 	Gateway struct {
+		Network  string    `json:"network_id"`
 		FixedIPs []FixedIP `json:"external_fixed_ips"`
 	} `json:"external_gateway_info"`
 }

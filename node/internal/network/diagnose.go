@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet"
 	"github.com/kilonova/kilonova/internal/hostnet/probe"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
@@ -28,7 +27,7 @@ const (
 // diagnose probes the paths that guests' packets take until ctx ends.
 func (l *Loop) diagnose(ctx context.Context) {
 	prober := &probe.Prober{Dir: l.Dir, Wait: probeWait}
-	rounds := map[probe.Finding]int{}
+	rounds, doubts := map[probe.Finding]int{}, map[string]int{}
 	for {
 		plan := l.probePlan()
 		l.filterTunnels(ctx, false) // before the probes open the tunnel port
@@ -42,7 +41,9 @@ func (l *Loop) diagnose(ctx context.Context) {
 		}
 		rounds = counted
 		findings = slices.DeleteFunc(findings, func(f probe.Finding) bool { return rounds[f] < probeRepeats })
-		faults := describeFaults(plan, hostnet.MTUOf(l.Tunnel), findings)
+		view, _ := l.Cluster.Latest()
+		tunnel := l.tunnelState(view)
+		faults := slices.Concat(tunnel.problems, describeFaults(plan, tunnel.mtu, findings), l.providerFaults(doubts))
 		l.faults.Store(&faults)
 		select {
 		case <-time.After(probeEvery):
@@ -57,10 +58,10 @@ func (l *Loop) probePlan() probe.Plan {
 	var plan probe.Plan
 	view, _ := l.Cluster.Latest()
 	for n := range view.Nodes() {
-		host := probe.Host{Name: n.Name, Number: n.Number, Tunnel: parseAddress(n.Address)}
+		host := probe.Host{Name: n.Name, Number: n.Number, Tunnel: parseAddress(n.TunnelAddress())}
 		if n.ID == l.Node {
 			plan.Self = host
-		} else if n.Host.Network.Ready {
+		} else if n.Host.Network.Ready && host.Tunnel.Is4() == l.host.Tunnel().Is4() {
 			host.Down = !l.Up(n.ID)
 			plan.Peers = append(plan.Peers, host)
 		}

@@ -2,7 +2,7 @@
 //
 // A Planner derives what the host should have from a view. It is pure, and it plans again only what
 // the view's feeds name as changed. A Loop hands the result to package hostnet, which makes the
-// kernel match it.
+// kernel match it. The Loop also follows the host's links, and reports their faults in Facts.
 //
 // # Guarantees
 //

@@ -63,7 +63,7 @@ func (l *Loop) Ready(ctx context.Context, id cluster.InstanceID) error {
 			return cluster.Errorf(cluster.Unavailable, "port %s is not on this node, or the node has no bridge for its network", port.ID)
 		}
 	}
-	return nil
+	return l.awaitForwarding(ctx, id)
 }
 
 // GuestAt switches the ports of an instance to the end of its live migration at which the guest

@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -44,7 +45,7 @@ type Config struct {
 	Log     *slog.Logger
 
 	Dir        *netns.Dir // from hostnet.Open; the Loop closes it
-	Tunnel     netip.Addr
+	Tunnel     TunnelSettings
 	Bridges    map[string]string // provider network -> Linux bridge, as configured
 	GuestVeths bool              // see hostnet.Config
 	Metadata   func(port string) http.Handler
@@ -74,7 +75,16 @@ type Loop struct {
 
 	faults atomic.Pointer[[]string] // what diagnose has found
 
+	links linkState
+
 	problems []string // the last that Run logged
+}
+
+// linkState is what a Loop knows about the host's own links.
+type linkState struct {
+	changed  chan struct{}                               // holds one; Run should sync
+	bridges  atomic.Pointer[map[string]*provider.Bridge] // by physical network
+	tunnelMu sync.Mutex                                  // orders changes of the tunnel address
 }
 
 // New returns a Loop. It raises the limits of the kernel's shared tables.
@@ -82,10 +92,13 @@ func New(c Config) *Loop {
 	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node), health: newMemberHealth(c)}
 	l.planner.bridges = c.Bridges
 	l.host = hostnet.New(hostnet.Config{
-		Dir: c.Dir, Tunnel: c.Tunnel, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
+		Dir: c.Dir, Tunnel: c.Tunnel.Bind, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
 		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
 		PortConnections: hostnet.RaiseLimits(c.Dir, c.PortConnections, c.Log),
+		AnswersOthers:   l.answersOthers,
 	})
+	l.links.changed = make(chan struct{}, 1)
+	l.readBridges()
 	return l
 }
 
@@ -104,6 +117,7 @@ func (l *Loop) Run(ctx context.Context) {
 	background.Go(func() { l.diagnose(ctx) })
 	background.Go(func() { l.restoreFilter(ctx) })
 	background.Go(func() { l.watchUsage(ctx) })
+	background.Go(func() { l.followLinks(ctx) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	rechecked := time.Now()
@@ -115,6 +129,7 @@ func (l *Loop) Run(ctx context.Context) {
 		l.report()
 		select {
 		case <-changed:
+		case <-l.links.changed:
 		case <-ticker.C:
 			if time.Since(rechecked) < recheckEvery {
 				l.host.Recheck(0)
@@ -142,6 +157,9 @@ func (l *Loop) start(ctx context.Context) bool {
 		}
 	}
 	l.plan()
+	if l.followTunnel(ctx) != nil {
+		return false
+	}
 	l.filterTunnels(ctx, false)
 	if err := l.host.RemoveLeftovers(ctx); err != nil && ctx.Err() == nil {
 		l.Log.Warn("failed to remove unused network devices, they stay until the next restart", "err", err)
@@ -161,6 +179,9 @@ func (l *Loop) plan() {
 // sync makes the kernel match the latest view.
 func (l *Loop) sync(ctx context.Context) error {
 	l.plan()
+	if err := l.followTunnel(ctx); err != nil {
+		return err
+	}
 	l.filterTunnels(ctx, false)
 	return l.host.Sync(ctx)
 }
@@ -190,16 +211,27 @@ func (l *Loop) allProblems() []string {
 
 // Facts returns what the node should report about its networking.
 func (l *Loop) Facts() cluster.HostNetwork {
-	facts := cluster.HostNetwork{Ready: true, MTU: hostnet.MTUOf(l.Tunnel), Problems: l.allProblems()}
 	view, _ := l.Cluster.Latest()
-	for _, id := range l.host.DeadUplinks() {
-		if r, ok := view.Router(cluster.RouterID(id)); ok && r.Gateway.Network != "" {
-			facts.DeadUplinks = append(facts.DeadUplinks, r.Gateway.Network)
+	tunnel := l.tunnelState(view)
+	facts := cluster.HostNetwork{Ready: true, MTU: tunnel.mtu, Problems: l.allProblems(), DeadUplinks: l.deadUplinks(view)}
+	if self, ok := view.Node(l.Node); ok && view.AllKnow(cluster.HostNetworkCommands) {
+		facts.BridgeMTUs, facts.Unreachable = l.bridgeMTUs(), l.unreachable(view, self)
+		if tunnel.address != l.Tunnel.Bind {
+			facts.Tunnel = tunnel.address.String()
 		}
 	}
-	slices.Sort(facts.DeadUplinks)
-	facts.DeadUplinks = slices.Compact(facts.DeadUplinks)
 	return facts
+}
+
+// deadUplinks returns the external networks whose gateway does not answer the routers here.
+func (l *Loop) deadUplinks(view *cluster.View) (networks []cluster.NetworkID) {
+	for _, id := range l.host.DeadUplinks() {
+		if r, ok := view.Router(cluster.RouterID(id)); ok && r.Gateway.Network != "" {
+			networks = append(networks, r.Gateway.Network)
+		}
+	}
+	slices.Sort(networks)
+	return slices.Compact(networks)
 }
 
 // confirm tells from a current view whether this host holds a port on a provider network.

@@ -24,7 +24,7 @@ func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Netw
 		plan.Uplink = spec.Uplink{Bridge: cmp.Or(t.self.Bridges[n.Physical], t.bridges[n.Physical]), VLAN: uint16(n.Segment)}
 		plan.ForwardDNS = true
 	}
-	if len(ports) == 0 || plan.Uplink.VNI == 0 && plan.Uplink.Bridge == "" {
+	if len(ports) == 0 && !t.keeps(n) || plan.Uplink.VNI == 0 && plan.Uplink.Bridge == "" {
 		return nil
 	}
 	plan.Subnets = t.planSubnets(n.ID)
@@ -36,6 +36,24 @@ func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Netw
 		t.addRemotePorts(plan, n.ID)
 	}
 	return plan
+}
+
+// keeps reports whether this host has a provider network even without a port on it. The external
+// networks of routers are probed from every host, also from one that has lost its addresses to a
+// dead link. A flat network stays in a bridge on which a new port would wait for spanning tree.
+func (t *topology) keeps(n *cluster.Network) bool {
+	if n.Type == cluster.NetworkVXLAN || !t.self.Reaches(n) {
+		return false
+	}
+	return isRouted(t.view, n) || n.Type == cluster.NetworkFlat && t.slow[n.Physical]
+}
+
+// isRouted reports whether a router has its gateway on a network.
+func isRouted(view *cluster.View, n *cluster.Network) bool {
+	for range view.RoutersThrough(n.ID) {
+		return true
+	}
+	return false
 }
 
 // interfacesOn yields the ports that routers have on an internal network, unless the router is down.

@@ -83,7 +83,7 @@ func (t *topology) planInterface(port *cluster.Port, private bool) spec.Interfac
 // addExternal adds the gateway port and the floating IPs that this host holds.
 func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cluster.Network) {
 	router := plan.router
-	router.External = t.planSubnets(external.ID)
+	router.External, router.ExternalNetwork = t.planSubnets(external.ID), string(external.ID)
 	device := spec.Device{Namespace: spec.RouterPrefix + string(r.ID), Exclusive: external.Type != cluster.NetworkVXLAN}
 	reachable := t.self.Reaches(external)
 	if port, ok := t.view.Port(r.Gateway.Port); ok && router.Transit.IsGateway && reachable && !port.Down {
@@ -113,7 +113,8 @@ func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cl
 
 // holder returns the node that answers for a floating IP. That is the node of its target, if the
 // target's address cannot move and that node is on the external network. Otherwise it is the
-// router's gateway node.
+// router's gateway node. That also takes over from a node whose link to the network is dead, unless
+// its own is too.
 func (t *topology) holder(f *cluster.FloatingIP, r *cluster.Router, external *cluster.Network) location {
 	target, ok := t.view.Port(f.Target)
 	if !ok || !t.isPrivate(target.Network) || external.Type == cluster.NetworkVXLAN {
@@ -124,8 +125,10 @@ func (t *topology) holder(f *cluster.FloatingIP, r *cluster.Router, external *cl
 	if at.node == "" || m.movable[parseAddress(f.FixedAddress)] {
 		return location{node: r.Node}
 	}
+	gateway, ok := t.view.Node(r.Node)
+	gatewayWorks := ok && gateway.Reaches(external) && !gateway.CutOffFrom(external.ID)
 	orGateway := func(id cluster.NodeID) cluster.NodeID {
-		if n, ok := t.view.Node(id); ok && n.Reaches(external) {
+		if n, ok := t.view.Node(id); ok && n.Reaches(external) && !(gatewayWorks && n.CutOffFrom(external.ID)) {
 			return id
 		}
 		return r.Node

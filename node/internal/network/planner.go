@@ -19,6 +19,7 @@ type Planner struct {
 	// bridges are the configured provider bridges. The node's record lacks one while it is down, and
 	// the guests' taps must outlast that.
 	bridges map[string]string
+	slow    set[string] // the physical networks whose bridge runs spanning tree
 
 	planned bool
 	index   uint64                    // of the last view
@@ -48,6 +49,13 @@ func NewPlanner(self cluster.NodeID) *Planner {
 		groups: map[cluster.NetworkID]set[cluster.SecurityGroupID]{}, routers: map[cluster.RouterID]*routerPlan{},
 		balancers: map[cluster.NetworkID]map[string]*spec.Balancer{}, claims: map[cluster.RouterID][]prefixClaim{},
 		pools: map[cluster.SubnetPoolID]bool{},
+	}
+}
+
+// setSpanningTree tells the planner on which physical networks a new link is slow to forward.
+func (p *Planner) setSpanningTree(physical set[string]) {
+	if !maps.Equal(p.slow, physical) {
+		p.slow, p.planned = physical, false
 	}
 }
 
@@ -144,7 +152,7 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 		p.members = nil
 		for n := range view.Nodes() {
 			if maySendVXLAN(n) {
-				p.members = append(p.members, parseAddress(n.Address))
+				p.members = append(p.members, parseAddress(n.TunnelAddress()))
 			}
 		}
 		slices.SortFunc(p.members, netip.Addr.Compare)
@@ -153,7 +161,7 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 }
 
 func describeNode(n *cluster.Node) string {
-	return fmt.Sprint(n.Address, n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, maySendVXLAN(n))
+	return fmt.Sprint(n.TunnelAddress(), n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, n.Host.Network.Unreachable, maySendVXLAN(n))
 }
 
 // updateRouter plans one router, and adds the networks that follow from it to networks.

@@ -13,7 +13,8 @@ import (
 func keys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
 // A host gets the networks of its guests and, through their router, the router's other networks.
-// Another project's network with the same range stays off it.
+// Another project's network with the same range stays off it. Every host with the bridge has the
+// router's external network, to probe it.
 func TestPlan_AHostHasOnlyTheNetworksThatItsGuestsCanReach(t *testing.T) {
 	c := newTestCluster(t)
 	c.addPrivate("a", "10.0.1")
@@ -24,8 +25,9 @@ func TestPlan_AHostHasOnlyTheNetworksThatItsGuestsCanReach(t *testing.T) {
 	c.addGuest("stranger", "other", "n3")
 
 	c.want("networks of n1", keys(c.plans["n1"].Networks), "[a b public]")
-	c.want("networks of n2", keys(c.plans["n2"].Networks), "[a b]")
-	c.want("networks of n3", keys(c.plans["n3"].Networks), "[other]")
+	c.want("networks of n2", keys(c.plans["n2"].Networks), "[a b public]")
+	c.want("networks of n3", keys(c.plans["n3"].Networks), "[other public]")
+	c.want("networks of n4, which has no bridge", keys(c.plans["n4"].Networks), "[]")
 	c.want("routers of n3", keys(c.plans["n3"].Routers), "[]")
 	c.want("hosts that n1 floods b to", c.plans["n1"].Networks["b"].Hosts, "[192.0.2.2]")
 	c.want("remote ports of a on n1", c.plans["n1"].Networks["a"].Remote, "[{fa:16:3e:00:00:04 192.0.2.2 false}]")
@@ -93,7 +95,7 @@ func TestPlan_ALiveMigrationHandsPortsOverWithoutACommit(t *testing.T) {
 	guestAt("n3")
 	c.do(&cluster.AdvanceOperation{Node: "n2", ID: "web", Operation: "op", Step: cluster.StepMigrating, Done: true})
 	expect("at the end", "[n3]")
-	c.want("networks left on the source", keys(c.plans["n2"].Networks), "[]")
+	c.want("networks left on the source", keys(c.plans["n2"].Networks), "[public]")
 }
 
 // A rule that names a group follows that group's members on other networks and hosts.
@@ -216,6 +218,8 @@ func (c *testCluster) randomOp(random *rand.Rand) cluster.Op {
 		n := testNode(node)
 		if random.IntN(3) == 0 {
 			n.Bridges = nil
+		} else if random.IntN(2) == 0 {
+			n.Host.Network.Unreachable = []cluster.NetworkID{"public"}
 		}
 		return &cluster.UpdateNode{Node: n}
 	case !placed:

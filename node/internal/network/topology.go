@@ -15,6 +15,7 @@ type topology struct {
 	self      *cluster.Node
 	handovers map[cluster.InstanceID]handover
 	bridges   map[string]string // see Planner
+	slow      set[string]       // see Planner
 	port      spec.UDPPort
 
 	guests  map[cluster.NetworkID][]guestPort // on this host
@@ -46,7 +47,7 @@ type members struct {
 func (p *Planner) newTopology(view *cluster.View) *topology {
 	self := p.self
 	t := &topology{
-		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges, port: p.port,
+		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges, slow: p.slow, port: p.port,
 		guests: map[cluster.NetworkID][]guestPort{}, members: map[cluster.NetworkID]*members{},
 		sets: map[setKey]spec.AddressSet{},
 	}
@@ -175,7 +176,7 @@ func (t *topology) tunnelAddress(id cluster.NodeID) netip.Addr {
 	if !ok {
 		return netip.Addr{}
 	}
-	return parseAddress(n.Address)
+	return parseAddress(n.TunnelAddress())
 }
 
 // otherHosts returns the sorted tunnel addresses of the nodes other than this one.
