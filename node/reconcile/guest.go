@@ -6,6 +6,7 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -163,8 +164,9 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 	for _, ip := range port.FixedIPs {
 		nic.Addresses = append(nic.Addresses, ip.Address)
 		if a, ok := address(ip, view); ok {
-			a.Method = addressMethod(ip, network, view, card.Addresses)
-			if node.Switches(port, network) {
+			a.Method = addressMethod(port, ip, network, view, card.Addresses)
+			leased := slices.ContainsFunc(card.Addresses, func(a configdrive.Address) bool { return a.Method == "dhcp" })
+			if node.Switches(port, network) && !leased {
 				addServices(&a, ip, view)
 			}
 			card.Addresses = append(card.Addresses, a)

@@ -34,7 +34,7 @@ func describe(in *cluster.Instance, view *cluster.View, node *cluster.Node, nics
 }
 
 // addServices adds to a static IPv4 address of a port on a network's switch what DHCP would tell the
-// guest about the host's services.
+// guest about the host's services. It is the last resort, because only Linux understands such routes.
 func addServices(a *configdrive.Address, ip cluster.FixedIP, view *cluster.View) {
 	subnet, ok := view.Subnet(ip.Subnet)
 	address, err := netip.ParseAddr(ip.Address)

@@ -76,14 +76,17 @@ func (j *job) awaitNetwork(ctx context.Context) error {
 }
 
 // addressMethod returns the configdrive.Address.Method of a port's address, given those before it.
-// Addresses on a flat network are static, because its guests may run on a node without a switch.
-func addressMethod(ip cluster.FixedIP, network *cluster.Network, view *cluster.View, before []configdrive.Address) string {
+func addressMethod(port *cluster.Port, ip cluster.FixedIP, network *cluster.Network, view *cluster.View, before []configdrive.Address) string {
 	subnet, ok := view.Subnet(ip.Subnet)
-	if !ok || !subnet.DHCP || network.Type == cluster.NetworkFlat {
+	if !ok || !subnet.DHCP {
+		return ""
+	}
+	ipv6 := strings.Contains(subnet.CIDR, ":")
+	if network.Type == cluster.NetworkFlat && (ipv6 || !hasDHCPEverywhere(port, network, view)) {
 		return ""
 	}
 	method := "dhcp"
-	if strings.Contains(subnet.CIDR, ":") {
+	if ipv6 {
 		method = string(subnet.RAMode) // without router advertisements a guest configures nothing
 	}
 	leased := method == "dhcp" || method == string(cluster.DHCPv6Stateful)
@@ -91,4 +94,15 @@ func addressMethod(ip cluster.FixedIP, network *cluster.Network, view *cluster.V
 		return "" // a client takes one lease for each NIC
 	}
 	return method
+}
+
+// hasDHCPEverywhere reports whether a port of a flat network gets DHCP on every node that its guest
+// may move to. A node without a switch attaches the guest directly to the bridge.
+func hasDHCPEverywhere(port *cluster.Port, network *cluster.Network, view *cluster.View) bool {
+	for n := range view.Nodes() {
+		if n.Reaches(network) && !n.ServesDHCP(network) {
+			return false
+		}
+	}
+	return port.Switched
 }
