@@ -33,3 +33,26 @@ rm "$1/etc/systemd/system/multi-user.target.wants/nfs-server.service"
 func BuildHost(ctx context.Context, cacheDir string, packages []string, progress func(string)) (string, error) {
 	return system{kind: "host", packages: slices.Concat(hostPackages, packages), setup: hostSetup, rootMiB: hostRootMiB}.image(ctx, cacheDir, progress)
 }
+
+// networkHostPackages make a server with Debian's three network managers, and with what ifupdown
+// needs for bonds and bridges.
+var networkHostPackages = []string{
+	"linux-image-amd64", "zstd", "systemd-sysv", "udev", "dbus", "iproute2", "iputils-ping", "procps", "nftables",
+	"qemu-guest-agent", "ifupdown", "ifenslave", "bridge-utils", "network-manager",
+}
+
+// networkHostSetup leaves all network managers disabled.
+const networkHostSetup = debianSetup + `
+mkdir -p "$1/etc/systemd/system.conf.d"
+printf '[Manager]\nDefaultTimeoutStartSec=20min\nDefaultDeviceTimeoutSec=20min\n' >"$1/etc/systemd/system.conf.d/emulated.conf"
+for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service fstrim.timer getty.target; do
+	ln -sf /dev/null "$1/etc/systemd/system/$unit"
+done
+rm -f "$1"/etc/systemd/system/*.wants/NetworkManager* "$1"/etc/systemd/system/*.wants/networking.service
+`
+
+// BuildNetworkHost returns the path of a qcow2 image of a stock Debian 12 that has ifupdown,
+// systemd-networkd and NetworkManager, none of them enabled. Otherwise it is as BuildHost.
+func BuildNetworkHost(ctx context.Context, cacheDir string, progress func(string)) (string, error) {
+	return system{kind: "network", packages: networkHostPackages, setup: networkHostSetup, rootMiB: 2048}.image(ctx, cacheDir, progress)
+}

@@ -18,4 +18,8 @@
 // The third test boots Debian's cloud kernel with nft and the compiled tests of internal/hostnet, and
 // runs those that depend on the kernel's version or change its global limits. It runs in
 // "make test-machine", takes a few minutes and needs no package.
+//
+// The test of the bridge recipes runs the shell blocks of the install guide on one Debian 12 host
+// with its three network managers. Its NICs are cabled to two others, which stand for the switch.
+// It runs in "make test-machine".
 package machine

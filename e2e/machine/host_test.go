@@ -69,8 +69,9 @@ func bootHosts(t *testing.T, image, files string) (host1, host2 *host) {
 }
 
 // boot starts a QEMU that ends with the test. It always emulates, because the emulated CPU "max" has
-// AMD's virtualization extensions on every machine, also on one that has no nested KVM.
-func (h *host) boot(t *testing.T, image, files, mac string, cable *os.File) {
+// AMD's virtualization extensions on every machine, also on one that has no nested KVM. more are
+// further arguments for QEMU.
+func (h *host) boot(t *testing.T, image, files, mac string, cable *os.File, more ...string) {
 	t.Helper()
 	disk := filepath.Join(h.dir, "disk.qcow2")
 	if out, err := exec.Command("qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, disk).CombinedOutput(); err != nil {
@@ -85,6 +86,7 @@ func (h *host) boot(t *testing.T, image, files, mac string, cable *os.File) {
 		"-virtfs", "local,path="+files+",mount_tag=files,security_model=none,readonly=on",
 		"-chardev", "socket,id=agent,path="+h.agent.socket+",server=on,wait=off",
 		"-device", "virtio-serial-pci", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
+	cmd.Args = append(cmd.Args, more...)
 	cmd.ExtraFiles, cmd.Stderr = []*os.File{cable}, os.Stderr
 	// Linux shares processors by session. The signal ends QEMU if the test is killed.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
