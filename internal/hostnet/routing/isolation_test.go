@@ -65,6 +65,7 @@ func TestScan_DoesNotCutOffAnotherProject(t *testing.T) {
 	other.float(public(50), victim.ip4, h)
 	c.apply()
 	c.route(scanner.Namespace, "fd00:1::1:0/112", ip6(1, 1))
+	c.route(c.Outside, "fd00:1::/64", public6(10))
 	c.route(c.Outside, "fd00:2::/64", public6(20))
 	ht.MustPing(t, scanner.Namespace, ht.Far)
 	ht.MustPing(t, scanner.Namespace, ht.Far6)
@@ -88,7 +89,11 @@ func TestScan_DoesNotCutOffAnotherProject(t *testing.T) {
 	}
 	unharmed("with the guard and the kernel's default limits")
 
-	ht.Nft(t, c.namespace(h, scanning), "delete table inet neighbors")
+	// Lookups last longer from here on, so that a slow machine's scan fills the tables too.
+	ns := c.namespace(h, scanning)
+	must(t, ns.Sysctl("ipv4/neigh/"+spec.PeerName(scanning.id()+"-gateway")+"/retrans_time_ms=20000",
+		"ipv6/neigh/"+spec.PeerName(scanning.id()+"-1")+"/retrans_time_ms=20000"))
+	ht.Nft(t, ns, "delete table inet neighbors")
 	if ipv4, ipv6 := overflows(); ipv4 == 0 || ipv6 == 0 {
 		t.Errorf("without the guard the tables overflowed %d and %d times, so this kernel shows nothing", ipv4, ipv6)
 	}

@@ -24,6 +24,7 @@ func TestLimits_AGuestCannotFillItsNetworksConnectionTable(t *testing.T) {
 	n := newTenant(t, 1, h1, h2)
 	greedy, neighbor := n.guest(h1, 11, secured(allOut, allIn)), n.guest(h1, 12, secured(allOut, allow(true, 6, 22, 22)))
 	server, ns := n.guest(h2, 13, spec.Guest{}), n.namespace(h1)
+	ht.Must(t, ns.Sysctl("netfilter/nf_conntrack_udp_timeout=3600")) // however slow the machine is
 	for _, g := range []*placedPort{greedy, neighbor, server} {
 		ht.Serve(t, g.ns, 22)
 	}
