@@ -74,7 +74,10 @@ func cronTimesOf(expression string) (c cronTimes, err error) {
 	// Only the first character counts, so "*/2" restricts a field and still has both fields apply.
 	star := func(field string) bool { return field[0] == '*' || field[0] == '?' }
 	c.eitherDay = !star(fields[2]) && !star(fields[4])
-	c.extended = c.extended || !c.eitherDay && !slices.ContainsFunc([]string{fields[2], fields[4]}, func(f string) bool { return f == "*" || f == "?" })
+	// 0.2.0 had both apply if either field listed a star without a step.
+	items := strings.Split(fields[2]+","+fields[4], ",")
+	bothBefore := slices.ContainsFunc(items, func(item string) bool { return slices.Contains([]string{"*", "?", "*/1", "?/1"}, item) })
+	c.extended = c.extended || bothBefore == c.eitherDay
 	return c, nil
 }
 
