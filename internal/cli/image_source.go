@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -114,19 +115,27 @@ func (s *imageSource) unpack(ctx context.Context, file *io.SectionReader, opts *
 		return nil, nil, errors.Join(fmt.Errorf("%s is not an OVA: it is a disk in format %s", s.name(), disk.Format), disk.Close())
 	}
 	opts.DiskFormat = string(disk.Format)
-	if _, chosen := opts.Properties[firmwareProperty]; disk.UEFI && !chosen {
-		if opts.Properties == nil {
-			opts.Properties = map[string]string{}
-		}
-		opts.Properties[firmwareProperty] = "uefi"
-	}
+	opts.Properties = withFirmware(opts.Properties, disk)
 	if whole {
 		return file, disk.Close, nil
 	}
 	return disk.Data, disk.Close, nil
 }
 
-const firmwareProperty = "hw_firmware_type"
+const firmwareProperty, secureBootProperty = "hw_firmware_type", "os_secure_boot"
+
+// withFirmware adds what the descriptor of an OVA asks for to the properties that the user chose.
+func withFirmware(chosen map[string]string, disk *virtimage.Disk) map[string]string {
+	if !disk.UEFI {
+		return chosen
+	}
+	all := map[string]string{firmwareProperty: "uefi"}
+	if disk.SecureBoot && cluster.ParseWord(chosen[firmwareProperty]) != "bios" {
+		all[secureBootProperty] = "required"
+	}
+	maps.Copy(all, chosen)
+	return all
+}
 
 // download saves a URL to a temporary file that has no name. It sends none of the cloud's credentials.
 func download(ctx context.Context, address string, notes io.Writer) (*os.File, error) {

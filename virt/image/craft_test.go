@@ -3,6 +3,7 @@ package image_test
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 )
 
 // Small images, made by hand from the specifications, that are all right. Tests spoil one thing each.
@@ -72,14 +73,14 @@ func streamVMDK(edits ...edit) []byte {
 	b := vmdk(le32(4, 3), le64(56, 1<<64-1), text(512, descriptor("streamOptimized", `RW 2097152 SPARSE "d.vmdk"`)), more(3*512))
 	footer := len(b) - 2*512
 	copy(b[footer:], b[:512])
-	return apply(apply(b, le64(footer+56, 30)), edits...)
+	return apply(apply(b, le32(footer-512+12, 3), le64(footer+56, 30)), edits...)
 }
 
 // vdi is a dynamic disk of 2 MiB.
 func vdi(edits ...edit) []byte {
 	b := apply(make([]byte, 4*kib),
 		text(0x40, "\x7f\x10\xda\xbe"), le32(0x44, 0x10001), le32(0x48, 400), le32(0x4c, 1), le32(0x154, 512),
-		le32(0x158, 1024), le64(0x170, 2*mib), le32(0x178, mib), le32(0x180, 2))
+		le32(0x158, 1024), le32(0x168, 512), le64(0x170, 2*mib), le32(0x178, mib), le32(0x180, 2))
 	return apply(b, edits...)
 }
 
@@ -99,7 +100,7 @@ func sum(from, to, at int) edit {
 func vhd(edits ...edit) []byte {
 	b := apply(make([]byte, 2048),
 		text(0, "conectix"), be64(16, 512), be64(40, 4*mib), be64(48, 4*mib), be32(60, 3),
-		text(512, "cxsparse"), be64(512+16, 1536), be32(512+28, 2), be32(512+32, 2*mib))
+		text(512, "cxsparse"), be64(512+16, 1536), be32(512+28, 2), be32(512+32, 2*mib), be64(1536, 1<<64-1))
 	b = apply(b, edits...)
 	if len(b) >= 1536 {
 		b = apply(b, sum(0, 512, 64), sum(512, 1536, 512+36))
@@ -113,18 +114,46 @@ func fixedVHD(edits ...edit) []byte {
 	return append(make([]byte, 64*kib), apply(footer, append(edits, sum(0, 512, 64))...)...)
 }
 
-// vhdx is a disk of 1 GiB, as far as its metadata.
+// The places of a VHDX's structures.
+const (
+	vhdxHeader1, vhdxHeader2, vhdxRegions = 64 * kib, 128 * kib, 192 * kib
+	vhdxMeta, vhdxItems, vhdxBAT, vhdxLog = 256 * kib, 320 * kib, 384 * kib, mib
+)
+
+// vhdx is an empty disk of 1 GiB. Its second header is the current one.
 func vhdx(edits ...edit) []byte {
-	const regions, meta = 192 * kib, 256 * kib
 	b := apply(make([]byte, 512*kib),
-		text(0, "vhdxfile"), text(regions, "regi"), le32(regions+8, 1),
-		text(regions+16, "\x06\xa2\x7c\x8b\x90\x47\x9a\x4b\xb8\xfe\x57\x5f\x05\x0f\x88\x6e"),
-		le64(regions+32, meta), le32(regions+40, 128*kib), le32(regions+44, 1),
-		text(meta, "metadata"), le32(meta+8, 2<<16),
-		text(meta+32, "\x37\x67\xa1\xca\x36\xfa\x43\x4d\xb3\xb6\x33\xf0\xaa\x44\xe7\x6b"), le32(meta+48, 64*kib),
-		text(meta+64, "\x24\x42\xa5\x2f\x1b\xcd\x76\x48\xb2\x11\x5d\xbe\xd8\x3b\xf4\xb8"), le32(meta+80, 64*kib+8),
-		le32(meta+64*kib, 32*mib), le64(meta+64*kib+8, 1<<30))
-	return apply(b, edits...)
+		text(0, "vhdxfile"), text(vhdxRegions, "regi"), le32(vhdxRegions+8, 2),
+		text(vhdxRegions+16, "\x06\xa2\x7c\x8b\x90\x47\x9a\x4b\xb8\xfe\x57\x5f\x05\x0f\x88\x6e"),
+		le64(vhdxRegions+32, vhdxMeta), le32(vhdxRegions+40, 128*kib), le32(vhdxRegions+44, 1),
+		text(vhdxRegions+48, "\x66\x77\xc2\x2d\x23\xf6\x00\x42\x9d\x64\x11\x5e\x9b\xfd\x4a\x08"),
+		le64(vhdxRegions+64, vhdxBAT), le32(vhdxRegions+72, 64*kib), le32(vhdxRegions+76, 1),
+		text(vhdxMeta, "metadata"), le32(vhdxMeta+8, 5<<16),
+		le32(vhdxItems, 32*mib), le64(vhdxItems+8, 1<<30), le32(vhdxItems+16, 512), le32(vhdxItems+24, 512))
+	for i, id := range []string{ // the parameters, the size, the two sector sizes and the disk's ID
+		"\x37\x67\xa1\xca\x36\xfa\x43\x4d\xb3\xb6\x33\xf0\xaa\x44\xe7\x6b",
+		"\x24\x42\xa5\x2f\x1b\xcd\x76\x48\xb2\x11\x5d\xbe\xd8\x3b\xf4\xb8",
+		"\x1d\xbf\x41\x81\x6f\xa9\x09\x47\xba\x47\xf2\x33\xa8\xfa\xab\x5f",
+		"\xc7\x48\xa3\xcd\x5d\x44\x71\x44\x9c\xc9\xe9\x88\x52\x51\xc5\x56",
+		"\xab\x12\xca\xbe\xe6\xb2\x23\x45\x93\xef\xc3\x09\xe0\x00\xc7\x46",
+	} {
+		b = apply(b, text(vhdxMeta+32+32*i, id), le32(vhdxMeta+48+32*i, uint32(64*kib+8*i)))
+	}
+	for _, at := range []int{vhdxHeader1, vhdxHeader2} {
+		b = apply(b, text(at, "head"), le64(at+8, uint64(at)), le32(at+64, 1<<16), le32(at+68, mib), le64(at+72, vhdxLog))
+	}
+	return apply(apply(b, edits...), crc(vhdxHeader1, 4*kib), crc(vhdxHeader2, 4*kib), crc(vhdxRegions, 64*kib))
+}
+
+// crc sets the checksum of a structure of a VHDX, unless the structure was cut off.
+func crc(at, length int) edit {
+	return func(b []byte) []byte {
+		if len(b) < at+length {
+			return b
+		}
+		clear(b[at+4 : at+8])
+		return le32(at+4, crc32.Checksum(b[at:at+length], crc32.MakeTable(crc32.Castagnoli)))(b)
+	}
 }
 
 // mbr is a disk with one partition.

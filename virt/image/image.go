@@ -72,6 +72,8 @@ func Inspect(r io.ReaderAt, size int64) (Info, error) {
 	}
 	if size == 0 {
 		in.problem("it is empty")
+	} else if in.info.VirtualSize == 0 && len(in.info.Problems) == 0 {
+		in.problem("the disk in it has no sectors")
 	}
 	if in.err != nil {
 		return Info{}, fmt.Errorf("inspect image: %w", in.err)

@@ -215,7 +215,7 @@ func TestCheck_HarmfulImagesAreRefused(t *testing.T) {
 		"vhdx metadata beyond the end":    {image.VHDX, vhdx(le64(192*kib+32, 1<<60)), "regions"},
 		"vhdx metadata items beyond it":   {image.VHDX, vhdx(le32(256*kib+80, 1<<31)), "inconsistent"},
 		"vhdx metadata damaged":           {image.VHDX, vhdx(text(256*kib, "x")), "metadata"},
-		"vhdx cut off":                    {image.VHDX, vhdx(cut(100 * kib)), "regions"},
+		"vhdx cut off":                    {image.VHDX, vhdx(cut(200 * kib)), "regions"},
 		"vhdx too large for our taste":    {image.VHDX, vhdx(le64(320*kib+8, 17<<40)), "virtual size"},
 		"iso that is said to be a kernel": {image.AKI, iso(), "claims to be aki and is iso"},
 	} {

@@ -2,7 +2,6 @@ package image
 
 import (
 	"archive/tar"
-	"bytes"
 	"crypto/sha1" // Older appliances use it in their manifests.
 	"crypto/sha256"
 	"crypto/sha512"
@@ -16,6 +15,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // An OVA is a tar archive with an OVF descriptor, an optional manifest, and the files that the
@@ -97,15 +99,40 @@ func (f ovaFiles) text(name string) ([]byte, error) {
 		return nil, refuse("%.100q in the OVA is larger than %d MiB", name, maxOVAText>>20)
 	}
 	b, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	return bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")), err
+	if err != nil {
+		return nil, err
+	}
+	b, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), b) // Windows tools write UTF-16.
+	return b, err
 }
 
-// manifestLine matches a line such as "SHA256(disk.vmdk)= 5891b5...".
-var manifestLine = regexp.MustCompile(`^([\w-]+) ?\((.+)\) ?= ?([[:xdigit:]]+)$`)
+var (
+	// manifestLine matches a line such as "SHA256(disk.vmdk)= 5891b5...".
+	manifestLine = regexp.MustCompile(`^([\w-]+)\s*\((.+)\)\s*=\s*([[:xdigit:]]+)$`)
+
+	// checksumLine matches what sha256sum prints, which some build scripts put into the manifest.
+	checksumLine = regexp.MustCompile(`^([[:xdigit:]]+) [ *](.+)$`)
+)
 
 var manifestHashes = map[string]func() hash.Hash{
-	"SHA1": sha1.New, "SHA256": sha256.New, "SHA512": sha512.New,
-	"SHA2-256": sha256.New, "SHA2-512": sha512.New, // as OpenSSL 3 writes them
+	"SHA1": sha1.New, "SHA256": sha256.New, "SHA384": sha512.New384, "SHA512": sha512.New,
+}
+
+// readManifestLine returns the parts of a line. The algorithm is a key of manifestHashes, or "".
+func readManifestLine(line string) (algorithm, file, sum string) {
+	if m := manifestLine.FindStringSubmatch(line); m != nil {
+		algorithm = strings.NewReplacer("SHA2-", "SHA", "-", "").Replace(strings.ToUpper(m[1])) // OpenSSL 3 writes SHA2-256.
+		if manifestHashes[algorithm] != nil {
+			return algorithm, m[2], m[3]
+		}
+	} else if m := checksumLine.FindStringSubmatch(line); m != nil {
+		for algorithm, newHash := range manifestHashes {
+			if 2*newHash().Size() == len(m[1]) {
+				return algorithm, m[2], m[1]
+			}
+		}
+	}
+	return "", "", ""
 }
 
 // verifyManifests compares the files of an OVA with the checksums in its manifest, if it has one.
@@ -120,13 +147,18 @@ func (u Unpacker) verifyManifests(files ovaFiles) error {
 			if line = strings.TrimSpace(line); line == "" {
 				continue
 			}
-			m := manifestLine.FindStringSubmatch(line)
-			if m == nil || manifestHashes[strings.ToUpper(m[1])] == nil {
-				return refuse("the OVA's manifest has a line that is not understood: %.100q", line)
+			algorithm, file, want := readManifestLine(line)
+			name := path.Join(path.Dir(manifest), file)
+			if files[name] == nil { // A build script may leave its own directory in the name.
+				name = path.Join(path.Dir(manifest), path.Base(file))
 			}
-			algorithm, name := strings.ToUpper(m[1]), path.Join(path.Dir(manifest), m[2])
-			if files[name] == nil {
-				return refuse("the OVA's manifest lists %.100q, which is not in the OVA", m[2])
+			switch {
+			case algorithm == "":
+				return refuse("the OVA's manifest has a line that is not understood: %.100q", line)
+			case name == manifest:
+				continue // A file cannot hold its own checksum.
+			case files[name] == nil:
+				return refuse("the OVA's manifest lists %.100q, which is not in the OVA", file)
 			}
 			key := algorithm + " " + name
 			if sums[key] == "" {
@@ -136,7 +168,7 @@ func (u Unpacker) verifyManifests(files ovaFiles) error {
 				}
 				sums[key] = hex.EncodeToString(sum.Sum(nil))
 			}
-			if !strings.EqualFold(sums[key], m[3]) {
+			if !strings.EqualFold(sums[key], want) {
 				return refuse("%.100q in the OVA does not match the %s checksum in its manifest", name, algorithm)
 			}
 		}

@@ -162,7 +162,9 @@ func (in *inspection) checkQCOW2Extensions(h qcow2Header) {
 		kind, length := binary.BigEndian.Uint32(b), uint64(binary.BigEndian.Uint32(b[4:]))
 		switch kind {
 		case qcow2ExtEnd:
-			return
+			if length <= end-at-8 {
+				return
+			}
 		case qcow2ExtBacking:
 			in.problem("it names the format of a backing file")
 		case qcow2ExtData:
@@ -200,11 +202,28 @@ func (in *inspection) checkQCOW2Tables(h qcow2Header) {
 	switch {
 	case h.snapshots > qcow2MaxSnaps:
 		in.problem("it has %d snapshots", h.snapshots)
-	case h.snapshots > 0:
-		table("snapshot table", h.snapOffset, uint64(h.snapshots), qcow2MaxSnaps)
+	case h.snapshots == 0 && (h.snapOffset%cluster != 0 || h.snapOffset >= 1<<63):
+		in.problem("its snapshot table is not aligned to a cluster")
+	case h.snapshots > 0 && table("snapshot table", h.snapOffset, uint64(h.snapshots), qcow2MaxSnaps):
+		in.checkQCOW2Snapshots(h)
 	}
 	if table("L1 table", h.l1Offset, uint64(h.l1Size)*8, qcow2MaxL1) {
 		in.checkQCOW2L1(h)
+	}
+}
+
+// checkQCOW2Snapshots applies QEMU's limits to the table of internal snapshots.
+func (in *inspection) checkQCOW2Snapshots(h qcow2Header) {
+	const entry, maxExtra, maxTable = 40, 1024, 64 << 20 // bytes
+	at := h.snapOffset
+	for range h.snapshots {
+		b := in.read(at, entry)
+		if b == nil || binary.BigEndian.Uint32(b[36:]) > maxExtra || at-h.snapOffset > maxTable {
+			in.problem("its snapshot table is damaged or truncated")
+			return
+		}
+		id, name, extra := binary.BigEndian.Uint16(b[12:]), binary.BigEndian.Uint16(b[14:]), binary.BigEndian.Uint32(b[36:])
+		at += (entry + uint64(extra) + uint64(id) + uint64(name) + 7) &^ 7
 	}
 }
 

@@ -38,16 +38,9 @@ func (in *inspection) checkVMDKGrains(header []byte) {
 	const (
 		compressed = 1 << 16 // a flag in the header
 		marker     = 12      // bytes before a compressed grain: its place and its length
-		maxGrain   = 1 << 21 // sectors; QEMU's limit
-		maxEntries = 512     // of a grain table
-		maxTables  = 1 << 22
 	)
 	u32, u64 := binary.LittleEndian.Uint32, binary.LittleEndian.Uint64
 	capacity, grain, perTable := u64(header[12:]), u64(header[20:]), uint64(u32(header[44:]))
-	if grain == 0 || grain > maxGrain || perTable == 0 || perTable > maxEntries || capacity/(grain*perTable) >= maxTables {
-		in.problem("its grains are out of range")
-		return
-	}
 	var tables []uint32
 	whole := in.entries(u64(header[56:])*vmdkSector, (capacity+grain*perTable-1)/(grain*perTable), 4, func(e []byte) {
 		if u32(e) != 0 {
@@ -78,16 +71,45 @@ func (in *inspection) checkVMDKGrains(header []byte) {
 // checkVHDXBlocks checks the block allocation table of a VHDX.
 func (in *inspection) checkVHDXBlocks(at, length, blockSize uint64) {
 	const present, stateMask, offsetMask = 6, 7, 1<<64 - 1<<20
+	blocks := (uint64(in.info.VirtualSize) + blockSize - 1) / blockSize
+	perBitmap := (4 << 30) / blockSize // After so many blocks, the table has an entry for a bitmap.
+	count := blocks + (max(blocks, 1)-1)/perBitmap
+	if count > length/8 {
+		if in.info.VirtualSize <= MaxVirtualBytes { // Otherwise the size is the problem.
+			in.problem("its block table of %d entries does not cover its size", length/8)
+		}
+		return
+	}
 	var last uint64
-	whole := in.entries(at, length/8, 8, func(e []byte) {
+	used := false
+	whole := in.entries(at, count, 8, func(e []byte) {
 		if entry := binary.LittleEndian.Uint64(e); entry&stateMask == present {
-			last = max(last, entry&offsetMask)
+			last, used = max(last, entry&offsetMask), true
 		}
 	})
-	if partial := uint64(in.info.VirtualSize) % max(blockSize, 1); partial != 0 {
+	if partial := uint64(in.info.VirtualSize) % blockSize; partial != 0 {
 		blockSize = partial // The disk's last block may be stored in part.
 	}
-	if !whole || last != 0 && !in.within(last, blockSize) {
+	if !whole || used && !in.within(last, blockSize) {
 		in.problem(lostData)
+	}
+}
+
+// checkVHDBlocks checks the block table of a dynamic VHD. The footer after the last block is only a
+// copy: old versions of Virtual PC write 511 bytes of it, and a copy of a logical volume is padded.
+func (in *inspection) checkVHDBlocks(table, count, blockSize uint64, hasFooter bool) {
+	const unused, sector = 1<<32 - 1, 512
+	bitmap := (blockSize/(8*sector) + sector - 1) &^ (sector - 1)
+	end := (table + count*4 + sector - 1) &^ (sector - 1)
+	whole := in.entries(table, count, 4, func(e []byte) {
+		if at := uint64(binary.BigEndian.Uint32(e)); at != unused {
+			end = max(end, at*sector+bitmap+blockSize)
+		}
+	})
+	switch {
+	case !whole || !in.within(end, 0):
+		in.problem(lostData)
+	case !hasFooter && !in.within(end, vhdFooter-1):
+		in.problem("it is truncated: its VHD footer is missing")
 	}
 }

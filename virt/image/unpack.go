@@ -47,6 +47,8 @@ type Disk struct {
 	Archive Kind // the innermost archive that held it; "" if the file itself is the disk
 	UEFI    bool // the descriptor of its OVA asks for UEFI
 
+	SecureBoot bool // the descriptor asks for UEFI with Secure Boot
+
 	temporary []*os.File
 }
 
@@ -121,7 +123,7 @@ func (u Unpacker) unwrap(ctx context.Context, d *Disk) error {
 	if err = d.set(files[name]); err == nil && d.Info.Kind == Gzip { // OVF allows no other compression.
 		err = u.expand(ctx, d)
 	}
-	d.Archive, d.UEFI = OVA, descriptor.uefi()
+	d.Archive, d.UEFI, d.SecureBoot = OVA, descriptor.uefi, descriptor.uefi && descriptor.secureBoot
 	return err
 }
 

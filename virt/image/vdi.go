@@ -34,6 +34,9 @@ func lookVDI(in *inspection) {
 		in.problem("it names a parent disk")
 	case block != vdiBlock || blocks > vdiMaxBlocks:
 		in.problem("its blocks are out of range")
+	case u32(b[0x168:]) != vdiHead || u32(b[0x158:])%vdiHead != 0 || u32(b[0x17c:]) != 0:
+		// QEMU ignores extra bytes before each block, and would read the wrong data.
+		in.problem("its sectors or the alignment of its blocks are not supported")
 	case size > uint64(blocks)*vdiBlock:
 		in.problem("its block map of %d entries does not cover its size", blocks)
 	case table%vdiHead != 0 || !in.within(uint64(table), uint64(blocks)*4):

@@ -10,7 +10,8 @@ const (
 	vhdHeadMagic = "cxsparse"
 	vhdFooter    = 512
 	vhdHead      = 1024
-	vhdMaxBlock  = 256 << 20 // bytes
+	vhdMaxBlock  = 256 << 20  // bytes
+	vhdMaxSize   = 2040 << 30 // bytes
 )
 
 // The kinds of VHD.
@@ -46,17 +47,18 @@ func lookVHD(in *inspection) {
 		in.problem("it is truncated")
 	case kind == vhdDynamic && !first:
 		in.problem("it is a dynamic VHD that does not begin like one")
-	case kind == vhdDynamic && !last:
-		in.problem("it is truncated: its VHD footer is missing")
 	case kind == vhdDynamic:
-		in.checkVHDDynamic(binary.BigEndian.Uint64(b[16:]), size)
+		in.checkVHDDynamic(binary.BigEndian.Uint64(b[16:]), size, last)
 	case kind != vhdFixed:
 		in.problem("it is a VHD that depends on another disk, or of an unknown kind")
+	}
+	if size > vhdMaxSize {
+		in.problem("it is a VHD of more than 2,040 GiB, which QEMU cannot open")
 	}
 }
 
 // checkVHDDynamic checks the header of a dynamic disk and where its block table lies.
-func (in *inspection) checkVHDDynamic(at, size uint64) {
+func (in *inspection) checkVHDDynamic(at, size uint64, hasFooter bool) {
 	b := in.read(at, vhdHead)
 	if b == nil || string(b[:8]) != vhdHeadMagic || !vhdSum(b, 36) {
 		in.problem("its VHD header is damaged or truncated")
@@ -73,6 +75,8 @@ func (in *inspection) checkVHDDynamic(at, size uint64) {
 		in.problem("its block table of %d entries does not cover its size", entries)
 	case !in.within(table, uint64(entries)*4):
 		in.problem("its block table lies beyond its end")
+	default:
+		in.checkVHDBlocks(table, uint64(entries), block, hasFooter)
 	}
 }
 

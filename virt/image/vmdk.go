@@ -3,6 +3,7 @@ package image
 import (
 	"bytes"
 	"encoding/binary"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 const (
 	vmdkMagic     = "KDMV"
 	vmdkSector    = 512
-	vmdkMaxDesc   = 64 << 10
+	vmdkMaxDesc   = maxRead
 	vmdkGDAtEnd   = 1<<64 - 1
 	vmdkNoParent  = "ffffffff"
 	vmdkTextProbe = 4 << 10 // bytes of a text that is looked at
@@ -76,10 +77,15 @@ func (in *inspection) checkVMDK() {
 		in.checkVMDKDescriptor(in.read(descAt*vmdkSector, int(descLen)*vmdkSector))
 	}
 	if directory == vmdkGDAtEnd {
-		in.checkVMDKFooter(b)
-	} else if directory > uint64(in.info.Size)/vmdkSector {
+		b = in.vmdkFooter(b)
+	}
+	switch {
+	case b == nil:
+		in.problem("its footer is missing or contradicts its header")
+	case u64(b[56:]) > uint64(in.info.Size)/vmdkSector:
 		in.problem("its grain directory lies beyond its end")
-	} else if len(in.info.Problems) == 0 && in.info.VirtualSize <= MaxVirtualBytes {
+	case len(in.info.Problems) > 0 || in.info.VirtualSize > MaxVirtualBytes:
+	case in.checkVMDKLayout(b) && directory != vmdkGDAtEnd:
 		in.checkVMDKGrains(b)
 	}
 	// QEMU looks for a parent's name in a fixed place, wherever the header says that the descriptor
@@ -88,21 +94,58 @@ func (in *inspection) checkVMDK() {
 	if bytes.Contains(text, []byte("parentFileNameHint")) && !slices.Contains(in.info.Problems, vmdkHasParent) {
 		in.problem(vmdkHasParent)
 	}
+	for _, key := range []string{"CID", "parentCID"} { // QEMU needs both in that place (vmdk_read_cid).
+		if _, rest, _ := bytes.Cut(text, []byte(key)); len(in.info.Problems) == 0 && !vmdkCID.Match(rest) {
+			in.problem("its descriptor has no valid %s", key)
+		}
+	}
 }
 
-// checkVMDKFooter checks the copy of the header at the end, which counts instead of the one at the beginning,
-// so that it must not say anything else but where the directory is.
-func (in *inspection) checkVMDKFooter(header []byte) {
-	const footerAt, directory = 2 * vmdkSector, 56
-	if in.info.Size < footerAt {
-		in.problem("its footer is truncated")
-		return
+// vmdkCID matches what follows the key of a content ID.
+var vmdkCID = regexp.MustCompile(`^(?s:.)\s*[+-]?[[:xdigit:]]`)
+
+// vmdkFooter returns the copy of the header at the end, which counts instead of the one at the
+// beginning. It returns nil unless both describe the same disk and descriptor. They may differ in
+// the flags and offsets that a writer knows only at the end, such as those of the two directories.
+func (in *inspection) vmdkFooter(header []byte) []byte {
+	const footerMarker, endMarker = "\x00\x00\x00\x00\x03\x00\x00\x00", 16
+	sectors := (uint64(in.info.Size) + vmdkSector - 1) / vmdkSector // QEMU rounds up, too.
+	if sectors < 4 {
+		return nil
 	}
-	footer := in.read(uint64(in.info.Size)-footerAt, vmdkSector)
-	if footer == nil || !bytes.Equal(footer[:directory], header[:directory]) ||
-		binary.LittleEndian.Uint64(footer[directory:]) > uint64(in.info.Size)/vmdkSector {
-		in.problem("its footer is missing or contradicts its header")
+	b := in.read((sectors-3)*vmdkSector, 2*vmdkSector+endMarker)
+	if b == nil || string(b[8:16]) != footerMarker || !isZero(b[2*vmdkSector:]) {
+		return nil
 	}
+	footer := b[vmdkSector : 2*vmdkSector]
+	if !bytes.Equal(footer[:8], header[:8]) || !bytes.Equal(footer[12:48], header[12:48]) {
+		return nil
+	}
+	return footer
+}
+
+// checkVMDKLayout reports whether QEMU can open a disk with this header or footer.
+func (in *inspection) checkVMDKLayout(header []byte) bool {
+	const (
+		redundant  = 1 << 1  // a flag: there is a second directory
+		maxGrain   = 1 << 21 // sectors; QEMU's limit
+		maxEntries = 512     // of a grain table
+		maxTables  = 1 << 22
+	)
+	u32, u64 := binary.LittleEndian.Uint32, binary.LittleEndian.Uint64
+	capacity, grain, perTable := u64(header[12:]), u64(header[20:]), uint64(u32(header[44:]))
+	sectors := (uint64(in.info.Size) + vmdkSector - 1) / vmdkSector
+	switch {
+	case grain == 0 || grain > maxGrain || perTable == 0 || perTable > maxEntries || capacity/(grain*perTable) >= maxTables:
+		in.problem("its grains are out of range")
+	case u64(header[64:]) > sectors: // where the grains begin
+		in.problem(lostData)
+	case u32(header[8:])&redundant != 0 && u64(header[48:]) > sectors:
+		in.problem("its redundant grain directory lies beyond its end")
+	default:
+		return true
+	}
+	return false
 }
 
 // checkVMDKDescriptor checks the text that says what the disk is made of. A line that is not understood may
@@ -127,7 +170,8 @@ func (in *inspection) checkVMDKDescriptor(text []byte) {
 				kind += value // twice is neither
 			case key == "parentcid" && value != vmdkNoParent, key == "parentfilenamehint":
 				in.problem(vmdkHasParent)
-			case key == "changetrackpath":
+			case key == "changetrackpath" && (!strings.HasSuffix(value, "-ctk.vmdk") || strings.ContainsAny(value, `/\:`)):
+				// VMware's own name for the file stays in exports, and QEMU does not open it.
 				in.problem("it names a change tracking file")
 			}
 		case isVMDKExtent(line, kind):
