@@ -85,20 +85,20 @@ func moveRoom(in *Instance) (NodeID, Resources) {
 	m := in.Op.Move
 	switch {
 	case in.Op.Step == StepAsking && m.From != "":
-		return m.To, m.Flavor.Resources()
+		return m.To, hostRoom(in, m.Flavor)
 	case in.Op.Step == StepAsking, in.Op.Kind == OpEvacuate || in.Op.Step == StepReverting:
 		return "", Resources{}
 	case in.Op.Step == StepFinishing || in.Op.Step == StepWaiting:
-		return m.From, m.Was.Resources()
+		return m.From, hostRoom(in, m.Was)
 	}
-	return m.To, m.Flavor.Resources()
+	return m.To, hostRoom(in, m.Flavor)
 }
 
 // chargedFor is what an instance counts for in quotas, counted without the help of the state: what it may end with.
 func chargedFor(in *Instance) Resources {
-	all := []Resources{in.Spec.Flavor.Resources()}
+	all := []Resources{hostRoom(in, in.Spec.Flavor)}
 	if in.Op != nil && in.Op.Move != nil {
-		all = append(all, in.Op.Move.Was.Resources(), in.Op.Move.Flavor.Resources())
+		all = append(all, hostRoom(in, in.Op.Move.Was), hostRoom(in, in.Op.Move.Flavor))
 	}
 	var most Resources
 	for _, r := range all {

@@ -293,7 +293,7 @@ func checkAgainstOracle(t *rapid.T, before, after *View, commands []Command, res
 		instances++
 		charged = charged.Add(chargedFor(in))
 		if in.Node != "" && in.Wanted != WantDeleted {
-			room[in.Node] = room[in.Node].Add(in.Spec.Flavor.Resources())
+			room[in.Node] = room[in.Node].Add(hostRoom(in, in.Spec.Flavor))
 		}
 		if node, r := moveRoom(in); node != "" {
 			room[node] = room[node].Add(r)
@@ -308,6 +308,9 @@ func checkAgainstOracle(t *rapid.T, before, after *View, commands []Command, res
 		}
 	}
 	volumeRoom(t, after, room)
+	for r := range values(&tablesOf(after).backupRestores) {
+		room[r.Node] = room[r.Node].Add(Resources{DiskGiB: r.RoomGiB})
+	}
 	for n := range after.Nodes() {
 		got := after.Allocated(n.ID)
 		if got != room[n.ID] {
@@ -333,6 +336,14 @@ func checkAgainstOracle(t *rapid.T, before, after *View, commands []Command, res
 		checkOne(t, before, after, commands[0], results[0])
 		checkCopies(t, before, after)
 	}
+}
+
+// hostRoom is what an instance with a flavor takes on its node. A boot volume is counted elsewhere.
+func hostRoom(in *Instance, f Flavor) Resources {
+	if in.Spec.Boot.Volume {
+		f.DiskGiB = 0
+	}
+	return f.Resources()
 }
 
 // checkOne judges an entry of a single command: a refusal changed nothing, and an address that was left open is the

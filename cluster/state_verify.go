@@ -14,6 +14,21 @@ import (
 //
 // That a node promises no more than it may is not among them: a node whose capacity shrank keeps what it has.
 func (v *View) Verify() error {
+	c := v.verifyCore()
+	c.backupTargets()
+	c.backups()
+	c.restores()
+	c.restoredRecords()
+	c.backupSchedules()
+	c.loadBalancers()
+	c.cephPools()
+	c.cephClients()
+	return errors.Join(c.broken...)
+}
+
+// verifyCore applies the rules that a saved state must satisfy to be restored. Add no rule here: a
+// state that an earlier release saved without that rule must stay restorable.
+func (v *View) verifyCore() *verifier {
 	again := newState()
 	for i := range schema.sections {
 		sec := &schema.sections[i]
@@ -35,7 +50,7 @@ func (v *View) Verify() error {
 	c.sharing()
 	c.groups()
 	c.volumes()
-	return errors.Join(c.broken...)
+	return c
 }
 
 type verifier struct {
