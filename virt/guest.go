@@ -24,6 +24,7 @@ type Guest struct {
 	MemoryMiB   int64
 	Root        RootDisk
 	DiskEpoch   uint64    // the epoch for which its own disks were or are made; it names their place
+	KeptDisks   bool      // its own disks exist from an earlier epoch, so a missing one is an error
 	Rescue      *RootDisk // set: it boots from a disk made from this, and its root is its second disk, unless RescueAs says otherwise
 	RescueAs    RescueDevice
 	Disks       []Disk            // the others, in the order that the guest sees them

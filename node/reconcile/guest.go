@@ -22,6 +22,7 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 		VCPUs:      int(in.Spec.Flavor.VCPUs),
 		MemoryMiB:  in.Spec.Flavor.MemoryMiB,
 		DiskEpoch:  in.DiskEpoch(),
+		KeptDisks:  in.Epochs.Disk != 0 && in.Times.Launched != 0,
 		Disks:      OwnDisks(in),
 		Properties: in.Spec.Boot.Properties,
 		Hardware:   in.Spec.Hardware(),

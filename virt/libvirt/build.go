@@ -54,6 +54,9 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err := at.adopt(legacy); err != nil {
 		return err
 	}
+	if err := d.checkDisksPresent(ctx, g, at); err != nil {
+		return err
+	}
 	p, err := d.platformFor(ctx, &g)
 	if err != nil {
 		return err

@@ -48,6 +48,39 @@ const (
 	useFirstEphemeral = "ephemeral0"
 )
 
+// checkDisksPresent refuses to create a disk again that the guest has had. Its file system may only
+// be unmounted. A guest that started from its image instead would overwrite its replica, and after a
+// failover the original disk would be deleted.
+func (d *Driver) checkDisksPresent(ctx context.Context, g virt.Guest, at place) error {
+	var own []virt.DiskID
+	if hasRoot(g) {
+		own = append(own, virt.DiskRoot)
+	}
+	for _, m := range g.Disks {
+		if m.Make.SizeMiB != 0 && m.Make.Use != useSwap {
+			own = append(own, m.ID)
+		}
+	}
+	for _, id := range own {
+		path := at.disk(g.DiskEpoch, id)
+		switch there, err := exists(path); {
+		case err != nil:
+			return err
+		case there:
+			continue
+		}
+		used, _, err := d.usedFiles(ctx, g.Stamp.Instance)
+		if err != nil {
+			return err
+		}
+		if used[path] || g.KeptDisks && id == virt.DiskRoot { // A restore may add an ephemeral disk.
+			return fmt.Errorf("its %s disk %s is missing: mount its file system and hard-reboot the server, "+
+				"or rebuild the server if the disk is lost", id, path)
+		}
+	}
+	return nil
+}
+
 // makeDisks makes what is missing of the disks that go with the guest. The rescue disk is made afresh each time, and
 // goes when the guest is built without one.
 func (d *Driver) makeDisks(ctx context.Context, g virt.Guest, at place) error {

@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -42,8 +44,12 @@ func (liar) Chunk(context.Context, cluster.Hash) (io.ReadCloser, error) {
 
 // testStore makes a Store of a node that knows its peers by name.
 func testStore(t *testing.T, peers map[cluster.NodeID]chunk.Source) *Store {
+	return testStoreIn(t, t.TempDir(), peers)
+}
+
+func testStoreIn(t *testing.T, dir string, peers map[cluster.NodeID]chunk.Source) *Store {
 	t.Helper()
-	store, err := chunk.OpenStore(t.TempDir())
+	store, err := chunk.OpenStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +183,8 @@ func TestBlobs_ADamagedCopyIsMended(t *testing.T) {
 
 // Sweeping removes what no image needs, once it is old enough, and nothing else.
 func TestImageStore_SweepKeepsWhatImagesNeed(t *testing.T) {
-	s, c := testStore(t, nil), resttest.NewCloud(t)
+	dir := t.TempDir()
+	s, c := testStoreIn(t, dir, nil), resttest.NewCloud(t)
 	var roots []cluster.Hash
 	for n := range 2 {
 		blob, err := s.Import(t.Context(), strings.NewReader(fmt.Sprint("image ", n)), -1, 0, anything)
@@ -198,6 +205,20 @@ func TestImageStore_SweepKeepsWhatImagesNeed(t *testing.T) {
 	}
 	if !s.store.Complete(roots[0]) || s.store.Complete(roots[1]) {
 		t.Error("the wrong image was removed")
+	}
+
+	// The manifest of the image that this node holds goes missing, as after a repair of the file system.
+	s.self = c.Node.ID
+	m, err := s.store.Manifest(roots[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*", "*", "*", roots[0].String()))
+	if len(files) != 1 || os.Remove(files[0]) != nil {
+		t.Fatalf("the manifest is in %v", files)
+	}
+	if _, err := s.sweepOnce(t.Context(), c.Local(), 0); err == nil || !s.store.Has(m.Chunks[0]) {
+		t.Errorf("the sweep took the image's chunks for unused: %v", err)
 	}
 }
 

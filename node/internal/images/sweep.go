@@ -2,6 +2,8 @@ package images
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -44,6 +46,10 @@ func (s *Store) sweepOnce(ctx context.Context, view *cluster.View, grace time.Du
 	for i := range view.Images() {
 		if i.Data != nil {
 			roots = append(roots, i.Data.Root)
+		}
+		if i.Data != nil && slices.Contains(i.Data.Nodes, s.self) && !s.store.Has(i.Data.Root) {
+			// Its chunks would look unused, and may be the last copy. RunRepair fetches the manifest.
+			return chunk.Swept{}, fmt.Errorf("the manifest of image %s is missing, so no chunk is removed", i.ID)
 		}
 		if i.Staged != nil {
 			roots = append(roots, i.Staged.Root)
