@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
+	virtimage "github.com/kilonova/kilonova/virt/image"
 )
 
 // Images are created from files as distributions and vendors publish them. A bad file is refused by
@@ -74,6 +76,19 @@ func TestCLI_ImagesFromArchivesAndURLs(t *testing.T) {
 	for _, step := range []string{"download: ", "unpack: ", "image x: 1.0 MiB of 1.0 MiB"} {
 		if err != nil || !strings.Contains(notes, step) {
 			t.Errorf("the progress %q lacks %q: %v", notes, step, err)
+		}
+	}
+}
+
+// An OVA asks for Secure Boot. What the user chooses comes first, and BIOS has no Secure Boot.
+func TestWithFirmware_UserComesFirst(t *testing.T) {
+	for want, chosen := range map[string]map[string]string{
+		"map[hw_firmware_type:uefi os_secure_boot:required]": nil,
+		"map[hw_firmware_type:uefi os_secure_boot:disabled]": {secureBootProperty: "disabled"},
+		"map[hw_firmware_type:bios]":                         {firmwareProperty: "bios"},
+	} {
+		if got := fmt.Sprint(withFirmware(chosen, &virtimage.Disk{UEFI: true, SecureBoot: true})); got != want {
+			t.Errorf("with %v the properties are %s", chosen, got)
 		}
 	}
 }
