@@ -38,6 +38,10 @@ type CephPool struct {
 	Created  Time     `json:"created"`
 
 	FSID string `json:"fsid,omitempty"` // the ID of the Ceph cluster; never changes
+
+	// These need CephLayoutCommands, and never change.
+	Namespace string `json:"namespace,omitempty"` // the RBD namespace in Pool that has the images
+	DataPool  string `json:"data_pool,omitempty"` // has the images' data; Pool then has only their metadata
 }
 
 // Clone returns a copy that may be changed.
@@ -126,6 +130,8 @@ func checkCephPool(p *CephPool) *Error {
 		return Errorf(Invalid, "The name %s belongs to a built-in backend.", p.Name)
 	case !cephName.MatchString(p.Pool):
 		return Errorf(Invalid, "The pool's name in Ceph must have 1 to 128 letters, digits, dots, underscores and hyphens.")
+	case p.Namespace != "" && !cephName.MatchString(p.Namespace), p.DataPool != "" && !cephName.MatchString(p.DataPool):
+		return Errorf(Invalid, "The namespace and the data pool must each have at most 128 letters, digits, dots, underscores and hyphens.")
 	case !cephName.MatchString(p.User) || strings.HasPrefix(p.User, "client."):
 		return Errorf(Invalid, "The Ceph user must have 1 to 128 letters, digits, dots, underscores and hyphens, without the prefix \"client.\".")
 	case !isCephKey(p.Key):
@@ -166,10 +172,28 @@ func isCephMonitor(m string) bool {
 	return cephHost.MatchString(host) && (!hasPort || err == nil && n != 0)
 }
 
+// CheckCephLayout refuses a pool with a namespace or a data pool while a node does not know those.
+func (v *View) CheckCephLayout(p *CephPool) error {
+	if err := tablesOf(v).checkCephLayoutGate(p); err != nil {
+		return err
+	}
+	return nil
+}
+
+func (t *tables) checkCephLayoutGate(p *CephPool) *Error {
+	if p.Namespace+p.DataPool != "" && !t.allKnow(CephLayoutCommands) {
+		return Errorf(Conflict, "A Ceph pool cannot have a namespace or a data pool until all nodes are upgraded.")
+	}
+	return nil
+}
+
 func (s *state) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	p := o.Pool.Clone()
 	if !s.t.allKnow(CephCommands) {
 		return nil, Errorf(Conflict, "Ceph pools cannot be used until all nodes are upgraded.")
+	}
+	if err := s.t.checkCephLayoutGate(p); err != nil {
+		return nil, err
 	}
 	old, exists := lookup(&s.t.cephPools, p.ID)
 	if err := checkCephPool(p); err != nil {
@@ -180,7 +204,7 @@ func (s *state) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	}
 	_, taken := s.t.cephPool(p.Name)
 	switch {
-	case exists && (p.Name != old.Name || p.Pool != old.Pool):
+	case exists && (p.Name != old.Name || p.Pool != old.Pool || p.Namespace != old.Namespace || p.DataPool != old.DataPool):
 		return nil, Errorf(Invalid, "Only the monitors, the user and the key of Ceph pool %s can be changed.", old.Name)
 	case !exists && taken:
 		return nil, Errorf(Conflict, "The Ceph pool %s exists already.", p.Name)

@@ -159,3 +159,28 @@ func TestCephPool_VolumeOutlivesItsLastOwner(t *testing.T) {
 		t.Errorf("the volume is %+v, and the clone's source %+v", v.File, w.volume("clone").Source)
 	}
 }
+
+// One pool can be registered once for each namespace. The layout never changes, and waits for the
+// upgrade of all nodes.
+func TestPutCephPool_NamespaceAndDataPool(t *testing.T) {
+	w := newTestCluster(t)
+	layout := func(name, namespace, dataPool string) *PutCephPool {
+		o := someCephPool(name)
+		o.Pool.FSID, o.Pool.Namespace, o.Pool.DataPool = "fsid", namespace, dataPool
+		return o
+	}
+	w.editNode(first, func(n *Node) { n.Commands = CephLayoutCommands - 1 })
+	w.refuse(layout("a", "one", ""), Conflict, "upgraded")
+	w.refuse(layout("a", "", "data"), Conflict, "upgraded")
+	w.do(layout("plain", "", ""))
+	w.editNode(first, func(n *Node) { n.Commands = CommandVersion })
+	w.refuse(layout("a", "one/two", ""), Invalid, "namespace")
+	w.refuse(layout("a", "one", "--data"), Invalid, "data pool")
+	w.do(layout("a", "one", "data"))
+	w.refuse(layout("b", "one", ""), Conflict, "registered as a")
+	for _, changed := range []*PutCephPool{layout("a", "two", "data"), layout("a", "one", "")} {
+		old, _ := w.s.View().CephPool("a")
+		changed.Pool.Revision = old.Revision
+		w.refuse(changed, Invalid, "can be changed")
+	}
+}

@@ -51,7 +51,7 @@ func (t *tables) checkCephCluster(p, old *CephPool) *Error {
 		return Errorf(Invalid, "These monitors belong to another Ceph cluster than that of the pool %s.", old.Name)
 	}
 	for _, other := range t.cephPoolsIn(p.Ceph()) {
-		if other.Pool == p.Pool && other.Name != p.Name {
+		if other.Pool == p.Pool && other.Namespace == p.Namespace && other.Name != p.Name {
 			return Errorf(Conflict, "That pool is already registered as %s.", other.Name)
 		}
 	}

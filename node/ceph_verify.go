@@ -8,6 +8,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/rbd"
+	"github.com/kilonova/kilonova/node/internal/cephpools"
+	"github.com/kilonova/kilonova/virt"
 )
 
 // Limits of trying a pool before it is registered: of each request to Ceph, and of all.
@@ -20,11 +22,30 @@ const (
 const cephTrialsDir = "ceph-trials"
 
 // cephVerifier tries Ceph pools from this node.
-type cephVerifier struct{ dir string }
+type cephVerifier struct {
+	dir             string
+	checkNamespaces func(context.Context) error
+}
+
+// checkRBDNamespaces returns an error if this node's hypervisor is too old for RBD namespaces. One
+// that does not answer is reported elsewhere.
+func (n *node) checkRBDNamespaces(ctx context.Context) error {
+	if n.cfg.Witness {
+		return nil
+	}
+	checker, ok := n.host.driver.(virt.RBDNamespaceChecker)
+	if !ok {
+		return nil
+	}
+	if err := checker.CheckRBDNamespaces(ctx); !errors.Is(err, virt.ErrUnavailable) {
+		return err
+	}
+	return nil
+}
 
 // newCephVerifier also deletes the keys that a crash has left.
 func (n *node) newCephVerifier() cephVerifier {
-	v := cephVerifier{n.dir.file(cephTrialsDir)}
+	v := cephVerifier{n.dir.file(cephTrialsDir), n.checkRBDNamespaces}
 	_ = os.RemoveAll(v.dir) // Only root can read what stays.
 	return v
 }
@@ -39,12 +60,17 @@ func (v cephVerifier) VerifyPool(ctx context.Context, p *cluster.CephPool) (stri
 		return "", err
 	}
 	defer os.RemoveAll(dir)
-	client, err := rbd.Open(dir, rbd.Config{Monitors: p.Monitors, Pool: p.Pool, User: p.User, Key: p.Key, Timeout: cephTrialTimeout})
+	client, err := cephpools.Open(dir, p, cephTrialTimeout)
 	if err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cephTrialWithin)
 	defer cancel()
+	if p.Namespace != "" {
+		if err := v.checkNamespaces(ctx); err != nil {
+			return "", err
+		}
+	}
 	fsid, err := client.Verify(ctx)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = rbd.ErrUnavailable

@@ -266,7 +266,7 @@ func (n *node) openHost() error {
 		return err
 	}
 	n.openImages(h)
-	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log})
+	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log, CheckNamespaces: n.checkRBDNamespaces})
 	h.volumes = volumes.New(volumes.Config{
 		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log).WithPools(pools, n.cfg.Log),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.client, Log: n.cfg.Log,

@@ -2,6 +2,7 @@ package virt
 
 import (
 	"context"
+	"path"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -14,10 +15,18 @@ type RBDImage struct {
 	User     string // the cephx user, without the prefix "client."
 	KeyID    string // names the key; the same on every host
 	Key      string // in base64; never in a log or an error
+
+	Namespace string // in Pool; "" is the default namespace
 }
 
 // String names the image, so that formatting it does not print the key.
-func (r *RBDImage) String() string { return r.Pool + "/" + r.Image }
+func (r *RBDImage) String() string { return path.Join(r.Pool, r.Namespace, r.Image) }
+
+// RBDNamespaceChecker is a Driver whose hypervisor may be too old for RBD namespaces.
+type RBDNamespaceChecker interface {
+	// CheckRBDNamespaces returns an error unless guests can open images in a namespace.
+	CheckRBDNamespaces(ctx context.Context) error
+}
 
 // NeedsSecrets reports whether the hypervisor needs a passphrase or a key to open the disk.
 func (d *Disk) NeedsSecrets() bool { return d.Secret != nil || d.RBD != nil }

@@ -25,7 +25,10 @@ type rbdCloud struct {
 
 // newRBDCloud also creates the flavors rbd-1 and rbd-2, whose root disks of 1 and 2 GiB are in Ceph.
 func newRBDCloud(t *testing.T, nodes int) rbdCloud {
-	s, storage := newCluster(t, nodes, 1)
+	return withRBDFlavors(newCluster(t, nodes, 1))
+}
+
+func withRBDFlavors(s *harness.Cluster, storage *ceph.Cluster) rbdCloud {
 	c := rbdCloud{s, storage}
 	for _, gib := range []int{1, 2} {
 		flavor := c.post("/compute/v2.1/flavors", "flavor", harness.Object{"name": fmt.Sprint("rbd-", gib), "ram": 128, "vcpus": 1, "disk": gib})

@@ -31,6 +31,9 @@ type CephPool struct {
 	FSID     string     `json:"fsid"`
 	Created  time.Time  `json:"created"`
 	Nodes    []CephNode `json:"nodes"` // by name; also removed nodes that are fenced
+
+	Namespace string `json:"namespace"`
+	DataPool  string `json:"data_pool"`
 }
 
 // CephNode is one node's access to a Ceph pool.
@@ -53,6 +56,9 @@ type CephPoolChange struct {
 	Pool     string   `json:"pool,omitempty"`
 	User     string   `json:"user,omitempty"`
 	Key      string   `json:"key,omitempty"`
+
+	Namespace string `json:"namespace,omitempty"`
+	DataPool  string `json:"data_pool,omitempty"`
 }
 
 // cephRoutes adds the routes for Ceph pools to a router that admits only administrators.
@@ -67,7 +73,7 @@ func (s *server) cephRoutes(r chi.Router) {
 
 func renderCephPool(view *cluster.View, p *cluster.CephPool) CephPool {
 	out := CephPool{ID: p.ID, Name: p.Name, Monitors: p.Monitors, Pool: p.Pool, User: p.User, FSID: p.FSID,
-		Created: p.Created.Std(), Nodes: []CephNode{}}
+		Namespace: p.Namespace, DataPool: p.DataPool, Created: p.Created.Std(), Nodes: []CephNode{}}
 	for c := range view.CephClients(p.Ceph()) {
 		node := CephNode{ID: c.Node, Name: c.NodeName, Removed: view.Departed(c.Node), Addresses: c.Addresses,
 			Fence: string(c.Fence.State), Problem: c.Problem}
@@ -166,7 +172,11 @@ func (s *server) addCephPool(r *http.Request) (any, error) {
 	if _, taken := view.CephPool(req.Name); taken && !rest.Repeats(r, view) {
 		return nil, cluster.Errorf(cluster.Conflict, "The Ceph pool %s exists already.", req.Name)
 	}
-	p := cluster.CephPool{ID: rest.NewUUID(), Name: req.Name, Monitors: req.Monitors, Pool: req.Pool, User: req.User, Key: req.Key}
+	p := cluster.CephPool{ID: rest.NewUUID(), Name: req.Name, Monitors: req.Monitors, Pool: req.Pool, User: req.User, Key: req.Key,
+		Namespace: req.Namespace, DataPool: req.DataPool}
+	if err := view.CheckCephLayout(&p); err != nil {
+		return nil, err
+	}
 	if p.FSID, err = s.verifyCephPool(r.Context(), &p); err != nil {
 		return nil, err
 	}
@@ -186,7 +196,8 @@ func (s *server) changeCephPool(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cmp.Or(req.Name, old.Name) != old.Name || cmp.Or(req.Pool, old.Pool) != old.Pool {
+	if cmp.Or(req.Name, old.Name) != old.Name || cmp.Or(req.Pool, old.Pool) != old.Pool ||
+		cmp.Or(req.Namespace, old.Namespace) != old.Namespace || cmp.Or(req.DataPool, old.DataPool) != old.DataPool {
 		return nil, cluster.Errorf(cluster.Invalid, "Only the monitors, the user and the key of a Ceph pool can be changed.")
 	}
 	p := old.Clone()

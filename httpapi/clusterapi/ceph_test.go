@@ -88,3 +88,15 @@ func TestCephPools_ShowAndLiftFences(t *testing.T) {
 		t.Errorf("the fence is left: %+v", c)
 	}
 }
+
+func TestCephPools_KeepTheirNamespaceAndDataPool(t *testing.T) {
+	a := newCephAPI(t)
+	const layout = `"namespace":"ns","data_pool":"ec"`
+	a.want(http.StatusCreated, "POST", "/ceph-pools", strings.Replace(newCephPool, `"pool"`, layout+`,"pool"`, 1), nil)
+	a.refused(400, "badRequest", "Only the monitors", "PATCH", "/ceph-pools/fast", `{"ceph_pool":{"namespace":"other"}}`)
+	a.refused(400, "badRequest", "Only the monitors", "PATCH", "/ceph-pools/fast", `{"ceph_pool":{"data_pool":"other"}}`)
+	a.want(http.StatusOK, "PATCH", "/ceph-pools/fast", `{"ceph_pool":{"monitors":["one:3300"]}}`, nil)
+	if _, _, text := a.ask("GET", "/ceph-pools/fast", "admin", ""); !strings.Contains(text, layout) {
+		t.Errorf("the pool is %s", text)
+	}
+}

@@ -17,7 +17,7 @@ import (
 
 // Programs are what this package runs.
 var Programs = []string{
-	"ceph", "ceph-authtool", "monmaptool", "ceph-mon", "ceph-osd", "rbd", "radosgw", "radosgw-admin",
+	"ceph", "ceph-authtool", "monmaptool", "ceph-mon", "ceph-mgr", "ceph-osd", "rbd", "radosgw", "radosgw-admin",
 }
 
 // Admin is the user that may do everything.
@@ -53,6 +53,9 @@ cluster addr = %[2]s
 osd objectstore = bluestore
 bluestore block create = true
 bluestore block size = 7516192768
+[mgr]
+mgr data = %[4]s
+public addr = %[2]s
 [mds]
 mds data = %[4]s
 public addr = %[2]s
@@ -133,6 +136,7 @@ func (c *Cluster) startMonitor(ctx context.Context) error {
 		append(key("mon.", "mon", "allow *"), "--create-keyring"),
 		key("client."+Admin, "mon", "allow *", "osd", "allow *", "mgr", "allow *", "mds", "allow *"),
 		key("client."+gatewayUser, "mon", "allow rw", "osd", "allow rwx"),
+		key("mgr.a", "mon", "allow profile mgr", "osd", "allow *"),
 		key("mds.a", "mon", "allow profile mds", "osd", "allow rwx", "mds", "allow", "mgr", "allow profile mds"),
 	}
 	for i := range c.opts.OSDs {

@@ -19,6 +19,8 @@ var cephPoolColumns = []column[clusterapi.CephPool]{
 	{"User", "user", func(p clusterapi.CephPool) any { return p.User }},
 	{"Monitors", "monitors", func(p clusterapi.CephPool) any { return p.Monitors }},
 	{"FSID", "fsid", func(p clusterapi.CephPool) any { return p.FSID }},
+	{"Namespace", "namespace", func(p clusterapi.CephPool) any { return p.Namespace }},
+	{"Data pool", "data_pool", func(p clusterapi.CephPool) any { return p.DataPool }},
 	{"", "created", func(p clusterapi.CephPool) any { return p.Created }},
 	{"", "nodes", func(p clusterapi.CephPool) any { return p.Nodes }},
 }
@@ -110,7 +112,7 @@ func (f *cephFlags) change(cmd *cobra.Command) (c clusterapi.CephPoolChange, err
 
 func newCephAddCommand() *cobra.Command {
 	var f cephFlags
-	var pool string
+	var pool, namespace, dataPool string
 	cmd := clusterCommand("add NAME", "Register a Ceph pool, and create a volume type for it", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			c, err := f.change(cmd)
@@ -120,7 +122,7 @@ func newCephAddCommand() *cobra.Command {
 			if c.User == "" {
 				return errors.New("the key file does not name a user: pass --user")
 			}
-			c.Name, c.Pool = args[0], cmp.Or(pool, args[0])
+			c.Name, c.Pool, c.Namespace, c.DataPool = args[0], cmp.Or(pool, args[0]), namespace, dataPool
 			var res cephPoolResponse
 			if err := l.call(cmd.Context(), http.MethodPost, "/ceph-pools", map[string]any{"ceph_pool": c}, &res); err != nil {
 				return err
@@ -129,12 +131,15 @@ func newCephAddCommand() *cobra.Command {
 		})
 	cmd.Long = `Register an RBD pool of an existing Ceph cluster, and create a volume type with the same name.
 
-The node that takes the request first tries the pool, and the user's right to change Ceph's
-blocklist, which fencing needs. If a capability is missing, the error names it.`
+The node that takes the request first creates, writes and removes a trial image. It also tries the
+user's right to change Ceph's blocklist, which fencing needs. If a capability is missing, the error
+names it.`
 	cmd.Example = "  kilonova ceph add fast --monitors 10.0.0.1,10.0.0.2 --pool volumes --user kilonova --key-file key\n" +
 		"  kilonova ceph add fast --conf /etc/ceph/ceph.conf --pool volumes --key-file /etc/ceph/ceph.client.kilonova.keyring"
 	f.addTo(cmd)
 	cmd.Flags().StringVar(&pool, "pool", "", "name of the pool in Ceph (default: NAME)")
+	cmd.Flags().StringVar(&namespace, "namespace", "", "existing RBD namespace in the pool; the hosts need libvirt 11.6 or later")
+	cmd.Flags().StringVar(&dataPool, "data-pool", "", "pool for the data of the images, such as an erasure-coded one")
 	cmd.MarkFlagsOneRequired("monitors", "conf")
 	cmd.MarkFlagsOneRequired("key-file")
 	return cmd

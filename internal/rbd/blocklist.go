@@ -135,14 +135,11 @@ func (c *Client) Unblock(ctx context.Context, a netip.Addr) error {
 // empty object of its own in the pool, asks who holds the lock, and deletes the object.
 func (c *Client) Address(ctx context.Context) (netip.Addr, error) {
 	object := "kilonova_address." + rand.Text()
-	rados := func(args ...string) ([]byte, error) {
-		return c.run(ctx, "rados", append(args, "--pool", c.cfg.Pool))
-	}
-	if _, err := rados("lock", "get", object, "address"); err != nil {
+	if _, err := c.rados(ctx, "lock", "get", object, "address"); err != nil {
 		return netip.Addr{}, err
 	}
-	out, infoErr := rados("lock", "info", object, "address")
-	_, removeErr := rados("rm", object)
+	out, infoErr := c.rados(ctx, "lock", "info", object, "address")
+	_, removeErr := c.rados(ctx, "rm", object)
 	if err := errors.Join(infoErr, removeErr); err != nil {
 		return netip.Addr{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,6 +30,9 @@ type Config struct {
 	User     string // without the prefix "client."
 	Key      string
 
+	Namespace string // in Pool; "" is the default namespace
+	DataPool  string // for the data of new images; "" leaves the choice to Ceph's configuration
+
 	// Timeout limits the connection and each single request to a monitor or an OSD. It does not limit
 	// a call, which may make many requests.
 	Timeout time.Duration
@@ -38,6 +42,9 @@ type Config struct {
 type Client struct {
 	cfg  Config
 	conf string // path of the configuration file
+
+	full   bool                    // see ForDeleting
+	needed func(image string) bool // see Keeping
 }
 
 // settings is the configuration file. The cache is off, so that data is in Ceph when a write returns.
@@ -85,14 +92,14 @@ func Open(dir string, c Config) (*Client, error) {
 }
 
 // replace writes a file that only its owner can read. It does not sync: Open writes it again.
-func replace(path, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-")
+func replace(file, text string) error {
+	f, err := os.CreateTemp(filepath.Dir(file), ".new-")
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = os.Rename(f.Name(), file)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
@@ -107,12 +114,29 @@ func (c *Client) Pool() string { return c.cfg.Pool }
 // the client's configuration file, not the key.
 func (c *Client) URI(image string) string {
 	conf := strings.NewReplacer(":", `\:`, "@", `\@`, "=", `\=`).Replace(c.conf)
-	return "rbd:" + c.cfg.Pool + "/" + image + ":id=" + c.cfg.User + ":conf=" + conf
+	return "rbd:" + path.Join(c.cfg.Pool, c.cfg.Namespace, image) + ":id=" + c.cfg.User + ":conf=" + conf
 }
 
-// RBD runs the program rbd and returns its standard output. Images are in the client's pool.
+// RBD runs the program rbd and returns its standard output. Images are in the client's pool
+// and namespace.
 func (c *Client) RBD(ctx context.Context, args ...string) ([]byte, error) {
-	return c.run(ctx, "rbd", args)
+	if c.full {
+		return c.runOnFullPool(ctx, args)
+	}
+	return c.run(ctx, "rbd", slices.Concat(args, option("--namespace", c.cfg.Namespace)))
+}
+
+// rados runs the program rados in the client's pool and namespace.
+func (c *Client) rados(ctx context.Context, args ...string) ([]byte, error) {
+	return c.run(ctx, "rados", slices.Concat(args, option("--pool", c.cfg.Pool), option("--namespace", c.cfg.Namespace)))
+}
+
+// option returns a flag with its value, or nothing if the value is empty.
+func option(flag, value string) []string {
+	if value == "" {
+		return nil
+	}
+	return []string{flag, value}
 }
 
 // Ceph runs the program ceph and returns its standard output.
@@ -121,19 +145,27 @@ func (c *Client) Ceph(ctx context.Context, args ...string) ([]byte, error) {
 }
 
 func (c *Client) run(ctx context.Context, program string, args []string) ([]byte, error) {
-	path, err := exec.LookPath(program)
+	found, err := exec.LookPath(program)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", program, ErrNotInstalled)
 	}
-	cmd := exec.CommandContext(ctx, path, append([]string{"--conf", c.conf, "--id", c.cfg.User}, args...)...)
+	return c.execute(ctx, describe(program, args), append([]string{found, "--conf", c.conf, "--id", c.cfg.User}, args...))
+}
+
+// describe names a command in errors.
+func describe(program string, args []string) string {
+	return strings.Join(append([]string{program}, args[:min(2, len(args))]...), " ")
+}
+
+func (c *Client) execute(ctx context.Context, action string, argv []string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CEPH_") })
 	cmd.Env = append(inherited, "LC_ALL=C")
 	cmd.WaitDelay = killDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	err = cmd.Run()
-	action := strings.Join(append([]string{program}, args[:min(2, len(args))]...), " ")
+	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
@@ -146,8 +178,16 @@ func (c *Client) run(ctx context.Context, program string, args []string) ([]byte
 	return nil, fmt.Errorf("%s: %w", action, err)
 }
 
-// Check verifies that the monitors and an OSD answer, and that the user may read the pool.
+// Check verifies that the monitors and an OSD answer, and that the user may read the pool. It
+// succeeds on a full pool, so that volumes can be deleted from it.
 func (c *Client) Check(ctx context.Context) error {
-	_, err := c.RBD(ctx, "namespace", "list")
+	if c.cfg.Namespace == "" {
+		_, err := c.RBD(ctx, "namespace", "list")
+		return err
+	}
+	_, err := c.rados(ctx, "stat", "rbd_directory") // It is created with the namespace.
+	if errors.Is(err, ErrNotFound) {
+		return fmt.Errorf("%w: create it with `rbd namespace create %s/%s`", ErrNoNamespace, c.cfg.Pool, c.cfg.Namespace)
+	}
 	return err
 }

@@ -1,4 +1,4 @@
-// Package rbd runs Ceph's programs rbd and ceph against one pool.
+// Package rbd runs Ceph's programs rbd and ceph against one pool, or one namespace in it.
 //
 // A Client keeps a configuration file and the cephx key in a private directory. It reads nothing in
 // /etc/ceph, and the key is never on a command line or in an error. Without timeouts, Ceph's

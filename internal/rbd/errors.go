@@ -17,6 +17,7 @@ var (
 	ErrDenied       = errors.New("the Ceph cluster denies access: check the user's key and capabilities")
 	ErrBlocklisted  = errors.New("this host is on Ceph's blocklist")
 	ErrNoPool       = errors.New("the pool does not exist")
+	ErrNoNamespace  = errors.New("the namespace does not exist")
 	ErrNotFound     = errors.New("it does not exist")
 	ErrExists       = errors.New("it exists already")
 	ErrBusy         = errors.New("it is in use")
@@ -69,6 +70,8 @@ func (c *Client) explain(status int, stderr string) error {
 	case !errors.Is(kind, ErrNotFound):
 	case strings.Contains(stderr, "error opening pool"), strings.Contains(stderr, "error opening default pool"):
 		kind = ErrNoPool
+	case strings.Contains(stderr, "rbd: namespace '"):
+		kind = ErrNoNamespace
 	case strings.Contains(stderr, "couldn't connect"), strings.Contains(stderr, "error connecting"), strings.Contains(stderr, "global_init"):
 		kind = ErrUnavailable // A caller must not conclude that an image is gone.
 	}

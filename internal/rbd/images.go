@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 )
 
@@ -19,6 +20,7 @@ type Image struct {
 	Size   int64  `json:"size"` // in bytes
 	Parent struct {
 		ID    string `json:"id"` // "" unless the image is a clone
+		Name  string `json:"image"`
 		Trash bool   `json:"trash"`
 	} `json:"parent"`
 }
@@ -59,13 +61,21 @@ func (c *Client) Info(ctx context.Context, image string) (Image, error) {
 
 // Create creates an empty image.
 func (c *Client) Create(ctx context.Context, image string, bytes int64) error {
-	return c.do(ctx, "create", image, "--size", size(bytes), "--image-feature", features)
+	return c.do(ctx, slices.Concat([]string{"create", image, "--size", size(bytes)}, c.layout())...)
 }
+
+// layout returns the options of every new image.
+func (c *Client) layout() []string {
+	return append(option("--data-pool", c.cfg.DataPool), "--image-feature", features)
+}
+
+// destination returns the option that keeps the second image of a command in the namespace.
+func (c *Client) destination() []string { return option("--dest-namespace", c.cfg.Namespace) }
 
 // Clone creates an image from "image@snapshot". The snapshot can be removed under its clones, and
 // its image can be moved to the trash.
 func (c *Client) Clone(ctx context.Context, snapshot, image string) error {
-	return c.do(ctx, "clone", snapshot, image, "--rbd-default-clone-format", "2", "--image-feature", features)
+	return c.do(ctx, slices.Concat([]string{"clone", snapshot, image, "--rbd-default-clone-format", "2"}, c.destination(), c.layout())...)
 }
 
 // Flatten copies the data that a clone shares with its parent, so that it stands alone.
@@ -80,7 +90,7 @@ func (c *Client) Grow(ctx context.Context, image string, bytes int64) error {
 
 // Rename gives an image another name. It never replaces an image, and fails with ErrExists instead.
 func (c *Client) Rename(ctx context.Context, image, name string) error {
-	return c.do(ctx, "rename", image, name)
+	return c.do(ctx, append([]string{"rename", image, name}, c.destination()...)...)
 }
 
 // InUse reports whether a client has an image open for writing. Ceph notices a dead client within
@@ -160,6 +170,17 @@ func (c *Client) Trash(ctx context.Context) ([]Image, error) {
 	return query[[]Image](ctx, c, "trash", "list")
 }
 
+// Keeping returns a client that leaves a parent in the trash if needed reports that it is still in
+// use. Somebody else has then moved it there, and can restore it.
+func (c *Client) Keeping(needed func(image string) bool) *Client {
+	keeping := *c
+	keeping.needed = needed
+	return &keeping
+}
+
+// Keeps reports whether an image in the trash must stay; see Keeping.
+func (c *Client) Keeps(image string) bool { return c.needed != nil && c.needed(image) }
+
 // Purge deletes an image that is in the trash, and then its parents in the trash that only it
 // needed. It is not an error that an image is missing or has to stay.
 func (c *Client) Purge(ctx context.Context, id string) error {
@@ -179,7 +200,7 @@ func (c *Client) purge(ctx context.Context, image Image) error {
 	if err == nil {
 		err = c.do(ctx, "trash", "remove", image.ID, "--no-progress")
 	}
-	if err == nil && image.Parent.Trash {
+	if err == nil && image.Parent.Trash && !c.Keeps(image.Parent.Name) {
 		return c.Purge(ctx, image.Parent.ID)
 	}
 	return ignore(err, ErrNotFound, ErrHasChildren, ErrBusy)

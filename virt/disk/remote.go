@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// rbdURI matches the URIs of Ceph RBD images that this package accepts: a pool, an image, optionally
-// a snapshot, a user, and a configuration file in which a backslash escapes the next character.
-var rbdURI = regexp.MustCompile(`^rbd:([\w.-]+)/([\w.-]+)(?:@([\w.-]+))?:id=([\w.-]+):conf=(/(?:[^\\:]|\\.)+)$`)
+// rbdURI matches the URIs of Ceph RBD images that this package accepts: a pool, optionally a
+// namespace, an image, optionally a snapshot, a user, and a configuration file in which a backslash
+// escapes the next character.
+var rbdURI = regexp.MustCompile(`^rbd:([\w.-]+)/(?:([\w.-]+)/)?([\w.-]+)(?:@([\w.-]+))?:id=([\w.-]+):conf=(/(?:[^\\:]|\\.)+)$`)
 
 // IsRBD reports whether a location is the URI of a Ceph RBD image. The functions that read an image
 // accept one in place of a path.
@@ -38,9 +39,12 @@ func FileOptions(location string) string {
 		return "file.filename=" + escapeOption(location)
 	}
 	options := fmt.Sprintf("file.driver=rbd,file.pool=%s,file.image=%s,file.user=%s,file.conf=%s",
-		m[1], m[2], m[4], escapeOption(strings.ReplaceAll(m[5], `\`, "")))
-	if m[3] != "" {
-		options += ",file.snapshot=" + m[3]
+		m[1], m[3], m[5], escapeOption(strings.ReplaceAll(m[6], `\`, "")))
+	if m[2] != "" {
+		options += ",file.namespace=" + m[2]
+	}
+	if m[4] != "" {
+		options += ",file.snapshot=" + m[4]
 	}
 	return options
 }

@@ -23,12 +23,26 @@ func checkRBD(r *virt.RBDImage) error {
 	return nil
 }
 
+// rbdNamespacesSince is the first version of libvirt that reads "pool/namespace/image". Earlier ones
+// look for an image with a slash in its name.
+const rbdNamespacesSince = 11_006_000
+
+// CheckRBDNamespaces implements virt.RBDNamespaceChecker.
+func (d *Driver) CheckRBDNamespaces(ctx context.Context) error {
+	version, err := ask(ctx, d.rpc, "get libvirt's version", func(l *rpc.Libvirt) (uint64, error) { return l.ConnectGetLibVersion() })
+	if err != nil || version >= rbdNamespacesSince {
+		return err
+	}
+	return fmt.Errorf("guests cannot open images in an RBD namespace with libvirt %d.%d: upgrade it to 11.6 or later, "+
+		"or use a pool without a namespace", version/1_000_000, version/1000%1000)
+}
+
 // cephSecretID names the key of a pool among libvirt's secrets.
 func cephSecretID(r *virt.RBDImage) string { return secretID(virt.DiskID("ceph/" + r.KeyID)) }
 
 // rbdSource renders the source of a disk in a Ceph pool.
 func rbdSource(r *virt.RBDImage) *libvirtxml.DomainDiskSource {
-	source := &libvirtxml.DomainDiskSourceNetwork{Protocol: "rbd", Name: r.Pool + "/" + r.Image,
+	source := &libvirtxml.DomainDiskSourceNetwork{Protocol: "rbd", Name: r.String(),
 		Auth: &libvirtxml.DomainDiskAuth{Username: r.User, Secret: &libvirtxml.DomainDiskSecret{Type: "ceph", UUID: cephSecretID(r)}}}
 	for _, monitor := range r.Monitors.Names() {
 		host, port, err := net.SplitHostPort(monitor)

@@ -39,6 +39,12 @@ func TestRenderDisk_RBD(t *testing.T) {
 	}
 }
 
+func TestRBDSource_NamesTheNamespace(t *testing.T) {
+	if name := rbdSource(&virt.RBDImage{Pool: "p", Namespace: "ns", Image: "i"}).Network.Name; name != "p/ns/i" {
+		t.Errorf("the source is %s", name)
+	}
+}
+
 // The pool's user and monitors have changed since the guest started.
 func TestLandDisk_TakesTheDestinationsCephUserAndMonitors(t *testing.T) {
 	d := virt.Disk{ID: "v", Path: "rbd:p/i", Format: "raw", Secret: []byte("passphrase"),

@@ -24,12 +24,18 @@ func (c *Cluster) Register(ctx context.Context, via *cloud.Node) error {
 	if err := c.CreateRBDPool(ctx, Pool); err != nil {
 		return err
 	}
+	return c.Add(ctx, via, "profile rbd pool="+Pool)
+}
+
+// Add is Register for a pool that exists, with the user's capabilities on the OSDs and further flags.
+func (c *Cluster) Add(ctx context.Context, via *cloud.Node, osdCaps string, flags ...string) error {
 	keyring := filepath.Join(filepath.Dir(c.Conf), "ceph.client."+User+".keyring")
 	if _, err := c.Command(ctx, "auth", "get-or-create", "client."+User,
-		"mon", cephtest.MonitorCaps, "osd", "profile rbd pool="+Pool, "-o", keyring); err != nil {
+		"mon", cephtest.MonitorCaps, "osd", osdCaps, "-o", keyring); err != nil {
 		return err
 	}
-	if _, err := via.Kilonova(ctx, "ceph", "add", VolumeType, "--conf", c.Conf, "--pool", Pool, "--key-file", keyring); err != nil {
+	add := []string{"ceph", "add", VolumeType, "--conf", c.Conf, "--pool", Pool, "--key-file", keyring}
+	if _, err := via.Kilonova(ctx, append(add, flags...)...); err != nil {
 		return err
 	}
 	return cephtest.Await(ctx, func() error {

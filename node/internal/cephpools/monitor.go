@@ -44,6 +44,9 @@ type Config struct {
 
 	Timeout time.Duration // see rbd.Config
 
+	// CheckNamespaces, if set, returns an error unless guests can open images in a namespace.
+	CheckNamespaces func(context.Context) error
+
 	check func(context.Context, *rbd.Client) error // replaced in tests
 }
 
@@ -104,15 +107,26 @@ func (m *Monitor) Pool(name string) (*Pool, error) {
 		return old, nil
 	}
 	dir := filepath.Join(m.cfg.Dir, record.ID)
-	client, err := rbd.Open(dir, rbd.Config{
-		Monitors: record.Monitors, Pool: record.Pool, User: record.User, Key: record.Key, Timeout: m.cfg.Timeout,
-	})
+	client, err := Open(dir, record, m.cfg.Timeout)
 	if err != nil {
 		return nil, err
 	}
 	p := &Pool{Record: record, Client: client, Dir: dir, recheck: make(chan struct{}, 1), problem: ErrNotChecked}
 	m.pools[record.ID] = p
 	return p, nil
+}
+
+// Open returns a client for a pool; see rbd.Open.
+func Open(dir string, p *cluster.CephPool, timeout time.Duration) (*rbd.Client, error) {
+	return rbd.Open(dir, rbd.Config{
+		Monitors: p.Monitors, Pool: p.Pool, Namespace: p.Namespace, DataPool: p.DataPool, User: p.User, Key: p.Key, Timeout: timeout,
+	})
+}
+
+// View returns this node's newest view of the cluster.
+func (m *Monitor) View() *cluster.View {
+	view, _ := m.cfg.Cluster.Latest()
+	return view
 }
 
 // Usable returns nil if the last checks of the pool succeeded, and otherwise the reason.
@@ -220,6 +234,11 @@ func (m *Monitor) checkOnce(ctx context.Context, p *Pool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
+	if p.Record.Namespace != "" && m.cfg.CheckNamespaces != nil {
+		if err := m.cfg.CheckNamespaces(ctx); err != nil {
+			return err
+		}
+	}
 	return m.cfg.check(ctx, p.Client)
 }
 

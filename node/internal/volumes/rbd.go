@@ -174,7 +174,12 @@ func (b *rbdBackend) grow(ctx context.Context, image string, v Ref, bytes int64)
 
 // Remove implements Backend. Data that clones share stays in the trash until they are gone.
 func (b *rbdBackend) Remove(ctx context.Context, name string, owner Ownership) error {
-	return b.explain(b.removeMatching(ctx, name, owner, func(string) bool { return true }))
+	return b.explain(b.forDeleting(ctx).removeMatching(ctx, name, owner, func(string) bool { return true }))
+}
+
+// forDeleting returns the backend with a client that deletes images even if the pool is full.
+func (b *rbdBackend) forDeleting(ctx context.Context) *rbdBackend {
+	return &rbdBackend{pools: b.pools, pool: b.pool, client: b.client.ForDeleting(ctx)}
 }
 
 // removeMatching removes the editions and temporary images of a volume or snapshot whose suffix
@@ -203,6 +208,7 @@ func (b *rbdBackend) removeMatching(ctx context.Context, name string, owner Owne
 func (b *rbdBackend) Disk(v Ref) (virt.Disk, error) {
 	p := b.pool.Record
 	return virt.Disk{Path: b.client.URI(imageOf(v)), Format: string(disk.Raw), RBD: &virt.RBDImage{
-		Monitors: cluster.NewNameList(p.Monitors...), Pool: p.Pool, Image: imageOf(v), User: p.User, KeyID: p.ID, Key: p.Key,
+		Monitors: cluster.NewNameList(p.Monitors...), Pool: p.Pool, Namespace: p.Namespace, Image: imageOf(v),
+		User: p.User, KeyID: p.ID, Key: p.Key,
 	}}, nil
 }

@@ -50,8 +50,8 @@ func (b *rbdBackend) fill(ctx context.Context, image string, secret []byte, from
 
 // snapshotAt returns "image@snapshot" if a location is an RBD snapshot in this pool.
 func (b *rbdBackend) snapshotAt(location string) (string, bool) {
-	_, rest, _ := strings.Cut(location, "/")
-	name, _, _ := strings.Cut(rest, ":")
+	image, _, _ := strings.Cut(location, ":id=")
+	name := image[strings.LastIndex(image, "/")+1:]
 	return name, strings.Contains(name, "@") && b.client.URI(name) == location
 }
 

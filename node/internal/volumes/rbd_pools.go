@@ -39,7 +39,8 @@ func (ps *Pools) backend(name string) (*rbdBackend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBackendUnavailable, err)
 	}
-	return &rbdBackend{pools: ps, pool: p, client: p.Client}, nil
+	needed := func(image string) bool { return holdsData(ps.monitor.View(), name, image) }
+	return &rbdBackend{pools: ps, pool: p, client: p.Client.Keeping(needed)}, nil
 }
 
 // explain names the pool in an error, and marks the error as temporary if Ceph did not answer.

@@ -107,6 +107,7 @@ func (b *rbdBackend) sweepNode(ctx context.Context) error {
 // sweepPool removes abandoned temporary images and the bases of deleted Glance images, and empties
 // the trash of what has no clones any more. It touches only images that Kilonova has named.
 func (b *rbdBackend) sweepPool(ctx context.Context, read func(context.Context) (*cluster.View, error)) error {
+	b = b.forDeleting(ctx)
 	images, err := b.client.List(ctx)
 	if err != nil {
 		return err
@@ -121,8 +122,13 @@ func (b *rbdBackend) sweepPool(ctx context.Context, read func(context.Context) (
 	}
 	trash, err := b.client.Trash(ctx)
 	for _, image := range trash {
-		if strings.HasPrefix(image.Name, imagePrefix) {
+		switch {
+		case !strings.HasPrefix(image.Name, imagePrefix):
+		case !holdsData(view, b.pool.Record.Name, image.Name):
 			err = errors.Join(err, b.client.Purge(ctx, image.ID))
+		case !slices.Contains(images, image.Name):
+			b.pools.log.Error("image of a volume or snapshot that exists is in Ceph's trash, restore it with rbd trash restore",
+				"pool", b.pool.Record.Name, "image", image.Name, "id", image.ID)
 		}
 	}
 	for _, image := range images {
@@ -138,6 +144,19 @@ func (b *rbdBackend) sweepPool(ctx context.Context, read func(context.Context) (
 		err = errors.Join(err, b.client.Remove(ctx, image))
 	}
 	return err
+}
+
+// holdsData reports whether an image is the current one of a volume or a snapshot that is not being
+// deleted. That such an image is in the trash is no permission to delete it.
+func holdsData(view *cluster.View, pool, image string) bool {
+	name := strings.TrimPrefix(image, imagePrefix)
+	for v := range view.Volumes() {
+		if strings.HasPrefix(name, string(v.ID)) && v.Traits.Pool == pool && !v.File.Remove && imageOf(refOf(v)) == image {
+			return true
+		}
+	}
+	n, ok := view.Snapshot(cluster.SnapshotID(name))
+	return ok && n.File.Pool == pool && !n.File.Remove
 }
 
 // temporarySince returns when a temporary image was begun, or false for any other image.

@@ -30,6 +30,8 @@ type cephRig struct {
 	ceph *cephtest.Cluster
 	host *volumeHost
 	key  string
+
+	namespace, dataPool string // of the pools that it registers
 }
 
 const testPool = "vols"
@@ -38,6 +40,7 @@ func (r *cephRig) register(t *testing.T, name, user, key string) {
 	t.Helper()
 	op := &cluster.PutCephPool{Pool: cluster.CephPool{
 		ID: rest.NewUUID(), Name: name, Monitors: []string{r.ceph.Monitor()}, Pool: testPool, User: user, Key: key,
+		Namespace: r.namespace, DataPool: r.dataPool,
 	}}
 	if _, err := r.host.polled.Propose(t.Context(), cluster.Command{Time: cluster.At(time.Now()), Op: op}); err != nil {
 		t.Fatal(err)
@@ -102,10 +105,12 @@ func TestRBD(t *testing.T) {
 		"mixed group":            testMixedGroup,
 		"checkpoints":            testCheckpoints,
 		"sweep":                  r.testSweep,
+		"volume in the trash":    r.testTrashedByMistake,
 		"wrong rights":           r.testRights,
 	} {
 		t.Run(name, func(t *testing.T) { b := r.open(t); test(subject{t, b}, b) })
 	}
+	t.Run("full pool", func(t *testing.T) { r.testFull(t, testPool) })
 	t.Run("Ceph hangs", r.testHang)
 }
 
