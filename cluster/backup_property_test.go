@@ -14,7 +14,7 @@ func drawTargetOp(t *rapid.T, v *View) Op {
 	target, ok := v.BackupTarget(id)
 	if !ok {
 		o := someBackupTarget(id)
-		o.Target.AddedThroughAPI = rapid.Bool().Draw(t, "through the API")
+		o.Target.AddedThroughAPI, o.Target.ReadOnly = rapid.Bool().Draw(t, "through the API"), rapid.Bool().Draw(t, "read-only")
 		return o
 	}
 	report := &ReportBackupTarget{ID: id, Node: target.Collector, Checked: true, Collected: v.Time(), Fault: drawError(t)}
@@ -79,9 +79,9 @@ func drawCatalogOp(t *rapid.T, v *View) Op {
 	return pick[Op](t, "catalog op",
 		&ReportBackupVerified{ID: b.ID, Node: target.Collector, Damage: drawError(t)},
 		&DeleteBackup{ID: b.ID, Force: rapid.Bool().Draw(t, "force")},
-		&ImportBackup{Target: b.Target, Backup: imported, Requested: true},
+		&ImportBackup{Target: pick(t, "target", b.Target, "u"), Backup: imported, Requested: true},
 		&UpdateBackup{ID: b.ID, Status: pick(t, "status", BackupAvailable, BackupError)},
-		&VerifyBackup{ID: b.ID})
+		&VerifyBackup{ID: b.ID}, &ForgetBackup{ID: b.ID})
 }
 
 func drawNewRestore(t *rapid.T, v *View) Op {

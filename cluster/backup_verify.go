@@ -45,8 +45,11 @@ func (c *verifier) backups() {
 		}
 	}
 	for b := range values(&t.backups) {
-		if _, ok := t.backupTargets.Get(b.Target); !ok {
+		switch target, ok := t.backupTargets.Get(b.Target); {
+		case !ok:
 			c.fail("backup %s is on target %s, which does not exist", b.ID, b.Target)
+		case target.ReadOnly && (b.Status == BackupCreating || b.Status == BackupDeleting):
+			c.fail("backup %s is %s on the read-only target %s", b.ID, b.Status, b.Target)
 		}
 		switch stored := b.Stored.Manifest != ""; {
 		case b.Status != BackupError && stored == (b.Status == BackupCreating):
@@ -157,8 +160,8 @@ func (c *verifier) backupSchedules() {
 			c.fail("backup schedule %s has the project %q, which does not fit its source", b.ID, b.Project)
 		}
 		switch target, ok := t.backupTargets.Get(b.Target); {
-		case !ok:
-			c.fail("backup schedule %s writes to target %s, which does not exist", b.ID, b.Target)
+		case !ok || target.ReadOnly:
+			c.fail("backup schedule %s writes to target %s, which does not exist or is read-only", b.ID, b.Target)
 		case b.Of.Cluster && target.AddedThroughAPI:
 			c.fail("backup schedule %s writes the cluster's keys to target %s, which administrators can read", b.ID, b.Target)
 		}

@@ -45,6 +45,7 @@ func serviceFaults() map[string]func(*state) {
 	}
 	return map[string]func(*state){
 		"both have the role of the default": target(func(t *BackupTarget) { t.ID, t.Name, t.Repository = "u", "u", "u" }),
+		"on the read-only target":           target(func(t *BackupTarget) { t.ReadOnly = true }),
 		"target t names node gone":          target(func(t *BackupTarget) { t.Collector = "gone" }),
 		"of-b is on target gone":            backup("of-b", func(b *Backup) { b.Target = "gone" }),
 		`available and has the manifest ""`: backup("of-b", func(b *Backup) { b.Stored.Manifest = "" }),
