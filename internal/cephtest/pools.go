@@ -7,12 +7,11 @@ import (
 )
 
 // CreateErasurePool creates an erasure-coded pool of two data chunks and one coding chunk, which
-// needs three OSDs. RBD can use it only after allow_ec_overwrites is set.
+// needs three OSDs. RBD can use it only after allow_ec_overwrites and "rbd pool init".
 func (c *Cluster) CreateErasurePool(ctx context.Context, name string) error {
 	for _, args := range [][]string{
 		{"osd", "erasure-code-profile", "set", "small", "k=2", "m=1", "crush-failure-domain=osd"},
 		{"osd", "pool", "create", name, "4", "4", "erasure", "small"},
-		{"osd", "pool", "application", "enable", name, "rbd"},
 	} {
 		if _, err := c.Command(ctx, args...); err != nil {
 			return err

@@ -69,3 +69,11 @@ func TestClient_EndsWithItsContext(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Ceph answers "not found" when it cannot write the trash's entry. The image is still there.
+func TestRemove_DoesNotTrustOneNotFound(t *testing.T) {
+	c := scripted(t, `if [ "$5" = info ]; then echo '{"id": "1"}'; else exit 2; fi`)
+	if err := c.Remove(t.Context(), "image"); err == nil || errors.Is(err, ErrNotFound) {
+		t.Errorf("the removal of an image that stays returned %v", err)
+	}
+}

@@ -22,6 +22,14 @@ def describe(image: rbd.Image) -> dict:
     return info
 
 
+def create_trash(pool: rados.Ioctx) -> None:
+    """Creates the empty object that lists the trash, in a pool from which nothing was deleted yet."""
+    full_force = 128  # LIBRADOS_OPERATION_FULL_FORCE, because FULL_TRY permits no new object
+    with rados.WriteOpCtx() as op:
+        op.new(rados.LIBRADOS_CREATE_IDEMPOTENT)
+        pool.operate_write_op(op, "rbd_trash", flags=full_force)
+
+
 def run(pool: rados.Ioctx, args: List[str]) -> object:
     images = rbd.RBD()
     if args[0] == "list":
@@ -39,6 +47,7 @@ def run(pool: rados.Ioctx, args: List[str]) -> object:
     if args[:2] == ["trash", "list"]:
         return [{"id": e["id"], "name": e["name"]} for e in images.trash_list(pool) if e["source"] == "USER"]
     if args[:2] == ["trash", "move"]:
+        create_trash(pool)
         return images.trash_move(pool, args[2], 0)
     if args[:2] == ["trash", "remove"]:
         return images.trash_remove(pool, args[2])

@@ -156,11 +156,17 @@ func (c *Client) Allocated(ctx context.Context, snapshot string) ([]Extent, erro
 // client has it open; see Purge.
 func (c *Client) Remove(ctx context.Context, image string) error {
 	info, err := c.Info(ctx, image)
-	if err == nil {
-		err = c.do(ctx, "trash", "move", image)
-	}
 	if err != nil {
 		return ignore(err, ErrNotFound)
+	}
+	switch err := c.do(ctx, "trash", "move", image); {
+	case errors.Is(err, ErrNotFound): // Ceph also says so if it could not write the trash's entry.
+		if _, again := c.Info(ctx, image); again != nil {
+			return ignore(again, ErrNotFound)
+		}
+		return fmt.Errorf("the image could not be moved to the trash: %s", err.Error())
+	case err != nil:
+		return err
 	}
 	return c.purge(ctx, info)
 }

@@ -61,11 +61,11 @@ func (c *Client) explainTrial(err error) error {
 	case data == "":
 		return fmt.Errorf("%s: %w. An erasure-coded pool can only be the data pool of a replicated one. If Ceph's "+
 			"configuration has rbd_default_data_pool, name that pool as the data pool", action, err)
-	case errors.Is(err, ErrDenied):
-		return c.lacks(err, "write to the data pool "+data, "osd '"+c.profile(data)+"'")
+	case errors.Is(err, ErrDenied): // A user in a namespace cannot initialize a pool either.
+		err = c.lacks(err, "write to the data pool "+data, "osd '"+c.profile(data)+"'")
 	}
-	return fmt.Errorf("%s: %w. The data pool %s must exist, and if it is erasure-coded it needs "+
-		"`ceph osd pool set %[3]s allow_ec_overwrites true`", action, err, c.cfg.DataPool)
+	return fmt.Errorf("%s: %w. The data pool must also be prepared: run `ceph osd pool set %s allow_ec_overwrites true` "+
+		"if it is erasure-coded, and then `rbd pool init %[3]s`", action, err, c.cfg.DataPool)
 }
 
 // profile returns the capability on the OSDs that the user needs for one pool.

@@ -46,6 +46,7 @@ func (r *cephRig) testTrial(s subject) {
 		"rbd namespace create vols/ns",
 		"ceph auth caps client.kilonova mon '" + cephtest.MonitorCaps + "' osd 'profile rbd pool=vols namespace=ns, profile rbd pool=ec namespace=ns'",
 		"ceph osd pool set ec allow_ec_overwrites true",
+		"rbd pool init ec",
 	} {
 		if _, err := client.Verify(s.Context()); err == nil || !strings.Contains(err.Error(), command) {
 			s.Errorf("the trial does not suggest %q: %v", command, err)
@@ -92,21 +93,21 @@ func (r *cephRig) testFull(t *testing.T, pool string) {
 	}
 	s.must(b.CreateFromImage(t.Context(), Ref{Name: "root"}, cluster.BootImage{Root: cluster.Hash{3}}, func() (Source, error) { return file, nil }, mib))
 	s.must(r.ceph.SetFull(t.Context(), pool, true))
-	defer func() { s.must(r.ceph.SetFull(t.Context(), pool, false)) }()
+	defer r.ceph.SetFull(t.Context(), pool, false) // After a failure, the cleanup must not hang.
 
 	s.must(b.client.Check(t.Context()))
 	for _, name := range []string{"first", "root", "v"} {
 		s.must(b.Remove(t.Context(), name, Ownership{}))
 	}
-	s.wantSnapshot("kept", "raw", "data")
-	s.must(b.Remove(t.Context(), "kept", Ownership{}))
 	s.must(b.sweepPool(t.Context(), r.host.polled.Read))
 	client := b.client.ForDeleting(t.Context())
 	images, err := client.List(t.Context())
 	trash, trashErr := client.Trash(t.Context())
-	if err = errors.Join(err, trashErr); len(images)+len(trash) > 0 || err != nil {
-		t.Errorf("the pool still has %v and the trash %+v: %v", images, trash, err)
+	if err = errors.Join(err, trashErr); len(images) != 1 || len(trash) != 1 || trash[0].Name != imageOf(v) || err != nil {
+		t.Errorf("the pool has %v and the trash %+v, want only the kept snapshot and its parent: %v", images, trash, err)
 	}
+	s.must(r.ceph.SetFull(t.Context(), pool, false))
+	s.wantSnapshot("kept", "raw", "data")
 }
 
 // An operator moves the image of a volume to the trash by mistake. Neither the sweep nor the deletion
@@ -115,7 +116,8 @@ func (r *cephRig) testTrashedByMistake(s subject, b *rbdBackend) {
 	id := rest.NewUUID()
 	for _, op := range []cluster.Op{
 		&cluster.PutVolumeType{Type: cluster.VolumeType{ID: rest.NewUUID(), Name: "ceph", Specs: map[string]string{cluster.SpecBackend: "ceph"}}},
-		&cluster.CreateVolume{Volume: cluster.Volume{ID: cluster.VolumeID(id), Project: r.host.Projs["admin"], SizeGiB: 1, Type: "ceph"}},
+		&cluster.CreateVolume{Volume: cluster.Volume{ID: cluster.VolumeID(id), Project: r.host.Projs["admin"], User: r.host.Users["admin"],
+			SizeGiB: 1, Type: "ceph"}},
 	} {
 		_, err := r.host.polled.Propose(s.Context(), cluster.Command{Time: cluster.At(time.Now()), Op: op})
 		s.must(err)

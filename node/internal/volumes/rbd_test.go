@@ -97,6 +97,7 @@ func TestRBD(t *testing.T) {
 	}
 	subject{T: t}.must(err)
 	r.register(t, "ceph", "kilonova", r.key)
+	t.Run("full pool", func(t *testing.T) { r.testFull(t, testPool) }) // first, while the pool has no trash
 	t.Run("conformance", func(t *testing.T) { testBackend(t, func(t *testing.T) Backend { return r.open(t) }) })
 	for name, test := range map[string]func(subject, *rbdBackend){
 		"image is imported once": r.testImport,
@@ -110,7 +111,6 @@ func TestRBD(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { b := r.open(t); test(subject{t, b}, b) })
 	}
-	t.Run("full pool", func(t *testing.T) { r.testFull(t, testPool) })
 	t.Run("Ceph hangs", r.testHang)
 }
 
