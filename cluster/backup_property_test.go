@@ -147,6 +147,10 @@ func drawScheduleOp(t *rapid.T, v *View) Op {
 			o.Backups[i].ID = BackupID(fmt.Sprint(freshID(v, "s"), "-", i))
 		}
 		return o
+	case s.Run.RetryAt != 0 && op != 1:
+		return &RetryScheduledRun{ID: s.ID, Number: s.Run.Number, Retries: s.Run.Retries, Due: s.Run.RetryAt}
+	case op == 4:
+		return &CorrectNextRun{ID: s.ID, Revision: s.Revision, Wrong: s.NextRun, Next: s.NextRun - 1}
 	case op == 1:
 		o := &PruneScheduledBackups{ID: s.ID, Revision: s.Revision, Unpruned: s.Unpruned}
 		for b := range v.Backups(BackupQuery{Schedule: s.ID}) {

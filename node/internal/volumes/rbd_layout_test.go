@@ -113,8 +113,10 @@ func (r *cephRig) testFull(t *testing.T, pool string) {
 // An operator moves the image of a volume to the trash by mistake. Neither the sweep nor the deletion
 // of its last clone removes it.
 func (r *cephRig) testTrashedByMistake(s subject, b *rbdBackend) {
-	id := rest.NewUUID()
+	id, node := rest.NewUUID(), r.host.Node.Clone()
+	node.Host.Traits = append(node.Host.Traits, b.pool.Record.Backend().Trait())
 	for _, op := range []cluster.Op{
+		&cluster.UpdateNode{Node: *node},
 		&cluster.PutVolumeType{Type: cluster.VolumeType{ID: rest.NewUUID(), Name: "ceph", Specs: map[string]string{cluster.SpecBackend: "ceph"}}},
 		&cluster.CreateVolume{Volume: cluster.Volume{ID: cluster.VolumeID(id), Project: r.host.Projs["admin"], User: r.host.Users["admin"],
 			SizeGiB: 1, Type: "ceph"}},
