@@ -142,7 +142,11 @@ func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
 	if !view.AllKnow(cluster.NetworkingCommands) {
 		return cluster.HostNetwork{}
 	}
-	return i.networking.facts()
+	facts := i.networking.facts()
+	if self, ok := view.Node(i.self); ok && !facts.Ready {
+		facts.Tunnel = self.Host.Network.Tunnel // The kernel keeps the tunnels of an earlier daemon.
+	}
+	return facts
 }
 
 // badSkews are how far a clock may be off, the worst first, in the words for it. There are few, so that the state does not follow each second of it.

@@ -25,6 +25,20 @@ func TestPlan_AdmitsOnlyHostsThatFilterTheirOwnSenders(t *testing.T) {
 	c.want("members", c.planners["n1"].members, "[192.0.2.1 192.0.2.2 192.0.2.3]")
 }
 
+// A daemon that fails to set up networking leaves its guests running, so their packets are still admitted.
+func TestPlan_AFailedStartDoesNotCutOffRunningGuests(t *testing.T) {
+	c := newTestCluster(t)
+	c.addPrivate("a", "10.0.1")
+	c.addGuest("web", "a", "n4")
+	failed := testNode(3)
+	failed.Host.Network = cluster.HostNetwork{Problems: []string{"context deadline exceeded"}}
+	c.do(&cluster.UpdateNode{Node: failed})
+	c.want("members", c.planners["n1"].members, "[192.0.2.1 192.0.2.2 192.0.2.3 192.0.2.4]")
+	c.do(&cluster.DeleteInstance{ID: "web"})
+	c.do(&cluster.ForgetInstance{ID: "web"})
+	c.want("members without the guest", c.planners["n1"].members, "[192.0.2.1 192.0.2.2 192.0.2.3]")
+}
+
 func TestPlan_FollowsTheTunnelPort(t *testing.T) {
 	c := newTestCluster(t)
 	c.addGuest("flat", "public", "n1")

@@ -25,6 +25,7 @@ type Planner struct {
 	index   uint64                    // of the last view
 	nodes   map[cluster.NodeID]string // what plans use of each node; see describeNode
 	members []netip.Addr              // the sorted tunnel addresses of the nodes that may send VXLAN; replaced, never changed
+	failed  []cluster.NodeID          // the members that are admitted only as long as they have guests
 	port    spec.UDPPort
 	tunnels bool // the cluster has had a private network or a router
 
@@ -132,7 +133,7 @@ func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[clust
 func (p *Planner) nodesChanged(view *cluster.View) bool {
 	var ids []cluster.NodeID
 	if recent, known := view.NodesChanged(p.index); known && p.planned {
-		ids = slices.Collect(recent)
+		ids = slices.AppendSeq(slices.Clone(p.failed), recent)
 	} else {
 		ids = slices.Collect(maps.Keys(p.nodes))
 		for n := range view.Nodes() {
@@ -144,15 +145,19 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 		if n, ok := view.Node(id); !ok {
 			changed = changed || p.nodes[id] != ""
 			delete(p.nodes, id)
-		} else if text := describeNode(n); text != p.nodes[id] {
+		} else if text := describeNode(view, n); text != p.nodes[id] {
 			changed, p.nodes[id] = true, text
 		}
 	}
 	if changed {
-		p.members = nil
+		p.members, p.failed = nil, nil
 		for n := range view.Nodes() {
-			if maySendVXLAN(n) {
-				p.members = append(p.members, parseAddress(n.TunnelAddress()))
+			if !maySendVXLAN(view, n) {
+				continue
+			}
+			p.members = append(p.members, parseAddress(n.TunnelAddress()))
+			if failedToStart(n) {
+				p.failed = append(p.failed, n.ID)
 			}
 		}
 		slices.SortFunc(p.members, netip.Addr.Compare)
@@ -160,8 +165,9 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 	return changed
 }
 
-func describeNode(n *cluster.Node) string {
-	return fmt.Sprint(n.TunnelAddress(), n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, n.Host.Network.Unreachable, maySendVXLAN(n))
+func describeNode(view *cluster.View, n *cluster.Node) string {
+	return fmt.Sprint(n.TunnelAddress(), n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, n.Host.Network.Unreachable,
+		failedToStart(n), maySendVXLAN(view, n))
 }
 
 // updateRouter plans one router, and adds the networks that follow from it to networks.
