@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"testing"
@@ -72,8 +73,11 @@ func TestScan_DoesNotCutOffAnotherProject(t *testing.T) {
 	overflows := func() (ipv4, ipv6 uint64) {
 		before4, before6, err := limits.Neighbors(host)
 		must(t, err)
-		ht.Scan(t, scanner.Namespace, addr("198.18.0.1"), 3000)
-		ht.Scan(t, scanner.Namespace, addr("fd00:1::1:0"), 3000)
+		for i := range 12 {
+			ht.Scan(t, scanner.Namespace, addr(fmt.Sprintf("198.18.%d.1", i)), 250)
+			ht.Scan(t, scanner.Namespace, addr(fmt.Sprintf("fd00:1::1:%x00", i)), 250)
+			ht.MustPing(t, scanner.Namespace, ip4(1, 1)) // it waits in the kernel's queues behind the scan
+		}
 		after4, after6, err := limits.Neighbors(host)
 		must(t, err)
 		t.Logf("after a scan the tables are %+v and %+v", after4, after6)
