@@ -74,15 +74,16 @@ func (s *sender) run(ctx context.Context) {
 				sleep(ctx, chatPause)
 			}
 		default:
-			pause := s.fail(events, err, view.AllKnow(cluster.WebhookOptionCommands))
+			// A program relies on getting every event. In a chat, a refused message would block later alerts.
+			pause := s.fail(events, err, s.hook.Format != cluster.WebhookJSON)
 			s.store(ctx)
 			sleep(ctx, pause)
 		}
 	}
 }
 
-// fail notes a failed delivery, and returns the time until the next one. It skips the events if the
-// receiver has refused requests for too long, and if the cluster can record that.
+// fail notes a failed delivery, and returns the time until the next one. With maySkip, it skips the
+// events if the receiver has refused requests for too long.
 func (s *sender) fail(events []*cluster.LogEvent, err error, maySkip bool) time.Duration {
 	s.Failures.Inc()
 	s.delay, s.hook.LastError = deliveryBackoff.Next(s.delay), err.Error()

@@ -97,3 +97,19 @@ func TestSender_SkipsEventsOnlyAfterLastingRefusals(t *testing.T) {
 		})
 	}
 }
+
+func TestSender_NeverSkipsEventsForAProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, receiver := newTestCluster(t), new(chat)
+		c.do(t, &cluster.CreateWebhook{Webhook: cluster.Webhook{ID: "h", Name: "h", URL: "program"}})
+		t.Cleanup(start(t, (&Dispatcher{Cluster: c, Poster: receiver, Failures: new(counter), Log: discard}).Run))
+		receiver.answer(fetch.StatusError{Code: 400})
+		c.record(t, "node.first")
+		time.Sleep(time.Hour)
+		receiver.answer(fetch.StatusError{})
+		time.Sleep(time.Hour)
+		if _, bodies := receiver.answer(fetch.StatusError{}); !strings.Contains(bodies, "node.first") {
+			t.Errorf("the receiver got %q", bodies)
+		}
+	})
+}

@@ -21,7 +21,7 @@ type Poster interface {
 	Send(ctx context.Context, m fetch.Message) error
 }
 
-// Dispatcher delivers events to webhooks, in order and at least once, unless a receiver keeps refusing them.
+// Dispatcher delivers events to webhooks, in order and at least once, unless a chat service keeps refusing them.
 type Dispatcher struct {
 	Cluster  Cluster
 	Poster   Poster
