@@ -3,6 +3,8 @@ package restores
 import (
 	"context"
 	"errors"
+	"iter"
+	"maps"
 	"sync"
 	"time"
 
@@ -132,10 +134,14 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 
 // forget removes the backups from the catalog that another cluster has deleted. A forgotten backup no
 // longer stops a collection, so it takes a second listing, and on a writable target a first one that
-// is not empty: that is what an unfinished copy of the target looks like.
+// shows a backup of the former cluster: an unfinished copy of the target shows none.
 func (s *scanner) forget(ctx context.Context, view *cluster.View, repo *backups.Repository, target *cluster.BackupTarget, listed map[string]bool) error {
-	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
-		if listed[b.Stored.Manifest] || !target.ReadOnly && (len(listed) == 0 || !view.Inherited(b)) {
+	all := view.Backups(cluster.BackupQuery{Target: target.ID})
+	if !target.ReadOnly && !listsFormerBackups(listed, all, view.Inherited) {
+		return nil
+	}
+	for b := range all {
+		if listed[b.Stored.Manifest] || !target.ReadOnly && !view.Inherited(b) {
 			continue
 		}
 		_, err := repo.Manifest(ctx, b.Stored.Manifest)
@@ -147,6 +153,19 @@ func (s *scanner) forget(ctx context.Context, view *cluster.View, repo *backups.
 		}
 	}
 	return nil
+}
+
+// listsFormerBackups reports whether a listing has a manifest other than those that the catalog has
+// gained since the cluster was restored.
+func listsFormerBackups(listed map[string]bool, catalog iter.Seq[*cluster.Backup], inherited func(*cluster.Backup) bool) bool {
+	former := maps.Clone(listed)
+	for b := range catalog {
+		if !inherited(b) {
+			delete(former, b.Stored.Manifest)
+			delete(former, b.Run.Manifest)
+		}
+	}
+	return len(former) > 0
 }
 
 // adopt imports a manifest that the catalog did not know a moment ago. It reads the manifest again,
