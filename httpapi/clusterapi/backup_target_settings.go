@@ -49,11 +49,12 @@ func (s *BackupS3) over(old *cluster.BackupS3) (_ *cluster.BackupS3, err error) 
 	next.SecretKey = cmp.Or(s.SecretKey, next.SecretKey)
 	// A stored URL is never read again unless it changes, because that could change its meaning.
 	if changed := s.URL != "" && s.URL != next.URL; changed || s.VirtualHosted && !next.VirtualHosted {
-		text := s.URL
-		if !changed {
-			text = s3url.Escape(next.URL)
+		var l s3url.Location
+		if changed {
+			l, err = s3url.Normalize(s.URL, s.VirtualHosted)
+		} else {
+			l, err = s3url.VirtualHosted(next.URL)
 		}
-		l, err := s3url.Normalize(text, s.VirtualHosted)
 		if err != nil {
 			return nil, cluster.Errorf(cluster.Invalid, "The S3 URL cannot be used: %v.", err)
 		}

@@ -19,3 +19,10 @@ func TestBackupS3_AChangeKeepsTheMeaningOfAStoredURL(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupS3_TurningOnVirtualHostsKeepsTheBucket(t *testing.T) {
+	got, err := (&BackupS3{VirtualHosted: true}).over(&cluster.BackupS3{URL: "https://store.example:9000/bucket/site"})
+	if err != nil || got.URL != "https://bucket.store.example:9000/site" || !got.VirtualHosted {
+		t.Errorf("the location is %+v, %v", got, err)
+	}
+}

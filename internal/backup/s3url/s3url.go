@@ -49,13 +49,27 @@ func Normalize(text string, virtualHosted bool) (Location, error) {
 		}
 	}
 	if virtualHosted && !inHost {
-		bucket, prefix, _ := strings.Cut(strings.TrimLeft(u.Path, "/"), "/")
-		if bucket == "" || strings.Contains(bucket, ".") {
-			return Location{}, errors.New("a virtual-hosted address needs a bucket whose name has no dot")
-		}
-		u.Host, u.Path, u.RawPath = bucket+"."+u.Host, strings.TrimSuffix("/"+prefix, "/"), ""
+		return moveBucketToHost(u)
 	}
 	return Location{u.String(), virtualHosted}, nil
+}
+
+// VirtualHosted returns the virtual-hosted form of a stored URL that has the bucket in its path.
+func VirtualHosted(stored string) (Location, error) {
+	u, err := usertext.URL(Escape(stored))
+	if err != nil {
+		return Location{}, err
+	}
+	return moveBucketToHost(u)
+}
+
+func moveBucketToHost(u *url.URL) (Location, error) {
+	bucket, prefix, _ := strings.Cut(strings.TrimLeft(u.Path, "/"), "/")
+	if bucket == "" || strings.Contains(bucket, ".") {
+		return Location{}, errors.New("a virtual-hosted address needs a bucket whose name has no dot")
+	}
+	u.Host, u.Path, u.RawPath = bucket+"."+u.Host, strings.TrimSuffix("/"+prefix, "/"), ""
+	return Location{u.String(), true}, nil
 }
 
 func withScheme(text string) (*url.URL, error) {

@@ -156,3 +156,28 @@ func TestCollector_VerifiesEachChunkOnceInItsInterval(t *testing.T) {
 		t.Errorf("after 65 days the round is %v old", got.Std().Sub(created))
 	}
 }
+
+// With the bucket in the path of a URL that is taken as virtual-hosted, a server lists its buckets
+// in place of the objects.
+func TestTargets_RefuseALocationWhoseListingsAreEmpty(t *testing.T) {
+	n := newTestNode(t)
+	n.useS3().Intercept(func(w http.ResponseWriter, r *http.Request) bool {
+		lists := r.URL.Query().Has("list-type")
+		if lists {
+			w.Write([]byte("<ListAllMyBucketsResult></ListAllMyBucketsResult>"))
+		}
+		return lists
+	})
+	errs := []error{Targets{}.Try(t.Context(), n.Local(), n.target(), false)}
+	s3 := *n.target().S3
+	s3.URL += "/new"
+	for range 2 { // The first try must leave no repository behind.
+		_, err := Targets{}.Prepare(t.Context(), n.Local(), &cluster.BackupTarget{S3: &s3}, false)
+		errs = append(errs, err)
+	}
+	for i, err := range errs {
+		if err == nil || !strings.Contains(err.Error(), "does not list it") {
+			t.Errorf("request %d gives %v", i, err)
+		}
+	}
+}

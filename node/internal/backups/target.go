@@ -133,6 +133,12 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 		return nil, unusableTarget(err)
 	}
 	defer r.Close() // undo may still use it: Close only drops idle connections.
+	if err := r.checkListing(ctx); err != nil {
+		if !adopt && !t.ReadOnly {
+			_ = r.RemoveIfEmpty(ctx) // If this fails, the next request reports the repository.
+		}
+		return nil, unusableTarget(err)
+	}
 	if t.Repository = r.ID(); t.ReadOnly {
 		return func(context.Context) {}, nil
 	}
@@ -172,6 +178,9 @@ func (Targets) Try(ctx context.Context, view *cluster.View, t *cluster.BackupTar
 		return unusableTarget(err)
 	}
 	defer r.Close()
+	if err := r.checkListing(ctx); err != nil {
+		return unusableTarget(err)
+	}
 	if t.ReadOnly {
 		return nil
 	}
@@ -191,6 +200,20 @@ func (Targets) Try(ctx context.Context, view *cluster.View, t *cluster.BackupTar
 		return unusableTarget(err)
 	}
 	return nil
+}
+
+// checkListing fails unless a listing shows the marker, which was just read. If a host name is wrongly
+// taken to begin with the bucket, objects can be read and written, but every listing is empty.
+func (r *Repository) checkListing(ctx context.Context) error {
+	listed := false
+	err := r.store.List(ctx, store.Marker, func(o store.Object) error {
+		listed = listed || o.Name == store.Marker
+		return nil
+	})
+	if err == nil && !listed {
+		err = fmt.Errorf("%s has the file %s but does not list it; with --virtual-hosted, the host name must begin with the bucket", r.store, store.Marker)
+	}
+	return err
 }
 
 func locationOf(t *cluster.BackupTarget) string {
