@@ -14,6 +14,9 @@ func renderTunnel(t cluster.TunnelSettings) (port *int, vniRange string) {
 	return new(int(t.Port)), fmt.Sprintf("%d-%d", t.FirstVNI, t.LastVNI)
 }
 
+// gossipPort is node.GossipPort, which is the only other UDP port of a node.
+const gossipPort = 7946
+
 // changeTunnel returns the tunnel settings with the requested changes. Repeating the present values
 // is no change, so it works during a rolling upgrade too.
 func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error) {
@@ -22,6 +25,9 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 	if port := s.TunnelPort; port != nil {
 		if *port < 1 || *port > math.MaxUint16 {
 			return next, cluster.Errorf(cluster.Invalid, "tunnel_port is %d: want a UDP port from 1 through %d", *port, math.MaxUint16)
+		}
+		if *port == gossipPort {
+			return next, cluster.Errorf(cluster.Invalid, "tunnel_port is %d, which the nodes use for gossip", *port)
 		}
 		next.Port = uint16(*port)
 	}

@@ -87,6 +87,13 @@ func TestPlan_APrefixBelongsToOneProject(t *testing.T) {
 	pool.Revision, pool.Shared = stored.Revision, true
 	c.do(&cluster.PutSubnetPool{Pool: pool})
 	wantForeign(map[cluster.RouterID]string{"older": "[2001:db8::/64]", "newer": "[]", "wide": "[2001:db8::/64]"})
+
+	// The route leads to a subnet of its own project, which is created after it and is on no router.
+	c.do(&cluster.PutNetwork{Network: cluster.Network{ID: "behind", Project: "routed", Type: cluster.NetworkVXLAN, MTU: 1450}})
+	c.do(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "behind", Project: "routed", Network: "behind", CIDR: "2001:db8:7::/64",
+		Pools: []cluster.AddressPool{{Start: "2001:db8:7::10", End: "2001:db8:7::20"}}}})
+	add("thief", "2001:db8:7::", "/64", "")
+	wantForeign(map[cluster.RouterID]string{"routed": "[2001:db8::/64]", "thief": "[2001:db8:7::/64]"})
 }
 
 // Overflows from before the daemon's start are not reported, and new ones for ten minutes.

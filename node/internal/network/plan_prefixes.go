@@ -52,8 +52,17 @@ func (p *Planner) poolsChanged(view *cluster.View) bool {
 	return false
 }
 
+// claimsOf returns the subnets that a router has an interface on, and those of its own project that
+// it reaches through an extra route, such as a network behind a firewall guest.
 func (p *Planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim {
 	var claims []prefixClaim
+	claim := func(s *cluster.Subnet) {
+		pooled := isOperatorsPool(view, s.Pool)
+		if s.Pool != "" {
+			p.pools[s.Pool] = pooled
+		}
+		claims = append(claims, prefixClaim{parsePrefix(s.CIDR), r.Gateway.Network, s.ID, s.Project, pooled, s.Created})
+	}
 	for _, i := range r.Interfaces {
 		port, ok := view.Port(i.Port)
 		if !ok {
@@ -61,23 +70,46 @@ func (p *Planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim 
 		}
 		for _, ip := range port.FixedIPs {
 			if s, ok := view.Subnet(ip.Subnet); ok && routesUnchanged(r, parsePrefix(s.CIDR)) {
-				pooled := isOperatorsPool(view, s.Pool)
-				if s.Pool != "" {
-					p.pools[s.Pool] = pooled
-				}
-				claims = append(claims, prefixClaim{parsePrefix(s.CIDR), r.Gateway.Network, s.ID, s.Project, pooled, s.Created})
+				claim(s)
+			}
+		}
+	}
+	if routed := unchangedRoutes(r); len(routed) > 0 {
+		p.routing[r.ID] = r.Project
+		for s := range view.Subnets() {
+			if s.Project == r.Project && slices.ContainsFunc(routed, parsePrefix(s.CIDR).Overlaps) {
+				claim(s)
 			}
 		}
 	}
 	return claims
 }
 
-// updateClaims records the claims of the changed routers. If any differ, it adds the routers whose
-// gateway port is on this host.
-func (p *Planner) updateClaims(view *cluster.View, routers set[cluster.RouterID]) {
+// unchangedRoutes returns the destinations of the extra routes whose traffic leaves without NAT.
+func unchangedRoutes(r *cluster.Router) (routed []netip.Prefix) {
+	for _, route := range routesOf(r.Routes) {
+		if route.Destination.Bits() > 0 && routesUnchanged(r, route.Destination) {
+			routed = append(routed, route.Destination)
+		}
+	}
+	return routed
+}
+
+// updateClaims records the claims of the changed routers, and of those whose routes may lead to a
+// changed network. If any differ, it adds the routers whose gateway port is on this host.
+func (p *Planner) updateClaims(view *cluster.View, networks set[cluster.NetworkID], routers set[cluster.RouterID]) {
+	for router, project := range p.routing {
+		for id := range networks {
+			if n, ok := view.Network(id); !ok || n.Project == project {
+				routers[router] = true
+				break
+			}
+		}
+	}
 	changed := false
 	for id := range routers {
 		var claims []prefixClaim
+		delete(p.routing, id)
 		if r, ok := view.Router(id); ok {
 			claims = p.claimsOf(view, r)
 		}
@@ -97,14 +129,10 @@ func (p *Planner) updateClaims(view *cluster.View, routers set[cluster.RouterID]
 // on its external network. A route has no claim of its own, because its project can add any.
 func (p *Planner) foreignPrefixes(r *cluster.Router) []netip.Prefix {
 	own := p.claims[r.ID]
-	var routed, foreign []netip.Prefix
+	var foreign []netip.Prefix
+	routed := unchangedRoutes(r)
 	for _, c := range own {
 		routed = append(routed, c.prefix)
-	}
-	for _, route := range routesOf(r.Routes) {
-		if route.Destination.Bits() > 0 && routesUnchanged(r, route.Destination) {
-			routed = append(routed, route.Destination)
-		}
 	}
 	if len(routed) == 0 {
 		return nil

@@ -35,8 +35,9 @@ type Planner struct {
 	networks  map[cluster.NetworkID]*spec.Network
 	groups    map[cluster.NetworkID]set[cluster.SecurityGroupID] // that the networks' rules depend on
 	routers   map[cluster.RouterID]*routerPlan
-	claims    map[cluster.RouterID][]prefixClaim // of the routers on all hosts
-	pools     map[cluster.SubnetPoolID]bool      // whether the claims from each pool are pooled
+	claims    map[cluster.RouterID][]prefixClaim     // of the routers on all hosts
+	routing   map[cluster.RouterID]cluster.ProjectID // the routers with unchangedRoutes
+	pools     map[cluster.SubnetPoolID]bool          // whether the claims from each pool are pooled
 	balancers map[cluster.NetworkID]map[string]*spec.Balancer
 }
 
@@ -49,7 +50,7 @@ func NewPlanner(self cluster.NodeID) *Planner {
 		touched: set[cluster.NetworkID]{}, networks: map[cluster.NetworkID]*spec.Network{},
 		groups: map[cluster.NetworkID]set[cluster.SecurityGroupID]{}, routers: map[cluster.RouterID]*routerPlan{},
 		balancers: map[cluster.NetworkID]map[string]*spec.Balancer{}, claims: map[cluster.RouterID][]prefixClaim{},
-		pools: map[cluster.SubnetPoolID]bool{},
+		pools: map[cluster.SubnetPoolID]bool{}, routing: map[cluster.RouterID]cluster.ProjectID{},
 	}
 }
 
@@ -81,7 +82,7 @@ func (p *Planner) Update(view *cluster.View) spec.Changes {
 			routers[r.ID] = true
 		}
 	}
-	p.updateClaims(view, routers)
+	p.updateClaims(view, networks, routers)
 	for id := range routers {
 		p.updateRouter(t, id, networks, &changes)
 	}
