@@ -19,8 +19,10 @@ func (t *tables) backupFault(b *Backup, text string) string {
 		text = strings.ReplaceAll(text, path.Clean(target.Dir), hidden)
 	default:
 		text = urlInFault.ReplaceAllLiteralString(text, hidden)
-		if u, err := url.Parse(target.S3.URL); err == nil && u.Hostname() != "" {
-			text = strings.NewReplacer(u.Host, hidden, u.Hostname(), hidden).Replace(text)
+		for _, location := range []string{target.S3.URL, target.S3.Proxy} {
+			if u, err := url.Parse(location); err == nil && u.Hostname() != "" {
+				text = strings.NewReplacer(u.Host, hidden, u.Hostname(), hidden).Replace(text)
+			}
 		}
 	}
 	return eventText(text, maxBackupFault)

@@ -237,7 +237,13 @@ func TestRestoreServer_AfterTheLossOfTheCluster(t *testing.T) {
 	if err := r.at.ask(http.MethodPost, "/confirm-restore", nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	l.until("the deleted backup is forgotten", gone)
+	l.until("the deleted backup is in error", func() bool {
+		var shown struct{ Backup struct{ Status string } }
+		r.call(r.at, "GET", "/cluster/v1/backups/"+deleted, "", nil, &shown)
+		return shown.Backup.Status == "error"
+	})
+	r.send("DELETE", "/cluster/v1/backups/"+deleted, "", nil, 204)
+	l.until("the operator has deleted it again", gone)
 	r.settled(later)
 	r.restore("/cluster/v1", later, `"replace":true`)
 	r.becomes(server, "ACTIVE")

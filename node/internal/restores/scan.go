@@ -3,8 +3,6 @@ package restores
 import (
 	"context"
 	"errors"
-	"iter"
-	"maps"
 	"sync"
 	"time"
 
@@ -95,7 +93,7 @@ func manifestsIn(view *cluster.View, target *cluster.BackupTarget) map[string]bo
 	return known
 }
 
-// scan adds the backups that only the target has to the catalog, and forgets those of other clusters
+// scan adds the backups that only the target has to the catalog, and reports those of other clusters
 // that only the catalog has.
 func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error {
 	view, _ := s.cfg.Cluster.Latest()
@@ -118,7 +116,7 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 	for _, p := range unreadable {
 		s.cfg.Log.Warn("failed to read manifest on backup target, skipping it", "target", target, "manifest", p.ID, "err", p.Err)
 	}
-	if err := s.forget(ctx, view, repo, target, listed); err != nil {
+	if err := s.reportMissing(ctx, view, repo, target, listed); err != nil {
 		return err
 	}
 	known = manifestsIn(view, target)
@@ -132,40 +130,27 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 	return nil
 }
 
-// forget removes the backups from the catalog that another cluster has deleted. A forgotten backup no
-// longer stops a collection, so it takes a second listing, and on a writable target a first one that
-// shows a backup of the former cluster: an unfinished copy of the target shows none.
-func (s *scanner) forget(ctx context.Context, view *cluster.View, repo *backups.Repository, target *cluster.BackupTarget, listed map[string]bool) error {
-	all := view.Backups(cluster.BackupQuery{Target: target.ID})
-	if !target.ReadOnly && !listsFormerBackups(listed, all, view.Inherited) {
-		return nil
-	}
-	for b := range all {
-		if listed[b.Stored.Manifest] || !target.ReadOnly && !view.Inherited(b) {
+// reportMissing handles the backups that another cluster may have deleted. Those of a read-only target
+// are forgotten. Elsewhere a forgotten backup would no longer stop a collection, and an unfinished copy
+// of the target looks the same as a deletion. So such a backup is verified, which puts it into error.
+func (s *scanner) reportMissing(ctx context.Context, view *cluster.View, repo *backups.Repository, target *cluster.BackupTarget, listed map[string]bool) error {
+	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
+		if listed[b.Stored.Manifest] || !target.ReadOnly && (!view.Inherited(b) || b.Status != cluster.BackupAvailable) {
 			continue
+		}
+		var op cluster.Op = &cluster.VerifyBackup{ID: b.ID}
+		if target.ReadOnly {
+			op = &cluster.ForgetBackup{ID: b.ID}
 		}
 		_, err := repo.Manifest(ctx, b.Stored.Manifest)
 		if errors.Is(err, repository.ErrNotFound) {
-			err = s.commit(ctx, &cluster.ForgetBackup{ID: b.ID})
+			err = s.commit(ctx, op)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// listsFormerBackups reports whether a listing has a manifest other than those that the catalog has
-// gained since the cluster was restored.
-func listsFormerBackups(listed map[string]bool, catalog iter.Seq[*cluster.Backup], inherited func(*cluster.Backup) bool) bool {
-	former := maps.Clone(listed)
-	for b := range catalog {
-		if !inherited(b) {
-			delete(former, b.Stored.Manifest)
-			delete(former, b.Run.Manifest)
-		}
-	}
-	return len(former) > 0
 }
 
 // adopt imports a manifest that the catalog did not know a moment ago. It reads the manifest again,
