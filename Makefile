@@ -123,7 +123,7 @@ test-ceph: build ## install Ceph, and test RBD volumes, fencing, S3 backups and 
 	@$(LONG) -parallel 1 ./e2e/ceph -run '$(STORY)'
 
 .PHONY: test-machine
-test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: about 30 minutes (root)
+test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: up to an hour (root)
 	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/guest ./e2e/machine
 
 .PHONY: test-unit
