@@ -40,7 +40,11 @@ func TestCheck_NamesABridgeThatExposesTheHost(t *testing.T) {
 		_ = ht.Ping(lab.Outside, h.Tunnel, 56, ht.Silence) // the answer leaves by the underlay
 		return ht.Nft(t, host, "list table ip test") != before
 	}
-	if !pingArrives() && !pingArrives() && !pingArrives() {
+	arrived := false
+	for try := 0; try < 3 && !arrived; try++ {
+		arrived = pingArrives()
+	}
+	if !arrived {
 		t.Error("the host's underlay address cannot be reached through the bridge")
 	}
 	ht.Must(t, host.Sysctl("ipv4/conf/"+bridge+"/rp_filter=1"))

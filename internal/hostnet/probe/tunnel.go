@@ -64,7 +64,7 @@ func (p *Prober) checkTunnels(ns *netns.Namespace, plan Plan) ([]Finding, error)
 func (p *Prober) ensureTunnel(ns *netns.Namespace, plan Plan) error {
 	link, err := ns.LinkByName(tunnelLink)
 	v, ok := link.(*netlink.Vxlan)
-	if !ok || p.peers == nil || v.MTU != plan.MTU || v.Port != plan.Port.Number() || !v.SrcAddr.Equal(plan.Self.Tunnel.AsSlice()) {
+	if err != nil || !ok || p.peers == nil || v.MTU != plan.MTU || v.Port != plan.Port.Number() || !v.SrcAddr.Equal(plan.Self.Tunnel.AsSlice()) {
 		if err := removeLinks(ns, func(l netlink.Link) bool { return l.Attrs().Name == tunnelLink }); err != nil {
 			return err
 		}
