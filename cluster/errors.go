@@ -30,6 +30,17 @@ const (
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
+
+	// Reason names the cause more exactly than Code does, for programs, and is usually empty. Network
+	// refusals use Neutron's error types, such as "RouterInUse". It is neither stored nor sent: every
+	// node computes it when it applies the command, so it may change without a version gate.
+	Reason string `json:"-"`
+}
+
+// WithReason sets the reason of a new error, and returns the error.
+func (e *Error) WithReason(reason string) *Error {
+	e.Reason = reason
+	return e
 }
 
 // Error gives the message.

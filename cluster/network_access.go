@@ -92,11 +92,12 @@ func (t *tables) checkDefaultNetwork(n *Network) *Error {
 		return nil
 	}
 	if !n.External || n.ExternalByPolicy {
-		return Errorf(Invalid, "Invalid input for operation: only a network that is external for all projects can be the default.")
+		return Errorf(Invalid, "Invalid input for operation: only a network that is external for all projects can be the default.").
+			WithReason("InvalidInput")
 	}
 	for other := range values(&t.networks) {
 		if other.Default && other.ID != n.ID {
-			return Errorf(Conflict, "A default external network already exists: %s.", other.ID)
+			return Errorf(Conflict, "A default external network already exists: %s.", other.ID).WithReason("DefaultExternalNetworkExists")
 		}
 	}
 	return nil

@@ -246,7 +246,7 @@ func (s networkState) subnetFor(network NetworkID, ip FixedIP) (*Subnet, *Error)
 		n, ok := s.t.subnets.Get(ip.Subnet)
 		if !ok || n.Network != network {
 			return nil, Errorf(Invalid, "Invalid input for operation: Failed to create port on network %s, because fixed_ips included invalid subnet %.64s.",
-				network, ip.Subnet)
+				network, ip.Subnet).WithReason("InvalidIpForSubnet")
 		}
 		return n, nil
 	}
@@ -258,7 +258,8 @@ func (s networkState) subnetFor(network NetworkID, ip FixedIP) (*Subnet, *Error)
 			}
 		}
 	}
-	return nil, Errorf(Invalid, "Invalid input for operation: IP address %.80s is not a valid IP for any of the subnets on the specified network.", ip.Address)
+	return nil, Errorf(Invalid, "Invalid input for operation: IP address %.80s is not a valid IP for any of the subnets on the specified network.", ip.Address).
+		WithReason("InvalidIpForSubnet")
 }
 
 // checkFixedIP judges an address that was asked for by name. It may lie outside the pools.
@@ -269,10 +270,12 @@ func (s networkState) checkFixedIP(network NetworkID, n *Subnet, address string)
 	a := netip.MustParseAddr(address)
 	p := s.poolsOf(n)
 	if !p.cidr.Contains(a) || p.reserved[1].IsValid() && (a == p.reserved[1] || a == p.reserved[2]) {
-		return netip.Addr{}, Errorf(Invalid, "Invalid input for operation: IP address %s is not a valid IP for the specified subnet.", address)
+		return netip.Addr{}, Errorf(Invalid, "Invalid input for operation: IP address %s is not a valid IP for the specified subnet.", address).
+			WithReason("InvalidIpForSubnet")
 	}
 	if _, taken := s.t.addresses.Get(addressKey(n.ID, address)); taken {
-		return netip.Addr{}, Errorf(Conflict, "Unable to complete operation for network %s. The IP address %s is in use.", network, address)
+		return netip.Addr{}, Errorf(Conflict, "Unable to complete operation for network %s. The IP address %s is in use.", network, address).
+			WithReason("IpAddressInUse")
 	}
 	return a, nil
 }

@@ -66,7 +66,7 @@ func (s networkState) deleteAddressGroup(o *DeleteAddressGroup) ([]string, *Erro
 		return nil, err
 	}
 	for range prefixed(&s.t.rulesWithAddresses, string(o.ID)+sep) {
-		return nil, Errorf(Conflict, "Address group %s is in use on one or more security group rules.", o.ID)
+		return nil, Errorf(Conflict, "Address group %s is in use on one or more security group rules.", o.ID).WithReason("AddressGroupInUse")
 	}
 	s.t.addressGroups.Delete(o.ID)
 	s.dropRBACPolicies(string(o.ID))
@@ -101,9 +101,10 @@ func (t *tables) checkRemoteAddressGroup(project ProjectID, r *SecurityGroupRule
 	case r.RemoteAddressGroup == "":
 		return nil
 	case r.RemoteGroup != "" || r.RemotePrefix != "":
-		return Errorf(Invalid, "Only one of remote_ip_prefix or remote_group_id or remote_address_group_id may be provided.")
+		return Errorf(Invalid, "Only one of remote_ip_prefix or remote_group_id or remote_address_group_id may be provided.").
+			WithReason("SecurityGroupMultipleRemoteEntites")
 	case !t.mayUseAddressGroup(project, r.RemoteAddressGroup):
-		return missing("Address group", clip(string(r.RemoteAddressGroup), maxID))
+		return missing("Address group", clip(string(r.RemoteAddressGroup), maxID)).WithReason("AddressGroupNotFound")
 	}
 	return nil
 }

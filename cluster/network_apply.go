@@ -31,7 +31,8 @@ func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
 				"The physical network of network %s cannot be changed while it has subnets or ports", n.ID)
 		}
 		if old.Shared && !n.Shared && s.othersOn(old) && s.t.allKnow(Version8Commands) {
-			return nil, Errorf(Conflict, "Unable to reconfigure sharing settings for network %s. Multiple tenants are using it.", n.ID)
+			return nil, Errorf(Conflict, "Unable to reconfigure sharing settings for network %s. Multiple tenants are using it.", n.ID).
+				WithReason("InvalidSharedSetting")
 		}
 	} else {
 		u, _ := s.t.usage.Get(n.Project)
@@ -175,7 +176,7 @@ func (s networkState) checkNewSubnet(n *Subnet) *Error {
 	}
 	if s.t.sharesAddresses(n) {
 		return Errorf(Conflict, "Invalid input for operation: Requested subnet with cidr: %s for network: %s overlaps with another subnet.",
-			n.CIDR, n.Network)
+			n.CIDR, n.Network).WithReason("InvalidInput")
 	}
 	return firstOf(s.t.checkFromPool(n), checkIPv6MTU(network, n))
 }
@@ -238,7 +239,8 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 	}
 	cidr, err := netip.ParsePrefix(n.CIDR)
 	if err != nil || cidr.Masked() != cidr || cidr.Addr().Is4In6() || cidr.String() != n.CIDR {
-		return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet in canonical form.", n.CIDR)
+		return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet in canonical form.", n.CIDR).
+			WithReason("InvalidInput")
 	}
 	for _, d := range n.DNS {
 		if err := checkAddress("The name server", d); err != nil {
@@ -247,7 +249,7 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 	}
 	for _, r := range n.Routes {
 		if _, err := netip.ParsePrefix(r.Destination); err != nil {
-			return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet.", r.Destination)
+			return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet.", r.Destination).WithReason("InvalidInput")
 		}
 		if err := checkAddress("The next hop", r.NextHop); err != nil {
 			return err
@@ -266,7 +268,7 @@ func (s networkState) checkGateway(n *Subnet) *Error {
 	if cidr.Contains(g) || g.BitLen() == cidr.Addr().BitLen() && s.t.allKnow(Version9Commands) {
 		return nil
 	}
-	return Errorf(Invalid, "Invalid input for operation: Gateway is not valid on subnet.")
+	return Errorf(Invalid, "Invalid input for operation: Gateway is not valid on subnet.").WithReason("InvalidInput")
 }
 
 // checkPools takes ranges that lie inside the subnet and do not overlap.

@@ -59,7 +59,8 @@ func (f *FloatingIP) Clone() *FloatingIP {
 // forwardings. The command is Stale if the floating IP changes in between.
 func (f *FloatingIP) DeleteCommand() (Op, error) {
 	if len(f.Forwardings) > 0 {
-		return nil, Errorf(Conflict, "Floating IP %s in use by Port Forwarding resources. Delete them first.", f.ID)
+		return nil, Errorf(Conflict, "Floating IP %s in use by Port Forwarding resources. Delete them first.", f.ID).
+			WithReason("FipInUseByPortForwarding")
 	}
 	return &DeleteFloatingIP{ID: f.ID, Revision: f.Revision}, nil
 }

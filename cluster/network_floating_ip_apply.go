@@ -11,7 +11,7 @@ func missingFloatingIP(id FloatingIPID) *Error {
 }
 
 func badFloatingIPRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad floatingip request: "+format+".", args...)
+	return Errorf(Invalid, "Bad floatingip request: "+format+".", args...).WithReason("BadRequest")
 }
 
 func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
@@ -97,7 +97,7 @@ func (s networkState) associate(f *FloatingIP, target PortID, address string) *E
 		return nil
 	}
 	if len(f.Forwardings) > 0 {
-		return Errorf(Conflict, "Floating IP %s in use by Port Forwarding resources.", f.ID)
+		return Errorf(Conflict, "Floating IP %s in use by Port Forwarding resources.", f.ID).WithReason("FipInUseByPortForwarding")
 	}
 	ip, err := s.floatingTarget(target, address)
 	if err != nil {
@@ -109,11 +109,13 @@ func (s networkState) associate(f *FloatingIP, target PortID, address string) *E
 	}
 	for other := range resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(target)+sep) {
 		if slices.ContainsFunc(other.Forwardings, func(x PortForwarding) bool { return x.Target == target && x.FixedAddress == ip.Address }) {
-			return Errorf(Invalid, "Cannot associate floating IP to port %s because it already has a Port Forwarding binding.", target)
+			return Errorf(Invalid, "Cannot associate floating IP to port %s because it already has a Port Forwarding binding.", target).
+				WithReason("PortHasPortForwarding")
 		}
 		if other.ID != f.ID && other.Network == f.Network && other.FixedAddress == ip.Address {
 			return Errorf(Conflict, "Cannot associate floating IP %s (%s) with port %s using fixed IP %s, as that fixed IP already "+
-				"has a floating IP on external network %s.", f.Address, f.ID, target, ip.Address, f.Network)
+				"has a floating IP on external network %s.", f.Address, f.ID, target, ip.Address, f.Network).
+				WithReason("FloatingIPPortAlreadyAssociated")
 		}
 	}
 	f.Router, f.Target, f.FixedAddress = router, target, ip.Address
@@ -168,7 +170,7 @@ func (s networkState) routerBetween(project ProjectID, external NetworkID, targe
 	found := cmp.Or(own, owners)
 	if found == "" {
 		return "", Errorf(NotFound, "External network %s is not reachable from subnet %s. Therefore, cannot associate Port %s "+
-			"with a Floating IP.", external, subnet, target)
+			"with a Floating IP.", external, subnet, target).WithReason("ExternalGatewayForFloatingIPNotFound")
 	}
 	return found, nil
 }

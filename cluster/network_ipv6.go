@@ -40,7 +40,7 @@ func checkIPv6Modes(n *Subnet) *Error {
 	default:
 		return nil
 	}
-	return Errorf(Invalid, "Invalid input for operation: %s.", problem)
+	return Errorf(Invalid, "Invalid input for operation: %s.", problem).WithReason("InvalidInput")
 }
 
 // checkIPv6MTU refuses IPv6 subnets on a private or VLAN network whose MTU is too small for them.
@@ -49,7 +49,8 @@ func checkIPv6MTU(network *Network, subnets ...*Subnet) *Error {
 		return nil
 	}
 	if slices.ContainsFunc(subnets, func(n *Subnet) bool { return netip.MustParsePrefix(n.CIDR).Addr().Is6() }) {
-		return Errorf(Conflict, "The MTU of network %s is %d, but IPv6 needs at least %d.", network.ID, network.MTU, minIPv6MTU)
+		return Errorf(Conflict, "The MTU of network %s is %d, but IPv6 needs at least %d.", network.ID, network.MTU, minIPv6MTU).
+			WithReason("NetworkMTUSubnetConflict")
 	}
 	return nil
 }
@@ -90,7 +91,7 @@ func (s networkState) giveEUI64(p *Port, n *Subnet, asked string, give func(*Sub
 	address := eui64(n, p.MAC)
 	if asked != "" && asked != address {
 		return Errorf(Invalid, "IPv6 address %.80s cannot be directly assigned to a port on subnet %s "+
-			"as the subnet is configured for automatic addresses.", asked, n.ID)
+			"as the subnet is configured for automatic addresses.", asked, n.ID).WithReason("AllocationOnAutoAddressSubnet")
 	}
 	if holder, _ := s.t.addresses.Get(addressKey(n.ID, address)); holder == p.ID {
 		return nil

@@ -41,10 +41,12 @@ func (v *View) MayPairAddresses() error {
 // checkAddressPairs judges the address pairs of a port. hostBits allows ranges such as 192.0.2.20/24.
 func checkAddressPairs(p *Port, hostBits bool) *Error {
 	if len(p.AddressPairs) > 0 && !p.PortSecurity {
-		return Errorf(Conflict, "Port Security must be enabled in order to have allowed address pairs on a port.")
+		return Errorf(Conflict, "Port Security must be enabled in order to have allowed address pairs on a port.").
+			WithReason("AddressPairAndPortSecurityRequired")
 	}
 	if len(p.AddressPairs) > maxAddressPairs {
-		return Errorf(Invalid, "The number of allowed address pair exceeds the maximum %d.", maxAddressPairs)
+		return Errorf(Invalid, "The number of allowed address pair exceeds the maximum %d.", maxAddressPairs).
+			WithReason("AllowedAddressPairExhausted")
 	}
 	for i, a := range p.AddressPairs {
 		r, err := a.written()
@@ -61,7 +63,8 @@ func checkAddressPairs(p *Port, hostBits bool) *Error {
 			if mac == "" {
 				mac = p.MAC
 			}
-			return Errorf(Invalid, "Request contains duplicate address pair: mac_address %s ip_address %s.", mac, a.Address)
+			return Errorf(Invalid, "Request contains duplicate address pair: mac_address %s ip_address %s.", mac, a.Address).
+				WithReason("DuplicateAddressPairInRequest")
 		}
 	}
 	return nil

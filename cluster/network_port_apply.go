@@ -76,7 +76,8 @@ func (t *tables) macKey(p *Port) string {
 
 func (s networkState) checkMACFree(p *Port) *Error {
 	if s.t.macTaken(p) {
-		return Errorf(Conflict, "Unable to complete operation for network %s. The mac address %s is in use.", p.Network, p.MAC)
+		return Errorf(Conflict, "Unable to complete operation for network %s. The mac address %s is in use.", p.Network, p.MAC).
+			WithReason("MacAddressInUse")
 	}
 	return nil
 }

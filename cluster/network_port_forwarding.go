@@ -6,7 +6,7 @@ import (
 )
 
 func badForwardingRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad port_forwarding request: "+format+".", args...)
+	return Errorf(Invalid, "Bad port_forwarding request: "+format+".", args...).WithReason("BadRequest")
 }
 
 func (r PortRange) overlaps(o PortRange) bool { return r.First <= o.Last && o.First <= r.Last }
@@ -43,7 +43,8 @@ func (s networkState) savePortForwarding(o *PutPortForwarding) ([]string, *Error
 		return nil, err
 	}
 	if old.Target != "" {
-		return nil, Errorf(Conflict, "Floating IP %s is associated with port %s, so it cannot have port forwardings.", old.ID, old.Target)
+		return nil, Errorf(Conflict, "Floating IP %s is associated with port %s, so it cannot have port forwardings.", old.ID, old.Target).
+			WithReason("FloatingIPPortAlreadyAssociated")
 	}
 	ip, err := s.floatingTarget(x.Target, x.FixedAddress)
 	if err != nil {
@@ -88,7 +89,7 @@ func (s networkState) checkForwardingFree(f *FloatingIP, x *PortForwarding) *Err
 	for other := range resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(x.Target)+sep) {
 		if other.FixedAddress == x.FixedAddress {
 			return Errorf(Conflict, "Cannot create port forwarding to floating IP %s (%s) with port %s using fixed IP %s, as that "+
-				"port already has a binding floating IP.", f.Address, f.ID, x.Target, x.FixedAddress)
+				"port already has a binding floating IP.", f.Address, f.ID, x.Target, x.FixedAddress).WithReason("PortHasBindingFloatingIP")
 		}
 		if slices.ContainsFunc(other.Forwardings, func(y PortForwarding) bool {
 			return y.ID != x.ID && y.Target == x.Target && y.FixedAddress == x.FixedAddress && y.Protocol == x.Protocol && y.Internal.overlaps(x.Internal)

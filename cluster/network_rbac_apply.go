@@ -21,7 +21,7 @@ func (s networkState) saveRBACPolicy(o *PutRBACPolicy) ([]string, *Error) {
 	}
 	others := slices.DeleteFunc(s.t.policiesOf(p.Object), func(x *RBACPolicy) bool { return x.ID == p.ID })
 	if slices.ContainsFunc(others, func(x *RBACPolicy) bool { return x.grantKey() == p.grantKey() }) {
-		return nil, Errorf(Conflict, "An RBAC policy already exists with those values.")
+		return nil, Errorf(Conflict, "An RBAC policy already exists with those values.").WithReason("DuplicateRbacPolicy")
 	}
 	after := append(others, &p)
 	if exists {
@@ -47,7 +47,7 @@ func (s networkState) checkRBACPolicy(p *RBACPolicy) *Error {
 		return err
 	}
 	if p.Action == AccessAsExternal && p.Type != ResourceNetwork {
-		return Errorf(Invalid, "Invalid action '%s' for object type '%s'.", p.Action, p.Type)
+		return Errorf(Invalid, "Invalid action '%s' for object type '%s'.", p.Action, p.Type).WithReason("InvalidActionForType")
 	}
 	if _, ok := s.t.ownerOf(p.Type, p.Object); !ok {
 		return missing("Object", clip(p.Object, maxID))
@@ -109,7 +109,7 @@ func anyExternal(policies []*RBACPolicy) bool {
 func (t *tables) checkAccessStays(gone *RBACPolicy, after []*RBACPolicy) *Error {
 	inUse := func(why string) *Error {
 		return Errorf(Conflict, "RBAC policy on object %s cannot be removed because other objects depend on it. Details: %s",
-			gone.Object, why)
+			gone.Object, why).WithReason("RbacPolicyInUse")
 	}
 	n, _ := lookup(&t.networks, NetworkID(gone.Object))
 	if n.Default && !allows(after, AccessAsExternal, AllProjects) {

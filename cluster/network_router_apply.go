@@ -15,7 +15,7 @@ func missingRouter(id RouterID) *Error {
 }
 
 func badRouterRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad router request: "+format+".", args...)
+	return Errorf(Invalid, "Bad router request: "+format+".", args...).WithReason("BadRequest")
 }
 
 func (s networkState) saveRouter(o *PutRouter) ([]string, *Error) {
@@ -75,7 +75,7 @@ func (s networkState) changeGateway(r *Router, g *GatewayChange) *Error {
 	if r.Gateway.Network != "" && r.Gateway.Network != g.Network {
 		for range prefixed(&s.t.floatingIPsVia, string(r.ID)+sep) {
 			return Errorf(Conflict, "Gateway cannot be updated for router %s, since a gateway to external network %s is "+
-				"required by one or more floating IPs.", r.ID, r.Gateway.Network)
+				"required by one or more floating IPs.", r.ID, r.Gateway.Network).WithReason("RouterExternalGatewayInUseByFloatingIp")
 		}
 		s.dropServicePort(r.Gateway.Port)
 		r.Gateway = RouterGateway{}
@@ -110,7 +110,7 @@ func (s networkState) checkExternalAddresses(id PortID) *Error {
 	p, _ := s.t.ports.Get(id)
 	for _, ip := range p.FixedIPs {
 		if n, _ := s.t.subnets.Get(ip.Subnet); n.Gateway == ip.Address {
-			return Errorf(Invalid, "External IP %s is the same as the gateway IP.", ip.Address)
+			return Errorf(Invalid, "External IP %s is the same as the gateway IP.", ip.Address).WithReason("BadRequest")
 		}
 	}
 	return nil
@@ -154,7 +154,8 @@ func (s networkState) checkRouterSubnets(r *Router) *Error {
 // checkRoutes requires that each next hop is another host on a subnet of the router.
 func (s networkState) checkRoutes(r *Router) *Error {
 	if len(r.Routes) > MaxRouterRoutes {
-		return Errorf(Invalid, "Unable to complete operation for %s. The number of routes exceeds the maximum %d.", r.ID, MaxRouterRoutes)
+		return Errorf(Invalid, "Unable to complete operation for %s. The number of routes exceeds the maximum %d.", r.ID, MaxRouterRoutes).
+			WithReason("RoutesExhausted")
 	}
 	own := slices.Concat(s.t.routerAddresses(r))
 	for i, route := range r.Routes {
@@ -177,7 +178,8 @@ func (s networkState) checkRoutes(r *Router) *Error {
 		default:
 			continue
 		}
-		return Errorf(Invalid, "Invalid format for routes: %.80s via %.80s, %s", route.Destination, route.NextHop, reason)
+		return Errorf(Invalid, "Invalid format for routes: %.80s via %.80s, %s", route.Destination, route.NextHop, reason).
+			WithReason("InvalidRoutes")
 	}
 	return nil
 }
@@ -220,7 +222,7 @@ func (s networkState) deleteRouter(o *DeleteRouter) ([]string, *Error) {
 		for _, i := range r.Interfaces {
 			ports = append(ports, string(i.Port))
 		}
-		return nil, Errorf(Conflict, "Router %s has ports still attached: %s", r.ID, strings.Join(ports, ", "))
+		return nil, Errorf(Conflict, "Router %s has ports still attached: %s", r.ID, strings.Join(ports, ", ")).WithReason("RouterInUse")
 	}
 	s.dropServicePort(r.Gateway.Port)
 	s.dropRouter(r)

@@ -107,10 +107,11 @@ func (s networkState) attachRouterPort(r *Router, id PortID) ([]string, *Error) 
 	}
 	if old.Device != "" {
 		return nil, Errorf(Conflict, "Unable to complete operation on port %s for network %s. Port already has an attached device %s.",
-			id, old.Network, strings.TrimSuffix(old.Device, "/"))
+			id, old.Network, strings.TrimSuffix(old.Device, "/")).WithReason("PortInUse")
 	}
 	for range prefixed(&s.t.floatingIPsTo, string(id)+sep) {
-		return nil, Errorf(Conflict, "Unable to complete the operation on port %s because the port still has an associated floating IP.", id)
+		return nil, Errorf(Conflict, "Unable to complete the operation on port %s because the port still has an associated floating IP.", id).
+			WithReason("FipAssociated")
 	}
 	p := old.Clone()
 	p.Device, p.DeviceOwner, p.Binding.Host = string(r.ID), OwnerRouterInterface, ""
@@ -154,11 +155,13 @@ func (s networkState) removeRouterInterface(o *RemoveRouterInterface) ([]string,
 	p, ok := s.t.interfaceWhere(old, func(p *Port) bool { return p.ID == o.Port || o.Port == "" && hasSubnet(p, o.Subnet) })
 	switch {
 	case !ok && o.Port != "":
-		return nil, Errorf(NotFound, "Router %s does not have an interface with id %.64s", old.ID, o.Port)
+		return nil, Errorf(NotFound, "Router %s does not have an interface with id %.64s", old.ID, o.Port).WithReason("RouterInterfaceNotFound")
 	case !ok:
-		return nil, Errorf(NotFound, "Router %s has no interface on subnet %.64s", old.ID, o.Subnet)
+		return nil, Errorf(NotFound, "Router %s has no interface on subnet %.64s", old.ID, o.Subnet).
+			WithReason("RouterInterfaceNotFoundForSubnet")
 	case o.Subnet != "" && !hasSubnet(p, o.Subnet):
-		return nil, Errorf(Invalid, "Subnet on port %s does not match the requested subnet %.64s.", p.ID, o.Subnet)
+		return nil, Errorf(Invalid, "Subnet on port %s does not match the requested subnet %.64s.", p.ID, o.Subnet).
+			WithReason("SubnetMismatchForPort")
 	}
 	var kept, removed []FixedIP
 	for _, ip := range p.FixedIPs {
@@ -190,11 +193,11 @@ func (s networkState) checkInterfaceUnused(r *Router, id SubnetID) *Error {
 	for f := range resolved(&s.t.floatingIPsVia, &s.t.floatingIPs, string(r.ID)+sep) {
 		forwards := func(x PortForwarding) bool { return inSubnet(n, x.FixedAddress) }
 		if inSubnet(n, f.FixedAddress) || slices.ContainsFunc(f.Forwardings, forwards) {
-			return Errorf(Conflict, inUse, id, r.ID, "floating IPs")
+			return Errorf(Conflict, inUse, id, r.ID, "floating IPs").WithReason("RouterInterfaceInUseByFloatingIP")
 		}
 	}
 	if slices.ContainsFunc(r.Routes, func(route Route) bool { return inSubnet(n, route.NextHop) }) {
-		return Errorf(Conflict, inUse, id, r.ID, "routes")
+		return Errorf(Conflict, inUse, id, r.ID, "routes").WithReason("RouterInterfaceInUseByRoute")
 	}
 	return nil
 }

@@ -52,9 +52,9 @@ func (s networkState) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) 
 	case exists && old.Project != g.Project:
 		return nil, s.t.wording.errorf(Invalid, "The project of a security group cannot be changed")
 	case isDefault && g.Name != DefaultGroup:
-		return nil, Errorf(Conflict, "Updating default security group not allowed.")
+		return nil, Errorf(Conflict, "Updating default security group not allowed.").WithReason("SecurityGroupCannotUpdateDefault")
 	case !isDefault && g.Name == DefaultGroup:
-		return nil, Errorf(Conflict, "Default security group already exists.")
+		return nil, Errorf(Conflict, "Default security group already exists.").WithReason("SecurityGroupDefaultAlreadyExists")
 	case g.Stateless != old.Stateless && s.hasPorts(g.ID):
 		return nil, groupInUse(g.ID)
 	}
@@ -98,11 +98,11 @@ func (t *tables) countSecurityGroups(p ProjectID) (groups, rules int64) {
 }
 
 func groupInUse(id SecurityGroupID) *Error {
-	return Errorf(Conflict, "Security Group %s in use.", id)
+	return Errorf(Conflict, "Security Group %s in use.", id).WithReason("SecurityGroupInUse")
 }
 
 func missingSecurityGroup(id SecurityGroupID) *Error {
-	return Errorf(NotFound, "Security group %s does not exist", id)
+	return Errorf(NotFound, "Security group %s does not exist", id).WithReason("SecurityGroupNotFound")
 }
 
 func (s networkState) hasPorts(id SecurityGroupID) bool {
@@ -169,7 +169,7 @@ func (s networkState) createSecurityRule(o *CreateSecurityGroupRule) ([]string, 
 	}
 	for _, other := range s.t.rulesOfGroup(o.Project, r.Group) {
 		if other.sameTraffic() == r.sameTraffic() {
-			return nil, Errorf(Conflict, "Security group rule already exists. Rule id is %s.", other.ID)
+			return nil, Errorf(Conflict, "Security group rule already exists. Rule id is %s.", other.ID).WithReason("SecurityGroupRuleExists")
 		}
 	}
 	if r.Group == DefaultSecurityGroupID(o.Project) {
@@ -191,17 +191,19 @@ func (t *tables) checkTraffic(r *SecurityGroupRule) *Error {
 	case refusal != nil:
 		return refusal
 	case r.RemotePrefix != "" && r.RemoteGroup != "":
-		return Errorf(Invalid, "Only remote_ip_prefix or remote_group_id may be provided.")
+		return Errorf(Invalid, "Only remote_ip_prefix or remote_group_id may be provided.").
+			WithReason("SecurityGroupRemoteGroupAndRemoteIpPrefix")
 	}
 	if err := checkPortRange(r, n); err != nil || r.RemotePrefix == "" {
 		return err
 	}
 	p, err := netip.ParsePrefix(r.RemotePrefix)
 	if err != nil || p.String() != r.RemotePrefix || p.Addr().Is4In6() {
-		return Errorf(Invalid, "Invalid CIDR %.80s given as IP prefix.", r.RemotePrefix)
+		return Errorf(Invalid, "Invalid CIDR %.80s given as IP prefix.", r.RemotePrefix).WithReason("InvalidCIDR")
 	}
 	if p.Addr().Is4() != (r.EtherType == IPv4) {
-		return Errorf(Invalid, "Conflicting value ethertype %s for CIDR %s", r.EtherType, r.RemotePrefix)
+		return Errorf(Invalid, "Conflicting value ethertype %s for CIDR %s", r.EtherType, r.RemotePrefix).
+			WithReason("SecurityGroupRuleParameterConflict")
 	}
 	return nil
 }
@@ -223,30 +225,32 @@ func checkPortRange(r *SecurityGroupRule, protocol int) *Error {
 	}
 	switch {
 	case protocol == 0:
-		return Errorf(Invalid, "Must also specify protocol if port range is given.")
+		return Errorf(Invalid, "Must also specify protocol if port range is given.").WithReason("SecurityGroupProtocolRequiredWithPorts")
 	case slices.Contains(protocolsWithPorts, protocol):
 		for _, p := range []*int{r.PortMin, r.PortMax} {
 			if p != nil && (*p < 1 || *p > maxPortNumber) {
-				return Errorf(Invalid, "Invalid value for port %d", *p)
+				return Errorf(Invalid, "Invalid value for port %d", *p).WithReason("SecurityGroupInvalidPortValue")
 			}
 		}
 		if r.PortMin == nil || r.PortMax == nil || *r.PortMin > *r.PortMax {
-			return Errorf(Invalid, "For TCP/UDP protocols, port_range_min must be <= port_range_max")
+			return Errorf(Invalid, "For TCP/UDP protocols, port_range_min must be <= port_range_max").WithReason("SecurityGroupInvalidPortRange")
 		}
 	case protocol == protocolICMP || protocol == protocolICMPv6:
 		if r.PortMin == nil {
-			return Errorf(Invalid, "ICMP code (port-range-max) %d is provided but ICMP type (port-range-min) is missing.", *r.PortMax)
+			return Errorf(Invalid, "ICMP code (port-range-max) %d is provided but ICMP type (port-range-min) is missing.", *r.PortMax).
+				WithReason("SecurityGroupMissingIcmpType")
 		}
 		return firstOf(checkICMP("type (port-range-min)", r.PortMin), checkICMP("code (port-range-max)", r.PortMax))
 	default:
-		return Errorf(Invalid, "Ports cannot be specified for protocol %d. Ports are only supported for TCP, UDP, UDPLITE, SCTP.", protocol)
+		return Errorf(Invalid, "Ports cannot be specified for protocol %d. Ports are only supported for TCP, UDP, UDPLITE, SCTP.", protocol).
+			WithReason("SecurityGroupInvalidProtocolForPort")
 	}
 	return nil
 }
 
 func checkICMP(what string, n *int) *Error {
 	if n != nil && (*n < 0 || *n > maxICMP) {
-		return Errorf(Invalid, "Invalid value for ICMP %s %d. It must be 0 to %d.", what, *n, maxICMP)
+		return Errorf(Invalid, "Invalid value for ICMP %s %d. It must be 0 to %d.", what, *n, maxICMP).WithReason("SecurityGroupInvalidIcmpValue")
 	}
 	return nil
 }
@@ -271,13 +275,13 @@ func (s networkState) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, 
 	if !kept {
 		first := s.t.rulesOfGroup(o.Project, DefaultSecurityGroupID(o.Project))
 		if !slices.ContainsFunc(first, func(r *SecurityGroupRule) bool { return r.ID == o.ID }) || s.identity().checkProjectIs(o.Project) != nil {
-			return nil, Errorf(NotFound, "Security group rule %s does not exist", o.ID)
+			return nil, Errorf(NotFound, "Security group rule %s does not exist", o.ID).WithReason("SecurityGroupRuleNotFound")
 		}
 		s.keepDefault(o.Project)
 	}
 	r, _ := s.t.securityRules.Get(o.ID)
 	if !s.t.hasSecurityGroup(o.Project, r.Group) {
-		return nil, Errorf(NotFound, "Security group rule %s does not exist", o.ID)
+		return nil, Errorf(NotFound, "Security group rule %s does not exist", o.ID).WithReason("SecurityGroupRuleNotFound")
 	}
 	s.dropSecurityRule(r)
 	s.touchSecurityGroup(r.Group)
@@ -299,7 +303,8 @@ func (s networkState) checkPortGroups(p *Port) *Error {
 		}
 	}
 	if stateless != 0 && stateless != len(p.Groups) {
-		return Errorf(Conflict, "Error Cannot apply both stateful and stateless security groups on the same port at the same time. while attempting the operation.")
+		return Errorf(Conflict, "Error Cannot apply both stateful and stateless security groups on the same port at the same time. while attempting the operation.").
+			WithReason("SecurityGroupConflict")
 	}
 	return nil
 }

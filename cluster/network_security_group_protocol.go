@@ -32,13 +32,14 @@ func (t *tables) checkProtocol(r *SecurityGroupRule) (int, *Error) {
 	switch {
 	case (!ok || r.NeedsSwitch()) && !t.allKnow(NetworkingCommands):
 		return 0, Errorf(Invalid, "Security group rule protocol %.40s not supported. Only protocol values [%s] and their integer representation are supported.",
-			r.Protocol, strings.Join(protocolNames, ", "))
+			r.Protocol, strings.Join(protocolNames, ", ")).WithReason("SecurityGroupRuleInvalidProtocol")
 	case !ok:
 		return 0, Errorf(Invalid, "Security group rule protocol %.40s not supported. Use a name such as tcp, or a number from 0 to %d.",
-			r.Protocol, maxProtocol)
+			r.Protocol, maxProtocol).WithReason("SecurityGroupRuleInvalidProtocol")
 	case r.EtherType == IPv4 && (slices.Contains(ipv6Headers, n) || r.Protocol == "ipv6-encap"),
 		r.EtherType == IPv6 && n == protocolIGMP:
-		return 0, Errorf(Invalid, "Invalid ethertype %s for protocol %s.", r.EtherType, r.Protocol)
+		return 0, Errorf(Invalid, "Invalid ethertype %s for protocol %s.", r.EtherType, r.Protocol).
+			WithReason("SecurityGroupEthertypeConflictWithProtocol")
 	}
 	return n, nil
 }

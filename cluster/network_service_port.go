@@ -71,7 +71,8 @@ func (s networkState) dropServicePort(id PortID) {
 // checkNotServicePort refuses to delete a service port through the port API.
 func (s networkState) checkNotServicePort(p *Port) *Error {
 	if s.t.isServicePort(p) {
-		return Errorf(Conflict, "Port %s cannot be deleted directly via the port API: has device owner %s.", p.ID, p.DeviceOwner)
+		return Errorf(Conflict, "Port %s cannot be deleted directly via the port API: has device owner %s.", p.ID, p.DeviceOwner).
+			WithReason("ServicePortInUse")
 	}
 	return nil
 }
@@ -81,7 +82,8 @@ func (s networkState) replaceServicePort(old, p *Port) *Error {
 	r, ofRouter := s.t.routerOfPort(old)
 	readdressed := !slices.Equal(old.FixedIPs, p.FixedIPs)
 	if p.Device != old.Device || p.DeviceOwner != old.DeviceOwner || p.MAC != old.MAC || p.PortSecurity || readdressed && !ofRouter {
-		return Errorf(Conflict, "Port %s cannot be changed in this way via the port API: has device owner %s.", p.ID, old.DeviceOwner)
+		return Errorf(Conflict, "Port %s cannot be changed in this way via the port API: has device owner %s.", p.ID, old.DeviceOwner).
+			WithReason("ServicePortInUse")
 	}
 	return s.atomically(func() *Error {
 		if err := s.replacePort(old, p); err != nil || !readdressed {
@@ -107,7 +109,7 @@ func (s networkState) checkStaysExternal(old, n *Network) *Error {
 	for p := range s.t.portsOn(n.ID) {
 		if p.DeviceOwner != OwnerRouterInterface && s.t.isServicePort(p) {
 			return Errorf(Conflict, "External network %s cannot be updated to be made non-external, since it has existing "+
-				"gateway ports or floating IPs.", n.ID)
+				"gateway ports or floating IPs.", n.ID).WithReason("ExternalNetworkInUse")
 		}
 	}
 	return nil
@@ -152,7 +154,8 @@ func (s networkState) extendGateways(n *Subnet) {
 func (s networkState) checkGatewayNotRouted(old, n *Subnet) *Error {
 	if id, ok := s.t.addresses.Get(addressKey(n.ID, old.Gateway)); ok && old.Gateway != n.Gateway {
 		if p, _ := s.t.ports.Get(id); s.t.isServicePort(p) {
-			return Errorf(Conflict, "Current gateway ip %s already in use by port %s. Unable to update.", old.Gateway, id)
+			return Errorf(Conflict, "Current gateway ip %s already in use by port %s. Unable to update.", old.Gateway, id).
+				WithReason("GatewayIpInUse")
 		}
 	}
 	return nil

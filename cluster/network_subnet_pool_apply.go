@@ -30,11 +30,13 @@ func (s networkState) saveSubnetPool(o *PutSubnetPool) ([]string, *Error) {
 	case p.Project != old.Project || p.IPVersion() != old.IPVersion():
 		return nil, Errorf(Invalid, "The project and IP version of a subnet pool cannot be changed.")
 	case len(SubtractPrefixes(s.t.rangesFrom(p.ID, ""), prefixes)) > 0:
-		return nil, Errorf(Conflict, "Illegal update to prefixes: a subnet of pool %s is in a prefix that would be removed.", p.ID)
+		return nil, Errorf(Conflict, "Illegal update to prefixes: a subnet of pool %s is in a prefix that would be removed.", p.ID).
+			WithReason("IllegalSubnetPoolPrefixUpdate")
 	}
 	for other := range values(&s.t.subnetPools) {
 		if p.Default && other.Default && other.ID != p.ID && other.IPVersion() == p.IPVersion() {
-			return nil, Errorf(Invalid, "Invalid input for operation: A default subnetpool for this IP family has already been set.")
+			return nil, Errorf(Invalid, "Invalid input for operation: A default subnetpool for this IP family has already been set.").
+				WithReason("InvalidInput")
 		}
 	}
 	if err := s.t.checkPoolScope(&p); err != nil {
@@ -58,15 +60,15 @@ func checkSubnetPool(p *SubnetPool) *Error {
 	}
 	prefixes := mustParsePrefixes(p.Prefixes)
 	if len(prefixes) == 0 {
-		return Errorf(Invalid, "Empty subnet pool prefix list.")
+		return Errorf(Invalid, "Empty subnet pool prefix list.").WithReason("EmptySubnetPoolPrefixList")
 	}
 	bits := prefixes[0].Addr().BitLen()
 	switch {
 	case slices.ContainsFunc(prefixes, func(x netip.Prefix) bool { return x.Addr().BitLen() != bits }):
-		return Errorf(Invalid, "Cannot mix IPv4 and IPv6 prefixes in a subnet pool.")
+		return Errorf(Invalid, "Cannot mix IPv4 and IPv6 prefixes in a subnet pool.").WithReason("PrefixVersionMismatch")
 	case p.MinBits < 1 || p.MinBits > p.DefaultBits || p.DefaultBits > p.MaxBits || p.MaxBits > bits:
 		return Errorf(Invalid, "Illegal prefix lengths: min_prefixlen=%d, default_prefixlen=%d and max_prefixlen=%d "+
-			"must be in this order, from 1 to %d.", p.MinBits, p.DefaultBits, p.MaxBits, bits)
+			"must be in this order, from 1 to %d.", p.MinBits, p.DefaultBits, p.MaxBits, bits).WithReason("IllegalSubnetPoolPrefixBounds")
 	case p.Quota != nil && *p.Quota < 0:
 		return Errorf(Invalid, "Invalid input for default_quota. Reason: '%d' should be non-negative.", *p.Quota)
 	}
@@ -90,12 +92,14 @@ func (t *tables) checkPoolScope(p *SubnetPool) *Error {
 	}
 	if scope.IPVersion != p.IPVersion() {
 		return Errorf(Invalid, "Illegal subnetpool association: subnetpool %s cannot associate with address scope %s "+
-			"because subnetpool ip_version is not %d.", p.ID, scope.ID, scope.IPVersion)
+			"because subnetpool ip_version is not %d.", p.ID, scope.ID, scope.IPVersion).
+			WithReason("IllegalSubnetPoolIpVersionAssociationToAddressScope")
 	}
 	own := mustParsePrefixes(p.Prefixes)
 	for other := range values(&t.subnetPools) {
 		if other.Scope == p.Scope && other.ID != p.ID && !slices.Equal(SubtractPrefixes(own, mustParsePrefixes(other.Prefixes)), own) {
-			return Errorf(Conflict, "Failed to associate address scope: subnetpools within an address scope must have unique prefixes.")
+			return Errorf(Conflict, "Failed to associate address scope: subnetpools within an address scope must have unique prefixes.").
+				WithReason("AddressScopePrefixConflict")
 		}
 	}
 	return nil
@@ -111,7 +115,7 @@ func (t *tables) checkPoolAffinity(n *Subnet, pool *SubnetPool) *Error {
 		}
 		if theirs, _ := lookup(&t.subnetPools, other.Pool); pool.Scope == "" || theirs.Scope != pool.Scope {
 			return Errorf(Invalid, "Subnets hosted on the same network must be allocated from the same subnet pool, "+
-				"or from pools in the same address scope.")
+				"or from pools in the same address scope.").WithReason("NetworkSubnetPoolAffinityError")
 		}
 	}
 	return nil
@@ -150,7 +154,8 @@ func (t *tables) allocateSubnet(n *Subnet, want SubnetRequest) *Error {
 		}
 	}
 	if !best.IsValid() {
-		return Errorf(NoRoom, "Failed to allocate subnet: Insufficient prefix space to allocate subnet size /%d.", bits)
+		return Errorf(NoRoom, "Failed to allocate subnet: Insufficient prefix space to allocate subnet size /%d.", bits).
+			WithReason("SubnetAllocationError")
 	}
 	cidr := netip.PrefixFrom(best.Addr(), bits)
 	n.CIDR, n.Gateway = cidr.String(), ""
@@ -165,9 +170,9 @@ func (p *SubnetPool) checkLength(bits int) *Error {
 	const refusal = "Unable to allocate subnet with prefix length %d, %s allowed prefix is %d."
 	switch {
 	case bits < p.MinBits:
-		return Errorf(Invalid, refusal, bits, "minimum", p.MinBits)
+		return Errorf(Invalid, refusal, bits, "minimum", p.MinBits).WithReason("MinPrefixSubnetAllocationError")
 	case bits > p.MaxBits:
-		return Errorf(Invalid, refusal, bits, "maximum", p.MaxBits)
+		return Errorf(Invalid, refusal, bits, "maximum", p.MaxBits).WithReason("MaxPrefixSubnetAllocationError")
 	}
 	return nil
 }
@@ -186,7 +191,8 @@ func (t *tables) checkFromPool(n *Subnet) *Error {
 		return err
 	}
 	if len(SubtractPrefixes([]netip.Prefix{cidr}, t.freeRanges(pool))) > 0 {
-		return Errorf(NoRoom, "Failed to allocate subnet: %s is not a free range of subnet pool %s.", cidr, pool.ID)
+		return Errorf(NoRoom, "Failed to allocate subnet: %s is not a free range of subnet pool %s.", cidr, pool.ID).
+			WithReason("SubnetAllocationError")
 	}
 	if pool.Quota == nil || *pool.Quota == 0 {
 		return nil
@@ -207,7 +213,7 @@ func (s networkState) deleteSubnetPool(o *DeleteSubnetPool) ([]string, *Error) {
 		return nil, err
 	}
 	for range prefixed(&s.t.subnetsFrom, string(o.ID)+sep) {
-		return nil, Errorf(Invalid, "Unable to delete subnet pool: Subnet pool has existing allocations.")
+		return nil, Errorf(Invalid, "Unable to delete subnet pool: Subnet pool has existing allocations.").WithReason("SubnetPoolDeleteError")
 	}
 	s.t.subnetPools.Delete(o.ID)
 	return []string{string(o.ID)}, nil
@@ -230,7 +236,8 @@ func (s networkState) saveAddressScope(o *PutAddressScope) ([]string, *Error) {
 	case exists && (a.Project != old.Project || a.IPVersion != old.IPVersion):
 		return nil, Errorf(Invalid, "The project and IP version of an address scope cannot be changed.")
 	case old.Shared && !a.Shared:
-		return nil, Errorf(Invalid, "Unable to update address scope %s : a shared address scope cannot be unshared.", a.ID)
+		return nil, Errorf(Invalid, "Unable to update address scope %s : a shared address scope cannot be unshared.", a.ID).
+			WithReason("AddressScopeUpdateError")
 	case !exists && s.t.addressScopeCount(a.Project) >= maxAddressScopes:
 		return nil, Errorf(OverQuota, "Quota exceeded for resources: ['address_scope'].")
 	}
@@ -245,7 +252,7 @@ func (s networkState) deleteAddressScope(o *DeleteAddressScope) ([]string, *Erro
 	}
 	if len(chosen(&s.t.subnetPools, func(p *SubnetPool) bool { return p.Scope == o.ID })) > 0 {
 		return nil, Errorf(Conflict, "Unable to complete operation on address scope %s. "+
-			"There are one or more subnet pools in use on the address scope.", o.ID)
+			"There are one or more subnet pools in use on the address scope.", o.ID).WithReason("AddressScopeInUse")
 	}
 	s.t.addressScopes.Delete(o.ID)
 	return []string{string(o.ID)}, nil

@@ -99,7 +99,7 @@ func (v *View) MayAllocateTopology(project ProjectID) error {
 func (t *tables) topologyUplink(project ProjectID) (*Network, *Error) {
 	n, ok := t.defaultExternalNetwork(project)
 	if !ok {
-		return nil, Errorf(Conflict, "Deployment error: No default router:external network.")
+		return nil, Errorf(Conflict, "Deployment error: No default router:external network.").WithReason("AutoAllocationFailure")
 	}
 	return n, t.checkRoutersKnown()
 }

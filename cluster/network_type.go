@@ -45,20 +45,20 @@ func (t *tables) checkSegment(n, old *Network) *Error {
 	case NetworkVXLAN:
 		return t.checkVXLAN(n, old)
 	}
-	return Errorf(Invalid, "Invalid input for operation: network_type value '%.40s' not supported.", n.Type)
+	return Errorf(Invalid, "Invalid input for operation: network_type value '%.40s' not supported.", n.Type).WithReason("InvalidInput")
 }
 
 func (t *tables) checkVLAN(n *Network) *Error {
 	if n.Physical == "" {
-		return Errorf(Invalid, "Invalid input for operation: a VLAN network needs a physical_network.")
+		return Errorf(Invalid, "Invalid input for operation: a VLAN network needs a physical_network.").WithReason("InvalidInput")
 	}
 	if n.Segment < 1 || n.Segment > MaxVLAN {
-		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (1 through %d).", MaxVLAN)
+		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (1 through %d).", MaxVLAN).WithReason("InvalidInput")
 	}
 	for other := range values(&t.networks) {
 		if other.Type == NetworkVLAN && other.Physical == n.Physical && other.Segment == n.Segment && other.ID != n.ID {
 			return Errorf(Conflict, "Unable to create the network. The VLAN %d on physical network %s is in use.",
-				n.Segment, n.Physical)
+				n.Segment, n.Physical).WithReason("VlanIdInUse")
 		}
 	}
 	return nil
@@ -66,17 +66,18 @@ func (t *tables) checkVLAN(n *Network) *Error {
 
 func (t *tables) checkVXLAN(n, old *Network) *Error {
 	if n.Physical != "" {
-		return Errorf(Invalid, "Invalid input for operation: provider:physical_network specified for vxlan network.")
+		return Errorf(Invalid, "Invalid input for operation: provider:physical_network specified for vxlan network.").WithReason("InvalidInput")
 	}
 	if n.Segment > LastVNI {
-		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (%d through %d).", FirstVNI, LastVNI)
+		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (%d through %d).", FirstVNI, LastVNI).
+			WithReason("InvalidInput")
 	}
 	if owner, taken := t.vnis.Get(sortable(uint64(n.Segment))); taken && n.Segment != 0 && owner != string(n.ID) {
-		return Errorf(Conflict, "Unable to create the network. The tunnel ID %d is in use.", n.Segment)
+		return Errorf(Conflict, "Unable to create the network. The tunnel ID %d is in use.", n.Segment).WithReason("TunnelIdInUse")
 	}
 	// A network keeps its MTU when a node with a smaller one joins.
 	if limit := t.privateMTU(); n.MTU != old.MTU && n.MTU > limit {
-		return Errorf(Invalid, "Invalid input for operation: Requested MTU is too big, maximum is %d.", limit)
+		return Errorf(Invalid, "Invalid input for operation: Requested MTU is too big, maximum is %d.", limit).WithReason("InvalidInput")
 	}
 	return nil
 }

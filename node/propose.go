@@ -68,7 +68,7 @@ func (a *consensus) propose(ctx context.Context, c cluster.Command) (cluster.Res
 		res, err := a.try(ctx, c)
 		switch {
 		case err == nil:
-			return a.settle(ctx, res)
+			return a.settle(ctx, &c, res)
 		case !retryable(err):
 			return res, err
 		}
@@ -133,14 +133,34 @@ func (a *consensus) voterInTurn() cluster.NodeID {
 }
 
 // settle waits until this node has applied what it proposed, so that it reads its own writes.
-func (a *consensus) settle(ctx context.Context, res cluster.Result) (cluster.Result, error) {
+func (a *consensus) settle(ctx context.Context, c *cluster.Command, res cluster.Result) (cluster.Result, error) {
 	if res.Err != nil {
+		res.Err = a.localRefusal(ctx, c, res)
 		return res, res.Err
 	}
 	if err := a.raft.WaitApplied(ctx, res.Index); err != nil {
 		return res, cluster.Errorf(cluster.Unavailable, "the change was committed, but this node has not applied it yet: try again")
 	}
 	return res, nil
+}
+
+// reasonWait limits how long a refusal waits for its reason on a node that lags behind the leader.
+const reasonWait = time.Second
+
+// localRefusal returns the refusal in res as this node applied it, because the leader's answer lacks
+// its Reason. If this node is too far behind, it returns the leader's.
+func (a *consensus) localRefusal(ctx context.Context, c *cluster.Command, res cluster.Result) *cluster.Error {
+	if res.Err.Code == cluster.Stale { // The state does not remember these.
+		return res.Err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reasonWait)
+	defer cancel()
+	if a.raft.WaitApplied(ctx, res.Index) == nil {
+		if local, ok := a.raft.View().Answered(c); ok && local.Index == res.Index && local.Err != nil {
+			return local.Err
+		}
+	}
+	return res.Err
 }
 
 // ProposeHere implements peer.Consensus: the leader fills in its choices and commits.

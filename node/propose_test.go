@@ -32,6 +32,30 @@ func TestPropose_AFollowerReadsItsOwnWrites(t *testing.T) {
 	}
 }
 
+// neutronError is the body of a refusal of the network API.
+type neutronError struct{ NeutronError struct{ Type string } }
+
+// The leader's answer carries no reason, so a follower must take it from its own state.
+func TestPropose_EveryNodeKnowsTheReasonOfARefusal(t *testing.T) {
+	_, n1, n2, n3 := trio(t)
+	a := newAdministrator(t, n1, n2)
+	var made struct {
+		AddressScope struct{ ID string } `json:"address_scope"`
+	}
+	scope := []byte(`{"address_scope":{"name":"site","ip_version":6}}`)
+	if status := a.call(n1, "POST", "/network/v2.0/address-scopes", "application/json", scope, &made); status != http.StatusCreated {
+		t.Fatalf("create an address scope: %d", status)
+	}
+	pool := fmt.Appendf(nil, `{"subnetpool":{"name":"p","prefixes":["10.0.0.0/16"],"address_scope_id":%q}}`, made.AddressScope.ID)
+	for i, n := range []*running{n1, n2, n3} {
+		var got neutronError
+		status := a.call(n, "POST", "/network/v2.0/subnetpools", "application/json", pool, &got)
+		if status != http.StatusBadRequest || got.NeutronError.Type != "IllegalSubnetPoolIpVersionAssociationToAddressScope" {
+			t.Errorf("node %d answers %d with the type %q", i+1, status, got.NeutronError.Type)
+		}
+	}
+}
+
 // stale reads what a node knows by itself, and gives the status.
 func (a *administrator) stale(at *running, path string) int {
 	a.t.Helper()

@@ -61,7 +61,7 @@ func (a *administrator) call(at *running, method, path, contentType string, body
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	if out != nil && res.StatusCode/100 == 2 {
+	if _, isError := out.(*neutronError); isError || out != nil && res.StatusCode/100 == 2 {
 		if err := json.Unmarshal(b, out); err != nil {
 			a.t.Fatalf("%s %s: %v: %s", method, path, err, b)
 		}

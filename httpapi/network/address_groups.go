@@ -23,10 +23,9 @@ func (s *server) addressGroupRoutes(r chi.Router) {
 	groups := &collection[group]{
 		server: s, path: "/address-groups", name: "address_group", kind: "AddressGroup",
 		attributes: []string{"name", "description", "addresses"}, fixed: []string{"addresses"},
-		words: []wording{{"is in use", "AddressGroupInUse"}},
-		all:   (*cluster.View).AddressGroups,
-		get:   func(v *cluster.View, id string) (*group, bool) { return v.AddressGroup(cluster.AddressGroupID(id)) },
-		head:  func(g *group) recordHead { return recordHead{string(g.ID), g.Project, g.Revision} },
+		all:  (*cluster.View).AddressGroups,
+		get:  func(v *cluster.View, id string) (*group, bool) { return v.AddressGroup(cluster.AddressGroupID(id)) },
+		head: func(g *group) recordHead { return recordHead{string(g.ID), g.Project, g.Revision} },
 		shared: func(v *cluster.View, p cluster.ProjectID, g *group) bool {
 			return v.SharedByPolicy(p, string(g.ID))
 		},

@@ -21,7 +21,6 @@ func (s *server) addressScopeRoutes(r chi.Router) {
 	scopes := &collection[scope]{
 		server: s, path: "/address-scopes", name: "address_scope", kind: "AddressScope",
 		attributes: []string{"name", "ip_version", "shared"}, fixed: []string{"ip_version"},
-		words:  []wording{{"subnet pools in use", "AddressScopeInUse"}, {"Unable to update address scope", "AddressScopeUpdateError"}},
 		all:    (*cluster.View).AddressScopes,
 		get:    func(v *cluster.View, id string) (*scope, bool) { return v.AddressScope(cluster.AddressScopeID(id)) },
 		head:   func(x *scope) recordHead { return recordHead{string(x.ID), x.Project, x.Revision} },

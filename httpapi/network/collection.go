@@ -28,7 +28,6 @@ type collection[T any] struct {
 	kind       string   // "AddressGroup", in the types of errors
 	attributes []string // that a request may have
 	fixed      []string // those of them that an update may not have, besides the project
-	words      []wording
 
 	all    func(*cluster.View) iter.Seq[*T] // by ID
 	get    func(v *cluster.View, id string) (*T, bool)
@@ -52,7 +51,7 @@ type overrides[T any] struct {
 	require func(*cluster.View) error                                    // replaces the gate cluster.NetworkingCommands
 	clone   func(*T) *T                                                  // replaces the shallow copy before a change
 	prepare func(*rest.Caller, attributes) error                         // checks an update before the record is looked up
-	refusal func(error) error                                            // replaces words
+	refusal func(error) error                                            // names the types of refusals that have no Reason
 
 	// build replaces apply, for a command that holds more than the record.
 	build func(r *http.Request, v *cluster.View, c *rest.Caller, a attributes, x *T) (cluster.Op, error)
@@ -92,7 +91,7 @@ func (k *collection[T]) fail(err error) error {
 	if k.refusal != nil && err != nil {
 		return k.refusal(err)
 	}
-	return worded(err, k.words)
+	return err
 }
 
 func (k *collection[T]) routes(r chi.Router) {

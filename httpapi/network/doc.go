@@ -6,8 +6,8 @@
 // enforce security groups from the cluster's state. A collection (collection.go) provides the
 // handlers that resources share, and package listing cuts the pages.
 //
-// The type of an error that Apply returns is chosen by a phrase of its message (wording). A test
-// checks that each phrase is still in a message.
+// The type of an error that Apply returns is its cluster.Error.Reason, or else follows from its
+// code. The message plays no part.
 //
 // Names and limits are checked again, and addresses are allocated, when a command is applied.
 //

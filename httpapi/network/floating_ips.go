@@ -19,7 +19,7 @@ var floatingIPAttributes = []string{
 func (s *server) floatingIPRoutes(r chi.Router) {
 	type fip = cluster.FloatingIP
 	floatingIPs := &collection[fip]{
-		server: s, path: "/floatingips", name: "floatingip", words: l3Words,
+		server: s, path: "/floatingips", name: "floatingip",
 		attributes: floatingIPAttributes, fixed: []string{"floating_network_id", "subnet_id", "floating_ip_address"},
 		head:   func(f *fip) recordHead { return recordHead{string(f.ID), f.Project, f.Revision} },
 		item:   func(v *cluster.View, _ *rest.Caller, f *fip) item { return floatingIPItem(v, f) },
@@ -205,12 +205,12 @@ func applyFloatingIP(v *cluster.View, c *rest.Caller, a attributes, f *cluster.F
 }
 
 func (s *server) deleteFloatingIP(r *http.Request) (any, error) {
-	return nil, l3Refusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
+	return nil, s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
 		f, err := findFloatingIP(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return removal{}, err
 		}
 		op, err := f.DeleteCommand() // It carries the revision itself.
 		return removal{revision: f.Revision, op: op}, cmp.Or(checkRevision(r, v, f.Revision), err)
-	}))
+	})
 }

@@ -39,38 +39,6 @@ var l3Extensions = []extension{
 		"2018-07-23T10:00:00-00:00", []string{}},
 }
 
-// l3Words gives the refusals about routers and floating IPs their Neutron types.
-var l3Words = []wording{
-	{"Invalid format for routes", "InvalidRoutes"},
-	{"Bad router request", "BadRequest"},
-	{"Bad floatingip request", "BadRequest"},
-	{"Bad port_forwarding request", "BadRequest"},
-	{"is the same as the gateway IP", "BadRequest"},
-	{"has ports still attached", "RouterInUse"},
-	{"does not have an interface", "RouterInterfaceNotFound"},
-	{"has no interface on subnet", "RouterInterfaceNotFoundForSubnet"},
-	{"does not match the requested subnet", "SubnetMismatchForPort"},
-	{"Gateway cannot be updated", "RouterExternalGatewayInUseByFloatingIp"},
-	{"one or more floating IPs", "RouterInterfaceInUseByFloatingIP"},
-	{"one or more routes", "RouterInterfaceInUseByRoute"},
-	{"routes exceeds the maximum", "RoutesExhausted"},
-	{"already has an attached device", "PortInUse"},
-	{"still has an associated floating IP", "FipAssociated"},
-	{"is not reachable from subnet", "ExternalGatewayForFloatingIPNotFound"},
-	{"already has a floating IP", "FloatingIPPortAlreadyAssociated"},
-	{"cannot have port forwardings", "FloatingIPPortAlreadyAssociated"},
-	{"in use by Port Forwarding", "FipInUseByPortForwarding"},
-	{"has a Port Forwarding binding", "PortHasPortForwarding"},
-	{"has a binding floating IP", "PortHasBindingFloatingIP"},
-	{"via the port API", "ServicePortInUse"},
-	{"to be made non-external", "ExternalNetworkInUse"},
-	{"Current gateway ip", "GatewayIpInUse"},
-	{"Deployment error", "AutoAllocationFailure"},
-	{"The IP address", "IpAddressInUse"},
-}
-
-func l3Refusal(err error) error { return worded(err, l3Words) }
-
 // badRequest is Neutron's general refusal of a request about a resource.
 func badRequest(resource, format string, args ...any) error {
 	return typed(cluster.Errorf(cluster.Invalid, "Bad "+resource+" request: "+format+".", args...), map[cluster.Code]string{cluster.Invalid: "BadRequest"})

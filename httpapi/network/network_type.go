@@ -139,15 +139,3 @@ func requireCommands(v *cluster.View, version uint32, feature string) error {
 	return typed(cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature),
 		map[cluster.Code]string{cluster.Conflict: "HTTPConflict"})
 }
-
-// networkWords are Neutron's names for the refusals of networks.
-var networkWords = []wording{
-	{"The VLAN ", "VlanIdInUse"},
-	{"The tunnel ID ", "TunnelIdInUse"},
-	{"A default external network already exists", "DefaultExternalNetworkExists"},
-	{"but IPv6 needs at least", "NetworkMTUSubnetConflict"},
-	{"Invalid input for operation", "InvalidInput"},
-	{"Unable to reconfigure sharing", "InvalidSharedSetting"},
-}
-
-func networkRefusal(err error) error { return worded(l3Refusal(err), networkWords) }

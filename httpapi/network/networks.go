@@ -43,7 +43,7 @@ func (s *server) networkRoutes(r chi.Router) {
 		put:    func(x *network) cluster.Op { return &cluster.PutNetwork{Network: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteNetwork{ID: cluster.NetworkID(id)} },
 		overrides: overrides[network]{
-			list: s.listNetworks, lookUp: findNetwork, require: ungated, clone: (*network).Clone, refusal: networkRefusal,
+			list: s.listNetworks, lookUp: findNetwork, require: ungated, clone: (*network).Clone,
 			deletion: s.deleteNetwork,
 		},
 	}

@@ -152,7 +152,7 @@ func (s *server) createForwarding(r *http.Request) (any, error) {
 	}
 	res, err := rest.Change(r, s.Backend, &cluster.PutPortForwarding{FloatingIP: f.ID, Forwarding: x})
 	if err != nil {
-		return nil, l3Refusal(err)
+		return nil, err
 	}
 	return s.showForwarding(r, res.IDs[0])
 }
@@ -179,7 +179,7 @@ func (s *server) updateForwarding(r *http.Request) (any, error) {
 		return put, applyForwarding(v, c, a, &put.Forwarding)
 	})
 	if err != nil {
-		return nil, l3Refusal(err)
+		return nil, err
 	}
 	return s.showForwarding(r, id)
 }

@@ -95,15 +95,3 @@ func pairAddress(v *cluster.View, text string) (string, error) {
 	}
 	return p.String(), nil
 }
-
-// portWords are those of refusals of ports, most of them of address pairs.
-var portWords = []wording{
-	{"have allowed address pairs", "AddressPairAndPortSecurityRequired"},
-	{"number of allowed address pair", "AllowedAddressPairExhausted"},
-	{"duplicate address pair", "DuplicateAddressPairInRequest"},
-	{"configured for automatic addresses", "AllocationOnAutoAddressSubnet"},
-	{"neither an IP address", "HTTPBadRequest"},
-	{"not a valid MAC address", "HTTPBadRequest"},
-	{"Unrecognized attribute", "HTTPBadRequest"},
-	{". Reason: ", "HTTPBadRequest"},
-}

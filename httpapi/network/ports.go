@@ -20,24 +20,9 @@ var portAttributes = []string{
 	"extra_dhcp_opts", "tags", "dns_name",
 }
 
-var portErrors = map[cluster.Code]string{
-	cluster.Conflict: "IpAddressInUse", cluster.NoRoom: "IpAddressGenerationFailure", cluster.Invalid: "InvalidIpForSubnet",
-}
-
-// macConflict stands in the refusal of a MAC address that is in use, which has the code of any conflict.
-const macConflict = "The mac address"
-
-// portRefusal gives a refusal the name that Neutron has for it.
+// portRefusal names the refusals of ports that have no Reason.
 func portRefusal(err error) error {
-	for _, names := range [][]wording{groupWords, portWords, l3Words} {
-		if named := worded(err, names); named != err {
-			return named
-		}
-	}
-	if cluster.CodeOf(err) == cluster.Conflict && strings.Contains(err.Error(), macConflict) {
-		return typed(err, map[cluster.Code]string{cluster.Conflict: "MacAddressInUse"})
-	}
-	return typed(err, portErrors)
+	return typed(err, map[cluster.Code]string{cluster.Conflict: "IpAddressInUse", cluster.NoRoom: "IpAddressGenerationFailure"})
 }
 
 func (s *server) portRoutes(r chi.Router) {
@@ -198,11 +183,11 @@ func onForeignNetwork(a attributes, c *rest.Caller, rule string) error {
 }
 
 func (s *server) deletePort(r *http.Request) (any, error) {
-	return nil, typed(l3Refusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
+	return nil, typed(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
 		p, err := findPort(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return removal{}, err
 		}
 		return removal{cluster.ResourcePort, string(p.ID), p.Revision, &cluster.DeletePort{ID: p.ID}}, nil
-	})), map[cluster.Code]string{cluster.Conflict: "PortInUse"})
+	}), map[cluster.Code]string{cluster.Conflict: "PortInUse"})
 }

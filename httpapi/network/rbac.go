@@ -29,13 +29,9 @@ func (s *server) rbacRoutes(r chi.Router) {
 		server: s, path: "/rbac-policies", name: "rbac_policy", kind: "RbacPolicy",
 		attributes: []string{"object_type", "object_id", "action", "target_tenant", "target_project"},
 		fixed:      []string{"object_type", "object_id", "action"},
-		words: []wording{
-			{"already exists with those values", "DuplicateRbacPolicy"}, {"other objects depend on it", "RbacPolicyInUse"},
-			{"Invalid action", "InvalidActionForType"},
-		},
-		all:  (*cluster.View).RBACPolicies,
-		get:  func(v *cluster.View, id string) (*policy, bool) { return v.RBACPolicy(cluster.RBACPolicyID(id)) },
-		head: func(p *policy) recordHead { return recordHead{string(p.ID), p.Project, p.Revision} },
+		all:        (*cluster.View).RBACPolicies,
+		get:        func(v *cluster.View, id string) (*policy, bool) { return v.RBACPolicy(cluster.RBACPolicyID(id)) },
+		head:       func(p *policy) recordHead { return recordHead{string(p.ID), p.Project, p.Revision} },
 		item: func(_ *cluster.View, _ *rest.Caller, p *policy) item {
 			return plainItem(p.ID, policyBody{ownerOf(p.ID, p.Project), p.Type, p.Object, p.Action, p.Target, p.Target}, nil)
 		},

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -75,7 +76,7 @@ func handle(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 		body, err := f(r)
 		switch {
 		case err != nil:
-			rest.NeutronErrors.Fail(w, r, err)
+			rest.NeutronErrors.Fail(w, r, typed(err, nil))
 		case body == nil:
 			w.WriteHeader(http.StatusNoContent)
 		default:
@@ -136,10 +137,13 @@ func unlessRepeated(r *http.Request, v *cluster.View, err error) error {
 	return err
 }
 
-// typed gives a refusal of the state Neutron's name for it.
+// typed gives a refusal Neutron's error type: its Reason, or else the type that is listed for its code.
 func typed(err error, types map[cluster.Code]string) error {
 	code := cluster.CodeOf(err)
 	name, ok := types[code]
+	if e, refused := errors.AsType[*cluster.Error](err); refused && e.Reason != "" {
+		name, ok = e.Reason, true
+	}
 	if err == nil || !ok {
 		return err
 	}

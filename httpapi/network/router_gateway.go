@@ -125,7 +125,7 @@ func (s *server) changeRoutes(r *http.Request, add bool) (any, error) {
 		return nil, err
 	}
 	if _, err := rest.Change(r, s.Backend, op); err != nil {
-		return nil, l3Refusal(err)
+		return nil, err
 	}
 	return s.showRouter(r)
 }

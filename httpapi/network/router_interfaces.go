@@ -102,7 +102,7 @@ func (s *server) removeRouterInterface(r *http.Request) (any, error) {
 func (s *server) changeInterface(r *http.Request, router *cluster.Router, op cluster.Op) (any, error) {
 	res, err := rest.Change(r, s.Backend, op)
 	if err != nil {
-		return nil, l3Refusal(err)
+		return nil, err
 	}
 	port, project, network, subnets := res.IDs[0], res.IDs[1], res.IDs[2], res.IDs[3:]
 	return map[string]any{

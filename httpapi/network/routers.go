@@ -18,7 +18,7 @@ var routerAttributes = []string{
 func (s *server) routerRoutes(r chi.Router) {
 	type router = cluster.Router
 	routers := &collection[router]{
-		server: s, path: "/routers", name: "router", words: l3Words,
+		server: s, path: "/routers", name: "router",
 		attributes: routerAttributes, fixed: []string{"availability_zone_hints", "flavor_id"},
 		head:  func(x *router) recordHead { return recordHead{string(x.ID), x.Project, x.Revision} },
 		item:  func(v *cluster.View, _ *rest.Caller, x *router) item { return routerItem(v, x) },

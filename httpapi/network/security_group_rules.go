@@ -133,7 +133,7 @@ func (s *server) createRules(r *http.Request) (any, error) {
 		}
 		rule, err := newRule(a)
 		if err != nil {
-			return nil, groupRefusal(err)
+			return nil, err
 		}
 		if rule.NeedsSwitch() || rule.RemoteAddressGroup != "" {
 			if err := requireNetworking(v, "Address groups and further IP protocols"); err != nil {
@@ -151,7 +151,7 @@ func (s *server) createRules(r *http.Request) (any, error) {
 		puts = append(puts, &cluster.CreateSecurityGroupRule{Project: g.Project, Rule: rule})
 	}
 	return s.create(r, creation{
-		name: "security_group_rule", many: many, puts: puts, fail: groupRefusal,
+		name: "security_group_rule", many: many, puts: puts,
 		undo: func(id string) cluster.Op {
 			return &cluster.DeleteSecurityGroupRule{Project: projects[id], ID: cluster.SecurityGroupRuleID(id)}
 		},
@@ -205,7 +205,7 @@ func (a attributes) portNumber(key string, into **int) error {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(raw))
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "Invalid value for port %s", clip(raw))
+		return cluster.Errorf(cluster.Invalid, "Invalid value for port %s", clip(raw)).WithReason("SecurityGroupInvalidPortValue")
 	}
 	*into = &n
 	return nil
@@ -254,5 +254,5 @@ func (s *server) deleteRule(r *http.Request) (any, error) {
 		return nil, err
 	}
 	_, err = rest.Change(r, s.Backend, &cluster.DeleteSecurityGroupRule{Project: g.Project, ID: rule.ID})
-	return nil, groupRefusal(err)
+	return nil, err
 }

@@ -2,9 +2,7 @@ package network
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/go-chi/chi/v5"
 
@@ -15,7 +13,7 @@ import (
 func (s *server) groupRoutes(r chi.Router) {
 	type group = cluster.SecurityGroup
 	groups := &collection[group]{
-		server: s, path: "/security-groups", name: "security_group", words: groupWords,
+		server: s, path: "/security-groups", name: "security_group",
 		attributes: []string{"name", "description", "stateful"},
 		head:       func(g *group) recordHead { return recordHead{string(g.ID), g.Project, groupRevision(g)} },
 		item:       groupItem,
@@ -93,54 +91,10 @@ func noGroup(id string) error {
 		Message: "Security group " + clip(id) + " does not exist"}
 }
 
-// wording is Neutron's name for a refusal that has certain words in it.
-type wording struct{ words, kind string }
-
-// groupWords are those of refusals about groups and rules.
-var groupWords = []wording{
-	{"Security group rule already exists", "SecurityGroupRuleExists"},
-	{"Default security group already exists", "SecurityGroupDefaultAlreadyExists"},
-	{"Updating default security group", "SecurityGroupCannotUpdateDefault"},
-	{"both stateful and stateless", "SecurityGroupConflict"},
-	{"Security Group ", "SecurityGroupInUse"},
-	{"Security group rule protocol", "SecurityGroupRuleInvalidProtocol"},
-	{"Security group rule ", "SecurityGroupRuleNotFound"},
-	{"Security group ", "SecurityGroupNotFound"},
-	{"Address group ", "AddressGroupNotFound"},
-	{"Only one of remote_ip_prefix", "SecurityGroupMultipleRemoteEntites"},
-	{"Invalid ethertype", "SecurityGroupEthertypeConflictWithProtocol"},
-	{"Only remote_ip_prefix", "SecurityGroupRemoteGroupAndRemoteIpPrefix"},
-	{"Conflicting value ethertype", "SecurityGroupRuleParameterConflict"},
-	{"Invalid CIDR", "InvalidCIDR"},
-	{"Must also specify protocol", "SecurityGroupProtocolRequiredWithPorts"},
-	{"Invalid value for port", "SecurityGroupInvalidPortValue"},
-	{"Invalid value for ICMP", "SecurityGroupInvalidIcmpValue"},
-	{"For TCP/UDP protocols", "SecurityGroupInvalidPortRange"},
-	{"ICMP code", "SecurityGroupMissingIcmpType"},
-	{"Ports cannot be specified", "SecurityGroupInvalidProtocolForPort"},
-}
-
-// groupRefusal gives a refusal about groups and rules the name that Neutron has for it.
-func groupRefusal(err error) error { return worded(err, groupWords) }
-
-// worded gives a refusal the name that Neutron has for it. The first that fits counts.
-func worded(err error, names []wording) error {
-	var named *rest.HTTPError
-	if err == nil || cluster.CodeOf(err) == cluster.OverQuota || errors.As(err, &named) {
-		return err
-	}
-	for _, w := range names {
-		if strings.Contains(err.Error(), w.words) {
-			return typed(err, map[cluster.Code]string{cluster.CodeOf(err): w.kind})
-		}
-	}
-	return err
-}
-
 // applyGroup reads the attributes of a request into a group.
 func applyGroup(_ *cluster.View, _ *rest.Caller, a attributes, g *cluster.SecurityGroup) error {
 	if g.Name == cluster.DefaultGroup && a.has("name") {
-		return cluster.Errorf(cluster.Conflict, "Updating default security group not allowed.")
+		return cluster.Errorf(cluster.Conflict, "Updating default security group not allowed.").WithReason("SecurityGroupCannotUpdateDefault")
 	}
 	stateful := !g.Stateless
 	for _, err := range []error{
@@ -157,7 +111,7 @@ func applyGroup(_ *cluster.View, _ *rest.Caller, a attributes, g *cluster.Securi
 // deleteGroup lets administrators delete a default group, as Neutron does, where it is there again when somebody next looks: scripts that
 // delete projects delete their groups first.
 func (s *server) deleteGroup(r *http.Request) (any, error) {
-	return nil, groupRefusal(s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
+	return nil, s.remove(r, func(v *cluster.View, c *rest.Caller) (removal, error) {
 		g, err := findGroup(v, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return removal{}, err
@@ -174,5 +128,5 @@ func (s *server) deleteGroup(r *http.Request) (any, error) {
 			target.op = &cluster.DeleteSecurityGroup{ID: g.ID}
 		}
 		return target, nil
-	}))
+	})
 }

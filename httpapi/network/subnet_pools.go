@@ -28,29 +28,13 @@ type subnetPoolBody struct {
 	Scope         *string  `json:"address_scope_id"`
 }
 
-// subnetPoolWords are Neutron's names for the refusals of subnet pools, and of subnets from them.
-var subnetPoolWords = []wording{
-	{"Empty subnet pool prefix list", "EmptySubnetPoolPrefixList"},
-	{"Cannot mix IPv4 and IPv6", "PrefixVersionMismatch"},
-	{"Illegal prefix lengths", "IllegalSubnetPoolPrefixBounds"},
-	{"Illegal update to prefixes", "IllegalSubnetPoolPrefixUpdate"},
-	{"Illegal subnetpool association", "IllegalSubnetPoolIpVersionAssociationToAddressScope"},
-	{"Failed to associate address scope", "AddressScopePrefixConflict"},
-	{"Unable to delete subnet pool", "SubnetPoolDeleteError"},
-	{"Subnets hosted on the same network", "NetworkSubnetPoolAffinityError"},
-	{"minimum allowed prefix", "MinPrefixSubnetAllocationError"},
-	{"maximum allowed prefix", "MaxPrefixSubnetAllocationError"},
-	{"Failed to allocate subnet", "SubnetAllocationError"},
-	{"Invalid input for operation", "InvalidInput"},
-}
-
 func (s *server) subnetPoolRoutes(r chi.Router) {
 	type pool = cluster.SubnetPool
 	pools := &collection[pool]{
 		server: s, path: "/subnetpools", name: "subnetpool", kind: "SubnetPool",
 		attributes: []string{"name", "description", "prefixes", "default_prefixlen", "min_prefixlen", "max_prefixlen",
 			"default_quota", "shared", "is_default", "address_scope_id"},
-		fixed: []string{"shared"}, words: subnetPoolWords,
+		fixed:  []string{"shared"},
 		all:    (*cluster.View).SubnetPools,
 		get:    func(v *cluster.View, id string) (*pool, bool) { return v.SubnetPool(cluster.SubnetPoolID(id)) },
 		head:   func(p *pool) recordHead { return recordHead{string(p.ID), p.Project, p.Revision} },
@@ -121,8 +105,8 @@ func applySubnetPool(v *cluster.View, c *rest.Caller, a attributes, p *cluster.S
 		return err
 	}
 	if len(removePrefixes(before.Prefixes, p.Prefixes)) > 0 {
-		return worded(cluster.Errorf(cluster.Invalid,
-			"Illegal update to prefixes: Existing prefixes must be a subset of the new prefixes."), subnetPoolWords)
+		return cluster.Errorf(cluster.Invalid,
+			"Illegal update to prefixes: Existing prefixes must be a subset of the new prefixes.").WithReason("IllegalSubnetPoolPrefixUpdate")
 	}
 	if scope, ok := v.AddressScope(p.Scope); p.Scope != before.Scope && p.Scope != "" && (!ok || !scope.Shared && !c.Sees(scope.Project)) {
 		return missing("AddressScope", clip(string(p.Scope)))

@@ -150,12 +150,7 @@ func (s *server) listSubnets(r *http.Request) (any, error) {
 
 // subnetRefusal gives Neutron's names. What conflicts is a pool with another, or a range with another that came between.
 func subnetRefusal(err error) error {
-	for _, names := range [][]wording{networkWords, subnetPoolWords} {
-		if named := worded(err, names); named != err {
-			return named
-		}
-	}
-	return typed(l3Refusal(err), map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
+	return typed(err, map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
 }
 
 // buildSubnet reads a request into a command. For a new subnet it fills in what Neutron would: the

@@ -59,7 +59,7 @@ func (s *server) allocateTopology(r *http.Request) (any, error) {
 		}
 	}
 	if err != nil {
-		return nil, l3Refusal(err)
+		return nil, err
 	}
 	return map[string]any{"auto_allocated_topology": map[string]any{"id": id, "tenant_id": project, "project_id": project}}, nil
 }
@@ -74,5 +74,5 @@ func (s *server) deleteTopology(r *http.Request) (any, error) {
 		return nil, err
 	}
 	_, err = rest.Change(r, s.Backend, &cluster.DeleteTopology{Project: project})
-	return nil, typed(l3Refusal(err), map[cluster.Code]string{cluster.Conflict: "NetworkInUse"})
+	return nil, typed(err, map[cluster.Code]string{cluster.Conflict: "NetworkInUse"})
 }
