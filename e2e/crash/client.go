@@ -120,13 +120,17 @@ func (c *client) ask(ctx context.Context, method, path string, body, into any) e
 	if method != http.MethodGet {
 		r.key = rand.Text()
 	}
-	for {
+	for mayBeDone := false; ; {
 		via := c.cluster.peers[int(c.next.Add(1))%len(c.cluster.peers)]
 		_, err := c.try(ctx, via, r, into)
 		no, answered := err.(*refused)
+		if answered && mayBeDone && method == http.MethodDelete && no.status == http.StatusNotFound {
+			return nil // An attempt whose answer was lost has deleted it.
+		}
 		if err == nil || answered && !no.unknown() {
 			return err
 		}
+		mayBeDone = mayBeDone || !answered || no.status >= http.StatusInternalServerError
 		if !pause(ctx, askPause) {
 			return fmt.Errorf("%s %s: %w", method, path, err)
 		}

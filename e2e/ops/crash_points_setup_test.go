@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -123,11 +125,15 @@ func askAny(s *harness.Cluster, ctx context.Context, r cloud.Request) (a cloud.A
 	if r.Method != "" {
 		r.Header["Idempotency-Key"] = rand.Text()
 	}
-	for i := 0; ; i++ {
+	for i, mayBeDone := 0, false; ; i++ {
 		a, err = s.Ask(ctx, s.Nodes[i%len(s.Nodes)], r)
+		if err == nil && mayBeDone && r.Method == http.MethodDelete && a.Status == http.StatusNotFound {
+			a.Status = http.StatusNoContent // An attempt whose answer was lost has deleted it.
+		}
 		if err == nil && !comeAgain(a) {
 			return a, nil
 		}
+		mayBeDone = mayBeDone || err != nil || a.Status >= http.StatusInternalServerError
 		select {
 		case <-ctx.Done():
 			return a, errors.Join(ctx.Err(), err, a.Want(http.StatusOK))
@@ -219,7 +225,7 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		sc.disarm(s, p)
 		s.Must(at.StartDaemon())
 	case libvirtd:
-		s.Must(at.Libvirt.Kill())
+		s.Eventually("libvirtd is killed", harness.ActiveLimit, func() error { return killLibvirtd(at) })
 		sc.disarm(s, p)
 		s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return at.StartLibvirt(s.Ctx) })
 	case crashpoint.Leader:
@@ -235,4 +241,25 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		})
 		s.Must(leads.StartDaemon())
 	}
+}
+
+// killLibvirtd kills a node's libvirtd, unless that is starting a backup job for some guest. libvirt
+// cannot recover such a job, and the guest then needs a hard reboot. That known limit has its own
+// test, TestQEMU_LibvirtForgetsACopyThatItBegan.
+func killLibvirtd(n *cloud.Node) error {
+	dir, err := n.Host.Path("/run/libvirt/qemu")
+	if err != nil {
+		return err
+	}
+	if err := n.Libvirt.Signal(syscall.SIGSTOP); err != nil { // Keeps the status files as they are.
+		return err
+	}
+	files, _ := filepath.Glob(filepath.Join(dir, "*.xml"))
+	for _, file := range files {
+		status, _ := os.ReadFile(file) // A guest may have ended since the listing.
+		if bytes.Contains(status, []byte("async='backup'")) && !bytes.Contains(status, []byte("<domainbackup")) {
+			return errors.Join(fmt.Errorf("%s is starting a backup job", filepath.Base(file)), n.Libvirt.Signal(syscall.SIGCONT))
+		}
+	}
+	return n.Libvirt.Kill()
 }

@@ -2,13 +2,11 @@ package ops
 
 import (
 	"flag"
-	"fmt"
 	"regexp"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/crashpoint"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/internal/testenv"
@@ -21,6 +19,8 @@ var (
 	onlyPlaces = flag.String("places", "", "TestOperations_AtEveryPlace: run only the cases whose printed names match this regular expression")
 	fewPlaces  = flag.Bool("few-places", false, "TestOperations_AtEveryPlace: run one case of each operation")
 	placesSeed = flag.Uint64("places-seed", 1, "TestOperations_AtEveryPlace: seed that selects the cases and groups them into waves")
+
+	placesClusters = flag.Int("places-clusters", 3, "TestOperations_AtEveryPlace: number of clusters that run waves at the same time")
 )
 
 const (
@@ -60,14 +60,14 @@ var unmetPlaces = map[string]string{
 // by itself and its actions say which; the guest has one QEMU, and its memory or its disk is whole, and its volume always; an image boots with all that was acknowledged;
 // and the cluster, libvirt and the disks of all nodes agree, with nothing left over.
 //
-// It takes an hour or more, so only "make test-operations" tells it. A part of it: -args -few-places, or -places REGEX.
+// It takes an hour or more, so only "make test-failpoints" and "make test-operations" run it. A part of it: -args -few-places, or -places REGEX.
 func TestOperations_AtEveryPlace(t *testing.T) {
 	testenv.OnlyLong(t)
-	sc := newCrashCluster(t)
-	s := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Env: sc.env, DiskMiB: hostDisk}, placesLimit)
-	s.Run("nine guests count", func(s *harness.Cluster) { sc.createResources(s) })
+	harness.NeedHosts(t)
 	var all []crashpoint.Case
-	s.Run("all goes well once", func(s *harness.Cluster) { all = sc.dryRun(s) })
+	if !onNewCluster(t, "all goes well once", func(sc *crashCluster, s *harness.Cluster) { all = sc.dryRun(s) }) {
+		return
+	}
 	part := all
 	switch {
 	case *onlyPlaces != "":
@@ -77,10 +77,10 @@ func TestOperations_AtEveryPlace(t *testing.T) {
 		part = oneOfEachOp(all, *placesSeed)
 	}
 	t.Logf("%d of %d are played", len(part), len(all))
-	missed := sc.runWaves(s, part, castSize)
+	missed := runWaves(t, part, castSize)
 	for range maxRetries {
 		if len(missed) > 0 && !*fewPlaces {
-			missed = sc.runWaves(s, missed, fewer)
+			missed = runWaves(t, missed, fewer)
 		}
 	}
 	switch {
@@ -118,17 +118,6 @@ func (sc *crashCluster) dryRun(s *harness.Cluster) []crashpoint.Case {
 		}
 	}
 	return sparingly(crashpoint.All(heard, faultKinds...))
-}
-
-// runWaves runs the cases in waves, and returns those whose crash point was not reached.
-func (sc *crashCluster) runWaves(s *harness.Cluster, cases []crashpoint.Case, size int) (missed []crashpoint.Case) {
-	groups := waves(cases, size, *placesSeed)
-	for i, group := range groups {
-		began := time.Now()
-		s.Run(fmt.Sprintf("wave %d of %d", i+1, len(groups)), func(s *harness.Cluster) { missed = append(missed, sc.runWave(s, group)...) })
-		s.LogDuration(fmt.Sprintf("wave %d of %d, %d plays", i+1, len(groups), len(group)), began)
-	}
-	return missed
 }
 
 // Who dies while an operation is held at a place, beside the leader.
