@@ -98,6 +98,19 @@ test-operations: deps build ## run every operation on real guests, with the slow
 	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -args -places '$(PLACES)'
 	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt $(if $(STORY),./e2e/guests ./e2e/ha ./e2e/clients ./e2e/smoke/...) -run '$(STORY)'
 
+# The three targets below are the parts of test-operations. They can run at the same time.
+.PHONY: test-failpoints
+test-failpoints: deps build ## kill daemons, libvirtd and leaders at every failpoint, with real guests (root; PLACES=regex)
+	@$(LONG) ./e2e/ops -run AtEveryPlace -args -places '$(PLACES)'
+
+.PHONY: test-server-actions
+test-server-actions: deps build ## run every operation on real guests, with the slowest scenarios (root; STORY=regex)
+	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -skip AtEveryPlace
+
+.PHONY: test-hosts
+test-hosts: deps build ## run the slowest scenarios of upgrades, membership and the libvirt driver (root; STORY=regex)
+	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt -run '$(STORY)'
+
 .PHONY: test-networks
 test-networks: deps build ## run real guests on private networks, behind routers and floating IPs (root; STORY=regex)
 	@$(LONG) -parallel 1 -p 1 ./e2e/networks ./e2e/routers -run '$(STORY)'
