@@ -26,8 +26,8 @@ const (
 var epoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // WriteISO packs files into an ISO image at path, and atomically replaces any existing file. A
-// crash leaves at most a file or directory named path.* next to the drive, which is removed
-// together with the drive.
+// crash leaves at most a file named path.* or a directory named disk.config.stage-* next to the
+// drive, which is removed together with the drive.
 func WriteISO(path string, files map[string][]byte) error {
 	image, err := Image(filepath.Dir(path), files)
 	if err != nil {
