@@ -1,0 +1,110 @@
+package tidy
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// These tests name the steps of "Add a resource" in CONTRIBUTING.md that connect two packages.
+
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// productCode returns the Go files below a folder that are not tests, by path.
+func productCode(t *testing.T, folder string) map[string]string {
+	return textFiles(t, func(name string) bool {
+		return below(name, folder) && strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
+	})
+}
+
+// unreleased returns the commands and the version gates that the last release does not have.
+func unreleased(t *testing.T) (commands, gates []string) {
+	releases := strings.Fields(readText(t, "internal/release/releases.txt"))
+	last, err := strconv.Atoi(releases[len(releases)-1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.Fields(readText(t, "cluster/testdata/released_commands.txt"))
+	command, gate := regexp.MustCompile(`\bop\(Kind\w+, "(\w+)"`), regexp.MustCompile(`(\w+Commands) +uint32 = (\d+)`)
+	for _, text := range productCode(t, "cluster") {
+		for _, m := range command.FindAllStringSubmatch(text, -1) {
+			if !slices.Contains(released, m[1]) {
+				commands = append(commands, m[1])
+			}
+		}
+		for _, m := range gate.FindAllStringSubmatch(text, -1) {
+			if version, _ := strconv.Atoi(m[2]); version > last {
+				gates = append(gates, m[1])
+			}
+		}
+	}
+	return commands, gates
+}
+
+// The gate in Apply does not protect an older node, which stops as soon as it reads the command.
+// The test sees only that the handler's file names a new gate, not that every path checks it.
+func TestResources_HandlersCheckTheGateOfANewCommand(t *testing.T) {
+	commands, gates := unreleased(t)
+	var problems []string
+	for name, text := range productCode(t, "httpapi") {
+		if slices.ContainsFunc(gates, func(gate string) bool { return strings.Contains(text, "cluster."+gate) }) {
+			continue
+		}
+		for _, command := range commands {
+			if strings.Contains(text, "cluster."+command+"{") {
+				problems = append(problems, name+": "+command)
+			}
+		}
+	}
+	reportAll(t, problems, "A file builds a new command but names no new version gate. Return Conflict before proposing, "+
+		"unless View.AllKnow(gate). If a function in another file checks that, name it and the gate in a comment.")
+}
+
+// A request's object type follows from its route. If the hook declares another name, the events
+// lack the object's name, and a project does not see what an administrator did to its object.
+func TestResources_EventObjectTypesHaveActions(t *testing.T) {
+	actions := "\n" + readText(t, "httpapi/rest/audit_actions.txt")
+	declaration := regexp.MustCompile(`(?m)^\t\t"(\w+)": +(objectType\(|\{)`)
+	var problems []string
+	found := 0
+	for name, text := range productCode(t, "cluster") {
+		if !strings.HasSuffix(name, "_hooks.go") {
+			continue
+		}
+		for _, m := range declaration.FindAllStringSubmatch(text, -1) {
+			if found++; !strings.Contains(actions, "\n"+m[1]+":") {
+				problems = append(problems, name+": "+m[1])
+			}
+		}
+	}
+	if found < 30 {
+		t.Fatalf("found only %d object types in the eventObjects hooks", found)
+	}
+	reportAll(t, problems, "An event object type has no actions in httpapi/rest/audit_actions.txt. Add them, or give the type the "+
+		"name that follows from its routes; collectionTypes in httpapi/rest/audit_action.go holds the exceptions.")
+}
+
+// The crash tests cannot import a package below node/internal, so they ask node.Points.
+func TestFailpoints_EveryInternalPackageIsInNodePoints(t *testing.T) {
+	points := readText(t, "node/failpoints.go")
+	var problems []string
+	for name, text := range productCode(t, "node/internal") {
+		// Only a cluster with a backup target reaches the failpoints of backups.
+		pkg := path.Base(path.Dir(name))
+		if pkg != "backups" && strings.Contains(text, "failpoint.Hit(") && !strings.Contains(points, pkg+".Points()") {
+			problems = append(problems, name)
+		}
+	}
+	reportAll(t, problems, "The crash tests do not know a package's failpoints. List them in its Points, and add that to Points in node/failpoints.go.")
+}
