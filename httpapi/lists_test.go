@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,60 @@ var pagedLists = map[string]struct {
 
 	"/load-balancer/v2/lbaas/loadbalancers": {400, "id"}, "/load-balancer/v2/lbaas/listeners": {400, "id"},
 	"/load-balancer/v2/lbaas/pools": {400, "id"}, "/load-balancer/v2/lbaas/healthmonitors": {400, "id"},
+}
+
+// versionInPath is what a key of pagedLists has and a key of estate.things lacks.
+var versionInPath = regexp.MustCompile(`/v[0-9.]+(/\{project\})?`)
+
+// otherLists are the collections of the estate that are not in pagedLists.
+var otherLists = []string{
+	// These have no list, or one that is not paged by ID.
+	"/compute/os-quota-sets", "/compute/os-server-groups", "/compute/os-simple-tenant-usage", "/image/metadefs/namespaces",
+	"/load-balancer/lbaas/quotas", "/load-balancer/quotas", "/network/auto-allocated-topology", "/network/network-ip-availabilities",
+	"/network/quotas", "/network/servers", "/volume/default-types", "/volume/os-quota-sets",
+
+	// These are Nova's older routes to resources that are in pagedLists.
+	"/compute/os-floating-ips", "/compute/os-networks", "/compute/os-security-group-rules", "/compute/os-security-groups",
+	"/compute/os-snapshots", "/compute/os-tenant-networks", "/compute/os-volumes", "/compute/os-volumes_boot",
+
+	// The estate leaves this list empty.
+	"/volume/messages",
+
+	// The replies of these are not named after their paths.
+	"/volume/os-volume-transfer", "/volume/volume-transfers",
+}
+
+// The tests in foreign_test.go require a record in the estate for every resource of a project, so
+// a new resource's list cannot be left out of pagedLists.
+func TestLists_EveryCollectionIsInTheTable(t *testing.T) {
+	known := slices.Clone(otherLists)
+	for path := range pagedLists {
+		known = append(known, versionInPath.ReplaceAllString(path, ""))
+	}
+	for route := range newEstate(t).things {
+		if collection, _, _ := strings.Cut(route, "/{"); !slices.Contains(known, collection) {
+			t.Errorf("the paging of %s is not tested: add its list to pagedLists, or to otherLists with the reason", collection)
+		}
+	}
+}
+
+// A member of another project reads every list, also with the parameters that widen an
+// administrator's view. None has a record of the project demo.
+func TestLists_HideTheRecordsOfOtherProjects(t *testing.T) {
+	e := newEstate(t)
+	for path := range pagedLists {
+		for _, query := range []string{"", "?all_tenants=1", "?project_id=" + string(e.Projs["demo"])} {
+			status, answer := e.send("other", http.MethodGet, strings.Replace(path, "{project}", string(e.Projs["other"]), 1)+query, "", "volume 3.70")
+			if query == "" && status != http.StatusOK {
+				t.Errorf("GET %s: %d %s", path, status, answer)
+			}
+			for route, ids := range e.things {
+				if strings.HasPrefix(route, versionInPath.ReplaceAllString(path, "")+"/{") && strings.Contains(answer, ids[0]) {
+					t.Errorf("%s%s shows a record of another project: list only those that the caller sees", path, query)
+				}
+			}
+		}
+	}
 }
 
 // listed returns the status of a list request and the IDs in the reply.
