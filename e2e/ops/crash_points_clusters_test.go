@@ -27,7 +27,7 @@ func onNewCluster(t *testing.T, name string, test func(*crashCluster, *harness.C
 	})
 }
 
-// runWaves runs the cases in waves on several clusters at once, and returns those whose crash point
+// runWaves runs the cases in waves on one or more clusters, and returns those whose crash point
 // was not reached. A cluster on which a wave fails is replaced, so that one run shows many failures.
 func runWaves(t *testing.T, cases []crashpoint.Case, size int) (missed []crashpoint.Case) {
 	groups := waves(cases, size, *placesSeed)

@@ -20,7 +20,7 @@ var (
 	fewPlaces  = flag.Bool("few-places", false, "TestOperations_AtEveryPlace: run one case of each operation")
 	placesSeed = flag.Uint64("places-seed", 1, "TestOperations_AtEveryPlace: seed that selects the cases and groups them into waves")
 
-	placesClusters = flag.Int("places-clusters", 3, "TestOperations_AtEveryPlace: number of clusters that run waves at the same time")
+	placesClusters = flag.Int("places-clusters", 1, "TestOperations_AtEveryPlace: number of clusters that run waves at the same time; each needs two cores")
 )
 
 const (
