@@ -33,7 +33,8 @@ type Error struct {
 
 	// Reason names the cause more exactly than Code does, for programs, and is usually empty. Network
 	// refusals use Neutron's error types, such as "RouterInUse". It is neither stored nor sent: every
-	// node computes it when it applies the command, so it may change without a version gate.
+	// node computes it when it applies the command, so it may change without a version gate. A
+	// repeated command whose result comes from a snapshot has none.
 	Reason string `json:"-"`
 }
 

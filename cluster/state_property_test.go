@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
@@ -241,7 +242,7 @@ func TestApply_KeepsItsPromisesUnderAnyCommands(t *testing.T) {
 				if s == nil {
 					continue
 				}
-				if same, err := s.Apply(index, must(DecodeEntry(b))); err != nil || !reflect.DeepEqual(same, results) {
+				if same, err := s.Apply(index, must(DecodeEntry(b))); err != nil || !reflect.DeepEqual(withoutReasons(same), withoutReasons(results)) {
 					t.Fatalf("another replica says %+v (%v), not %+v", same, err, results)
 				}
 				if s.View().Hash() != one.View().Hash() {
@@ -379,4 +380,16 @@ func describe(commands []Command) string {
 		fmt.Fprintf(&b, "%s %+v; ", c.Op.Kind(), c.Op)
 	}
 	return b.String()
+}
+
+// withoutReasons returns the results as a snapshot keeps them. A node that restored one answers a
+// repeated command without the reason of its refusal.
+func withoutReasons(results []Result) []Result {
+	results = slices.Clone(results)
+	for i, r := range results {
+		if r.Err != nil {
+			results[i].Err = &Error{Code: r.Err.Code, Message: r.Err.Message}
+		}
+	}
+	return results
 }

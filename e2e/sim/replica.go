@@ -102,7 +102,7 @@ func (r *replica) advance(to uint64) {
 		}
 		r.view = r.state.View()
 		if r.w.thorough() && r.w.cfg.Bug != BugApplyOrder { // that one is for the whole to find
-			if !reflect.DeepEqual(results, e.results) {
+			if !reflect.DeepEqual(withoutReasons(results), withoutReasons(e.results)) {
 				r.w.broken(CheckReplicas, "entry %d: machine %d gives other results", e.index, r.number)
 			}
 			if id := differing(r.view, e.view); id != "" {
@@ -142,4 +142,16 @@ func (r *replica) wait(ctx context.Context, index uint64) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// withoutReasons returns the results as a snapshot keeps them. A node that restored one answers a
+// repeated command without the reason of its refusal.
+func withoutReasons(results []cluster.Result) []cluster.Result {
+	results = slices.Clone(results)
+	for i, r := range results {
+		if r.Err != nil {
+			results[i].Err = &cluster.Error{Code: r.Err.Code, Message: r.Err.Message}
+		}
+	}
+	return results
 }
