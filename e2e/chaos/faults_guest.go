@@ -14,8 +14,8 @@ import (
 const virshLimit = 30 * time.Second
 
 // deafened kills libvirtd. The QEMUs run on without it.
-func deafened(_ context.Context, _ *nemesis, p *peer, _ choice) (*activeFault, error) {
-	return &activeFault{what: "kill libvirtd of " + p.Name(), peers: []*peer{p}, heal: p.StartLibvirt}, p.Libvirt.Kill()
+func deafened(ctx context.Context, _ *nemesis, p *peer, _ choice) (*activeFault, error) {
+	return &activeFault{what: "kill libvirtd of " + p.Name(), peers: []*peer{p}, heal: p.StartLibvirt}, p.KillLibvirt(ctx)
 }
 
 // dazed stops libvirtd: it keeps its connections and answers nobody.

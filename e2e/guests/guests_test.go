@@ -30,6 +30,7 @@ func TestGuests(t *testing.T) {
 	s.Run("the daemon is killed and they never stop", g.killDaemons)
 	s.Run("a domain made by hand is named, and left alone", g.leaveStrange)
 	s.Run("libvirtd is killed and they never stop", g.killLibvirt)
+	s.Run("a start that libvirtd cannot recover is an error with a remedy", g.interruptStart)
 	s.Run("all hosts lose power and come back in another order", g.cutPower)
 	s.Run("a deleted one leaves nothing", g.deleteAll)
 }
@@ -194,6 +195,44 @@ func (g *guests) killLibvirt(s *harness.Cluster) {
 	if text, err := s.Console(node, v.ID); err != nil || !strings.Contains(text, "KILONOVA-GUEST POWEROFF") {
 		s.T.Errorf("the guest was not asked to power off: %v", err)
 	}
+}
+
+// libvirtd comes back with the status file that it leaves when it is killed just before it launches
+// QEMU. The server's fault names the file, and the server runs again after the documented remedy.
+func (g *guests) interruptStart(s *harness.Cluster) {
+	node, via := s.Node(g.stopped.Host), s.Other(g.stopped.Host)
+	dir, err := node.Host.Path("/run/libvirt/qemu")
+	s.Must(err)
+	name := "instance-" + g.stopped.ID + ".xml"
+	restart := func(meanwhile func() error) {
+		s.Must(node.KillLibvirt(s.Ctx))
+		s.Must(meanwhile())
+		s.Must(node.StartLibvirt(s.Ctx))
+		s.Must(s.WaitEnabled(s.Ctx))
+	}
+	s.StockClient(via, "server", "start", g.stopped.ID)
+	s.WaitStatus(via, g.stopped.ID, "ACTIVE", harness.ActiveLimit)
+	running, err := os.ReadFile(filepath.Join(dir, name))
+	s.Must(err)
+	pid := regexp.MustCompile(`<domstatus [^>]* pid='\d+'>`)
+	s.WaitConsole(via, g.stopped.ID, `BOOT boot=2 (?s:.*)READY`, harness.BootLimit)
+	s.StockClient(via, "server", "stop", g.stopped.ID)
+	s.WaitStatus(via, g.stopped.ID, "SHUTOFF", harness.ActiveLimit)
+	restart(func() error {
+		const starting = "<domstatus state='paused' reason='starting up' pid='0'><job type='none' async='start' flags='0x0'/>"
+		return os.WriteFile(filepath.Join(dir, name), pid.ReplaceAllLiteral(running, []byte(starting)), 0o600)
+	})
+	s.StockClient(via, "server", "reboot", "--hard", g.stopped.ID)
+	if failed := s.WaitStatus(via, g.stopped.ID, "ERROR", harness.ActiveLimit); !strings.Contains(failed.Fault.Details, name) {
+		s.T.Errorf("the fault is %+v, want it to name %s", failed.Fault, name)
+	}
+
+	restart(func() error { return os.Remove(filepath.Join(dir, name)) })
+	s.StockClient(via, "server", "reboot", "--hard", g.stopped.ID)
+	s.WaitStatus(via, g.stopped.ID, "ACTIVE", harness.ActiveLimit)
+	s.WaitConsole(via, g.stopped.ID, `BOOT boot=3 (?s:.*)READY`, harness.BootLimit)
+	s.StockClient(via, "server", "stop", g.stopped.ID)
+	g.stopped = s.WaitStatus(via, g.stopped.ID, "SHUTOFF", harness.ActiveLimit)
 }
 
 // All three hosts lose power at once, and come back one by one in any order. The cluster lists what it listed before; what

@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -13,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -225,7 +223,7 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		sc.disarm(s, p)
 		s.Must(at.StartDaemon())
 	case libvirtd:
-		s.Eventually("libvirtd is killed", harness.ActiveLimit, func() error { return killLibvirtd(at) })
+		s.Must(at.KillLibvirt(s.Ctx))
 		sc.disarm(s, p)
 		s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return at.StartLibvirt(s.Ctx) })
 	case crashpoint.Leader:
@@ -241,25 +239,4 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		})
 		s.Must(leads.StartDaemon())
 	}
-}
-
-// killLibvirtd kills a node's libvirtd, unless that is starting a backup job for some guest. libvirt
-// cannot recover such a job, and the guest then needs a hard reboot. That known limit has its own
-// test, TestQEMU_LibvirtForgetsACopyThatItBegan.
-func killLibvirtd(n *cloud.Node) error {
-	dir, err := n.Host.Path("/run/libvirt/qemu")
-	if err != nil {
-		return err
-	}
-	if err := n.Libvirt.Signal(syscall.SIGSTOP); err != nil { // Keeps the status files as they are.
-		return err
-	}
-	files, _ := filepath.Glob(filepath.Join(dir, "*.xml"))
-	for _, file := range files {
-		status, _ := os.ReadFile(file) // A guest may have ended since the listing.
-		if bytes.Contains(status, []byte("async='backup'")) && !bytes.Contains(status, []byte("<domainbackup")) {
-			return errors.Join(fmt.Errorf("%s is starting a backup job", filepath.Base(file)), n.Libvirt.Signal(syscall.SIGCONT))
-		}
-	}
-	return n.Libvirt.Kill()
 }

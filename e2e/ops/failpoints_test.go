@@ -108,7 +108,7 @@ func killDaemon(w *harness.Failpoints, s *harness.Cluster) {
 // killLibvirt kills the libvirtd at home, and starts it again, as often as it takes, as systemd does: one that was killed in the middle of
 // something may leave what the next one ends at.
 func killLibvirt(w *harness.Failpoints, s *harness.Cluster) {
-	s.Must(w.Home.Libvirt.Kill())
+	s.Must(w.Home.KillLibvirt(s.Ctx))
 	s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return w.Home.StartLibvirt(s.Ctx) })
 	isBack(w, s)
 }

@@ -33,6 +33,9 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 		if d.pausedBriefly(instanceID(r.Dom.UUID), state, reason, began) {
 			state, reason = rpc.DomainRunning, int32(rpc.DomainRunningUnpaused)
 		}
+		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedStartingUp && d.checkInterruptedStart(r.Dom) != nil {
+			state, reason = rpc.DomainShutoff, int32(rpc.DomainShutoffCrashed) // It has no QEMU.
+		}
 		dom := virt.Domain{ID: instanceID(r.Dom.UUID), Name: r.Dom.Name}
 		dom.Power, dom.Reason = power(state, reason)
 		dom.Moving = moving(state, reason)

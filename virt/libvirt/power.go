@@ -28,6 +28,9 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
+	if err := d.checkInterruptedStart(dom); err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
 	allow, err := d.excludeBackupsForStart(ctx, dom)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
@@ -152,6 +155,9 @@ func (d *Driver) shutdown(ctx context.Context, dom rpc.Domain) error {
 
 func (d *Driver) destroy(ctx context.Context, dom rpc.Domain) error {
 	d.backups.interrupt(instanceID(dom.UUID), serverStopped) // Fencing must not wait for the cleanup.
+	if err := d.checkInterruptedStart(dom); err != nil {
+		return err
+	}
 	err := tell(ctx, d.rpc, "destroy domain", func(l *rpc.Libvirt) error { return l.DomainDestroyFlags(dom, 0) })
 	return d.unless(ctx, err, dom, false)
 }

@@ -1,0 +1,44 @@
+package cloud
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/kilonova/kilonova/internal/backoff"
+)
+
+// KillLibvirt kills the host's libvirtd. It waits while libvirtd is starting a backup job or is
+// about to launch QEMU, because libvirt recovers from neither without an operator. Those known
+// limits have their own tests in package virt/libvirt.
+func (n *Node) KillLibvirt(ctx context.Context) error {
+	dir, err := n.Host.Path("/run/libvirt/qemu")
+	if err != nil {
+		return err
+	}
+	for {
+		if err := n.Libvirt.Signal(syscall.SIGSTOP); err != nil { // Keeps the status files as they are.
+			return err
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, "*.xml"))
+		if !slices.ContainsFunc(files, isUnrecoverable) {
+			return n.Libvirt.Kill()
+		}
+		if err := n.Libvirt.Signal(syscall.SIGCONT); err != nil {
+			return err
+		}
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+}
+
+func isUnrecoverable(statusFile string) bool {
+	status, _ := os.ReadFile(statusFile) // A guest may have ended since the listing.
+	has := func(text string) bool { return bytes.Contains(status, []byte(text)) }
+	return has("async='backup'") && !has("<domainbackup") || has("reason='starting up' pid='0'")
+}

@@ -1,0 +1,56 @@
+package libvirt
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+// The test writes the status file that libvirtd leaves when it is killed before QEMU runs.
+func TestQEMU_InterruptedStartIsReportedAndItsRemedyWorks(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	d := libvirtd(t)
+	file := filepath.Join(filepath.Dir(d.socket), "qemu", b.dom().Name+".xml")
+	running, err := os.ReadFile(file)
+	b.must("read the status file", err)
+	b.must("stop", b.driver.Stop(b.ctx, b.id, virt.Destroy))
+	b.driver.crash.set(b.id, false) // As the interrupted Start did.
+	starting := regexp.MustCompile(`<domstatus [^>]*>`).ReplaceAllLiteral(running,
+		[]byte("<domstatus state='paused' reason='starting up' pid='0'>\n<job type='none' async='start' flags='0x0'/>"))
+	b.must("write the status file", os.WriteFile(file, starting, 0o600))
+	b.must("check a start of the current libvirtd", b.driver.checkInterruptedStart(b.dom()))
+
+	restart := func() {
+		d.restart(t)
+		b.eventually("the driver reconnects", func() bool {
+			_, err := b.driver.Domains(b.ctx)
+			return err == nil
+		})
+	}
+	restart()
+	if seen := b.seen(); seen.Power != virt.PowerCrashed || seen.Moving {
+		t.Errorf("the domain is listed as %+v, want crashed and not migrating", seen)
+	}
+	for name, err := range map[string]error{
+		"start":  b.driver.Start(b.ctx, b.id),
+		"stop":   b.driver.Stop(b.ctx, b.id, virt.Destroy),
+		"remove": b.driver.Remove(b.ctx, b.id),
+	} {
+		if !errors.Is(err, errInterruptedStart) || !strings.Contains(err.Error(), file) {
+			t.Errorf("%s returned %v, want a refusal that names %s", name, err, file)
+		}
+	}
+
+	b.must("delete the status file", os.Remove(file))
+	restart()
+	b.start()
+	if seen := b.seen(); seen.Power != virt.PowerRunning {
+		t.Errorf("after the remedy the domain is listed as %+v, want running", seen)
+	}
+}
