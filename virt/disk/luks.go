@@ -30,8 +30,9 @@ const (
 // isLUKSTooFast tells whether QEMU did not make an encrypted disk only because it could not measure the processor. It may the next time.
 func isLUKSTooFast(err error) bool { return err != nil && strings.Contains(err.Error(), luksTooFast) }
 
-// CreateLUKS creates an encrypted disk at path that holds sizeBytes and reads as zeros. If path
-// exists, the error wraps fs.ErrExist and the file is left alone. The passphrase must be text.
+// CreateLUKS creates an encrypted disk at path that holds sizeBytes. Sectors that were never written
+// read as random bytes. If path exists, the error wraps fs.ErrExist and the file is left alone. The
+// passphrase must be text.
 func CreateLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []byte) error {
 	err := errors.Join(checkPaths(path), checkSize(sizeBytes))
 	if err == nil {
