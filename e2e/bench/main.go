@@ -17,6 +17,7 @@ import (
 // options is what the command line says.
 type options struct {
 	binary   string
+	baseline string // another kilonova binary to compare with
 	dir      string // holds the nodes' data
 	loopback string // the nodes' addresses without the last number
 	json     string // where the figures go for machines; "": nowhere
@@ -59,6 +60,7 @@ func command(ctx context.Context, args []string) error {
 	var o options
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.binary, "kilonova", "bin/kilonova", "path of the kilonova binary")
+	flags.StringVar(&o.baseline, "baseline", "", "path of another kilonova binary: measure both in turns and print the ratios")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory on the disk to measure")
 	flags.StringVar(&o.loopback, "loopback", "", "first three octets of the nodes' addresses (default: a free subnet)")
 	flags.StringVar(&o.json, "json", "", "write the results to this file as JSON")
@@ -95,12 +97,35 @@ func command(ctx context.Context, args []string) error {
 	if _, err := os.Stat(o.binary); err != nil {
 		return fmt.Errorf("find the kilonova program (make build makes it): %w", err)
 	}
-	return measure(ctx, o, chosen)
+	if o.baseline == "" {
+		return measure(ctx, o, chosen)
+	}
+	if o.json != "" {
+		return errors.New("--json cannot be combined with --baseline")
+	}
+	if o.baseline, err = filepath.Abs(o.baseline); err != nil {
+		return err
+	}
+	return compare(ctx, o, chosen)
 }
 
 // measure runs the chosen measurements and prints what they found. What was found before an error is printed too.
 func measure(ctx context.Context, o options, chosen []measurement) error {
 	b := &bench{options: o}
+	failed := b.run(ctx, chosen)
+	writeTable(os.Stdout, b.figures)
+	if o.json == "" {
+		return failed
+	}
+	text, err := json.MarshalIndent(b.figures, "", "  ")
+	if err == nil {
+		err = os.WriteFile(o.json, append(text, '\n'), 0o644)
+	}
+	return errors.Join(failed, err)
+}
+
+// run makes the chosen measurements, and goes on after one that fails.
+func (b *bench) run(ctx context.Context, chosen []measurement) error {
 	defer b.close()
 	var failed error
 	for _, m := range chosen {
@@ -112,15 +137,7 @@ func measure(ctx context.Context, o options, chosen []measurement) error {
 			break
 		}
 	}
-	writeTable(os.Stdout, b.figures)
-	if o.json == "" {
-		return failed
-	}
-	text, err := json.MarshalIndent(b.figures, "", "  ")
-	if err == nil {
-		err = os.WriteFile(o.json, append(text, '\n'), 0o644)
-	}
-	return errors.Join(failed, err)
+	return failed
 }
 
 // measurement is one group of figures that are measured together.
