@@ -20,6 +20,7 @@ import (
 
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const mib = 1 << 20
@@ -133,8 +134,10 @@ func TestOpen_DecryptsLUKSWithoutShowingThePassphrase(t *testing.T) {
 	content := sample()
 	s, err := Serve(bytes.NewReader(content), int64(len(content)), sampleData)
 	check(t, err)
-	path, err := convert(t, s, "-O", "luks", "--object", "secret,id=s,data=sesame", "-o", "key-secret=s,iter-time=10,hash-alg=sha512")
+	plain, err := convert(t, s, "-O", "raw")
 	check(t, errors.Join(err, s.Close()))
+	path := plain + ".luks"
+	check(t, disk.ConvertToLUKS(t.Context(), plain, disk.Raw, path, int64(len(content)), []byte("sesame")))
 
 	d, err := Open(t.Context(), Source{Path: path, Format: "raw", Secret: []byte("sesame")})
 	check(t, err)
