@@ -205,7 +205,7 @@ func (g *guests) interruptStart(s *harness.Cluster) {
 	s.Must(err)
 	name := "instance-" + g.stopped.ID + ".xml"
 	restart := func(meanwhile func() error) {
-		s.Must(node.KillLibvirt(s.Ctx))
+		s.Must(node.Libvirt.Kill())
 		s.Must(meanwhile())
 		s.Must(node.StartLibvirt(s.Ctx))
 		s.Must(s.WaitEnabled(s.Ctx))
