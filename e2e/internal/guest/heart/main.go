@@ -95,7 +95,7 @@ func (h *heart) begin() {
 	}
 	h.userData(me.userData)
 	go h.listen()
-	go h.watchButton()
+	h.watchButton() // A press before the device is open would be lost.
 	h.say("READY uuid=%s ip=%s", me.UUID, strings.Join(ips, ","))
 }
 
