@@ -7,12 +7,15 @@ func (backupState) verify(c *verifier) {
 		c.restores()
 		c.restoredRecords()
 		c.backupSchedules()
+		c.serverSnapshots()
 	}
 }
 
 func (backupState) settleSteps() []settleStep {
 	return []settleStep{
+		settleAt(stageCascade, backupState.settleServerSnapshots), // A restore ends with its snapshot.
 		settleAt(stageCascade, backupState.settleRestores),
+		settleAt(stageConverge, backupState.settleServerSnapshots).evenIfRefused(),
 		settleAt(stageConverge, backupState.settleBackups).evenIfRefused(),
 	}
 }
@@ -20,12 +23,18 @@ func (backupState) settleSteps() []settleStep {
 func (s backupState) nodeChanged(c nodeChange) {
 	if c.kind == nodeLeaving {
 		s.removeBackupsFrom(c.node.ID)
+		s.removeServerSnapshotsFrom(c)
 	}
 }
 
 func (s backupState) checkProjectEmpty(p ProjectID) *Error {
 	for range s.t.findBackups(BackupQuery{Project: p}) {
 		return Errorf(Conflict, "Project %s still owns backups", p)
+	}
+	for n := range s.t.snapshotsOfServer("") {
+		if n.Project == p {
+			return Errorf(Conflict, "Project %s still owns snapshots of servers", p)
+		}
 	}
 	return nil
 }
@@ -42,6 +51,8 @@ func (backupState) eventObjects() map[string]eventObjectType {
 			func(x *Backup) (BackupID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(BackupCommands),
 		"backup_schedule": objectType(true, func(t *tables, id string) (*BackupSchedule, bool) { return t.backupSchedules.Get(id) },
 			func(x *BackupSchedule) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(BackupCommands),
+		"server_snapshot": objectType(true, func(t *tables, id string) (*ServerSnapshot, bool) { return t.serverSnapshots.Get(id) },
+			func(x *ServerSnapshot) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(ServerSnapshotCommands),
 		"backup_target": objectType(false, (*tables).backupTarget,
 			func(x *BackupTarget) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 	}

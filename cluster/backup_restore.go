@@ -38,6 +38,9 @@ type BackupRestore struct {
 	RoomGiB int64            `json:"room_gib,omitempty"` // reserved on Node
 	Attempt int              `json:"attempt,omitempty"`  // the highest that Node has reported
 
+	// FromSnapshot says that Backup is the ID of a ServerSnapshot. It needs ServerSnapshotCommands.
+	FromSnapshot bool `json:"from_snapshot,omitempty"`
+
 	// Abandoned permits Node to delete the server's new disks. The new places of the volumes are
 	// orphaned files, which stay until Node reports that it has stopped writing.
 	Abandoned bool `json:"abandoned,omitempty"`
@@ -187,7 +190,6 @@ func (t *tables) restorableBackup(o *RestoreRequest, kind BackupKind, into Proje
 		return nil, err
 	}
 	b, ok := t.backups.Get(o.Backup)
-	_, exists := t.backupRestores.Get(o.ID)
 	switch {
 	case !ok || b.Project != into && !o.AnyProject:
 		return nil, missingBackup(o.Backup)
@@ -195,19 +197,29 @@ func (t *tables) restorableBackup(o *RestoreRequest, kind BackupKind, into Proje
 		return nil, invalidBackup("Backup %s is the backup of a %s, not of a %s.", b.ID, b.Kind, kind)
 	case b.Status != BackupAvailable && b.Status != BackupRestoring || b.Saved == nil:
 		return nil, invalidBackup("Backup status must be available")
-	case exists:
-		return nil, Errorf(Conflict, "Restore %s exists already.", o.ID)
-	case t.meta.Restored.Held():
-		return nil, Errorf(Conflict, "No backup can be restored until the restore of the cluster is confirmed.")
-	case t.backupRestores.Len() >= maxRestores:
-		return nil, Errorf(Conflict, "%d restores are in progress, which is the limit. Try again later.", maxRestores)
 	}
-	return b, nil
+	return b, t.checkNewRestore(o.ID)
+}
+
+func (t *tables) checkNewRestore(id string) *Error {
+	switch _, exists := t.backupRestores.Get(id); {
+	case exists:
+		return Errorf(Conflict, "Restore %s exists already.", id)
+	case t.meta.Restored.Held():
+		return Errorf(Conflict, "No backup can be restored until the restore of the cluster is confirmed.")
+	case t.backupRestores.Len() >= maxRestores:
+		return Errorf(Conflict, "%d restores are in progress, which is the limit. Try again later.", maxRestores)
+	}
+	return nil
 }
 
 // beginRestore stores a restore whose volumes and server are marked already.
 func (s backupState) beginRestore(r *BackupRestore, backup *Backup) {
-	s.putBackupRestore(r)
+	r.FromSnapshot = backup.Kind == backupOfSnapshot
+	if s.putBackupRestore(r); r.FromSnapshot {
+		s.noteSnapshotRestore(r, "")
+		return
+	}
 	b := *backup
 	b.Status, b.Fault, b.Run.Progress.Percent = BackupRestoring, "", 0
 	s.saveBackup(&b)
@@ -215,6 +227,10 @@ func (s backupState) beginRestore(r *BackupRestore, backup *Backup) {
 
 // endRestore updates the backup of a restore that was just completed or abandoned.
 func (s backupState) endRestore(r *BackupRestore, failure, detail string) {
+	if r.FromSnapshot {
+		s.endSnapshotRestore(r, failure, detail)
+		return
+	}
 	old, ok := s.t.backups.Get(r.Backup)
 	if !ok {
 		return
@@ -335,7 +351,11 @@ func (s backupState) settleRestores() {
 
 // restoreObstacle says why a restore cannot continue, or returns "".
 func (t *tables) restoreObstacle(r *BackupRestore) string {
-	if _, ok := t.backups.Get(r.Backup); !ok {
+	if r.FromSnapshot {
+		if why := t.snapshotObstacle(r); why != "" {
+			return why
+		}
+	} else if _, ok := t.backups.Get(r.Backup); !ok {
 		return "the backup was removed from the catalog"
 	}
 	if r.Node != "" && t.isDead(r.Node) {

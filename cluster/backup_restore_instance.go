@@ -44,7 +44,10 @@ func (s backupState) followPlacement(old *BackupRestore) {
 	s.putBackupRestore(&r)
 	in.Mode.Unclaimed = 0 // Another node would not have the disks.
 	n, _ := s.t.nodes.Get(in.Node)
-	b, _ := s.t.backups.Get(r.Backup)
+	if r.FromSnapshot { // It had to be built where the snapshot is, and may move from now on.
+		in.Spec.Scheduling.Host = ""
+	}
+	b, _ := s.t.restoreSource(&r)
 	if was := b.Saved.Server.Platform; was.Machine != "" && n.Host.Platform.Machines.Has(was.Machine) {
 		in.Platform.Requested, in.Platform.Machine = was.Requested, was.Machine
 	}
@@ -78,6 +81,9 @@ func (s backupState) switchServer(r *BackupRestore, firmware FirmwareState) {
 			in.Wanted = WantOn
 		}
 		in.Mode.Rescue, in.Status.Fault = nil, nil
+		if r.FromSnapshot && len(collect(resolved(&s.t.volumesOf, &s.t.volumes, string(in.ID)+sep))) == len(r.Volumes) {
+			in.Mode.SkipShutdown = in.Epoch
+		}
 	}
 	in.Mode.Restore, in.Mode.Restored, in.Status.Progress = "", r.Server.Epoch, 0
 	in.Generation++
@@ -90,7 +96,7 @@ func (s backupState) switchServer(r *BackupRestore, firmware FirmwareState) {
 
 // attachRestoredVolumes gives a server the new volumes that stand for those which it no longer had.
 func (s backupState) attachRestoredVolumes(r *BackupRestore, in *Instance) {
-	b, _ := s.t.backups.Get(r.Backup)
+	b, _ := s.t.restoreSource(r)
 	for _, d := range r.Volumes {
 		saved, ok := b.Saved.Volume(VolumeID(d.Disk))
 		if d.Attach == "" || !ok {
@@ -151,7 +157,7 @@ func (s backupState) releaseRestoredServer(r *BackupRestore, why string) {
 // rootIsRestored reports whether the instance's root disk came from a backup, and lies on no image.
 func (i *Instance) rootIsRestored() bool {
 	return i.Mode.Restored != 0 && !i.Spec.Boot.Volume && (i.Spec.Boot.Layout == nil || !i.Spec.Boot.Layout.ISO) &&
-		!slices.ContainsFunc(i.Images, func(b BootImage) bool { return b.Part == BootDisk })
+		!slices.ContainsFunc(i.Images, isBootDisk)
 }
 
 // needsReplica reports whether only a replica can give an instance a root disk after an evacuation.

@@ -67,6 +67,8 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 	plan := RestoredServer{ID: id, Image: saved.Spec.Image, Boot: &boot}
 	for _, img := range saved.Images {
 		switch stored, ok := t.storedImage(img.Image); {
+		case img.Part == BootDisk && b.Kind == backupOfSnapshot: // See ServerSnapshot.Base.
+			plan.Images = append(plan.Images, img)
 		case img.Part == BootDisk: // The restored root disk stands alone.
 		case ok && stored.Data.Root == img.Root || slices.Contains(present, img):
 			plan.Images = append(plan.Images, img)
@@ -75,8 +77,8 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 			layout.ISO = false
 			boot.Layout = &layout
 		default:
-			return plan, Errorf(Conflict, "The server boots with the %s in image %s, which is not part of the backup and is "+
-				"no longer available. Upload the same file again with that ID.", img.Part, img.Image)
+			return plan, Errorf(Conflict, "The server boots with the %s in image %s, which is not part of the %s and is "+
+				"no longer available. Upload the same file again with that ID.", img.Part, img.Image, b.noun())
 		}
 	}
 	after := *spec
@@ -84,7 +86,7 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 	if root, ok := b.Disk(RootDiskID); ok && !boot.Volume {
 		need := giBFor(root.Bytes)
 		if have := spec.Flavor.DiskGiB; have != 0 && have < need {
-			return plan, Errorf(Invalid, "Flavor %s has a root disk of %d GiB, and the backup needs %d GiB.", spec.Flavor.Name, have, need)
+			return plan, Errorf(Invalid, "Flavor %s has a root disk of %d GiB, and the %s needs %d GiB.", spec.Flavor.Name, have, b.noun(), need)
 		}
 		boot.MinDiskGiB = max(boot.MinDiskGiB, need)
 	} else if !boot.Volume {
@@ -94,7 +96,7 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 	for i := range MaxEphemeral {
 		d, ok := b.Disk(EphemeralDiskID(i))
 		if ok && (i >= len(sizes) || sizes[i]*gib < d.Bytes) || after.EphemeralGiB() > spec.Flavor.Ephemeral {
-			return plan, Errorf(Invalid, "Flavor %s has too little space for the backup's ephemeral disks.", spec.Flavor.Name)
+			return plan, Errorf(Invalid, "Flavor %s has too little space for the %s's ephemeral disks.", spec.Flavor.Name, b.noun())
 		}
 	}
 	return plan, checkSpec(&after)
@@ -136,6 +138,10 @@ func (s backupState) restoreServerBackup(o *RestoreServerBackup) ([]string, *Err
 	if err != nil {
 		return nil, err
 	}
+	return s.restoreAsNewServer(b, o)
+}
+
+func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]string, *Error) {
 	plan, err := s.t.planRestoredServer(b, o.Server.ID, &o.Spec, nil)
 	if err != nil {
 		return nil, err
@@ -186,6 +192,11 @@ func (s backupState) replaceServer(o *ReplaceServer) ([]string, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.replaceWith(b, old, o, &replaceTransition)
+}
+
+// replaceWith begins a restore in place, which the server's action log shows as the given transition.
+func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as *transition) (_ []string, err *Error) {
 	in := old.Clone()
 	var present []BootImage
 	if in.Node != "" || in.Mode.Shelved != "" {
@@ -202,7 +213,7 @@ func (s backupState) replaceServer(o *ReplaceServer) ([]string, *Error) {
 	after := in.Clone()
 	r.Server.applyTo(after)
 	if in.Node != "" {
-		if r.RoomGiB, err = s.replacementRoom(after, volumes); err != nil {
+		if r.RoomGiB, err = s.replacementRoom(b, after, volumes); err != nil {
 			return nil, err
 		}
 		r.Server.Replaces, r.Server.Epoch = in.Epoch, in.newEpoch()
@@ -219,7 +230,7 @@ func (s backupState) replaceServer(o *ReplaceServer) ([]string, *Error) {
 		s.markRestored(r, v, disks[i])
 	}
 	in.Mode.Restore = r.ID
-	s.instance().began(in, &replaceTransition, o.Restore.By)
+	s.instance().began(in, as, o.Restore.By)
 	s.instance().saveInstance(in)
 	s.beginRestore(r, b)
 	return []string{string(in.ID)}, nil
@@ -311,7 +322,7 @@ func (t *tables) checkReplacedVolume(v *Volume, in *Instance) *Error {
 }
 
 // replacementRoom returns the space that a server's node needs for the new disks beside the old ones.
-func (s backupState) replacementRoom(in *Instance, volumes []*Volume) (int64, *Error) {
+func (s backupState) replacementRoom(b *Backup, in *Instance, volumes []*Volume) (int64, *Error) {
 	n, _ := s.t.nodes.Get(in.Node)
 	room := in.Resources().DiskGiB
 	for _, v := range volumes {
@@ -323,6 +334,10 @@ func (s backupState) replacementRoom(in *Instance, volumes []*Volume) (int64, *E
 		}
 	}
 	if s.volume().checkDisk(n, false, room) != nil {
+		if b.Kind == backupOfSnapshot {
+			return 0, Errorf(Conflict, "The host of server %s does not have %d GiB free for the snapshot's disks beside the "+
+				"present ones. Delete another snapshot, or move the server.", in.ID, room)
+		}
 		return 0, Errorf(Conflict, "The host of server %s does not have %d GiB free for the restored disks beside the "+
 			"present ones. Restore the backup as a new server.", in.ID, room)
 	}

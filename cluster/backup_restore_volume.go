@@ -156,7 +156,7 @@ func (t *tables) volumeObstacle(r *BackupRestore) string {
 
 // switchVolumes makes the restored data the volumes' files.
 func (s backupState) switchVolumes(r *BackupRestore) {
-	b, _ := s.t.backups.Get(r.Backup)
+	b, _ := s.t.restoreSource(r)
 	for _, d := range r.Volumes {
 		old, _ := s.t.volumes.Get(d.Volume)
 		v := old.Clone()

@@ -234,6 +234,7 @@ func (s backupState) touchBackupsOf(source string) {
 
 // touchBackupsOfInstance notes a change of an instance, which matters to its volumes too.
 func (s backupState) touchBackupsOfInstance(id InstanceID) {
+	s.touchServerSnapshots(id)
 	if s.t.backupWork.Len() == 0 {
 		return
 	}
@@ -248,6 +249,7 @@ func (s backupState) touchBackupsOfVolume(v *Volume) {
 	s.touchBackupsOf(string(v.ID))
 	for i := range v.Attachments {
 		s.touchBackupsOf(string(v.Attachments[i].Instance))
+		s.touchServerSnapshots(v.Attachments[i].Instance)
 	}
 }
 

@@ -90,7 +90,7 @@ func (c *verifier) restores() {
 		if r.Abandoned {
 			continue
 		}
-		if b, ok := t.backups.Get(r.Backup); !ok || !b.Verifiable() {
+		if b, ok := t.restoreSource(r); !ok || !r.FromSnapshot && !b.Verifiable() {
 			c.fail("restore %s reads backup %s, whose data is gone or being deleted", r.ID, r.Backup)
 		}
 		if in, ok := t.instances.Get(r.Server.ID); r.Server.ID != "" && (!ok || in.Mode.Restore != r.ID || in.Node != r.Node) {

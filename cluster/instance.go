@@ -70,6 +70,10 @@ type Mode struct {
 	// the last successful one made them.
 	Restore  string `json:"restore,omitempty"`
 	Restored uint64 `json:"restored,omitempty"`
+
+	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
+	// earlier guest writes is kept, so it is powered off without a shutdown.
+	SkipShutdown uint64 `json:"skip_shutdown,omitempty"`
 }
 
 // away tells whether an instance is put away, and can be brought back.

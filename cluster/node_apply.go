@@ -203,6 +203,9 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		}
 		return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it", n.Name, lost)
 	}
+	if err := s.t.checkNoServerSnapshots(n); err != nil && !o.Force {
+		return nil, err
+	}
 	if kept := s.t.volumesServedBy(o.ID); kept > 0 && !o.Force {
 		return nil, s.t.wording.errorf(Conflict,
 			"The node %s holds the replicas of %d volumes; drain it first", n.Name, kept)

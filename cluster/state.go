@@ -20,6 +20,9 @@ type state struct {
 	// unsettledBackups are backups whose sources the present command changed; see settleBackups.
 	unsettledBackups []BackupID
 
+	// unsettledServers are instances whose snapshots the present command may affect; see settleServerSnapshots.
+	unsettledServers []InstanceID
+
 	// announced are the events that the present command has caused so far; see announce.
 	announced []*LogEvent
 

@@ -62,6 +62,7 @@ type Op interface {
 //	420-439  volume groups, and reverting and moving snapshots
 //	440-449  Ceph pools
 //	450-459  fencing in Ceph
+//	520-539  snapshots of servers
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

@@ -141,7 +141,7 @@ func drawServiceCommand(t *rapid.T, v *View) Command {
 	draws := []func(*rapid.T, *View) Op{
 		drawBackupWork, drawRestoreWork, drawFenceOp, drawBalancerOp, drawScheduleOp, drawCatalogOp, drawNewRestore,
 		drawCephPoolOp, drawTargetOp, drawGuestReport, drawNewBackup, drawVolumeReport, drawVolumeOp, drawOperationOp,
-		drawBackupWork, drawRestoreWork, drawDisturbance, drawDisturbance,
+		drawBackupWork, drawRestoreWork, drawDisturbance, drawDisturbance, drawServerSnapshotOp, drawServerSnapshotWork,
 	}
 	if i := spread(t, v, len(draws)+3); i < len(draws) {
 		if op := draws[i](t, v); op != nil {
@@ -232,7 +232,7 @@ func TestApply_KeepsItsPromisesUnderServiceCommands(t *testing.T) {
 	for service, commands := range map[string][]commandDef{
 		"targets": backupTargetTables{}.commands(), "backups": backupTables{}.commands(), "restores": backupRestoreTables{}.commands(),
 		"schedules": backupScheduleTables{}.commands(), "load balancers": loadBalancerTables{}.commands(),
-		"Ceph": slices.Concat(cephPoolTables{}.commands(), cephClientTables{}.commands()),
+		"Ceph": slices.Concat(cephPoolTables{}.commands(), cephClientTables{}.commands()), "server snapshots": serverSnapshotTables{}.commands(),
 	} {
 		all, good := 0, 0
 		for _, def := range commands {

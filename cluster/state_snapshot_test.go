@@ -72,6 +72,8 @@ func busyTown(t testing.TB) *testCluster {
 	w.fillBackupTables()
 	w.do(someBackupSchedule(ScheduledSources{Project: true}))
 	w.fillRestoreTables()
+	w.active("snapped")
+	w.takeServerSnapshot("snapped", "s")
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

@@ -63,6 +63,7 @@ type tables struct {
 	backupTables
 	backupRestoreTables
 	backupScheduleTables
+	serverSnapshotTables
 }
 
 // meta is what belongs to no table.

@@ -231,6 +231,9 @@ const (
 
 	// NetworkCheckCommands gates the checks and defaults of network resources that version 15 changed.
 	NetworkCheckCommands uint32 = 15
+
+	// ServerSnapshotCommands gates snapshots of whole servers, rollbacks and clones.
+	ServerSnapshotCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

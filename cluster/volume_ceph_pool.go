@@ -254,7 +254,7 @@ func (t *tables) poolUser(name string) string {
 			return "an old copy of volume " + string(r.Volume) + " that is still being deleted"
 		}
 	}
-	return ""
+	return t.serverSnapshotIn(name)
 }
 
 // poolOf returns the name of the registered pool that a volume type asks for, or "".

@@ -164,6 +164,15 @@ func volumeRoom(t *rapid.T, after *View, room map[NodeID]Resources) {
 			}
 		}
 	}
+	for n := range values(&tablesOf(after).serverSnapshots) {
+		total, local := n.SizeGiB()
+		if n.Status == ServerSnapshotCreating || n.Status == ServerSnapshotAvailable {
+			count(n.Project, Usage{Snapshots: 1, GiB: total})
+		}
+		for _, p := range n.copies() {
+			room[p.Node] = room[p.Node].Add(Resources{DiskGiB: local})
+		}
+	}
 	for _, p := range []ProjectID{home, abroad} {
 		if u := after.Usage(p); u.Volumes != want[p].Volumes || u.Snapshots != want[p].Snapshots || u.GiB != want[p].GiB {
 			t.Fatalf("usage of %s is %+v with %+v", p, u, want[p])

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/restores"
+	"github.com/kilonova/kilonova/node/internal/snapshots"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 )
 
@@ -16,7 +19,9 @@ const (
 )
 
 // Points lists all failpoints of this package.
-func Points() []string { return append([]string{PointCommitted}, volumes.Points()...) }
+func Points() []string {
+	return slices.Concat([]string{PointCommitted}, volumes.Points(), snapshots.Points(), restores.Points())
+}
 
 // committed comes by the place behind a commit. Its error is what a leader that loses its power leaves whoever proposed with.
 func committed(ctx context.Context, view *cluster.View, r cluster.Result) error {

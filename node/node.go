@@ -308,17 +308,6 @@ func (n *node) openHost() error {
 	return nil
 }
 
-func (n *node) openImages(h *host) {
-	h.images = images.NewStore(images.Config{
-		Node: n.id.Node, Chunks: h.store, Peers: n.transport.client, View: n.state.Local, Log: n.cfg.Log,
-	})
-	h.imageReplicator = images.NewReplicator(images.ReplicatorConfig{
-		Node: n.id.Node, Cluster: n.state, Pull: n.transport.client.Pull, Reachable: n.state.answers,
-		Hints: n.members.hints, Log: n.cfg.Log,
-	})
-	h.publisher = images.NewPublisher(h.images, h.imageReplicator)
-}
-
 // lead runs a term of leadership, once every part is there.
 func (n *node) lead(ctx context.Context) {
 	select {
@@ -375,6 +364,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.inventory.cephPools.Run(ctx) })
 	wg.Go(func() { n.host.volumes.Run(ctx) })
 	wg.Go(func() { n.host.backups.Run(ctx) })
+	wg.Go(func() { n.runSnapshots(ctx) })
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })

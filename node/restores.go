@@ -9,7 +9,8 @@ import (
 
 func (n *node) openRestores(h *host) *restores.Loop {
 	return restores.New(restores.Config{
-		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Volumes: h.volumes, DataDir: n.dir.path, Log: n.cfg.Log,
+		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Volumes: h.volumes, RootBase: h.images.RootBase,
+		DataDir: n.dir.path, Log: n.cfg.Log,
 	})
 }
 

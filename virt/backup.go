@@ -28,6 +28,13 @@ type Backups interface {
 	OpenBackup(ctx context.Context, id cluster.InstanceID, r BackupRequest) (*Backup, error)
 }
 
+// DiskFiles is an optional interface of a Driver whose disks are files on this host.
+type DiskFiles interface {
+	// DiskFile returns the path of the file that a domain has as one of its disks. While the guest
+	// is frozen or paused, the file has all that the guest wrote.
+	DiskFile(ctx context.Context, id cluster.InstanceID, disk DiskID) (string, error)
+}
+
 // BackupRequest says what OpenBackup reads.
 type BackupRequest struct {
 	// Disks are the instance's own disks and attached volumes that are files. The list may be empty.

@@ -1421,6 +1421,190 @@ paths:
       security: []
       summary: Perform a recovery
       x-access: local socket
+  /server-snapshots:
+    get:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: getServerSnapshots
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: server
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  server_snapshots:
+                    items:
+                      $ref: '#/components/schemas/ServerSnapshot'
+                    type: array
+                required:
+                  - server_snapshots
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List snapshots of servers
+      x-access: reader
+    post:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: postServerSnapshots
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                server_snapshot:
+                  $ref: '#/components/schemas/NewServerSnapshot'
+              required:
+                - server_snapshot
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  server_snapshot:
+                    $ref: '#/components/schemas/ServerSnapshot'
+                required:
+                  - server_snapshot
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Take a snapshot of a server
+      x-access: member
+  /server-snapshots/{snapshot}:
+    delete:
+      operationId: deleteServerSnapshotsBySnapshot
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: snapshot
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete a snapshot, or cancel its creation
+      x-access: member
+    get:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: getServerSnapshotsBySnapshot
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: snapshot
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  server_snapshot:
+                    $ref: '#/components/schemas/ServerSnapshot'
+                required:
+                  - server_snapshot
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a snapshot
+      x-access: reader
+  /server-snapshots/{snapshot}/clone:
+    post:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: postServerSnapshotsBySnapshotClone
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: snapshot
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                clone:
+                  $ref: '#/components/schemas/NewClone'
+              required:
+                - clone
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  restore:
+                    $ref: '#/components/schemas/Restore'
+                required:
+                  - restore
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Create a server from a snapshot
+      x-access: member
+  /server-snapshots/{snapshot}/rollback:
+    post:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: postServerSnapshotsBySnapshotRollback
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: snapshot
+          required: true
+          schema:
+            type: string
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  restore:
+                    $ref: '#/components/schemas/Restore'
+                required:
+                  - restore
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Roll the server back to a snapshot
+      x-access: member
   /settings:
     get:
       externalDocs:
@@ -2522,6 +2706,13 @@ components:
         volume:
           type: string
       type: object
+    NewClone:
+      properties:
+        name:
+          type: string
+      required:
+        - name
+      type: object
     NewRestore:
       properties:
         flavor:
@@ -2549,6 +2740,18 @@ components:
           type: array
         volume_type:
           type: string
+      type: object
+    NewServerSnapshot:
+      properties:
+        description:
+          type: string
+        name:
+          type: string
+        server:
+          type: string
+      required:
+        - server
+        - name
       type: object
     NewWebhook:
       properties:
@@ -2919,6 +3122,10 @@ components:
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
+        server_snapshots:
+          items:
+            type: string
+          type: array
         snapshots:
           items:
             type: string
@@ -2933,6 +3140,7 @@ components:
         - copies
         - volumes
         - snapshots
+        - server_snapshots
         - failover
         - replicas_lost
       type: object
@@ -3102,6 +3310,48 @@ components:
       required:
         - weigher
         - score
+      type: object
+    ServerSnapshot:
+      properties:
+        created:
+          format: date-time
+          type: string
+        description:
+          type: string
+        fault:
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        quiesced:
+          type: boolean
+        server_id:
+          type: string
+        server_name:
+          type: string
+        size_gib:
+          format: int64
+          type: integer
+        status:
+          enum:
+            - creating
+            - available
+            - restoring
+            - moving
+            - error
+          type: string
+      required:
+        - id
+        - name
+        - description
+        - server_id
+        - server_name
+        - status
+        - fault
+        - size_gib
+        - quiesced
+        - created
       type: object
     Settings:
       properties:

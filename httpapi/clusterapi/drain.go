@@ -103,6 +103,7 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		}
 	}
 	s.drainVolumes(d, view, node)
+	drainServerSnapshots(d, view, node)
 	for in := range view.InstancesWithReplica() {
 		if !view.CopyLeaves(in, node) {
 			continue

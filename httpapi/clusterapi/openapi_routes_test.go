@@ -42,6 +42,7 @@ var (
 	targetBody      = object{"backup_target": clusterapi.BackupTarget{}}
 	visibleTarget   = anyOf{clusterapi.BackupTarget{}, BackupTargetSummary{}}
 	backupBody      = object{"backup": clusterapi.Backup{}}
+	snapshotBody    = object{"server_snapshot": clusterapi.ServerSnapshot{}}
 	scheduleRequest = object{"backup_schedule": clusterapi.BackupScheduleRequest{}}
 	scheduleBody    = object{"backup_schedule": clusterapi.BackupSchedule{}}
 )
@@ -117,6 +118,17 @@ var operations = []operation{
 	{"DELETE /backup-schedules/{schedule}", member, 204, nil, nil, "Delete a backup schedule", ""},
 	{"POST /backup-schedules/{schedule}/run", member, 202, nil, scheduleBody, "Run a backup schedule at once", ""},
 
+	{"GET /server-snapshots?server&project_id&all_projects", reader, 200, nil, object{"server_snapshots": []clusterapi.ServerSnapshot{}},
+		"List snapshots of servers", "#server-snapshots"},
+	{"POST /server-snapshots", member, 202, object{"server_snapshot": clusterapi.NewServerSnapshot{}}, snapshotBody,
+		"Take a snapshot of a server", "#server-snapshots"},
+	{"GET /server-snapshots/{snapshot}", reader, 200, nil, snapshotBody, "Show a snapshot", "#server-snapshots"},
+	{"DELETE /server-snapshots/{snapshot}", member, 204, nil, nil, "Delete a snapshot, or cancel its creation", ""},
+	{"POST /server-snapshots/{snapshot}/rollback", member, 202, nil, object{"restore": clusterapi.Restore{}},
+		"Roll the server back to a snapshot", "#server-snapshots"},
+	{"POST /server-snapshots/{snapshot}/clone", member, 202, object{"clone": clusterapi.NewClone{}}, object{"restore": clusterapi.Restore{}},
+		"Create a server from a snapshot", "#server-snapshots"},
+
 	{"POST /confirm-restore", admin, 204, nil, nil, "Confirm that the cluster from which this one was restored is off", ""},
 	{"GET /backup", socket, 200, nil, mediaType("application/octet-stream"), "Download the cluster state", "#backup-and-recovery"},
 	{"GET /recovery", socket, 200, nil, clusterapi.RecoveryPlan{}, "Plan a recovery", "#backup-and-recovery"},
@@ -144,19 +156,20 @@ var schemaNames = map[string]string{
 // The rest is what Go's types do not say. Keys are a schema's name and a property.
 
 var enums = map[string][]string{
-	"Node.state":          {"up", "down"},
-	"Node.role":           {"hypervisor", "witness"},
-	"Node.raft":           {"leader", "voter", "spare", "stream", "none"},
-	"AwaitedNode.state":   {"up", "down"},
-	"Rotation.keys":       {"gossip", "authority"},
-	"Rotation.step":       {"", "added", "used", "done"},
-	"Protection.ha":       {"off", "protected", "unprotected"},
-	"Protection.replica":  {"off", "missing", "building", "current", "stale"},
-	"Replica.state":       {"building", "current", "stale"},
-	"Event.result":        {"succeeded", "failed"},
-	"Backup.kind":         {"server", "volume", "cluster"},
-	"Backup.status":       {"creating", "available", "restoring", "deleting", "error"},
-	"BackupTarget.status": {"available", "degraded", "error"},
+	"Node.state":            {"up", "down"},
+	"Node.role":             {"hypervisor", "witness"},
+	"Node.raft":             {"leader", "voter", "spare", "stream", "none"},
+	"AwaitedNode.state":     {"up", "down"},
+	"Rotation.keys":         {"gossip", "authority"},
+	"Rotation.step":         {"", "added", "used", "done"},
+	"Protection.ha":         {"off", "protected", "unprotected"},
+	"Protection.replica":    {"off", "missing", "building", "current", "stale"},
+	"Replica.state":         {"building", "current", "stale"},
+	"Event.result":          {"succeeded", "failed"},
+	"Backup.kind":           {"server", "volume", "cluster"},
+	"Backup.status":         {"creating", "available", "restoring", "deleting", "error"},
+	"ServerSnapshot.status": {"creating", "available", "restoring", "moving", "error"},
+	"BackupTarget.status":   {"available", "degraded", "error"},
 }
 
 // nullLists are the lists that are null when they are empty.

@@ -223,6 +223,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 
 	e.exchangeBackups()
+	e.exchangeServerSnapshots()
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("POST /webhooks", `{"webhook":{"name":"chat","url":"https://example.org/x","headers":{"X-A":"b"}}}`)
 	e.do("POST /ceph-pools", newCephPool)

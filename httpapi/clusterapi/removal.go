@@ -17,6 +17,8 @@ type Removal struct {
 
 	Snapshots []string `json:"snapshots"` // volume snapshots that are here, by ID; they have no second copy
 
+	ServerSnapshots []string `json:"server_snapshots"` // snapshots of servers that have files here, by ID
+
 	// These repeat fields above under clearer names.
 	Failover     []AffectedInstance `json:"failover"`      // same as GoOn
 	ReplicasLost []AffectedInstance `json:"replicas_lost"` // same as Copies
@@ -57,6 +59,12 @@ func (s *server) removal(r *http.Request) (any, error) {
 	for snapshot := range view.SnapshotsOn(n.ID) {
 		if !snapshot.Backend().ClusterWide() && !snapshot.File.Remove {
 			out.Snapshots = append(out.Snapshots, string(snapshot.ID))
+		}
+	}
+	out.ServerSnapshots = []string{}
+	for snapshot := range view.ServerSnapshots("") {
+		if snapshot.DependsOn(n.ID) {
+			out.ServerSnapshots = append(out.ServerSnapshots, snapshot.ID)
 		}
 	}
 	out.Failover, out.ReplicasLost = out.GoOn, out.Copies

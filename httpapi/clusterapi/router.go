@@ -156,6 +156,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/instances/{instance}/protection", handle(s.protection))
 		r.Get("/events", s.events)
 		s.backupRoutes(r)
+		s.serverSnapshotRoutes(r)
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))

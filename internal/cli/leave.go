@@ -81,6 +81,9 @@ func removalText(node string, r *clusterapi.Removal) string {
 	if len(r.Snapshots) > 0 {
 		fmt.Fprintf(&b, "Volume snapshots that will be lost with %s, unless a drain moves them first:%s\n", node, indented(r.Snapshots))
 	}
+	if len(r.ServerSnapshots) > 0 {
+		fmt.Fprintf(&b, "Snapshots of servers that will be lost with %s:%s\n", node, indented(r.ServerSnapshots))
+	}
 	return b.String()
 }
 

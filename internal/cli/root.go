@@ -39,7 +39,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	whole.GroupID = "node"
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
-	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newBackupsCommand(), newCephCommand())
+	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newBackupsCommand(), newSnapshotsCommand(), newCephCommand())
 	eachCommand(root, explainLocalOnly)
 	return root
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -154,6 +155,9 @@ func (s *Source) take(ctx context.Context, m peer.Move) (disks []virt.ExportedDi
 func (s *Source) allowed(view *cluster.View, m peer.Move) (export func(context.Context) ([]virt.ExportedDisk, error), err error) {
 	if n, ok := view.Snapshot(cluster.SnapshotID(m.Volume)); ok {
 		return s.allowedSnapshot(n, m)
+	}
+	if strings.Contains(string(m.Volume), snapshotDiskInfix) {
+		return s.allowedSnapshotDisk(view, m)
 	}
 	if m.Volume != "" {
 		return s.allowedVolume(view, m)

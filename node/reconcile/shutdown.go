@@ -49,7 +49,7 @@ func shutsDownFirst(in *cluster.Instance) bool {
 	case cluster.TaskRebooting, cluster.TaskRescuing:
 		return true
 	case cluster.TaskRebuilding:
-		return in.Op == nil // not an evacuation
+		return in.Op == nil && in.Mode.SkipShutdown != in.Epoch // neither an evacuation nor a whole rollback
 	}
 	return false
 }

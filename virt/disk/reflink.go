@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -52,6 +53,23 @@ func Reflink(from, path string) error {
 		return fmt.Errorf("reflink %s to %s: %w", from, path, err)
 	}
 	return nil
+}
+
+// ReflinkUnnamed is Reflink to a file without a name, which is gone once it is closed.
+func ReflinkUnnamed(path string) (*os.File, error) {
+	from, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer from.Close()
+	to, err := os.OpenFile(filepath.Dir(path), os.O_RDWR|unix.O_TMPFILE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.IoctlFileClone(int(to.Fd()), int(from.Fd())); err != nil {
+		return nil, errors.Join(fmt.Errorf("reflink %s: %w", path, err), to.Close())
+	}
+	return to, nil
 }
 
 func reflink(from *os.File, path string, mode os.FileMode) error {

@@ -95,6 +95,18 @@ func exportDisk(path string, id virt.DiskID) (virt.ExportedDisk, error) {
 	return out, nil
 }
 
+// DiskFile implements virt.DiskFiles.
+func (d *Driver) DiskFile(ctx context.Context, id cluster.InstanceID, diskID virt.DiskID) (string, error) {
+	f, err := d.fit(ctx, id)
+	if err == nil {
+		if view, ok := f.live.disk(diskID); ok && view.Source.File != "" {
+			return view.Source.File, nil
+		}
+		err = virt.ErrNotFound
+	}
+	return "", fmt.Errorf("find the file of disk %s of %s: %w", diskID, id, err)
+}
+
 // formatOf gives the format in which Build makes a disk.
 func formatOf(id virt.DiskID) string {
 	if id == virt.DiskRoot || id == virt.DiskRescue {

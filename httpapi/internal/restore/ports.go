@@ -48,7 +48,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 	case nic.Port != "" && !ok:
 		return cluster.NewPort{}, bad("Port id %.64s could not be found.", nic.Port)
 	// A port that has outlived the saved server still has its addresses and its floating IP.
-	case nic.Port != "", ok && nic.Network == "" && groups == nil && existing.Device == "":
+	case nic.Port != "", ok && !p.Clone && nic.Network == "" && groups == nil && existing.Device == "":
 		n, _ := p.View.Network(existing.Network)
 		return cluster.NewPort{Existing: existing.ID}, p.checkExternal(n)
 	}
@@ -62,7 +62,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 	}
 	// Only a network's owner may choose addresses. Others get back what they had on that network.
 	owns := p.Admin || n.Project == p.Project
-	if was.MAC != "" && (owns || string(n.ID) == was.Network.ID) {
+	if !p.Clone && was.MAC != "" && (owns || string(n.ID) == was.Network.ID) {
 		if !p.View.MACInUse(n.ID, was.MAC) {
 			port.MAC = was.MAC
 		}

@@ -22,6 +22,7 @@ type Planner struct {
 	Project cluster.ProjectID // that gets what is created
 	By      cluster.By
 	Admin   bool
+	Clone   bool // the saved server still exists, and keeps its ports, MACs and addresses
 }
 
 func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/image/chunk"
 )
 
@@ -160,6 +161,17 @@ func (s *Store) Prepare(ctx context.Context, img cluster.BootImage, progress fun
 	defer s.mu.Unlock()
 	s.bases[keyOf(img)] = b
 	return nil
+}
+
+// RootBase returns the base file of a root disk, and fetches the image first if necessary.
+func (s *Store) RootBase(ctx context.Context, img cluster.BootImage) (virt.RootDisk, error) {
+	if _, _, ok := s.Base(img); !ok {
+		if err := s.Prepare(ctx, img, func(string) {}); err != nil {
+			return virt.RootDisk{}, fmt.Errorf("fetch image %s: %w", img.Image, err)
+		}
+	}
+	path, format, _ := s.Base(img)
+	return virt.RootDisk{Base: path, BaseFormat: format}, nil
 }
 
 // holders are the nodes that have an image: those that its record names, or, when the record is gone, any.

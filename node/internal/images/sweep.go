@@ -70,6 +70,11 @@ func (s *Store) sweepOnce(ctx context.Context, view *cluster.View, grace time.Du
 	for n := range view.SnapshotsIn("") {
 		roots = append(roots, rootsOf(n.Source)...)
 	}
+	for n := range view.ServerSnapshots("") {
+		if img, ok := n.Base(); ok {
+			roots = append(roots, img.Root)
+		}
+	}
 	swept, err := s.store.Sweep(ctx, roots, grace)
 	if err != nil || !settled(view, s.self) {
 		return swept, err

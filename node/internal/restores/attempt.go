@@ -140,6 +140,9 @@ func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err 
 	if err := a.clearEarlier(ctx, r); err != nil {
 		return firmware, err
 	}
+	if r.FromSnapshot {
+		return a.runFromSnapshot(ctx, view, r)
+	}
 	b, _ := view.Backup(r.Backup) // Apply abandons a restore whose backup, volume or server is gone.
 	target, _ := view.BackupTarget(b.Target)
 	repo, err := backups.Open(ctx, view, target)

@@ -35,6 +35,8 @@ type Driver interface {
 type Volumes interface {
 	Restore(ctx context.Context, vol *cluster.Volume, place uint64, from virt.ExportedDisk, owner volumes.Ownership) error
 	HasRestored(vol *cluster.Volume, place uint64) bool
+	RestoreSnapshotDisk(ctx context.Context, vol *cluster.Volume, place uint64, name string, owner volumes.Ownership) error
+	OpenSnapshotDisk(name string) (virt.ExportedDisk, error)
 }
 
 // Config holds the dependencies of a Loop.
@@ -45,6 +47,9 @@ type Config struct {
 	Volumes Volumes
 	DataDir string // whose file system holds the local disks
 	Log     *slog.Logger
+
+	// RootBase provides the base image of a snapshot's root disk.
+	RootBase func(context.Context, cluster.BootImage) (virt.RootDisk, error)
 }
 
 // Loop carries out this node's restores. Create it with New.

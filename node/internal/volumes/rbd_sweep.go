@@ -161,6 +161,10 @@ func holdsData(view *cluster.View, pool, image string) bool {
 			return true
 		}
 	}
+	if id, _, ok := strings.Cut(name, "-disk"); ok {
+		n, ok := view.ServerSnapshot(id)
+		return ok && n.Files.At.Place != 0 // A snapshot that has ended has no location.
+	}
 	n, ok := view.Snapshot(cluster.SnapshotID(name))
 	return ok && n.File.Pool == pool && !n.File.Remove
 }

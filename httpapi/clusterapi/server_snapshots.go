@@ -1,0 +1,188 @@
+package clusterapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// ServerSnapshot is a snapshot of all disks and volumes of a server, as the API shows it.
+type ServerSnapshot struct {
+	ID          string    `json:"id"`
+	Name        string    `json:"name"`
+	Description string    `json:"description"`
+	ServerID    string    `json:"server_id"`
+	ServerName  string    `json:"server_name"`
+	Status      string    `json:"status"` // creating, available, restoring, moving or error
+	Fault       string    `json:"fault"`  // of its creation, its move, or the last rollback or clone
+	SizeGiB     int64     `json:"size_gib"`
+	Quiesced    bool      `json:"quiesced"`
+	Created     time.Time `json:"created"`
+}
+
+// NewServerSnapshot is the body of a request to take a snapshot, below the key "server_snapshot".
+type NewServerSnapshot struct {
+	Server      string `json:"server"` // a name or an ID
+	Name        string `json:"name"`
+	Description string `json:"description,omitempty"`
+}
+
+// NewClone is the body of a request to create a server from a snapshot, below the key "clone".
+type NewClone struct {
+	Name string `json:"name"`
+}
+
+func (s *server) serverSnapshotRoutes(r chi.Router) {
+	r.Get("/server-snapshots", s.forBackups(http.StatusOK, (*backupCall).listServerSnapshots))
+	r.Post("/server-snapshots", s.forBackups(http.StatusAccepted, (*backupCall).createServerSnapshot))
+	r.Get("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).showServerSnapshot))
+	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).deleteServerSnapshot))
+	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*backupCall).rollBackServer))
+	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*backupCall).cloneServer))
+}
+
+// forSnapshot is forBackups for a route that names a snapshot. A snapshot exists only once all nodes
+// know the commands.
+func (s *server) forSnapshot(status int, do func(*backupCall, *cluster.ServerSnapshot) (any, error)) http.HandlerFunc {
+	return s.forBackups(status, func(c *backupCall) (any, error) {
+		text := rest.Param(c.r, "snapshot")
+		id, _ := rest.CanonicalUUID(text)
+		if n, ok := c.view.ServerSnapshot(id); ok && c.sees(n.Project) && n.Status != cluster.ServerSnapshotDeleted {
+			return do(c, n)
+		}
+		if c.r.Method == http.MethodDelete {
+			return nil, c.unlessRepeated(notFound("Snapshot", text))
+		}
+		return nil, notFound("Snapshot", text)
+	})
+}
+
+func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
+	out := ServerSnapshot{
+		ID: n.ID, Name: n.Name, Description: n.Description, ServerID: string(n.Server), Status: string(n.Status),
+		Fault: cmp.Or(n.Fault, n.Files.MoveFault), Quiesced: n.Quiesced, Created: n.Created.Std(),
+	}
+	out.SizeGiB, _ = n.SizeGiB()
+	if in, ok := c.view.Instance(n.Server); ok {
+		out.ServerName = in.Spec.Name
+	}
+	if c.view.ServerSnapshotInUse(n.ID) {
+		out.Status = "restoring"
+	} else if n.Files.Next.Node != "" {
+		out.Status = "moving"
+	}
+	return out
+}
+
+func (c *backupCall) showServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
+	return map[string]any{"server_snapshot": c.renderServerSnapshot(n)}, nil
+}
+
+func (c *backupCall) listServerSnapshots() (any, error) {
+	project, err := c.listedProject()
+	if err != nil {
+		return nil, err
+	}
+	var server cluster.InstanceID
+	if text := c.r.URL.Query().Get("server"); text != "" {
+		in, err := c.findServer(text, project)
+		if err != nil {
+			return nil, err
+		}
+		server, project = in.ID, in.Project
+	}
+	all := []ServerSnapshot{}
+	for n := range c.view.ServerSnapshots(server) {
+		if c.sees(n.Project) && (project == "" || n.Project == project) {
+			all = append(all, c.renderServerSnapshot(n))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b ServerSnapshot) int { return b.Created.Compare(a.Created) })
+	return map[string]any{"server_snapshots": all}, nil
+}
+
+func (c *backupCall) createServerSnapshot() (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Snapshot NewServerSnapshot `json:"server_snapshot"`
+	}](c.r)
+	switch {
+	case err != nil:
+		return nil, err
+	case !c.view.AllKnow(cluster.ServerSnapshotCommands):
+		return nil, cluster.Errorf(cluster.Conflict, "Snapshots of servers cannot be used until all nodes are upgraded.")
+	case body.Snapshot.Server == "":
+		return nil, cluster.Errorf(cluster.Invalid, "A snapshot needs a server.")
+	}
+	in, err := c.findServer(body.Snapshot.Server, c.project)
+	if err != nil {
+		return nil, err
+	}
+	id, err := c.change(&cluster.CreateServerSnapshot{
+		ID: rest.NewUUID(), Server: in.ID, Name: body.Snapshot.Name, Description: body.Snapshot.Description,
+	})
+	if err != nil {
+		return nil, err
+	}
+	n, ok := c.view.ServerSnapshot(id)
+	if !ok {
+		return nil, notFound("Snapshot", id)
+	}
+	return c.showServerSnapshot(n)
+}
+
+func (c *backupCall) deleteServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
+	_, err := c.change(&cluster.DeleteServerSnapshot{ID: n.ID})
+	return nil, err
+}
+
+func (c *backupCall) rollBackServer(n *cluster.ServerSnapshot) (any, error) {
+	id, err := c.change(&cluster.RollBackServer{ID: rest.NewUUID(), Snapshot: n.ID, By: c.by(c.r)})
+	return map[string]Restore{"restore": {ServerID: id}}, err
+}
+
+func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Clone NewClone `json:"clone"`
+	}](c.r)
+	switch {
+	case err != nil:
+		return nil, err
+	case body.Clone.Name == "":
+		return nil, cluster.Errorf(cluster.Invalid, "A clone needs a name.")
+	case n.Status != cluster.ServerSnapshotAvailable:
+		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
+	}
+	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true}
+	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
+	as, err := planner.ToNewServer(restore.ServerChanges{Name: body.Clone.Name})
+	if err != nil {
+		return nil, err
+	}
+	id, err := c.change(&cluster.CloneServer{As: *as})
+	return map[string]Restore{"restore": {ServerID: id}}, err
+}
+
+// drainServerSnapshots counts the snapshots that have yet to follow their servers off a node.
+func drainServerSnapshots(d *Drain, view *cluster.View, node cluster.NodeID) {
+	for n := range view.ServerSnapshots("") {
+		if !n.DependsOn(node) {
+			continue
+		}
+		d.Volumes++
+		why := n.Files.MoveFault
+		if in, ok := view.Instance(n.Server); ok && in.Node == "" {
+			why = "its server has no host, so unshelve the server or delete the snapshot"
+		}
+		if why != "" {
+			d.VolumesStuck++
+			d.name(n.ID, "this server snapshot cannot be moved: "+why)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package clusterapi_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+const newSnapshot = `{"server_snapshot":{"server":"web","name":"before"}}`
+
+func (a *api) reportRunning(id cluster.InstanceID) {
+	a.t.Helper()
+	in, _ := a.Local().Instance(id)
+	a.Must(&cluster.ReportInstances{Node: in.Node, Reports: []cluster.InstanceReport{
+		{ID: id, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerRunning},
+	}})
+}
+
+// completeSnapshot reports the only snapshot as taken, and returns its path.
+func (a *api) completeSnapshot() (path string) {
+	a.t.Helper()
+	for n := range a.Local().ServerSnapshots("") {
+		a.Must(&cluster.ReportServerSnapshot{ID: n.ID, At: n.Files.At, Done: true, Bytes: []int64{n.Disks[0].Bytes}})
+		path = "/server-snapshots/" + n.ID
+	}
+	return path
+}
+
+func (e *exchanges) exchangeServerSnapshots() {
+	e.reportRunning(webID)
+	e.do("POST /server-snapshots", newSnapshot)
+	snapshot := e.completeSnapshot()
+	e.do("GET /server-snapshots?server=web", "")
+	e.do("GET "+snapshot, "")
+	e.do("POST "+snapshot+"/rollback", "")
+	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
+		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
+	}
+	e.do("POST "+snapshot+"/clone", `{"clone":{"name":"copy"}}`)
+	for in := range e.Local().InstancesOn("") {
+		e.Must(&cluster.DeleteInstance{ID: in.ID})
+	}
+	e.do("DELETE "+snapshot, "")
+}
+
+// A member of another project can neither see nor use a snapshot, whichever name or ID it gives.
+func TestServerSnapshots_AreHiddenFromOtherProjects(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning(webID)
+	if status, _, text := a.ask("POST", "/server-snapshots", "demo", newSnapshot); status != http.StatusAccepted {
+		t.Fatalf("its owner gets %d: %s", status, text)
+	}
+	snapshot := a.completeSnapshot()
+	for _, r := range [][3]string{
+		{"GET", snapshot}, {"DELETE", snapshot}, {"POST", snapshot + "/rollback"}, {"POST", snapshot + "/clone", `{"clone":{"name":"x"}}`},
+		{"GET", "/server-snapshots?server=" + webID}, {"POST", "/server-snapshots", newSnapshot},
+		{"POST", "/server-snapshots", strings.Replace(newSnapshot, "web", webID, 1)},
+	} {
+		if status, _, text := a.ask(r[0], r[1], "other", r[2]); status != http.StatusNotFound {
+			t.Errorf("%v: %d %s", r, status, text)
+		}
+	}
+	for token, want := range map[string]bool{"demo": true, "other": false} {
+		if _, _, text := a.ask("GET", "/server-snapshots", token, ""); strings.Contains(text, "before") != want {
+			t.Errorf("the list of %s is %s", token, text)
+		}
+	}
+	if _, _, text := a.ask("GET", "/nodes/node-1/removal", "admin", ""); !strings.Contains(text, strings.TrimPrefix(snapshot, "/server-snapshots/")) {
+		t.Errorf("the removal preview lacks the snapshot: %s", text)
+	}
+}
+
+// A node of an earlier release would stop at the command, so it must not reach the log.
+func TestServerSnapshots_WaitForTheUpgrade(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	old := a.Node
+	old.Commands = cluster.ServerSnapshotCommands - 1
+	a.Must(&cluster.UpdateNode{Node: old})
+	before := a.Local().Index()
+	if status, _, text := a.ask("POST", "/server-snapshots", "demo", newSnapshot); status != http.StatusConflict || a.Local().Index() != before {
+		t.Errorf("%d %s, and the log went from %d to %d", status, text, before, a.Local().Index())
+	}
+}

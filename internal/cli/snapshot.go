@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+var serverSnapshotResource = clusterResource[clusterapi.ServerSnapshot]{
+	key: "server_snapshot", whole: true,
+	columns: []column[clusterapi.ServerSnapshot]{
+		{"Server", "server_name", func(n clusterapi.ServerSnapshot) any { return n.ServerName }},
+		{"Name", "name", func(n clusterapi.ServerSnapshot) any { return n.Name }},
+		{"Status", "status", func(n clusterapi.ServerSnapshot) any { return n.Status }},
+		{"GiB", "size_gib", func(n clusterapi.ServerSnapshot) any { return n.SizeGiB }},
+		{"Created", "created", func(n clusterapi.ServerSnapshot) any { return n.Created }},
+		{"Description", "description", func(n clusterapi.ServerSnapshot) any { return n.Description }},
+		{"Fault", "fault", func(n clusterapi.ServerSnapshot) any { return n.Fault }},
+	},
+}
+
+func newSnapshotsCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "snapshot", Short: "Take snapshots of whole servers, and roll back to them", GroupID: "cloud"}
+	cmd.Long = `Take snapshots of all disks and volumes of a server, and roll back to them.
+
+A snapshot stays with its server, and is no backup. To save a root disk as an image, use
+"kilonova server snapshot".`
+	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(),
+		clusterCommand("list [SERVER]", "List snapshots, newest first", cobra.MaximumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			all, err := serverSnapshotResource.list(cmd.Context(), l.get, url.Values{"server": args})
+			if err != nil {
+				return err
+			}
+			return serverSnapshotResource.printList(l, all)
+		}),
+		clusterCommand("show SERVER NAME", "Show a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
+			if err != nil {
+				return err
+			}
+			return serverSnapshotResource.print(l, n)
+		}),
+		clusterCommand("delete SERVER NAME", "Delete a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
+			if err != nil {
+				return err
+			}
+			return serverSnapshotResource.delete(cmd.Context(), l, n.ID, "")
+		}),
+	)
+	return cmd
+}
+
+func (l *clusterClient) findServerSnapshot(ctx context.Context, server, name string) (clusterapi.ServerSnapshot, error) {
+	all, err := serverSnapshotResource.list(ctx, l.get, url.Values{"server": {server}})
+	if err != nil {
+		return clusterapi.ServerSnapshot{}, err
+	}
+	return resolve("snapshot", name, all, func(n clusterapi.ServerSnapshot) named { return named{n.ID, n.Name} })
+}
+
+// whileSnapshot waits until a snapshot has left a status, and returns its fault as an error.
+func (w *backupWait) whileSnapshot(cmd *cobra.Command, l *clusterClient, n *clusterapi.ServerSnapshot, status string) error {
+	return w.until(cmd, "snapshot "+n.Name, func(ctx context.Context) (workState, error) {
+		now, err := serverSnapshotResource.send(ctx, l, http.MethodGet, "/"+n.ID, nil)
+		if err != nil {
+			return workState{}, err
+		}
+		if *n = now; n.Status != status && n.Fault != "" {
+			return workState{}, &apiError{status: http.StatusConflict, message: n.Fault}
+		}
+		return workState{text: status, percent: -1, done: n.Status != status}, nil
+	})
+}
+
+func newSnapshotCreateCommand() *cobra.Command {
+	var req clusterapi.NewServerSnapshot
+	var w backupWait
+	cmd := clusterCommand("create SERVER NAME", "Take a snapshot of a server", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		req.Server, req.Name = args[0], args[1]
+		n, err := serverSnapshotResource.send(cmd.Context(), l, http.MethodPost, "", req)
+		if err != nil {
+			return err
+		}
+		if err := w.whileSnapshot(cmd, l, &n, "creating"); err != nil {
+			return err
+		}
+		return serverSnapshotResource.print(l, n)
+	})
+	cmd.Flags().StringVar(&req.Description, "description", "", "description of the snapshot")
+	return w.addFlags(cmd)
+}
+
+func newSnapshotRollbackCommand() *cobra.Command {
+	var w backupWait
+	cmd := clusterCommand("rollback SERVER NAME", "Roll a server back to a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
+		if err != nil {
+			return err
+		}
+		return w.restoreSnapshot(cmd, l, n, "rollback", nil)
+	})
+	cmd.Long = `Roll a server back to a snapshot. What was written to its disks and volumes since then is lost, and a
+running server is restarted. If the rollback fails, the server keeps its data.`
+	return w.addFlags(cmd)
+}
+
+// restoreSnapshot requests a rollback or a clone, and waits until the disks are written.
+func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clusterapi.ServerSnapshot, action string, body any) error {
+	var res struct{ Restore clusterapi.Restore }
+	if err := l.call(cmd.Context(), http.MethodPost, serverSnapshotResource.path()+"/"+n.ID+"/"+action, body, &res); err != nil {
+		return err
+	}
+	if err := w.whileSnapshot(cmd, l, &n, "restoring"); err != nil {
+		return err
+	}
+	if !w.skip {
+		printLine(l.text, "Server %s now has the disks of snapshot %s.", res.Restore.ServerID, n.Name)
+	}
+	return l.out.result(res.Restore)
+}
+
+func newServerCloneCommand() *cobra.Command {
+	var name string
+	cmd := clusterCommand("clone SERVER NEW", "Create a server from a copy of another", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clusterapi.NewClone{Name: args[1]}}
+		if name != "" {
+			n, err := l.findServerSnapshot(ctx, args[0], name)
+			if err != nil {
+				return err
+			}
+			return w.restoreSnapshot(cmd, l, n, "clone", body)
+		}
+		n, err := serverSnapshotResource.send(ctx, l, http.MethodPost, "", clusterapi.NewServerSnapshot{
+			Server: args[0], Name: "clone-" + time.Now().UTC().Format("20060102-150405"), Description: "temporary, for a clone",
+		})
+		if err != nil {
+			return err
+		}
+		if err = w.whileSnapshot(cmd, l, &n, "creating"); err == nil {
+			err = w.restoreSnapshot(cmd, l, n, "clone", body)
+		}
+		if left := l.call(ctx, http.MethodDelete, serverSnapshotResource.path()+"/"+n.ID, nil, nil); left != nil {
+			err = errors.Join(err, fmt.Errorf("delete the temporary snapshot %s: %w", n.Name, left))
+		}
+		return err
+	})
+	cmd.Flags().StringVar(&name, "from-snapshot", "", "clone this snapshot of the server (default: a temporary one that is taken now)")
+	return cmd
+}

@@ -1,0 +1,222 @@
+package snapshots
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/images"
+	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/internal/volumes"
+	"github.com/kilonova/kilonova/node/operate"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+const (
+	stopWithin     = 3 * time.Second // for work that hangs on a file system once Run is to end
+	maxDetailBytes = 1024
+
+	// reportMoveAfter is the failure of a move that is reported. Earlier ones may be a view that lags.
+	reportMoveAfter = 4
+)
+
+// The failpoints of this package. Their scopes are the IDs of the snapshot and of its server.
+const (
+	PointOpened  = "snapshots/opened"  // the point in time is fixed, and no disk is stored yet
+	PointWritten = "snapshots/written" // a copy is created, fetched or removed, and not reported
+)
+
+// Points lists the failpoints of this package.
+func Points() []string { return []string{PointOpened, PointWritten} }
+
+var retryDelay = backoff.Policy{Min: 500 * time.Millisecond, Max: time.Minute}
+
+// Config holds the dependencies of Run.
+type Config struct {
+	Node     cluster.NodeID
+	Cluster  loop.Cluster
+	Driver   virt.Backups       // nil if the hypervisor cannot read disks
+	Firmware virt.FirmwareFiles // nil if guests have no such state
+	Volumes  *volumes.Loop
+	Images   *images.Store
+	Sources  operate.DiskSources
+	DataDir  string
+	Log      *slog.Logger
+
+	fetching chan struct{} // Copies take turns, so that each one checks the space that is really left.
+}
+
+// task is the work at one location of a snapshot.
+type task struct {
+	at     cluster.VolumePlace
+	remove bool
+	pools  bool
+}
+
+// taskOf returns what a node has to do next for a snapshot. Removals come first, as they free space.
+func taskOf(n *cluster.ServerSnapshot, node cluster.NodeID) task {
+	for _, o := range n.Files.Obsolete {
+		if o.At.Node == node {
+			return task{at: o.At, remove: true, pools: o.Pools}
+		}
+	}
+	if n.Files.Next.Node == node {
+		return task{at: n.Files.Next}
+	}
+	return task{at: n.Files.At}
+}
+
+type worker struct {
+	task   task
+	cancel context.CancelFunc
+}
+
+// Run works until ctx ends.
+func Run(ctx context.Context, c Config) {
+	var wg sync.WaitGroup
+	c.fetching = make(chan struct{}, 1)
+	workers, ended := map[string]worker{}, make(chan string)
+	for ctx.Err() == nil {
+		view, changed := c.Cluster.Latest()
+		wanted := map[string]task{}
+		for n := range view.ServerSnapshotWork(c.Node) {
+			t := taskOf(n, c.Node)
+			wanted[n.ID] = t
+			if _, busy := workers[n.ID]; busy {
+				continue
+			}
+			own, cancel := context.WithCancel(ctx)
+			workers[n.ID] = worker{t, cancel}
+			wg.Go(func() {
+				c.work(own, n.ID, t)
+				<-own.Done() // Until the view shows the result, another worker would only repeat it.
+				select {
+				case ended <- n.ID:
+				case <-ctx.Done():
+				}
+			})
+		}
+		for id, w := range workers {
+			if wanted[id] != w.task {
+				w.cancel()
+			}
+		}
+		select {
+		case <-changed:
+		case id := <-ended:
+			delete(workers, id)
+		case <-ctx.Done():
+		}
+	}
+	stopping, cancel := context.WithTimeout(context.Background(), stopWithin)
+	defer cancel()
+	if abandon.On(stopping, func() error { wg.Wait(); return nil }) != nil {
+		c.Log.Warn("server snapshots are blocked on storage, stopping without them")
+	}
+}
+
+// work repeats a task until its result is committed or it is no longer wanted.
+func (c *Config) work(ctx context.Context, id string, t task) {
+	for failures := 1; ; failures++ {
+		err := c.attempt(ctx, id, t)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		c.Log.Warn("failed to work on a server snapshot, will retry", "snapshot", id, "removal", t.remove, "err", err)
+		if failures == reportMoveAfter && !t.remove {
+			o := failure(err)
+			o.ID, o.At = id, t.at
+			_ = loop.Propose(ctx, c.Cluster, o) // The log has the error, and the task is retried in any case.
+		}
+		backoff.Sleep(ctx, retryDelay.After(failures))
+	}
+}
+
+func (c *Config) attempt(ctx context.Context, id string, t task) error {
+	view, err := c.Cluster.Read(ctx)
+	if err != nil {
+		return err
+	}
+	n, ok := view.ServerSnapshot(id)
+	o := &cluster.ReportServerSnapshot{Done: !t.remove, Removed: t.remove}
+	if !ok || taskOf(n, c.Node) != t {
+		return nil
+	}
+	switch ctx = failpoint.Within(ctx, id, string(n.Server)); {
+	case t.remove:
+		err = c.remove(ctx, n, t)
+	case t.at == n.Files.Next:
+		err = c.fetch(ctx, n)
+	case n.Status == cluster.ServerSnapshotCreating:
+		o, err = c.create(ctx, n)
+	default:
+		return nil
+	}
+	if err == nil {
+		err = failpoint.Hit(ctx, PointWritten)
+	}
+	if err != nil {
+		return err
+	}
+	o.ID, o.At = id, t.at
+	if err := loop.Commit(ctx, c.Cluster, o); !loop.Superseded(err) {
+		return err
+	}
+	return nil
+}
+
+func (c *Config) remove(ctx context.Context, n *cluster.ServerSnapshot, t task) (err error) {
+	for i, d := range n.Disks {
+		if d.Pool == "" || t.pools {
+			err = errors.Join(err, c.Volumes.RemoveSnapshotDisk(ctx, d.Pool, n.DiskName(i, t.at.Place)))
+		}
+	}
+	return err
+}
+
+// fetch copies a snapshot's files from the node that has them.
+func (c *Config) fetch(ctx context.Context, n *cluster.ServerSnapshot) error {
+	select {
+	case c.fetching <- struct{}{}:
+		defer func() { <-c.fetching }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	// The server was placed here without regard to its snapshots. They must not take space that is
+	// promised to other disks.
+	view, _ := c.Cluster.Latest()
+	if self, ok := view.Node(c.Node); ok && view.Allocated(c.Node).DiskGiB > self.Capacity.Limit().DiskGiB {
+		return fmt.Errorf("the disks and snapshots on this node exceed its capacity: %w", disk.ErrFull)
+	}
+	if img, ok := n.Base(); ok { // If the image was deleted, the old node may have its only data.
+		if _, err := c.Images.RootBase(ctx, img); err != nil {
+			return err
+		}
+	}
+	for i, d := range n.Disks {
+		if d.Pool != "" {
+			continue
+		}
+		from, err := operate.OpenSnapshotDisk(ctx, c.Sources, n, i, c.Log)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.Volumes.StoreSnapshotDisk(ctx, n.DiskName(i, n.Files.Next.Place), nil, from), from.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func failure(err error) *cluster.ReportServerSnapshot {
+	return &cluster.ReportServerSnapshot{Error: explain(err), Detail: printable.Text(err.Error(), maxDetailBytes)}
+}
