@@ -50,7 +50,7 @@ func (b *bench) backupPauses(ctx context.Context, t *labCluster, n *cloud.Node, 
 	if err != nil {
 		return err
 	}
-	var paused, stalled, control []float64
+	var stalled, control []float64
 	for run := 0; run < b.runs && err == nil; run++ {
 		began := time.Now()
 		stall, backupErr := stallDuring(ctx, n, server, func() error { return t.backUp(ctx, server) })
@@ -59,11 +59,7 @@ func (b *bench) backupPauses(ctx context.Context, t *labCluster, n *cloud.Node, 
 		stalled, control, err = append(stalled, millis(stall)), append(control, millis(idle)), errors.Join(backupErr, idleErr)
 	}
 	during := w.stop()
-	log, logErr := n.Daemon.Log()
-	for _, m := range briefPause.FindAllStringSubmatch(log, -1) {
-		took, parseErr := time.ParseDuration(m[1])
-		paused, err = append(paused, millis(took)), errors.Join(err, parseErr)
-	}
+	paused, logErr := briefPauses(n)
 	if err := errors.Join(err, logErr); err != nil {
 		return err
 	}
@@ -77,6 +73,16 @@ func (b *bench) backupPauses(ctx context.Context, t *labCluster, n *cloud.Node, 
 		figure{Name: name + "longest stall without a backup", Unit: "ms", Values: control, During: during},
 	)
 	return nil
+}
+
+// briefPauses returns the pauses that a node has logged, in milliseconds.
+func briefPauses(n *cloud.Node) (paused []float64, err error) {
+	log, err := n.Daemon.Log()
+	for _, m := range briefPause.FindAllStringSubmatch(log, -1) {
+		took, parseErr := time.ParseDuration(m[1])
+		paused, err = append(paused, millis(took)), errors.Join(err, parseErr)
+	}
+	return paused, err
 }
 
 // stallMargin is how long the guest is watched before and after the action.

@@ -174,6 +174,7 @@ func measurements() []measurement {
 		{"cold", "resizes and cold migrations of a stopped server, compared with virsh", measureCold},
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
+		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},

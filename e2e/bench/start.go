@@ -30,7 +30,11 @@ const (
 
 // withLabCluster calls act with a new cluster on lab hosts with real libvirt. The nodes get flags
 // in addition to their usual ones.
-func (b *bench) withLabCluster(ctx context.Context, nodes int, flags []string, act func(*labCluster) error) (err error) {
+func (b *bench) withLabCluster(ctx context.Context, nodes int, flags []string, act func(*labCluster) error) error {
+	return b.withLabOptions(ctx, cloud.Options{Nodes: nodes, Flags: flags}, act)
+}
+
+func (b *bench) withLabOptions(ctx context.Context, o cloud.Options, act func(*labCluster) error) (err error) {
 	b.close() // its nodes would only take processor time
 	if os.Geteuid() != 0 {
 		b.note("skipped: measurements with libvirt need root")
@@ -40,7 +44,8 @@ func (b *bench) withLabCluster(ctx context.Context, nodes int, flags []string, a
 	if err != nil {
 		return err
 	}
-	c, err := cloud.Up(ctx, cloud.Options{Binary: b.binary, Nodes: nodes, Flags: append([]string{"--log-level", "debug"}, flags...)})
+	o.Binary, o.Flags = b.binary, append([]string{"--log-level", "debug"}, o.Flags...)
+	c, err := cloud.Up(ctx, o)
 	if err != nil {
 		return err
 	}

@@ -150,6 +150,8 @@ func imageOperations() []operation {
 		{name: "snapshot", action: "createImage", do: snapshot, done: active, undone: active, memory: true},
 		{name: "snapshot-volumes", action: "createImage", before: []step{{makeVolume, ""}, {attachVolume, "ACTIVE"}, {volumeAttached, ""}}, do: snapshot,
 			also: imageWhole, done: active, undone: active, memory: true, volume: true},
+		{name: "rollback", action: "rollbackSnapshot", do: step{rollBack, "ACTIVE"}, done: active, undone: active, anew: true},
+		{name: "rollback-volume", action: "rollbackSnapshot", do: step{rollBack, "ACTIVE"}, done: active, undone: active, volume: true},
 		{name: "backup", action: "createBackup", do: step{takeBackup, "ACTIVE"}, done: active, undone: active, memory: true},
 		{name: "backup-volume", action: "createBackup", do: step{takeBackup, "ACTIVE"}, also: imageWhole, done: active, undone: active, memory: true, volume: true},
 		{name: "shelve", action: "shelve", do: shelve, done: away, undone: active},

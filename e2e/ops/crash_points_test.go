@@ -51,6 +51,9 @@ var unmetPlaces = map[string]string{
 	"volumes/revert-volume/after":    "as before it",
 	"volumes/take-snapshot/before":   "only a drain moves a snapshot to another node",
 	"volumes/take-snapshot/after":    "as before it",
+	"snapshots/opened":               "e2e/backups kills the daemon there",
+	"snapshots/written":              "as before it",
+	"restores/snapshot/written":      "none of them rolls a server back",
 }
 
 // Nine guests live on three nodes. Each counts on its disk and on a second one, which is a volume; three of them boot from a volume, too. First each of them goes through one operation

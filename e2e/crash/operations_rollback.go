@@ -1,0 +1,49 @@
+package crash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+const serverSnapshots = "/cluster/v1/server-snapshots"
+
+// rollBack takes a snapshot of the trial's server, rolls the server back to it, and deletes it. While a
+// fault has taken the host's hypervisor away, both are refused or fail, so they are requested again.
+func rollBack(ctx context.Context, p *trial) error {
+	var got struct {
+		Snapshot struct{ ID, Status, Fault string } `json:"server_snapshot"`
+	}
+	n := &got.Snapshot
+	awaitEnd := func(status string) error {
+		return p.runner.cluster.poll(ctx, func() error {
+			err := p.api().get(ctx, serverSnapshots+"/"+n.ID, &got)
+			if err == nil && n.Status == status {
+				err = fmt.Errorf("snapshot %s is %s", n.ID, status)
+			}
+			return err
+		})
+	}
+	err := p.runner.cluster.poll(ctx, func() error {
+		body := map[string]any{"server_snapshot": map[string]any{"server": p.id, "name": "before"}}
+		err := p.api().post(ctx, serverSnapshots, body, &got)
+		if err == nil {
+			err = awaitEnd("creating")
+		}
+		if err == nil && n.Status != "available" {
+			err = errors.New(n.Fault)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := p.runner.cluster.poll(ctx, func() error { return p.api().post(ctx, serverSnapshots+"/"+n.ID+"/rollback", nil, nil) }); err != nil {
+		return err
+	}
+	if err := awaitEnd("restoring"); err != nil {
+		return err
+	}
+	return p.api().ask(ctx, http.MethodDelete, serverSnapshots+"/"+n.ID, nil, nil)
+}
