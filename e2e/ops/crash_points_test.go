@@ -4,6 +4,7 @@ import (
 	"flag"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,14 +27,17 @@ var (
 const (
 	castSize    = 6 // guests with a disk of their own, and so trials with them at the same time
 	volumedSize = 3 // guests that boot from a volume, beside them
-	fewer       = 3 // when it is tried again what the others did not let happen
-	maxRetries  = 3 // how often that is tried
 	mostInAir   = 2 // live migrations that are run at the same time
 	placesLimit = 6 * time.Hour
 	hostDisk    = 32 << 10 // MiB: for the volumes of all guests, wherever they are, and those that are made of them
 
 	volumedName = "volumed" // begins the names of those that boot from a volume
 )
+
+// retrySizes are the wave sizes of the rounds that repeat the cases whose crash point was not
+// reached. The usual reason is that another case's fault ended the operation early, so the last
+// round runs each case alone.
+var retrySizes = []int{3, 3, 1}
 
 // unmetPlaces are those that none of the operations comes by that are run here, each with its reason. Package e2e/crash comes by most of them, with simulated
 // guests.
@@ -81,9 +85,9 @@ func TestOperations_AtEveryPlace(t *testing.T) {
 	}
 	t.Logf("%d of %d are played", len(part), len(all))
 	missed := runWaves(t, part, castSize)
-	for range maxRetries {
+	for _, size := range retrySizes {
 		if len(missed) > 0 && !*fewPlaces {
-			missed = runWaves(t, missed, fewer)
+			missed = runWaves(t, missed, size)
 		}
 	}
 	switch {
@@ -91,13 +95,20 @@ func TestOperations_AtEveryPlace(t *testing.T) {
 		t.Error("no fault was injected")
 	case !*fewPlaces:
 		for _, c := range missed {
-			if c.Hit > 1 { // something had to be tried again in the dry run, and never since
-				t.Logf("%s: it was never come by there so often again", c)
+			if dependsOnTiming(c) {
+				t.Logf("%s: only the dry run reached this point", c)
 				continue
 			}
-			t.Errorf("%s: it was never come by there again", c)
+			t.Errorf("%s: the point was never reached, so the fault was not injected", c)
 		}
 	}
+}
+
+// dependsOnTiming reports whether an operation can succeed without reaching the case's crash point.
+// A point is reached a second time when a step is retried. After a live migration libvirt removes
+// the source domain itself, and the reconciler does so too only if its listing still shows it.
+func dependsOnTiming(c crashpoint.Case) bool {
+	return c.Hit > 1 || c.Operation == liveMigrate && strings.HasPrefix(c.Point, "reconcile/remove/")
 }
 
 // dryRun runs each operation without a fault, and returns every case at the crash points that they
