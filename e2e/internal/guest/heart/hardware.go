@@ -13,6 +13,27 @@ import (
 // hardware is the disks and NICs that the guest has: a line for each, by its device.
 type hardware map[string]string
 
+// A search of the hardware takes hundreds of system calls, which are slow on an emulated processor.
+const (
+	searchesAfterChange = 3  // A device may be announced before it is ready.
+	searchEvery         = 10 // for changes that the kernel does not announce
+)
+
+// changeDetector decides when the hardware is searched.
+type changeDetector struct {
+	last  string
+	quiet int // calls of due since the last change
+}
+
+// due reports whether devices or addresses may have changed.
+func (d *changeDetector) due() bool {
+	now := fact("/sys/kernel/uevent_seqnum") + fact("/proc/net/route")
+	if d.quiet++; now != d.last {
+		d.last, d.quiet = now, 0
+	}
+	return d.quiet < searchesAfterChange || d.quiet%searchEvery == 0
+}
+
 // look prints which disks and NICs have come, gone or changed since the last look.
 func (h *heart) look(before hardware) hardware {
 	now := hardware{}

@@ -36,6 +36,7 @@ func main() {
 		fmt.Println("mount what the kernel tells:", err)
 		os.Exit(1) // The kernel says that process 1 is gone.
 	}
+	slowMonitor()
 	out, err := os.OpenFile(consoleTTY, os.O_WRONLY|syscall.O_NOCTTY, 0)
 	if err != nil {
 		os.Exit(1)
@@ -164,9 +165,10 @@ func (h *heart) userData(script []byte) {
 // run counts until the guest is told to leave.
 func (h *heart) run() {
 	seen := hardware{}
+	var changes changeDetector
 	every := time.NewTicker(beat)
 	for n := 0; ; n++ {
-		if n%lookEvery == 0 {
+		if n%lookEvery == 0 && changes.due() {
 			h.drivers.look()
 			seen = h.look(seen)
 			if h.tallies != nil {

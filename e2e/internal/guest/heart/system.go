@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -112,4 +113,18 @@ func quieten() {
 	}
 	t.Lflag &^= syscall.ECHO
 	_, _, _ = syscall.Syscall(syscall.SYS_IOCTL, f.Fd(), syscall.TCSETS, uintptr(unsafe.Pointer(&t)))
+}
+
+// slowMonitor lets the kernel delay the timers of Go's monitor thread, which is the first that the
+// runtime starts. While the program runs, that thread otherwise wakes every 20 microseconds, and
+// each timer interrupt is expensive on an emulated processor.
+func slowMonitor() {
+	threads, _ := os.ReadDir("/proc/self/task")
+	monitor := 0
+	for _, t := range threads {
+		if id, _ := strconv.Atoi(t.Name()); id != os.Getpid() && (monitor == 0 || id < monitor) {
+			monitor = id
+		}
+	}
+	_ = os.WriteFile("/proc/"+strconv.Itoa(monitor)+"/timerslack_ns", []byte("20000000"), 0) // It only saves time.
 }
