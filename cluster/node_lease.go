@@ -96,6 +96,8 @@ type Settings struct {
 
 	Tunnel TunnelSettings `json:"tunnel,omitzero"`
 
+	CustomSizes CustomSizeSettings `json:"custom_sizes,omitzero"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }

@@ -134,6 +134,9 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 		} else if err := s.t.checkTunnelSettings(present.Tunnel, next.Tunnel); err != nil {
 			return nil, err
 		}
+		if !s.t.allKnow(CustomSizeCommands) {
+			next.CustomSizes = present.CustomSizes
+		}
 		next.NeutronDefaults = next.NeutronDefaults && s.t.allKnow(NetworkingCommands)
 		if next.Former = present.Former; present.Lease != next.Lease {
 			next.Former = max(present.Former, present.Lease.Dead)

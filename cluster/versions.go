@@ -223,6 +223,9 @@ const (
 	// CABundleCommands gates lists of CA certificates that are as long as a distribution's bundle.
 	CABundleCommands uint32 = 15
 
+	// CustomSizeCommands gates Settings.CustomSizes.
+	CustomSizeCommands uint32 = 15
+
 	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
 	CephLayoutCommands uint32 = 15
 

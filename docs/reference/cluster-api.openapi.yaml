@@ -3357,6 +3357,11 @@ components:
       properties:
         api_address:
           type: string
+        custom_max_disk_gib:
+          format: int64
+          type: integer
+        custom_sizes:
+          type: boolean
         lease_dead:
           type: string
         lease_dead_former:

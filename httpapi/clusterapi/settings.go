@@ -29,6 +29,9 @@ type Settings struct {
 
 	TunnelPort *int   `json:"tunnel_port,omitempty"` // the UDP port of VXLAN
 	VNIRange   string `json:"vni_range,omitempty"`   // FIRST-LAST, for new private networks and routers
+
+	CustomSizes   *bool  `json:"custom_sizes,omitempty"`        // members may ask for sizes that no flavor has
+	CustomDiskGiB *int64 `json:"custom_max_disk_gib,omitempty"` // the largest root disk of such a size
 }
 
 // The values of Settings.NetworkDefaults.
@@ -65,6 +68,8 @@ func renderSettings(s cluster.Settings) Settings {
 		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress,
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
+	diskLimit := s.CustomSizes.DiskLimitGiB()
+	out.CustomSizes, out.CustomDiskGiB = &s.CustomSizes.Allowed, &diskLimit
 	if s.NeutronDefaults {
 		out.NetworkDefaults = NeutronDefaults
 	}
@@ -101,6 +106,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil {
 			next.Tunnel, err = body.Settings.changeTunnel(v)
+		}
+		if err == nil {
+			next.CustomSizes, err = body.Settings.changeCustomSizes(v)
 		}
 		changed = next
 		return &cluster.PutSettings{Settings: next}, err

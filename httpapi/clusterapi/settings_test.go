@@ -51,6 +51,11 @@ func TestSettings_AreShownAndChanged(t *testing.T) {
 			t.Errorf("the network defaults are %q, want %q", got.Settings.NetworkDefaults, defaults)
 		}
 	}
+	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"custom_sizes":true,"custom_max_disk_gib":50}}`, nil)
+	if a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"restarts":3}}`, &got); !*got.Settings.CustomSizes || *got.Settings.CustomDiskGiB != 50 {
+		t.Errorf("the settings for custom sizes are %+v", a.Local().Settings().CustomSizes)
+	}
+	a.refused(http.StatusBadRequest, "badRequest", "from 1 through", "PUT", "/settings", `{"settings":{"custom_max_disk_gib":0}}`)
 	a.refused(http.StatusBadRequest, "badRequest", "want flat or neutron", "PUT", "/settings", `{"settings":{"network_defaults":"x"}}`)
 	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"tunnel_port":8472,"vni_range":"5000 : 5999"}}`, nil)
 	if a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"restarts":3}}`, &got); *got.Settings.TunnelPort != 8472 || got.Settings.VNIRange != "5000-5999" {

@@ -43,7 +43,7 @@ func resizeServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	if err := c.nodeAnswers(in); err != nil {
 		return err
 	}
-	f, err := c.usableFlavor(string(body.Flavor))
+	f, err := c.resizeFlavor(in, string(body.Flavor))
 	if err != nil {
 		return err
 	}
@@ -84,15 +84,8 @@ func resizeServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 
 // usableFlavor finds a flavor that the caller may use for a server.
 func (c *call) usableFlavor(ref string) (*cluster.Flavor, error) {
-	id := lastPart(ref)
-	f, ok := c.View.Flavor(cluster.FlavorID(id))
-	if !ok || !c.seesFlavor(f) || f.Disabled {
-		return nil, bad("Flavor %s could not be found.", id)
-	}
-	if _, err := cluster.ReadTuning(f.ExtraSpecs); err != nil && c.first() {
-		return nil, bad("Flavor %s cannot be used: %v.", f.Name, err)
-	}
-	return f, nil
+	f, _, err := c.deriveFlavor(ref, nil)
+	return f, err
 }
 
 // nodeAnswers refuses what a server's node would have to do now, when it is down: nobody would do it. Users are not told which

@@ -16,7 +16,7 @@ var extraSpecs = schema.Map(`^[a-zA-Z0-9-_:. ]{1,255}$`, &schema.Schema{Types: [
 const maxExtraSpecs = 128
 
 func (c *call) listExtraSpecs() error {
-	f, err := c.flavor()
+	f, err := c.shownFlavor()
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (c *call) listExtraSpecs() error {
 }
 
 func (c *call) showExtraSpec() error {
-	f, err := c.flavor()
+	f, err := c.shownFlavor()
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (c *call) deleteExtraSpec() error {
 }
 
 func (c *call) listFlavorAccess() error {
-	f, err := c.flavor()
+	f, err := c.shownFlavor()
 	if err != nil {
 		return err
 	}

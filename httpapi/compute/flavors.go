@@ -152,7 +152,7 @@ func sortFlavors(all []*cluster.Flavor, by []rest.Sort) {
 }
 
 func (c *call) showFlavor() error {
-	f, err := c.flavor()
+	f, err := c.shownFlavor()
 	if err != nil {
 		return err
 	}

@@ -128,8 +128,8 @@ func (o *order) bootFromVolume() error {
 	} else {
 		b = o.volumeBootSource(o.imageMetadata(o.root), image)
 	}
-	f, ok := o.View.Flavor(cluster.FlavorID(lastPart(string(o.want.Flavor))))
-	if ok && image != nil && f.MemoryMiB < image.Format.MinRAMMiB {
+	f, _ := o.findFlavor(cluster.FlavorID(lastPart(string(o.want.Flavor))), nil)
+	if f != nil && image != nil && f.MemoryMiB < image.Format.MinRAMMiB {
 		return bad("Flavor's memory is too small for requested image.")
 	}
 	b.ConfigDrv, b.Volume, b.MinDiskGiB = o.spec.Boot.ConfigDrv, true, 0

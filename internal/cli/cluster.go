@@ -44,6 +44,7 @@ func neutronDefaults(value, backup string) (bool, error) {
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange string
 	var restarts, reserve, tunnelPort int
+	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange}
@@ -59,6 +60,7 @@ func newSettingsCommand() *cobra.Command {
 		if cmd.Flags().Changed("api-address") {
 			want.APIAddress = &apiAddress
 		}
+		sizes.apply(cmd, &want)
 		var err error
 		if want == (clusterapi.Settings{}) {
 			err = l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/settings", &res)
@@ -99,6 +101,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&vniRange, "vni-range", "", vniRangeUsage+", as FIRST-LAST")
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
+	sizes.add(cmd)
 	return cmd
 }
 
@@ -123,6 +126,7 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	if s.TunnelPort != nil {
 		fmt.Fprintf(w, "tunnel-port\t%d\t%s\nvni-range\t%s\t%s\n", *s.TunnelPort, tunnelPortUsage, s.VNIRange, vniRangeUsage)
 	}
+	printCustomSizes(w, s)
 }
 
 func newConfirmDeadCommand() *cobra.Command {

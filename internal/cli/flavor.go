@@ -5,12 +5,18 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 var flavorResource = resource[flavors.Flavor]{
 	kind: "flavor", service: (*cloud).compute, key: "flavor", listPath: "flavors/detail?is_public=None",
 	columns: flavorColumns, details: flavorDetails,
 	named: func(f flavors.Flavor) named { return named{f.ID, f.Name} },
+	unlisted: func(arg string) bool {
+		_, custom := cluster.ParseCustomSize(cluster.FlavorID(arg))
+		return custom
+	},
 }
 
 func newFlavorCommand() *cobra.Command {

@@ -36,6 +36,9 @@ type resource[T any] struct {
 	// then reads only the objects that match.
 	nameFilter func(name string) string
 
+	// unlisted, if set, reports whether an argument may be the ID of an object that lists leave out.
+	unlisted func(arg string) bool
+
 	// project, if set, makes a name mean the object of the token's project before those of others.
 	project func(T) string
 
@@ -114,6 +117,11 @@ func (r resource[T]) names(ctx context.Context, c *cloud) ([]string, error) {
 
 // find finds an object by its ID, or else by its name.
 func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, err error) {
+	if r.unlisted != nil && r.unlisted(arg) {
+		if found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil); !isMissing(err) {
+			return found, doing("find "+r.singular()+" "+arg, err)
+		}
+	}
 	query := url.Values{}
 	if r.nameFilter != nil {
 		if isUUID(arg) {

@@ -21,7 +21,7 @@ const maxUserData = 65535 / 4 * 3
 // serverRequest is what the flags of `server create` say.
 type serverRequest struct {
 	boot       bootFlags
-	flavor     string
+	size       sizeFlags
 	ports      []string
 	networks   []string
 	groups     []string
@@ -36,18 +36,25 @@ type serverRequest struct {
 func newServerCreateCommand(f *cloudFlags) *cobra.Command {
 	var q serverRequest
 	cmd := f.command("create NAME", "Create a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		if err := q.size.checkNew(cmd, q.boot); err != nil {
+			return err
+		}
 		return c.createServers(cmd.Context(), args[0], q)
 	})
 	cmd.Long = `Creates a server. With --count, it creates several identical ones named NAME-1, NAME-2 and so on.
 
+Its size is a flavor, or --vcpus, --ram and --disk if the cluster allows custom sizes. Together with
+--flavor, those flags replace single values of the flavor.
+
 The command returns as soon as the cluster has accepted the request. With --wait, it returns when
 the server is running, and fails if the server cannot start.`
 	cmd.Example = `  kilonova server create --image debian-12 --flavor small --network lan --key-name me --wait web-1
+  kilonova server create --image debian-12 --vcpus 4 --ram 6144 --disk 50 files
   kilonova server create --image debian-12 --flavor small --network lan --user-data cloud-init.yaml --count 3 web
   kilonova server create --image debian-12 --boot-from-volume 20 --volume-type shared --flavor small --property kilonova:ha=true db`
 	fl := cmd.Flags()
 	q.boot.add(f, cmd)
-	fl.StringVar(&q.flavor, "flavor", "", "flavor, by name or ID")
+	q.size.add(f, cmd)
 	fl.StringArrayVar(&q.networks, "network", nil, "network, by name or ID, or none; may be given more than once (default: the only network, or a new one)")
 	fl.StringArrayVar(&q.ports, "port", nil, "existing port, by name or ID; may be given more than once")
 	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: the group named default)")
@@ -58,8 +65,7 @@ the server is running, and fails if the server cannot start.`
 	fl.StringVar(&q.host, "host", "", "node to run on (administrators only)")
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
 	q.wait.add(cmd)
-	required(cmd, "flavor")
-	f.completeFlags(cmd, map[string]string{"port": "PORT", "flavor": "FLAVOR", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
+	f.completeFlags(cmd, map[string]string{"port": "PORT", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
 	return cmd
 }
 
@@ -166,11 +172,9 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest)
 	if err := q.boot.apply(ctx, c, &opts); err != nil {
 		return opts, err
 	}
-	flavor, err := flavorResource.find(ctx, c, q.flavor)
-	if err != nil {
+	if opts.FlavorRef, err = q.size.flavorRef(ctx, c); err != nil {
 		return opts, err
 	}
-	opts.FlavorRef = flavor.ID
 	opts.Networks, err = c.nics(ctx, q.networks, q.ports)
 	return opts, err
 }

@@ -13,24 +13,29 @@ const statusMoved = "VERIFY_RESIZE"
 
 func newResizeCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
-	var flavor string
-	cmd := f.command("resize SERVER", "Change the flavor of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		to, err := flavorResource.find(cmd.Context(), c, flavor)
+	var size sizeFlags
+	cmd := f.command("resize SERVER", "Change the size of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+		if err := size.check(cmd); err != nil {
+			return err
+		}
+		to, err := size.flavorRef(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
 		return c.serverActionOn(cmd.Context(), args[0], "resize", statusMoved, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
-			return servers.Resize(ctx, s, id, servers.ResizeOpts{FlavorRef: to.ID}).ExtractErr()
+			return servers.Resize(ctx, s, id, servers.ResizeOpts{FlavorRef: to}).ExtractErr()
 		})
 	})
 	cmd.Long = `Changes the flavor of a server, on the same node or another one. The server is shut down during the
 resize. It then runs with the new flavor and waits for "kilonova server confirm" or
-"kilonova server revert". Its old disk is kept until then.`
-	cmd.Example = `  kilonova server resize web-1 --flavor large --wait && kilonova server confirm web-1`
-	cmd.Flags().StringVar(&flavor, "flavor", "", "the new flavor, by name or ID")
+"kilonova server revert". Its old disk is kept until then.
+
+If the cluster allows custom sizes, --vcpus, --ram and --disk change single values. Without --flavor,
+the server keeps its other values and its extra specs.`
+	cmd.Example = `  kilonova server resize web-1 --flavor large --wait && kilonova server confirm web-1
+  kilonova server resize web-1 --ram 8192`
+	size.add(f, cmd)
 	w.add(cmd)
-	required(cmd, "flavor")
-	f.completeFlags(cmd, map[string]string{"flavor": "FLAVOR"})
 	return cmd
 }
 

@@ -46,6 +46,7 @@ var decoders = map[string]string{
 	"cluster.rawItem.UnmarshalCBOR": "FuzzDecodeEntry",
 	"cluster.decode":                "FuzzDecodeEntry", "cluster.decodeRecord": "FuzzReadState",
 	"cluster.DecodeBackupDescription":                  "FuzzDecodeBackupDescription",
+	"cluster.ParseCustomSize":                          "FuzzParseCustomSize",
 	"internal/rbd.decodeOSDMap":                        "FuzzDecodeOSDMap",
 	"internal/cli.parseCephINI":                        "FuzzParseCephINI",
 	"internal/cli.cloudNetwork.UnmarshalJSON":          "json.Unmarshal alone",

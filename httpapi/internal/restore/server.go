@@ -77,7 +77,7 @@ func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
 			return bad("Flavor %s cannot be used: %v.", f.Name, err)
 		}
 		spec.Flavor = *f.Clone()
-	} else if f, ok := p.View.Flavor(spec.Flavor.ID); ok && !usable(f) {
+	} else if f, ok := p.View.Flavor(spec.Flavor.BaseID()); ok && !usable(f) {
 		return cluster.Errorf(cluster.Forbidden, "The project may no longer use the flavor %s. Give the restore another flavor.", spec.Flavor.Name)
 	}
 	if spec.Flavor.DiskGiB == 0 && !spec.Boot.Volume && !p.Admin {

@@ -1,0 +1,25 @@
+package clusterapi
+
+import (
+	"math"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// changeCustomSizes returns the cluster's settings for custom sizes with the requested changes.
+func (s *Settings) changeCustomSizes(v *cluster.View) (cluster.CustomSizeSettings, error) {
+	next := v.Settings().CustomSizes
+	if s.CustomSizes != nil {
+		next.Allowed = *s.CustomSizes
+	}
+	if n := s.CustomDiskGiB; n != nil && *n != next.DiskLimitGiB() {
+		if *n < 1 || *n > math.MaxInt32 {
+			return next, cluster.Errorf(cluster.Invalid, "custom_max_disk_gib is %d: want a number from 1 through %d", *n, math.MaxInt32)
+		}
+		next.MaxDiskGiB = *n
+	}
+	if next != v.Settings().CustomSizes && !v.AllKnow(cluster.CustomSizeCommands) {
+		return next, cluster.Errorf(cluster.Conflict, "A node runs a version that does not support custom sizes: upgrade it first")
+	}
+	return next, nil
+}
