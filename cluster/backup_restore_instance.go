@@ -87,6 +87,7 @@ func (s backupState) switchServer(r *BackupRestore, firmware FirmwareState) {
 	}
 	in.Mode.Restore, in.Mode.Restored, in.Status.Progress = "", r.Server.Epoch, 0
 	in.Generation++
+	in.renewGenerationID()
 	if s.instance().dropFirmware(in.ID); in.HasFirmwareState() {
 		s.instance().putFirmware(&firmwareRecord{Instance: in.ID, State: firmware})
 	}
@@ -179,8 +180,11 @@ func (t *tables) checkRebuildable(in *Instance) *Error {
 }
 
 // rebuildFromImage has a restored server that is evacuated without its disks start from its image, as
-// any other does.
+// any other does. Every server that starts from its image again gets a new generation ID.
 func (t *tables) rebuildFromImage(in *Instance) {
+	if !in.Spec.Boot.Volume {
+		in.renewGenerationID()
+	}
 	if img, ok := t.storedImage(in.Spec.Image); ok && in.rootIsRestored() {
 		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootDisk, img))
 	}

@@ -36,6 +36,7 @@ type Instance struct {
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
 
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
+	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
 }
 
 // Epochs holds an instance's epochs other than its current one.
@@ -136,6 +137,9 @@ type BootSource struct {
 	// need Version9Commands.
 	EphemeralGiB []int64 `json:"ephemeral_gib,omitempty"`
 	SwapMiB      int64   `json:"swap_mib,omitempty"`
+
+	// Hardware is chosen when the instance is created. A rebuild keeps it.
+	Hardware HardwareVersion `json:"hardware,omitempty"`
 
 	// Layout is nil for instances that were created before DiskLayoutCommands.
 	Layout *DiskLayout `json:"layout,omitempty"`

@@ -43,6 +43,8 @@ type Hardware struct {
 	PackedRing     bool // virtio NICs use the packed layout for their queues
 
 	MaxSockets, MaxCores, MaxThreads int64 // 0: no limit
+
+	Defaults HardwareDefaults
 }
 
 // hardwareReader reads options from an image's properties and a flavor's extra specs.
@@ -144,7 +146,7 @@ func (s *Spec) hardware() (Hardware, *Error) {
 	}
 	r.properties = s.Boot.Properties
 	h := r.read()
-	h.Firmware = s.Boot.Firmware
+	h.Firmware, h.Defaults = s.Boot.Firmware, r.defaults(s.Boot.Hardware)
 	if bus := ParseWord(r.properties["hw_input_bus"]); bus != "" {
 		h.Tablet, h.Keyboard = bus, true
 	} else if ParseWord(r.properties["hw_pointer_model"]) != "ps2mouse" && ParseWord(r.properties["hw_video_model"]) != "none" {

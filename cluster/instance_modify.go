@@ -21,6 +21,8 @@ func (s instanceState) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	in := old.Clone()
 	in.Spec.Image, in.Spec.Boot = o.Image, o.Boot
 	in.Spec.Boot.EphemeralGiB, in.Spec.Boot.SwapMiB = old.Spec.Boot.EphemeralGiB, old.Spec.Boot.SwapMiB
+	in.Spec.Boot.Hardware = old.Spec.Boot.Hardware
+	in.renewGenerationID()
 	o.Change.apply(&in.Spec)
 	if err := firstOf(
 		s.checkImageIs(o.Image),

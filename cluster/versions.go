@@ -235,6 +235,9 @@ const (
 	// NetworkCheckCommands gates the checks and defaults of network resources that version 15 changed.
 	NetworkCheckCommands uint32 = 15
 
+	// HardwareVersionCommands gates BootSource.Hardware and Instance.DiskResets.
+	HardwareVersionCommands uint32 = 15
+
 	// ServerSnapshotCommands gates snapshots of whole servers, rollbacks and clones.
 	ServerSnapshotCommands uint32 = 15
 )

@@ -39,6 +39,8 @@ type Guest struct {
 	Owner       Owner
 	Platform    Platform
 	Layout      *Layout // nil: the driver chooses the buses and the names of the disks
+
+	GenerationID string // the VM generation ID, as a UUID; "": the guest has none
 }
 
 // RootDisk is a qcow2 overlay on a base image that is already on this node.
@@ -47,6 +49,8 @@ type RootDisk struct {
 	Base       string // absolute path of the base image; "": an empty disk
 	BaseFormat string // "raw" or "qcow2": named, never guessed
 	SizeGiB    int64  // virtual size of the overlay; 0: that of the base image
+
+	Subclusters bool // a new overlay is allocated in units of 4 KiB
 }
 
 // RescueDevice is how a rescue disk is attached when the guest's other disks keep their positions.
@@ -134,6 +138,8 @@ type NIC struct {
 	Model      string // "": as the guest's properties say, or that of its other NICs
 	Queues     int    // pairs of queues of a virtio NIC; 0: one
 	PackedRing bool   // a virtio NIC uses the packed layout for its queues
+
+	ReceiveRing int // the entries in each receive queue of a virtio NIC; 0: the hypervisor's default
 
 	Firewall cluster.Firewall // what its groups let through, and from which addresses besides its own it may send; zero: everything, from none
 }

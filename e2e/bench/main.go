@@ -175,6 +175,7 @@ func measurements() []measurement {
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
+		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},

@@ -5,6 +5,7 @@ import "github.com/kilonova/kilonova/cluster"
 // chooseHardware chooses the firmware of new servers, and refuses hardware that they could not get.
 func (o *order) chooseHardware() error {
 	o.spec.Boot.Firmware = o.View.ChooseFirmware(&o.spec)
+	o.spec.Boot.Hardware = o.View.NewHardwareVersion()
 	host, _ := o.View.NodeNamed(o.spec.Scheduling.Host)
 	return o.refuseBadHardware(&o.spec, host)
 }

@@ -30,6 +30,7 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 		Owner:      owner(in, view),
 		Platform:   virt.Platform{Machine: in.MachineType(), WholeHostCPU: !in.Platform.NodeCPU},
 	}
+	g.GenerationID = in.GenerationID()
 	g.Tuning, _ = cluster.ReadTuning(in.Spec.Flavor.ExtraSpecs) // what is not understood was refused when it could be
 	if err := bootFrom(&g, in, images); err != nil {
 		return g, err
@@ -77,6 +78,7 @@ func bootFrom(g *virt.Guest, in *cluster.Instance, images Images) error {
 	var err error
 	g.Root, g.Kernel, err = boot(in.Images, in.Spec.Boot.Properties[cmdlineProperty], images)
 	g.Root.SizeGiB = in.Spec.Flavor.DiskGiB
+	g.Root.Subclusters = g.Root.Base != "" && g.Hardware.Defaults.Subclusters
 	if g.Root.Base == "" && in.Mode.Restored != 0 { // A restored disk has no image to take its size from.
 		g.Root.SizeGiB = cmp.Or(g.Root.SizeGiB, in.Spec.Boot.MinDiskGiB)
 	}

@@ -24,15 +24,19 @@ func shapeNIC(nic *virt.NIC, spec *cluster.Spec) {
 	if queues := NICQueues(spec); queues > 1 {
 		nic.Queues = queues
 	}
-	nic.PackedRing = h.PackedRing
+	nic.PackedRing, nic.ReceiveRing = h.PackedRing, h.Defaults.ReceiveRing
 }
 
 // NICQueues returns how many pairs of queues each NIC of an instance has, which is at least one. The
 // hypervisor can open a NIC's tap device only if the device is multi-queue exactly when this is
 // more than one. A resize or a rebuild can change the number.
 func NICQueues(spec *cluster.Spec) int {
-	if model := spec.Boot.Properties["hw_vif_model"]; model != "" && model != "virtio" || !spec.Hardware().Multiqueue {
+	if model := spec.Boot.Properties["hw_vif_model"]; model != "" && model != "virtio" {
 		return 1
 	}
-	return max(1, int(spec.Flavor.VCPUs))
+	queues := int(spec.Flavor.VCPUs)
+	if h := spec.Hardware(); !h.Multiqueue {
+		queues = min(queues, h.Defaults.MaxNICQueues)
+	}
+	return max(1, queues)
 }

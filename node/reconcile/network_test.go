@@ -97,3 +97,20 @@ func TestLoop_BuildsNothingOnTheBridgeBeforeTheSwitchIsReported(t *testing.T) {
 		}
 	})
 }
+
+// A new instance has a pair of queues for each vCPU up to eight, unless its image says otherwise.
+func TestNICQueues_OfANewInstance(t *testing.T) {
+	for _, c := range []struct {
+		multiqueue  string
+		vcpus, want int
+	}{{"", 1, 1}, {"", 4, 4}, {"", 32, 8}, {"true", 32, 32}, {"false", 4, 1}} {
+		s := cluster.Spec{Flavor: cluster.Flavor{VCPUs: int64(c.vcpus)}}
+		s.Boot = cluster.BootSource{Firmware: cluster.FirmwareBIOS, Hardware: cluster.HardwareV1}
+		if c.multiqueue != "" {
+			s.Boot.Properties = map[string]string{"hw_vif_multiqueue_enabled": c.multiqueue}
+		}
+		if got := NICQueues(&s); got != c.want {
+			t.Errorf("%+v has %d queues", c, got)
+		}
+	}
+}

@@ -35,13 +35,13 @@ const tempSuffix = ".tmp"
 // size of the base, and a size below that is an error. If path exists, the error wraps fs.ErrExist
 // and the file is left alone.
 func CreateOverlay(ctx context.Context, path, base string, baseFormat Format, sizeBytes int64) error {
-	if err := createOverlay(ctx, path, base, baseFormat, sizeBytes); err != nil {
+	if err := createOverlay(ctx, path, base, baseFormat, sizeBytes, plainClusters); err != nil {
 		return fmt.Errorf("create overlay %s: %w", path, err)
 	}
 	return nil
 }
 
-func createOverlay(ctx context.Context, path, base string, baseFormat Format, sizeBytes int64) error {
+func createOverlay(ctx context.Context, path, base string, baseFormat Format, sizeBytes int64, l qcow2Layout) error {
 	if err := checkPaths(path, base); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func createOverlay(ctx context.Context, path, base string, baseFormat Format, si
 	if sizeBytes < under {
 		return fmt.Errorf("size of %d bytes is smaller than the base image's %d", sizeBytes, under)
 	}
-	return create(ctx, path, sizeBytes, base, baseFormat)
+	return create(ctx, path, sizeBytes, base, baseFormat, l)
 }
 
 // CreateEmpty makes a qcow2 file at path that reads as zeros. If path exists, the error wraps fs.ErrExist and
@@ -66,7 +66,7 @@ func createOverlay(ctx context.Context, path, base string, baseFormat Format, si
 func CreateEmpty(ctx context.Context, path string, sizeBytes int64) error {
 	err := checkPaths(path)
 	if err == nil {
-		err = create(ctx, path, sizeBytes, "", "")
+		err = create(ctx, path, sizeBytes, "", "", plainClusters)
 	}
 	if err != nil {
 		return fmt.Errorf("create disk %s: %w", path, err)
@@ -78,11 +78,11 @@ func CreateEmpty(ctx context.Context, path string, sizeBytes int64) error {
 const sector = 512
 
 // create writes a qcow2 image that holds nothing. Like qemu-img, it rounds the size up to whole sectors.
-func create(ctx context.Context, path string, sizeBytes int64, base string, baseFormat Format) error {
+func create(ctx context.Context, path string, sizeBytes int64, base string, baseFormat Format, l qcow2Layout) error {
 	if err := errors.Join(ctx.Err(), checkSize(sizeBytes)); err != nil {
 		return err
 	}
-	image, err := qcow2Image((sizeBytes+sector-1)/sector*sector, base, baseFormat)
+	image, err := l.image((sizeBytes+sector-1)/sector*sector, base, baseFormat)
 	if err != nil {
 		return err
 	}

@@ -213,7 +213,7 @@ func TestInspect_SeesWhatADiskIs(t *testing.T) {
 }
 
 func FuzzReadQCOW2(f *testing.F) {
-	good, err := qcow2Image(mib, "/base", Raw)
+	good, err := plainClusters.image(mib, "/base", Raw)
 	if err != nil {
 		f.Fatal(err)
 	}

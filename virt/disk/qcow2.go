@@ -39,26 +39,40 @@ type qcow2Header struct {
 	crypt    uint32
 }
 
-// qcow2Image renders an image that holds nothing: all that it is before its first write. Its clusters are: header,
+// qcow2Layout says how a new image divides the disk.
+type qcow2Layout struct {
+	clusterBits uint32
+	perL1       int64  // the guest's bytes under one entry of the L1 table
+	features    uint64 // the incompatible ones
+}
+
+var (
+	plainClusters   = qcow2Layout{clusterBits: qcow2ClusterBits, perL1: qcow2PerL1}
+	withSubclusters = qcow2Layout{clusterBits: subclusterBits, perL1: subclusterPerL1, features: qcow2ExtendedL2}
+)
+
+// image renders an image that holds nothing: all that it is before its first write. Its clusters are: header,
 // refcount table, refcount block, L1 table. base may be "".
-func qcow2Image(sizeBytes int64, base string, baseFormat Format) ([]byte, error) {
+func (l qcow2Layout) image(sizeBytes int64, base string, baseFormat Format) ([]byte, error) {
 	if len(base) > qcow2MaxBacking {
 		return nil, fmt.Errorf("the base image's path is longer than %d bytes", qcow2MaxBacking)
 	}
-	entries := (sizeBytes + qcow2PerL1 - 1) / qcow2PerL1
-	tableClusters := (entries*8 + qcow2Cluster - 1) / qcow2Cluster
+	cluster := int64(1) << l.clusterBits
+	entries := (sizeBytes + l.perL1 - 1) / l.perL1
+	tableClusters := (entries*8 + cluster - 1) / cluster
 	const table = 3 // cluster
-	b := make([]byte, (table+tableClusters)*qcow2Cluster)
+	b := make([]byte, (table+tableClusters)*cluster)
 
 	u32, u64 := binary.BigEndian.PutUint32, binary.BigEndian.PutUint64
 	copy(b, qcow2Magic)
 	u32(b[4:], 3)
-	u32(b[20:], qcow2ClusterBits)
+	u32(b[20:], l.clusterBits)
 	u64(b[24:], uint64(sizeBytes))
 	u32(b[36:], uint32(entries))
-	u64(b[40:], table*qcow2Cluster)
-	u64(b[48:], 1*qcow2Cluster)
+	u64(b[40:], uint64(table*cluster))
+	u64(b[48:], uint64(1*cluster))
 	u32(b[56:], 1) // cluster of refcount table
+	u64(b[72:], l.features)
 	u32(b[96:], qcow2RefOrder)
 	u32(b[100:], qcow2HeadV3)
 	if base != "" {
@@ -72,9 +86,9 @@ func qcow2Image(sizeBytes int64, base string, baseFormat Format) ([]byte, error)
 		u32(b[16:], uint32(len(base)))
 		copy(b[at:], base)
 	}
-	u64(b[1*qcow2Cluster:], 2*qcow2Cluster)
-	for i := range int(table + tableClusters) {
-		binary.BigEndian.PutUint16(b[2*qcow2Cluster+2*i:], 1)
+	u64(b[1*cluster:], uint64(2*cluster))
+	for i := range table + tableClusters {
+		binary.BigEndian.PutUint16(b[2*cluster+2*i:], 1)
 	}
 	return b, nil
 }
@@ -165,7 +179,7 @@ func Inspect(path string) (bytes int64, overlay bool, err error) {
 
 // liesOn tells whether a qcow2 file names its base image just as a new overlay would, so that qemu-img has nothing to change.
 func liesOn(path, base string, baseFormat Format) bool {
-	fresh, err := qcow2Image(sector, base, baseFormat)
+	fresh, err := plainClusters.image(sector, base, baseFormat)
 	if err != nil {
 		return false
 	}

@@ -70,7 +70,7 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err != nil {
 		return err
 	}
-	p.uefi = firmware.image
+	p.uefi, p.baseBytes = firmware.image, subclusterBase(g.Root)
 	definition, err := domainXML(g, p, at) // before anything is made: a guest that has no definition leaves no files
 	if err != nil {
 		return err

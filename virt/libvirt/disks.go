@@ -123,6 +123,9 @@ func (d *Driver) makeOverlay(ctx context.Context, path string, r virt.RootDisk) 
 	if r.Base == "" {
 		return d.cfg.Disks.CreateEmpty(ctx, path, r.SizeGiB*gib)
 	}
+	if maker, ok := d.cfg.Disks.(subclusterDisks); ok && r.Subclusters {
+		return maker.createSubclusterOverlay(ctx, path, r)
+	}
 	return d.cfg.Disks.CreateOverlay(ctx, path, r.Base, r.BaseFormat, r.SizeGiB*gib)
 }
 

@@ -20,6 +20,7 @@ type platform struct {
 	uefiVars   bool                     // UEFI variables are kept beside the disk
 	uefi       uefiImage                // the guest's firmware; zero: libvirt chooses
 	filtered   bool                     // network cards get their filters
+	baseBytes  int64                    // see subclusterBase
 
 	confinement string // what keeps guests' QEMUs from the rest of the host: apparmor, selinux or none
 }
@@ -71,6 +72,7 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 		}
 	}
 	addHardware(&dom, g.Hardware, p)
+	addGenerationID(&dom, g.GenerationID, p)
 	text, err := dom.Marshal()
 	if err != nil {
 		return "", fmt.Errorf("render domain: %w", err)

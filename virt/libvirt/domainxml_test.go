@@ -94,6 +94,7 @@ func everyHardware() map[string]virt.Guest {
 	g.Tuning = testTuning()
 	g.NICs[0].In, g.NICs[0].Out = g.Tuning.In, g.Tuning.Out
 	guests["tuned"] = g
+	guests["new Windows"] = newWindowsGuest()
 	return guests
 }
 

@@ -65,6 +65,7 @@ func (d *Driver) withBootRecord(ctx context.Context, dom rpc.Domain, definition 
 		return "", fmt.Errorf("read definition: %w", err)
 	}
 	running.Metadata.XML += element // landingXML has checked that there is metadata
+	dropDefaultWeight(&running)
 	return running.Marshal()
 }
 

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 
 	"libvirt.org/go/libvirtxml"
@@ -35,6 +36,17 @@ func addHardware(dom *libvirtxml.Domain, h cluster.Hardware, p platform) {
 	}
 	if isX86(p.arch) {
 		addPCFeatures(dom, h, p.domainType == string(KVM))
+	}
+}
+
+// withoutFirmwareDMA matches the machine types from before QEMU 2.5. Their firmware cannot tell QEMU
+// where the generation ID is, so QEMU refuses the device.
+var withoutFirmwareDMA = regexp.MustCompile(`^(isapc|pc-[01]\.\d+|pc-(i440fx|q35)-(1\.\d+|2\.[0-4]))$`)
+
+// addGenerationID adds the VM generation ID device, which QEMU has only for x86.
+func addGenerationID(dom *libvirtxml.Domain, id string, p platform) {
+	if id != "" && p.domainType != mockDomain && isX86(p.arch) && !withoutFirmwareDMA.MatchString(dom.OS.Type.Machine) {
+		dom.GenID = &libvirtxml.DomainGenID{Value: id}
 	}
 }
 
@@ -82,6 +94,9 @@ func addPCFeatures(dom *libvirtxml.Domain, h cluster.Hardware, kvm bool) {
 		v.VPIndex, v.Runtime, v.Synic, v.Reset, v.Frequencies, v.IPI = &on, &on, &on, &on, &on, &on
 		v.TLBFlush = &libvirtxml.DomainFeatureHyperVTLBFlush{DomainFeatureState: on}
 	}
+	if kvm && h.Defaults.SyntheticTimers { // They need vpindex, synic and hypervclock.
+		v.STimer = &libvirtxml.DomainFeatureHyperVSTimer{DomainFeatureState: on}
+	}
 	dom.Features.HyperV = v
 	if h.HideHypervisor { // some drivers refuse to load when they see Microsoft's vendor ID
 		v.VendorId = &libvirtxml.DomainFeatureHyperVVendorId{DomainFeatureState: on, Value: "1234567890ab"}
@@ -119,10 +134,10 @@ const maxTapQueues = 256
 // tuneNIC gives an interface the model and the queues that the NIC asks for.
 func tuneNIC(i *libvirtxml.DomainInterface, n virt.NIC) {
 	i.Model.Type = cmp.Or(n.Model, i.Model.Type)
-	if i.Model.Type != "virtio" || n.Queues < 2 && !n.PackedRing {
+	if i.Model.Type != "virtio" || n.Queues < 2 && !n.PackedRing && n.ReceiveRing == 0 {
 		return
 	}
-	i.Driver = &libvirtxml.DomainInterfaceDriver{}
+	i.Driver = &libvirtxml.DomainInterfaceDriver{RXQueueSize: uint(n.ReceiveRing)}
 	if n.Queues > 1 {
 		i.Driver.Queues = uint(min(n.Queues, maxTapQueues))
 	}

@@ -186,6 +186,9 @@ func disks(g virt.Guest, h hardware, p platform, at place) []libvirtxml.DomainDi
 		if strings.HasPrefix(l.alias, madePrefix) {
 			d.IOTune = ioTune(g.Tuning.Disk)
 		}
+		if l.ID == virt.DiskRoot {
+			d.Driver.MetadataCache = rootMetadataCache(g.Root, p)
+		}
 		if g.Layout == nil && i == boots && l.alias != configAlias {
 			l.bootOrder = 1
 		}

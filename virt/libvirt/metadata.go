@@ -21,6 +21,7 @@ type metadata struct {
 	Flavor    string        `xml:"kilonova:flavor,omitempty"`
 	Project   *metadataWho  `xml:"kilonova:project"`
 	User      *metadataWho  `xml:"kilonova:user"`
+	Weighted  bool          `xml:"kilonova:weighted,omitempty"` // see hasDefaultWeight
 }
 
 type metadataStamp struct {
@@ -44,6 +45,7 @@ func encodeMetadata(g virt.Guest) (string, error) {
 			Generation: g.Stamp.Generation, Epoch: g.Stamp.Epoch,
 		},
 		Name: g.Name, Flavor: g.Owner.FlavorName,
+		Weighted: g.Hardware.Defaults.CPUWeight && g.Tuning.CPU.Shares == 0,
 	}
 	if o := g.Owner; o.ProjectID != "" {
 		m.Project = &metadataWho{ID: o.ProjectID, Name: o.ProjectName}
@@ -85,6 +87,8 @@ func restamp(element string, s virt.Stamp) (string, error) {
 		Flavor  string        `xml:"flavor,omitempty"`
 		Project *metadataWho  `xml:"project"`
 		User    *metadataWho  `xml:"user"`
+
+		Weighted bool `xml:"weighted,omitempty"`
 	}
 	if err := xml.Unmarshal([]byte(element), &m); err != nil {
 		return "", fmt.Errorf("read metadata: %w", err)

@@ -157,7 +157,8 @@ func (s *scanner) reportMissing(ctx context.Context, view *cluster.View, repo *b
 // adopt imports a manifest that the catalog did not know a moment ago. It reads the manifest again,
 // because the catalog may just have finished deleting it.
 func (s *scanner) adopt(ctx context.Context, repo *backups.Repository, target *cluster.BackupTarget, manifest string) error {
-	b, err := describe(ctx, repo, manifest)
+	view, _ := s.cfg.Cluster.Latest()
+	b, err := describe(ctx, view, repo, manifest)
 	switch {
 	case errors.Is(err, repository.ErrNotFound):
 		return nil
@@ -184,7 +185,7 @@ func (s *scanner) commit(ctx context.Context, op cluster.Op) error {
 }
 
 // describe returns the record in a manifest. What is stored is taken from the manifest itself.
-func describe(ctx context.Context, repo *backups.Repository, manifest string) (*cluster.Backup, error) {
+func describe(ctx context.Context, view *cluster.View, repo *backups.Repository, manifest string) (*cluster.Backup, error) {
 	m, err := repo.Manifest(ctx, manifest)
 	if err != nil {
 		return nil, err
@@ -192,6 +193,9 @@ func describe(ctx context.Context, repo *backups.Repository, manifest string) (*
 	b, err := cluster.DecodeBackupDescription(m.Description)
 	if err != nil {
 		return nil, err
+	}
+	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
+		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())
 	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {
@@ -209,7 +213,7 @@ func Describe(ctx context.Context, view *cluster.View, target *cluster.BackupTar
 		return nil, cluster.Errorf(cluster.Conflict, "The backup target cannot be read: %v.", err)
 	}
 	defer repo.Close()
-	b, err := describe(ctx, repo, manifest)
+	b, err := describe(ctx, view, repo, manifest)
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup: %v", err)
 	}

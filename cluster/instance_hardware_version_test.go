@@ -1,0 +1,33 @@
+package cluster
+
+import "testing"
+
+// The defaults come with the version, and either side can turn the NIC's queues off.
+func TestHardwareDefaults_FollowTheVersion(t *testing.T) {
+	for options, queues := range map[string]int{"": 8, "hw_vif_multiqueue_enabled=false": 0, "hw:vif_multiqueue_enabled=no": 0} {
+		s := specWith(FirmwareBIOS, options)
+		if got := s.Hardware().Defaults; got != (HardwareDefaults{}) {
+			t.Errorf("%s: an earlier instance has %+v", options, got)
+		}
+		s.Boot.Hardware = HardwareV1
+		if got := s.Hardware().Defaults; got.MaxNICQueues != queues || !got.Subclusters || s.NeedsFirmwareCommands() {
+			t.Errorf("%s: a new instance has %+v", options, got)
+		}
+	}
+}
+
+// A rebuild keeps the hardware version. It renews the generation ID, and stores nothing new for an
+// instance without one, whose record older nodes must be able to read.
+func TestRebuildInstance_RenewsTheGenerationID(t *testing.T) {
+	for _, version := range []HardwareVersion{0, HardwareV1} {
+		w := newTestCluster(t)
+		w.active("a")
+		old, _ := w.s.View().Instance("a")
+		old.Spec.Boot.Hardware = version
+		w.do(&RebuildInstance{ID: "a", By: operator, Image: disk, Boot: BootSource{Hardware: HardwareV1 - version}})
+		in, _ := w.s.View().Instance("a")
+		if renewed := in.GenerationID() != old.GenerationID(); in.Spec.Boot.Hardware != version || renewed != (version != 0) || renewed != (in.DiskResets != 0) {
+			t.Errorf("version %d became %d, with the ID %q after %d resets", version, in.Spec.Boot.Hardware, in.GenerationID(), in.DiskResets)
+		}
+	}
+}
