@@ -15,7 +15,7 @@ func (s instanceState) evacuate(in *Instance, t *transition, o *BeginMove) {
 	case op.Step == StepMigrating && op.Move.To != "":
 		s.recordMove(in, op, MigrationError, "", "")
 		s.beginTo(in, t, o)
-		in.Op.Move.To, in.Op.Move.Epoch = op.Move.To, op.Move.Epoch
+		in.Op.Move.To, in.Op.Move.Epoch, in.Op.Move.Swap = op.Move.To, op.Move.Epoch, op.Move.Swap
 		s.step(in, StepAsking)
 		return
 	case op.Step == StepFinishing && op.Kind != OpEvacuate && op.Move.From != in.Node && s.node().hasNode(op.Move.From): // there are its disks yet
@@ -51,7 +51,7 @@ func (s instanceState) notArrived(in *Instance, why string) {
 	}
 	s.entomb(in, m.To, m.Epoch, 0, in.Spec.resourcesAs(&m.Flavor))
 	s.await(in, m.To)
-	m.To, m.Epoch = "", 0
+	m.To, m.Epoch, m.Swap = "", 0, false
 	s.step(in, StepPlacing)
 }
 
@@ -63,8 +63,7 @@ func (s instanceState) withdrawFlight(in *Instance, node NodeID) {
 		s.recordMove(in, in.Op, MigrationError, "", "")
 		in.Op = nil
 	case m.From == node: // its destination has it, or nobody
-		s.volume().takeAlong(in)
-		s.arrive(in)
+		s.arriveWithDisks(in)
 		m.From = ""
 		s.step(in, StepAsking)
 	case in.Op.Step == StepAsking:
@@ -150,6 +149,7 @@ func (s instanceState) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
 	for _, old := range waiting {
 		in := old.Clone()
 		if in.Mode.Await != o.Node {
+			s.abandonSwap(in)
 			s.notArrived(in, s.t.wording.text("The source and destination nodes are both down."))
 		}
 		in.Mode.Await = ""

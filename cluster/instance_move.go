@@ -154,12 +154,8 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		s.saveInstance(in)
 		return []string{string(in.ID)}, nil
 	}
-	room, accepts := in.Spec.resourcesAs(&m.Flavor), s.accepts
-	if replica != nil {
-		room.DiskGiB -= replica.DiskGiB // it has that already, and that of its volumes
-		accepts = s.keepsOn
-	}
-	if err := firstOf(accepts(o.Node, room), s.groupAdmits(in, o.Node), s.volume().volumesAccept(in, o.Node, replica), s.volume().checkTaken(in, o.Node, replica)); err != nil {
+	m.Swap = s.t.swapNode(in) == o.Node
+	if err := s.acceptsMove(in, o.Node, replica); err != nil {
 		return nil, err
 	}
 	m.To, m.Epoch = o.Node, in.newEpoch()
@@ -184,7 +180,15 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 // takeIn makes an evacuated instance its new node's, with the replica's disks if there is one. answers: its old node is heard of, and has to clear first.
 func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	m := in.Op.Move
-	s.entomb(in, m.From, m.WasEpoch, 0, in.Resources())
+	if replica != nil {
+		in.Replica = nil
+	}
+	room := in.Resources()
+	if replica != nil && s.t.allKnow(ReplicaSwapCommands) {
+		defer s.leaveSource(in, m, Resources{DiskGiB: room.DiskGiB})
+		room.DiskGiB = 0
+	}
+	s.entomb(in, m.From, m.WasEpoch, 0, room)
 	if !in.isOff() {
 		s.volume().fenceWriter(in.ID, m.From)
 	}
@@ -197,7 +201,7 @@ func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	}
 	s.arrive(in)
 	if replica != nil {
-		in.Epochs.Disk, in.Replica = replica.Epoch, nil
+		in.Epochs.Disk = replica.Epoch
 	} else {
 		s.t.rebuildFromImage(in)
 	}
@@ -229,6 +233,9 @@ func (s instanceState) entomb(in *Instance, node NodeID, through, keep uint64, r
 	if _, ok := s.t.nodes.Get(node); !ok {
 		return
 	}
+	if own := in.Replica; keep == 0 && in.copyCounts() && own.Node == node && own.Epoch <= through && s.t.allKnow(ReplicaSwapCommands) {
+		keep = own.Epoch
+	}
 	givenUp, heard := false, false
 	if old, pending := s.t.tombstones.Get(nodeKey(node, in.ID)); pending {
 		r = r.Add(old.Resources) // nothing of that has gone yet
@@ -254,15 +261,14 @@ func (s instanceState) advance(in *Instance) {
 			s.stoppedToCapture(in)
 			return
 		}
-		s.step(in, StepCopying)
+		s.beginCopying(in)
 	case StepCopying:
 		if err := s.checkRootExtension(in, &op.Move.Flavor, op.Move.To); err != nil && op.Kind == OpResize {
 			s.failOperation(in, clip("The root volume cannot be extended: "+err.Message, maxText))
 			return
 		}
 		was := *in
-		s.volume().takeAlong(in)
-		s.arrive(in)
+		s.arriveWithDisks(in)
 		if op.Kind == OpResize {
 			s.extendRoot(in)
 		}
@@ -288,16 +294,12 @@ func (s instanceState) advance(in *Instance) {
 		}
 		s.settleMove(in, status)
 	case StepMigrating, StepAsking:
-		m := op.Move
-		if m.To == "" { // it went to a node that was removed, and what it left is here
+		if op.Move.To == "" { // it went to a node that was removed, and what it left is here
 			s.failOperation(in, destinationRemoved)
 			s.powerOnAgain(in)
 			return
 		}
-		s.volume().takeAlong(in)
-		s.arrive(in)
-		s.settleMove(in, MigrationCompleted)
-		s.entomb(in, m.From, m.WasEpoch, 0, in.Resources())
+		s.completeMigration(in)
 	case StepCapturing:
 		s.captured(in)
 	}
@@ -363,7 +365,7 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 	} else {
 		m := in.Op.Move
 		s.settleMove(in, MigrationConfirmed)
-		s.entomb(in, m.From, m.WasEpoch, 0, in.Spec.resourcesAs(&m.Was))
+		s.leaveSource(in, m, in.Spec.resourcesAs(&m.Was))
 	}
 	s.saveInstance(in)
 	return []string{string(in.ID)}, nil

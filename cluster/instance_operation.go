@@ -66,6 +66,10 @@ type Move struct {
 	Guard     uint64       `json:"guard,omitempty"`      // live: Epoch when its destination guards what comes, so that it is guarded there when it has come; see Version9Commands
 	Progress  MoveProgress `json:"progress,omitzero"`
 
+	// Swap means that the destination holds the instance's current replica, and uses its files as the
+	// disks. See ReplicaSwapCommands.
+	Swap bool `json:"swap,omitempty"`
+
 	Guest *GuestPlatform `json:"guest,omitempty"` // live: what the running guest needs; nil: not described yet. See DescribeGuest
 }
 

@@ -85,6 +85,7 @@ func (s instanceState) cancelOperation(in *Instance, why, status string) {
 		return
 	}
 	m := op.Move
+	s.abandonSwap(in)
 	switch op.Step {
 	case StepFinishing:
 		if op.Kind != OpEvacuate {
@@ -239,6 +240,7 @@ func (s instanceState) dropOperation(in *Instance) {
 	if in.Op.Capture != nil {
 		s.discardCapture(in.Op.Capture.Image)
 	} else {
+		s.abandonSwap(in)
 		s.recordMove(in, in.Op, MigrationError, "", "")
 	}
 	in.Op = nil

@@ -30,7 +30,8 @@ type Replica struct {
 // ReplicaState says whether a replica is usable for a failover.
 type ReplicaState string
 
-// The states of a replica. A stale replica is never reused: a new one is built under a new epoch.
+// The states of a replica. A stale replica is replaced by one with a new epoch, which may be built
+// from its files; see View.KeepsOldCopy.
 const (
 	ReplicaBuilding ReplicaState = "building" // it is being filled, or brought up to date; see Replica.Round
 	ReplicaCurrent  ReplicaState = "current"  // it has every write that the guest was told of
@@ -68,7 +69,7 @@ func (v *View) Mirrors(in *Instance) bool { return tablesOf(v).mirrors(in) }
 
 func (t *tables) mirrors(in *Instance) bool {
 	r := in.Replica
-	return r != nil && r.State != ReplicaStale && !r.Doubt && r.Of == in.Epoch && r.Node != in.Node && in.Op == nil && in.Mode.Await == "" && t.asksReplica(in)
+	return r != nil && r.State != ReplicaStale && !r.Doubt && r.Of == in.Epoch && r.Node != in.Node && (in.Op == nil || t.mirrorsDuringMove(in)) && in.Mode.Await == "" && t.asksReplica(in)
 }
 
 // GivenUp reports whether the instance is being evacuated and is about to be assigned to another

@@ -31,6 +31,10 @@ func (s instanceState) placeReplica(o *PlaceReplica) ([]string, *Error) {
 			"The replica of instance %s cannot be on the same node as the instance", o.ID)
 	}
 	room, old := Resources{DiskGiB: s.t.replicaGiB(in)}, s.t.oldCopiesOn(in.ID, o.Node)
+	replaces := in.Replica != nil && in.Replica.Node == o.Node && s.t.allKnow(ReplicaSwapCommands)
+	if replaces {
+		room.DiskGiB = max(0, room.DiskGiB-in.Replica.RoomGiB())
+	}
 	if len(old) > 0 && s.accepts(o.Node, room) != nil { // it has room for the replica in place of those
 		room.DiskGiB = max(0, room.DiskGiB-takenBy(old))
 	} else {
@@ -38,6 +42,9 @@ func (s instanceState) placeReplica(o *PlaceReplica) ([]string, *Error) {
 	}
 	if err := firstOf(s.accepts(o.Node, room), checkText("The note", o.Note)); err != nil { // the replica before holds its room until it is gone
 		return nil, err
+	}
+	if replaces {
+		s.releaseReplica(in)
 	}
 	s.dropReplica(in)
 	s.volume().replaceCopies(old, o.Node)
@@ -60,6 +67,9 @@ func (s instanceState) dropReplica(in *Instance) {
 	through, keep := r.Epoch, uint64(0)
 	if t, pending := s.t.tombstones.Get(nodeKey(r.Node, in.ID)); pending {
 		through, keep = max(through, t.Epoch), t.Keep
+		if keep == r.Epoch { // The node may have done its work already, and repeats it only for a later epoch.
+			through, keep = in.newEpoch(), 0
+		}
 	}
 	s.entomb(in, r.Node, through, keep, Resources{DiskGiB: r.DiskGiB})
 	for _, c := range r.Volumes {
@@ -115,9 +125,9 @@ func (s instanceState) ageReplica(in *Instance) {
 		return
 	}
 	switch {
-	case in.Op != nil && in.Op.Kind != OpEvacuate:
+	case in.Op != nil && in.Op.Kind != OpEvacuate && !s.t.mirrorsDuringMove(in):
 		s.setReplica(in, ReplicaStale, "a "+string(in.Op.Kind)+" began")
-	case in.Op != nil && r.State == ReplicaBuilding && len(r.Volumes) > 0: // nothing keeps its volumes as they are meanwhile; see promoted
+	case in.Op != nil && in.Op.Kind == OpEvacuate && r.State == ReplicaBuilding && len(r.Volumes) > 0: // nothing keeps its volumes as they are meanwhile; see promoted
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the server's node was declared dead before the replica was in sync"))
 	case in.Wanted == WantSaved:
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the guest's saved memory is only on its node"))

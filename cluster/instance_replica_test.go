@@ -65,7 +65,7 @@ func TestLoseNode_GoesOnFromTheReplica(t *testing.T) {
 	w.refuse(&ReportReplica{Node: first, ID: "a", Epoch: 1, Replica: r.Epoch, State: ReplicaStale}, Stale, "no longer")
 	w.do(&PlaceMove{ID: "a", Operation: op, Node: "n2"})
 	in := w.is("placed", "a", "n2", VMActive, TaskRebuilding, StepFinishing)
-	if in.DiskEpoch() != r.Epoch || in.Replica != nil || in.Epoch <= r.Epoch {
+	if in.DiskEpoch() != r.Epoch || !in.Replica.FormerPrimary() || in.Replica.Node != first || in.Epoch <= r.Epoch {
 		t.Fatalf("it has the disks of epoch %d at %d, and %+v", in.DiskEpoch(), in.Epoch, in.Replica)
 	}
 	if got := w.s.View().Allocated("n2"); got != in.Resources() {
@@ -146,7 +146,8 @@ func TestLoseNode_LeavesAnInstanceWhoseReplicaIsNotCurrent(t *testing.T) {
 		"it came back from a move": func(w *testCluster) {
 			w.mirrored("n2")
 			w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpLive})
-			w.do(&PlaceMove{ID: "a", Operation: "o1"})
+			w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n3"})
+			w.advance("a", AdvanceOperation{Error: "refused"})
 		},
 	} {
 		w := twins(t)

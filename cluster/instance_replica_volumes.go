@@ -70,7 +70,8 @@ func (t *tables) hasLocal(id InstanceID) bool {
 // copyable tells whether a volume is its instance's for good, and nothing but its guest has to do with the file.
 func (t *tables) copyable(v *Volume, in *Instance) bool {
 	a, ok := v.AttachmentTo(in.ID)
-	return ok && a.State == Attached && v.File.Node == in.Node && v.File.Next.Node == "" && v.File.Old == 0 && t.mirrorable(v)
+	stays := v.File.Next.Node == "" || in.Swaps() && in.takesAlong(v)
+	return ok && a.State == Attached && v.File.Node == in.Node && stays && v.File.Old == 0 && t.mirrorable(v)
 }
 
 // barred tells whether an instance can have no replica as long as it has the volumes that it has.
@@ -338,7 +339,7 @@ func (s instanceState) ageTouched() {
 		last := len(s.touched) - 1
 		old, ok := s.t.instances.Get(s.touched[last])
 		s.touched = s.touched[:last]
-		if !ok || !old.copyCounts() || old.Op != nil || old.Node == "" {
+		if !ok || !old.copyCounts() || old.Op != nil && !s.t.mirrorsDuringMove(old) || old.Node == "" {
 			continue
 		}
 		if why := s.t.misses(old); why != "" {

@@ -67,10 +67,11 @@ func TestLoseNode_VolumesGoOnFromTheReplica(t *testing.T) {
 	w.says("a", PowerRunning)
 	w.gone("a", first)
 	w.clear(first)
+	w.placed("n3") // The disks on the first node are no longer needed for the next replica.
+	w.gone("a", first)
 	if got := w.s.View().Allocated(first); got != (Resources{}) {
 		t.Errorf("%+v is allocated to nothing", got)
 	}
-	w.placed("n3")
 }
 
 // What changes the volumes of an instance, or reads one, goes by its replica: that is stale in the entry in which it begins, and the next is made when it is over.

@@ -89,7 +89,7 @@ func (c *verifier) replica(in *Instance) {
 	if r.State == ReplicaStale {
 		return
 	}
-	if g, ok := tablesOf(c.v).tombstones.Get(nodeKey(r.Node, in.ID)); ok && g.Epoch >= r.Epoch {
+	if g, ok := tablesOf(c.v).tombstones.Get(nodeKey(r.Node, in.ID)); ok && g.Epoch >= r.Epoch && g.Keep != r.Epoch {
 		c.fail("instance %s has the replica %+v on a node whose tombstone covers %d", in.ID, *r, g.Epoch)
 	}
 	if r.Node == in.Node && r.Of == in.Epoch {

@@ -76,7 +76,7 @@ func (i *Instance) claims() (c [3]claim) {
 	if node, r := i.held(); node != "" {
 		c[1] = claim{node, r}
 	}
-	if i.Replica != nil {
+	if i.Replica != nil && !i.Swaps() { // in a swap, its files are those of the move
 		c[2] = claim{i.Replica.Node, i.Replica.room()}
 	}
 	return c

@@ -197,6 +197,11 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 	if len(placed) > 0 && !o.Force {
 		return nil, Errorf(Conflict, "The node %s has %d instances; move or delete them first", n.Name, len(placed))
 	}
+	for _, in := range placed {
+		if in.CurrentReplica() != nil && (in.Swaps() || s.t.mirrorsDuringMove(in)) {
+			return nil, Errorf(Conflict, "Instance %s is leaving node %s, and would lose its replica; evacuate it first", in.ID, n.Name)
+		}
+	}
 	if lost := s.volume().countVolumesOn(o.ID); lost > 0 && !o.Force {
 		if s.t.allKnow(SnapshotCommands) {
 			return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it; drain it first", n.Name, lost)

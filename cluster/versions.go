@@ -240,6 +240,10 @@ const (
 
 	// ServerSnapshotCommands gates snapshots of whole servers, rollbacks and clones.
 	ServerSnapshotCommands uint32 = 15
+
+	// ReplicaSwapCommands gates moves that swap roles with a replica, and building a replica from an
+	// outdated copy.
+	ReplicaSwapCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

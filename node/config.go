@@ -147,6 +147,7 @@ func DefaultConfig() Config {
 		Voter:   cluster.VoterAuto,
 		Hypervisor: Hypervisor{
 			Driver:        "libvirt",
+			KeepReplicas:  true,
 			VirtType:      "auto",
 			CPUMode:       autoCPUMode,
 			LibvirtSocket: DefaultLibvirtSocket,

@@ -52,7 +52,7 @@ func (n *node) openOperations(h *host) operations {
 	live := n.cfg.Live
 	destination := operate.NewDestination(operate.DestinationConfig{
 		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Images: h.images, Volumes: h.volumes, Files: h.volumes, Orders: h.lease,
-		Sockets: operate.UNIXSockets{}, Network: h.networking.guests(), Log: n.cfg.Log,
+		Sockets: operate.UNIXSockets{}, Network: h.networking.guests(), Replicas: &h.replicas, Log: n.cfg.Log,
 	})
 	return operations{
 		destination: destination,
@@ -63,7 +63,7 @@ func (n *node) openOperations(h *host) operations {
 			Landings: n.transport.client, Arrivals: destination, Sockets: operate.UNIXSockets{}, Options: virt.MigrateOptions{
 				AutoConverge: live.AutoConverge, PostCopy: live.PostCopy, MiBPerSecond: live.MiBPerSecond, MaxDowntime: live.MaxDowntime,
 			},
-			TimeoutPerGiB: live.TimeoutPerGiB, Network: h.networking.guests(),
+			TimeoutPerGiB: live.TimeoutPerGiB, Network: h.networking.guests(), Replicas: &h.replicas,
 		}),
 	}
 }

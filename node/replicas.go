@@ -26,6 +26,7 @@ func (n *node) openReplicas(h *host) replicas {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
 			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log,
+			BeforeBypass: func(id cluster.InstanceID) { h.operations.loop.CutSwap(id) },
 		})
 	}
 	return r
@@ -47,6 +48,17 @@ func (r *replicas) gate() reconcile.Replicas {
 		return nil
 	}
 	return r.sender
+}
+
+// HandOver implements operate.Replicas.
+func (r *replicas) HandOver(in *cluster.Instance) { r.receiver.HandOver(in) }
+
+// TrackWrites implements operate.Replicas.
+func (r *replicas) TrackWrites(ctx context.Context, in *cluster.Instance) error {
+	if r.sender == nil {
+		return virt.ErrUnsupported
+	}
+	return r.sender.TrackWrites(ctx, in)
 }
 
 // busy tells whether disks of an instance are being made here.

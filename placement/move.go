@@ -12,8 +12,8 @@ import (
 // are ruled out: the instance's own, unless it may stay, and those that were tried.
 //
 // The host that the instance was made for counts no more, as in Nova; its zone does. What the instance has on its node
-// stays taken there, so the room for a move to the same node is looked for beside it. One that has a current replica goes to
-// that, also when its node takes no new instances, unless another host is named. The first of an affinity group to leave a drained node asks for the room
+// stays taken there, so the room for a move to the same node is looked for beside it. One that fails over goes to its current
+// replica, also when its node takes no new instances, unless another host is named. The first of an affinity group to leave a drained node asks for the room
 // of all: better that none goes than that they part.
 func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, exclude []cluster.NodeID, host string, forced bool) Request {
 	moved := *in
@@ -21,8 +21,8 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 		moved.Spec.Flavor = *flavor
 	}
 	moved.Spec.Scheduling.Host, moved.Spec.Scheduling.Forced = host, forced
-	needs, p := v.VolumeNeeds(in.ID), in.CurrentReplica() // any move but an evacuation has made it stale
-	goesOn := p != nil && (host == "" || isNamed(v, p.Node, host))
+	needs, p := v.VolumeNeeds(in.ID), in.CurrentReplica()
+	goesOn := p != nil && (in.Op == nil || in.Op.Kind == cluster.OpEvacuate) && (host == "" || isNamed(v, p.Node, host))
 	if goesOn {
 		goOnFrom(v, p, &moved)
 		needs = v.VolumeNeedsBeside(in.ID, p)

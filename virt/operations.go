@@ -195,6 +195,9 @@ type Landing struct {
 	// the pool's current monitors and user, and no key.
 	Sources map[DiskID]string `json:"sources,omitempty"`
 
+	// OnReplica means that the disks there are the guest's replica, so that they must not be copied.
+	OnReplica bool `json:"on_replica,omitempty"`
+
 	// Holds keeps the guest paused at the destination until Unpause. Older builds ignore it.
 	Holds bool `json:"holds,omitempty"`
 
@@ -211,6 +214,10 @@ type MigrateOptions struct {
 	PostCopy     bool          // when forced, go on at the destination before all memory is there (see ForceMigrate); with Landing.Holds only, and a wish as well
 	MaxDowntime  time.Duration // 0: the hypervisor's default
 	MiBPerSecond int64         // bandwidth; 0: no bound
+
+	// Mirrored are the disks whose mirrors keep running, because their targets are the files that the
+	// guest has at the destination. If there are none, all mirrors are ended first.
+	Mirrored []DiskID
 
 	// BeforePostCopy, if set, is called when the guest has stopped here for good and is about to
 	// resume at the destination in post-copy. The guest is paused until it returns.

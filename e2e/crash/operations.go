@@ -55,7 +55,7 @@ var (
 // operations are all operations that take more than one step.
 func operations() []operation {
 	var all []operation
-	for _, some := range [][]operation{powerOperations(), moveOperations(), awayOperations(), imageOperations(), volumeOperations(), lifeOperations()} {
+	for _, some := range [][]operation{powerOperations(), moveOperations(), awayOperations(), imageOperations(), volumeOperations(), lifeOperations(), swapOperations()} {
 		all = append(all, some...)
 	}
 	return all

@@ -16,7 +16,7 @@ import (
 func TestReplica(t *testing.T) {
 	t.Parallel()
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Flags: []string{"--keep-replicas"}})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3})
 	s.CreateGuestResources(small)
 	s.CreateScratchFlavor()
 	s.SetReplicaLease()

@@ -45,6 +45,8 @@ var unmetPlaces = map[string]string{
 	"operate/asking/confirmed":       "only an evacuation asks a destination for the guest",
 	"operate/asking/advanced":        "as before it",
 	"operate/landing/before-arrival": "only a migration that failed asks what became of its guest",
+	"operate/swap/closed":            "none of the guests has a replica; e2e/ha kills daemons there",
+	"operate/swap/tracked":           "as before it",
 	"reconcile/unpause/before":       "none of the operations lets a guest go on that was paused",
 	"reconcile/unpause/after":        "as before it",
 	"reconcile/pause/before":         "none of them pauses a guest",

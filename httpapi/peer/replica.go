@@ -19,6 +19,7 @@ type Copy struct {
 	Epoch    uint64         // of the replica
 	Disk     string         // which of its disks; "": the root disk
 	Anew     bool           // what it held is worth nothing: it begins empty
+	Compare  bool           // the stream is for virt.Resyncer.ServeDifferences, beside the one that is open
 	Asker    cluster.NodeID // as its certificate says; "" in what a Client is given
 }
 
@@ -32,6 +33,7 @@ type Replicas interface {
 // replicaRoutes serves the nodes whose guests have replicas here.
 func (s *server) replicaRoutes(r chi.Router) {
 	r.Get("/v1/replicas/{id}/{epoch}", s.replica101)
+	r.Post("/v1/replicas/{id}/{epoch}/prepare", s.prepareReplica)
 }
 
 // replica101 connects a peer to what writes a replica, and returns when either has gone.
@@ -50,11 +52,11 @@ func copyOf(r *http.Request) (Copy, error) {
 	if err != nil {
 		return Copy{}, cluster.Errorf(cluster.Invalid, "the replica epoch must be a number")
 	}
-	return Copy{Instance: instanceOf(r), Epoch: epoch, Disk: r.URL.Query().Get("disk"), Anew: r.URL.Query().Has("anew"), Asker: asker(r)}, nil
+	query := r.URL.Query()
+	return Copy{Instance: instanceOf(r), Epoch: epoch, Disk: query.Get("disk"), Anew: query.Has("anew"), Compare: query.Has("compare"), Asker: asker(r)}, nil
 }
 
-// Replica connects to what writes a replica on another node. ctx bounds the connecting only. See Replicas.
-func (c *Client) Replica(ctx context.Context, node cluster.NodeID, which Copy) (net.Conn, error) {
+func replicaPath(which Copy, action string) string {
 	query := url.Values{}
 	if which.Disk != "" {
 		query.Set("disk", which.Disk)
@@ -62,13 +64,20 @@ func (c *Client) Replica(ctx context.Context, node cluster.NodeID, which Copy) (
 	if which.Anew {
 		query.Set("anew", "")
 	}
-	path := "/v1/replicas/" + url.PathEscape(string(which.Instance)) + "/" + strconv.FormatUint(which.Epoch, 10) + "?" + query.Encode()
+	if which.Compare {
+		query.Set("compare", "")
+	}
+	return "/v1/replicas/" + url.PathEscape(string(which.Instance)) + "/" + strconv.FormatUint(which.Epoch, 10) + action + "?" + query.Encode()
+}
+
+// Replica connects to what writes a replica on another node. ctx bounds the connecting only. See Replicas.
+func (c *Client) Replica(ctx context.Context, node cluster.NodeID, which Copy) (net.Conn, error) {
 	conn, err := c.dial(ctx, node)
 	if err != nil {
 		return nil, fmt.Errorf("call node %s: %w", node, err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	up, err := upgrade(ctx, conn, node, path)
+	up, err := upgrade(ctx, conn, node, replicaPath(which, ""))
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}

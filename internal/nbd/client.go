@@ -21,7 +21,7 @@ var ErrServer = errors.New("the NBD server reported an error")
 // maxStatusBytes limits one block status reply. QEMU sends at most 1 MiB.
 const maxStatusBytes = 16 << 20
 
-// Client reads one export over one connection. Concurrent requests are in flight together.
+// Client reads and writes one export over one connection. Concurrent requests are in flight together.
 type Client struct {
 	conn      net.Conn
 	in        *bufio.Reader
@@ -38,12 +38,13 @@ type Client struct {
 
 // request is a request in flight. Only receive touches it until it closes done.
 type request struct {
-	offset int64
-	buffer []byte            // of a read
-	filled int               // bytes of buffer that were received
-	status map[uint32][]byte // of a block status request: the extent descriptors of each context
-	err    error
-	done   chan struct{}
+	offset  int64
+	buffer  []byte            // of a read
+	payload []byte            // of a write
+	filled  int               // bytes of buffer that were received
+	status  map[uint32][]byte // of a block status request: the extent descriptors of each context
+	err     error
+	done    chan struct{}
 }
 
 // Dial connects to an export at a UNIX socket. bitmap, unless it is empty, names the exported dirty
@@ -130,7 +131,7 @@ func (c *Client) do(command uint16, length uint32, r *request) error {
 	if command == cmdRead {
 		header.Flags = c.readFlags
 	}
-	if _, err := c.conn.Write(appendFixed(nil, header)); err != nil {
+	if _, err := c.conn.Write(append(appendFixed(nil, header), r.payload...)); err != nil {
 		c.conn.Close() // receive then fails the request
 	}
 	<-r.done

@@ -168,6 +168,9 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 	defer c.mu.Unlock()
 	view, m := c.refresh(), in.Op.Move
 	requests := []placement.Request{placement.ForMove(view, in, &m.Flavor, []cluster.NodeID{m.From}, m.Host, m.Forced)}
+	if view.SwapNode(in) != "" {
+		requests[0] = requests[0].PreferringReplica(view, in)
+	}
 	decisions := c.decide(requests)
 	if decisions[0].Node == "" && in.Op.Kind == cluster.OpResize && m.Host == "" {
 		requests[0] = placement.ForMove(view, in, &m.Flavor, nil, "", false)

@@ -64,7 +64,7 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 // the server group must also allow a failover to that node.
 func (l *Leader) relocateReplica(ctx context.Context, view *cluster.View, in *cluster.Instance, anyhow bool) {
 	l.attempt(ctx, newTask("recreate replica", "instance", in.ID), func() error {
-		next, release := l.Chooser.placeReplica(in)
+		next, release := l.Chooser.placeReplica(in, false)
 		release() // this is only to see that there is one
 		if next.Node == "" {
 			return fmt.Errorf("%w: %s", errNoCapacity, next.Note)

@@ -18,6 +18,12 @@ const (
 	replicaLongest = 2 * time.Minute
 )
 
+// After a failover, the new replica waits for the former primary about as long as a full copy would take.
+const (
+	returnPerGiB  = 10 * time.Second
+	returnLongest = 15 * time.Minute
+)
+
 // replicas finds places for the replicas that are asked for and not there, and ends those that nobody asks for any more.
 func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || !view.AllKnow(cluster.ReplicaCommands) {
@@ -43,9 +49,10 @@ func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 			l.attempt(ctx, newTask("remove replica", "instance", in.ID), func() error {
 				return l.propose(ctx, &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Was: in.Replica.Epoch})
 			})
-		case missing && l.rested(in, useless):
+		case missing && l.rested(in, useless) && !l.awaitsFormerPrimary(view, in, useless[in.ID]):
 			l.attempt(ctx, newTask("place replica", "instance", in.ID), func() error {
-				op, release := l.Chooser.placeReplica(in)
+				reuse := in.Replica != nil && useless[in.ID].pause <= replicaPause // not after two failures in a row
+				op, release := l.Chooser.placeReplica(in, reuse)
 				defer release()
 				if op.Node == "" {
 					return fmt.Errorf("%w: %s", errNoCapacity, op.Note)
@@ -76,13 +83,30 @@ func (l *Leader) rested(in *cluster.Instance, seen map[cluster.InstanceID]useles
 	return l.mirrored.Sub(u.seen) >= u.pause
 }
 
-// placeReplica chooses the node of an instance's replica. Without one, the note says why.
-func (c *Chooser) placeReplica(in *cluster.Instance) (op *cluster.PlaceReplica, release func()) {
+// awaitsFormerPrimary reports whether the node that an instance failed over from may still return in
+// time to get its replica. It would need only the blocks that differ.
+func (l *Leader) awaitsFormerPrimary(view *cluster.View, in *cluster.Instance, u uselessReplica) bool {
+	if in.Replica == nil || !in.Replica.FormerPrimary() {
+		return false
+	}
+	n, ok := view.Node(in.Replica.Node)
+	if !ok || n.Dead() || !view.DeclaredDead(n.ID) && !l.Hints()[n.ID].Silent && n.Host.Ready {
+		return false
+	}
+	return l.mirrored.Sub(u.seen) < min(time.Duration(view.ReplicaGiB(in))*returnPerGiB, returnLongest)
+}
+
+// placeReplica chooses the node of an instance's replica. Without one, the note says why. With reuse
+// it prefers the node of the stale replica, whose files the new one is then built from.
+func (c *Chooser) placeReplica(in *cluster.Instance, reuse bool) (op *cluster.PlaceReplica, release func()) {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view := c.refresh()
 	requests := []placement.Request{placement.ForReplica(view, in)}
+	if reuse && view.AllKnow(cluster.ReplicaSwapCommands) && view.ReplicaStrays(in, in.Replica.Node) == "" {
+		requests[0] = requests[0].PreferringReplica(view, in)
+	}
 	decisions := c.decide(requests)
 	op = &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Node: decisions[0].Node, Whole: view.AllKnow(cluster.AllDisksReplicaCommands)}
 	if in.Replica != nil {

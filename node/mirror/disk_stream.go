@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/httpapi/peer"
@@ -20,6 +21,10 @@ type diskStream struct {
 	listener net.Listener // nil: it was not opened
 
 	turn chan struct{} // holds a token of who connects to the replica, or is connected
+
+	prepared bool        // the replica's node has created the disk; owned by the worker
+	compares atomic.Bool // it did so from an old copy, and the replica is not current yet
+	opened   atomic.Bool // a connection to the disk has succeeded
 
 	mu      sync.Mutex
 	first   net.Conn           // the connection that the hypervisor gets first, if it comes soon
@@ -116,8 +121,18 @@ func (l *diskStream) standBy(conn net.Conn) {
 }
 
 func (l *diskStream) dial(ctx context.Context, anew bool) (net.Conn, error) {
-	r := l.in.Replica
-	return l.sender.Peers.Replica(ctx, r.Node, peer.Copy{Instance: l.in.ID, Epoch: r.Epoch, Disk: string(l.disk), Anew: anew})
+	name := l.name()
+	name.Anew = anew
+	conn, err := l.sender.Peers.Replica(ctx, l.in.Replica.Node, name)
+	if err == nil {
+		l.opened.Store(true)
+	}
+	return conn, err
+}
+
+// name identifies the disk to the replica's node.
+func (l *diskStream) name() peer.Copy {
+	return peer.Copy{Instance: l.in.ID, Epoch: l.in.Replica.Epoch, Disk: string(l.disk)}
 }
 
 // accept takes the hypervisor's connections through to the replica, one at a time: it has no more than one that is of use.
@@ -145,6 +160,9 @@ func (l *diskStream) carry(ctx context.Context, near net.Conn) error {
 	far, refuses, err := l.far(ctx)
 	if err != nil {
 		return err
+	}
+	if !refuses {
+		far = l.comparing(ctx, far)
 	}
 	if !l.take(far, refuses) {
 		far.Close()

@@ -32,6 +32,7 @@ func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
 	if c.now.Replica.Round == 0 || !c.said(ctx, cluster.ReplicaBuilding, why) {
 		return false
 	}
+	c.sender.beforeBypass(c.in.ID)
 	for _, l := range c.streams {
 		l.refuse(true)
 	}
@@ -94,6 +95,11 @@ func (c *replicaLink) resyncTimeout() time.Duration {
 func (c *replicaLink) complete(ctx context.Context, states map[virt.DiskID]virt.MirrorState) (bool, error) {
 	if c.now.Replica.Round == 0 {
 		return c.ready(states), nil
+	}
+	for _, l := range c.streams {
+		if !l.opened.Load() { // After a swap, nothing else shows that the replica's files are there.
+			return false, nil
+		}
 	}
 	bounded, cancel := context.WithTimeout(ctx, holdBack)
 	defer cancel()

@@ -40,6 +40,8 @@ type Receiver struct {
 	mu     sync.Mutex
 	taken  map[part]*session
 	closed bool
+
+	handedOver map[cluster.InstanceID]cluster.OperationID // see HandOver
 }
 
 // part is one disk of an instance's replica.
@@ -62,13 +64,19 @@ type session struct {
 
 // NewReceiver makes a Receiver.
 func NewReceiver(c ReceiverConfig) *Receiver {
-	return &Receiver{ReceiverConfig: c, taken: map[part]*session{}}
+	return &Receiver{ReceiverConfig: c, taken: map[part]*session{}, handedOver: map[cluster.InstanceID]cluster.OperationID{}}
 }
 
 // Run ends the connections that the state does not allow any more, and all of them when ctx ends.
 func (r *Receiver) Run(ctx context.Context) {
+	var sweep sync.WaitGroup
+	defer sweep.Wait()
+	if driver, able := r.Driver.(virt.Resyncer); able {
+		sweep.Go(func() { r.sweepOldCopies(ctx, driver) })
+	}
 	for ctx.Err() == nil {
 		view, changed := r.Cluster.Latest()
+		r.forgetHandOvers()
 		r.end(func(p part, s *session) bool {
 			in, ok := view.Instance(p.instance)
 			return !ok || !r.keeps(view, in, s.epoch, s.asker)
@@ -139,21 +147,29 @@ func (r *Receiver) Take(ctx context.Context, c peer.Copy) (net.Conn, error) {
 	if r.Driver == nil {
 		return nil, cluster.Errorf(cluster.Unsupported, "The hypervisor of this node does not support replicas.")
 	}
+	if c.Compare {
+		return r.compare(ctx, c)
+	}
 	s, err := r.session(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	defer r.leave(part{c.Instance, diskOf(c)}, s, true)
 	conn, err := r.take(ctx, c, s)
-	if err == nil {
-		return conn, nil
+	if err != nil {
+		return nil, r.refusal(c, err)
 	}
+	return conn, nil
+}
+
+// refusal turns an error into the answer to a peer.
+func (r *Receiver) refusal(c peer.Copy, err error) error {
 	var refusal *cluster.Error
 	if !errors.As(err, &refusal) {
 		r.Log.Warn("failed to open replica for writing, refusing the connection", "instance", c.Instance, "from", c.Asker, "err", err)
 		refusal = cluster.Errorf(cluster.Unavailable, "The replica cannot be written now: %v", err)
 	}
-	return nil, refusal
+	return refusal
 }
 
 // session waits for its turn, and ends the connection before. The caller calls leave.
@@ -203,6 +219,11 @@ func (r *Receiver) allowed(ctx context.Context, c peer.Copy) (*cluster.View, *cl
 	in, ok := view.Instance(c.Instance)
 	if !ok || !r.keeps(view, in, c.Epoch, c.Asker) || !slices.Contains(disksOf(in), diskOf(c)) || c.Anew && !in.Replica.Anew() {
 		return nil, nil, cluster.Errorf(cluster.Stale, "this node does not hold replica %d of instance %s for node %s", c.Epoch, c.Instance, c.Asker)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isHandedOver(in) {
+		return nil, nil, cluster.Errorf(cluster.Unavailable, "The replica has become the disks of instance %s.", in.ID)
 	}
 	return view, in, nil
 }

@@ -55,6 +55,10 @@ type SenderConfig struct {
 	Dir     string // where the sockets lie that the hypervisor connects to
 	GoOn    bool   // a replica goes on when its guest is started anew; else that begins another one
 	Log     *slog.Logger
+
+	// BeforeBypass, if set, is called before a guest's writes are answered without its replica. It
+	// must not return while a live migration to that replica can still complete.
+	BeforeBypass func(cluster.InstanceID)
 }
 
 // Sender mirrors the disks of this node's guests to their replicas on other nodes. Create it with
@@ -68,6 +72,8 @@ type Sender struct {
 
 	mu    sync.Mutex
 	links map[cluster.InstanceID]*replicaLink // those that a worker looks after
+
+	tracking map[cluster.InstanceID]func() // stops what TrackWrites began; nil once Run has returned
 }
 
 // work is what is done about one instance.
@@ -81,13 +87,15 @@ type work struct {
 
 // NewSender returns a Sender.
 func NewSender(c SenderConfig) *Sender {
-	return &Sender{KeeperConfig: c, under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{}, links: map[cluster.InstanceID]*replicaLink{}}
+	return &Sender{KeeperConfig: c, under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{}, links: map[cluster.InstanceID]*replicaLink{},
+		tracking: map[cluster.InstanceID]func(){}}
 }
 
 // Run keeps mirrors until ctx ends. It leaves them as they are: the guests' writes wait for the next daemon.
 func (k *Sender) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	defer all.Wait()
+	defer k.closeTracking()
 	view, err := k.Cluster.Read(ctx) // what is seen first may be old: a replica that is stale there may have a successor that is current
 	for ; err != nil; view, err = k.Cluster.Read(ctx) {
 		if !backoff.Sleep(ctx, retryPause) {
@@ -113,7 +121,7 @@ func (k *Sender) pass(ctx context.Context, view *cluster.View, all *sync.WaitGro
 			wanted[in.ID] = in
 		}
 	}
-	var forgotten []*cluster.Instance
+	forgotten := k.endTracking(view)
 	for id, w := range k.under {
 		in := wanted[id]
 		now, ours := view.Instance(id)
@@ -209,6 +217,7 @@ func (k *Sender) release(ctx context.Context, in *cluster.Instance) bool {
 		err := k.saysStale(ctx, in)
 		if err == nil && !answering {
 			in = knownStale(in)
+			k.beforeBypass(in.ID)
 			for _, path := range k.everySocket(in) { // the replica that is still mirrored may have had other disks
 				wg.Go(func() { k.standIn(over, in.ID, path) })
 			}
@@ -261,6 +270,12 @@ func (k *Sender) standIn(ctx context.Context, id cluster.InstanceID, path string
 		}
 		listener, err = k.Sockets.Listen(path)
 	}
+	k.serveStandIn(ctx, id, listener, k.Driver.Discard)
+}
+
+// serveStandIn connects each connection of the hypervisor to a stream from open, until ctx ends.
+func (k *Sender) serveStandIn(ctx context.Context, id cluster.InstanceID, listener net.Listener, open func(context.Context) (net.Conn, error)) {
+	defer listener.Close()
 	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -272,9 +287,9 @@ func (k *Sender) standIn(ctx context.Context, id cluster.InstanceID, path string
 		wg.Go(func() {
 			defer near.Close()
 			defer context.AfterFunc(ctx, func() { near.Close() })()
-			far, err := k.Driver.Discard(ctx)
+			far, err := open(ctx)
 			if err != nil {
-				k.Log.Warn("failed to discard writes to stale replica, closing the connection", "instance", id, "at", path, "err", err)
+				k.Log.Warn("failed to answer writes in place of the replica, closing the connection", "instance", id, "err", err)
 				return
 			}
 			p := pipe{near: near, far: far, backlog: k.Driver.Backlog(), heard: func([]byte) {}}

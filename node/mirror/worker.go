@@ -111,6 +111,9 @@ func (c *replicaLink) callCurrent(ctx context.Context) {
 		return
 	}
 	c.lag = lag{}
+	for _, l := range c.streams {
+		l.compares.Store(false)
+	}
 }
 
 // replicaLink connects the hypervisor to one replica, with one diskStream for each disk. The
@@ -295,9 +298,13 @@ func (c *replicaLink) beginOnce(ctx context.Context) error {
 	if err := driver.Mirror(bounded, id, nil); err != nil { // before the other node makes the disks
 		return err
 	}
+	prepared, err := c.prepare(bounded)
+	if err != nil {
+		return err
+	}
 	sockets := map[virt.DiskID]string{}
 	for _, l := range c.streams {
-		conn, err := l.dial(bounded, true)
+		conn, err := l.dial(bounded, !prepared)
 		if err != nil {
 			return err
 		}

@@ -115,7 +115,7 @@ func (w *work) tellArrival(ctx context.Context, in *cluster.Instance) error {
 	}
 	v := migrationOutcome(in.Wanted, guestStatus{}, &a)
 	switch {
-	case v == stayed:
+	case v == stayed, a.Landed && in.Swaps(): // The source may have gone on, and written to the replica.
 		return permanentError{errNotArrived}
 	case in.Wanted != cluster.WantOn:
 		return nil

@@ -23,6 +23,14 @@ func (w *work) copy(ctx context.Context, view *cluster.View, in *cluster.Instanc
 	if err != nil {
 		return err
 	}
+	if in.Swaps() && w.Replicas != nil {
+		w.Replicas.HandOver(in)
+	}
+	if linked, err := linkReplica(ctx, w.Driver, w.Files, view, in); err != nil {
+		return err
+	} else if linked {
+		return failpoint.Hit(ctx, PointCopyDone)
+	}
 	if err := w.takeVolumes(ctx, view, in); err != nil {
 		return err
 	}

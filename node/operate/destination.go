@@ -37,21 +37,24 @@ type Hypervisor interface {
 
 // Destination takes running guests in that migrate to this node. It implements peer.MigrationReceiver.
 type Destination struct {
-	node    cluster.NodeID
-	cluster Cluster
-	driver  Hypervisor
-	images  Images
-	volumes reconcile.Volumes
-	files   Files
-	orders  Orders
-	network Network
-	sockets Sockets
-	log     *slog.Logger
+	node     cluster.NodeID
+	cluster  Cluster
+	driver   Hypervisor
+	images   Images
+	volumes  reconcile.Volumes
+	files    Files
+	orders   Orders
+	network  Network
+	replicas Replicas
+	sockets  Sockets
+	log      *slog.Logger
 	busy
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+
+	resuming sync.Mutex // held while a guest that swaps is resumed
 
 	mu        sync.Mutex
 	preparing map[cluster.OperationID]*preparation
@@ -69,16 +72,17 @@ type preparation struct {
 
 // DestinationConfig is what a Destination is made of.
 type DestinationConfig struct {
-	Node    cluster.NodeID
-	Cluster Cluster
-	Driver  Hypervisor
-	Images  Images
-	Volumes reconcile.Volumes // nil: there are none
-	Files   Files             // nil: as well
-	Orders  Orders            // nil: the hypervisor never does anything late
-	Network Network           // nil: this node has no switch
-	Sockets Sockets
-	Log     *slog.Logger
+	Node     cluster.NodeID
+	Cluster  Cluster
+	Driver   Hypervisor
+	Images   Images
+	Volumes  reconcile.Volumes // nil: there are none
+	Files    Files             // nil: as well
+	Orders   Orders            // nil: the hypervisor never does anything late
+	Network  Network           // nil: this node has no switch
+	Replicas Replicas          // nil: there are none
+	Sockets  Sockets
+	Log      *slog.Logger
 }
 
 // Orders knows what this node's hypervisor was told to start and may still do.
@@ -92,7 +96,7 @@ func NewDestination(c DestinationConfig) *Destination {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Destination{
 		node: c.Node, cluster: c.Cluster, driver: c.Driver, images: c.Images, volumes: c.Volumes, files: c.Files, orders: c.Orders, sockets: c.Sockets, log: c.Log,
-		network: c.Network, ctx: ctx, cancel: cancel,
+		network: c.Network, replicas: c.Replicas, ctx: ctx, cancel: cancel,
 		preparing: map[cluster.OperationID]*preparation{}, streams: map[cluster.OperationID]*connSet{},
 	}
 }
@@ -257,6 +261,9 @@ func (d *Destination) receive(ctx context.Context, m peer.Move, source cluster.N
 	}
 	l, err := d.driver.Receive(ctx, g)
 	if err != nil {
+		return nil, err
+	}
+	if l.OnReplica, err = linkReplica(ctx, d.driver, d.files, view, in); err != nil {
 		return nil, err
 	}
 	if err := failpoint.Hit(within(ctx, m.Instance), PointLandReceived); err != nil {

@@ -33,6 +33,8 @@ const (
 	PointLandStream     = "operate/landing/before-stream"  // at the destination: a stream is asked for
 	PointLandArrival    = "operate/landing/before-arrival" // at the destination: it is asked what became of the guest
 	PointLandResume     = "operate/landing/before-resume"  // at the destination: it is to let the guest go on
+	PointSwapClosed     = "operate/swap/closed"            // at the destination of a swap: the replica is closed
+	PointSwapTracked    = "operate/swap/tracked"           // and the guest's mirrors have started
 )
 
 // Points lists all failpoints of this package.
@@ -42,6 +44,7 @@ func Points() []string {
 		PointCaptureBegun, PointCaptureCopied, PointCaptureStored, PointCaptureActive, PointCaptureDone,
 		PointMigrateBegun, PointMigrateLanding, PointMigrateSending, PointMigrateSent, PointMigrateResumed, PointMigrateDone,
 		PointAskBegun, PointAskDone, PointLandReceived, PointLandStream, PointLandArrival, PointLandResume,
+		PointSwapClosed, PointSwapTracked,
 	}
 }
 

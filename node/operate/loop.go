@@ -67,7 +67,8 @@ type Config struct {
 
 	Landings Landings
 	Arrivals Arrivals
-	Network  Network // nil: this node has no switch
+	Network  Network  // nil: this node has no switch
+	Replicas Replicas // nil: there are none
 	Sockets  Sockets
 	Options  virt.MigrateOptions // of all live migrations; which disks are copied is found out
 
@@ -79,6 +80,7 @@ type Config struct {
 type Loop struct {
 	Config
 	busy
+	swaps swapGuards
 
 	// Owned by Run.
 	arrivals arrivals

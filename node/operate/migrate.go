@@ -150,7 +150,7 @@ func (w *work) fly(ctx context.Context, in *cluster.Instance, l virt.Landing) er
 	view, _ := w.Cluster.Latest()
 	options.CopyDisks = copied(view, in)
 	options.PostCopy = options.PostCopy && !in.HA() && view.AllKnow(cluster.PostCopyCommands)
-	if len(options.CopyDisks) > 0 && in.Op.Move.CopyDisks == "no" {
+	if len(options.CopyDisks) > 0 && !in.Swaps() && in.Op.Move.CopyDisks == "no" {
 		return fmt.Errorf("the disks of instance %s are not on shared storage, and block migration is disabled: allow a block migration", in.ID)
 	}
 	p, paths, err := w.openProxy(ctx, in.Op.Move.To, inName(in))
@@ -159,6 +159,14 @@ func (w *work) fly(ctx context.Context, in *cluster.Instance, l virt.Landing) er
 	}
 	defer p.close()
 	l.Libvirt, l.Memory, l.NBD = paths[peer.StreamLibvirt], paths[peer.StreamMemory], paths[peer.StreamDisks]
+	if in.Swaps() {
+		return w.flySwapping(ctx, in, l, options, p)
+	}
+	return w.send(ctx, in, l, options)
+}
+
+// send runs the hypervisor's migration, and passes on progress and the operator's signals.
+func (w *work) send(ctx context.Context, in *cluster.Instance, l virt.Landing, options virt.MigrateOptions) error {
 	done := make(chan error, 1)
 	going, cancel := context.WithCancel(context.WithoutCancel(ctx)) // on ctx's end it is aborted, which takes its time
 	defer cancel()

@@ -105,6 +105,7 @@ func (p *proxy) close() {
 // connSet is the open connections of something that can end. The zero value is ready.
 type connSet struct {
 	instance cluster.InstanceID // whose streams they are, at a destination
+	resumed  bool               // the destination has begun to resume the guest; guarded by the Destination's lock
 
 	mu     sync.Mutex
 	conns  map[net.Conn]struct{}

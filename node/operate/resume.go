@@ -55,6 +55,13 @@ func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 	if err != nil {
 		return err
 	}
+	if in.Swaps() { // A repeated call must not resume the guest while the first is starting its mirrors.
+		d.resuming.Lock()
+		defer d.resuming.Unlock()
+	}
+	if err := d.takeOverReplica(within(ctx, m.Instance), in); err != nil {
+		return refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
+	}
 	d.guestHere(ctx, view, in)
 	if in.Wanted != cluster.WantOn {
 		return nil

@@ -89,23 +89,27 @@ type Firewall interface {
 
 // Config is what a Loop is made of.
 type Config struct {
-	Firewall    Firewall // nil: what the instance was built with holds
-	Network     Network  // nil: nobody waits for tap devices
-	Replicas    Replicas // nil: there are none
-	Lease       Lease    // nil: nothing needs one
-	Node        cluster.NodeID
-	Cluster     Cluster
-	Driver      virt.Driver
-	Images      Images
-	Busy        func(cluster.InstanceID) bool // disks of the instance are being made here: nothing of it is removed; nil: never
-	Volumes     Volumes                       // nil: there are none
-	Log         *slog.Logger
-	Starts      int           // guests that are built or started at the same time
-	Grace       time.Duration // that a guest has to shut down before its power is cut, if its image does not say; 0: a minute
-	Incarnation string        // names this boot of the host; see Resume
-	LastKnown   string        // the incarnation that Settled was told last
-	Settled     func()        // called when all that ran before a reboot of the host runs again
-	Changed     func()        // called, without waiting, when a domain is not as it was; nil: nobody wants to know
+	Firewall Firewall // nil: what the instance was built with holds
+	Network  Network  // nil: nobody waits for tap devices
+	Replicas Replicas // nil: there are none
+	Lease    Lease    // nil: nothing needs one
+	Node     cluster.NodeID
+	Cluster  Cluster
+	Driver   virt.Driver
+	Images   Images
+	Busy     func(cluster.InstanceID) bool // disks of the instance are being made here: nothing of it is removed; nil: never
+	Volumes  Volumes                       // nil: there are none
+	Log      *slog.Logger
+	Starts   int           // guests that are built or started at the same time
+	Grace    time.Duration // that a guest has to shut down before its power is cut, if its image does not say; 0: a minute
+
+	// BeforeRemoveDisks is called before virt.Driver.RemoveDisks, and may move the disks away. It may be nil.
+	BeforeRemoveDisks func(ctx context.Context, id cluster.InstanceID, through, keep uint64)
+
+	Incarnation string // names this boot of the host; see Resume
+	LastKnown   string // the incarnation that Settled was told last
+	Settled     func() // called when all that ran before a reboot of the host runs again
+	Changed     func() // called, without waiting, when a domain is not as it was; nil: nobody wants to know
 
 	// Fitted is called, without waiting, when the running guest of an instance has got a volume for the sake of what a view says, or has let go of it; nil:
 	// nobody wants to know.

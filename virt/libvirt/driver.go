@@ -85,6 +85,7 @@ type Driver struct {
 	views         views
 	forceRequests sync.Map // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
 	captures      captureLocks
+	mirrorEnds    instanceLocks // held while mirrors are ended, or must not be
 	backups       backupState
 	pauses        briefPauses
 	clocks        guestClocks

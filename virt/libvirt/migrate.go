@@ -54,7 +54,15 @@ func (d *Driver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 		return err
 	}
 	defer allow()
-	if err := errors.Join(d.endBackup(ctx, dom), d.endMirror(ctx, dom, everyDisk), d.forgetChanges(ctx, dom, everyDisk)); err != nil {
+	if err := d.endBackup(ctx, dom); err != nil {
+		return err
+	}
+	release, err := d.mirrorsForMigration(ctx, dom, o)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := d.forgetChanges(ctx, dom, everyDisk); err != nil {
 		return err
 	}
 	params, flags, err := d.migrationOrder(ctx, dom, l, o)

@@ -275,6 +275,11 @@ func (d *Driver) endMirror(ctx context.Context, dom rpc.Domain, which func(virt.
 	if d.cfg.mock() {
 		return nil
 	}
+	done, err := d.mirrorEnds.take(ctx, instanceID(dom.UUID))
+	if err != nil {
+		return err
+	}
+	defer done()
 	for before := map[virt.DiskID]blockJob{}; ; {
 		on, err := d.active(ctx, dom)
 		if err != nil || !on {

@@ -57,8 +57,7 @@ func newPair(t *testing.T) *pair {
 	var wg sync.WaitGroup
 	t.Cleanup(func() { p.cut(); wg.Wait() }) // after all listeners are closed
 	for _, one := range paired {
-		one.Root = here.guest.Root
-		one.Root.Base = strings.Replace(one.Root.Base, here.config.DataDir, there.config.DataDir, 1)
+		one.Root = p.thereRoot()
 		p.must("make the replica", there.driver.MakeReplica(p.ctx, p.id, one))
 		p.sockets[one.ID] = filepath.Join(dir, string(one.ID))
 		l, err := net.Listen("unix", p.sockets[one.ID])
@@ -76,6 +75,13 @@ func newPair(t *testing.T) *pair {
 	}
 	p.start()
 	return p
+}
+
+// thereRoot describes the guest's root disk on the replica's host.
+func (p *pair) thereRoot() virt.RootDisk {
+	root := p.guest.Root
+	root.Base = strings.Replace(root.Base, p.config.DataDir, p.there.config.DataDir, 1)
+	return root
 }
 
 // carry takes one connection through, if the way is open.

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
@@ -99,26 +101,37 @@ func (d *Driver) serveReplica(ctx context.Context, id cluster.InstanceID, r virt
 	if there, err := exists(path); err != nil || !there {
 		return nil, errors.Join(err, virt.ErrNotFound)
 	}
-	j, err := d.jail(ctx)
-	if err == nil {
-		j, err = j.forFile(ctx, path, disk.Format(formatOf(r.ID)))
-	}
-	if err != nil {
+	if err := d.outdateFirmware(id, r.Epoch); err != nil {
 		return nil, err
 	}
-	s, err := serveNBD(ctx, j, "--format="+formatOf(r.ID), "--cache=writethrough", "--discard=unmap", "--", path)
+	s, err := d.serveFile(ctx, path, disk.Format(formatOf(r.ID)))
 	if err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// nothing is a disk that forgets what is written to it, larger than any.
-var nothing = fmt.Sprintf("driver=null-co,read-zeroes=on,size=%d", int64(1)<<60)
+// serveFile connects to a qemu-nbd that syncs each write to a file before it replies.
+func (d *Driver) serveFile(ctx context.Context, path string, format disk.Format) (*served, error) {
+	j, err := d.jail(ctx)
+	if err == nil {
+		j, err = j.forFile(ctx, path, format)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return serveNBD(ctx, j, "--format="+string(format), "--cache=writethrough", "--discard=unmap", "--", path)
+}
+
+// anySize is larger than any disk.
+const anySize = 1 << 60
+
+// nothing is a disk that forgets what is written to it.
+func nothing(size int64) string { return fmt.Sprintf("driver=null-co,read-zeroes=on,size=%d", size) }
 
 // Discard returns a connection that acknowledges a mirror's writes and discards them.
 func (d *Driver) Discard(ctx context.Context) (net.Conn, error) {
-	conn, err := d.standIn(ctx, nothing)
+	conn, err := d.standIn(ctx, nothing(anySize))
 	if err != nil {
 		return nil, fmt.Errorf("discard mirror writes: %w", err)
 	}
@@ -142,7 +155,7 @@ func serveNBD(ctx context.Context, j jail, args ...string) (*served, error) {
 	defer os.RemoveAll(dir) // nobody needs the socket's name once it is connected
 	s := &served{done: make(chan struct{})}
 	socket := filepath.Join(dir, "s")
-	s.cmd, err = j.command("qemu-nbd", append([]string{"--socket=" + socket, "--export-name=" + mirrorExport, "--shared=1"}, args...)...)
+	s.cmd, err = j.command("qemu-nbd", append([]string{"--socket=" + socket, "--export-name=" + mirrorExport, "--shared=2"}, args...)...)
 	if err == nil {
 		err = j.give(dir)
 	}
@@ -154,7 +167,10 @@ func serveNBD(ctx context.Context, j jail, args ...string) (*served, error) {
 		return nil, err
 	}
 	go func() { defer close(s.done); s.ended = s.cmd.Wait() }()
-	if s.Conn, err = s.connect(ctx, socket); err != nil {
+	if s.Conn, err = s.connect(ctx, socket); err == nil {
+		s.socket, err = os.OpenFile(socket, unix.O_PATH, 0)
+	}
+	if err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -167,6 +183,7 @@ func (d *Driver) Backlog() virt.Backlog { return nbd.NewBacklog() }
 // served is a connection to a program that writes a replica, and the program.
 type served struct {
 	net.Conn
+	socket  *os.File // of the program, for a second connection
 	replies nbd.Replies
 	refuses bool // errors are what it is asked for
 
@@ -221,6 +238,7 @@ func (s *served) Close() error {
 		}
 		_ = s.cmd.Process.Kill() // it has ended already, or does now
 		<-s.done
+		s.socket.Close()
 	})
 	return nil
 }

@@ -28,7 +28,7 @@ type job struct {
 // whatever happened there, as with libvirt. Without Landing.Holds it may then run on both hosts. A
 // second call during a migration waits for that migration.
 func (d *Driver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, o virt.MigrateOptions, progress func(cluster.MoveProgress)) error {
-	j, first, err := d.enlist(id)
+	j, first, err := d.enlist(id, len(o.Mirrored) > 0)
 	if err != nil {
 		return fmt.Errorf("migrate %s: %w", id, err)
 	}
@@ -55,7 +55,7 @@ func (d *Driver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 }
 
 // enlist finds the migration that is under way, or begins one.
-func (d *Driver) enlist(id cluster.InstanceID) (j *job, first bool, err error) {
+func (d *Driver) enlist(id cluster.InstanceID, keepMirrors bool) (j *job, first bool, err error) {
 	j, err = locked(d, OpMigrate, func() (*job, error) {
 		if j := d.jobs[id]; j != nil {
 			return j, nil
@@ -64,8 +64,10 @@ func (d *Driver) enlist(id cluster.InstanceID) (j *job, first bool, err error) {
 		if err := onlyUp(OpMigrate, id, r, ok); err != nil {
 			return nil, err
 		}
-		if err := d.endMirror(id, &r); err != nil {
-			return nil, err
+		if !keepMirrors {
+			if err := d.endMirror(id, &r); err != nil {
+				return nil, err
+			}
 		}
 		first = true
 		j := &job{abort: make(chan struct{}), force: make(chan struct{}), done: make(chan struct{})}

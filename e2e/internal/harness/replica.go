@@ -22,8 +22,8 @@ func (s *Cluster) CreateScratchFlavor() {
 // MigratesToReplica migrates the guest live to the node that holds its replica.
 func (l *Guest) MigratesToReplica() { l.MigratesWithReplica(l.AwaitReplica("")) }
 
-// MigratesWithReplica migrates the guest live. It checks that the replica is unusable during the
-// migration, and that another node gets a new one.
+// MigratesWithReplica migrates the guest live. It checks that the guest has a current replica
+// again afterwards.
 func (l *Guest) MigratesWithReplica(to *cloud.Node) {
 	l.T.Helper()
 	from, before := l.Refresh().Host, l.Report()
@@ -31,17 +31,11 @@ func (l *Guest) MigratesWithReplica(to *cloud.Node) {
 	began := time.Now()
 	l.Action("os-migrateLive", map[string]any{"host": to.Name(), "block_migration": "auto"})
 	l.Eventually("it arrives", ActLimit, func() error {
-		r, err := l.ShowReplica()
-		if err != nil {
-			return err
-		}
 		switch v := l.Refresh(); {
 		case v.Host == to.Name() && v.Status == "ACTIVE" && v.TaskState == "":
 			return nil
 		case v.Host == from && v.Status == "ACTIVE" && v.TaskState == "":
 			l.T.Fatalf("it is back on %s: %s", from, v.Fault.Message)
-		case v.TaskState == "migrating" && r.State == "current" && l.Refresh().TaskState == "migrating":
-			l.T.Fatalf("on its way it has the copy %+v", r)
 		default:
 			return fmt.Errorf("it is %s (%s) on %s", v.Status, v.TaskState, v.Host)
 		}

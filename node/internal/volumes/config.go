@@ -42,4 +42,7 @@ type Config struct {
 
 	// Replicating reports whether a replica of the volume is being created on this node. It may be nil.
 	Replicating func(cluster.VolumeID) bool
+
+	// BeforeRemove is called with an obsolete file of a volume, which it may move away. It may be nil.
+	BeforeRemove func(v *cluster.Volume, path string)
 }

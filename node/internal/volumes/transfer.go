@@ -10,6 +10,7 @@ import (
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 var _ operate.Files = (*Loop)(nil)
@@ -63,6 +64,22 @@ func (l *Loop) MakeCopy(ctx context.Context, vol *cluster.Volume, one cluster.Re
 func (l *Loop) CopyPath(vol *cluster.Volume, one cluster.ReplicaVolume) (string, error) {
 	d, err := l.disk(vol, refAt(vol, one.Place))
 	return d.Path, err
+}
+
+// LinkCopy makes a replica's copy of a volume the file that the volume is moving to.
+func (l *Loop) LinkCopy(ctx context.Context, vol *cluster.Volume, one cluster.ReplicaVolume) error {
+	from, err := l.CopyPath(vol, one)
+	if err != nil {
+		return err
+	}
+	to, err := l.disk(vol, refAt(vol, vol.File.Next.Place))
+	if err != nil {
+		return err
+	}
+	if err := l.Await(ctx, vol); err != nil { // It creates the directory.
+		return err
+	}
+	return disk.Link(from, to.Path)
 }
 
 func (l *Loop) reset(ctx context.Context, vol *cluster.Volume, place uint64, sizeGiB int64) error {
@@ -159,6 +176,7 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 		err = errors.Join(err, cluster.Errorf(cluster.Unavailable, "a replica of volume %s is being created", all[at].Volume)) // perhaps here
 	}
 	if err == nil {
+		l.offerObsolete(view, all[at])
 		err = b.Remove(ctx, folder, Ownership{})
 	}
 	if err == nil {
@@ -169,4 +187,15 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 	}
 	l.cfg.Log.Info(doneMessages[removeObsoleteCopy], "volume", all[at].Volume, "place", all[at].Place)
 	return l.report(ctx, cluster.ReportVolumes{Cleared: []cluster.ClearedPlace{{Volume: all[at].Volume, Place: all[at].Place}}})
+}
+
+// offerObsolete calls Config.BeforeRemove for an obsolete copy of a local volume.
+func (l *Loop) offerObsolete(view *cluster.View, file *cluster.OrphanedFile) {
+	vol, ok := view.Volume(file.Volume)
+	if !ok || l.cfg.BeforeRemove == nil || file.Backend().ClusterWide() || vol.Backend().ClusterWide() {
+		return
+	}
+	if d, err := l.disk(vol, refAt(vol, file.Place)); err == nil {
+		l.cfg.BeforeRemove(vol, d.Path)
+	}
 }

@@ -1,0 +1,143 @@
+package cluster
+
+// Swaps reports whether the instance is moving to the node of its replica, whose files become its
+// disks there. No disk data is copied. See Move.Swap.
+func (i *Instance) Swaps() bool {
+	if i.Op == nil || i.Op.Move == nil || !i.Op.Move.Swap || i.Replica == nil {
+		return false
+	}
+	return i.Node == i.Op.Move.From && i.Replica.Node == i.Op.Move.To
+}
+
+// SwapNode returns the node to which the instance's move would copy no disk data, or "".
+func (v *View) SwapNode(in *Instance) NodeID { return tablesOf(v).swapNode(in) }
+
+func (t *tables) swapNode(in *Instance) NodeID {
+	r := in.CurrentReplica()
+	if r == nil || !r.Whole || !t.mirrors(in) || in.Op == nil || t.misses(in) != "" || t.parted(in) {
+		return ""
+	}
+	// A paused guest is not resumed by its migration, so its destination never takes over the files.
+	if in.Op.Kind == OpLive && in.Wanted != WantOn {
+		return ""
+	}
+	return r.Node
+}
+
+// mirrorsDuringMove reports whether the instance's operation leaves its mirrors running: a move that
+// has no destination yet, or a swap until the guest has stopped on the source.
+func (t *tables) mirrorsDuringMove(in *Instance) bool {
+	op := in.Op
+	if op == nil || op.Move == nil || op.Kind == OpEvacuate || !t.allKnow(ReplicaSwapCommands) {
+		return false
+	}
+	return op.Step == StepPlacing || in.Swaps() && (op.Step == StepStopping || op.Step == StepMigrating)
+}
+
+// acceptsMove checks that a node can take a moving instance. In a swap, the space that the replica
+// reserves there counts as free.
+func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica) *Error {
+	room, accepts := in.Spec.resourcesAs(&in.Op.Move.Flavor), s.accepts
+	if failover != nil {
+		room.DiskGiB -= failover.DiskGiB // it has that already, and that of its volumes
+		accepts = s.keepsOn
+	}
+	if in.Op.Move.Swap {
+		s.allocate(node, Resources{}.Sub(in.Replica.room()))
+		defer s.allocate(node, in.Replica.room())
+	}
+	return firstOf(accepts(node, room), s.groupAdmits(in, node), s.volume().volumesAccept(in, node, failover),
+		s.volume().checkTaken(in, node, failover))
+}
+
+// beginCopying follows the stop of a guest that moves. If the replica missed the guest's last
+// writes, the disks are copied after all.
+func (s instanceState) beginCopying(in *Instance) {
+	if in.CurrentReplica() == nil {
+		in.Op.Move.Swap = false
+	}
+	s.step(in, StepCopying)
+}
+
+// abandonSwap is for a live migration that ends without the destination's word that the guest has not
+// run there. The replica may then have writes that the source lacks.
+func (s instanceState) abandonSwap(in *Instance) {
+	if in.Swaps() && in.copyCounts() && (in.Op.Step == StepMigrating || in.Op.Step == StepAsking) {
+		s.setReplica(in, ReplicaStale, "a live migration to the replica did not complete")
+	}
+}
+
+// releaseReplica drops a replica whose files another record takes over, together with their space.
+func (s instanceState) releaseReplica(in *Instance) {
+	r := *in.Replica
+	r.DiskGiB, r.Volumes = 0, nil
+	for _, c := range in.Replica.Volumes {
+		r.Volumes = append(r.Volumes, ReplicaVolume{ID: c.ID, Place: c.Place})
+	}
+	in.Replica = &r
+	s.dropReplica(in)
+}
+
+// arriveWithDisks gives a moving instance and its volumes to the destination, which has their data.
+func (s instanceState) arriveWithDisks(in *Instance) {
+	if in.Swaps() {
+		s.releaseReplica(in)
+	}
+	s.volume().takeAlong(in)
+	s.arrive(in)
+}
+
+// completeMigration ends a live migration whose guest has arrived. After a swap, the source's files
+// are the replica. They lack only what the guest has written since, which its hypervisor tracks.
+func (s instanceState) completeMigration(in *Instance) {
+	m := in.Op.Move
+	swapped := in.Swaps() && in.Op.Step == StepMigrating
+	var volumes []ReplicaVolume
+	for _, v := range s.volume().volumesOf(in.ID) {
+		if in.takesAlong(v) {
+			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB})
+		}
+	}
+	s.arriveWithDisks(in)
+	s.settleMove(in, MigrationCompleted)
+	room := in.Resources()
+	if !swapped {
+		s.leaveSource(in, m, room)
+		return
+	}
+	for _, c := range volumes {
+		if file, ok := s.t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: c.ID, Node: m.From, Place: c.Place})); ok {
+			s.volume().dropOrphanedFile(file)
+		}
+	}
+	in.Replica = &Replica{Node: m.From, Epoch: m.WasDisk, Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaBuilding,
+		Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2, Volumes: volumes}
+	room.DiskGiB = 0
+	s.entomb(in, m.From, m.WasEpoch, 0, room)
+}
+
+// leaveSource lets the source of a move remove the instance. If the instance needs a replica and has
+// none, the disks there are recorded as a stale one. The node then keeps their data, so that a new
+// replica on it needs only the blocks that differ.
+func (s instanceState) leaveSource(in *Instance, m *Move, room Resources) {
+	if in.Replica == nil && in.Node != m.From && s.node().hasNode(m.From) && s.t.allKnow(ReplicaSwapCommands) && s.t.asksReplica(in) {
+		in.Replica = &Replica{Node: m.From, Epoch: in.newEpoch(), Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaStale,
+			Since: s.t.meta.Time, Note: "the server has left this node, whose disks are out of date"}
+		room.DiskGiB = 0
+	}
+	s.entomb(in, m.From, m.WasEpoch, 0, room)
+}
+
+// FormerPrimary reports whether the replica only stands for the disks that the instance left on a
+// node. Such a replica was never filled.
+func (r *Replica) FormerPrimary() bool { return r.State == ReplicaStale && r.Round == 0 && !r.Whole }
+
+// KeepsOldCopy reports whether a node should keep outdated files of an instance's disks that it is
+// told to remove, because its next replica may be built from them.
+func (v *View) KeepsOldCopy(id InstanceID, node NodeID) bool {
+	in, ok := v.Instance(id)
+	if !ok || in.Node == node || in.Replica == nil || in.Replica.Node != node {
+		return false
+	}
+	return in.Replica.State == ReplicaStale || in.Replica.Anew()
+}

@@ -1,0 +1,179 @@
+package ha
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/e2e/internal/audit"
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/guest"
+	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+// The guest has this much data on its root disk, and as much on a volume.
+const filledMiB = 200
+
+// A replicated guest that writes throughout goes through restarts, moves and failures. None of them
+// sends one of its disks again, and after each the two copies are equal byte for byte.
+func TestReplica_SendsOnlyWhatDiffers(t *testing.T) {
+	testenv.OnlyLong(t)
+	t.Parallel()
+	small := harness.BuildSmall(t)
+	s := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}}, time.Hour)
+	s.CreateGuestResources(small)
+	s.CreateScratchFlavor()
+	s.SetReplicaLease()
+	l := s.BootGuest("kept", s.Nodes[0], "--property", "kilonova:ha=true", "--property", "kilonova:replicas=2", "--flavor", harness.ScratchFlavor)
+	volume := s.MakeVolume("data", nil)
+	l.Attach(volume)
+	device := l.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
+	for _, disk := range []string{"vda", device} {
+		l.Command(fmt.Sprintf("yes $RANDOM | dd of=/dev/%s bs=1M seek=600 count=%d iflag=fullblock oflag=direct conv=notrunc 2>/dev/null", disk, filledMiB))
+	}
+	const little, memory = filledMiB / 4, 128
+	for _, step := range []struct {
+		name   string
+		maxMiB int64
+		do     func(*harness.Guest)
+	}{
+		{"hard reboot", little, func(l *harness.Guest) { restarts(l, "reboot", harness.Object{"type": "HARD"}, "ACTIVE") }},
+		{"live migration to the replica", little + memory, swapsLive},
+		{"live migration back", little + memory, swapsLive},
+		{"QEMU is killed", little, losesQEMU},
+		{"cold migration", little, func(l *harness.Guest) { swapsCold(l, "migrate", harness.Object{"host": nil}) }},
+		{"suspend and resume", little, suspends},
+		{"failover and return", little, (*harness.Guest).FailsOverToReplica},
+		{"resize", little, func(l *harness.Guest) { swapsCold(l, "resize", harness.Object{"flavorRef": "custom-160m-2g"}) }},
+		{"volume is extended", little, func(l *harness.Guest) { extends(l, volume) }},
+	} {
+		s.Run(step.name, func(s *harness.Cluster) {
+			on := l.On(s)
+			pair := []string{on.AwaitReplica("").Name(), on.Refresh().Host}
+			on.Via = bystander(on)
+			sent := countTraffic(on, on.Node(pair[1]), func() { step.do(on); on.AwaitReplica("") })
+			s.T.Logf("%.1f MiB crossed the network", float64(sent)/(1<<20))
+			if now := on.AwaitReplica("").Name(); sent > step.maxMiB<<20 || !slices.Contains(pair, now) || !slices.Contains(pair, on.Host) {
+				s.T.Errorf("%d MiB were sent; the server is on %s and its replica on %s, and they were on %v", sent>>20, on.Host, now, pair)
+			}
+			equalsReplica(on, 4)
+		})
+	}
+}
+
+// bystander returns the node that has neither the guest nor its replica.
+func bystander(l *harness.Guest) *cloud.Node {
+	replica := l.AwaitReplica("")
+	return l.Nodes[slices.IndexFunc(l.Nodes, func(n *cloud.Node) bool { return n != replica && n.Name() != l.Host })]
+}
+
+// countTraffic returns the bytes that the hosts receive while do runs. Only the host home may be
+// rebooted meanwhile, which resets its counter.
+func countTraffic(l *harness.Guest, home *cloud.Node, do func()) int64 {
+	before, err := l.Lab.ReceivedBytes()
+	l.Must(err)
+	ofHome, err := home.Host.ReceivedBytes()
+	l.Must(err)
+	pid := home.Host.PID()
+	if do(); home.Host.PID() != pid {
+		before -= ofHome
+	}
+	after, err := l.Lab.ReceivedBytes()
+	l.Must(err)
+	return after - before
+}
+
+// equalsReplica pauses the guest, and compares each of its disks with the replica.
+func equalsReplica(l *harness.Guest, disks int) {
+	l.T.Helper()
+	l.Action("pause", nil)
+	l.AwaitStatus("PAUSED")
+	get := func(ctx context.Context, path string, into any) error { return l.Get(ctx, l.Via, path, into) }
+	var admin struct{ Projects []struct{ ID string } }
+	l.Must(get(l.Ctx, "/identity/v3/projects?name=admin", &admin))
+	var twins []audit.Twin
+	l.Eventually("each disk has exactly one copy", harness.ActLimit, func() error {
+		a, err := audit.Ask(l.Ctx, get, admin.Projects[0].ID)
+		for _, n := range l.Nodes {
+			if err == nil {
+				err = a.Look(l.Ctx, n.Name(), n.Host)
+			}
+		}
+		if err == nil {
+			if twins = a.Twins(); len(twins) != disks {
+				err = fmt.Errorf("the pairs are %+v", twins)
+			}
+		}
+		return err
+	})
+	for _, w := range twins {
+		l.Must(w.Compare(l.Ctx, l.Node(w.Disk.Host).Host, l.Node(w.Copy.Host).Host))
+	}
+	l.Action("unpause", nil)
+	l.AwaitStatus("ACTIVE")
+}
+
+func restarts(l *harness.Guest, action string, body any, status string) {
+	before := l.Report()
+	l.Action(action, body)
+	l.AwaitStatus(status)
+	l.Reboots(before)
+}
+
+// swapsLive names no host, so the guest has to go to its replica.
+func swapsLive(l *harness.Guest) {
+	to, before := l.AwaitReplica(""), l.Report()
+	l.Action("os-migrateLive", harness.Object{"host": nil, "block_migration": "auto"})
+	if l.AwaitStatus("ACTIVE"); l.Host != to.Name() {
+		l.T.Fatalf("it is on %s, and its replica was on %s: %s", l.Host, to.Name(), l.LastMessage())
+	}
+	l.AwaitReplica(to.Name())
+	l.KeepsRunning(before)
+}
+
+func swapsCold(l *harness.Guest, action string, body any) {
+	to := l.AwaitReplica("")
+	if restarts(l, action, body, "VERIFY_RESIZE"); l.Host != to.Name() {
+		l.T.Fatalf("it is on %s, and its replica was on %s", l.Host, to.Name())
+	}
+	l.Action("confirmResize", nil)
+	l.AwaitStatus("ACTIVE")
+}
+
+func losesQEMU(l *harness.Guest) {
+	before := l.Report()
+	all, err := l.Node(l.Host).Host.QEMUs()
+	l.Must(err)
+	l.Must(syscall.Kill(all[0].PID, syscall.SIGKILL))
+	l.Eventually("it is started again", harness.ActLimit, func() error {
+		if l.Refresh().Status == "SHUTOFF" {
+			l.Action("os-start", nil)
+		}
+		now, err := l.Node(l.Host).Host.QEMUs()
+		if err == nil && (len(now) != 1 || now[0].PID == all[0].PID) {
+			err = fmt.Errorf("its QEMUs are %+v", now)
+		}
+		return err
+	})
+	l.AwaitStatus("ACTIVE")
+	l.Reboots(before)
+}
+
+func suspends(l *harness.Guest) {
+	before := l.Report()
+	l.Action("suspend", nil)
+	l.AwaitStatus("SUSPENDED")
+	l.Action("resume", nil)
+	l.AwaitStatus("ACTIVE")
+	l.KeepsRunning(before)
+}
+
+func extends(l *harness.Guest, volume string) {
+	l.Kilonova(l.Via, "volume", "extend", volume, "--size", "2", "--wait")
+	l.AwaitVolume(volume, "in-use")
+}

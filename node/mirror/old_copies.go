@@ -1,0 +1,119 @@
+package mirror
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// sweepEvery is the time between two searches for old copies that are no longer needed.
+const sweepEvery = 2 * time.Second
+
+var _ peer.ReplicaPreparer = (*Receiver)(nil)
+
+// KeepOldDisks is called before a tombstone removes an instance's disks. It sets them aside if the
+// next replica may be built from them. A failure only costs a full copy.
+func (r *Receiver) KeepOldDisks(ctx context.Context, id cluster.InstanceID, through, keep uint64) {
+	r.keepOld(id, func(d virt.Resyncer) error { return d.KeepOldDisks(ctx, id, through, keep) })
+}
+
+// KeepOldVolume is KeepOldDisks for an outdated file of a volume.
+func (r *Receiver) KeepOldVolume(v *cluster.Volume, path string) {
+	if len(v.Attachments) == 1 {
+		id := v.Attachments[0].Instance
+		r.keepOld(id, func(d virt.Resyncer) error { return d.KeepOldVolume(id, virt.DiskID(v.ID), path) })
+	}
+}
+
+func (r *Receiver) keepOld(id cluster.InstanceID, keep func(virt.Resyncer) error) {
+	driver, able := r.Driver.(virt.Resyncer)
+	if view, _ := r.Cluster.Latest(); !able || !view.KeepsOldCopy(id, r.Node) {
+		return
+	}
+	if err := keep(driver); err != nil {
+		r.Log.Warn("failed to keep old copy of disk, a new replica will be copied in full", "instance", id, "err", err)
+	}
+}
+
+// sweepOldCopies deletes the old copies that no replica will be built from, until ctx ends.
+func (r *Receiver) sweepOldCopies(ctx context.Context, driver virt.Resyncer) {
+	for backoff.Sleep(ctx, sweepEvery) {
+		ids, err := driver.OldCopies()
+		for _, id := range ids {
+			if view, _ := r.Cluster.Latest(); view.KeepsOldCopy(id, r.Node) {
+				continue
+			}
+			bounded, cancel := context.WithTimeout(ctx, readTimeout)
+			view, readErr := r.Cluster.Read(bounded) // This node's view may be from before its restart.
+			cancel()
+			if readErr == nil && !view.KeepsOldCopy(id, r.Node) {
+				err = driver.DropOldCopies(id)
+			}
+		}
+		if err != nil {
+			r.Log.Warn("failed to delete old copies of disks, will retry", "err", err)
+		}
+	}
+}
+
+// Prepare implements peer.ReplicaPreparer.
+func (r *Receiver) Prepare(ctx context.Context, c peer.Copy, unmirrored []peer.Extent) (bool, error) {
+	driver, able := r.Driver.(virt.Resyncer)
+	if !able {
+		return false, cluster.Errorf(cluster.Unsupported, "The hypervisor of this node does not support replicas.")
+	}
+	c.Anew = true
+	s, err := r.session(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	defer r.leave(part{c.Instance, diskOf(c)}, s, true)
+	r.setBusy(s, true)
+	defer r.setBusy(s, false)
+	view, in, err := r.allowed(ctx, c)
+	if err != nil {
+		return false, err
+	}
+	for file := range view.OrphanedFiles(r.Node) {
+		if virt.DiskID(file.Volume) == diskOf(c) {
+			return false, cluster.Errorf(cluster.Unavailable, "The node is still removing an earlier copy of volume %s.", file.Volume)
+		}
+	}
+	disk, err := r.disk(ctx, view, in, c)
+	if err != nil {
+		return false, r.refusal(c, err)
+	}
+	ranges := make([]virt.Extent, len(unmirrored))
+	for i, e := range unmirrored {
+		ranges[i] = virt.Extent(e)
+	}
+	reused, err := driver.ReuseOldCopy(ctx, in.ID, disk, ranges)
+	if err != nil {
+		return false, r.refusal(c, err) // The next attempt finds no old copy.
+	}
+	return reused, nil
+}
+
+// compare opens the stream for the differences of a disk, beside the one that the asker has open.
+func (r *Receiver) compare(ctx context.Context, c peer.Copy) (net.Conn, error) {
+	var open net.Conn
+	r.mu.Lock()
+	if s := r.taken[part{c.Instance, diskOf(c)}]; s != nil && s.epoch == c.Epoch && s.asker == c.Asker {
+		open = s.conn
+	}
+	r.mu.Unlock()
+	driver, able := r.Driver.(virt.Resyncer)
+	if !able || open == nil {
+		return nil, cluster.Errorf(cluster.Unavailable, "Disk %.40s of the replica is not open.", diskOf(c))
+	}
+	conn, err := driver.ServeDifferences(ctx, open)
+	if err != nil {
+		return nil, r.refusal(c, err)
+	}
+	return conn, nil
+}

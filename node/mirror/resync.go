@@ -1,0 +1,69 @@
+package mirror
+
+import (
+	"context"
+	"net"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// preparingPeers is an optional interface of Peers. See peer.ReplicaPreparer.
+type preparingPeers interface {
+	PrepareReplica(ctx context.Context, node cluster.NodeID, c peer.Copy, unmirrored []peer.Extent) (reused bool, err error)
+}
+
+var _ preparingPeers = (*peer.Client)(nil)
+
+// prepare has the replica's node create the disks, from old copies where it has some. It reports
+// false if the cluster or the hypervisor cannot do that. The first connection then creates them.
+func (c *replicaLink) prepare(ctx context.Context) (bool, error) {
+	driver, resyncs := c.sender.Driver.(virt.Resyncer)
+	peers, prepares := c.sender.Peers.(preparingPeers)
+	if view, _ := c.sender.Cluster.Latest(); !resyncs || !prepares || !view.AllKnow(cluster.ReplicaSwapCommands) {
+		return false, nil
+	}
+	for _, l := range c.streams {
+		if l.prepared { // A second time would discard the old copy.
+			continue
+		}
+		ranges, err := driver.Unmirrored(ctx, c.in.ID, l.disk)
+		if err != nil {
+			l.log.Warn("failed to map disk, resetting all of an old copy", "err", err)
+			ranges = []virt.Extent{{Length: 1 << 62}}
+		}
+		unmirrored := make([]peer.Extent, len(ranges))
+		for i, e := range ranges {
+			unmirrored[i] = peer.Extent(e)
+		}
+		reused, err := peers.PrepareReplica(ctx, c.in.Replica.Node, l.name(), unmirrored)
+		if err != nil {
+			return false, err
+		}
+		l.prepared = true
+		if l.compares.Store(reused); reused {
+			l.log.Info("building replica from an old copy, sending only the blocks that differ")
+		}
+	}
+	return true, nil
+}
+
+// comparing wraps a connection to a disk that was built from an old copy, so that it skips the
+// blocks that the replica has. If that fails, all blocks are sent.
+func (l *diskStream) comparing(ctx context.Context, far net.Conn) net.Conn {
+	driver, able := l.sender.Driver.(virt.Resyncer)
+	if !able || !l.compares.Load() {
+		return far
+	}
+	bounded, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	name := l.name()
+	name.Compare = true
+	differences, err := l.sender.Peers.Replica(bounded, l.in.Replica.Node, name)
+	if err != nil {
+		l.log.Warn("failed to compare disk with its replica, sending all blocks", "err", err)
+		return far
+	}
+	return driver.SendDifferences(far, differences, l.compares.Load)
+}

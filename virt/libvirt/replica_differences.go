@@ -1,0 +1,68 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/kilonova/kilonova/virt/libvirt/internal/delta"
+	"github.com/kilonova/kilonova/virt/libvirt/internal/nbd"
+)
+
+// leastCompared is the size of the smallest write that is compared. A mirror copies no smaller pieces.
+const leastCompared = 64 << 10
+
+// ServeDifferences implements virt.Resyncer. It writes through the qemu-nbd of the replica's stream,
+// so none of its writes can arrive after those of a later stream.
+func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Conn, error) {
+	s, ok := replica.(*served)
+	if !ok {
+		return nil, errors.New("compare a replica: the stream is not one of this driver")
+	}
+	client, err := s.client(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("compare a replica: %w", err)
+	}
+	near, far := net.Pipe()
+	go func() {
+		<-s.done
+		far.Close()
+	}()
+	go func() {
+		defer far.Close()
+		defer client.Close()
+		d.log.Debug("replica comparison ended", "err", delta.Serve(far, client))
+	}()
+	return near, nil
+}
+
+// SendDifferences implements virt.Resyncer. QEMU never has two overlapping writes in flight to a
+// mirror's target, so a range does not change between its comparison and its write.
+func (d *Driver) SendDifferences(replica, differences net.Conn, wanted func() bool) net.Conn {
+	return &comparingConn{Conn: replica, differences: differences, diverter: nbd.Diverter{
+		To: replica, Least: leastCompared, Most: delta.MaxWrite,
+		Divert: func(data []byte, offset int64) error { return delta.Write(differences, data, offset) },
+		Wanted: func() bool {
+			on := wanted()
+			if !on {
+				differences.Close()
+			}
+			return on
+		},
+	}}
+}
+
+// comparingConn is the result of SendDifferences.
+type comparingConn struct {
+	net.Conn
+	differences net.Conn
+	diverter    nbd.Diverter
+}
+
+func (c *comparingConn) Write(p []byte) (int, error) { return c.diverter.Write(p) }
+
+func (c *comparingConn) Close() error {
+	c.differences.Close()
+	return c.Conn.Close()
+}

@@ -1,0 +1,163 @@
+package libvirt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// oldCopiesDir is beside instancesDir. It has one directory for each instance, in which a file is
+// named as its disk.
+const oldCopiesDir = "old-copies"
+
+var _ virt.Resyncer = (*Driver)(nil)
+
+func (d *Driver) oldCopies() store {
+	return store{root: filepath.Join(filepath.Dir(d.store.root), oldCopiesDir)}
+}
+
+// KeepOldDisks implements virt.Resyncer.
+func (d *Driver) KeepOldDisks(ctx context.Context, id cluster.InstanceID, through, keep uint64) error {
+	at, err := d.store.at(id)
+	if err != nil {
+		return err
+	}
+	if _, defined, err := d.usedFiles(ctx, id); err != nil || defined {
+		return err
+	}
+	epochs, err := at.epochs()
+	for _, epoch := range epochs {
+		if epoch > through || epoch == keep {
+			continue
+		}
+		entries, readErr := os.ReadDir(at.disks(epoch))
+		err = errors.Join(err, readErr)
+		for _, e := range entries {
+			name, ours := strings.CutPrefix(e.Name(), diskPrefix)
+			if ours && madePattern.MatchString(name) && virt.DiskID(name) != virt.DiskRescue {
+				err = errors.Join(err, d.KeepOldVolume(id, virt.DiskID(name), filepath.Join(at.disks(epoch), e.Name())))
+			}
+		}
+	}
+	return err
+}
+
+// KeepOldVolume implements virt.Resyncer. Of two old copies of a disk it keeps the one with more data.
+func (d *Driver) KeepOldVolume(id cluster.InstanceID, volume virt.DiskID, path string) error {
+	at, err := d.oldCopies().at(id)
+	if err != nil {
+		return err
+	}
+	var next, kept unix.Stat_t
+	to := filepath.Join(at.dir, filepath.Base(string(volume)))
+	if unix.Lstat(path, &next) != nil || unix.Lstat(to, &kept) == nil && kept.Blocks >= next.Blocks {
+		return nil
+	}
+	for _, dir := range []string{d.oldCopies().root, at.dir} {
+		if err := errors.Join(os.MkdirAll(dir, dirMode), os.Chmod(dir, dirMode)); err != nil {
+			return err
+		}
+	}
+	return os.Rename(path, to)
+}
+
+// OldCopies implements virt.Resyncer.
+func (d *Driver) OldCopies() (all []cluster.InstanceID, err error) {
+	entries, err := os.ReadDir(d.oldCopies().root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if _, err := parseID(cluster.InstanceID(e.Name())); err == nil {
+			all = append(all, cluster.InstanceID(e.Name()))
+		}
+	}
+	return all, err
+}
+
+// DropOldCopies implements virt.Resyncer.
+func (d *Driver) DropOldCopies(id cluster.InstanceID) error {
+	at, err := d.oldCopies().at(id)
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(at.dir)
+}
+
+// ReuseOldCopy implements virt.Resyncer.
+func (d *Driver) ReuseOldCopy(ctx context.Context, id cluster.InstanceID, r virt.ReplicaDisk, unmirrored []virt.Extent) (bool, error) {
+	reused, err := d.reuseOldCopy(ctx, id, r, unmirrored)
+	if err != nil {
+		return false, fmt.Errorf("reuse the old copy of disk %s of %s: %w", r.ID, id, err)
+	}
+	return reused, nil
+}
+
+func (d *Driver) reuseOldCopy(ctx context.Context, id cluster.InstanceID, r virt.ReplicaDisk, unmirrored []virt.Extent) (bool, error) {
+	empty, err := d.replicaPath(ctx, id, r)
+	if err != nil {
+		return false, err
+	}
+	at, err := d.oldCopies().at(id)
+	if err != nil {
+		return false, err
+	}
+	old := filepath.Join(at.dir, filepath.Base(string(r.ID)))
+	defer os.Remove(old)
+	var st unix.Stat_t
+	if unix.Lstat(old, &st) != nil || st.Nlink != 1 { // A file with another name may still be in use.
+		return false, nil
+	}
+	format := disk.Format(formatOf(r.ID))
+	fits, err := fitOldCopy(ctx, old, empty, format)
+	if err != nil || !fits {
+		return false, err
+	}
+	if format == disk.QCOW2 {
+		if err := d.resetRanges(ctx, old, empty, unmirrored); err != nil {
+			return false, err
+		}
+	}
+	// Blocks that are found equal are not written again, so they have to be durable already.
+	f, err := os.Open(old)
+	if err != nil {
+		return false, err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return false, err
+	}
+	return true, durable.Rename(old, empty)
+}
+
+// fitOldCopy gives an old copy the size of an empty disk, and reports whether it can replace that.
+func fitOldCopy(ctx context.Context, old, empty string, format disk.Format) (bool, error) {
+	want, err := disk.Stat(ctx, empty, format)
+	if err != nil {
+		return false, err
+	}
+	if format == disk.Raw {
+		return true, os.Truncate(old, want.VirtualSize)
+	}
+	if _, _, err := disk.Inspect(old); err != nil {
+		return false, err
+	}
+	have, err := disk.Stat(ctx, old, format)
+	if err != nil || have.Corrupt || have.Backing != want.Backing || have.BackingFormat != want.BackingFormat || have.VirtualSize > want.VirtualSize {
+		return false, err
+	}
+	if have.VirtualSize == want.VirtualSize {
+		return true, nil
+	}
+	return true, disk.Resize(ctx, old, format, want.VirtualSize)
+}

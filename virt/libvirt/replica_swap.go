@@ -1,0 +1,138 @@
+package libvirt
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+
+	rpc "github.com/digitalocean/go-libvirt"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+var (
+	_ virt.ReplicaLinker = (*Driver)(nil)
+	_ virt.WriteTracker  = (*Driver)(nil)
+)
+
+// LinkReplica implements virt.ReplicaLinker.
+func (d *Driver) LinkReplica(ctx context.Context, id cluster.InstanceID, r virt.ReplicaDisk, epoch uint64, minBytes int64) error {
+	if err := d.linkReplica(ctx, id, r, epoch, minBytes); err != nil {
+		return fmt.Errorf("use the replica of disk %s of %s: %w", r.ID, id, err)
+	}
+	return nil
+}
+
+func (d *Driver) linkReplica(ctx context.Context, id cluster.InstanceID, r virt.ReplicaDisk, epoch uint64, minBytes int64) error {
+	from, err := d.replicaPath(ctx, id, r)
+	if err != nil {
+		return err
+	}
+	to, err := d.replicaPath(ctx, id, virt.ReplicaDisk{ID: r.ID, Epoch: epoch})
+	if err != nil {
+		return err
+	}
+	at, err := d.store.at(id)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(at.make(epoch), durable.SyncDir(at.dir)); err != nil {
+		return err
+	}
+	if err := disk.Link(from, to); err != nil || minBytes == 0 {
+		return err
+	}
+	format := disk.Format(formatOf(r.ID))
+	info, err := disk.Stat(ctx, to, format)
+	if err != nil || info.VirtualSize >= minBytes {
+		return err
+	}
+	return disk.Resize(ctx, to, format, minBytes)
+}
+
+// Refusers implements virt.WriteTracker. A mirror starts only if its target has the size of its disk.
+func (d *Driver) Refusers(ctx context.Context, id cluster.InstanceID, disks []virt.DiskID) (map[virt.DiskID]func(context.Context) (net.Conn, error), error) {
+	f, err := d.fit(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	all := map[virt.DiskID]func(context.Context) (net.Conn, error){}
+	for _, which := range disks {
+		view, ok := f.live.disk(which)
+		if !ok {
+			return nil, fmt.Errorf("disk %s of %s: %w", which, id, virt.ErrNotFound)
+		}
+		size, err := d.capacity(ctx, f.dom, view.Target.Dev)
+		if err != nil {
+			return nil, fmt.Errorf("measure disk %s of %s: %w", which, id, err)
+		}
+		all[which] = func(ctx context.Context) (net.Conn, error) { return d.refuse(ctx, int64(size)) }
+	}
+	return all, nil
+}
+
+// TrackWrites implements virt.WriteTracker.
+func (d *Driver) TrackWrites(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string) error {
+	dom, err := d.needRunning(ctx, id)
+	if err == nil {
+		err = d.needPaused(ctx, dom)
+	}
+	if err == nil {
+		err = d.beginMirrors(ctx, dom, sockets, syncNothing)
+	}
+	if err != nil {
+		return fmt.Errorf("track the writes of %s: %w", id, err)
+	}
+	return nil
+}
+
+// mirrorsForMigration ends a guest's mirrors before a migration. With MigrateOptions.Mirrored it
+// checks that those disks are in sync instead, and keeps any mirror from ending until done is called.
+func (d *Driver) mirrorsForMigration(ctx context.Context, dom rpc.Domain, o virt.MigrateOptions) (done func(), err error) {
+	if len(o.Mirrored) == 0 {
+		return func() {}, d.endMirror(ctx, dom, everyDisk)
+	}
+	if done, err = d.mirrorEnds.take(ctx, instanceID(dom.UUID)); err != nil {
+		return nil, err
+	}
+	states, err := d.mirrorStates(ctx, dom)
+	for _, which := range o.Mirrored {
+		if err == nil && states[which] != virt.MirrorReady {
+			err = fmt.Errorf("the replica of disk %s is not in sync", which)
+		}
+	}
+	if err != nil {
+		done()
+		return nil, err
+	}
+	return done, nil
+}
+
+// outdateFirmware is for disks that have become a replica. The UEFI variables and TPM state that the
+// guest left with them no longer follow it, so a failover has to start from the committed ones.
+func (d *Driver) outdateFirmware(id cluster.InstanceID, epoch uint64) error {
+	files, err := d.firmwarePaths(id)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(files.label)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var label firmwareLabel
+	if err != nil || json.Unmarshal(text, &label) == nil && label.Epoch != epoch {
+		return err
+	}
+	label.Epoch = 0
+	if text, err = json.Marshal(label); err != nil {
+		return err
+	}
+	return durable.Replace(files.label, text)
+}
