@@ -57,7 +57,7 @@ func (c CustomSize) ApplyTo(from *Flavor) *Flavor {
 	f.VCPUs, f.MemoryMiB = cmp.Or(c.VCPUs, f.VCPUs), cmp.Or(c.MemoryMiB, f.MemoryMiB)
 	f.DiskGiB = cmp.Or(c.DiskGiB, f.DiskGiB)
 	full := CustomSize{VCPUs: f.VCPUs, MemoryMiB: f.MemoryMiB, DiskGiB: f.DiskGiB, Base: cmp.Or(c.Base, from.BaseID())}
-	f.ID, f.Name, f.Description = full.ID(), full.name(), ""
+	f.ID, f.Name, f.Description, f.GrownFrom = full.ID(), full.name(), "", GuestSize{}
 	return f
 }
 

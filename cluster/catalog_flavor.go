@@ -22,6 +22,9 @@ type Flavor struct {
 	Access      []ProjectID       `json:"access,omitempty"`
 	ExtraSpecs  map[string]string `json:"extra_specs,omitempty"`
 	Created     Time              `json:"created"`
+
+	// GrownFrom is set only in an instance's copy, by a live resize. See OriginalSize.
+	GrownFrom GuestSize `json:"grown_from,omitzero"`
 }
 
 // Resources returns the resources that an instance of this flavor uses on its node.

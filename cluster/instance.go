@@ -61,6 +61,9 @@ type Mode struct {
 
 	Refusals []Refusal `json:"refusals,omitempty"` // the nodes that could not build it, oldest first. See Version9Commands
 
+	// GrowsFrom is the flavor before a live resize. While it is set, the domain may still have that size.
+	GrowsFrom *Flavor `json:"grows_from,omitempty"`
+
 	// InVolumes means that the instance is shelved without an image, because it boots from volumes.
 	InVolumes bool `json:"in_volumes,omitempty"`
 

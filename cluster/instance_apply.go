@@ -8,6 +8,7 @@ import (
 // saveInstance stores a changed instance.
 func (s instanceState) saveInstance(in *Instance) {
 	s.ageReplica(in)
+	s.outgrowReplica(in)
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.abandonNICActions(in)

@@ -45,6 +45,8 @@ type Hardware struct {
 	MaxSockets, MaxCores, MaxThreads int64 // 0: no limit
 
 	Defaults HardwareDefaults
+
+	HotAdd GuestSize // what a live resize can grow the guest to; 0: that part cannot grow
 }
 
 // hardwareReader reads options from an image's properties and a flavor's extra specs.
@@ -147,6 +149,7 @@ func (s *Spec) hardware() (Hardware, *Error) {
 	r.properties = s.Boot.Properties
 	h := r.read()
 	h.Firmware, h.Defaults = s.Boot.Firmware, r.defaults(s.Boot.Hardware)
+	h.HotAdd = s.hotAddLimit()
 	if bus := ParseWord(r.properties["hw_input_bus"]); bus != "" {
 		h.Tablet, h.Keyboard = bus, true
 	} else if ParseWord(r.properties["hw_pointer_model"]) != "ps2mouse" && ParseWord(r.properties["hw_video_model"]) != "none" {

@@ -53,6 +53,9 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	if s.t.allKnow(Version9Commands) {
 		s.missed(in, r, &v)
 	}
+	if c.Mode.GrowsFrom != nil && r.settled() && c.Wanted != WantDeleted {
+		s.finishLiveResize(c, &v)
+	}
 	switch {
 	case v.advance:
 		s.advance(c)
@@ -171,7 +174,8 @@ func judge(in *Instance, r *InstanceReport, now Time) verdict {
 			v.reach(in.without())
 		}
 	}
-	v.changed = v.status != in.Status || v.wanted != in.Wanted || v.advance || in.Mode.Cards && r.settled()
+	v.changed = v.status != in.Status || v.wanted != in.Wanted || v.advance || in.Mode.Cards && r.settled() ||
+		in.Mode.GrowsFrom != nil && r.settled() && in.Wanted != WantDeleted
 	return v
 }
 

@@ -58,6 +58,8 @@ func (instanceTables) commands() []commandDef {
 		op(KindDescribeGuest, "DescribeGuest", instanceState.describeGuest),
 		op(KindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes),
 		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend),
+		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize),
+		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize),
 		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance),
 		op(KindSetPower, "SetPower", instanceState.setPower),
 		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance),

@@ -226,6 +226,9 @@ const (
 	// CustomSizeCommands gates Settings.CustomSizes.
 	CustomSizeCommands uint32 = 15
 
+	// LiveResizeCommands gates live resizes.
+	LiveResizeCommands uint32 = 15
+
 	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
 	CephLayoutCommands uint32 = 15
 

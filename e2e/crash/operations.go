@@ -30,6 +30,7 @@ type operation struct {
 	away   bool // the server's host has lost its power before
 	memory bool // the guest does not notice
 	anew   bool // the guest gets a new disk, or an older one
+	hotAdd bool // the server can get vCPUs and memory while it runs
 	copied bool // the volume that it is about has a second copy when no server has it
 }
 
@@ -88,6 +89,7 @@ func moveOperations() []operation {
 	live := step{act("os-migrateLive", map[string]any{"host": nil, "block_migration": "auto"}), "ACTIVE"}
 	return []operation{
 		{name: "resize", action: "resize", do: resize, done: resized, undone: active},
+		{name: "resize-live", action: "live-resize", do: step{resizeLive, "ACTIVE"}, done: active, undone: active, memory: true, hotAdd: true},
 		{name: "resize-confirm", action: "confirmResize", before: []step{resize}, do: confirm, done: active, undone: resized, memory: true},
 		{name: "resize-revert", action: "revertResize", before: []step{resize}, do: revert, done: active, undone: resized, anew: true},
 		{name: "migrate", action: "migrate", do: migrate, done: resized, undone: active},
@@ -139,6 +141,11 @@ func stickInFlight(ctx context.Context, p *trial) error {
 // resizeTo asks for the larger flavor.
 func resizeTo(ctx context.Context, p *trial) error {
 	return act("resize", map[string]any{"flavorRef": p.runner.resources.large})(ctx, p)
+}
+
+// resizeLive asks for the larger flavor without a restart.
+func resizeLive(ctx context.Context, p *trial) error {
+	return act("liveResize", map[string]any{"flavorRef": p.runner.resources.large})(ctx, p)
 }
 
 func imageOperations() []operation {
@@ -343,6 +350,9 @@ func createServer(ctx context.Context, p *trial) error {
 		spec["block_device_mapping_v2"] = []map[string]any{device}
 	} else {
 		spec["imageRef"] = s.image
+	}
+	if p.operation.hotAdd {
+		spec["metadata"] = map[string]string{cluster.KeyHotAdd: "true"}
 	}
 	if p.host != "" {
 		spec["host"] = p.host

@@ -33,7 +33,7 @@ var taskStatuses = map[cluster.VMState]map[cluster.TaskState]string{
 	cluster.VMActive: {
 		cluster.TaskRebooting: "REBOOT", cluster.TaskRebootHard: "HARD_REBOOT", cluster.TaskRebuilding: "REBUILD",
 		cluster.TaskMigrating: "MIGRATING", cluster.TaskResizePrep: "RESIZE", cluster.TaskResizeMoving: "RESIZE",
-		cluster.TaskResizeFinish: "RESIZE",
+		cluster.TaskResizeFinish: "RESIZE", cluster.TaskResizeLive: "RESIZE",
 	},
 	cluster.VMStopped: {
 		cluster.TaskRebuilding: "REBUILD", cluster.TaskResizePrep: "RESIZE", cluster.TaskResizeMoving: "RESIZE",

@@ -14,6 +14,7 @@ const statusMoved = "VERIFY_RESIZE"
 func newResizeCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var size sizeFlags
+	var live bool
 	cmd := f.command("resize SERVER", "Change the size of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		if err := size.check(cmd); err != nil {
 			return err
@@ -21,6 +22,11 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 		to, err := size.flavorRef(cmd.Context(), c)
 		if err != nil {
 			return err
+		}
+		if live {
+			return c.serverActionOn(cmd.Context(), args[0], "resize", "ACTIVE", w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
+				return actOn(ctx, s, id, map[string]any{"liveResize": map[string]any{"flavorRef": to}})
+			})
 		}
 		return c.serverActionOn(cmd.Context(), args[0], "resize", statusMoved, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return servers.Resize(ctx, s, id, servers.ResizeOpts{FlavorRef: to}).ExtractErr()
@@ -31,10 +37,15 @@ resize. It then runs with the new flavor and waits for "kilonova server confirm"
 "kilonova server revert". Its old disk is kept until then.
 
 If the cluster allows custom sizes, --vcpus, --ram and --disk change single values. Without --flavor,
-the server keeps its other values and its extra specs.`
+the server keeps its other values and its extra specs.
+
+With --live, the server keeps running on its node and needs no confirmation. It can only grow, and
+the guest must bring the new vCPUs and memory online.`
 	cmd.Example = `  kilonova server resize web-1 --flavor large --wait && kilonova server confirm web-1
-  kilonova server resize web-1 --ram 8192`
+  kilonova server resize web-1 --ram 8192
+  kilonova server resize web-1 --live --vcpus 4 --disk 80 --wait`
 	size.add(f, cmd)
+	cmd.Flags().BoolVar(&live, "live", false, "add vCPUs, memory and disk without a restart")
 	w.add(cmd)
 	return cmd
 }

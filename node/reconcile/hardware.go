@@ -34,7 +34,7 @@ func NICQueues(spec *cluster.Spec) int {
 	if model := spec.Boot.Properties["hw_vif_model"]; model != "" && model != "virtio" {
 		return 1
 	}
-	queues := int(spec.Flavor.VCPUs)
+	queues := int(spec.Flavor.OriginalSize().VCPUs)
 	if h := spec.Hardware(); !h.Multiqueue {
 		queues = min(queues, h.Defaults.MaxNICQueues)
 	}

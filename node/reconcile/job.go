@@ -137,6 +137,9 @@ func (j *job) build(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.loop.Driver.Build(ctx, g); err != nil {
 		return err
 	}
+	if err := j.growRootDisk(ctx); err != nil {
+		return err
+	}
 	o.known, o.domain = true, &virt.Domain{ID: a.ID, Stamp: a.Stamp, Power: virt.PowerOff}
 	return nil
 }
@@ -153,6 +156,9 @@ func (j *job) switchOn(ctx context.Context, a virt.Action, o *outcome) error {
 		j.have(o, virt.PowerRunning)
 		o.goes = true
 		return nil
+	}
+	if err := j.growRootDisk(ctx); err != nil { // The guest went off during a live resize.
+		return err
 	}
 	if err := j.volumes(ctx, j.seen); err != nil {
 		return err

@@ -72,6 +72,7 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 		}
 	}
 	addHardware(&dom, g.Hardware, p)
+	addHotAdd(&dom, g, p)
 	addGenerationID(&dom, g.GenerationID, p)
 	text, err := dom.Marshal()
 	if err != nil {

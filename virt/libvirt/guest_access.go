@@ -201,6 +201,9 @@ func readStats(v domainView, params []rpc.TypedParam) cluster.Diagnostics {
 	}
 	const perMiB = 1024 // libvirt counts in KiB
 	out := cluster.Diagnostics{MemoryMaxMiB: s[rpc.DomainStatsBalloonMaximum] / perMiB}
+	if v.Spare.SizeKiB > 0 { // libvirt's figure includes the memory that could be added.
+		out.MemoryMaxMiB = v.memoryMiB()
+	}
 	if available := s[rpc.DomainStatsBalloonAvailable]; available > 0 {
 		out.MemoryUsedMiB = (available - s[rpc.DomainStatsBalloonUnused]) / perMiB
 	} else {

@@ -57,6 +57,6 @@ func (s *saveSpace) reserve(size, free int64) (release func(), err error) {
 
 // memorySize returns the size of a domain's memory in bytes.
 func (d *Driver) memorySize(ctx context.Context, dom rpc.Domain) (int64, error) {
-	kib, err := ask(ctx, d.rpc, "get memory size", func(l *rpc.Libvirt) (uint64, error) { return l.DomainGetMaxMemory(dom) })
-	return int64(kib) << 10, err
+	v, err := d.look(ctx, dom, 0)
+	return v.memoryMiB() * mib, err
 }

@@ -21,7 +21,7 @@ import (
 type domainView struct {
 	Type     string `xml:"type,attr"`
 	Number   string `xml:"id,attr"` // libvirt gives one to a domain that has a guest
-	VCPUs    int    `xml:"vcpu"`
+	sizeView
 	Metadata struct {
 		Ours []struct {
 			Stamp metadataStamp `xml:"stamp"`

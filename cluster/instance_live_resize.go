@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+)
+
+// The kinds of the commands for live resizes. They need LiveResizeCommands.
+const (
+	KindDeclineLiveResize Kind = 78
+	KindBeginLiveResize   Kind = 79
+)
+
+// TaskResizeLive is the task of an instance whose running guest is being grown.
+const TaskResizeLive TaskState = "resize_live"
+
+// BeginLiveResize gives a running instance a larger flavor. The instance has the flavor, and is
+// charged for it, from this command on. Its node grows the guest, and then reports the generation
+// as usual or proposes DeclineLiveResize.
+type BeginLiveResize struct {
+	ID     InstanceID `json:"id"`
+	By     By         `json:"by"`
+	Flavor Flavor     `json:"flavor"`
+}
+
+// DeclineLiveResize ends a live resize that failed. The instance gets the size that its guest really
+// has. The command is ignored unless that generation of the instance is being grown on the node.
+type DeclineLiveResize struct {
+	Node       NodeID     `json:"node"`
+	ID         InstanceID `json:"id"`
+	Generation uint64     `json:"generation"`
+	Has        GuestSize  `json:"has"`
+	Reason     string     `json:"reason"`
+}
+
+// Kind implements Op.
+func (*BeginLiveResize) Kind() Kind   { return KindBeginLiveResize }
+func (*DeclineLiveResize) Kind() Kind { return KindDeclineLiveResize }
+
+var liveResizeTransition = transition{
+	action: "live-resize", words: "liveResize", event: "compute_live_resize_instance", task: TaskResizeLive,
+	from: []VMState{VMActive}, during: []TaskState{TaskNone},
+}
+
+// GrowsRootDisk reports whether a live resize is growing the instance's local root disk.
+func (i *Instance) GrowsRootDisk() bool {
+	was := i.Mode.GrowsFrom
+	return was != nil && !i.Spec.Boot.Volume && i.Spec.Flavor.DiskGiB > was.DiskGiB
+}
+
+func (s instanceState) beginLiveResize(o *BeginLiveResize) ([]string, *Error) {
+	if !s.t.allKnow(LiveResizeCommands) {
+		return nil, Errorf(Conflict, "A server cannot be resized live until all nodes are upgraded.")
+	}
+	old, err := s.permitted(o.ID, &liveResizeTransition)
+	if err != nil {
+		return nil, err
+	}
+	if old.Op != nil || old.Mode.GrowsFrom != nil {
+		return nil, Errorf(Conflict, "Instance %s is in another operation", o.ID)
+	}
+	if err := firstOf(checkFlavor(&o.Flavor), old.Spec.checkGrowth(&o.Flavor), old.Spec.checkHotAdd(&o.Flavor)); err != nil {
+		return nil, err
+	}
+	more := old.Spec.resourcesAs(&o.Flavor).Sub(old.Resources())
+	if err := firstOf(s.quota().checkComputeQuota(old.Project, 0, more), s.quota().checkUserQuota(old.Project, old.User, 0, more),
+		s.checkRootExtension(old, &o.Flavor, old.Node)); err != nil {
+		return nil, err
+	}
+	if s.fits(old.Node, more) != nil { // That error names the node, which members may not know.
+		return nil, Errorf(Conflict, "The server's host has no capacity for %d more vCPUs, %d MiB of memory and %d GiB of disk. "+
+			"Migrate the server, or resize it with a restart.", more.VCPUs, more.MemoryMiB, more.DiskGiB)
+	}
+	in := old.Clone()
+	in.Mode.GrowsFrom, in.Spec.Flavor = old.Spec.Flavor.Clone(), o.Flavor
+	in.Spec.Flavor.GrownFrom = old.Spec.Flavor.OriginalSize()
+	in.Generation++
+	in.Status.Task, in.Status.Note = TaskResizeLive, ""
+	s.began(in, &liveResizeTransition, o.By)
+	s.saveInstance(in)
+	return []string{string(in.ID)}, nil
+}
+
+// checkGrowth refuses a flavor that differs from the spec's in more than a larger size.
+func (s *Spec) checkGrowth(f *Flavor) *Error {
+	const restart = "Resize the server with a restart instead."
+	switch now := &s.Flavor; {
+	case f.ID == now.ID:
+		return Errorf(Invalid, "When resizing, instances must change flavor!")
+	case f.VCPUs < now.VCPUs || f.MemoryMiB < now.MemoryMiB:
+		return Errorf(Invalid, "A live resize cannot remove vCPUs or memory. %s", restart)
+	case !s.Boot.Volume && (f.DiskGiB < now.DiskGiB || s.rootGiB(f) < s.rootGiB(now)):
+		return Errorf(Invalid, "The root disk cannot shrink from %d GiB to %d GiB.", s.rootGiB(now), f.DiskGiB)
+	case f.Ephemeral != now.Ephemeral || f.SwapMiB != now.SwapMiB || !maps.Equal(f.ExtraSpecs, now.ExtraSpecs):
+		return Errorf(Invalid, "A live resize cannot change the extra specs, the ephemeral disk or swap. %s", restart)
+	}
+	return nil
+}
+
+// checkHotAdd refuses a flavor whose vCPUs or memory the guest's hardware cannot take.
+func (s *Spec) checkHotAdd(f *Flavor) *Error {
+	const restart = "Resize it with a restart instead."
+	now, limit := &s.Flavor, s.Hardware().HotAdd
+	vcpus, memory := f.VCPUs > now.VCPUs, f.MemoryMiB > now.MemoryMiB
+	switch {
+	case !vcpus && !memory:
+		return nil
+	case s.Boot.Hardware < HardwareV1:
+		return Errorf(Invalid, "The server was created by an earlier release, and cannot get vCPUs or memory while it runs. %s", restart)
+	case limit == GuestSize{} && now.VCPUs < hotAddMostVCPUs && now.MemoryMiB < hotAddMostMemoryMiB:
+		return Errorf(Invalid, "The server cannot get vCPUs or memory while it runs: that needs %s=true, which is the default from %d MiB "+
+			"of memory. %s", KeyHotAdd, HotAddMemoryMiB, restart)
+	case vcpus && s.hasTopology():
+		return Errorf(Invalid, "The server has a CPU topology, and cannot get vCPUs while it runs. %s", restart)
+	case vcpus && f.VCPUs > limit.VCPUs:
+		return Errorf(Invalid, "The server can grow to at most %d vCPUs while it runs. %s", max(limit.VCPUs, now.VCPUs), restart)
+	case memory && f.MemoryMiB > limit.MemoryMiB:
+		return Errorf(Invalid, "The server can grow to at most %d MiB of memory while it runs. %s", max(limit.MemoryMiB, now.MemoryMiB), restart)
+	case (f.MemoryMiB-now.MemoryMiB)%hotAddStepMiB != 0:
+		return Errorf(Invalid, "A live resize adds memory in multiples of %d MiB, not %d MiB.", hotAddStepMiB, f.MemoryMiB-now.MemoryMiB)
+	}
+	return nil
+}
+
+func (s instanceState) declineLiveResize(o *DeclineLiveResize) ([]string, *Error) {
+	old, ok := s.t.instances.Get(o.ID)
+	if !ok || old.Node != o.Node || old.Generation != o.Generation || old.Mode.GrowsFrom == nil {
+		return nil, nil
+	}
+	in := old.Clone()
+	why := s.failLiveResize(in, o.Has, o.Reason)
+	if in.Status.Task == TaskResizeLive {
+		in.Status.Task = TaskNone
+		s.endActions(in, resultError, why)
+	}
+	in.Generation++
+	s.saveInstance(in)
+	return []string{string(in.ID)}, nil
+}
+
+// failLiveResize gives an instance its old flavor again, with what its guest keeps of the new vCPUs
+// and memory. It returns the message for the user.
+func (s instanceState) failLiveResize(in *Instance, has GuestSize, reason string) string {
+	was, asked := in.Mode.GrowsFrom, &in.Spec.Flavor
+	kept := CustomSize{
+		VCPUs:     min(max(has.VCPUs, was.VCPUs), asked.VCPUs),
+		MemoryMiB: min(max(has.MemoryMiB, was.MemoryMiB), asked.MemoryMiB),
+	}
+	flavor, outcome := was, "The server keeps its size."
+	if kept.VCPUs > was.VCPUs || kept.MemoryMiB > was.MemoryMiB {
+		flavor = kept.ApplyTo(was)
+		flavor.GrownFrom = was.OriginalSize()
+		outcome = fmt.Sprintf("The server now has %d vCPUs and %d MiB of memory.", kept.VCPUs, kept.MemoryMiB)
+	}
+	in.Spec.Flavor, in.Mode.GrowsFrom = *flavor, nil
+	why := clip(outcome+" Cause: "+reason, maxText)
+	s.event().announceInstance(in, "server.resize_ended", true, why)
+	return why
+}
+
+// finishLiveResize takes note that an instance's domain has the new size. A root disk in a volume is
+// extended only now, because that cannot be undone.
+func (s instanceState) finishLiveResize(in *Instance, v *verdict) {
+	f := &in.Spec.Flavor
+	if err := s.checkRootExtension(in, f, in.Node); err != nil {
+		why := s.failLiveResize(in, GuestSize{f.VCPUs, f.MemoryMiB}, "the root volume cannot be extended: "+err.Message)
+		if in.Op == nil {
+			v.result, v.why = resultError, why
+		}
+		return
+	}
+	s.extendRoot(in)
+	in.Mode.GrowsFrom = nil
+	s.event().announceInstance(in, "server.resize_ended", false, "Resized to "+f.Name+" without a restart.")
+}
+
+// outgrowReplica keeps an instance's replica stale while its root disk grows, which ends the mirror.
+// The leader places no new replica until then; see InstancesLackingReplica.
+func (s instanceState) outgrowReplica(in *Instance) {
+	if in.GrowsRootDisk() && in.Replica != nil && in.Replica.State != ReplicaStale {
+		s.setReplica(in, ReplicaStale, "the root disk was extended")
+	}
+}
