@@ -72,6 +72,7 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 		case img.Part == BootDisk: // The restored root disk stands alone.
 		case ok && stored.Data.Root == img.Root || slices.Contains(present, img):
 			plan.Images = append(plan.Images, img)
+		case boot.Layout != nil && boot.Layout.Drives > 0 && slices.Contains(driveParts[:], img.Part): // Its drive stays empty.
 		case img.Part == BootCDROM && boot.Layout != nil:
 			layout := *boot.Layout
 			layout.ISO = false

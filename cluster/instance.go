@@ -64,6 +64,9 @@ type Mode struct {
 	// GrowsFrom is the flavor before a live resize. While it is set, the domain may still have that size.
 	GrowsFrom *Flavor `json:"grows_from,omitempty"`
 
+	// FormerMedia is set while the task is TaskChangingMedium.
+	FormerMedia *FormerMedia `json:"former_media,omitempty"`
+
 	// InVolumes means that the instance is shelved without an image, because it boots from volumes.
 	InVolumes bool `json:"in_volumes,omitempty"`
 

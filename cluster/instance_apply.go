@@ -9,6 +9,7 @@ import (
 func (s instanceState) saveInstance(in *Instance) {
 	s.ageReplica(in)
 	s.outgrowReplica(in)
+	in.forgetFormerMedia()
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.abandonNICActions(in)

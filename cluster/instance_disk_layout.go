@@ -17,6 +17,7 @@ type DiskLayout struct {
 	SCSIModel string `json:"scsi_model,omitempty"` // hw_scsi_model; empty means virtio-scsi
 	IDE       bool   `json:"ide,omitempty"`        // the machine has an IDE bus; otherwise SATA replaces it
 	ISO       bool   `json:"iso,omitempty"`        // the image is a CD-ROM, and the root disk starts empty
+	Drives    int    `json:"drives,omitempty"`     // CD-ROM drives for images; ISO implies the first. See Instance.Drives
 
 	// Local has the disks that are not volumes. A volume's entry is its Attachment.
 	Local []LocalDevice `json:"local,omitempty"`
@@ -186,6 +187,11 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 	}
 	if l.ISO { // The firmware skips an empty root disk, and boots from it once a system is installed.
 		local(ISODiskID, GuestDisk{CDROM: true, BootOrder: 2})
+	}
+	for n, id := range driveIDs[:l.driveCount()] {
+		if n > 0 || !l.ISO {
+			local(id, GuestDisk{Bus: l.driveBus(), CDROM: true})
+		}
 	}
 	own := in.Spec.LocalDisks(&in.Spec.Flavor)
 	for i := range own.EphemeralGiB {

@@ -60,6 +60,8 @@ func (instanceTables) commands() []commandDef {
 		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend),
 		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize),
 		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize),
+		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium),
+		op(KindDeclineMedium, "DeclineMedium", instanceState.declineMedium),
 		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance),
 		op(KindSetPower, "SetPower", instanceState.setPower),
 		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance),

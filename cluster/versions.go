@@ -229,6 +229,9 @@ const (
 	// LiveResizeCommands gates live resizes.
 	LiveResizeCommands uint32 = 15
 
+	// MediumCommands gates DiskLayout.Drives and changes of media.
+	MediumCommands uint32 = 15
+
 	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
 	CephLayoutCommands uint32 = 15
 

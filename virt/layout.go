@@ -23,6 +23,16 @@ type Layout struct {
 	DiskBus   string   // of volumes that are attached later
 	SCSIModel string   // as the image property hw_scsi_model; empty means virtio-scsi
 	ISO       RootDisk // Base and BaseFormat of DiskISO; zero if the guest has none
+
+	// Media has an entry for each CD-ROM drive whose medium can be changed, with its Base and
+	// BaseFormat. That of an empty drive is zero. An entry for DiskISO overrides ISO.
+	Media map[DiskID]RootDisk
+}
+
+// MediaChanger is an optional interface of a Driver.
+type MediaChanger interface {
+	// ChangeMedia gives a running guest and its definition the drives and the media of its Layout.
+	ChangeMedia(ctx context.Context, g Guest) error
 }
 
 // Find returns the entry of a disk.

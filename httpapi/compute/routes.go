@@ -68,6 +68,7 @@ var serverPartRoutes = []route{
 	{get, "/servers/{server}/tags/{tag}", "os-server-tags:show", reader, 26, never, (*call).showTag},
 	{put, "/servers/{server}/tags/{tag}", "os-server-tags:update", member, 26, never, (*call).addTag},
 	{del, "/servers/{server}/tags/{tag}", "os-server-tags:delete", member, 26, never, (*call).deleteTag},
+	{get, "/servers/{server}/cdrom-drives", "servers:show", reader, 0, never, (*call).listDrives},
 	{get, "/servers/{server}/ips", "ips:index", reader, 0, never, (*call).listAddresses},
 	{get, "/servers/{server}/ips/{network}", "ips:show", reader, 0, never, (*call).showAddresses},
 	{get, "/servers/{server}/os-interface", "os-attach-interfaces:list", reader, 0, never, (*call).listInterfaces},

@@ -28,6 +28,7 @@ func (o *order) chooseLayout(locals map[string]*blockDevice) error {
 		return err
 	}
 	l.ISO = isISO(o.image)
+	o.View.AddWindowsDrives(l, o.spec.Boot.Properties)
 	switch {
 	case o.local == nil:
 	case o.local.Kind == cdromKind && l.ISO:
@@ -74,6 +75,7 @@ func (c *call) rebuildLayout(op *cluster.RebuildInstance, in *cluster.Instance, 
 	if l.ISO = iso; old != nil {
 		l.Local = old.Local
 	}
+	c.View.AddWindowsDrives(l, op.Boot.Properties)
 	op.Boot.Layout = l
 	next := *in
 	next.Spec.Boot.Layout = l

@@ -99,7 +99,7 @@ var bodyActions = func() map[string]string {
 		"os-getSPICEConsole": "create_console", "os-getRDPConsole": "create_console", "os-getMKSConsole": "create_console",
 		"force_complete": "force_complete_migration", "os-volume_upload_image": "upload_image", "os-migrate_volume": "migrate",
 	}
-	for name := range strings.FieldsSeq(`os-start os-stop reboot rebuild resize liveResize confirmResize revertResize migrate evacuate
+	for name := range strings.FieldsSeq(`os-start os-stop reboot rebuild resize liveResize insertMedium ejectMedium confirmResize revertResize migrate evacuate
 		rescue unrescue shelve unshelve shelveOffload pause unpause suspend resume lock unlock restore forceDelete
 		createImage createBackup changePassword trigger_crash_dump os-resetState resetNetwork injectNetworkInfo
 		addFixedIp removeFixedIp addFloatingIp removeFloatingIp addSecurityGroup removeSecurityGroup os-getConsoleOutput

@@ -10,7 +10,7 @@ import (
 	"github.com/kilonova/kilonova/virt/configdrive"
 )
 
-// addLayout gives the guest the instance's disk layout, if it has one, and its ISO image.
+// addLayout gives the guest the instance's disk layout, if it has one, and its CD-ROM drives.
 func addLayout(g *virt.Guest, in *cluster.Instance, view *cluster.View, images Images) error {
 	l := in.Spec.Boot.Layout
 	if l == nil {
@@ -18,17 +18,22 @@ func addLayout(g *virt.Guest, in *cluster.Instance, view *cluster.View, images I
 	}
 	g.Layout = &virt.Layout{Disks: view.DisksOf(in), DiskBus: l.DiskBus, SCSIModel: l.SCSIModel}
 	g.Root.None = in.Spec.Boot.Volume
-	for _, img := range in.Images {
-		if img.Part != cluster.BootCDROM {
-			continue
+	if l.ISO && g.Root.Base == "" { // An empty disk cannot take its size from an image.
+		g.Root.SizeGiB = cmp.Or(g.Root.SizeGiB, in.Spec.Boot.MinDiskGiB)
+	}
+	for _, drive := range in.Drives() {
+		var medium virt.RootDisk
+		if img := drive.Medium; img.Image != "" {
+			var ok bool
+			if medium.Base, medium.BaseFormat, ok = images.Base(img); !ok {
+				return cluster.Errorf(cluster.Unavailable, "image %s is not on this node yet", img.Image)
+			}
 		}
-		path, format, ok := images.Base(img)
-		if !ok {
-			return cluster.Errorf(cluster.Unavailable, "image %s is not on this node yet", img.Image)
+		if g.Layout.Media == nil {
+			g.Layout.Media = map[virt.DiskID]virt.RootDisk{}
 		}
-		g.Layout.ISO = virt.RootDisk{Base: path, BaseFormat: format}
-		if g.Root.Base == "" { // An empty disk cannot take its size from an image.
-			g.Root.SizeGiB = cmp.Or(g.Root.SizeGiB, in.Spec.Boot.MinDiskGiB)
+		if g.Layout.Media[virt.DiskID(drive.ID)] = medium; drive.ID == cluster.ISODiskID {
+			g.Layout.ISO = medium
 		}
 	}
 	return nil

@@ -55,6 +55,9 @@ func (j *job) run(ctx context.Context) outcome {
 	o := outcome{id: j.id, in: j.in}
 	if j.prepare {
 		o.failed, o.err = virt.ActionBuild, j.fetch(ctx)
+		if o.err != nil && j.in.Mode.FormerMedia != nil {
+			o.err = j.declineMedium(ctx, o.err)
+		}
 		return o
 	}
 	if j.syncVolumes {

@@ -59,7 +59,8 @@ func (l *Loop) finish(o outcome) {
 		if o.forgot {
 			m.forgot = o.in.Generation
 		}
-		if r := running(o.in); !o.in.Mode.Cards || o.domain.Stamp.Generation == r.Generation { // else it has not all its cards yet, and is told of when it has
+		awaitsDevices := o.in.Mode.Cards || o.in.Mode.GrowsFrom != nil || o.in.Mode.FormerMedia != nil
+		if r := running(o.in); !awaitsDevices || o.domain.Stamp.Generation == r.Generation { // else it has not all its cards yet, and is told of when it has
 			l.outbox.put(m.excused(r))
 		}
 	}

@@ -217,6 +217,10 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 	if l.alias == configAlias {
 		return d
 	}
+	if l.cdrom && l.path == "" && l.RBD == nil {
+		d.Source, d.Serial = nil, l.Serial
+		return d
+	}
 	d.Driver.Discard = "unmap"
 	if l.RBD != nil {
 		d.Source, d.Driver.Cache = rbdSource(l.RBD), "none" // A write is in Ceph when the guest sees it done.

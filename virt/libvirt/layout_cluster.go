@@ -45,6 +45,10 @@ func followLayout(g virt.Guest, at place) []laidDisk {
 // diskFile returns a disk of the guest with its file and its alias, and whether the guest has it.
 func diskFile(g virt.Guest, id virt.DiskID, at place) (laidDisk, bool) {
 	own := laidDisk{Disk: virt.Disk{ID: id}, path: at.disk(g.DiskEpoch, id), format: formatOf(id), alias: madePrefix + string(id)}
+	if medium, isDrive := g.Layout.Media[id]; isDrive {
+		own.Path, own.path, own.format = medium.Base, medium.Base, cmp.Or(medium.BaseFormat, "raw")
+		return own, true
+	}
 	switch id {
 	case virt.DiskRoot:
 		return own, hasRoot(g)

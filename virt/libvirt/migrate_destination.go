@@ -152,7 +152,7 @@ func (d *Driver) expectCards(ctx context.Context, g *virt.Guest, p platform, l *
 func (d *Driver) awaitDisk(ctx context.Context, g virt.Guest, l laidDisk) error {
 	var from virt.RootDisk
 	switch {
-	case l.Path != "":
+	case l.Path != "", l.path == "": // The second is an empty CD-ROM drive.
 		return nil
 	case l.Make.SizeMiB > 0:
 		if err := removeDisk(l.path); err != nil {
@@ -238,6 +238,9 @@ func landDevices(devices *libvirtxml.DomainDeviceList, l virt.Landing) error {
 }
 
 func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
+	if isEmptyDrive(d) {
+		return nil
+	}
 	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil {
 		return errors.New("the domain has a disk that Kilonova does not manage")
 	}

@@ -19,8 +19,8 @@ import (
 
 // domainView is what the driver needs to know of a domain's XML.
 type domainView struct {
-	Type     string `xml:"type,attr"`
-	Number   string `xml:"id,attr"` // libvirt gives one to a domain that has a guest
+	Type   string `xml:"type,attr"`
+	Number string `xml:"id,attr"` // libvirt gives one to a domain that has a guest
 	sizeView
 	Metadata struct {
 		Ours []struct {
