@@ -5,7 +5,8 @@ import "testing"
 // swapping starts a move of the instance, which has two volumes, to its current replica on n2.
 func swapping(t *testing.T, kind OperationKind) *testCluster {
 	w := shelves(t)
-	w.mirrored("n2")
+	w.do(&PlaceReplica{ID: "a", Epoch: w.instance("a").Epoch, Node: "n2", Whole: true})
+	w.replicaIs(ReplicaCurrent)
 	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: kind})
 	if node := w.s.View().SwapNode(w.instance("a")); node != "n2" {
 		t.Fatalf("the move prefers node %q", node)

@@ -39,8 +39,6 @@ type Guest struct {
 	Owner       Owner
 	Platform    Platform
 	Layout      *Layout // nil: the driver chooses the buses and the names of the disks
-
-	GenerationID string // the VM generation ID, as a UUID; "": the guest has none
 }
 
 // RootDisk is a qcow2 overlay on a base image that is already on this node.

@@ -12,6 +12,9 @@ var ErrNoSpace = errors.New("not enough disk space")
 
 // Platform is what a guest keeps of its virtual platform from one boot to the next.
 type Platform struct {
+	// GenerationID is the VM generation ID, as a UUID. If it is empty, the guest has none.
+	GenerationID string
+
 	// Machine is the pinned machine type. If it is empty or the host lacks it, the guest gets the
 	// host's machine type for its image.
 	Machine string

@@ -175,6 +175,8 @@ func measurements() []measurement {
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
+		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
+		{"replica/writes", "writes with a replica, compared with QEMU's own mirror", measureReplicaWrites},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},

@@ -151,7 +151,7 @@ func losesQEMU(l *harness.Guest) {
 	l.Must(err)
 	l.Must(syscall.Kill(all[0].PID, syscall.SIGKILL))
 	l.Eventually("it is started again", harness.ActLimit, func() error {
-		if l.Refresh().Status == "SHUTOFF" {
+		if v := l.Refresh(); v.Status == "SHUTOFF" && v.TaskState == "" {
 			l.Action("os-start", nil)
 		}
 		now, err := l.Node(l.Host).Host.QEMUs()

@@ -49,6 +49,9 @@ var extensionParts = map[string]string{
 // coreParts belong to the API itself, and so to no extension. Neither does what a microversion added.
 const coreParts = "/extensions /servers/{server}/action /servers/{server}/metadata reboot rebuild resize confirmResize revertResize createImage"
 
+// ownParts are Kilonova's additions, for which Nova has no extension.
+const ownParts = " liveResize insertMedium ejectMedium /servers/{server}/cdrom-drives"
+
 func TestExtensions_AgreeWithTheRoutesAndActions(t *testing.T) {
 	served := []string{}
 	for _, rt := range routes() {
@@ -61,7 +64,7 @@ func TestExtensions_AgreeWithTheRoutesAndActions(t *testing.T) {
 			served = append(served, name)
 		}
 	}
-	announced := strings.Fields(coreParts)
+	announced := strings.Fields(coreParts + ownParts)
 	for _, e := range extensions {
 		if extensionParts[e.alias] == "" {
 			t.Errorf("%s is announced, and nothing serves it", e.alias)

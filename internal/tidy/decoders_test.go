@@ -31,6 +31,7 @@ var decoders = map[string]string{
 	"httpapi/identity.scopeInput.UnmarshalJSON":   "FuzzAuthRequest",
 	"httpapi/identity.projectInput.UnmarshalJSON": "FuzzInputs",
 	"httpapi/identity.userInput.UnmarshalJSON":    "FuzzInputs",
+	"virt/libvirt.parseMap":                       "FuzzParseMap",
 	"virt/sim.decodeQCOW2":                        "FuzzDecodeQCOW2",
 	"internal/hostnet/services.parseFrame":        "FuzzFrame",
 	"internal/hostnet/services.parseQuery":        "FuzzQuery",

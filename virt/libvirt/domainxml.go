@@ -73,7 +73,7 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 	}
 	addHardware(&dom, g.Hardware, p)
 	addHotAdd(&dom, g, p)
-	addGenerationID(&dom, g.GenerationID, p)
+	addGenerationID(&dom, g.Platform.GenerationID, p)
 	text, err := dom.Marshal()
 	if err != nil {
 		return "", fmt.Errorf("render domain: %w", err)

@@ -79,13 +79,11 @@ type Driver struct {
 	prober        *Prober
 	filter        filterState
 	firewalls     firewalls
-	nicLocks      instanceLocks // of changes of cards, and of starts: what was decided last is done last
 	caps          hostCaps
 	crash         crashes
 	views         views
 	forceRequests sync.Map // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
 	captures      captureLocks
-	mirrorEnds    instanceLocks // held while mirrors are ended, or must not be
 	backups       backupState
 	pauses        briefPauses
 	clocks        guestClocks
@@ -95,6 +93,13 @@ type Driver struct {
 
 	events chan virt.Event
 	background
+	domainLocks
+}
+
+// domainLocks order the changes of one domain.
+type domainLocks struct {
+	nicLocks   instanceLocks // of changes of cards, and of starts: what was decided last is done last
+	mirrorEnds instanceLocks // held while mirrors are ended, or must not be
 }
 
 // background is the work of a Driver that Close ends.

@@ -19,7 +19,7 @@ import (
 func newWindowsGuest() virt.Guest {
 	g := testGuest()
 	g.Hardware = cluster.Hardware{HyperV: true, Defaults: cluster.HardwareDefaults{SyntheticTimers: true, CPUWeight: true}}
-	g.GenerationID, g.Root.Subclusters = "0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0", true
+	g.Platform.GenerationID, g.Root.Subclusters = "0f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0", true
 	g.NICs[0].Queues, g.NICs[0].ReceiveRing = 4, 1024
 	return g
 }

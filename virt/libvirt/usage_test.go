@@ -29,8 +29,8 @@ func statsRecord(fields map[string]any) rpc.DomainStatsRecord {
 // that is busy is unknown, not zero.
 func TestUsageOf_TakesTheGuestsSideAndMarksWhatIsMissing(t *testing.T) {
 	v, err := parseView(`<domain><vcpu placement="static">2</vcpu><devices><interface type="ethernet"><target dev="tap1"/></interface></devices></domain>`)
-	if err != nil || v.VCPUs != 2 {
-		t.Fatal(v.VCPUs, err)
+	if err != nil || v.vcpus() != 2 {
+		t.Fatal(v.vcpus(), err)
 	}
 	fields := map[string]any{"balloon.maximum": uint64(1024), "block.count": uint32(1), "block.0.name": "vda"}
 	want := virt.Usage{Run: 7, DisksUnknown: true, NICsUnknown: true}

@@ -196,6 +196,9 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	}
 	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())
+		if !view.AllKnow(cluster.LiveResizeCommands) {
+			server.Spec.Flavor.GrownFrom = cluster.GuestSize{}
+		}
 		if l := server.Spec.Boot.Layout; l != nil && l.Drives > 0 && !view.AllKnow(cluster.MediumCommands) {
 			return nil, errors.New("the server has CD-ROM drives, which need an upgrade of all nodes")
 		}
