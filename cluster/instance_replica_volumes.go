@@ -30,15 +30,22 @@ func (v *Volume) AsksCopy() bool {
 	return v.Metadata[KeyReplicas] == twoReplicas && !v.Backend().ClusterWide()
 }
 
-// Uncopied returns why this kind of volume cannot be replicated, or "" if it can.
+// Uncopied returns why this kind of volume can never be replicated, or "". See View.Unreplicable.
 func (v *Volume) Uncopied() string {
-	switch {
-	case v.Traits.Encrypted, len(v.Secret) > 0:
-		return "is encrypted, and its replica would not be"
-	case v.Traits.Multiattach:
+	if v.Traits.Multiattach {
 		return "is a multiattach volume"
 	}
 	return ""
+}
+
+// Unreplicable returns why this kind of volume cannot be replicated in this cluster, or "" if it can.
+func (v *View) Unreplicable(vol *Volume) string { return tablesOf(v).unreplicable(vol) }
+
+func (t *tables) unreplicable(v *Volume) string {
+	if (v.Traits.Encrypted || len(v.Secret) > 0) && !t.allKnow(EncryptedReplicaCommands) {
+		return "is encrypted, and its replica would not be"
+	}
+	return v.Uncopied()
 }
 
 // volumeAsks tells whether an instance has a volume that asks for a copy.
@@ -77,7 +84,7 @@ func (t *tables) copyable(v *Volume, in *Instance) bool {
 // barred tells whether an instance can have no replica as long as it has the volumes that it has.
 func (t *tables) barred(in *Instance) bool {
 	for v := range t.local(in.ID) {
-		if v.Uncopied() != "" {
+		if t.unreplicable(v) != "" {
 			return t.allKnow(VolumeReplicaCommands)
 		}
 	}
@@ -87,7 +94,7 @@ func (t *tables) barred(in *Instance) bool {
 // uncopiedVolume says which of an instance's volumes keeps its replica from being begun, and why; "": none does. In a cluster with older nodes volumes do not matter.
 func (t *tables) uncopiedVolume(in *Instance) string {
 	for v := range t.local(in.ID) {
-		why := v.Uncopied()
+		why := t.unreplicable(v)
 		if why == "" && !t.copyable(v, in) {
 			why = "is being attached, detached, changed or copied"
 		}
@@ -111,7 +118,7 @@ func (t *tables) misses(in *Instance) string {
 			return "" // it was made without any
 		case !ok:
 			return t.wording.sprintf("the replica does not include volume %s", v.ID)
-		case c.SizeGiB != v.File.SizeGiB, v.Uncopied() != "", !t.copyable(v, in):
+		case c.SizeGiB != v.File.SizeGiB, t.unreplicable(v) != "", !t.copyable(v, in):
 			return t.wording.sprintf("volume %s is being detached, changed or copied", v.ID)
 		}
 	}

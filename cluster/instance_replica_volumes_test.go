@@ -187,7 +187,7 @@ func TestEvacuate_VolumesOfAReplicaStayInIt(t *testing.T) {
 	}
 }
 
-// A volume asks for a copy, and its instance does not: the instance has a replica as long as it has the volume. One that is encrypted, or several instances may have,
+// A volume asks for a copy, and its instance does not: the instance has a replica as long as it has the volume. One that several instances may have
 // keeps its instance from having one. The word of the volume is not heard before all nodes know of it.
 func TestReplica_OfWhomAVolumeAsks(t *testing.T) {
 	w := shelves(t)

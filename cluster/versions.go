@@ -232,6 +232,9 @@ const (
 	// MediumCommands gates DiskLayout.Drives and changes of media.
 	MediumCommands uint32 = 15
 
+	// EncryptedReplicaCommands gates replicas of encrypted volumes.
+	EncryptedReplicaCommands uint32 = 15
+
 	// CephLayoutCommands gates the data pool and the namespace of a Ceph pool.
 	CephLayoutCommands uint32 = 15
 

@@ -98,8 +98,11 @@ func (s volumeState) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Err
 	}
 	after := v.Clone()
 	after.takeType(t, r)
-	if why := after.Uncopied(); why != "" && after.AsksCopy() {
+	if why := s.t.unreplicable(after); why != "" && after.AsksCopy() {
 		return invalidVolume("Volume %s requests a replica (%s), which a volume of type %s cannot have: it %s.", v.ID, KeyReplicas, t.Name, why)
+	}
+	if after.AsksCopy() && after.Traits.Encrypted != v.Traits.Encrypted && s.t.allKnow(EncryptedReplicaCommands) {
+		return invalidVolume("Volume %s requests a replica, whose encryption cannot be changed. Remove %s from its metadata for the retype.", v.ID, KeyReplicas)
 	}
 	return s.checkRetypeQuota(v, r)
 }

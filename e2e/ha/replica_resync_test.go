@@ -30,7 +30,7 @@ func TestReplica_SendsOnlyWhatDiffers(t *testing.T) {
 	s.CreateScratchFlavor()
 	s.SetReplicaLease()
 	l := s.BootGuest("kept", s.Nodes[0], "--property", "kilonova:ha=true", "--property", "kilonova:replicas=2", "--flavor", harness.ScratchFlavor)
-	volume := s.MakeVolume("data", nil)
+	volume := s.MakeVolume("data", harness.Object{"size": 30}) // The wait for a failed host follows the size.
 	l.Attach(volume)
 	device := l.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
 	for _, disk := range []string{"vda", device} {
@@ -174,6 +174,6 @@ func suspends(l *harness.Guest) {
 }
 
 func extends(l *harness.Guest, volume string) {
-	l.Kilonova(l.Via, "volume", "extend", volume, "--size", "2", "--wait")
+	l.Kilonova(l.Via, "volume", "extend", volume, "--size", "31", "--wait")
 	l.AwaitVolume(volume, "in-use")
 }

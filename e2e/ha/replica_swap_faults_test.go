@@ -45,7 +45,7 @@ func TestReplica_SwapSurvivesFaults(t *testing.T) {
 			s.Must(victim.StartDaemon())
 			s.Must(victim.WaitReady(s.Ctx))
 			on.AwaitStatus("ACTIVE")
-			s.T.Logf("it was on %s and is on %s: %s", from.Name(), on.Host, on.LastMessage())
+			s.T.Logf("it was on %s and is on %s", from.Name(), on.Host)
 			if c.fault == "replica falls behind" && on.Host != from.Name() {
 				s.T.Error("it moved onto a replica that was behind")
 			}

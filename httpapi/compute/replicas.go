@@ -15,7 +15,7 @@ func (c *call) replicable(spec *cluster.Spec, volumes ...*cluster.Volume) error 
 			cluster.KeyReplicas)
 	}
 	for _, v := range volumes {
-		if why := v.Uncopied(); asked == "2" && why != "" && !v.Backend().ClusterWide() {
+		if why := c.View.Unreplicable(v); asked == "2" && why != "" && !v.Backend().ClusterWide() {
 			return bad("The server cannot have a replica (%s): one of its volumes %s.", cluster.KeyReplicas, why)
 		}
 	}

@@ -58,7 +58,7 @@ func TestReplicas_VolumesThatCouldNotBeCopiedAreRefused(t *testing.T) {
 		one["block_device_mapping_v2"] = []object{device}
 		return l.do("demo", "2.92", "POST", "/servers", object{"server": one})
 	}
-	ask("local-encrypted", -1).fails(400, "is encrypted")
+	ask("local-encrypted", -1).want(202)
 	ask("local-multiattach", -1).fails(400, "multiattach")
 	ask("shared-encrypted", -1).want(202)
 	ask("local", 0).want(202)

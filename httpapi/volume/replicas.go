@@ -12,7 +12,7 @@ func replicable(view *cluster.View, v *cluster.Volume, meta map[string]string) e
 	default:
 		return bad("Invalid metadata: %s must be 1 or 2.", cluster.KeyReplicas)
 	}
-	if why := v.Uncopied(); why != "" && !v.Backend().ClusterWide() {
+	if why := view.Unreplicable(v); why != "" && !v.Backend().ClusterWide() {
 		return bad("The volume cannot have a replica (%s): it %s.", cluster.KeyReplicas, why)
 	}
 	if !view.AllKnow(cluster.VolumeReplicaCommands) {

@@ -15,7 +15,7 @@ func TestReplicas_AVolumeThatCouldHaveNoneIsRefused(t *testing.T) {
 		return `{"volume": {"size": 1, "metadata": {"kilonova:replicas": "2"}` + more + `}}`
 	}
 	s.says(http.StatusBadRequest, "demo", "POST /volumes", `{"volume": {"size": 1, "metadata": {"kilonova:replicas": "3"}}}`, "must be 1 or 2")
-	s.says(http.StatusBadRequest, "demo", "POST /volumes", made(`, "volume_type": "local-encrypted"`), "is encrypted")
+	s.get(http.StatusAccepted, "demo", "POST /volumes", made(`, "volume_type": "local-encrypted"`))
 	s.says(http.StatusBadRequest, "demo", "POST /volumes", made(`, "volume_type": "local-multiattach"`), "multiattach")
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(`, "volume_type": "shared-encrypted"`))
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(""))

@@ -94,21 +94,21 @@ func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[v
 	if len(missing) == 0 {
 		return nil
 	}
-	// With a backup's filter in place, blockNodes would name the filter instead of the disk.
+	// With a backup's filter in place, blockDevices would name the filter instead of the disk.
 	allow, err := d.excludeBackups(ctx, instanceID(dom.UUID), "a new replica of the server's disks was started")
 	if err != nil {
 		return err
 	}
 	defer allow()
-	nodes, err := d.blockNodes(ctx, dom)
+	devices, err := d.blockDevices(ctx, dom)
 	if err != nil {
 		return err
 	}
 	for _, disk := range missing {
-		if nodes[disk] == "" {
+		if devices[disk].node == "" {
 			return fmt.Errorf("%w: QEMU has no disk %s", virt.ErrUnsupported, disk)
 		}
-		if err := d.beginMirror(ctx, dom, mirroring{disk, nodes[disk], sockets[disk], sync}); err != nil {
+		if err := d.beginMirror(ctx, dom, mirroring{disk, devices[disk], sockets[disk], sync}); err != nil {
 			return fmt.Errorf("disk %s: %w", disk, err)
 		}
 	}
@@ -118,7 +118,7 @@ func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[v
 // mirroring is how a disk is to be mirrored.
 type mirroring struct {
 	disk   virt.DiskID
-	node   string // QEMU's name of it
+	device blockDevice
 	socket string
 	sync   string // what is copied at first
 }
@@ -129,15 +129,22 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 		return err
 	}
 	type object = map[string]any
-	err := d.qmp(ctx, dom, "blockdev-add", object{
-		"driver": "nbd", "node-name": target, "export": mirrorExport, "discard": "unmap", "reconnect-delay": uint32(forEver),
+	node := object{
+		"driver": "nbd", "export": mirrorExport, "discard": "unmap", "reconnect-delay": uint32(forEver),
 		"server": object{"type": "unix", "path": m.socket},
-	}, nil)
+	}
+	// The replica of an encrypted disk is a LUKS container with the same passphrase. It is larger than
+	// the disk by its header, so QEMU would refuse it as the target of plaintext.
+	if m.device.keySecret != "" {
+		node = object{"driver": "luks", "key-secret": m.device.keySecret, "file": node}
+	}
+	node["node-name"] = target
+	err := d.qmp(ctx, dom, "blockdev-add", node, nil)
 	if err != nil {
 		return err
 	}
 	err = d.qmp(ctx, dom, "blockdev-mirror", object{
-		"job-id": jobOfDisk(m.disk), "device": m.node, "target": target, "filter-node-name": nodeOf(mirrorFilter, m.disk),
+		"job-id": jobOfDisk(m.disk), "device": m.device.node, "target": target, "filter-node-name": nodeOf(mirrorFilter, m.disk),
 		"sync": m.sync, "copy-mode": "write-blocking", "on-source-error": "report", "on-target-error": "stop", // which is for Refuse
 	}, nil)
 	if err != nil {

@@ -51,6 +51,8 @@ type blockDevice struct {
 	path string // in QEMU's tree of objects
 	node string // the top block node, which may be the filter of a mirror or of a backup
 	size int64  // in bytes
+
+	keySecret string // the ID of QEMU's secret if the top node decrypts a LUKS container, or ""
 }
 
 func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.DiskID]blockDevice, error) {
@@ -58,6 +60,7 @@ func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.Dis
 		Device   string `json:"qdev"` // a path, or the name of a device
 		Inserted struct {
 			Node  string `json:"node-name"`
+			File  string `json:"file"`
 			Image struct {
 				Size int64 `json:"virtual-size"`
 			} `json:"image"`
@@ -71,10 +74,22 @@ func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.Dis
 		below := strings.TrimPrefix(b.Device, peripherals+"/")
 		alias, _, _ := strings.Cut(below, "/")
 		if id := diskOfAlias(alias); id != "" {
-			devices[id] = blockDevice{peripherals + "/" + below, b.Inserted.Node, b.Inserted.Image.Size}
+			devices[id] = blockDevice{peripherals + "/" + below, b.Inserted.Node, b.Inserted.Image.Size, keySecretOf(b.Inserted.File)}
 		}
 	}
 	return devices, nil
+}
+
+// keySecretOf reads QEMU's name of a node's file, which spells out the options of an encrypted one.
+func keySecretOf(file string) string {
+	var options struct {
+		Driver string `json:"driver"`
+		Secret string `json:"key-secret"`
+	}
+	if json.Unmarshal([]byte(strings.TrimPrefix(file, "json:")), &options) != nil || options.Driver != "luks" {
+		return ""
+	}
+	return options.Secret
 }
 
 // readQMP reads QEMU's answer to a command.

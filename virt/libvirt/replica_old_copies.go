@@ -147,6 +147,11 @@ func fitOldCopy(ctx context.Context, old, empty string, format disk.Format) (boo
 		return false, err
 	}
 	if format == disk.Raw {
+		if _, err := disk.SizeLUKS(ctx, empty); err == nil { // The volume is encrypted, and the old copy keeps its own header.
+			if _, err := disk.SizeLUKS(ctx, old); err != nil {
+				return false, nil
+			}
+		}
 		return true, os.Truncate(old, want.VirtualSize)
 	}
 	if _, _, err := disk.Inspect(old); err != nil {

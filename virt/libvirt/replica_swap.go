@@ -69,6 +69,9 @@ func (d *Driver) Refusers(ctx context.Context, id cluster.InstanceID, disks []vi
 		if !ok {
 			return nil, fmt.Errorf("disk %s of %s: %w", which, id, virt.ErrNotFound)
 		}
+		if view.Source.Encryption.Secret.UUID != "" { // Its mirror cannot start without the header of the target.
+			return nil, fmt.Errorf("disk %s of %s is encrypted: %w", which, id, virt.ErrUnsupported)
+		}
 		size, err := d.capacity(ctx, f.dom, view.Target.Dev)
 		if err != nil {
 			return nil, fmt.Errorf("measure disk %s of %s: %w", which, id, err)

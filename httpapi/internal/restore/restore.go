@@ -63,7 +63,7 @@ func (p *Planner) Volume(saved *cluster.SavedVolume, typeName string) (*cluster.
 	if v.SetBackend(t.Backend()); t.Encrypted() {
 		v.Secret = osapi.NewPassphrase()
 	}
-	if v.Uncopied() != "" {
+	if p.View.Unreplicable(v) != "" {
 		delete(v.Metadata, cluster.KeyReplicas)
 	}
 	return v, nil
