@@ -164,7 +164,14 @@ func (i *Instance) rootIsRestored() bool {
 // needsReplica reports whether only a replica can give an instance a root disk after an evacuation.
 func (t *tables) needsReplica(in *Instance) bool {
 	_, hasImage := t.storedImage(in.Spec.Image)
-	return !hasImage && in.rootIsRestored()
+	return !hasImage && (in.rootIsRestored() || in.lacksInstaller())
+}
+
+// lacksInstaller reports whether the instance was made from an ISO image that is no longer in its drive.
+func (i *Instance) lacksInstaller() bool {
+	l := i.Spec.Boot.Layout
+	return l != nil && l.ISO && !i.Spec.Boot.Volume &&
+		!slices.ContainsFunc(i.Images, func(b BootImage) bool { return b.Part == BootDisk || b.Part == BootCDROM })
 }
 
 const evacuationNeedsReplica = "The instance was restored from a backup, and the destination has neither its replica nor " +
@@ -174,6 +181,9 @@ const evacuationNeedsReplica = "The instance was restored from a backup, and the
 func (t *tables) checkRebuildable(in *Instance) *Error {
 	if !t.needsReplica(in) || in.CurrentReplica() != nil {
 		return nil
+	}
+	if in.lacksInstaller() {
+		return Errorf(Conflict, "Instance %s cannot be evacuated: it has neither a replica nor the ISO image that it was installed from.", in.ID)
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated: it was restored from a backup, and has neither a replica nor "+
 		"its image. Restore the backup again.", in.ID)
@@ -187,5 +197,7 @@ func (t *tables) rebuildFromImage(in *Instance) {
 	}
 	if img, ok := t.storedImage(in.Spec.Image); ok && in.rootIsRestored() {
 		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootDisk, img))
+	} else if ok && in.lacksInstaller() {
+		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootCDROM, img))
 	}
 }

@@ -64,14 +64,24 @@ func (s instanceState) dropReplica(in *Instance) {
 		return
 	}
 	in.Replica = nil
-	through, keep := r.Epoch, uint64(0)
-	if t, pending := s.t.tombstones.Get(nodeKey(r.Node, in.ID)); pending {
+	// A node acts on a tombstone's epoch only once. After a swap, the node has had one for r.Epoch.
+	through, keep := max(r.Epoch, r.Of), uint64(0)
+	t, pending := s.t.tombstones.Get(nodeKey(r.Node, in.ID))
+	if pending {
 		through, keep = max(through, t.Epoch), t.Keep
-		if keep == r.Epoch { // The node may have done its work already, and repeats it only for a later epoch.
-			through, keep = in.newEpoch(), 0
+		if keep == r.Epoch {
+			if keep = 0; through == t.Epoch && !in.usesNode(r.Node) { // A new epoch would cover the guest too.
+				through = in.newEpoch()
+			}
 		}
 	}
 	s.entomb(in, r.Node, through, keep, Resources{DiskGiB: r.DiskGiB})
+	if pending && r.FormerPrimary() && s.t.allKnow(ReplicaSwapCommands) { // A Ceph fence waits for tombstones from before it.
+		merged, _ := s.t.tombstones.Get(nodeKey(r.Node, in.ID))
+		older := *merged
+		older.Created = t.Created
+		s.putTombstone(&older)
+	}
 	for _, c := range r.Volumes {
 		s.leaveCopy(r.Node, c)
 	}

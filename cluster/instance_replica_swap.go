@@ -17,11 +17,19 @@ func (t *tables) swapNode(in *Instance) NodeID {
 	if r == nil || !r.Whole || !t.mirrors(in) || in.Op == nil || t.misses(in) != "" || t.parted(in) {
 		return ""
 	}
+	if _, pending := t.tombstones.Get(nodeKey(r.Node, in.ID)); pending {
+		return ""
+	}
 	// A paused guest is not resumed by its migration, so its destination never takes over the files.
 	if in.Op.Kind == OpLive && in.Wanted != WantOn {
 		return ""
 	}
 	return r.Node
+}
+
+// usesNode reports whether the instance is on a node, or is moving to or from it.
+func (i *Instance) usesNode(node NodeID) bool {
+	return i.Node == node || i.Op != nil && i.Op.Move != nil && (i.Op.Move.To == node || i.Op.Move.From == node)
 }
 
 // mirrorsDuringMove reports whether the instance's operation leaves its mirrors running: a move that
@@ -51,10 +59,11 @@ func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica)
 }
 
 // beginCopying follows the stop of a guest that moves. If the replica missed the guest's last
-// writes, the disks are copied after all.
+// writes, the disks are copied after all, into the space that it frees.
 func (s instanceState) beginCopying(in *Instance) {
-	if in.CurrentReplica() == nil {
+	if in.Op.Move.Swap && in.CurrentReplica() == nil {
 		in.Op.Move.Swap = false
+		s.dropReplica(in)
 	}
 	s.step(in, StepCopying)
 }

@@ -77,3 +77,16 @@ func TestMove_ToAThirdNodeKeepsTheReplicasFiles(t *testing.T) {
 		t.Errorf("the replica is %+v", in.Replica)
 	}
 }
+
+// The source has already settled a tombstone for the epoch of its disks, and would ignore another.
+func TestSwap_DroppingTheReplicaUsesALaterEpoch(t *testing.T) {
+	w := swapping(t, OpLive)
+	w.advance("a", AdvanceOperation{Done: true})
+	settled, _ := w.s.View().Tombstone(first, "a")
+	w.gone("a", first)
+	w.replicaIs(ReplicaStale)
+	w.placed("n3")
+	if next, _ := w.s.View().Tombstone(first, "a"); next.Epoch <= settled.Epoch || next.Keep != 0 {
+		t.Errorf("the tombstone %+v follows %+v", next, settled)
+	}
+}

@@ -198,7 +198,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		return nil, Errorf(Conflict, "The node %s has %d instances; move or delete them first", n.Name, len(placed))
 	}
 	for _, in := range placed {
-		if in.CurrentReplica() != nil && (in.Swaps() || s.t.mirrorsDuringMove(in)) {
+		if in.Swaps() || in.CurrentReplica() != nil && s.t.mirrorsDuringMove(in) {
 			return nil, Errorf(Conflict, "Instance %s is leaving node %s, and would lose its replica; evacuate it first", in.ID, n.Name)
 		}
 	}

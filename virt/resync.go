@@ -16,11 +16,11 @@ type Resyncer interface {
 	// KeepOldVolume sets aside the file of an instance's volume that is about to be deleted.
 	KeepOldVolume(id cluster.InstanceID, volume DiskID, path string) error
 
-	// OldCopies lists the instances that have files set aside.
-	OldCopies() ([]cluster.InstanceID, error)
+	// OldCopies lists the disks that are set aside, by instance. An instance may have none left.
+	OldCopies() (map[cluster.InstanceID][]DiskID, error)
 
-	// DropOldCopies deletes the files that were set aside for an instance.
-	DropOldCopies(id cluster.InstanceID) error
+	// DropOldCopy deletes a disk that was set aside, or with "" all that is left of the instance.
+	DropOldCopy(id cluster.InstanceID, disk DiskID) error
 
 	// Unmirrored returns, ascending, ranges of a running guest's disk that include all that Mirror
 	// will not send, because a new replica already reads them from the base image.

@@ -50,7 +50,7 @@ func TestCrash(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	dir, err := os.MkdirTemp("", "kilonova-crash-")
+	dir, err := os.MkdirTemp("", "kn-c") // It is short because the sockets of replicas are below it.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,9 +25,7 @@ func TestReplica_OfAnEncryptedVolume(t *testing.T) {
 	l := s.BootGuest("secretive", s.Nodes[0], "--property", "kilonova:ha=true")
 	volume := s.MakeVolume("secret", harness.Object{"volume_type": "local-encrypted", "metadata": harness.Object{"kilonova:replicas": "2"}})
 	l.Attach(volume)
-	device := func() string {
-		return l.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
-	}
+	device := l.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
 	for i, event := range []func(*harness.Guest){
 		func(l *harness.Guest) { restarts(l, "reboot", harness.Object{"type": "HARD"}, "ACTIVE") },
 		swapsLive,
@@ -36,13 +34,13 @@ func TestReplica_OfAnEncryptedVolume(t *testing.T) {
 		replica := l.AwaitReplica("")
 		l.Via = bystander(l)
 		text := fmt.Sprint("plaintext-", i)
-		l.Command(fmt.Sprintf("echo %s | dd of=/dev/%s bs=4096 conv=sync,fsync,notrunc 2>/dev/null", text, device()))
+		l.Command(fmt.Sprintf("echo %s | dd of=/dev/%s bs=4096 conv=sync,fsync,notrunc 2>/dev/null", text, device))
 		const script = `for f in "$0"*/disk*; do head -c 4 "$f"; head -c 32M "$f" | grep -c plaintext || true; done`
 		if out, err := replica.Host.Run(s.Ctx, "sh", "-ec", script, filepath.Join(replica.Host.DataDir(), "volumes", volume)); err != nil || strings.TrimSpace(out) != "LUKS0" {
 			t.Fatalf("the replica's format and its count of plaintext lines are %q: %v", out, err)
 		}
 		event(l)
-		if got := l.Command(fmt.Sprintf("dd if=/dev/%s bs=4096 count=1 iflag=direct 2>/dev/null | head -n 1", device())); got != text {
+		if got := l.Command(fmt.Sprintf("dd if=/dev/%s bs=4096 count=1 iflag=direct 2>/dev/null | head -n 1", device)); got != text {
 			t.Fatalf("the volume has %q, want %q", got, text)
 		}
 	}

@@ -36,7 +36,8 @@ func seesCDs(l *harness.Guest, want ...string) {
 }
 
 // A running guest gets two drives. Its media are replaced and ejected, also while one is mounted, and
-// stay as they are through a live migration and a reboot. Windows has its drives on the SATA bus.
+// stay as they are through a live migration and a reboot. On the IDE bus, the drives are added while
+// it is stopped.
 func TestCDROM_MediaChangeWhileTheGuestRuns(t *testing.T) {
 	testenv.OnlyLong(t)
 	t.Parallel()
@@ -46,15 +47,23 @@ func TestCDROM_MediaChangeWhileTheGuestRuns(t *testing.T) {
 	a, b := uploadCD(s, "a"), uploadCD(s, "b")
 	for name, image := range map[string]string{
 		"scsi": s.ImageID(harness.GuestImage),
-		"sata": uploadWith(s, small.DiskRaw, "raw", map[string]string{"os_type": "windows"}),
+		"ide":  uploadWith(s, small.DiskRaw, "raw", harness.Object{"hw_cdrom_bus": "ide"}),
 	} {
 		s.Run(name, func(s *harness.Cluster) {
 			l := bootWith(s, image)
 			boot := awaitBoot(l, "")
 			cdrom := func(args ...string) string { return s.Kilonova(l.Via, append([]string{"server", "cdrom"}, args...)...) }
+			if name == "ide" {
+				l.Action("os-stop", nil)
+				l.AwaitStatus("SHUTOFF")
+			}
 			cdrom("insert", l.ID, a, "--wait")
-			seesCDs(l, "a")
 			cdrom("insert", l.ID, b, "--wait")
+			if name == "ide" {
+				l.Action("os-start", nil)
+				l.AwaitStatus("ACTIVE")
+				boot = awaitBoot(l, boot)
+			}
 			seesCDs(l, "a", "b")
 			l.Command(`for d in /dev/sr*; do mkdir -p /held$d; mount -r -t iso9660 $d /held$d; done`)
 			cdrom("eject", l.ID, "--drive", "1", "--wait")
@@ -80,5 +89,34 @@ func TestCDROM_MediaChangeWhileTheGuestRuns(t *testing.T) {
 			l.AwaitStatus("ACTIVE")
 			s.Remove(l.Via, l.ID)
 		})
+	}
+}
+
+// A Windows server has both drives from its start, on the SATA bus. The test guest has no driver for
+// that, so QEMU is asked what they hold.
+func TestCDROM_WindowsHasTwoDrives(t *testing.T) {
+	testenv.OnlyLong(t)
+	t.Parallel()
+	small := harness.BuildSmall(t)
+	s := harness.NewCluster(t, cloud.Options{Nodes: 1})
+	s.CreateGuestResources(small)
+	path, err := small.WriteISO(s.Ctx, t.TempDir())
+	s.Must(err)
+	request := s.PlainServer("windows")
+	request["imageRef"] = uploadWith(s, path, "iso", harness.Object{"os_type": "windows"})
+	via := s.Nodes[0]
+	l := &harness.Guest{Cluster: s, Via: via, Server: s.WaitStatus(via, s.CreateServer(via, request), "ACTIVE", harness.BootLimit)}
+	for _, step := range []struct {
+		args  []string
+		media string
+	}{
+		{[]string{"insert", l.ID, uploadCD(s, "drivers")}, "2"},
+		{[]string{"eject", l.ID, "--drive", "1"}, "1"},
+	} {
+		s.Kilonova(via, slices.Concat([]string{"server", "cdrom"}, step.args, []string{"--wait"})...)
+		got := onHostOf(l, `virsh qemu-monitor-command --hmp "$0" info block | grep -c '^libvirt.*/base/.*read-only'`)
+		if strings.TrimSpace(got) != step.media {
+			t.Errorf("after %v, QEMU has %s media", step.args, got)
+		}
 	}
 }

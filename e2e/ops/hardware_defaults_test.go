@@ -67,7 +67,7 @@ func TestHardware_DefaultsOfANewServer(t *testing.T) {
 	boot = awaitBoot(l, boot)
 	l.Action("confirmResize", nil)
 	l.AwaitStatus("ACTIVE")
-	host, before := l.Host, l.Report()
+	host, before := l.Host, s.AwaitGuest(l.Via, l.Server).Report()
 	l.Action("os-migrateLive", harness.Object{"host": nil, "block_migration": "auto"})
 	l.AwaitStatus("ACTIVE")
 	l.KeepsRunning(before)

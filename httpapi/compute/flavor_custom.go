@@ -24,6 +24,10 @@ func (c *call) findFlavor(id cluster.FlavorID, current *cluster.Flavor) (f, deri
 		}
 	case current == nil:
 		current = &cluster.Flavor{RxTxFactor: 1}
+	default:
+		if base, ok := c.View.Flavor(current.BaseID()); ok && (!c.seesFlavor(base) || base.Disabled) {
+			return nil, nil
+		}
 	}
 	return size.ApplyTo(current), current
 }

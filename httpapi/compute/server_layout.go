@@ -75,7 +75,9 @@ func (c *call) rebuildLayout(op *cluster.RebuildInstance, in *cluster.Instance, 
 	if l.ISO = iso; old != nil {
 		l.Local = old.Local
 	}
-	c.View.AddWindowsDrives(l, op.Boot.Properties)
+	if in.Spec.Boot.Hardware >= cluster.HardwareV1 {
+		c.View.AddWindowsDrives(l, op.Boot.Properties)
+	}
 	op.Boot.Layout = l
 	next := *in
 	next.Spec.Boot.Layout = l

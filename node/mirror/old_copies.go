@@ -2,12 +2,15 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/reconcile"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -43,22 +46,44 @@ func (r *Receiver) keepOld(id cluster.InstanceID, keep func(virt.Resyncer) error
 // sweepOldCopies deletes the old copies that no replica will be built from, until ctx ends.
 func (r *Receiver) sweepOldCopies(ctx context.Context, driver virt.Resyncer) {
 	for backoff.Sleep(ctx, sweepEvery) {
-		ids, err := driver.OldCopies()
-		for _, id := range ids {
-			if view, _ := r.Cluster.Latest(); view.KeepsOldCopy(id, r.Node) {
+		all, err := driver.OldCopies()
+		for id, disks := range all {
+			if view, _ := r.Cluster.Latest(); len(r.unneeded(view, id, disks)) == 0 {
 				continue
 			}
 			bounded, cancel := context.WithTimeout(ctx, readTimeout)
 			view, readErr := r.Cluster.Read(bounded) // This node's view may be from before its restart.
 			cancel()
-			if readErr == nil && !view.KeepsOldCopy(id, r.Node) {
-				err = driver.DropOldCopies(id)
+			if readErr != nil {
+				continue
+			}
+			for _, disk := range r.unneeded(view, id, disks) {
+				err = errors.Join(err, driver.DropOldCopy(id, disk))
 			}
 		}
 		if err != nil {
 			r.Log.Warn("failed to delete old copies of disks, will retry", "err", err)
 		}
 	}
+}
+
+// unneeded returns the old copies of an instance that are to be deleted; "" stands for all. A former
+// primary reserves no space for volumes, so it keeps those only if a new replica is about to be built.
+func (r *Receiver) unneeded(view *cluster.View, id cluster.InstanceID, disks []virt.DiskID) []virt.DiskID {
+	if !view.KeepsOldCopy(id, r.Node) {
+		return []virt.DiskID{""}
+	}
+	in, _ := view.Instance(id)
+	needed := []virt.DiskID{virt.DiskRoot}
+	for _, own := range reconcile.OwnDisks(in) {
+		needed = append(needed, own.ID)
+	}
+	for v := range view.VolumesOf(id) {
+		if !in.Replica.FormerPrimary() || in.Wanted == cluster.WantOn {
+			needed = append(needed, virt.DiskID(v.ID))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(disks), func(disk virt.DiskID) bool { return slices.Contains(needed, disk) })
 }
 
 // Prepare implements peer.ReplicaPreparer.

@@ -74,6 +74,8 @@ type Sender struct {
 	links map[cluster.InstanceID]*replicaLink // those that a worker looks after
 
 	tracking map[cluster.InstanceID]func() // stops what TrackWrites began; nil once Run has returned
+
+	untracked sync.Map // the instances for which TrackWrites has failed
 }
 
 // work is what is done about one instance.

@@ -40,6 +40,15 @@ func (r *Receiver) forgetHandOvers() {
 // writes are refused, and so recorded by the hypervisor, until the state makes the source's disks
 // its replica. That replica then catches up. If this fails, it becomes stale instead.
 func (k *Sender) TrackWrites(ctx context.Context, in *cluster.Instance) error {
+	k.untracked.Store(in.ID, true) // A mirror whose start timed out may yet begin, after the guest's first writes.
+	if err := k.trackWrites(ctx, in); err != nil {
+		return err
+	}
+	k.untracked.Delete(in.ID)
+	return nil
+}
+
+func (k *Sender) trackWrites(ctx context.Context, in *cluster.Instance) error {
 	driver, able := k.Driver.(virt.WriteTracker)
 	if !able {
 		return virt.ErrUnsupported

@@ -37,6 +37,12 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 		return
 	}
 	first := in.Replica.Anew()
+	if _, untracked := k.untracked.Load(in.ID); untracked && !first {
+		c.close()
+		c.giveUp(ctx, "the guest's writes after its migration were not tracked")
+		return
+	}
+	k.untracked.Delete(in.ID)
 	if first && !c.cleared(ctx) {
 		c.close()
 		if c.said(ctx, cluster.ReplicaStale, "an earlier replica was still being synchronized") {

@@ -39,6 +39,9 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 		if err := j.grow(ctx); err != nil {
 			return err
 		}
+	} else if j.in.Wanted == cluster.WantOn && !have.Saved && (j.in.Mode.GrowsFrom != nil || j.in.Mode.FormerMedia != nil) {
+		o.known, o.domain = true, &have
+		return errNotOurs // The guest went off, and has to get the change with a new definition.
 	} else if err := j.volumes(ctx, have); err != nil {
 		return err
 	}

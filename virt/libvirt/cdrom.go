@@ -9,6 +9,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 	"libvirt.org/go/libvirtxml"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -21,10 +22,6 @@ func (d *Driver) ChangeMedia(ctx context.Context, g virt.Guest) error {
 	if err != nil {
 		return err
 	}
-	f, err := d.fitForGood(ctx, id)
-	if err != nil {
-		return err
-	}
 	p, err := d.platform(ctx)
 	if err != nil {
 		return err
@@ -34,19 +31,29 @@ func (d *Driver) ChangeMedia(ctx context.Context, g virt.Guest) error {
 		if _, isDrive := g.Layout.Media[l.ID]; !isDrive {
 			continue
 		}
-		if err := d.changeMedium(ctx, f, l, p); err != nil {
+		if err := d.changeMedium(ctx, id, l, p); err != nil {
 			return fmt.Errorf("change the medium of drive %s: %w", l.ID, err)
 		}
 	}
 	return nil
 }
 
-func (d *Driver) changeMedium(ctx context.Context, f deviceChange, l laidDisk, p platform) error {
+func (d *Driver) changeMedium(ctx context.Context, id cluster.InstanceID, l laidDisk, p platform) error {
+	f, err := d.fitForGood(ctx, id)
+	if err != nil {
+		return err
+	}
 	want := renderDisk(l, p)
 	live, isLive := f.live.disk(l.ID)
 	defined, isDefined := f.defined.disk(l.ID)
 	if isLive && f.on && live.Source.File != l.path {
-		if err := d.replaceSource(ctx, f.dom, 0, want, rpc.DomainDeviceModifyLive); err != nil {
+		replace := func() error { return d.replaceSource(ctx, f.dom, 0, want, rpc.DomainDeviceModifyLive) }
+		err := replace()
+		// libvirt 9.0 does not know that a hot-plugged drive has a tray, and so does not open it.
+		if hasCode(err, rpc.ErrInternalError) && d.qmp(ctx, f.dom, "blockdev-open-tray", map[string]any{"id": l.alias, "force": true}, nil) == nil {
+			err = replace()
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,7 @@ import (
 const (
 	mirrorJob    = "kilonova-mirror"
 	mirrorTarget = "kilonova-mirror-target"
+	mirrorCipher = "kilonova-mirror-cipher" // above the target of an encrypted disk
 	mirrorFilter = "kilonova-mirror-filter"
 	mirrorExport = "root"
 )
@@ -57,7 +58,7 @@ func nodeOf(part string, disk virt.DiskID) string {
 	if disk == virt.DiskRoot {
 		return part
 	}
-	short := map[string]string{mirrorTarget: "kn-target-", mirrorFilter: "kn-filter-"}[part] + strings.ReplaceAll(string(disk), "-", "")
+	short := map[string]string{mirrorTarget: "kn-target-", mirrorCipher: "kn-cipher-", mirrorFilter: "kn-filter-"}[part] + strings.ReplaceAll(string(disk), "-", "")
 	return short[:min(len(short), maxNode)]
 }
 
@@ -130,15 +131,15 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 	}
 	type object = map[string]any
 	node := object{
-		"driver": "nbd", "export": mirrorExport, "discard": "unmap", "reconnect-delay": uint32(forEver),
+		"driver": "nbd", "node-name": target, "export": mirrorExport, "discard": "unmap", "reconnect-delay": uint32(forEver),
 		"server": object{"type": "unix", "path": m.socket},
 	}
 	// The replica of an encrypted disk is a LUKS container with the same passphrase. It is larger than
 	// the disk by its header, so QEMU would refuse it as the target of plaintext.
 	if m.device.keySecret != "" {
-		node = object{"driver": "luks", "key-secret": m.device.keySecret, "file": node}
+		target = nodeOf(mirrorCipher, m.disk)
+		node = object{"driver": "luks", "node-name": target, "key-secret": m.device.keySecret, "file": node}
 	}
-	node["node-name"] = target
 	err := d.qmp(ctx, dom, "blockdev-add", node, nil)
 	if err != nil {
 		return err
@@ -341,8 +342,15 @@ func (d *Driver) dropTarget(ctx context.Context, dom rpc.Domain, disk virt.DiskI
 	}
 	// Its connection may be lost without QEMU having seen that. To close it QEMU flushes it first, and would wait for an answer, with all that it does.
 	err = d.qmp(ctx, dom, "yank", map[string]any{"instances": []any{map[string]any{"type": "block-node", "node-name": name}}}, nil)
+	top, encrypted := name, false
 	if err == nil {
-		err = d.qmp(ctx, dom, "blockdev-del", map[string]any{"node-name": name}, nil)
+		encrypted, err = d.hasNode(ctx, dom, nodeOf(mirrorCipher, disk))
+	}
+	if encrypted { // It takes its child with it.
+		top = nodeOf(mirrorCipher, disk)
+	}
+	if err == nil {
+		err = d.qmp(ctx, dom, "blockdev-del", map[string]any{"node-name": top}, nil)
 	}
 	if err != nil { // or somebody else did
 		if there, lookErr := d.hasNode(ctx, dom, name); lookErr != nil || there {

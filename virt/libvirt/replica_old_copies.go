@@ -73,26 +73,34 @@ func (d *Driver) KeepOldVolume(id cluster.InstanceID, volume virt.DiskID, path s
 }
 
 // OldCopies implements virt.Resyncer.
-func (d *Driver) OldCopies() (all []cluster.InstanceID, err error) {
+func (d *Driver) OldCopies() (map[cluster.InstanceID][]virt.DiskID, error) {
 	entries, err := os.ReadDir(d.oldCopies().root)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	all := map[cluster.InstanceID][]virt.DiskID{}
 	for _, e := range entries {
-		if _, err := parseID(cluster.InstanceID(e.Name())); err == nil {
-			all = append(all, cluster.InstanceID(e.Name()))
+		id := cluster.InstanceID(e.Name())
+		at, notOurs := d.oldCopies().at(id)
+		if notOurs != nil {
+			continue
+		}
+		files, readErr := os.ReadDir(at.dir)
+		all[id], err = nil, errors.Join(err, readErr)
+		for _, f := range files {
+			all[id] = append(all[id], virt.DiskID(f.Name()))
 		}
 	}
 	return all, err
 }
 
-// DropOldCopies implements virt.Resyncer.
-func (d *Driver) DropOldCopies(id cluster.InstanceID) error {
+// DropOldCopy implements virt.Resyncer.
+func (d *Driver) DropOldCopy(id cluster.InstanceID, which virt.DiskID) error {
 	at, err := d.oldCopies().at(id)
 	if err != nil {
 		return err
 	}
-	return os.RemoveAll(at.dir)
+	return os.RemoveAll(filepath.Join(at.dir, filepath.Clean("/"+string(which))))
 }
 
 // ReuseOldCopy implements virt.Resyncer.
@@ -161,8 +169,8 @@ func fitOldCopy(ctx context.Context, old, empty string, format disk.Format) (boo
 	if err != nil || have.Corrupt || have.Backing != want.Backing || have.BackingFormat != want.BackingFormat || have.VirtualSize > want.VirtualSize {
 		return false, err
 	}
-	if have.VirtualSize == want.VirtualSize {
-		return true, nil
+	if err := disk.Check(ctx, old); err != nil || have.VirtualSize == want.VirtualSize {
+		return err == nil, err
 	}
 	return true, disk.Resize(ctx, old, format, want.VirtualSize)
 }
