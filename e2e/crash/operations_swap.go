@@ -10,11 +10,21 @@ import (
 // swapOperations move a server to the node of its replica.
 func swapOperations() []operation {
 	replicated := []step{{askForReplica, ""}}
-	live := step{act("os-migrateLive", map[string]any{"host": nil, "block_migration": "auto"}), "ACTIVE"}
+	live := step{swap("os-migrateLive", map[string]any{"host": nil, "block_migration": "auto"}), "ACTIVE"}
 	return []operation{
 		{name: "live-migrate-swap", action: "live-migration", before: replicated, do: live, also: hasReplica, done: active, undone: active, memory: true},
-		{name: "migrate-swap", action: "migrate", before: replicated, do: step{act("migrate", nil), "VERIFY_RESIZE"},
+		{name: "migrate-swap", action: "migrate", before: replicated, do: step{swap("migrate", nil), "VERIFY_RESIZE"},
 			done: []string{"VERIFY_RESIZE"}, undone: active},
+	}
+}
+
+// swap is act once the replica is current, which another trial's fault may have interrupted.
+func swap(name string, value any) func(context.Context, *trial) error {
+	return func(ctx context.Context, p *trial) error {
+		if err := p.runner.cluster.poll(ctx, func() error { return hasReplica(ctx, p) }); err != nil {
+			return err
+		}
+		return act(name, value)(ctx, p)
 	}
 }
 
