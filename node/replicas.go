@@ -25,8 +25,7 @@ func (n *node) openReplicas(h *host) replicas {
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
-			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log,
-			BeforeBypass: func(id cluster.InstanceID) { h.operations.loop.CutSwap(id) },
+			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h,
 		})
 	}
 	return r
@@ -60,6 +59,9 @@ func (r *replicas) TrackWrites(ctx context.Context, in *cluster.Instance) error 
 	}
 	return r.sender.TrackWrites(ctx, in)
 }
+
+// CutSwap implements mirror.Swaps.
+func (h *host) CutSwap(id cluster.InstanceID) { h.operations.loop.CutSwap(id) }
 
 // busy tells whether disks of an instance are being made here.
 func (h *host) busy(id cluster.InstanceID) bool {

@@ -56,9 +56,7 @@ type SenderConfig struct {
 	GoOn    bool   // a replica goes on when its guest is started anew; else that begins another one
 	Log     *slog.Logger
 
-	// BeforeBypass, if set, is called before a guest's writes are answered without its replica. It
-	// must not return while a live migration to that replica can still complete.
-	BeforeBypass func(cluster.InstanceID)
+	Swaps Swaps // nil: no guest migrates to its replica
 }
 
 // Sender mirrors the disks of this node's guests to their replicas on other nodes. Create it with

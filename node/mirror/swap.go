@@ -9,6 +9,13 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
+// Swaps controls the live migrations of this node's guests to their replicas.
+type Swaps interface {
+	// CutSwap is called before a guest's writes are answered without its replica. It must not return
+	// while a live migration to that replica can still complete.
+	CutSwap(id cluster.InstanceID)
+}
+
 // HandOver closes an instance's replica on this node, because its files are about to become the
 // guest's disks. The replica cannot be opened again while the swap is in progress.
 func (r *Receiver) HandOver(in *cluster.Instance) {
@@ -121,7 +128,7 @@ func (k *Sender) closeTracking() {
 // beforeBypass is called after the state has recorded that a replica is not current, and before
 // anything else answers the guest's writes in its place.
 func (k *Sender) beforeBypass(id cluster.InstanceID) {
-	if k.BeforeBypass != nil {
-		k.BeforeBypass(id)
+	if k.Swaps != nil {
+		k.Swaps.CutSwap(id)
 	}
 }
