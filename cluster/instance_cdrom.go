@@ -191,6 +191,9 @@ func (s instanceState) insertMedium(in *Instance, n int, id ImageID) *Error {
 }
 
 func (s instanceState) declineMedium(o *DeclineMedium) ([]string, *Error) {
+	if !s.t.allKnow(MediumCommands) {
+		return nil, Errorf(Conflict, "A CD-ROM cannot be changed until all nodes are upgraded.")
+	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node != o.Node || old.Generation != o.Generation || old.Mode.FormerMedia == nil {
 		return nil, nil

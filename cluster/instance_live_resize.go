@@ -123,6 +123,9 @@ func (s *Spec) checkHotAdd(f *Flavor) *Error {
 }
 
 func (s instanceState) declineLiveResize(o *DeclineLiveResize) ([]string, *Error) {
+	if !s.t.allKnow(LiveResizeCommands) {
+		return nil, Errorf(Conflict, "A server cannot be resized live until all nodes are upgraded.")
+	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node != o.Node || old.Generation != o.Generation || old.Mode.GrowsFrom == nil {
 		return nil, nil

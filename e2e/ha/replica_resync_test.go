@@ -3,6 +3,7 @@ package ha
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"syscall"
@@ -174,6 +175,8 @@ func suspends(l *harness.Guest) {
 }
 
 func extends(l *harness.Guest, volume string) {
-	l.Kilonova(l.Via, "volume", "extend", volume, "--size", "31", "--wait")
+	l.Must(l.Do(l.Ctx, l.Via, cloud.Request{Method: http.MethodPost, Path: "/volume/v3/volumes/" + volume + "/action",
+		Header: map[string]string{"OpenStack-API-Version": "volume 3.42"},
+		Body:   harness.Object{"os-extend": harness.Object{"new_size": 31}}}, nil, http.StatusAccepted))
 	l.AwaitVolume(volume, "in-use")
 }

@@ -82,7 +82,7 @@ func TestCDROM_MediaChangeWhileTheGuestRuns(t *testing.T) {
 			seesCDs(l, "a")
 			cdrom("insert", l.ID, b, "--wait")
 			seesCDs(l, "a", "b")
-			if list := cdrom("list", l.ID); !strings.Contains(list, a) || !strings.Contains(list, b) || !strings.Contains(list, name) {
+			if list := cdrom("show", l.ID); !strings.Contains(list, a) || !strings.Contains(list, b) || !strings.Contains(list, name) {
 				s.T.Errorf("the list of drives is %s", list)
 			}
 			l.AwaitImage(l.ImageOf(l.Action("createImage", map[string]string{"name": name})), "active")

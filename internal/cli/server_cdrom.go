@@ -21,7 +21,7 @@ var cdromColumns = []column[cdromDrive]{
 }
 
 func newCDROMCommand(f *cloudFlags) *cobra.Command {
-	list := f.command("list SERVER", "List a server's CD-ROM drives", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+	show := f.command("show SERVER", "Show a server's CD-ROM drives and their media", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		s, found, err := c.serverNamed(cmd.Context(), args[0])
 		if err != nil {
 			return err
@@ -42,7 +42,7 @@ and otherwise only while it is stopped.`
   kilonova server cdrom insert win-1 disc-2 --drive 1`
 	eject := newMediumCommand(f, "eject SERVER", "Eject the medium of a CD-ROM drive, even if the guest has locked it", 1, "the only one with a medium")
 	cmd := &cobra.Command{Use: "cdrom", Short: "Insert and eject CD-ROMs"}
-	cmd.AddCommand(list, insert, eject)
+	cmd.AddCommand(show, insert, eject)
 	return cmd
 }
 
