@@ -1,0 +1,18 @@
+// Turns high availability on and off, together with the replica that it needs.
+
+import { api } from "../../api/client";
+import { haKey, replicasKey, serverPath } from "./server";
+
+/** The metadata of a protected server. The cluster makes no replica of disks that every host reaches. */
+export const protectedMetadata = { [haKey]: "true", [replicasKey]: "2" };
+
+/** Asks for high availability and for a replica of the local disks. It does both or neither. */
+export function protectServer({ id }: { id: string }): Promise<unknown> {
+  return api.post(`${serverPath(id)}/metadata`, { metadata: protectedMetadata });
+}
+
+/** Turns high availability off. It sets the keys instead of deleting them, to override the flavor's. */
+export function unprotectServer({ id }: { id: string }, keepReplica: boolean): Promise<unknown> {
+  const metadata = { [haKey]: "false", ...(!keepReplica && { [replicasKey]: "1" }) };
+  return api.post(`${serverPath(id)}/metadata`, { metadata });
+}
