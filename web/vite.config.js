@@ -10,6 +10,7 @@ export default defineConfig({
   build: {
     outDir: ".cache/dist",
     target: "es2022",
+    cssCodeSplit: false, // Pages use each other's classes, whichever is loaded first.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     reportCompressedSize: false,

@@ -1,6 +1,7 @@
 import type { ReactNode } from "react";
 import { nameOf } from "../format";
 import { Menu, type Actions } from "./Menu";
+import { useSorting, type Order, type SortKey } from "./sorting";
 
 export interface Column<T> {
   title: string;
@@ -8,6 +9,8 @@ export interface Column<T> {
   /** Hides the column on a narrow screen. */
   optional?: boolean;
   numeric?: boolean;
+  /** What to sort by, if not by the text, size or time that the cell shows. False turns sorting off. */
+  sort?: ((row: T) => SortKey) | false;
 }
 
 interface Row {
@@ -24,15 +27,42 @@ interface TableProps<T> {
   actions?: (row: T) => Actions;
   /** Adds a checkbox to each row. The set holds the IDs of the selected rows. */
   selection?: { ids: ReadonlySet<string>; set: (ids: Set<string>) => void };
+  /** For a list that the API sorts: the table shows this order and reports changes, but moves no row. */
+  order?: { value: Order | undefined; set: (order: Order) => void };
 }
 
 function cellClass({ optional, numeric }: Pick<Column<never>, "optional" | "numeric">): string | undefined {
   return [optional && "optional", numeric && "numeric"].filter(Boolean).join(" ") || undefined;
 }
 
-export function Table<T extends Row>({ label, rows, columns, empty, actions, selection }: TableProps<T>) {
-  if (rows.length === 0) return <div className="empty">{empty}</div>;
+/** A column's heading. The first click sorts numbers from the largest, and everything else from A to Z. */
+function Heading<T>({ column, order }: { column: Column<T>; order: NonNullable<TableProps<T>["order"]> }) {
+  const { title, numeric = false, sort } = column;
+  const current = order.value?.column === title ? order.value : undefined;
+  const change = () => order.set({ column: title, descending: current ? !current.descending : numeric });
+  return (
+    <th
+      scope="col"
+      className={cellClass(column)}
+      aria-sort={current && (current.descending ? "descending" : "ascending")}
+    >
+      {sort === false || !title ? (
+        title
+      ) : (
+        <button type="button" onClick={change}>
+          {title}
+        </button>
+      )}
+    </th>
+  );
+}
+
+export function Table<T extends Row>(props: TableProps<T>) {
+  const { label, rows, columns, empty, actions, selection } = props;
   const shown = columns.filter((column) => !!column);
+  const { body, sorted, ...own } = useSorting(rows, shown);
+  const order = props.order ?? own;
+  if (rows.length === 0) return <div className="empty">{empty}</div>;
   const select = (changed: T[], on: boolean) => {
     const ids = new Set(selection?.ids);
     for (const { id } of changed) ids[on ? "add" : "delete"](id);
@@ -54,19 +84,17 @@ export function Table<T extends Row>({ label, rows, columns, empty, actions, sel
           <tr>
             {selection && <td className="narrow">{checkbox("all", rows)}</td>}
             {shown.map((column) => (
-              <th key={column.title} scope="col" className={cellClass(column)}>
-                {column.title}
-              </th>
+              <Heading key={column.title} column={column} order={order} />
             ))}
             {actions && <td className="narrow" />}
           </tr>
         </thead>
-        <tbody>
-          {rows.map((row) => (
-            <tr key={row.id}>
+        <tbody ref={body}>
+          {sorted.map((row) => (
+            <tr key={row.id} data-row={row.id}>
               {selection && <td className="narrow">{checkbox(nameOf(row), [row])}</td>}
               {shown.map((column) => (
-                <td key={column.title} className={cellClass(column)}>
+                <td key={column.title} data-column={column.title} className={cellClass(column)}>
                   {column.cell(row)}
                 </td>
               ))}

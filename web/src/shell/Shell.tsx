@@ -13,12 +13,19 @@ import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
 import { applyTheme } from "./theme";
 
+const preloadAfterMs = 1000;
+
 export function Shell() {
   const { isAdmin } = useSession();
   const { pathname } = useLocation();
   const [navigationOpen, setNavigationOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
   useEffect(() => void scrollTo(0, 0), [pathname]);
+  useEffect(() => {
+    const pages = areas.filter((area) => isAdmin || !area.adminOnly).map((area) => area.page);
+    const timer = setTimeout(() => pages.forEach((page) => page.preload()), preloadAfterMs);
+    return () => clearTimeout(timer);
+  }, [isAdmin]);
   return (
     <div className="shell">
       <button className="skip button primary" onClick={() => main.current?.focus()}>

@@ -1,31 +1,32 @@
 // The top-level pages, in the order of the navigation. Each module's default export handles its path
 // and everything below it.
 //
-// The pages are part of the first load, so that a user can still open them, and read why they are
-// unavailable, after the node has stopped answering. Consoles and graphs are loaded on demand.
+// No page is part of the first load. The shell fetches the others once the first is shown, so that a user
+// can still open them, and read why they are unavailable, after the node has stopped answering.
 
-import type { ComponentType } from "react";
-import Backups from "../pages/backups/Backups";
-import Flavors from "../pages/compute/Flavors";
-import KeyPairs from "../pages/compute/KeyPairs";
-import ServerGroups from "../pages/compute/ServerGroups";
-import Events from "../pages/events/Events";
-import Hosts from "../pages/hosts/Hosts";
-import Account from "../pages/identity/Account";
-import Projects from "../pages/identity/Projects";
-import Users from "../pages/identity/Users";
-import Images from "../pages/images/Images";
-import FloatingIps from "../pages/networks/FloatingIps";
-import LoadBalancers from "../pages/networks/LoadBalancers";
-import Networks from "../pages/networks/Networks";
-import Routers from "../pages/networks/Routers";
-import SecurityGroups from "../pages/networks/SecurityGroups";
-import Overview from "../pages/overview/Overview";
-import Servers from "../pages/servers/Servers";
-import Settings from "../pages/settings/Settings";
-import Start from "../pages/start/Start";
-import Snapshots from "../pages/volumes/Snapshots";
-import Volumes from "../pages/volumes/Volumes";
+import { lazyPage, type LazyPage } from "./lazyPage";
+
+const Backups = lazyPage(() => import("../pages/backups/Backups"));
+const Flavors = lazyPage(() => import("../pages/compute/Flavors"));
+const KeyPairs = lazyPage(() => import("../pages/compute/KeyPairs"));
+const ServerGroups = lazyPage(() => import("../pages/compute/ServerGroups"));
+const Events = lazyPage(() => import("../pages/events/Events"));
+const Hosts = lazyPage(() => import("../pages/hosts/Hosts"));
+const Account = lazyPage(() => import("../pages/identity/Account"));
+const Projects = lazyPage(() => import("../pages/identity/Projects"));
+const Users = lazyPage(() => import("../pages/identity/Users"));
+const Images = lazyPage(() => import("../pages/images/Images"));
+const FloatingIps = lazyPage(() => import("../pages/networks/FloatingIps"));
+const LoadBalancers = lazyPage(() => import("../pages/networks/LoadBalancers"));
+const Networks = lazyPage(() => import("../pages/networks/Networks"));
+const Routers = lazyPage(() => import("../pages/networks/Routers"));
+const SecurityGroups = lazyPage(() => import("../pages/networks/SecurityGroups"));
+const Overview = lazyPage(() => import("../pages/overview/Overview"));
+const Servers = lazyPage(() => import("../pages/servers/Servers"));
+const Settings = lazyPage(() => import("../pages/settings/Settings"));
+const Start = lazyPage(() => import("../pages/start/Start"));
+const Snapshots = lazyPage(() => import("../pages/volumes/Snapshots"));
+const Volumes = lazyPage(() => import("../pages/volumes/Volumes"));
 
 export interface Area {
   path: string;
@@ -33,7 +34,7 @@ export interface Area {
   label?: string;
   group?: "Compute" | "Storage" | "Network" | "Cluster";
   adminOnly?: boolean;
-  page: ComponentType;
+  page: LazyPage;
 }
 
 export const areas: Area[] = [
