@@ -81,13 +81,15 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg.Recoverer = rescue
 	s.usage = n.newUsageRecorder()
 	s.after.begin(s.usage.Run)
-	clusterCfg.Usage = usage.NewReader(s.usage, n.members)
+	reader, loads := usage.NewReader(s.usage, n.members), usage.NewGuestSurvey(s.usage, n.members)
+	s.after.begin(loads.Run)
+	clusterCfg.Usage, clusterCfg.Prober, clusterCfg.Loads = reader, reader, loads
 	n.serveAPI(s, n.apiHandler(tokens, clusterCfg, s), api)
 	streams := newStreams(n.state.raft)
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Survivor: rescue, Usage: s.usage, Log: n.cfg.Log,
+		Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

@@ -26,6 +26,7 @@ type Usage struct {
 	CPUs        int           // 0: CPUTime is unknown
 	CPUTime     time.Duration // summed over all CPUs
 	MemoryBytes int64         // in use; 0: unknown
+	Uptime      time.Duration // of a guest, since it started on this host; 0: unknown
 
 	Disks, NICs               []DeviceUsage
 	DisksUnknown, NICsUnknown bool

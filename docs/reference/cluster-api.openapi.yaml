@@ -1023,6 +1023,99 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List or stream events
       x-access: reader
+  /incidents:
+    get:
+      externalDocs:
+        url: tasks.md#incidents
+      operationId: getIncidents
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  incidents:
+                    items:
+                      $ref: '#/components/schemas/Incident'
+                    type: array
+                required:
+                  - incidents
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the hosts that do not answer, with their servers
+      x-access: reader
+  /instances:
+    get:
+      externalDocs:
+        url: search.md#servers
+      operationId: getInstances
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: q
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: status
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: tag
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: host
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: protected
+          required: false
+          schema:
+            type: boolean
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+        - in: query
+          name: sort
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: descending
+          required: false
+          schema:
+            type: boolean
+        - in: query
+          name: limit
+          required: false
+          schema:
+            type: integer
+        - in: query
+          name: offset
+          required: false
+          schema:
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Instances'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List servers with their load and protection
+      x-access: reader
   /instances/{instance}/placement:
     get:
       externalDocs:
@@ -1186,6 +1279,36 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Start or force a rotation
       x-access: administrator
+  /names:
+    get:
+      externalDocs:
+        url: search.md#names
+      operationId: getNames
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: ids
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      $ref: '#/components/schemas/Found'
+                    type: array
+                required:
+                  - results
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Look up the names of objects
+      x-access: reader
   /nodes:
     get:
       externalDocs:
@@ -1421,6 +1544,41 @@ paths:
       security: []
       summary: Perform a recovery
       x-access: local socket
+  /search:
+    get:
+      externalDocs:
+        url: search.md#search
+      operationId: getSearch
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: q
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: limit
+          required: false
+          schema:
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  results:
+                    items:
+                      $ref: '#/components/schemas/Found'
+                    type: array
+                required:
+                  - results
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Find objects by name, address or ID
+      x-access: reader
   /server-snapshots:
     get:
       externalDocs:
@@ -1684,6 +1842,29 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show the state's hash
       x-access: administrator
+  /tasks:
+    get:
+      externalDocs:
+        url: tasks.md#tasks
+      operationId: getTasks
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: limit
+          required: false
+          schema:
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Tasks'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List running and recent tasks
+      x-access: reader
   /tokens:
     get:
       externalDocs:
@@ -2650,6 +2831,120 @@ components:
         - no_capacity
         - cannot_fail_over
       type: object
+    Found:
+      properties:
+        address:
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        project:
+          $ref: '#/components/schemas/Ref'
+        type:
+          type: string
+      required:
+        - type
+        - id
+        - name
+      type: object
+    Incident:
+      properties:
+        down:
+          items:
+            $ref: '#/components/schemas/IncidentServer'
+          type: array
+        down_count:
+          format: int64
+          type: integer
+        host:
+          type: string
+        pending_count:
+          format: int64
+          type: integer
+        restarted:
+          items:
+            $ref: '#/components/schemas/IncidentServer'
+          type: array
+        restarted_count:
+          format: int64
+          type: integer
+        since:
+          format: date-time
+          type: string
+        state:
+          enum:
+            - suspected
+            - down
+            - dead
+          type: string
+      required:
+        - state
+        - since
+        - restarted
+        - down
+        - restarted_count
+        - down_count
+        - pending_count
+      type: object
+    IncidentBackup:
+      properties:
+        id:
+          type: string
+        time:
+          format: date-time
+          type: string
+      required:
+        - id
+        - time
+      type: object
+    IncidentServer:
+      properties:
+        backup:
+          $ref: '#/components/schemas/IncidentBackup'
+        evacuation:
+          enum:
+            - keeps_data
+            - loses_data
+            - impossible
+          type: string
+        host:
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        outlook:
+          enum:
+            - restarting
+            - will_restart
+            - no_capacity
+            - waiting
+            - failed
+          type: string
+        project:
+          $ref: '#/components/schemas/Ref'
+        status:
+          type: string
+      required:
+        - project
+        - status
+        - id
+        - name
+      type: object
+    Instances:
+      properties:
+        instances:
+          items:
+            $ref: '#/components/schemas/ListedInstance'
+          type: array
+        total:
+          format: int64
+          type: integer
+      required:
+        - instances
+        - total
+      type: object
     LeaseTerms:
       properties:
         dead:
@@ -2665,6 +2960,75 @@ components:
         - kill
         - dead
         - formula
+      type: object
+    ListedInstance:
+      properties:
+        addresses:
+          items:
+            type: string
+          type: array
+        created:
+          format: date-time
+          type: string
+        flavor:
+          type: string
+        host:
+          type: string
+        host_down:
+          type: boolean
+        id:
+          type: string
+        load:
+          $ref: '#/components/schemas/Load'
+        locked:
+          type: boolean
+        memory_mib:
+          format: int64
+          type: integer
+        name:
+          type: string
+        progress:
+          format: int64
+          type: integer
+        project:
+          $ref: '#/components/schemas/Ref'
+        protection:
+          $ref: '#/components/schemas/Protection'
+        status:
+          type: string
+        tags:
+          items:
+            type: string
+          type: array
+        task:
+          type: string
+        vcpus:
+          format: int64
+          type: integer
+      required:
+        - project
+        - addresses
+        - tags
+        - flavor
+        - vcpus
+        - memory_mib
+        - created
+        - load
+        - protection
+        - id
+        - name
+        - status
+      type: object
+    Load:
+      properties:
+        cpu:
+          type: number
+        memory:
+          format: int64
+          type: integer
+        uptime:
+          format: int64
+          type: integer
       type: object
     LogEnd:
       properties:
@@ -3100,6 +3464,16 @@ components:
         - log
         - others
       type: object
+    Ref:
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+      required:
+        - id
+        - name
+      type: object
     Removal:
       properties:
         copies:
@@ -3408,6 +3782,53 @@ components:
         - hash
         - broken
         - violations
+      type: object
+    Task:
+      properties:
+        action:
+          type: string
+        finished:
+          format: date-time
+          type: string
+        id:
+          type: string
+        message:
+          type: string
+        object:
+          $ref: '#/components/schemas/Found'
+        progress:
+          format: int64
+          type: integer
+        started:
+          format: date-time
+          type: string
+        state:
+          enum:
+            - running
+            - succeeded
+            - failed
+          type: string
+        user:
+          $ref: '#/components/schemas/Ref'
+      required:
+        - id
+        - action
+        - object
+        - state
+        - started
+      type: object
+    Tasks:
+      properties:
+        running:
+          format: int64
+          type: integer
+        tasks:
+          items:
+            $ref: '#/components/schemas/Task'
+          type: array
+      required:
+        - tasks
+        - running
       type: object
     Token:
       properties:

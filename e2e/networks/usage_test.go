@@ -48,6 +48,7 @@ func TestUsage(t *testing.T) {
 		u.busy.Command(line + " true")
 	}
 	u.step("the figures match the workload", u.figures)
+	u.step("the list of servers puts the busy guest first", u.list)
 	u.step("a hung guest does not stop the sampling of the other", u.hang)
 	u.step("the history follows a live migration", u.migrate)
 }
@@ -97,6 +98,27 @@ func (u *usageTest) figures() {
 		if !ok {
 			u.T.Errorf("the figures do not show that %s", what)
 		}
+	}
+}
+
+// list runs after figures, which has waited for more than one sample.
+func (u *usageTest) list() {
+	var page clusterapi.Instances
+	u.Eventually("the busy guest leads the list", sampleLimit, func() error {
+		err := u.Get(u.Ctx, u.Nodes[1], "/cluster/v1/instances?sort=cpu&descending=true", &page)
+		if err == nil && (page.Total != 2 || page.Instances[0].ID != u.busy.ID || page.Instances[1].Load.CPU == nil) {
+			err = fmt.Errorf("the list is %+v", page)
+		}
+		return err
+	})
+	busy := page.Instances[0]
+	if load := busy.Load; load.Memory < 1<<20 || load.Uptime < 30 || float64(load.Uptime) > time.Since(busy.Created).Seconds() {
+		u.T.Errorf("a guest that was created %v ago has the load %+v", time.Since(busy.Created), load)
+	}
+	var found struct{ Results []clusterapi.Found }
+	u.Must(u.Get(u.Ctx, u.Nodes[1], "/cluster/v1/search?q=10.0.0.12", &found))
+	if len(found.Results) != 1 || found.Results[0].ID != u.sink.ID {
+		u.T.Errorf("a search for the sink's address finds %+v", found.Results)
 	}
 }
 

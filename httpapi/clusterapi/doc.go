@@ -1,6 +1,6 @@
 // Package clusterapi serves Kilonova's own API, for what OpenStack does not cover: nodes, join
-// tokens, cluster settings, key rotation, placement decisions, usage, events, webhooks, Ceph pools
-// and backups.
+// tokens, cluster settings, key rotation, placement decisions, usage, search, tasks, incidents, events,
+// webhooks, Ceph pools and backups.
 //
 // docs/reference/cluster-api.md lists the routes and explains the fields. Its table of routes and
 // the OpenAPI description beside it are generated from openapi_routes_test.go and this package's

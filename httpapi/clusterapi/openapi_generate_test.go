@@ -101,7 +101,10 @@ func (s schemas) operation(op operation) object {
 	}
 	parameters := []object{{"$ref": "#/components/parameters/" + shared}}
 	add := func(name, in string) {
-		schema := parameterSchemas[name]
+		schema := parameterSchemas[path+" "+name]
+		if schema == nil {
+			schema = parameterSchemas[name]
+		}
 		if schema == nil {
 			schema = object{"type": "string"}
 		}

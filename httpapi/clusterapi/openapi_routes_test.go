@@ -72,11 +72,18 @@ var operations = []operation{
 	{"GET /keys", admin, 200, nil, object{"keys": []clusterapi.Rotation{}}, "Show the key rotations", "#keys"},
 	{"POST /keys/{keys}/rotate", admin, 200, clusterapi.RotateRequest{}, clusterapi.Rotation{}, "Start or force a rotation", "#keys"},
 
+	{"GET /search?q&limit", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Find objects by name, address or ID", "search.md#search"},
+	{"GET /names?ids", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Look up the names of objects", "search.md#names"},
+	{"GET /instances?q&status&tag&host&protected&all_projects&sort&descending&limit&offset", reader, 200, nil, clusterapi.Instances{},
+		"List servers with their load and protection", "search.md#servers"},
 	{"GET /instances/{instance}/placement", admin, 200, nil, clusterapi.Placement{}, "Explain a server's placement", "#servers"},
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},
 
+	{"GET /tasks?limit", reader, 200, nil, clusterapi.Tasks{}, "List running and recent tasks", "tasks.md#tasks"},
+	{"GET /incidents", reader, 200, nil, object{"incidents": []clusterapi.Incident{}},
+		"List the hosts that do not answer, with their servers", "tasks.md#incidents"},
 	{"GET /events?limit&before&after&since&object&user&project&type&action&result&follow", reader, 200, nil, clusterapi.Events{},
 		"List or stream events", "events.md"},
 	{"GET /webhooks", admin, 200, nil, object{"webhooks": []clusterapi.Webhook{}}, "List the webhooks", "events.md#webhooks"},
@@ -135,16 +142,19 @@ var operations = []operation{
 	{"POST /recovery", socket, 200, nil, clusterapi.RecoveryPlan{}, "Perform a recovery", "#backup-and-recovery"},
 }
 
-// parameterSchemas are those of the parameters that are not plain strings.
+// parameterSchemas are those of the parameters that are not plain strings. A key that begins with
+// a path applies only there.
 var parameterSchemas = map[string]object{
 	"force": {"type": "boolean"}, "now": {"type": "boolean"}, "follow": {"type": "boolean"}, "all_projects": {"type": "boolean"},
 	"limit": {"type": "integer"}, "before": {"type": "integer"}, "after": {"type": "integer"},
-	"since":  {"type": "string", "format": "date-time"},
-	"range":  {"type": "string", "enum": []string{"hour", "day", "week"}},
-	"keys":   {"type": "string", "enum": enums["Rotation.keys"]},
-	"result": {"type": "string", "enum": enums["Event.result"]},
-	"kind":   {"type": "string", "enum": enums["Backup.kind"]},
-	"status": {"type": "string", "enum": enums["Backup.status"]},
+	"protected": {"type": "boolean"}, "descending": {"type": "boolean"}, "offset": {"type": "integer"},
+	"/instances status": {"type": "string"},
+	"since":             {"type": "string", "format": "date-time"},
+	"range":             {"type": "string", "enum": []string{"hour", "day", "week"}},
+	"keys":              {"type": "string", "enum": enums["Rotation.keys"]},
+	"result":            {"type": "string", "enum": enums["Event.result"]},
+	"kind":              {"type": "string", "enum": enums["Backup.kind"]},
+	"status":            {"type": "string", "enum": enums["Backup.status"]},
 }
 
 // schemaNames replace the names of Go types that would mislead a client.
@@ -156,20 +166,24 @@ var schemaNames = map[string]string{
 // The rest is what Go's types do not say. Keys are a schema's name and a property.
 
 var enums = map[string][]string{
-	"Node.state":            {"up", "down"},
-	"Node.role":             {"hypervisor", "witness"},
-	"Node.raft":             {"leader", "voter", "spare", "stream", "none"},
-	"AwaitedNode.state":     {"up", "down"},
-	"Rotation.keys":         {"gossip", "authority"},
-	"Rotation.step":         {"", "added", "used", "done"},
-	"Protection.ha":         {"off", "protected", "unprotected"},
-	"Protection.replica":    {"off", "missing", "building", "current", "stale"},
-	"Replica.state":         {"building", "current", "stale"},
-	"Event.result":          {"succeeded", "failed"},
-	"Backup.kind":           {"server", "volume", "cluster"},
-	"Backup.status":         {"creating", "available", "restoring", "deleting", "error"},
-	"ServerSnapshot.status": {"creating", "available", "restoring", "moving", "error"},
-	"BackupTarget.status":   {"available", "degraded", "error"},
+	"Node.state":                {"up", "down"},
+	"Node.role":                 {"hypervisor", "witness"},
+	"Node.raft":                 {"leader", "voter", "spare", "stream", "none"},
+	"AwaitedNode.state":         {"up", "down"},
+	"Rotation.keys":             {"gossip", "authority"},
+	"Rotation.step":             {"", "added", "used", "done"},
+	"Protection.ha":             {"off", "protected", "unprotected"},
+	"Protection.replica":        {"off", "missing", "building", "current", "stale"},
+	"Task.state":                {"running", "succeeded", "failed"},
+	"Incident.state":            {"suspected", "down", "dead"},
+	"IncidentServer.outlook":    {"restarting", "will_restart", "no_capacity", "waiting", "failed"},
+	"IncidentServer.evacuation": {"keeps_data", "loses_data", "impossible"},
+	"Replica.state":             {"building", "current", "stale"},
+	"Event.result":              {"succeeded", "failed"},
+	"Backup.kind":               {"server", "volume", "cluster"},
+	"Backup.status":             {"creating", "available", "restoring", "deleting", "error"},
+	"ServerSnapshot.status":     {"creating", "available", "restoring", "moving", "error"},
+	"BackupTarget.status":       {"available", "degraded", "error"},
 }
 
 // nullLists are the lists that are null when they are empty.

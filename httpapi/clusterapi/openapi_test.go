@@ -236,6 +236,9 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 		/instances/ID/replica /instances/ID/usage /events?limit=5 /webhooks /ceph-pools /ceph-pools/fast /backup /recovery`, "ID", webID)) {
 		e.do("GET "+path, "")
 	}
+	for _, path := range []string{"/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {
+		e.do("GET "+path, "")
+	}
 	for _, request := range []string{"POST /nodes/node-1/undrain", "DELETE /tokens/t1", "DELETE /webhooks/chat", "POST /recovery"} {
 		e.do(request, "")
 	}

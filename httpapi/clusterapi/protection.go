@@ -31,6 +31,10 @@ func (s *server) protection(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.protectionOf(view, in, admin), nil
+}
+
+func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
 	p := Protection{Instance: in.ID, HA: "off", Replica: "off"}
 	switch c := in.Replica; {
 	case c != nil && c.Of != in.Epoch:
@@ -41,7 +45,7 @@ func (s *server) protection(r *http.Request) (any, error) {
 		p.Replica = "missing"
 	}
 	if !in.HA() {
-		return p, nil
+		return p
 	}
 	p.HA, p.Reason = "protected", s.whyUnprotected(view, in, admin)
 	if p.Reason != "" {
@@ -49,7 +53,7 @@ func (s *server) protection(r *http.Request) (any, error) {
 		withReplica.Spec.Metadata = map[string]string{cluster.KeyReplicas: "2"}
 		p.HA, p.NeedsReplica = "unprotected", !view.AsksReplica(in) && view.AsksReplica(&withReplica)
 	}
-	return p, nil
+	return p
 }
 
 // whyUnprotected returns what keeps an instance from failing over, or "".

@@ -38,6 +38,9 @@ type Config struct {
 
 	Repositories BackupRepositories // nil: backup targets cannot be added
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
+
+	Loads  LoadReader // nil: the list of instances has no usage
+	Prober Prober     // nil: an incident begins when gossip reports a node as down
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -155,6 +158,11 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/instances/{instance}/protection", handle(s.protection))
 		r.Get("/events", s.events)
+		r.Get("/instances", s.scoped(s.listInstances))
+		r.Get("/search", s.scoped(search))
+		r.Get("/names", s.scoped(listNames))
+		r.Get("/tasks", s.scoped(s.listTasks))
+		r.Get("/incidents", s.scoped(s.listIncidents))
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/listing"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -173,7 +174,7 @@ func (c *call) readStates(q *serverQuery, v url.Values) error {
 		q.soft = q.soft || soft
 	}
 	if len(statuses) > 0 {
-		q.tests = append(q.tests, func(in *cluster.Instance) bool { return slices.Contains(statuses, statusOf(in)) })
+		q.tests = append(q.tests, func(in *cluster.Instance) bool { return slices.Contains(statuses, osapi.ServerStatus(in)) })
 		c.indexByStatus(q, statuses)
 	}
 	return nil

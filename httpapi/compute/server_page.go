@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/listing"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
 // maxCandidates is how many servers an index may propose for a page. If it has more, matches are so
@@ -101,7 +102,7 @@ func (c *call) indexByStatus(q *serverQuery, statuses []string) {
 	}
 	q.indexes = append(q.indexes, func(yield func(cluster.InstanceID) bool) {
 		sources := []iter.Seq[cluster.InstanceID]{c.View.InstancesInTransition()}
-		for state, status := range vmStatuses {
+		for state, status := range osapi.VMStatuses {
 			if slices.Contains(statuses, status) {
 				sources = append(sources, c.View.InactiveInstances(state))
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
 // renderer writes servers. It remembers what many servers of a listing share, so each costs little. It belongs to one
@@ -58,7 +59,7 @@ func (p *renderer) links(j *writer, in *cluster.Instance) {
 
 // server writes a server as the call's microversion has it.
 func (p *renderer) server(j *writer, in *cluster.Instance, e extent) {
-	status := statusOf(in)
+	status := osapi.ServerStatus(in)
 	j.open('{').field("id", string(in.ID)).field("name", in.Spec.Name).field("status", status)
 	j.field("tenant_id", string(in.Project)).field("user_id", string(in.User)).key("metadata").texts(in.Spec.Metadata)
 	j.field("hostId", p.hostID(in.Project, in.Node))

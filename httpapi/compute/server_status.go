@@ -7,43 +7,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// statusOf is Nova's one-word status of a server, made of its vm_state and task_state (nova.api.openstack.common).
-func statusOf(in *cluster.Instance) string {
-	if in.Deleted {
-		return "DELETED"
-	}
-	if s, ok := taskStatuses[in.Status.VM][in.Status.Task]; ok {
-		return s
-	}
-	if s, ok := vmStatuses[in.Status.VM]; ok {
-		return s
-	}
-	return "UNKNOWN"
-}
-
-// vmStatuses is the status of each vm_state while no task changes it.
-var vmStatuses = map[cluster.VMState]string{
-	cluster.VMActive: "ACTIVE", cluster.VMBuilding: "BUILD", cluster.VMStopped: "SHUTOFF", cluster.VMPaused: "PAUSED",
-	cluster.VMSuspended: "SUSPENDED", cluster.VMRescued: "RESCUE", cluster.VMResized: "VERIFY_RESIZE", cluster.VMShelved: "SHELVED",
-	cluster.VMOffloaded: "SHELVED_OFFLOADED", cluster.VMSoftDeleted: "SOFT_DELETED", cluster.VMError: "ERROR", cluster.VMDeleted: "DELETED",
-}
-
-// taskStatuses are the statuses of a vm_state while something is under way.
-var taskStatuses = map[cluster.VMState]map[cluster.TaskState]string{
-	cluster.VMActive: {
-		cluster.TaskRebooting: "REBOOT", cluster.TaskRebootHard: "HARD_REBOOT", cluster.TaskRebuilding: "REBUILD",
-		cluster.TaskMigrating: "MIGRATING", cluster.TaskResizePrep: "RESIZE", cluster.TaskResizeMoving: "RESIZE",
-		cluster.TaskResizeFinish: "RESIZE", cluster.TaskResizeLive: "RESIZE",
-	},
-	cluster.VMStopped: {
-		cluster.TaskRebuilding: "REBUILD", cluster.TaskResizePrep: "RESIZE", cluster.TaskResizeMoving: "RESIZE",
-		cluster.TaskResizeFinish: "RESIZE",
-	},
-	cluster.VMResized: {cluster.TaskResizeRevert: "REVERT_RESIZE"},
-	cluster.VMPaused:  {cluster.TaskMigrating: "MIGRATING"},
-	cluster.VMError:   {cluster.TaskRebuilding: "REBUILD"},
-}
-
 // knownStatuses are the statuses that Nova has; a filter for any other finds nothing.
 var knownStatuses = []string{"ACTIVE", "BUILD", "DELETED", "ERROR", "HARD_REBOOT", "MIGRATING", "PASSWORD", "PAUSED", "REBOOT", "REBUILD",
 	"RESCUE", "RESIZE", "REVERT_RESIZE", "SHELVED", "SHELVED_OFFLOADED", "SHUTOFF", "SOFT_DELETED", "SUSPENDED", "UNKNOWN", "VERIFY_RESIZE"}

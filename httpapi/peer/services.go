@@ -14,17 +14,18 @@ var ErrNotLeader = errors.New("this node is not the leader")
 
 // Services is what a node does for its peers.
 type Services struct {
-	Agreement Consensus
-	Feeder    Feeder
-	Blobs     Blobs
-	Consoles  Consoles
-	Inside    GuestAccess
-	Disks     DiskSource
-	Landings  MigrationReceiver
-	Replicas  Replicas
-	Survivor  Survivor
-	Usage     UsageStore
-	Log       *slog.Logger
+	Agreement  Consensus
+	Feeder     Feeder
+	Blobs      Blobs
+	Consoles   Consoles
+	Inside     GuestAccess
+	Disks      DiskSource
+	Landings   MigrationReceiver
+	Replicas   Replicas
+	Survivor   Survivor
+	Usage      UsageStore
+	GuestLoads GuestLoadStore
+	Log        *slog.Logger
 }
 
 // Consensus serves the requests that only the Raft leader can answer.

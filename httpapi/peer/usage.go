@@ -47,7 +47,23 @@ type UsageStore interface {
 	Adopt(histories []byte) error
 }
 
+// GuestLoad is the latest sample of a guest.
+type GuestLoad struct {
+	CPU    *float64 `json:"cpu,omitempty"`    // 0 to 1, of its vCPUs; nil: unknown
+	Memory int64    `json:"memory,omitempty"` // bytes; 0: unknown
+	Uptime int64    `json:"uptime,omitempty"` // seconds; 0: unknown
+}
+
+// GuestLoadStore holds the latest samples of this node's guests.
+type GuestLoadStore interface {
+	// GuestLoads returns the guests that have a recent sample.
+	GuestLoads() map[cluster.InstanceID]GuestLoad
+}
+
 func (s *server) usageRoutes(r chi.Router) {
+	if s.GuestLoads != nil {
+		r.Get("/v1/usage/guests", func(w http.ResponseWriter, _ *http.Request) { reply(w, s.GuestLoads.GuestLoads()) })
+	}
 	if s.Usage == nil {
 		return
 	}
@@ -90,6 +106,13 @@ func (c *Client) UsageHistory(ctx context.Context, node cluster.NodeID, id clust
 func (c *Client) LatestUsage(ctx context.Context, node cluster.NodeID) (HostUsage, error) {
 	var out HostUsage
 	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/latest", nil, &out)
+	return out, err
+}
+
+// GuestLoads calls GuestLoadStore.GuestLoads on a node. An older node gives ErrNoUsage.
+func (c *Client) GuestLoads(ctx context.Context, node cluster.NodeID) (map[cluster.InstanceID]GuestLoad, error) {
+	var out map[cluster.InstanceID]GuestLoad
+	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/guests", nil, &out)
 	return out, err
 }
 

@@ -70,7 +70,7 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 			u.DisksUnknown = true
 		}
 		if t, err := d.cpuTime(r.Dom); err == nil { // otherwise QEMU has just exited
-			u.CPUs, u.CPUTime = v.vcpus(), t
+			u.CPUs, u.CPUTime, u.Uptime = v.vcpus(), t, d.uptime(r.Dom)
 		}
 		all[instanceID(r.Dom.UUID)] = u
 	}

@@ -76,6 +76,7 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 			u := virt.Usage{
 				Run: r.Boots[len(r.Boots)-1].On.UnixNano(), CPUs: r.Machine.VCPUs, MemoryBytes: r.memoryUsed(id, t),
 				CPUTime: time.Duration(float64(r.Machine.VCPUs) * workloadOf(id, cpuResource).until(t) * float64(time.Second)),
+				Uptime:  time.Duration(t * float64(time.Second)),
 				Disks:   []virt.DeviceUsage{{Name: "vda", In: bytes(0), Out: bytes(1)}},
 			}
 			if len(r.NICs) > 0 {

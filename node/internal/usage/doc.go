@@ -2,7 +2,8 @@
 //
 // A Recorder reads the counters of all guests with one call to the hypervisor, turns them into
 // rates, and averages those over the steps of three ranges: an hour, a day and a week. A Reader
-// answers for any node, by asking that node's Recorder.
+// answers for any node, by asking that node's Recorder. A GuestSurvey keeps the latest samples of
+// all nodes' guests for as long as clients ask for them.
 //
 // # Guarantees
 //
@@ -14,5 +15,5 @@
 //
 // # Concurrency
 //
-// Recorder and Reader are safe for concurrent use. Run may be called once.
+// Recorder, Reader and GuestSurvey are safe for concurrent use. Each Run may be called once.
 package usage

@@ -14,6 +14,7 @@ type meter struct {
 	cpuTime     time.Duration
 	cpuTotal    time.Duration
 	memoryBytes int64
+	uptime      time.Duration
 	disks, nics deviceMeter
 	previous    sample // without repeated values
 }
@@ -27,6 +28,7 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 	if u.Run != m.run {
 		m.run, m.cpuRead, m.disks.read, m.nics.read = u.Run, time.Time{}, time.Time{}, time.Time{}
 	}
+	m.uptime = u.Uptime
 	s := unknownSample()
 	if u.CPUs > 0 {
 		if used := u.CPUTime - m.cpuTime; !m.cpuRead.IsZero() && now.After(m.cpuRead) && used >= 0 {

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -31,6 +32,7 @@ type Reader struct {
 	mu       sync.Mutex // held during a survey, so that concurrent clients share one
 	survey   []clusterapi.NodeUsage
 	surveyed time.Time
+	silent   map[cluster.NodeID]time.Time // since when each node has missed all surveys
 }
 
 // NewReader returns a Reader that uses the dependencies of this node's Recorder.
@@ -66,43 +68,71 @@ func (r *Reader) History(ctx context.Context, node cluster.NodeID, id cluster.In
 func (r *Reader) Latest(ctx context.Context) []clusterapi.NodeUsage {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.surveyed) < surveyLife {
-		return r.survey
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), surveyTimeout) // other clients use the result
-	defer cancel()
-	members := r.members.Members()
-	answers := make(chan clusterapi.NodeUsage)
-	go func() {
-		defer close(answers)
-		var calls errgroup.Group
-		calls.SetLimit(surveyCalls)
-		for n := range r.local.cfg.Cluster.Local().Nodes() {
-			if members[n.ID].Up {
-				calls.Go(func() error { return r.ask(ctx, n, answers) })
-			}
-		}
-		_ = calls.Wait() // a node that fails is left out
-	}()
-	r.survey = nil
-	for a := range answers {
-		r.survey = append(r.survey, a)
-	}
-	r.surveyed = time.Now()
+	r.refresh(ctx)
 	return r.survey
 }
 
-func (r *Reader) ask(ctx context.Context, n *cluster.Node, answers chan<- clusterapi.NodeUsage) (err error) {
-	var u peer.HostUsage
-	if n.ID == r.local.cfg.Node {
-		u, err = r.local.Latest()
-	} else {
-		u, err = r.local.cfg.Peers.LatestUsage(ctx, n.ID)
+// Silent implements clusterapi.Prober. It finds nothing in a cluster that is too large to ask all
+// nodes at once, because there a node can miss a survey by waiting for its turn.
+func (r *Reader) Silent(ctx context.Context) map[cluster.NodeID]time.Time {
+	if r.local.cfg.Cluster.Local().CountNodes() > surveyCalls {
+		return nil
 	}
-	if err == nil {
-		answers <- clusterapi.NodeUsage{
-			ID: n.ID, Name: n.Name, CPU: u.CPU, Memory: u.Memory, MemoryTotal: u.MemoryTotal, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal,
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.refresh(ctx)
+	return r.silent
+}
+
+// refresh makes a survey unless there is a recent one. The caller holds r.mu.
+func (r *Reader) refresh(ctx context.Context) {
+	began := time.Now()
+	if began.Sub(r.surveyed) < surveyLife {
+		return
+	}
+	if began.Sub(r.surveyed) > maxAge { // a node may have come back and failed again since
+		r.silent = nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), surveyTimeout) // other clients use the result
+	defer cancel()
+	var (
+		mu     sync.Mutex
+		survey []clusterapi.NodeUsage
+		silent = map[cluster.NodeID]time.Time{}
+	)
+	askAll(r.local.cfg.Cluster.Local(), r.members, func(n *cluster.Node) {
+		u, err := r.ask(ctx, n)
+		mu.Lock()
+		defer mu.Unlock()
+		var refusal *cluster.Error
+		switch {
+		case err == nil:
+			survey = append(survey, clusterapi.NodeUsage{
+				ID: n.ID, Name: n.Name, CPU: u.CPU, Memory: u.Memory, MemoryTotal: u.MemoryTotal, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal,
+			})
+		case !errors.As(err, &refusal) && !errors.Is(err, peer.ErrNoUsage):
+			silent[n.ID] = cmp.Or(r.silent[n.ID], began)
+		}
+	})
+	r.survey, r.silent, r.surveyed = survey, silent, time.Now()
+}
+
+func (r *Reader) ask(ctx context.Context, n *cluster.Node) (peer.HostUsage, error) {
+	if n.ID == r.local.cfg.Node {
+		return r.local.Latest()
+	}
+	return r.local.cfg.Peers.LatestUsage(ctx, n.ID)
+}
+
+// askAll calls ask for each node that gossip reports as up, some at a time, and waits for the calls.
+func askAll(view *cluster.View, members clusterapi.Members, ask func(*cluster.Node)) {
+	var calls errgroup.Group
+	calls.SetLimit(surveyCalls)
+	known := members.Members()
+	for n := range view.Nodes() {
+		if known[n.ID].Up {
+			calls.Go(func() error { ask(n); return nil })
 		}
 	}
-	return err
+	_ = calls.Wait() // no call returns an error
 }

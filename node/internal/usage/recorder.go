@@ -49,6 +49,7 @@ type Cluster interface {
 type Peers interface {
 	UsageHistory(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (peer.UsageHistory, error)
 	LatestUsage(ctx context.Context, node cluster.NodeID) (peer.HostUsage, error)
+	GuestLoads(ctx context.Context, node cluster.NodeID) (map[cluster.InstanceID]peer.GuestLoad, error)
 	HandOverUsage(ctx context.Context, node cluster.NodeID, histories []byte) error
 }
 
@@ -236,4 +237,25 @@ func (r *Recorder) Latest() (peer.HostUsage, error) {
 		CPU: rounded(cpu, r.host.cpu), Memory: u.MemoryBytes, MemoryTotal: u.MemoryTotalBytes,
 		DiskUsed: u.DiskUsedBytes, DiskTotal: u.DiskTotalBytes,
 	}, nil
+}
+
+// GuestLoads implements peer.GuestLoadStore.
+func (r *Recorder) GuestLoads() map[cluster.InstanceID]peer.GuestLoad {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	loads, age := make(map[cluster.InstanceID]peer.GuestLoad, len(r.guests)), r.now().Sub(r.guestsAt)
+	if age > maxAge {
+		return loads
+	}
+	for id, m := range r.guests {
+		load := peer.GuestLoad{Memory: m.memoryBytes}
+		if share := m.previous[cpu]; !math.IsNaN(share) {
+			load.CPU = new(rounded(cpu, share))
+		}
+		if m.uptime > 0 {
+			load.Uptime = int64((m.uptime + age).Seconds())
+		}
+		loads[id] = load
+	}
+	return loads
 }

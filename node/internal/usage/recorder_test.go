@@ -55,7 +55,7 @@ func (f *fixture) recorder(node cluster.NodeID, file string) *Recorder {
 }
 
 func (f *fixture) reading() virt.Usage {
-	return virt.Usage{CPUs: 2, CPUTime: f.clock.Sub(epoch), MemoryBytes: 64}
+	return virt.Usage{CPUs: 2, CPUTime: f.clock.Sub(epoch), MemoryBytes: 64, Uptime: f.clock.Sub(epoch)}
 }
 
 func (f *fixture) GuestUsage(context.Context) (map[cluster.InstanceID]virt.Usage, error) {

@@ -108,7 +108,10 @@ export async function login(t, browser, url, { name, password, project }) {
   const page = await newPage(t, browser, url);
   await submitLogin(page, name, password);
   const projects = page.getByRole("banner").getByLabel("Project");
-  await projects.selectOption({ label: project });
+  // Choosing the current project again would replace the token after this function has returned.
+  if ((await projects.locator("option:checked").textContent()) !== project) {
+    await projects.selectOption({ label: project });
+  }
   await page.waitForFunction(
     (p) => JSON.parse(sessionStorage["kilonova.session"]).project.name === p,
     project,

@@ -1,0 +1,184 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+)
+
+// maxAffected limits each list of servers in an incident.
+const maxAffected = 200
+
+// Prober notices that a node does not answer, some seconds before gossip does.
+type Prober interface {
+	// Silent returns the nodes that gossip reports as up but that do not answer this node, each with
+	// the time of the first failure. The caller does not change the result.
+	Silent(ctx context.Context) map[cluster.NodeID]time.Time
+}
+
+// Incident is a host that does not answer, and what has become of the servers that the caller sees.
+type Incident struct {
+	Host  string    `json:"host,omitempty"` // for administrators
+	State string    `json:"state"`          // suspected, down, dead
+	Since time.Time `json:"since"`
+
+	Restarted      []IncidentServer `json:"restarted"` // on other hosts
+	Down           []IncidentServer `json:"down"`
+	RestartedCount int              `json:"restarted_count"`
+	DownCount      int              `json:"down_count"`
+	PendingCount   int              `json:"pending_count"` // of those that are down: the cluster restarts them
+}
+
+// IncidentServer is a server that was on the host of an incident.
+type IncidentServer struct {
+	Ref
+	Project Ref    `json:"project"`
+	Status  string `json:"status"`         // Nova's, as last reported
+	Host    string `json:"host,omitempty"` // where it is now; for administrators
+
+	// The rest describes a server that is down.
+	Outlook    string          `json:"outlook,omitempty"`    // restarting, will_restart, no_capacity, waiting, failed
+	Evacuation string          `json:"evacuation,omitempty"` // keeps_data, loses_data, impossible
+	Backup     *IncidentBackup `json:"backup,omitempty"`     // the newest that can be restored
+}
+
+// IncidentBackup is a backup of a server that is down.
+type IncidentBackup struct {
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"` // of its data
+}
+
+func (s *server) listIncidents(r *scopedRead) (any, error) {
+	var silent map[cluster.NodeID]time.Time
+	if s.Prober != nil {
+		silent = s.Prober.Silent(r.Context())
+	}
+	api, incidents := s.remembering(), []Incident{}
+	for n := range r.view.Nodes() {
+		member := api.Members.Members()[n.ID]
+		since, suspected := silent[n.ID]
+		i := Incident{Host: r.hostName(n.ID), State: "suspected", Since: since, Restarted: []IncidentServer{}, Down: []IncidentServer{}}
+		switch {
+		case n.Lost != nil:
+			i.State, i.Since = "dead", downSince(r.view, n, n.Lost.At.Std())
+		case !member.Up:
+			i.State, i.Since = "down", downSince(r.view, n, time.Now().Add(-member.SilentFor))
+		case !suspected:
+			continue
+		}
+		i.addServers(r, api, n)
+		// A host that was emptied or disabled and then switched off is no incident.
+		if i.DownCount+i.RestartedCount > 0 || r.admin && !n.Service.Draining && !n.Service.Disabled {
+			incidents = append(incidents, i)
+		}
+	}
+	slices.SortFunc(incidents, func(a, b Incident) int { return b.Since.Compare(a.Since) })
+	return map[string]any{"incidents": incidents}, nil
+}
+
+// downSince returns when the leader recorded that a node stopped answering, if that was before latest.
+// Unlike gossip's time, that is the same on all nodes and survives their restarts.
+func downSince(view *cluster.View, n *cluster.Node, latest time.Time) time.Time {
+	for e := range view.EventsBefore("", math.MaxUint64) {
+		switch {
+		case e.Object != string(n.ID):
+		case e.Action == "node.up", e.Action == "node.returned":
+			return latest
+		case e.Action == "node.down" && e.Time.Std().Before(latest):
+			latest = e.Time.Std()
+		}
+	}
+	return latest
+}
+
+// addServers adds the servers that are still on the node, and those that have left it since.
+func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
+	affected := map[cluster.InstanceID]string{} // how the last evacuation of each ended
+	for m := range r.view.MigrationsNewestFirst() {
+		if m.Created.Std().Before(i.Since) {
+			break
+		}
+		if m.Kind == cluster.OpEvacuate && m.From == n.ID {
+			affected[m.Instance] = cmp.Or(affected[m.Instance], m.Status)
+		}
+	}
+	for in := range r.view.InstancesOn(n.ID) {
+		affected[in.ID] = ""
+	}
+	var instances []*cluster.Instance
+	for id := range affected {
+		if in, ok := r.view.Instance(id); ok && r.sees(in.Project) && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
+			instances = append(instances, in)
+		}
+	}
+	slices.SortFunc(instances, func(a, b *cluster.Instance) int {
+		return cmp.Or(compareNatural(a.Spec.Name, b.Spec.Name), cmp.Compare(a.ID, b.ID))
+	})
+	for _, in := range instances {
+		s := IncidentServer{
+			Ref: Ref{string(in.ID), in.Spec.Name}, Project: r.projectRef(in.Project), Status: osapi.ServerStatus(in),
+			Host: r.hostName(in.Node), Outlook: outlookOf(r.view, api, in, n, affected[in.ID] == cluster.MigrationCompleted),
+		}
+		if s.Outlook == "" {
+			if i.RestartedCount++; len(i.Restarted) < maxAffected {
+				i.Restarted = append(i.Restarted, s)
+			}
+			continue
+		}
+		if s.Outlook == "restarting" || s.Outlook == "will_restart" {
+			i.PendingCount++
+		}
+		if i.DownCount++; len(i.Down) < maxAffected {
+			s.Evacuation, s.Backup = evacuationOf(r.view, in, n), newestBackup(r.view, in)
+			i.Down = append(i.Down, s)
+		}
+	}
+}
+
+// outlookOf says what happens to a server of a failed node if nobody acts, or "" if it has left that node.
+func outlookOf(view *cluster.View, api *server, in *cluster.Instance, n *cluster.Node, evacuated bool) string {
+	evacuating := in.Op != nil && in.Op.Kind == cluster.OpEvacuate
+	switch {
+	case evacuated:
+		return ""
+	case in.Node != n.ID && !evacuating && in.Status.VM == cluster.VMError:
+		return "failed"
+	case in.Node != n.ID && !evacuating:
+		return ""
+	case evacuating && (!in.Op.Move.Auto || in.Op.Move.To != "" || in.Node != n.ID):
+		return "restarting"
+	case !evacuating && (!in.Protected() || view.Stays(in) != ""):
+		return "waiting"
+	}
+	if to, forecast := api.Placer.WithoutNode(n.ID)[in.ID]; forecast && to == "" {
+		return "no_capacity"
+	}
+	return "will_restart"
+}
+
+// evacuationOf says what an evacuation would do to a server's data.
+func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node) string {
+	possible := []cluster.VMState{cluster.VMActive, cluster.VMStopped, cluster.VMError}
+	flavor := &in.Spec.Flavor
+	switch {
+	case in.Node != n.ID || !slices.Contains(possible, in.Status.VM) || view.LeftBehind(in) != nil:
+		return "impossible"
+	case in.CurrentReplica() != nil, in.Spec.Boot.Volume && flavor.Ephemeral == 0 && len(in.Spec.Boot.EphemeralGiB) == 0:
+		return "keeps_data"
+	}
+	return "loses_data"
+}
+
+func newestBackup(view *cluster.View, in *cluster.Instance) *IncidentBackup {
+	for b := range view.Backups(cluster.BackupQuery{Project: in.Project, Source: string(in.ID)}) {
+		if (b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring) && !b.Stored.Damaged {
+			return &IncidentBackup{ID: string(b.ID), Time: cmp.Or(b.Times.Data, b.Times.Created).Std()}
+		}
+	}
+	return nil
+}

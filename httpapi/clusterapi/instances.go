@@ -1,0 +1,180 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+)
+
+const (
+	defaultInstances = 50
+	maxInstances     = 1000
+)
+
+// Load is the latest sample of a running server. What is unknown is omitted.
+type Load struct {
+	CPU    *float64 `json:"cpu,omitempty"`    // 0 to 1, of its vCPUs
+	Memory int64    `json:"memory,omitempty"` // bytes
+	Uptime int64    `json:"uptime,omitempty"` // seconds on its present host
+}
+
+// LoadReader reads the latest samples of the guests of all nodes.
+type LoadReader interface {
+	// Loads returns a function that looks a sample up. It does not wait for nodes that do not answer.
+	Loads(ctx context.Context) func(*cluster.Instance) Load
+}
+
+// Instances is a page of the list of servers.
+type Instances struct {
+	Instances []ListedInstance `json:"instances"`
+	Total     int              `json:"total"` // on all pages
+}
+
+// ListedInstance is a server with its load and its protection.
+type ListedInstance struct {
+	Ref
+	InstanceState
+	Project    Ref        `json:"project"`
+	Host       string     `json:"host,omitempty"` // for administrators
+	Addresses  []string   `json:"addresses"`
+	Tags       []string   `json:"tags"`
+	Flavor     string     `json:"flavor"`
+	VCPUs      int64      `json:"vcpus"`
+	MemoryMiB  int64      `json:"memory_mib"`
+	Created    time.Time  `json:"created"`
+	Load       Load       `json:"load"`
+	Protection Protection `json:"protection"`
+}
+
+// InstanceState is what a server is doing, in Nova's terms.
+type InstanceState struct {
+	Status   string `json:"status"`
+	Task     string `json:"task,omitempty"`
+	Progress int    `json:"progress,omitempty"` // per cent
+	Locked   bool   `json:"locked,omitempty"`
+	HostDown bool   `json:"host_down,omitempty"` // the rest is what the host last reported
+}
+
+// instanceList answers one request for the list of servers.
+type instanceList struct {
+	*scopedRead
+	api   *server // remembers the members and the forecasts
+	loads func(*cluster.Instance) Load
+}
+
+// remembered answers from one reading of the members, and one forecast for each node.
+type remembered struct {
+	Placer
+	members map[cluster.NodeID]Member
+	fates   map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID
+}
+
+func (m *remembered) Members() map[cluster.NodeID]Member { return m.members }
+
+func (m *remembered) WithoutNode(node cluster.NodeID) map[cluster.InstanceID]cluster.NodeID {
+	if _, ok := m.fates[node]; !ok {
+		m.fates[node] = m.Placer.WithoutNode(node)
+	}
+	return m.fates[node]
+}
+
+// remembering returns a server for one request that asks about the protection of many instances.
+func (s *server) remembering() *server {
+	m := &remembered{s.Placer, s.Members.Members(), map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID{}}
+	return &server{Config: Config{Members: m, Placer: m}}
+}
+
+func (s *server) listInstances(r *scopedRead) (any, error) {
+	limit, limitErr := r.number("limit", defaultInstances, maxInstances)
+	offset, offsetErr := r.number("offset", 0, math.MaxInt32)
+	if err := cmp.Or(limitErr, offsetErr); err != nil {
+		return nil, err
+	}
+	l := &instanceList{scopedRead: r, api: s.remembering(), loads: func(*cluster.Instance) Load { return Load{} }}
+	if s.Loads != nil {
+		l.loads = s.Loads.Loads(r.Context())
+	}
+	matches, err := l.matches()
+	if err == nil {
+		err = l.sort(matches)
+	}
+	if err != nil {
+		return nil, err
+	}
+	page := Instances{Instances: []ListedInstance{}, Total: len(matches)}
+	for _, in := range matches[min(offset, page.Total):min(offset+limit, page.Total)] {
+		page.Instances = append(page.Instances, l.render(in))
+	}
+	return page, nil
+}
+
+// matches returns the instances that pass the filters.
+func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
+	query, project := l.URL.Query(), l.own
+	text, status := newSearchText(query.Get("q")), strings.ToUpper(query.Get("status"))
+	tag, host, byProtection := query.Get("tag"), query.Get("host"), query.Get("protected") != ""
+	all, allErr := l.flag("all_projects")
+	protected, protectedErr := l.flag("protected")
+	if err := cmp.Or(allErr, protectedErr); err != nil {
+		return nil, err
+	}
+	if (all || host != "") && !l.admin {
+		return nil, cluster.Errorf(cluster.Forbidden, "Only administrators may use the parameters all_projects and host.")
+	}
+	if all {
+		project = ""
+	}
+	named := func(in *cluster.Instance) bool {
+		rank, _ := text.rank(l.view, new(describeInstance(in)))
+		return rank != noMatch
+	}
+	for in := range l.view.InstancesOf(project, nil) {
+		switch shown := osapi.ServerStatus(in); {
+		case status == "" && in.Status.VM == cluster.VMSoftDeleted, status != "" && status != shown:
+		case tag != "" && !slices.Contains(in.Spec.Tags, tag), host != "" && host != l.hostName(in.Node):
+		case text != "" && !named(in):
+		case byProtection && protected != (l.protection(in).HA == "protected"):
+		default:
+			matches = append(matches, in)
+		}
+	}
+	return matches, nil
+}
+
+func (l *instanceList) protection(in *cluster.Instance) Protection {
+	return l.api.protectionOf(l.view, in, l.admin)
+}
+
+func (l *instanceList) hostDown(in *cluster.Instance) bool {
+	n, ok := l.view.Node(in.Node)
+	return ok && (n.Lost != nil || !l.api.Members.Members()[n.ID].Up)
+}
+
+// load is unknown for a guest that has stopped since its last sample.
+func (l *instanceList) load(in *cluster.Instance) Load {
+	if power := in.Status.Power; power != cluster.PowerRunning && power != cluster.PowerPaused || l.hostDown(in) {
+		return Load{}
+	}
+	return l.loads(in)
+}
+
+func (l *instanceList) render(in *cluster.Instance) ListedInstance {
+	flavor := &in.Spec.Flavor
+	return ListedInstance{
+		Ref: Ref{string(in.ID), in.Spec.Name},
+		InstanceState: InstanceState{
+			Status: osapi.ServerStatus(in), Task: string(in.Status.Task), Progress: in.Status.Progress,
+			Locked: in.Spec.Locked != "", HostDown: l.hostDown(in),
+		},
+		Project: l.projectRef(in.Project), Host: l.hostName(in.Node),
+		Addresses: addressesOf(l.view, in.Ports, false), Tags: append([]string{}, in.Spec.Tags...),
+		Flavor: flavor.Name, VCPUs: flavor.VCPUs, MemoryMiB: flavor.MemoryMiB, Created: in.Times.Created.Std(),
+		Load: l.load(in), Protection: l.protection(in),
+	}
+}
