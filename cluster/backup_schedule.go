@@ -33,7 +33,7 @@ type BackupSchedule struct {
 	ID       string           `json:"id"`
 	Revision uint64           `json:"revision,omitempty"` // of the settings; runs do not change it
 	Name     string           `json:"name"`               // unique in its project
-	Project  ProjectID        `json:"project,omitempty"`  // empty if it saves the cluster's state
+	Project  ProjectID        `json:"project,omitempty"`  // empty if it saves the cluster's state or all projects
 	User     UserID           `json:"user,omitempty"`
 	Target   string           `json:"target"` // the ID of a BackupTarget
 	Of       ScheduledSources `json:"of"`
@@ -60,6 +60,9 @@ type ScheduledSources struct {
 	Tag     string     `json:"tag,omitempty"`     // the project's servers that have it
 	Project bool       `json:"project,omitempty"` // its servers, and its volumes that none of them has
 	Cluster bool       `json:"cluster,omitempty"`
+
+	// AllProjects is like Project for every project, including those that are created later.
+	AllProjects bool `json:"all_projects,omitempty"`
 }
 
 // BackupRetention is how many backups of each source a schedule keeps. The zero value keeps all.
@@ -135,7 +138,7 @@ func (v *View) BackupSchedules() iter.Seq[*BackupSchedule] {
 }
 
 // BackupSchedulesOf yields a project's schedules by name. The empty project has those that save the
-// cluster's state.
+// cluster's state or all projects.
 func (v *View) BackupSchedulesOf(p ProjectID) iter.Seq[*BackupSchedule] {
 	return tablesOf(v).backupSchedulesOf(p)
 }
@@ -172,9 +175,11 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 	of, kept := b.Of, b.Keep.Last+b.Keep.Daily+b.Keep.Weekly+b.Keep.Monthly
 	switch {
 	case of == ScheduledSources{}, of != ScheduledSources{Server: of.Server} && of != ScheduledSources{Tag: of.Tag} &&
-		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true}:
+		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true} && of != ScheduledSources{AllProjects: true}:
 		return Errorf(Invalid, "A backup schedule needs exactly one source: a server, a tag, a project or the cluster.")
-	case of.Cluster != (b.Project == ""):
+	case of.AllProjects && (b.Project != "" || !b.Managed):
+		return Errorf(Invalid, "A backup schedule for all projects belongs to administrators, and to no project.")
+	case !of.AllProjects && of.Cluster != (b.Project == ""):
 		return Errorf(Invalid, "A backup schedule has a project unless it saves the cluster's state.")
 	case strings.Contains(b.Name, "/"):
 		return Errorf(Invalid, "The backup schedule's name must not contain a slash.")
@@ -197,6 +202,9 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 
 // checkScheduleReferences checks what a schedule names. old is empty for a new schedule.
 func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
+	if b.Of.AllProjects && !t.allKnow(AllProjectsScheduleCommands) {
+		return Errorf(Conflict, "A backup schedule cannot save all projects until all nodes are upgraded.")
+	}
 	if old.ID != "" && b.Project != old.Project {
 		return Errorf(Invalid, "The project of a backup schedule cannot be changed.")
 	}

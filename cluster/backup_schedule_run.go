@@ -91,7 +91,7 @@ func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
 		add(BackupOfCluster, v.Authority().ClusterID)
 	case b.Of.Server != "":
 		add(BackupOfServer, string(b.Of.Server))
-	default:
+	default: // The empty project yields the records of all projects.
 		for in := range v.InstancesOf(b.Project, nil) {
 			add(BackupOfServer, string(in.ID))
 		}
@@ -106,16 +106,18 @@ func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
 // schedules reports whether a schedule saves a source. A tag and a project omit the servers and
 // volumes that are deleted or never had data.
 func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
+	whole := b.Of.Project || b.Of.AllProjects
+	covers := func(p ProjectID) bool { return p == b.Project || b.Of.AllProjects }
 	switch source.Kind {
 	case BackupOfServer:
 		in, ok := t.instances.Get(InstanceID(source.Source))
-		if !ok || in.Project != b.Project || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 {
+		if !ok || !covers(in.Project) || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 {
 			return false
 		}
-		return in.ID == b.Of.Server || in.Times.Launched != 0 && (b.Of.Project || b.Of.Tag != "" && slices.Contains(in.Spec.Tags, b.Of.Tag))
+		return in.ID == b.Of.Server || in.Times.Launched != 0 && (whole || b.Of.Tag != "" && slices.Contains(in.Spec.Tags, b.Of.Tag))
 	case BackupOfVolume:
 		v, ok := t.volumes.Get(VolumeID(source.Source))
-		if !ok || !b.Of.Project || v.Project != b.Project ||
+		if !ok || !whole || !covers(v.Project) ||
 			slices.Contains([]VolumeStatus{VolumeCreating, VolumeDeleting, VolumeErrorDeleting}, v.Status) ||
 			v.Status == VolumeError && v.File.SizeGiB == 0 {
 			return false

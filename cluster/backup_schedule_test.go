@@ -153,3 +153,31 @@ func TestBackupSchedule_FollowsItsProjectAndTarget(t *testing.T) {
 	w.do(&DeleteProject{ID: "p2"})
 	w.do(&DeleteBackupTarget{ID: "t"})
 }
+
+// One schedule saves the servers of every project, also of one that is newer than the schedule. Each
+// backup belongs to the project of its source.
+func TestBackupSchedule_OfAllProjects(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.has("v")
+	w.free("x")
+	w.do(someBackupTarget("t"))
+	put := someBackupSchedule(ScheduledSources{AllProjects: true})
+	w.refuse(put, Invalid, "to no project")
+	put.Schedule.Project, put.Schedule.Managed = "", true
+	w.knows(first, AllProjectsScheduleCommands-1)
+	w.refuse(put, Conflict, "upgraded")
+	w.knows(first, CommandVersion)
+	w.do(put)
+
+	w.do(&PutProject{Project: Project{ID: "later", Name: "later"}})
+	server := create("b", first)
+	server.Project, server.Items[0].Ports = "later", nil
+	w.do(server)
+	w.reports("b", power(PowerRunning))
+	w.runSchedule("1")
+	w.wantScheduled("x1:creating b1:creating a1:creating")
+	if b, _ := w.s.View().Backup("b1"); b.Project != "later" || b.Charged {
+		t.Errorf("the backup is %+v", b)
+	}
+}

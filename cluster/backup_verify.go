@@ -149,7 +149,8 @@ func (c *verifier) backupSchedules() {
 		c.fail("names of backup schedules are not unique: %d records have %d", t.backupSchedules.Len(), t.scheduleNames.Len())
 	}
 	for b := range values(&t.backupSchedules) {
-		if _, ok := t.projects.Get(b.Project); b.Of.Cluster && b.Project != "" || !b.Of.Cluster && !ok {
+		global := b.Of.Cluster || b.Of.AllProjects
+		if _, ok := t.projects.Get(b.Project); global && b.Project != "" || !global && !ok {
 			c.fail("backup schedule %s has the project %q, which does not fit its source", b.ID, b.Project)
 		}
 		switch target, ok := t.backupTargets.Get(b.Target); {

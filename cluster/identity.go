@@ -39,6 +39,7 @@ type User struct {
 	TokensFrom     uint64            `json:"tokens_from,omitempty"`  // Apply sets it: tokens issued at earlier indexes are void. See Version9Commands
 	Attributes     Attributes        `json:"attributes,omitempty"`   // extra attributes that are not strings
 	Options        Attributes        `json:"options,omitempty"`
+	TOTP           TOTPState         `json:"totp,omitzero"`
 }
 
 // Role is a named set of permissions.

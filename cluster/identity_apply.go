@@ -85,6 +85,7 @@ func (s identityState) saveUser(o *PutUser) ([]string, *Error) {
 		}
 	}
 	s.voidTokens(old, &u)
+	keepTOTPState(old, &u)
 	u.Revision = s.t.meta.Index
 	s.putUser(&u)
 	return []string{string(u.ID)}, nil
@@ -281,6 +282,9 @@ func (s identityState) admit(admin *User, project *Project) {
 		before, _ = s.t.users.Get(id)
 		u = *before
 		u.PasswordHash, u.PasswordSet, u.Disabled = admin.PasswordHash, admin.PasswordSet, false
+		if len(u.AuthRules()) > 0 { // The new password must be enough to log in.
+			s.removeSecondFactor(&u)
+		}
 	}
 	s.voidTokens(before, &u)
 	u.Revision = s.t.meta.Index

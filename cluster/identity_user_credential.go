@@ -63,6 +63,9 @@ func (userCredentialTables) commands() []commandDef {
 	return []commandDef{
 		op(KindPutUserCredential, "PutUserCredential", identityState.saveUserCredential),
 		op(KindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential),
+		op(KindEnableTOTP, "EnableTOTP", identityState.enableTOTP),
+		op(KindDisableTOTP, "DisableTOTP", identityState.disableTOTP),
+		op(KindTryPasscode, "TryPasscode", identityState.tryPasscode),
 	}
 }
 

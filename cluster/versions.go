@@ -217,6 +217,12 @@ const (
 	// run, and the spellings of schedules that older leaders do not read.
 	ScheduleRetryCommands uint32 = 15
 
+	// AllProjectsScheduleCommands gates ScheduledSources.AllProjects.
+	AllProjectsScheduleCommands uint32 = 15
+
+	// TOTPCommands gates the second factor of users, and rules for their logins.
+	TOTPCommands uint32 = 15
+
 	// WebhookOptionCommands gates the formats, headers and further filters of webhooks.
 	WebhookOptionCommands uint32 = 15
 

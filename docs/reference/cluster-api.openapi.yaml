@@ -723,6 +723,27 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Verify a backup
       x-access: member
+  /ca:
+    get:
+      operationId: getCa
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  ca:
+                    type: string
+                required:
+                  - ca
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Return the `ca` certificates that clients must trust, in PEM
+      x-access: reader
   /ceph-pools:
     get:
       externalDocs:
@@ -1955,6 +1976,25 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show the latest usage of all nodes
       x-access: administrator
+  /users/{user}/reset-totp:
+    post:
+      externalDocs:
+        url: ../operations/second-factor.md#reset-it
+      operationId: postUsersByUserResetTotp
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: user
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Remove a user's second factor
+      x-access: administrator
   /webhooks:
     get:
       externalDocs:
@@ -2222,6 +2262,8 @@ components:
       type: object
     BackupSchedule:
       properties:
+        all_projects:
+          type: boolean
         cluster:
           type: boolean
         created:
@@ -2286,6 +2328,8 @@ components:
       type: object
     BackupScheduleRequest:
       properties:
+        all_projects:
+          type: boolean
         cluster:
           type: boolean
         enabled:

@@ -11,8 +11,8 @@ import (
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
-// BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project and Cluster
-// is set.
+// BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project,
+// AllProjects and Cluster is set.
 type BackupSchedule struct {
 	ID        string     `json:"id"`
 	Name      string     `json:"name"`
@@ -33,6 +33,8 @@ type BackupSchedule struct {
 	LastRun   *time.Time `json:"last_run"`
 	LastFault string     `json:"last_fault"`
 	Created   time.Time  `json:"created"`
+
+	AllProjects bool `json:"all_projects,omitempty"` // also those that are created later
 }
 
 // BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept, which only
@@ -60,6 +62,8 @@ type BackupScheduleRequest struct {
 	TimeZone  string         `json:"time_zone,omitempty"`
 	Keep      map[string]int `json:"keep,omitempty"` // by the keys of BackupKeep
 	Enabled   *bool          `json:"enabled,omitempty"`
+
+	AllProjects bool `json:"all_projects,omitempty"` // only for administrators
 }
 
 type backupScheduleBody struct {
@@ -72,7 +76,7 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
 		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began), LastFault: s.Run.Summary(),
-		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(),
+		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
 	}
 }
 
@@ -233,16 +237,20 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 			return err
 		}
 	}
-	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.Cluster); {
+	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.AllProjects, req.Cluster); {
 	case n == 0 && s.Revision != 0:
 		return nil
 	case strings.ContainsAny(req.Tag, ",/"):
 		return cluster.Errorf(cluster.Invalid, "No server can have a tag with a comma or a slash. A backup schedule takes one tag.")
 	case n != 1:
-		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project and cluster.")
+		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project, all_projects and cluster.")
 	}
-	s.Of = cluster.ScheduledSources{Tag: req.Tag, Project: req.Project, Cluster: req.Cluster}
+	s.Of = cluster.ScheduledSources{Tag: req.Tag, Project: req.Project, Cluster: req.Cluster, AllProjects: req.AllProjects}
 	switch {
+	case req.AllProjects && !c.view.AllKnow(cluster.AllProjectsScheduleCommands):
+		return cluster.Errorf(cluster.Conflict, "A backup schedule cannot save all projects until all nodes are upgraded.")
+	case req.AllProjects:
+		return c.requireAdmin()
 	case req.Cluster:
 		return c.requireUnrestrictedAdmin()
 	case req.Server != "":

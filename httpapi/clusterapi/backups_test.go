@@ -266,3 +266,22 @@ func TestBackupTargets_ReadTheirS3Settings(t *testing.T) {
 	}
 
 }
+
+// The schedule's faults can name any project's servers, so members do not see it.
+func TestBackupSchedules_ForAllProjectsAreForAdministrators(t *testing.T) {
+	a := newAPI(t)
+	a.addTargetAsRoot("offsite")
+	const body = `{"backup_schedule":{"name":"all","all_projects":true,"schedule":"02:30","keep":{"daily":7}%s}}`
+	a.as("demo", 403, "POST /backup-schedules", fmt.Sprintf(body, ""))
+	a.as("admin", 400, "POST /backup-schedules", fmt.Sprintf(body, `,"project_id":"demo"`))
+	a.as("admin", 400, "POST /backup-schedules", fmt.Sprintf(body, `,"tag":"db"`))
+	a.as("admin", 201, "POST /backup-schedules", fmt.Sprintf(body, ""))
+	a.as("admin", 200, "PATCH /backup-schedules/all", `{"backup_schedule":{"keep":{"last":2}}}`)
+	if text := a.as("admin", 200, "GET /backup-schedules", ""); !strings.Contains(text, `"all_projects":true`) || !strings.Contains(text, "T02:30:00") {
+		t.Errorf("the administrator sees %s", text)
+	}
+	if text := a.as("demo", 200, "GET /backup-schedules?all_projects=true", ""); strings.Contains(text, `"keep"`) {
+		t.Errorf("a member sees %s", text)
+	}
+	a.as("demo", 404, "POST /backup-schedules/all/run", "")
+}

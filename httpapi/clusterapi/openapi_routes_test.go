@@ -50,6 +50,7 @@ var (
 var operations = []operation{
 	{"GET /", admin, 200, nil, clusterapi.Overview{}, "Show the cluster", "#cluster"},
 	{"GET /addresses", reader, 200, nil, object{"addresses": []string{}}, "List addresses to try when a node is down", "#addresses"},
+	{"GET /ca", reader, 200, nil, object{"ca": ""}, "Return the `ca` certificates that clients must trust, in PEM", ""},
 	{"GET /state", admin, 200, nil, object{"state": clusterapi.State{}}, "Show the state's hash", "#state"},
 	{"GET /check", admin, 200, nil, clusterapi.Check{}, "Predict the effect of losing each node", "#check"},
 	{"GET /cpu-models", admin, 200, nil, object{"cpu_models": clusterapi.CPUModels{}}, "List the CPU models that all nodes have", "#cpu-models"},
@@ -69,6 +70,7 @@ var operations = []operation{
 	{"GET /tokens", admin, 200, nil, object{"tokens": []clusterapi.Token{}}, "List the join tokens", "#join-tokens"},
 	{"POST /tokens", admin, 201, clusterapi.TokenRequest{}, clusterapi.Token{}, "Create a join token", "#join-tokens"},
 	{"DELETE /tokens/{token}", admin, 204, nil, nil, "Revoke a join token by its ID", ""},
+	{"POST /users/{user}/reset-totp", admin, 204, nil, nil, "Remove a user's second factor", "../operations/second-factor.md#reset-it"},
 	{"GET /keys", admin, 200, nil, object{"keys": []clusterapi.Rotation{}}, "Show the key rotations", "#keys"},
 	{"POST /keys/{keys}/rotate", admin, 200, clusterapi.RotateRequest{}, clusterapi.Rotation{}, "Start or force a rotation", "#keys"},
 

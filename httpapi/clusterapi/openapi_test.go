@@ -229,9 +229,10 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("POST /ceph-pools", newCephPool)
 	e.do("PATCH /ceph-pools/fast", `{"ceph_pool":{"monitors":["one:3300"]}}`)
 	e.do("PUT /settings", `{"settings":{"restarts":3}}`)
+	e.do("POST /users/demo/reset-totp", "")
 	e.do("POST /keys/gossip/rotate", `{"keep":"1h"}`)
 	e.do("POST /nodes/node-1/drain", `{"cold":true}`)
-	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /addresses /state /check /cpu-models /settings /nodes /nodes/node-1
+	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /ca /addresses /state /check /cpu-models /settings /nodes /nodes/node-1
 		/nodes/node-1/removal /nodes/node-1/usage?range=day /usage /tokens /keys /instances/ID/placement /instances/ID/protection
 		/instances/ID/replica /instances/ID/usage /events?limit=5 /webhooks /ceph-pools /ceph-pools/fast /backup /recovery`, "ID", webID)) {
 		e.do("GET "+path, "")

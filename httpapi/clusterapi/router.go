@@ -154,6 +154,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	r.MethodNotAllowed(notFound)
 	r.Route("/v1", func(r chi.Router) {
 		// These routes need only authentication. Their handlers call scope.
+		r.Get("/ca", handle(s.showCA))
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/instances/{instance}/protection", handle(s.protection))
@@ -189,6 +190,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
+		r.Post("/users/{user}/reset-totp", handle(s.resetTOTP))
 		r.Get("/tokens", handle(s.listTokens))
 		r.Post("/tokens", reply(http.StatusCreated, s.createToken))
 		r.Delete("/tokens/{token}", handle(s.deleteToken))

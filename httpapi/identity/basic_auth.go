@@ -33,6 +33,9 @@ func (a *BasicAuth) Verify(r *http.Request, view *cluster.View) (*rest.Caller, e
 	if p.user, err = a.server.proveCredential(r, view, &credentialInput{ID: id, Secret: secret}, p); err != nil {
 		return nil, err
 	}
+	if !rulesAllow(p.user, p.methods) {
+		return nil, errRulesNotMet
+	}
 	c, err := a.server.claim(view, p, &scopeInput{})
 	if err != nil {
 		return nil, err

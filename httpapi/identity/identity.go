@@ -75,6 +75,7 @@ func (s *server) authenticated(r chi.Router) {
 	s.projectRoutes(r)
 	s.projectTagRoutes(r)
 	s.userRoutes(r)
+	s.totpRoutes(r)
 	r.Group(func(r chi.Router) {
 		r.Use(s.refusing(func(c *claims) bool { return c.Trust != "" || c.Key != "" },
 			"A token of a trust or an EC2 credential cannot manage application credentials"))

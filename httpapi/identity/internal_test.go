@@ -97,7 +97,7 @@ func FuzzToken(f *testing.F) {
 		if c, err := tokens.read(view, s); err == nil || c != nil {
 			t.Errorf("%q is a token", s)
 		}
-		if text, _, _, err := split(s); err == nil {
+		if text, _, _, err := split(tokenPrefix, s); err == nil {
 			_, _ = decodeClaims(text)
 		}
 	})

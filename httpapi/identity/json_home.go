@@ -71,7 +71,8 @@ var homeResources = map[string]map[string]string{
 		"providers": providersPath, "provider": providersPath + "/{idp_id}",
 		"login_providers": "/auth/sso", "begin_login": "/auth/sso/{idp_id}/begin", "finish_login": "/auth/sso/{idp_id}/finish",
 	},
-	"s3tokens": {"s3tokens": "/s3tokens"},
+	"KILONOVA-TOTP": {"enable": "/users/{user_id}/enable_totp", "disable": "/users/{user_id}/disable_totp"},
+	"s3tokens":      {"s3tokens": "/s3tokens"},
 	"OS-TRUST": {
 		"trusts":      trustsPath,
 		"trust":       trustsPath + "/{trust_id}",

@@ -19,7 +19,10 @@ const (
 	methodPassword   = "password"
 	methodToken      = "token"
 	methodCredential = "application_credential"
+	methodTOTP       = "totp"
 )
+
+var loginMethods = []string{methodPassword, methodTOTP, methodToken, methodCredential}
 
 // authRequest is the body of POST /auth/tokens.
 type authRequest struct {
@@ -38,6 +41,7 @@ type identityInput struct {
 		ID string `json:"id"`
 	} `json:"token"`
 	Credential *credentialInput `json:"application_credential"`
+	TOTP       *totpInput       `json:"totp"`
 }
 
 // userRef names a user by ID, or by name and domain, with a password where one is wanted.
@@ -160,6 +164,9 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if !rulesAllow(who.user, who.methods) {
+		return s.askForMoreMethods(w, r, view, who)
+	}
 	c, err := s.claim(view, who, &req.Auth.Scope)
 	if err != nil {
 		return err
@@ -186,6 +193,8 @@ type proof struct {
 	methods []string
 	parent  *claims // the token that was shown
 	cred    *cluster.Credential
+
+	password bool // the request or its receipt has shown the password; a token does not count
 }
 
 // identify checks each method that the client names. All must hold, and for the same user.
@@ -194,6 +203,10 @@ func (s *server) identify(r *http.Request, view *cluster.View, in *identityInput
 		return nil, expecting("methods", "identity")
 	}
 	p := &proof{}
+	if err := s.proveReceipt(r, view, p); err != nil {
+		return nil, err
+	}
+	// In this order the passcode comes last, so it is checked only after the password.
 	for _, method := range slices.Compact(slices.Sorted(slices.Values(in.Methods))) {
 		user, err := s.prove(r, view, in, method, p)
 		if err != nil {
@@ -202,7 +215,7 @@ func (s *server) identify(r *http.Request, view *cluster.View, in *identityInput
 		if p.user != nil && p.user.ID != user.ID {
 			return nil, refuse("methods name different users")
 		}
-		p.user = user
+		p.user, p.password = user, p.password || method == methodPassword
 		p.used(method)
 	}
 	return p, nil
@@ -226,7 +239,9 @@ func (s *server) prove(r *http.Request, view *cluster.View, in *identityInput, m
 		return s.proveToken(view, in.Token.ID, p)
 	case method == methodCredential && in.Credential != nil:
 		return s.proveCredential(r, view, in.Credential, p)
-	case method == methodPassword, method == methodToken, method == methodCredential:
+	case method == methodTOTP && in.TOTP != nil:
+		return s.proveTOTP(r, view, in.TOTP, p)
+	case slices.Contains(loginMethods, method):
 		return nil, expecting(method, "identity")
 	default:
 		return nil, refuse("unsupported method")

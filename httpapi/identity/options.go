@@ -14,10 +14,10 @@ const (
 	lockPassword = "lock_password" // a user cannot change their own password
 )
 
-// The options for multi-factor authentication, which can only be turned off.
+// The options for multi-factor authentication.
 const (
-	mfaEnabled = "multi_factor_auth_enabled"
-	mfaRules   = "multi_factor_auth_rules"
+	mfaEnabled = cluster.OptionMFAEnabled
+	mfaRules   = cluster.OptionMFARules
 )
 
 // userOptions are the options of a user. The ignore_* ones exempt a user from policies that the
@@ -34,17 +34,19 @@ type options map[string]any
 // check refuses options that the kind of resource does not have, and values that cannot take effect.
 func (o options) check(kind string, known ...string) error {
 	for _, name := range slices.Sorted(maps.Keys(o)) {
-		on, isBool := o[name].(bool)
+		_, isBool := o[name].(bool)
 		rules, isList := o[name].([]any)
 		switch {
 		case !slices.Contains(known, name):
 			return invalid("options", "'%.80s' is not an option of a %s", name, kind)
 		case o[name] == nil:
-		case name == mfaEnabled && on, name == mfaRules && len(rules) > 0:
-			return invalid("options", "'%s' cannot be set, because multi-factor authentication is not supported", name)
 		case name == mfaRules && !isList:
 			return invalid("options", "'%s' must be a list or null", name)
-		case name != mfaRules && !isBool:
+		case name == mfaRules:
+			if err := checkAuthRules(rules); err != nil {
+				return err
+			}
+		case !isBool:
 			return invalid("options", "'%s' must be true, false or null", name)
 		}
 	}

@@ -47,7 +47,7 @@ func TestUserOptions_LockPasswordTakesEffect(t *testing.T) {
 	a.refused(http.StatusBadRequest, "lock_password", "POST", path+"/password", "", change)
 	a.want(http.StatusOK, "PATCH", path, admin, `{"user":{"options":{"lock_password":null}}}`)
 	a.want(http.StatusNoContent, "POST", path+"/password", "", change)
-	for name, value := range map[string]string{"multi_factor_auth_enabled": "true", "multi_factor_auth_rules": `[["password","totp"]]`, "immutable": "true"} {
+	for name, value := range map[string]string{"multi_factor_auth_enabled": "1", "multi_factor_auth_rules": `"totp"`, "immutable": "true"} {
 		a.refused(http.StatusBadRequest, name, "PATCH", path, admin, `{"user":{"options":{"`+name+`":`+value+`}}}`)
 	}
 }

@@ -136,6 +136,11 @@ func NewSigningKey(now cluster.Time) cluster.SigningKey {
 
 // sign makes a token of claims with the newest key.
 func (t *Tokens) sign(view *cluster.View, c *claims) (string, error) {
+	return t.signAs(tokenPrefix, view, c)
+}
+
+// signAs signs claims together with a prefix, so that a receipt cannot pass as a token.
+func (t *Tokens) signAs(prefix string, view *cluster.View, c *claims) (string, error) {
 	a := view.Authority()
 	if a == nil || len(a.TokenKeys) == 0 {
 		return "", cluster.Errorf(cluster.Unavailable, "The cluster has no key to sign tokens with yet.")
@@ -145,7 +150,7 @@ func (t *Tokens) sign(view *cluster.View, c *claims) (string, error) {
 		return "", fmt.Errorf("encode token: %w", err)
 	}
 	key := a.TokenKeys[0]
-	text := tokenPrefix + key.ID + "." + base64.RawURLEncoding.EncodeToString(payload)
+	text := prefix + key.ID + "." + base64.RawURLEncoding.EncodeToString(payload)
 	sig := ed25519.Sign(t.private(key.Seed), []byte(text))
 	return text + "." + base64.RawURLEncoding.EncodeToString(sig), nil
 }
@@ -172,7 +177,17 @@ func (t *Tokens) read(view *cluster.View, token string) (*claims, error) {
 		}
 		return nil, refuse("token was signed with a key that was removed")
 	}
-	text, sig, keyID, err := split(token)
+	s, err := t.verifyAs(tokenPrefix, view, token)
+	if err != nil {
+		return nil, err
+	}
+	t.verified.Put(sum, s)
+	return s.claims, nil
+}
+
+// verifyAs checks the signature of what signAs returned.
+func (t *Tokens) verifyAs(prefix string, view *cluster.View, token string) (*signed, error) {
+	text, sig, keyID, err := split(prefix, token)
 	if err != nil {
 		return nil, err
 	}
@@ -187,13 +202,12 @@ func (t *Tokens) read(view *cluster.View, token string) (*claims, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.verified.Put(sum, &signed{claims: c, key: keyID, seed: key.Seed})
-	return c, nil
+	return &signed{claims: c, key: keyID, seed: key.Seed}, nil
 }
 
 // split takes a token apart: what was signed, the signature, and the ID of the key.
-func split(token string) (text string, sig []byte, keyID string, err error) {
-	if !strings.HasPrefix(token, tokenPrefix) || strings.Count(token, ".") != 3 {
+func split(prefix, token string) (text string, sig []byte, keyID string, err error) {
+	if !strings.HasPrefix(token, prefix) || strings.Count(token, ".") != 3 {
 		return "", nil, "", refuse("not a token")
 	}
 	dot := strings.LastIndexByte(token, '.')
@@ -201,7 +215,7 @@ func split(token string) (text string, sig []byte, keyID string, err error) {
 	if err != nil || len(sig) != ed25519.SignatureSize {
 		return "", nil, "", refuse("token has no signature")
 	}
-	keyID, _, _ = strings.Cut(token[len(tokenPrefix):], ".")
+	keyID, _, _ = strings.Cut(token[len(prefix):], ".")
 	return token[:dot], sig, keyID, nil
 }
 

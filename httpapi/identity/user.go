@@ -91,6 +91,9 @@ func (u *userInput) apply(view *cluster.View, to *cluster.User, hash string) err
 		to.PasswordHash, to.PasswordSet = hash, now(view)
 	}
 	u.Options.apply(&to.Options)
+	if err := checkMayHaveAuthRules(view, to); err != nil {
+		return err
+	}
 	if err := u.mergeExtraTexts(&to.Extra, &to.Attributes); err != nil {
 		return err
 	}
@@ -286,7 +289,8 @@ func (s *server) deleteUser(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// changePassword lets users change their own password. Knowing the present one is all that it takes: no token is asked for.
+// changePassword lets users change their own password. It takes the present one, and a token only if
+// the password alone is not enough to log in.
 func (s *server) changePassword(w http.ResponseWriter, r *http.Request) error {
 	in, err := decodeUser(r)
 	if err != nil {
@@ -302,6 +306,9 @@ func (s *server) changePassword(w http.ResponseWriter, r *http.Request) error {
 	id := cluster.UserID(chi.URLParam(r, "user"))
 	u, err := s.provePassword(r, view, &userRef{ID: string(id), Password: *in.OriginalPassword})
 	if err != nil {
+		return err
+	}
+	if err := s.requireFullLogin(r, view, u); err != nil {
 		return err
 	}
 	proved := u.PasswordHash

@@ -53,9 +53,14 @@ func (s *server) userCredentialRoutes(r chi.Router) {
 	r.Delete(ec2Path+"/{access}", s.do(s.deleteUserCredential))
 }
 
+// renderUserCredential shows a credential. A TOTP secret is shown only to the request that stores it.
 func renderUserCredential(r *http.Request, c *cluster.UserCredential) object {
+	blob := c.Blob
+	if c.Type == cluster.CredentialTOTP && r.Method != http.MethodPost {
+		blob = ""
+	}
 	return withExtra(c.Attributes, object{
-		"id": c.ID, "user_id": c.User, "project_id": textOrNull(c.Project), "type": c.Type, "blob": c.Blob,
+		"id": c.ID, "user_id": c.User, "project_id": textOrNull(c.Project), "type": c.Type, "blob": blob,
 		"links": selfLink{v3URL(r) + "/credentials/" + c.ID},
 	})
 }
@@ -166,7 +171,7 @@ func (s *server) putCredential(r *http.Request, c cluster.UserCredential, action
 	if c.Revision == 0 && c.User == rest.CallerFrom(r.Context()).User.ID {
 		c.Trust, c.Application = own.Trust, own.Cred
 	}
-	if err := checkDelegated(r, own, &c); err != nil {
+	if err := cmp.Or(checkDelegated(r, own, &c), checkTOTPCredential(r, &c)); err != nil {
 		return nil, err
 	}
 	if c.Access = ""; strings.EqualFold(c.Type, typeEC2) {
@@ -238,6 +243,9 @@ func (s *server) updateUserCredential(w http.ResponseWriter, r *http.Request) er
 		if err := cmp.Or(requireSelfOrAdmin(r, old.User, action), in.checkIDStays(c.ID), in.apply(&c)); err != nil {
 			return nil, err
 		}
+		if old.Type == cluster.CredentialTOTP && (c.Type != old.Type || c.User != old.User) { // That would reveal the secret.
+			return nil, cluster.Errorf(cluster.Invalid, "The type and the user of a TOTP credential cannot be changed.")
+		}
 		return s.putCredential(r, c, action)
 	})
 	if err != nil {
@@ -250,7 +258,7 @@ func (s *server) updateUserCredential(w http.ResponseWriter, r *http.Request) er
 func (s *server) deleteUserCredential(w http.ResponseWriter, r *http.Request) error {
 	c, err := s.userCredentialOf(r)
 	if err == nil {
-		err = requireSelfOrAdmin(r, c.User, "delete_credential")
+		err = cmp.Or(requireSelfOrAdmin(r, c.User, "delete_credential"), checkMayChangeSecret(r, c))
 	}
 	if err == nil {
 		_, err = rest.Change(r, s.backend, &cluster.DeleteUserCredential{ID: c.ID})

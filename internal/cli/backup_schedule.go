@@ -52,6 +52,8 @@ func scheduledSources(s backupSchedule) any {
 		return "tag " + s.Tag
 	case s.Project:
 		return "project " + s.ProjectID
+	case s.AllProjects:
+		return "all projects"
 	}
 	return "cluster state"
 }
@@ -124,21 +126,26 @@ func newScheduleCreateCommand() *cobra.Command {
 		s.req.Name, s.req.Project = args[0], s.req.Server == "" && s.req.Tag == "" && s.req.ProjectID != ""
 		return s.send(cmd, l, http.MethodPost, "")
 	})
-	cmd.Long = `Create a schedule that backs up one server, the servers with a tag, a whole project or the cluster
-state. A project's schedule saves its servers and its detached volumes.
+	cmd.Long = `Create a schedule that backs up one server, the servers with a tag, a whole project, all projects or
+the cluster state. A project's schedule saves its servers and its detached volumes. --all-projects
+includes the projects that are created later.
 
 A backup is kept if any of the --keep flags keeps it. Days, weeks and months without a backup do not
 count. Without a --keep flag, all backups are kept, which only administrators may choose. The --keep
 flags of a member's schedule must add up to between 1 and 100.`
 	cmd.Example = `  kilonova backup schedule create nightly --project shop --schedule "30 2 * * *" --keep-daily 7 --keep-weekly 4
   kilonova backup schedule create databases --tag db --project shop --schedule hourly --keep-last 24
+  kilonova backup schedule create everything --all-projects --schedule 02:30 --keep-daily 7
   kilonova backup schedule create state --cluster --keep-daily 14`
 	s.add(cmd, "daily")
 	cmd.Flags().StringVar(&s.req.ProjectID, "project", "", "back up this project; with --tag or --server, the project to look in")
 	cmd.Flags().BoolVar(&s.req.Cluster, "cluster", false, "back up the cluster state")
-	cmd.MarkFlagsOneRequired("server", "tag", "project", "cluster")
+	cmd.Flags().BoolVar(&s.req.AllProjects, "all-projects", false, "back up every project, including future ones")
+	cmd.MarkFlagsOneRequired("server", "tag", "project", "all-projects", "cluster")
+	cmd.MarkFlagsMutuallyExclusive("all-projects", "cluster")
 	for _, flag := range []string{"server", "tag", "project"} {
 		cmd.MarkFlagsMutuallyExclusive("cluster", flag)
+		cmd.MarkFlagsMutuallyExclusive("all-projects", flag)
 	}
 	return cmd
 }

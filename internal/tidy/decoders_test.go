@@ -67,6 +67,7 @@ var decoders = map[string]string{
 	"httpapi/identity.decodeDomain":                    "a plain record by rest.Decode",
 	"httpapi/identity.decodeGroup":                     "a plain record by rest.Decode",
 	"httpapi/identity.decodeRole":                      "a plain record by rest.Decode",
+	"httpapi/identity.decodeSecret":                    "FuzzDecodeSecret",
 	"httpapi/identity.decodeUser":                      "FuzzInputs",
 	"httpapi/identity.parsePHC":                        "FuzzParsePHC",
 	"httpapi/image.inspect":                            "FuzzInspect",
