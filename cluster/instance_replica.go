@@ -25,6 +25,9 @@ type Replica struct {
 	Doubt   bool         `json:"doubt,omitempty"` // current as far as a log says that may lack the last entries; see doubted
 
 	Volumes []ReplicaVolume `json:"volumes,omitempty"` // in the order in which they were attached; see VolumeReplicaCommands
+
+	Changes  uint64 `json:"changes,omitempty"`  // counts the changes of Volumes under the running guest
+	Changing bool   `json:"changing,omitempty"` // it has not been current since the last of them
 }
 
 // ReplicaState says whether a replica is usable for a failover.
@@ -69,7 +72,7 @@ func (v *View) Mirrors(in *Instance) bool { return tablesOf(v).mirrors(in) }
 
 func (t *tables) mirrors(in *Instance) bool {
 	r := in.Replica
-	return r != nil && r.State != ReplicaStale && !r.Doubt && r.Of == in.Epoch && r.Node != in.Node && (in.Op == nil || t.mirrorsDuringMove(in)) && in.Mode.Await == "" && t.asksReplica(in)
+	return r != nil && r.State != ReplicaStale && !r.Doubt && r.Of == in.Epoch && r.Node != in.Node && (in.Op == nil || t.mirrorsDuringOp(in)) && in.Mode.Await == "" && t.asksReplica(in)
 }
 
 // GivenUp reports whether the instance is being evacuated and is about to be assigned to another
@@ -166,8 +169,9 @@ type ReportReplica struct {
 	Epoch   uint64       `json:"epoch"`   // the instance's
 	Replica uint64       `json:"replica"` // Replica.Epoch
 	State   ReplicaState `json:"state"`
-	Note    string       `json:"note,omitempty"`  // why, as OneLine gives it
-	Round   uint64       `json:"round,omitempty"` // Replica.Round, as the node knows it; of no meaning when it is stale
+	Note    string       `json:"note,omitempty"`    // why, as OneLine gives it
+	Round   uint64       `json:"round,omitempty"`   // Replica.Round, as the node knows it; of no meaning when it is stale
+	Changes uint64       `json:"changes,omitempty"` // Replica.Changes, as the node knows it
 }
 
 // RetireReplica marks a replica stale so that a new one is placed. It applies if the replica's node

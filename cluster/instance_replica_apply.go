@@ -109,6 +109,8 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 		return []string{string(o.ID)}, nil
 	case o.State == ReplicaCurrent && (r.State != ReplicaBuilding || !s.t.mirrors(old)):
 		return nil, Errorf(Stale, "The replica of instance %s is stale", o.ID)
+	case o.State == ReplicaCurrent && (o.Changes != r.Changes || s.t.awaitsVolume(old)):
+		return nil, Errorf(Stale, "The volumes of instance %s are being changed", o.ID)
 	case o.State == ReplicaBuilding && (r.State == ReplicaStale || r.Round == 0), rounds && o.State != ReplicaStale && o.Round != r.Round:
 		return nil, s.t.wording.errorf(Stale,
 			"The replica of instance %s has been replaced or is being resynchronized", o.ID)
@@ -125,6 +127,9 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 func (s instanceState) setReplica(in *Instance, to ReplicaState, note string) {
 	r := *in.Replica
 	r.State, r.Since, r.Note = to, s.t.meta.Time, clip(note, maxText)
+	if to != ReplicaBuilding {
+		r.endChanges()
+	}
 	in.Replica = &r
 }
 
@@ -135,15 +140,15 @@ func (s instanceState) ageReplica(in *Instance) {
 		return
 	}
 	switch {
-	case in.Op != nil && in.Op.Kind != OpEvacuate && !s.t.mirrorsDuringMove(in):
+	case in.Op != nil && in.Op.Kind != OpEvacuate && !s.t.mirrorsDuringOp(in):
 		s.setReplica(in, ReplicaStale, "a "+string(in.Op.Kind)+" began")
 	case in.Op != nil && in.Op.Kind == OpEvacuate && r.State == ReplicaBuilding && len(r.Volumes) > 0: // nothing keeps its volumes as they are meanwhile; see promoted
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the server's node was declared dead before the replica was in sync"))
-	case in.Wanted == WantSaved:
+	case in.Wanted == WantSaved && (r.State != ReplicaCurrent || !s.t.allKnow(ReplicaChangeCommands)):
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the guest's saved memory is only on its node"))
 	case r.Of != in.Epoch:
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the server's disks were replaced"))
-	case in.Op == nil && !in.rests() && s.t.parted(in):
+	case in.Op == nil && !in.rests() && !r.Changing && s.t.parted(in):
 		s.setReplica(in, ReplicaStale, s.t.wording.text("the guest was started before a volume was detached"))
 	}
 }

@@ -104,7 +104,8 @@ func (s instanceState) completeMigration(in *Instance) {
 	var volumes []ReplicaVolume
 	for _, v := range s.volume().volumesOf(in.ID) {
 		if in.takesAlong(v) {
-			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB})
+			former, _ := in.Replica.Copy(v.ID) // The destination's mirrors use its socket.
+			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB, Slot: former.Slot})
 		}
 	}
 	s.arriveWithDisks(in)
@@ -148,5 +149,5 @@ func (v *View) KeepsOldCopy(id InstanceID, node NodeID) bool {
 	if !ok || in.Node == node || in.Replica == nil || in.Replica.Node != node {
 		return false
 	}
-	return in.Replica.State == ReplicaStale || in.Replica.Anew()
+	return in.Replica.State == ReplicaStale || in.Replica.Anew() || in.Replica.Changing
 }

@@ -139,8 +139,8 @@ func TestLoseNode_LeavesAnInstanceWhoseReplicaIsNotCurrent(t *testing.T) {
 			w.do(&RebuildInstance{ID: "a", By: operator, Image: disk})
 			w.says("a", PowerRunning)
 		},
-		"it is suspended": func(w *testCluster) {
-			w.mirrored("n2")
+		"it is suspended before its replica is current": func(w *testCluster) {
+			w.placed("n2")
 			w.do(&SetPower{ID: "a", Wanted: WantSaved, Action: "suspend"})
 		},
 		"it came back from a move": func(w *testCluster) {
@@ -161,6 +161,18 @@ func TestLoseNode_LeavesAnInstanceWhoseReplicaIsNotCurrent(t *testing.T) {
 		if in.Replica != nil && in.CurrentReplica() != nil {
 			t.Errorf("%s: its replica is %+v", name, in.Replica)
 		}
+	}
+}
+
+// A suspended instance keeps its replica, and still waits for its node, which has its memory.
+func TestLoseNode_LeavesASuspendedInstanceAndItsReplica(t *testing.T) {
+	w := twins(t)
+	w.mirrored("n2")
+	w.do(&SetPower{ID: "a", Wanted: WantSaved, Action: "suspend"})
+	w.guardA()
+	w.do(&LoseNode{Node: first, Term: "t1"})
+	if in := w.instance("a"); in.Op != nil || in.CurrentReplica() == nil {
+		t.Errorf("its operation is %+v, and its replica %+v", in.Op, in.Replica)
 	}
 }
 

@@ -12,6 +12,8 @@ type ReplicaVolume struct {
 	ID      VolumeID `json:"id"`
 	Place   uint64   `json:"place"` // on the replica's node; see VolumePlace
 	SizeGiB int64    `json:"size_gib"`
+	Slot    int      `json:"slot,omitempty"` // see Replica.SlotOf
+	New     bool     `json:"new,omitempty"`  // it was added under the running guest, and is being filled
 }
 
 // Copy finds the copy that a replica has of a volume. A nil replica has none.
@@ -131,7 +133,7 @@ func (t *tables) misses(in *Instance) string {
 // ReplicaMisses describes the volumes that the instance's replica lacks because an earlier build
 // created it, or returns "". Later changes of the volumes are handled when they are made.
 func (v *View) ReplicaMisses(in *Instance) string {
-	if !in.copyCounts() || in.Op != nil || len(in.Replica.Volumes) > 0 {
+	if !in.copyCounts() || in.Op != nil || len(in.Replica.Volumes) > 0 || in.Replica.Changing {
 		return ""
 	}
 	return tablesOf(v).misses(in)
@@ -346,10 +348,14 @@ func (s instanceState) ageTouched() {
 		last := len(s.touched) - 1
 		old, ok := s.t.instances.Get(s.touched[last])
 		s.touched = s.touched[:last]
-		if !ok || !old.copyCounts() || old.Op != nil && !s.t.mirrorsDuringMove(old) || old.Node == "" {
+		if !ok || !old.copyCounts() || old.Op != nil && !s.t.mirrorsDuringOp(old) || old.Node == "" {
 			continue
 		}
-		if why := s.t.misses(old); why != "" {
+		why := s.t.misses(old)
+		if old.Replica.Changing && !s.t.asksReplica(old) {
+			why = "the volume that asked for the replica was detached"
+		}
+		if why != "" && !s.followVolumes(old, why) {
 			in := old.Clone()
 			s.setReplica(in, ReplicaStale, why)
 			s.saveInstance(in)

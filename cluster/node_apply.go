@@ -201,6 +201,9 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		if in.Swaps() || in.CurrentReplica() != nil && s.t.mirrorsDuringMove(in) {
 			return nil, Errorf(Conflict, "Instance %s is leaving node %s, and would lose its replica; evacuate it first", in.ID, n.Name)
 		}
+		if in.CurrentReplica() != nil && s.t.mirrorsDuringOp(in) {
+			return nil, Errorf(Conflict, "An image of instance %s is being made, and it would lose its replica; evacuate it first", in.ID)
+		}
 	}
 	if lost := s.volume().countVolumesOn(o.ID); lost > 0 && !o.Force {
 		if s.t.allKnow(SnapshotCommands) {

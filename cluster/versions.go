@@ -259,6 +259,10 @@ const (
 	// ReplicaSwapCommands gates moves that swap roles with a replica, and building a replica from an
 	// outdated copy.
 	ReplicaSwapCommands uint32 = 15
+
+	// ReplicaChangeCommands gates keeping a replica in sync through suspends, images and changes of
+	// volumes.
+	ReplicaChangeCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

@@ -110,7 +110,7 @@ func (c *verifier) copies(in *Instance) {
 			c.fail("volume %s is %s, %+v, but instance %s is about to fail over to the replica that includes it", v.ID, v.Status, v.File, in.ID)
 		}
 	}
-	if in.copyCounts() && in.Op == nil && in.Node != "" && len(r.Volumes) > 0 {
+	if in.copyCounts() && in.Op == nil && in.Node != "" && len(r.Volumes) > 0 && !r.Changing {
 		if why := tablesOf(c.v).misses(in); why != "" {
 			c.fail("the replica %+v of instance %s is not stale, but %s", *r, in.ID, why)
 		}

@@ -15,6 +15,7 @@ import (
 type replicas struct {
 	sender   *mirror.Sender // nil: the hypervisor cannot
 	receiver *mirror.Receiver
+	relay    func() // hands the sender's mirrors to another process
 }
 
 func (n *node) openReplicas(h *host) replicas {
@@ -27,6 +28,11 @@ func (n *node) openReplicas(h *host) replicas {
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
 			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h,
 		})
+		r.relay = func() {
+			if err := n.startRelay(r.sender.RelayedDisks()); err != nil {
+				n.cfg.Log.Warn("failed to start the relay, the writes of replicated guests will wait for the next daemon", "err", err)
+			}
+		}
 	}
 	return r
 }
@@ -36,9 +42,14 @@ func (r *replicas) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { r.receiver.Run(ctx) })
-	if r.sender != nil {
-		wg.Go(func() { r.sender.Run(ctx) })
+	if r.sender == nil {
+		return
 	}
+	sending, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	wg.Go(func() { r.sender.Run(sending) })
+	<-ctx.Done()
+	r.relay()
 }
 
 // gate is what a guest passes before it is started.

@@ -63,7 +63,7 @@ type Mirrors interface {
 	// StartMirrored powers on a domain that is off, and mirrors its disks from before the guest's
 	// first write. There is no initial copy, so each target must equal its disk, as it does after a
 	// clean disconnect (see Farewell). After an error the domain is off, or may be paused if the
-	// hypervisor does not respond. If the domain was started by someone else in the meantime, that
+	// hypervisor does not respond or has restored its saved memory. If the domain was started by someone else in the meantime, that
 	// is an error and the domain keeps running.
 	StartMirrored(ctx context.Context, id cluster.InstanceID, sockets map[DiskID]string) error
 
@@ -131,4 +131,11 @@ type ReplicaDisk struct {
 	Root  RootDisk // of DiskRoot
 	Make  MadeDisk // of the others
 	Path  string   // of a volume: absolute path of its file, which is raw, and which MakeReplica does not make
+}
+
+// MirrorEnder is an optional interface of Mirrors for volumes that leave a replica.
+type MirrorEnder interface {
+	// EndDiskMirror is Mirrors.EndMirror for one disk. It may fail while the mirror is still ending,
+	// and can be repeated.
+	EndDiskMirror(ctx context.Context, id cluster.InstanceID, disk DiskID) error
 }

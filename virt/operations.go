@@ -125,6 +125,10 @@ type Copy struct {
 	// Reflink makes the copy a reflink of the disk's raw file instead of an image in qcow2, which leaves the disk's mirror running. It
 	// is set for all copies of a capture or for none, and only where disk.Reflinks holds for the disk and the path.
 	Reflink bool
+
+	// KeepMirror leaves the disk's mirror running. It is only for the single, unencrypted copy of a
+	// capture.
+	KeepMirror bool
 }
 
 // ExportedDisk is the sparse data of one disk that is being copied to another node.

@@ -59,7 +59,10 @@ func measureReplicaEvents(ctx context.Context, b *bench) error {
 			}
 			b.add(sent, gap)
 		}
-		return b.daemonRestarts(ctx, r)
+		if err := b.daemonRestarts(ctx, r); err != nil {
+			return err
+		}
+		return b.hostReturns(ctx, r)
 	})
 }
 

@@ -39,7 +39,7 @@ var chores = []struct {
 }{
 	{8, (*client).create}, {2, (*client).createEverywhere}, {6, (*client).drop},
 	{30, (*client).look}, {14, (*client).label}, {8, (*client).rename},
-	{12, (*client).power}, {4, (*client).tag}, {4, (*client).move},
+	{12, (*client).power}, {4, (*client).tag}, {4, (*client).move}, {4, (*client).snapshot},
 	{4, (*client).createVolume}, {2, (*client).dropVolume}, {4, (*client).attach}, {3, (*client).detach},
 }
 

@@ -37,21 +37,29 @@ func TestReplica_SendsOnlyWhatDiffers(t *testing.T) {
 	for _, disk := range []string{"vda", device} {
 		l.Command(fmt.Sprintf("yes $RANDOM | dd of=/dev/%s bs=1M seek=600 count=%d iflag=fullblock oflag=direct conv=notrunc 2>/dev/null", disk, filledMiB))
 	}
+	var root audit.Spot
+	disks := 4
 	const little, memory = filledMiB / 4, 128
 	for _, step := range []struct {
 		name   string
 		maxMiB int64
 		do     func(*harness.Guest)
+		stays  bool // the root disk's copy stays in sync, and is not even compared
 	}{
-		{"hard reboot", little, func(l *harness.Guest) { restarts(l, "reboot", harness.Object{"type": "HARD"}, "ACTIVE") }},
-		{"live migration to the replica", little + memory, swapsLive},
-		{"live migration back", little + memory, swapsLive},
-		{"QEMU is killed", little, losesQEMU},
-		{"cold migration", little, func(l *harness.Guest) { swapsCold(l, "migrate", harness.Object{"host": nil}) }},
-		{"suspend and resume", little, suspends},
-		{"failover and return", little, (*harness.Guest).FailsOverToReplica},
-		{"resize", little, func(l *harness.Guest) { swapsCold(l, "resize", harness.Object{"flavorRef": "custom-160m-2g"}) }},
-		{"volume is extended", little, func(l *harness.Guest) { extends(l, volume) }},
+		{"hard reboot", little, func(l *harness.Guest) { restarts(l, "reboot", harness.Object{"type": "HARD"}, "ACTIVE") }, true},
+		{"live migration to the replica", little + memory, swapsLive, false},
+		{"live migration back", little + memory, swapsLive, false},
+		{"QEMU is killed", little, losesQEMU, false},
+		{"cold migration", little, func(l *harness.Guest) { swapsCold(l, "migrate", harness.Object{"host": nil}) }, false},
+		{"suspend and resume", little, suspends, true},
+		{"failover and return", little, (*harness.Guest).FailsOverToReplica, false},
+		{"resize", little, func(l *harness.Guest) { swapsCold(l, "resize", harness.Object{"flavorRef": "custom-160m-2g"}) }, false},
+		{"volume is extended", little, func(l *harness.Guest) { extends(l, volume) }, true},
+		{"volumes are attached and detached", little, func(l *harness.Guest) { attachesAndDetaches(l); disks++ }, true},
+		{"live migration with a changed set of volumes", little + memory, swapsLive, false},
+		{"the server's daemon restarts", little, func(l *harness.Guest) { restartsDaemon(l, l.Node(l.Host)) }, true},
+		{"the replica's daemon restarts", little, func(l *harness.Guest) { restartsDaemon(l, l.AwaitReplica("")) }, true},
+		{"an image is made", 4 * filledMiB, savesImage, true},
 	} {
 		s.Run(step.name, func(s *harness.Cluster) {
 			on := l.On(s)
@@ -62,7 +70,10 @@ func TestReplica_SendsOnlyWhatDiffers(t *testing.T) {
 			if now := on.AwaitReplica("").Name(); sent > step.maxMiB<<20 || !slices.Contains(pair, now) || !slices.Contains(pair, on.Host) {
 				s.T.Errorf("%d MiB were sent; the server is on %s and its replica on %s, and they were on %v", sent>>20, on.Host, now, pair)
 			}
-			equalsReplica(on, 4)
+			before := root
+			if root = equalsReplica(on, disks); step.stays && before.File != "" && root != before {
+				s.T.Errorf("the copy of the root disk was %v, and has been replaced by %v", before, root)
+			}
 		})
 	}
 }
@@ -90,7 +101,7 @@ func countTraffic(l *harness.Guest, home *cloud.Node, do func()) int64 {
 }
 
 // equalsReplica pauses the guest, and compares each of its disks with the replica.
-func equalsReplica(l *harness.Guest, disks int) {
+func equalsReplica(l *harness.Guest, disks int) (firstCopy audit.Spot) {
 	l.T.Helper()
 	l.Action("pause", nil)
 	l.AwaitStatus("PAUSED")
@@ -117,6 +128,7 @@ func equalsReplica(l *harness.Guest, disks int) {
 	}
 	l.Action("unpause", nil)
 	l.AwaitStatus("ACTIVE")
+	return twins[0].Copy
 }
 
 func restarts(l *harness.Guest, action string, body any, status string) {
@@ -179,4 +191,34 @@ func extends(l *harness.Guest, volume string) {
 		Header: map[string]string{"OpenStack-API-Version": "volume 3.42"},
 		Body:   harness.Object{"os-extend": harness.Object{"new_size": 31}}}, nil, http.StatusAccepted))
 	l.AwaitVolume(volume, "in-use")
+}
+
+// attachesAndDetaches leaves a volume in the replica behind the gap of one that has left.
+func attachesAndDetaches(l *harness.Guest) {
+	var volumes []string
+	for _, name := range []string{"leaves", "stays"} {
+		id := l.MakeVolume(name, harness.Object{})
+		l.Attach(id)
+		device := l.Device("its new volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(id, d.Serial) })
+		l.Command("yes $RANDOM | dd of=/dev/" + device + " bs=1M count=4 iflag=fullblock oflag=direct 2>/dev/null")
+		l.AwaitReplica("")
+		volumes = append(volumes, id)
+	}
+	l.Detach(volumes[0])
+	l.AwaitVolume(volumes[0], "available")
+}
+
+func restartsDaemon(l *harness.Guest, n *cloud.Node) {
+	before := l.Report()
+	l.Must(n.Daemon.Stop(time.Minute))
+	l.KeepsRunning(before) // Its writes do not wait for the daemon.
+	l.Must(n.StartDaemon())
+	l.Must(n.WaitReady(l.Ctx))
+	l.KeepsRunning(l.Report())
+}
+
+func savesImage(l *harness.Guest) {
+	l.Action("createImage", harness.Object{"name": "saved"})
+	l.AwaitImage(l.ImageID("saved"), "active")
+	l.AwaitStatus("ACTIVE")
 }

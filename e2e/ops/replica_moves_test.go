@@ -18,8 +18,7 @@ type whileCopied struct {
 	trial    func(*harness.Guest)
 }
 
-// What is done to a guest where it is, is done to one whose disk has a copy on another node. What goes by the copy makes it stale before it begins,
-// and afterwards there is a current one again.
+// What is done to a guest where it is, is done to one whose disk has a copy on another node. Afterwards it has a current replica.
 func TestOperations_Replicated(t *testing.T) {
 	t.Parallel()
 	tellCopied(t, []whileCopied{

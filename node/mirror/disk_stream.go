@@ -2,11 +2,14 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/kilonova/kilonova/httpapi/peer"
@@ -37,26 +40,27 @@ type diskStream struct {
 	wanted  time.Time          // since when the hypervisor wants one, and had none that lasted; zero: it does not
 	reached time.Time          // until when the replica's node is known to answer
 	closed  bool
+	absent  bool // the hypervisor waits, and the replica's host answers that its daemon is not there
 }
 
 // silent tells whether the replica's disk has been out of reach for so long that it is to be given up. One that nobody can write to is, too: each connection breaks.
 func (l *diskStream) silent() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.open == nil && (time.Since(l.reached) > holdBack || !l.wanted.IsZero() && time.Since(l.wanted) > holdBack)
+	return l.open == nil && (l.absent || time.Since(l.reached) > holdBack || !l.wanted.IsZero() && time.Since(l.wanted) > holdBack)
 }
 
 // rests takes note that nothing waits now.
 func (l *diskStream) rests() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wanted, l.reached = time.Time{}, time.Now()
+	l.wanted, l.reached, l.absent = time.Time{}, time.Now(), false
 }
 
 // watch keeps a connection ready while the hypervisor has none: it connects again only when it has something to write, and what it has written is safe meanwhile.
 // Without that nobody would know whether the replica's node answers.
 func (l *diskStream) watch(ctx context.Context) {
-	for backoff.Sleep(ctx, lookEvery) {
+	for backoff.Sleep(ctx, lookEvery) && !l.isClosed() {
 		select {
 		case l.turn <- struct{}{}:
 			l.standReady(ctx)
@@ -96,7 +100,7 @@ func (l *diskStream) reach(ctx context.Context) error {
 // refuse has somebody refuse what the hypervisor sends, in place of the replica, or ends that. It returns when the connection is over that there was.
 func (l *diskStream) refuse(on bool) {
 	l.mu.Lock()
-	l.refuses, l.wanted = on, time.Time{}
+	l.refuses, l.wanted, l.absent = on, time.Time{}, false
 	open, over := l.open, l.over
 	if l.hurry != nil {
 		l.hurry()
@@ -157,7 +161,7 @@ func (l *diskStream) carry(ctx context.Context, near net.Conn) error {
 	l.mu.Unlock()
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
-	far, refuses, err := l.far(ctx)
+	far, refuses, err := l.awaitFar(ctx)
 	if err != nil {
 		return err
 	}
@@ -181,6 +185,38 @@ func (l *diskStream) carry(ctx context.Context, near net.Conn) error {
 	close(l.over)
 	l.mu.Unlock()
 	return fmt.Errorf("the connection closed after %v", time.Since(p.began).Round(time.Millisecond))
+}
+
+// awaitFar repeats far while the replica's daemon restarts. The hypervisor's connection stays open
+// meanwhile, because QEMU waits for seconds before it tries a new one.
+func (l *diskStream) awaitFar(ctx context.Context) (conn net.Conn, refuses bool, err error) {
+	for began := time.Now(); ; {
+		conn, refuses, err = l.far(ctx)
+		absent := isAbsent(err)
+		if absent && time.Since(began) > restartGrace {
+			l.mu.Lock()
+			l.absent = !l.refuses
+			l.mu.Unlock()
+			select {
+			case l.wake <- struct{}{}:
+			default:
+			}
+		}
+		if !absent && !errors.Is(err, context.Canceled) || time.Since(began) > dialTimeout || l.isClosed() || !backoff.Sleep(ctx, partEvery) {
+			return conn, refuses, err
+		}
+	}
+}
+
+// isAbsent reports whether a host has answered that its daemon does not accept connections.
+func isAbsent(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+func (l *diskStream) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
 }
 
 // far gives the connection that stands ready, if it is fresh, or makes one: to the replica, or to somebody who refuses.
@@ -213,7 +249,7 @@ func (l *diskStream) take(far net.Conn, refuses bool) bool {
 	if l.closed || l.refuses != refuses {
 		return false
 	}
-	l.open, l.over, l.parted = far, make(chan struct{}), time.Time{}
+	l.open, l.over, l.parted, l.absent = far, make(chan struct{}), time.Time{}, false
 	return true
 }
 

@@ -41,15 +41,21 @@ func disksOf(in *cluster.Instance) []virt.DiskID {
 
 // socket is where the hypervisor finds the mirror of one disk.
 type socket struct {
-	disk virt.DiskID
-	path string
+	disk  virt.DiskID
+	path  string
+	place uint64 // of a volume's copy
 }
 
 // sockets are where the hypervisor finds the mirrors of a guest's disks.
 func (k *Sender) sockets(in *cluster.Instance) []socket {
 	var all []socket
-	for i, disk := range disksOf(in) {
-		all = append(all, socket{disk, k.path(in.ID, i)})
+	disks := disksOf(in)
+	own := len(disks) - len(in.Replica.Volumes)
+	for i, disk := range disks[:own] {
+		all = append(all, socket{disk: disk, path: k.path(in.ID, i)})
+	}
+	for i, c := range in.Replica.Volumes {
+		all = append(all, socket{virt.DiskID(c.ID), k.path(in.ID, own+in.Replica.SlotOf(i)-1), c.Place})
 	}
 	return all
 }

@@ -26,6 +26,9 @@
 // disk block, while writes to the other disks still reach both nodes. Only after the change are the
 // mirrors released, in any order.
 //
+// When a volume is attached, detached, extended or copied, the state changes the replica's volumes
+// and makes it building. Only the mirrors of those volumes end or start (volume_changes.go).
+//
 // # Resynchronization
 //
 // A replica whose node stops responding is not abandoned at once. The Sender first commits that the
@@ -62,7 +65,7 @@
 // # Concurrency
 //
 // Sender.Run and Receiver.Run wait for all goroutines that they start. After they return, the
-// writes of mirrored guests block until the next daemon runs. Take, Busy, BeforeStart and
+// writes of mirrored guests block until a Relay or the next daemon runs. Take, Busy, BeforeStart and
 // BeforeUnpause may be called at any time.
 //
 // # Testing

@@ -64,7 +64,10 @@ func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
 func (c *replicaLink) follow() {
 	view, _ := c.sender.Cluster.Latest()
 	in, ok := view.Instance(c.in.ID)
-	if ok && in.Replica != nil && in.Replica.Epoch == c.in.Replica.Epoch && in.Replica.Round > c.now.Replica.Round {
+	if !ok || in.Replica == nil || in.Replica.Epoch != c.in.Replica.Epoch {
+		return
+	}
+	if in.Replica.Round > c.now.Replica.Round || in.Replica.Changes > c.now.Replica.Changes {
 		c.now = in
 	}
 }
@@ -95,6 +98,9 @@ func (c *replicaLink) resyncTimeout() time.Duration {
 func (c *replicaLink) complete(ctx context.Context, states map[virt.DiskID]virt.MirrorState) (bool, error) {
 	if c.now.Replica.Round == 0 {
 		return c.ready(states), nil
+	}
+	if c.awaitsVolume() {
+		return false, nil
 	}
 	for _, l := range c.streams {
 		if !l.opened.Load() { // After a swap, nothing else shows that the replica's files are there.

@@ -217,7 +217,7 @@ func (r *Receiver) allowed(ctx context.Context, c peer.Copy) (*cluster.View, *cl
 		return nil, nil, cluster.Errorf(cluster.Unavailable, "The cluster is not responding: %v", err)
 	}
 	in, ok := view.Instance(c.Instance)
-	if !ok || !r.keeps(view, in, c.Epoch, c.Asker) || !slices.Contains(disksOf(in), diskOf(c)) || c.Anew && !in.Replica.Anew() {
+	if !ok || !r.keeps(view, in, c.Epoch, c.Asker) || !slices.Contains(disksOf(in), diskOf(c)) || c.Anew && !mayCreate(in.Replica, diskOf(c)) {
 		return nil, nil, cluster.Errorf(cluster.Stale, "this node does not hold replica %d of instance %s for node %s", c.Epoch, c.Instance, c.Asker)
 	}
 	r.mu.Lock()

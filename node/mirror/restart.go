@@ -33,7 +33,7 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 	}
 	if c := k.linkOf(now.ID); k.GoOn && c != nil && c.equals(now) && c.take(ctx) {
 		defer c.leave()
-		if c.parts(ctx) && c.untouched(ctx) && c.answers(ctx) {
+		if slices.Equal(c.sockets(), k.sockets(now)) && c.parts(ctx) && c.untouched(ctx) && c.answers(ctx) {
 			c.now = now
 			return c.start, c.say(ctx, cluster.ReplicaBuilding, "the guest is restarting")
 		}
@@ -57,7 +57,9 @@ func (k *Sender) BeforeUnpause(ctx context.Context, in *cluster.Instance) error 
 	if notRunning(err) {
 		return nil
 	}
-	if err == nil && slices.ContainsFunc(disksOf(now), func(disk virt.DiskID) bool { return states[disk] == virt.MirrorNone }) {
+	if err == nil && slices.ContainsFunc(disksOf(now), func(disk virt.DiskID) bool {
+		return states[disk] == virt.MirrorNone && !mayCreate(now.Replica, disk)
+	}) {
 		err = k.say(ctx, now, cluster.ReplicaStale, "the guest resumed without its replica")
 	}
 	return err
@@ -90,7 +92,7 @@ func (k *Sender) lay(c *replicaLink) (forget func()) {
 // equals tells whether the cable is that of the replica that an instance has now, and that is current. A rescued guest's disks are written to by another.
 func (c *replicaLink) equals(now *cluster.Instance) bool {
 	r := now.Replica
-	return r.State == cluster.ReplicaCurrent && r.Round > 0 && r.Epoch == c.in.Replica.Epoch && now.Mode.Rescue == nil && slices.Equal(disksOf(now), disksOf(c.in))
+	return r.State == cluster.ReplicaCurrent && r.Round > 0 && r.Epoch == c.in.Replica.Epoch && now.Mode.Rescue == nil
 }
 
 // take waits until the worker does nothing about the replica, which it does as long as nothing is wrong with it. Who is given true calls leave.
@@ -111,7 +113,7 @@ func (c *replicaLink) leave() { <-c.turn }
 // rest is the worker's pause, in which a start may have the turn.
 func (c *replicaLink) rest(ctx context.Context) {
 	c.leave()
-	backoff.Sleep(ctx, lookEvery)
+	backoff.SleepOrWake(ctx, lookEvery, c.wake)
 	c.turn <- struct{}{} // also when ctx has ended: nothing is started any more from then on
 }
 
@@ -188,7 +190,7 @@ func (c *replicaLink) untouched(ctx context.Context) bool {
 func (c *replicaLink) marks(ctx context.Context) (map[virt.DiskID]virt.DiskMark, error) {
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return c.sender.Driver.Marks(bounded, c.in.ID, disksOf(c.in))
+	return c.sender.Driver.Marks(bounded, c.in.ID, c.disks())
 }
 
 // answers tells whether each disk of the replica can be written now. It has a connection ready for the hypervisor then.

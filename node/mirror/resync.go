@@ -18,13 +18,13 @@ var _ preparingPeers = (*peer.Client)(nil)
 
 // prepare has the replica's node create the disks, from old copies where it has some. It reports
 // false if the cluster or the hypervisor cannot do that. The first connection then creates them.
-func (c *replicaLink) prepare(ctx context.Context) (bool, error) {
+func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool, error) {
 	driver, resyncs := c.sender.Driver.(virt.Resyncer)
 	peers, prepares := c.sender.Peers.(preparingPeers)
 	if view, _ := c.sender.Cluster.Latest(); !resyncs || !prepares || !view.AllKnow(cluster.ReplicaSwapCommands) {
 		return false, nil
 	}
-	for _, l := range c.streams {
+	for _, l := range streams {
 		if l.prepared { // A second time would discard the old copy.
 			continue
 		}

@@ -309,7 +309,8 @@ func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.Replic
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err := loop.Propose(bounded, k.Cluster, &cluster.ReportReplica{
-		Node: k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch, Round: in.Replica.Round, State: s, Note: cluster.OneLine(note)})
+		Node: k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
+		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(note)})
 	if err != nil {
 		return fmt.Errorf("report replica as %s: %w", s, err)
 	}

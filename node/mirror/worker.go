@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	dialTimeout = 10 * time.Second // one attempt to connect to it
 	standTime   = 30 * time.Second // a connection stands ready before it is made anew: it may have broken
 	retryPause  = time.Second
+
+	restartGrace = 200 * time.Millisecond // they wait for a replica whose host answers without its daemon
 )
 
 // freshTime is how long a connection that stands ready is given to the hypervisor. qemu-nbd hangs up on a client that has not ended its handshake within 10 s (since its
@@ -32,6 +35,10 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 	c := k.newLink(in)
 	defer c.close()
 	defer k.lay(c)()
+	if hasNewVolume(in.Replica) { // Whether an earlier daemon has started its mirror is not known.
+		c.giveUp(ctx, "the node restarted while a volume was being added to the replica")
+		return
+	}
 	if err := c.listen(); err != nil {
 		c.giveUp(ctx, fmt.Sprintf("listen for the mirror: %v", err))
 		return
@@ -69,14 +76,21 @@ func (c *replicaLink) keep(ctx context.Context) (why string, away bool) {
 		if c.failed {
 			return "the guest could not be started with its replica", false
 		}
+		c.follow()
+		if err := c.followVolumes(ctx); err != nil {
+			return fmt.Sprintf("the replica cannot follow the change of a volume: %v", err), false
+		}
 		states, err := c.look(ctx)
+		if c.follow(); c.now.Replica.Changing && c.now.Replica.Changes != c.change.followed {
+			continue // The mirror of a volume may have ended because of that.
+		}
 		if why, away = c.broken(states, err); why != "" {
 			return why, away
 		}
 		if c.sender.GoOn && err == nil && c.files == nil {
 			c.files, _ = c.marks(ctx) // or the next start copies all
 		}
-		if c.follow(); err == nil && c.now.Replica.State == cluster.ReplicaCurrent && !c.ready(states) {
+		if err == nil && c.now.Replica.State == cluster.ReplicaCurrent && !c.ready(states) {
 			return "the hypervisor could not write to the replica", true
 		}
 		if err == nil && c.now.Replica.State == cluster.ReplicaBuilding {
@@ -131,10 +145,12 @@ type replicaLink struct {
 	streams []*diskStream
 	open    sync.WaitGroup
 	turn    chan struct{} // holds a token of who acts on the replica: its worker, but for its pauses, or a start of the guest
+	wake    chan struct{} // ends the worker's pause
 
 	// Owned by who has the turn.
 	now    *cluster.Instance // with what the state has taken in of its replica since
 	lag    lag
+	change volumeChange
 	failed bool                          // the guest may have been started without its mirrors
 	files  map[virt.DiskID]virt.DiskMark // the guest's disks here, when it ran; nil: not known
 	off    bool                          // the guest was seen off since the last farewell
@@ -142,12 +158,31 @@ type replicaLink struct {
 }
 
 func (k *Sender) newLink(in *cluster.Instance) *replicaLink {
-	c := &replicaLink{sender: k, in: in, now: in, turn: make(chan struct{}, 1), log: k.Log.With("instance", in.ID, "on", in.Replica.Node)}
+	c := &replicaLink{sender: k, in: in, now: in, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		log: k.Log.With("instance", in.ID, "on", in.Replica.Node)}
 	c.turn <- struct{}{}
 	for _, s := range k.sockets(in) {
-		c.streams = append(c.streams, &diskStream{replicaLink: c, socket: s, log: c.log.With("disk", s.disk), turn: make(chan struct{}, 1), reached: time.Now()})
+		c.streams = append(c.streams, c.newStream(s))
 	}
 	return c
+}
+
+func (c *replicaLink) newStream(s socket) *diskStream {
+	return &diskStream{replicaLink: c, socket: s, log: c.log.With("disk", s.disk), turn: make(chan struct{}, 1), reached: time.Now()}
+}
+
+func (c *replicaLink) sockets() (all []socket) {
+	for _, l := range c.streams {
+		all = append(all, l.socket)
+	}
+	return all
+}
+
+func (c *replicaLink) disks() (all []virt.DiskID) {
+	for _, l := range c.streams {
+		all = append(all, l.disk)
+	}
+	return all
 }
 
 func (c *replicaLink) listen() (err error) {
@@ -173,7 +208,7 @@ func (c *replicaLink) watch(ctx context.Context) {
 
 // close returns when nothing is carried any more. It may be called twice.
 func (c *replicaLink) close() {
-	for _, l := range c.streams {
+	for _, l := range slices.Concat(c.streams, c.change.added) {
 		l.close()
 	}
 	c.open.Wait()
@@ -225,6 +260,8 @@ func (c *replicaLink) say(ctx context.Context, s cluster.ReplicaState, note stri
 		r := *c.now.Replica
 		if r.State = s; s == cluster.ReplicaBuilding {
 			r.Round++
+		} else {
+			r.Changing = false
 		}
 		c.now = c.now.Clone()
 		c.now.Replica = &r
@@ -304,13 +341,18 @@ func (c *replicaLink) beginOnce(ctx context.Context) error {
 	if err := driver.Mirror(bounded, id, nil); err != nil { // before the other node makes the disks
 		return err
 	}
-	prepared, err := c.prepare(bounded)
+	return c.startMirrors(bounded, c.streams)
+}
+
+// startMirrors has the replica's node create the disks of the streams, and starts to fill them.
+func (c *replicaLink) startMirrors(ctx context.Context, streams []*diskStream) error {
+	prepared, err := c.prepare(ctx, streams)
 	if err != nil {
 		return err
 	}
 	sockets := map[virt.DiskID]string{}
-	for _, l := range c.streams {
-		conn, err := l.dial(bounded, !prepared)
+	for _, l := range streams {
+		conn, err := l.dial(ctx, !prepared)
 		if err != nil {
 			return err
 		}
@@ -318,5 +360,8 @@ func (c *replicaLink) beginOnce(ctx context.Context) error {
 		l.standBy(conn)
 		sockets[l.disk] = l.path
 	}
-	return driver.Mirror(bounded, id, sockets)
+	if err = c.sender.Driver.Mirror(ctx, c.in.ID, sockets); err != nil && c.now.Replica.Changing {
+		err = errors.Join(errInPart, err)
+	}
+	return err
 }

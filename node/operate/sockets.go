@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -48,11 +49,33 @@ func (UNIXSockets) Listen(path string) (net.Listener, error) {
 	if err == nil && os.Geteuid() == 0 {
 		err = os.Chown(path, int(dir.Uid), int(dir.Gid))
 	}
+	var file fs.FileInfo
+	if err == nil {
+		file, err = os.Lstat(path)
+	}
 	if err != nil {
 		l.Close()
 		return nil, err
 	}
-	return l, nil
+	return &replaceableListener{UnixListener: l.(*net.UnixListener), path: path, file: file}, nil
+}
+
+// replaceableListener leaves the socket's path alone when it is closed after another listener has
+// taken that over.
+type replaceableListener struct {
+	*net.UnixListener
+	path string
+	file fs.FileInfo
+	once sync.Once
+}
+
+func (l *replaceableListener) Close() (err error) {
+	l.once.Do(func() {
+		now, statErr := os.Lstat(l.path)
+		l.SetUnlinkOnClose(statErr == nil && os.SameFile(now, l.file))
+		err = l.UnixListener.Close()
+	})
+	return err
 }
 
 // Dial connects to a socket.

@@ -69,6 +69,9 @@ func (d *Driver) capture(ctx context.Context, id cluster.InstanceID, copies []vi
 		return err
 	}
 	defer done()
+	if len(copies) == 1 && copies[0].KeepMirror {
+		return d.captureMirrored(ctx, id, copies[0], o)
+	}
 	allow, err := d.excludeBackups(ctx, id, "a snapshot of the server was started")
 	if err != nil {
 		return err

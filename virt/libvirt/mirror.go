@@ -246,6 +246,11 @@ func (d *Driver) EndMirror(ctx context.Context, id cluster.InstanceID) error {
 	return nil
 }
 
+// EndDiskMirror implements virt.MirrorEnder.
+func (d *Driver) EndDiskMirror(ctx context.Context, id cluster.InstanceID, disk virt.DiskID) error {
+	return d.unmirror(ctx, id, disk)
+}
+
 func everyDisk(virt.DiskID) bool { return true }
 
 // unmirrorWithin is how long anybody waits for the end of one disk's mirror at a time. Who waits may hold up the start of other guests.

@@ -175,9 +175,11 @@ func (d *Driver) save(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	defer allow()
-	if err := d.endMirror(ctx, dom, everyDisk); err != nil {
+	saved, err := d.mirrorsForSave(ctx, dom)
+	if err != nil {
 		return err
 	}
+	defer saved()
 	err = d.slowly(ctx, "save domain", func(l *rpc.Libvirt) error {
 		return l.DomainManagedSave(dom, uint32(rpc.DomainSaveRunning)) // so that Start lets it go on, paused or not
 	})

@@ -47,8 +47,11 @@ func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, socke
 
 // onWithMirrors starts a domain that was just seen off. Somebody else may start it first, or let it go on: then it may have written before it was mirrored, and is left to run.
 func (d *Driver) onWithMirrors(ctx context.Context, id cluster.InstanceID, dom rpc.Domain, sockets map[virt.DiskID]string) error {
-	err := d.powerOn(ctx, id, rpc.DomainStartPaused)
-	if err == nil {
+	restores, err := d.hasSaved(ctx, dom)
+	if err != nil {
+		return err
+	}
+	if err = d.powerOn(ctx, id, rpc.DomainStartPaused); err == nil {
 		err = d.needPaused(ctx, dom)
 	}
 	if err == nil {
@@ -60,7 +63,7 @@ func (d *Driver) onWithMirrors(ctx context.Context, id cluster.InstanceID, dom r
 	if err == nil {
 		err = d.Unpause(ctx, id)
 	}
-	if err == nil || errors.Is(err, errIsOn) {
+	if err == nil || errors.Is(err, errIsOn) || restores { // Its memory is no longer on disk.
 		return err
 	}
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
@@ -102,4 +105,31 @@ func (d *Driver) mirrorOn(ctx context.Context, dom rpc.Domain, sockets map[virt.
 		case <-time.After(jobPoll):
 		}
 	}
+}
+
+// mirrorsForSave leaves a guest's mirrors running if they are in sync, so that QEMU disconnects them
+// cleanly when it has saved the memory. None of them ends until done is called. Mirrors that still
+// copy are ended, because QEMU aborts if one writes after it has deactivated the disks.
+func (d *Driver) mirrorsForSave(ctx context.Context, dom rpc.Domain) (done func(), err error) {
+	if d.cfg.mock() {
+		return func() {}, nil
+	}
+	if done, err = d.mirrorEnds.take(ctx, instanceID(dom.UUID)); err != nil {
+		return nil, err
+	}
+	jobs, err := d.mirrorJobs(ctx, dom)
+	copying := false
+	if err == nil && len(jobs) > 0 {
+		copying, err = d.marked(ctx, dom)
+	}
+	for _, j := range jobs {
+		copying = copying || j.Status != jobReady
+	}
+	if err == nil && !copying && len(jobs) > 0 {
+		return done, nil
+	}
+	if done(); err == nil {
+		err = d.endMirror(ctx, dom, everyDisk)
+	}
+	return func() {}, err
 }

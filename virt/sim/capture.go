@@ -104,7 +104,7 @@ func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce boo
 		}
 		from[i] = r.Storage.Volumes[n].Path
 	}
-	if !slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink }) {
+	if !slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink || c.KeepMirror }) {
 		if err := d.endMirror(id, &r); err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -49,6 +50,18 @@ func (d *Driver) wakeMirrors(id cluster.InstanceID) {
 	defer d.mu.Unlock()
 	r := d.records[id]
 	d.followMirrors(id, &r)
+}
+
+// EndDiskMirror implements virt.MirrorEnder.
+func (d *Driver) EndDiskMirror(ctx context.Context, id cluster.InstanceID, disk virt.DiskID) error {
+	return d.do(ctx, OpEndMirror, func() error {
+		r, ok := d.records[id]
+		if !ok {
+			return nil
+		}
+		r.unmirror(disk)
+		return d.put(id, r)
+	})
 }
 
 // unmirror ends the mirror of one disk.

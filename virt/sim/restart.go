@@ -91,6 +91,9 @@ func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, socke
 	if _, err := d.Mirrored(ctx, id); !errors.Is(err, virt.ErrNotRunning) {
 		return fmt.Errorf("start %s with its mirrors: %w", id, errors.Join(err, errors.New("the guest may already be running")))
 	}
+	d.mu.Lock()
+	restores := d.records[id].Saved
+	d.mu.Unlock()
 	err := d.start(ctx, id, true)
 	if err == nil {
 		err = d.Mirror(ctx, id, sockets)
@@ -107,7 +110,7 @@ func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, socke
 	if err == nil {
 		err = d.goOnPaused(ctx, id)
 	}
-	if errors.Is(err, errIsOn) {
+	if errors.Is(err, errIsOn) || err != nil && restores {
 		return fmt.Errorf("start %s with its mirrors: %w", id, err)
 	}
 	if err != nil {

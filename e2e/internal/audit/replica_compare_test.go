@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -84,6 +85,37 @@ func TestCompare_FindsAByteThatDiffers(t *testing.T) {
 	for _, w := range []Twin{volume, root} {
 		if err := w.Compare(t.Context(), a, b); err == nil {
 			t.Errorf("%s differs in a byte, and that is not found", w.Disk.File)
+		}
+	}
+}
+
+// A resynchronization skips a block that the guest wrote, or leaves a block of the old copy where the
+// guest's disk reads the base image. The checker finds both.
+func TestCompare_FindsASkippedBlockAndAStaleOne(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-io")
+	for name, tc := range map[string]struct {
+		disk, replica string
+		equal         bool
+	}{
+		"both have the block": {"write -P 7 64k 4k", "write -P 7 64k 4k", true},
+		"a skipped block":     {"write -P 7 64k 4k", "flush", false},
+		"a stale block":       {"flush", "write -P 9 128k 4k", false},
+		"an outdated block":   {"write -P 7 64k 4k", "write -P 9 64k 4k", false},
+	} {
+		a, b := &fakeHost{dir: t.TempDir()}, &fakeHost{dir: t.TempDir()}
+		root := Twin{Disk: Spot{"a", "instances/i/disk.root"}, Copy: Spot{"b", "instances/i/disk.root"}, Overlay: true}
+		for h, write := range map[*fakeHost]string{a: tc.disk, b: tc.replica} {
+			h.has(t, "base/image", root.Disk.File)
+			const script = `truncate -s 1M base/image && qemu-img create -q -f qcow2 -F raw -b "$PWD/base/image" "$0" &&
+				qemu-io -c "$1" "$0" && qemu-img rebase -u -F raw -b /data/base/image "$0"`
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", script, root.Disk.File, write)
+			cmd.Dir = filepath.Join(h.dir, h.DataDir())
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+		}
+		if err := root.Compare(t.Context(), a, b); tc.equal != (err == nil) || err != nil && !strings.Contains(err.Error(), "mismatch") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

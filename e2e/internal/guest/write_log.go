@@ -13,6 +13,9 @@ import (
 type WriteLog struct {
 	boots  map[string]*heard // by the name of the boot
 	alarms map[string]bool
+
+	rolledBack bool
+	floor      int // what the disk had at least when the oldest snapshot was taken that it was rolled back to
 }
 
 // heard is what is known of one boot.
@@ -102,6 +105,7 @@ func (t *WriteLog) Violations() []string {
 		for _, earlier := range inRow[:i] {
 			switch {
 			case earlier.Number == 0 || earlier.count == 0: // its beginning was not heard, or it wrote nothing
+			case t.rolledBack && later.Found >= t.floor:
 			case earlier.Number == later.Number && later.count > 0:
 				all = append(all, fmt.Sprintf("boots %s on %s and %s on %s are both number %d, and wrote up to %d and %d",
 					earlier.ID, earlier.where, later.ID, later.where, later.Number, earlier.count, later.count))

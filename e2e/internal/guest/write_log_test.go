@@ -81,3 +81,15 @@ func TestTales_KnowAVolumeWhoeverHasIt(t *testing.T) {
 		t.Errorf("there are %v", heard.Counts())
 	}
 }
+
+// After a rollback a guest may miss what it wrote since the snapshot, and nothing from before.
+func TestWriteLogs_ARollbackKeepsWhatItsSnapshotHad(t *testing.T) {
+	for found, faults := range map[int]int{5: 0, 7: 0, 4: 1} {
+		var heard WriteLogs
+		heard.RollBack("guest", 5)
+		heard.Hear("guest", "node1", tells(1, 0, "0000aaaa", 9)+tells(2, found, "0000bbbb", 12))
+		if got := heard.Violations("guest"); len(got) != faults {
+			t.Errorf("it found %d: %q", found, got)
+		}
+	}
+}

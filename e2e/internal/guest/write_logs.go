@@ -52,3 +52,14 @@ func (t *WriteLogs) Violations(of string) []string {
 	}
 	return nil
 }
+
+// RollBack notes that a disk may be rolled back to a snapshot that has at least the records up to
+// floor. From then on a boot only has to find those.
+func (t *WriteLogs) RollBack(of string, floor int) {
+	t.Hear(of, "", "")
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if one := t.all[of]; !one.rolledBack {
+		one.rolledBack, one.floor = true, floor
+	}
+}
