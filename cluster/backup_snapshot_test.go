@@ -95,6 +95,18 @@ func TestRollBackServer_SwitchesOnlyToCompleteData(t *testing.T) {
 	}
 }
 
+// A rollback is refused after a volume of the snapshot was detached, and leaves the server alone.
+func TestRollBackServer_NeedsTheVolumesOfItsSnapshot(t *testing.T) {
+	w := backedUpServer(t)
+	w.takeServerSnapshot("a", "s")
+	w.do(&DetachVolume{Volume: "v", Instance: "a"})
+	w.do(&ReportVolumes{Node: first, Attachments: []AttachmentReport{{Volume: "v", Instance: "a", Epoch: w.instance("a").Epoch, Detached: true}}})
+	before := w.instance("a")
+	if w.refuse(&RollBackServer{ID: "r", Snapshot: "s"}, Conflict, "was detached or deleted"); w.instance("a") != before {
+		t.Errorf("the server has become %+v", w.instance("a"))
+	}
+}
+
 // The deletion of a server deletes its snapshots, and fails a clone that still reads one.
 func TestServerSnapshot_IsDeletedWithItsServer(t *testing.T) {
 	w := backedUpServer(t)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -209,12 +211,25 @@ func attachesAndDetaches(l *harness.Guest) {
 }
 
 func restartsDaemon(l *harness.Guest, n *cloud.Node) {
-	before := l.Report()
+	before, home := l.Report(), l.Node(l.Host).Host
+	path, err := home.Path(filepath.Join(home.DataDir(), "instances", l.ID, "console.log"))
+	l.Must(err)
+	count := func() int {
+		text, err := os.ReadFile(path)
+		l.Must(err)
+		return guest.ReadConsole(string(text)).Count
+	}
 	l.Must(n.Daemon.Stop(time.Minute))
-	l.KeepsRunning(before) // Its writes do not wait for the daemon.
+	stopped := count()
+	l.Eventually("its writes do not wait for the daemon", 5*time.Second, func() error {
+		if now := count(); now < stopped+3 {
+			return fmt.Errorf("it has counted from %d to %d", stopped, now)
+		}
+		return nil
+	})
 	l.Must(n.StartDaemon())
 	l.Must(n.WaitReady(l.Ctx))
-	l.KeepsRunning(l.Report())
+	l.KeepsRunning(before)
 }
 
 func savesImage(l *harness.Guest) {

@@ -49,6 +49,10 @@ func TestFirmware_FollowsTheServer(t *testing.T) {
 		g.protect(harness.Object{"kilonova:ha": "True", "kilonova:replicas": "2"})
 		g.failOver()
 	})
+	g.step("it is rolled back, and is protected again", func() {
+		g.rollBack()
+		g.AwaitReplica("")
+	})
 	g.step("it is deleted", func() {
 		g.Release()
 		for _, n := range g.Nodes {
@@ -107,6 +111,7 @@ func TestFirmware_FollowsAServerOnASharedVolume(t *testing.T) {
 	root := s.MakeVolume("root", harness.Object{"volume_type": "shared", "imageRef": uefiImage(s, harness.Object{"hw_tpm_version": "2.0"})})
 	g := bootUEFI(s, harness.Object{"imageRef": "", "block_device_mapping_v2": []harness.Disk{harness.Root("volume", root, true)}})
 	g.step("it is shelved and unshelved", g.shelveAndUnshelve)
+	g.step("it is rolled back", g.rollBack)
 	g.step("it fails over", func() {
 		g.protect(harness.Object{"kilonova:ha": "true"})
 		g.failOver()
@@ -231,6 +236,18 @@ func (g *uefiGuest) shelveAndUnshelve() {
 	g.do("shelve", nil, "SHELVED_OFFLOADED")
 	g.awaitNoTPM(host)
 	g.do("unshelve", nil, "ACTIVE")
+	g.counts()
+}
+
+// rollBack takes a snapshot, has the guest count, and returns to the counts of the snapshot.
+func (g *uefiGuest) rollBack() {
+	variable, tpm := g.variable, g.tpm
+	g.Kilonova(g.Via, "snapshot", "create", g.ID, "before")
+	g.pressKey()
+	g.pressKey()
+	g.Kilonova(g.Via, "snapshot", "rollback", g.ID, "before")
+	g.AwaitStatus("ACTIVE")
+	g.variable, g.tpm = variable, tpm
 	g.counts()
 }
 

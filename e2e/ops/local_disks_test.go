@@ -103,6 +103,9 @@ func checkAgent(l *harness.Guest) {
 	l.AwaitImage(image, "active")
 	l.WaitConsole(l.Via, l.ID, `(?s)AGENT froze status=0.*AGENT thawed status=0`, harness.ActLimit)
 	l.AwaitStatus("ACTIVE")
+	l.Kilonova(l.Via, "snapshot", "create", l.ID, "frozen")
+	l.WaitConsole(l.Via, l.ID, `(?s)(AGENT froze status=0.*AGENT thawed status=0.*){2}`, harness.ActLimit)
+	l.Kilonova(l.Via, "snapshot", "delete", l.ID, "frozen")
 	l.KeepsRunning(before)
 }
 
