@@ -5,14 +5,11 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
-	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -371,32 +368,4 @@ func (v domainView) agent() bool {
 		}
 	}
 	return false
-}
-
-// moveFile gives a file its final name, over a file that is there, and copies it when that is on another file system.
-func moveFile(ctx context.Context, from, to string) error {
-	if err := os.Chown(from, os.Geteuid(), os.Getegid()); err != nil { // QEMU's user wrote it
-		return err
-	}
-	err := os.Rename(from, to)
-	if !errors.Is(err, unix.EXDEV) {
-		return err
-	}
-	if err := removeFile(to); err != nil {
-		return err
-	}
-	f, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	extents, err := disk.Extents(f)
-	if err != nil {
-		return err
-	}
-	size, err := f.Seek(0, io.SeekEnd)
-	if err != nil {
-		return err
-	}
-	return disk.WriteSparse(ctx, to, size, f, extents, nil)
 }

@@ -1,8 +1,9 @@
-package mirror
+package node
 
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 )
 
@@ -33,7 +35,7 @@ func TestRelay_BridgesTwoDaemons(t *testing.T) {
 	ready, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		(&Relay{Peers: echoPeers{}, Sockets: sockets, Log: quiet}).Run(t.Context(), []RelayedDisk{{Socket: path}}, func() { close(ready) })
+		(&mirror.Relay{Peers: echoPeers{}, Sockets: sockets, Log: slog.New(slog.DiscardHandler)}).Run(t.Context(), []mirror.RelayedDisk{{Socket: path}}, func() { close(ready) })
 	}()
 	<-ready
 	first.Close()
