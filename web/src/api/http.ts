@@ -22,6 +22,7 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly headers?: Headers,
   ) {
     super(message);
   }
@@ -82,7 +83,8 @@ export async function send(method: string, path: string, options: RequestOptions
     throw options.signal?.aborted ? error : unreachable();
   }
   if (!response.ok) {
-    throw new ApiError(response.status, errorMessage(response.status, await response.text().catch(() => "")));
+    const message = errorMessage(response.status, await response.text().catch(() => ""));
+    throw new ApiError(response.status, message, response.headers);
   }
   return response;
 }

@@ -1,5 +1,5 @@
-import { Button, Dialog, Form, Notice, TextField } from "../components";
-import { loginWithPassword } from "./login";
+import { Button, Dialog, Notice, TextField } from "../components";
+import { PasswordForm } from "./PasswordForm";
 import { revoke, unrevoked } from "./revocation";
 import { logout, type Session } from "./session";
 import { SsoButtons } from "./sso";
@@ -13,12 +13,7 @@ export function LoginPage() {
       </h1>
       <FailedRevocation />
       <div className="panel">
-        <Form
-          submitLabel="Log in"
-          onSubmit={(v) =>
-            loginWithPassword(v.text("user"), v.raw("password"), v.text("domain") || "Default")
-          }
-        >
+        <PasswordForm who={(v) => ({ name: v.text("user"), domain: v.text("domain") || "Default" })}>
           <TextField
             label="User name"
             name="user"
@@ -38,7 +33,7 @@ export function LoginPage() {
             <summary>Domain</summary>
             <TextField label="Domain" name="domain" defaultValue="Default" />
           </details>
-        </Form>
+        </PasswordForm>
         <SsoButtons />
       </div>
       <p className="muted">
@@ -80,11 +75,7 @@ export function LoginAgain({ session }: { session: Session }) {
           <div className="form-buttons">{logOut}</div>
         </>
       ) : (
-        <Form
-          submitLabel="Log in"
-          onSubmit={(v) => loginWithPassword(name, v.raw("password"), domain.name)}
-          secondary={logOut}
-        >
+        <PasswordForm who={() => ({ name, domain: domain.name })} secondary={logOut}>
           <TextField label="User name" name="user" value={name} autoComplete="username" readOnly />
           <TextField
             label="Password"
@@ -94,7 +85,7 @@ export function LoginAgain({ session }: { session: Session }) {
             required
             autoFocus
           />
-        </Form>
+        </PasswordForm>
       )}
     </Dialog>
   );

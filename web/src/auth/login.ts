@@ -41,14 +41,28 @@ export async function loginWithToken(unscopedToken: string, provider?: string): 
   await enterProject(unscopedToken, project.id, provider);
 }
 
-export async function loginWithPassword(name: string, password: string, domain: string): Promise<void> {
-  const user = { name, password, domain: { name: domain } };
+/** The password is right, and the user also has a second factor. */
+export class PasscodeRequired extends Error {}
+
+export async function loginWithPassword(
+  name: string,
+  password: string,
+  domain: string,
+  passcode?: string,
+): Promise<void> {
+  const user = { name, domain: { name: domain } };
+  const methods = {
+    password: { user: { ...user, password } },
+    ...(passcode && { totp: { user: { ...user, passcode } } }),
+  };
   const { token } = await issueToken({
-    identity: { methods: ["password"], password: { user } },
+    identity: { methods: Object.keys(methods), ...methods },
     scope: "unscoped",
   }).catch((error: unknown) => {
-    const refused = error instanceof ApiError && error.status === 401;
-    throw refused ? new Error("The user name or the password is wrong.") : error;
+    if (!(error instanceof ApiError) || error.status !== 401) throw error;
+    if (passcode) throw new Error("The passcode or the password is wrong. Each passcode works only once.");
+    if (error.headers?.has("Openstack-Auth-Receipt")) throw new PasscodeRequired();
+    throw new Error("The user name or the password is wrong.");
   });
   await loginWithToken(token);
 }

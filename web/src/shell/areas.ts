@@ -6,6 +6,7 @@
 
 import { lazyPage, type LazyPage } from "./lazyPage";
 
+const Aggregates = lazyPage(() => import("../pages/aggregates/Aggregates"));
 const Backups = lazyPage(() => import("../pages/backups/Backups"));
 const Flavors = lazyPage(() => import("../pages/compute/Flavors"));
 const KeyPairs = lazyPage(() => import("../pages/compute/KeyPairs"));
@@ -13,6 +14,7 @@ const ServerGroups = lazyPage(() => import("../pages/compute/ServerGroups"));
 const Events = lazyPage(() => import("../pages/events/Events"));
 const Hosts = lazyPage(() => import("../pages/hosts/Hosts"));
 const Account = lazyPage(() => import("../pages/identity/Account"));
+const Groups = lazyPage(() => import("../pages/identity/Groups"));
 const Projects = lazyPage(() => import("../pages/identity/Projects"));
 const Users = lazyPage(() => import("../pages/identity/Users"));
 const Images = lazyPage(() => import("../pages/images/Images"));
@@ -25,6 +27,8 @@ const Overview = lazyPage(() => import("../pages/overview/Overview"));
 const Servers = lazyPage(() => import("../pages/servers/Servers"));
 const Settings = lazyPage(() => import("../pages/settings/Settings"));
 const Start = lazyPage(() => import("../pages/start/Start"));
+const Storage = lazyPage(() => import("../pages/storage/Storage"));
+const VolumeGroups = lazyPage(() => import("../pages/storage/VolumeGroups"));
 const Snapshots = lazyPage(() => import("../pages/volumes/Snapshots"));
 const Volumes = lazyPage(() => import("../pages/volumes/Volumes"));
 
@@ -48,6 +52,7 @@ export const areas: Area[] = [
   { path: "server-groups", label: "Server groups", group: "Compute", page: ServerGroups },
   { path: "images", label: "Images", group: "Storage", page: Images },
   { path: "volumes", label: "Volumes", group: "Storage", page: Volumes },
+  { path: "volume-groups", label: "Volume groups", group: "Storage", page: VolumeGroups },
   { path: "snapshots", label: "Snapshots", group: "Storage", page: Snapshots },
   { path: "backups", label: "Backups", group: "Storage", page: Backups },
   { path: "networks", label: "Networks", group: "Network", page: Networks },
@@ -56,7 +61,10 @@ export const areas: Area[] = [
   { path: "security-groups", label: "Security groups", group: "Network", page: SecurityGroups },
   { path: "load-balancers", label: "Load balancers", group: "Network", page: LoadBalancers },
   { path: "hosts", label: "Hosts", group: "Cluster", adminOnly: true, page: Hosts },
+  { path: "aggregates", label: "Aggregates and zones", group: "Cluster", adminOnly: true, page: Aggregates },
+  { path: "storage", label: "Storage", group: "Cluster", adminOnly: true, page: Storage },
   { path: "projects", label: "Projects", group: "Cluster", adminOnly: true, page: Projects },
   { path: "users", label: "Users", group: "Cluster", adminOnly: true, page: Users },
+  { path: "groups", label: "User groups", group: "Cluster", adminOnly: true, page: Groups },
   { path: "settings", label: "Settings", group: "Cluster", adminOnly: true, page: Settings },
 ];

@@ -26,6 +26,7 @@ import { ServerField, TargetField } from "./fields";
 function sourcesOf(schedule: Schedule, servers?: ApiObject[]): string {
   if (schedule.server) return `server ${nameOf(lookUp(servers, schedule.server))}`;
   if (schedule.tag) return `servers with the tag ${printable(schedule.tag)}`;
+  if (schedule.all_projects) return "all projects";
   return schedule.cluster ? "the cluster's state" : "the whole project";
 }
 
@@ -132,7 +133,12 @@ function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
             { value: "project", label: "The project's servers and detached volumes" },
             { value: "tag", label: "The servers with a tag" },
             { value: "server", label: "One server" },
-            ...(isAdmin ? [{ value: "cluster", label: "The cluster's state" }] : []),
+            ...(isAdmin
+              ? [
+                  { value: "all_projects", label: "All projects, including future ones" },
+                  { value: "cluster", label: "The cluster's state" },
+                ]
+              : []),
           ]}
         />
       )}
@@ -142,8 +148,8 @@ function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
         label="When"
         name="schedule"
         required
-        defaultValue={schedule?.schedule ?? "daily"}
-        hint="A time such as 02:30, hourly, daily, weekly, or five cron fields such as 30 2 * * *"
+        defaultValue={schedule?.schedule ?? "02:30"}
+        hint="A time such as 02:30 or sun 02:30; hourly, daily or weekly; or five cron fields"
       />
       <TextField
         label="Time zone"

@@ -1,4 +1,5 @@
-import { ApiError, send } from "../../api/client";
+import { api, ApiError, cluster, send } from "../../api/client";
+import type { Reply } from "../../api/schemas";
 import { loginWithPassword } from "../../auth/login";
 import { useSession } from "../../auth/session";
 import {
@@ -7,6 +8,7 @@ import {
   FormDialog,
   openDialog,
   Page,
+  perform,
   Properties,
   Section,
   TextField,
@@ -16,9 +18,10 @@ import { cloudsYaml } from "./clouds";
 import { Credentials } from "./Credentials";
 import { routeOf } from "./directory";
 import { newPassword, NewPasswordFields } from "./password";
+import { SecondFactor } from "./SecondFactor";
 
 function ChangePasswordDialog() {
-  const { user } = useSession();
+  const { user, token } = useSession();
   return (
     <FormDialog
       title="Change password"
@@ -28,11 +31,15 @@ function ChangePasswordDialog() {
         const password = newPassword(values);
         const body = { user: { original_password: values.raw("current"), password } };
         // The old password authorizes this request, so a 401 does not mean that the login has expired.
-        await send("POST", `${routeOf("user", user.id)}/password`, { body }).catch((error: unknown) => {
-          throw error instanceof ApiError && error.status === 401
-            ? new Error("The current password is wrong.")
-            : error;
-        });
+        // A user who has a second factor also needs the token.
+        const headers = { "X-Auth-Token": token };
+        await send("POST", `${routeOf("user", user.id)}/password`, { body, headers }).catch(
+          (error: unknown) => {
+            throw error instanceof ApiError && error.status === 401
+              ? new Error("The current password is wrong.")
+              : error;
+          },
+        );
         // The change has revoked the tokens. If this login fails, the next request asks for another.
         await loginWithPassword(user.name, password, user.domain.name).catch(() => undefined);
       }}
@@ -50,47 +57,69 @@ function ChangePasswordDialog() {
   );
 }
 
+async function downloadCa() {
+  const { ca } = await api.get<Reply<"getCa">>(`${cluster}/ca`);
+  const href = `data:application/x-pem-file,${encodeURIComponent(ca)}`;
+  Object.assign(document.createElement("a"), { href, download: "ca.pem" }).click();
+}
+
 export default function Account() {
   const { user, project, roles, provider } = useSession();
   const auth = { username: user.name, user_domain_name: user.domain.name, project_id: project.id };
   return (
     <Page title="Account">
       <div className="columns" style={{ ["--column" as string]: "420px" }}>
+        <div className="stack">
+          <Section
+            boxed
+            title="Login"
+            actions={
+              !provider && (
+                <Button small onClick={() => openDialog(<ChangePasswordDialog />)}>
+                  Change password
+                </Button>
+              )
+            }
+          >
+            <Properties
+              items={[
+                ["User", nameOf(user)],
+                ["User ID", <code>{user.id}</code>],
+                ["Domain", nameOf(user.domain)],
+                !!provider && ["Single sign-on", printable(provider)],
+                ["Project", nameOf(project)],
+                ["Project ID", <code>{project.id}</code>],
+                ["Roles", printable(roles.toSorted().join(", "))],
+              ]}
+            />
+          </Section>
+          {!provider && <SecondFactor />}
+        </div>
         <Section
           boxed
-          title="Login"
+          title="Command line"
           actions={
-            !provider && (
-              <Button small onClick={() => openDialog(<ChangePasswordDialog />)}>
-                Change password
-              </Button>
-            )
+            <Button small onClick={() => perform(downloadCa)}>
+              Download the CA
+            </Button>
           }
         >
-          <Properties
-            items={[
-              ["User", nameOf(user)],
-              ["User ID", <code>{user.id}</code>],
-              ["Domain", nameOf(user.domain)],
-              !!provider && ["Single sign-on", printable(provider)],
-              ["Project", nameOf(project)],
-              ["Project ID", <code>{project.id}</code>],
-              ["Roles", printable(roles.toSorted().join(", "))],
-            ]}
-          />
-        </Section>
-        <Section boxed title="Command line">
           {provider ? (
             <p>Create an application credential to get a clouds.yaml for the command line.</p>
           ) : (
             <>
               <p className="muted">
                 Save this as <code>~/.config/openstack/clouds.yaml</code>. Set <code>OS_CLOUD=kilonova</code>,
-                and put your password in <code>OS_PASSWORD</code>.
+                and put your password in <code>OS_PASSWORD</code>. With a second factor, create an application
+                credential instead.
               </p>
               <CopyBlock label="clouds.yaml" text={cloudsYaml("password", auth)} />
             </>
           )}
+          <p className="muted">
+            Unless the API has a certificate from another CA, download <code>ca.pem</code> and name it in{" "}
+            <code>cacert</code>.
+          </p>
         </Section>
       </div>
       <Credentials />

@@ -15,9 +15,18 @@ import {
   Section,
   SelectField,
   Table,
+  type FormValues,
 } from "../../components";
 import { nameOf } from "../../format";
-import { byName, qualifiedName, routeOf, useDomains, type Assignment, type User } from "./directory";
+import {
+  byName,
+  qualifiedName,
+  routeOf,
+  useDomains,
+  type Assignment,
+  type Entry,
+  type Kind,
+} from "./directory";
 
 interface Member extends Named {
   kind: "user" | "group";
@@ -43,7 +52,7 @@ function membersOf(assignments: Assignment[]): Member[] {
 }
 
 /** Grants before it revokes, so that a failure in between locks nobody out. */
-async function setRoles(projectId: string, member: Omit<Member, "name">, wanted: string[]) {
+export async function setRoles(projectId: string, member: Omit<Member, "name">, wanted: string[]) {
   const path = `${routeOf("project", projectId)}/${member.kind}s/${encodeURIComponent(member.id)}/roles`;
   const held = member.roles.map((role) => role.id);
   for (const id of wanted) if (!held.includes(id)) await api.put(`${path}/${id}`);
@@ -60,20 +69,21 @@ function OwnRolesWarning({ projectId, member }: { projectId: string; member?: Me
   );
 }
 
-function UserField({ except }: { except: Member[] }) {
+/** Chooses a user, a group or a project, in the field that is named after its kind. */
+export function EntryField({ kind, except }: { kind: Kind; except: { id: string }[] }) {
   const domains = useDomains();
   return (
-    <Loaded query={useList<User>(`${identity}/users`, "users", { every: poll.slow })}>
-      {(users) => (
+    <Loaded query={useList<Entry>(`${identity}/${kind}s`, `${kind}s`, { every: poll.slow })}>
+      {(entries) => (
         <SelectField
-          name="user"
-          label="User"
+          name={kind}
+          label={{ user: "User", group: "Group", project: "Project" }[kind]}
           required
           options={[
-            { value: "", label: "Choose a user" },
-            ...byName(users)
-              .filter((user) => !except.some((member) => member.id === user.id))
-              .map((user) => ({ value: user.id, label: qualifiedName(user, domains) })),
+            { value: "", label: `Choose a ${kind}` },
+            ...byName(entries)
+              .filter((entry) => !except.some(({ id }) => id === entry.id))
+              .map((entry) => ({ value: entry.id, label: qualifiedName(entry, domains) })),
           ]}
         />
       )}
@@ -81,49 +91,57 @@ function UserField({ except }: { except: Member[] }) {
   );
 }
 
-/** Changes the roles of the given member, or adds a user who is not among the members. */
-function RolesDialog({
-  projectId,
-  members,
-  member,
-}: {
+/** Chooses roles. Without any that are held, it suggests the role member. */
+export function RoleFields({ held }: { held?: Named[] }) {
+  return (
+    <Loaded query={useList<Named>(`${identity}/roles`, "roles", { every: poll.slow })}>
+      {(roles) => (
+        <FieldGroup label="Roles">
+          {/* A role of a domain is not in the list, but a member that has one must keep it. */}
+          {byName([...roles, ...(held ?? []).filter((h) => !roles.some((role) => role.id === h.id))]).map(
+            (role) => (
+              <CheckField
+                key={role.id}
+                name="role"
+                value={role.id}
+                label={nameOf(role)}
+                hint={roleHints[role.name]}
+                defaultChecked={held ? held.some((h) => h.id === role.id) : role.name === "member"}
+              />
+            ),
+          )}
+        </FieldGroup>
+      )}
+    </Loaded>
+  );
+}
+
+/** Returns the IDs from RoleFields, and throws if there are none. */
+export function chosenRoles(values: FormValues): string[] {
+  if (values.all("role").length === 0) throw new Error("Choose at least one role.");
+  return values.all("role");
+}
+
+interface RolesDialogProps {
   projectId: string;
   members: Member[];
   member?: Member;
-}) {
-  const query = useList<Named>(`${identity}/roles`, "roles", { every: poll.slow });
-  const held = member?.roles ?? [];
+  kind: Member["kind"];
+}
+
+/** Changes the roles of the given member, or adds a user or a group that is not among the members. */
+function RolesDialog({ projectId, members, member, kind }: RolesDialogProps) {
   return (
     <FormDialog
-      title={member ? `Roles of ${nameOf(member)}` : "Add a member"}
+      title={member ? `Roles of ${nameOf(member)}` : kind === "user" ? "Add a member" : "Add a group"}
       submitLabel={member ? "Save" : "Add"}
-      onSubmit={async (values) => {
-        const wanted = values.all("role");
-        if (wanted.length === 0) throw new Error("Choose at least one role.");
-        await setRoles(projectId, member ?? { id: values.text("user"), kind: "user", roles: [] }, wanted);
-      }}
+      onSubmit={async (values) =>
+        setRoles(projectId, member ?? { id: values.text(kind), kind, roles: [] }, chosenRoles(values))
+      }
     >
       <OwnRolesWarning projectId={projectId} member={member} />
-      {!member && <UserField except={members} />}
-      <Loaded query={query}>
-        {(roles) => (
-          <FieldGroup label="Roles">
-            {/* A role of a domain is not in the list, but a member that has one must keep it. */}
-            {byName([...roles, ...held.filter((h) => !roles.some((role) => role.id === h.id))]).map(
-              (role) => (
-                <CheckField
-                  key={role.id}
-                  name="role"
-                  value={role.id}
-                  label={nameOf(role)}
-                  hint={roleHints[role.name]}
-                  defaultChecked={member ? held.some((h) => h.id === role.id) : role.name === "member"}
-                />
-              ),
-            )}
-          </FieldGroup>
-        )}
-      </Loaded>
+      {!member && <EntryField kind={kind} except={members} />}
+      <RoleFields held={member?.roles} />
     </FormDialog>
   );
 }
@@ -135,8 +153,8 @@ export function Members({ projectId }: { projectId: string }) {
   });
   const query = useList<Assignment>(path, "role_assignments");
   const members = membersOf(query.data ?? []);
-  const edit = (member?: Member) =>
-    openDialog(<RolesDialog projectId={projectId} members={members} member={member} />);
+  const edit = (kind: Member["kind"], member?: Member) =>
+    openDialog(<RolesDialog projectId={projectId} members={members} member={member} kind={kind} />);
   const remove = (member: Member) =>
     openDialog(
       <FormDialog
@@ -155,9 +173,12 @@ export function Members({ projectId }: { projectId: string }) {
     <Section
       title="Members"
       actions={
-        <Button variant="primary" onClick={() => edit()}>
-          Add a member
-        </Button>
+        <>
+          <Button onClick={() => edit("group")}>Add a group</Button>
+          <Button variant="primary" onClick={() => edit("user")}>
+            Add a member
+          </Button>
+        </>
       }
     >
       <Loaded query={query}>
@@ -178,7 +199,7 @@ export function Members({ projectId }: { projectId: string }) {
               { title: "Roles", cell: (member) => byName(member.roles).map(nameOf).join(", ") },
             ]}
             actions={(member) => [
-              { label: "Change roles", run: () => edit(member) },
+              { label: "Change roles", run: () => edit(member.kind, member) },
               { label: "Remove", danger: true, run: () => remove(member) },
             ]}
           />

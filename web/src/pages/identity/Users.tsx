@@ -1,8 +1,9 @@
 import { Link } from "react-router";
-import { api, identity } from "../../api/client";
+import { api, cluster, identity } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import { useSession, type Named } from "../../auth/session";
 import {
+  Badge,
   Button,
   confirmDelete,
   FormDialog,
@@ -13,11 +14,13 @@ import {
   TextField,
   type Actions,
 } from "../../components";
+import { confirmAction } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import {
   byName,
   DomainField,
   EnabledBadge,
+  hasSecondFactor,
   qualifiedName,
   routeOf,
   toggleAction,
@@ -79,6 +82,13 @@ function userActions(user: User, self: boolean): Actions {
   return [
     { label: "Edit", run: () => openDialog(<UserDialog user={user} />) },
     !user.federated && { label: "Set password", run: () => openDialog(<PasswordDialog user={user} />) },
+    hasSecondFactor(user) &&
+      confirmAction(
+        "Reset second factor",
+        "Reset second factor",
+        `${nameOf(user)} can then log in with the password alone. Make sure that the request came from them.`,
+        () => api.post(`${cluster}/users/${user.id}/reset-totp`),
+      ),
     {
       ...toggleAction("user", user, "They cannot log in or use their credentials until they are enabled."),
       disabled,
@@ -141,7 +151,7 @@ export default function Users() {
   return (
     <Page
       title="Users"
-      description="Users get their roles on the page of each project."
+      description="Users get their roles on the page of each project, or through a group."
       actions={
         <Button variant="primary" onClick={() => openDialog(<UserDialog />)}>
           Create a user
@@ -159,6 +169,13 @@ export default function Users() {
             columns={[
               { title: "Name", cell: (user) => qualifiedName(user, domains) },
               { title: "State", cell: (user) => <EnabledBadge entry={user} /> },
+              {
+                title: "Second factor",
+                optional: true,
+                cell: (user) =>
+                  !user.federated &&
+                  (hasSecondFactor(user) ? <Badge tone="good">on</Badge> : <Badge>off</Badge>),
+              },
               {
                 title: "Projects",
                 optional: true,

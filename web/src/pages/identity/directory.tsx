@@ -25,16 +25,23 @@ export interface User extends Entry {
   email?: string | null;
   /** Only users of an identity provider have this. They cannot have a password. */
   federated?: { idp_id: string }[];
+  options: { multi_factor_auth_enabled?: boolean; multi_factor_auth_rules?: string[][] };
+}
+
+export function hasSecondFactor({ options }: User): boolean {
+  const rules = options.multi_factor_auth_enabled === false ? [] : (options.multi_factor_auth_rules ?? []);
+  const withPassword = rules.filter((rule) => rule.includes("password"));
+  return withPassword.length > 0 && withPassword.every((rule) => rule.includes("totp"));
 }
 
 export interface Assignment {
   user?: Named;
   group?: Named;
   role: Named;
-  scope: { project?: Named; "OS-INHERIT:inherited_to"?: string };
+  scope: { project?: Named; domain?: Named; "OS-INHERIT:inherited_to"?: string };
 }
 
-type Kind = "project" | "user";
+export type Kind = "project" | "user" | "group";
 
 export const routeOf = (kind: Kind, id: string) => `${identity}/${kind}s/${encodeURIComponent(id)}`;
 
@@ -45,7 +52,7 @@ export const useDomains = () =>
   useList<Named>(`${identity}/domains`, "domains", { every: poll.slow }).data ?? [];
 
 /** Names an entry, with its domain if there are several, because names are unique only within one. */
-export function qualifiedName(entry: Entry, domains: Named[]): string {
+export function qualifiedName(entry: Omit<Entry, "enabled">, domains: Named[]): string {
   const domain = domains.length > 1 && domains.find((d) => d.id === entry.domain_id);
   return domain ? `${nameOf(entry)} (${nameOf(domain)})` : nameOf(entry);
 }

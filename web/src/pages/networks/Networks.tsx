@@ -7,6 +7,7 @@ import { subnetsOf, useNetworking, type Network } from "./model";
 import { CreateNetworkDialog, ProviderNetworkDialog } from "./networkDialogs";
 import { NetworkPage, NetworkBadges, useNetworkActions } from "./NetworkPage";
 import { Topology } from "./Topology";
+import { TraceButton } from "./TraceDialog";
 
 export default function Networks() {
   return (
@@ -28,6 +29,7 @@ function NetworkList() {
       actions={
         <>
           {scope.toggle}
+          <TraceButton />
           {isAdmin && <DialogButton dialog={<ProviderNetworkDialog />}>Create provider network</DialogButton>}
           <DialogButton variant="primary" dialog={<CreateNetworkDialog />}>
             Create network

@@ -36,6 +36,7 @@ import {
   type Rule,
   type SecurityGroup,
 } from "./securityRules";
+import { TraceButton } from "./TraceDialog";
 
 export default function SecurityGroups() {
   return (
@@ -86,6 +87,7 @@ function GroupList() {
       actions={
         <>
           {scope.toggle}
+          <TraceButton />
           <DialogButton variant="primary" dialog={<CreateGroupDialog />}>
             Create security group
           </DialogButton>

@@ -1,3 +1,4 @@
+import { useState } from "react";
 import { api, network } from "../../api/client";
 import { useList } from "../../api/query";
 import { useSession } from "../../auth/session";
@@ -11,7 +12,9 @@ import {
   type FormValues,
 } from "../../components";
 import { completeOrDelete } from "../../components/objects";
+import { nameOf } from "../../format";
 import { networksUrl, subnetsUrl, type Network, type Subnet } from "./model";
+import { freeRange, overlaps } from "./ranges";
 
 /** Reads the names that the hosts' provider bridges have. Only administrators can. */
 export function usePhysicalNetworks() {
@@ -48,8 +51,35 @@ function dnsServers(v: FormValues): string[] {
     .filter(Boolean);
 }
 
+/** Offers a range that neither a visible subnet nor the API's own address is in, unless the network exists outside. */
+function RangeField({ provider }: { provider?: boolean }) {
+  const { project } = useSession();
+  const subnets = useList<Subnet>(subnetsUrl, "subnets").data;
+  const [typed, setTyped] = useState<string>();
+  const offered =
+    subnets && !provider ? freeRange([`${location.hostname}/24`, ...subnets.map((s) => s.cidr)]) : "";
+  const clash = typed && subnets?.find((s) => s.project_id === project.id && overlaps(s.cidr, typed));
+  return (
+    <>
+      <TextField
+        label="Address range"
+        name="cidr"
+        required
+        value={typed ?? offered}
+        onChange={({ target }) => setTyped(target.value)}
+        hint="In CIDR notation, such as 10.10.0.0/24 or fd00:10::/64."
+      />
+      {clash && (
+        <Notice tone="warn">
+          This overlaps the subnet {nameOf(clash)} ({clash.cidr}). One router cannot connect both.
+        </Notice>
+      )}
+    </>
+  );
+}
+
 /** On a provider network, the gateway and the pool must fit the existing network, so they are not hidden. */
-function SubnetFields({ provider, range }: { provider?: boolean; range?: string }) {
+function SubnetFields({ provider }: { provider?: boolean }) {
   const further = (
     <div className="stack">
       <div className="field-row">
@@ -73,13 +103,7 @@ function SubnetFields({ provider, range }: { provider?: boolean; range?: string 
   );
   return (
     <>
-      <TextField
-        label="Address range"
-        name="cidr"
-        required
-        defaultValue={range}
-        hint="In CIDR notation, such as 10.10.0.0/24 or fd00:10::/64."
-      />
+      <RangeField provider={provider} />
       {provider ? (
         further
       ) : (
@@ -138,7 +162,7 @@ export function CreateNetworkDialog({ name }: { name?: string }) {
         it to others.
       </p>
       <TextField label="Name" name="name" required defaultValue={name} />
-      <SubnetFields range="10.10.0.0/24" />
+      <SubnetFields />
     </FormDialog>
   );
 }

@@ -1,0 +1,28 @@
+import { Route, Routes } from "react-router";
+import { Page, Tabs } from "../../components";
+import { AllVolumes } from "./AllVolumes";
+import { Capacity } from "./Capacity";
+import { CephPools } from "./CephPools";
+import { GroupTypes } from "./GroupTypes";
+import { VolumeTypes } from "./VolumeTypes";
+
+const tabs = [
+  { path: "", label: "Capacity", content: <Capacity /> },
+  { path: "/ceph", label: "Ceph", content: <CephPools /> },
+  { path: "/volumes", label: "All volumes", content: <AllVolumes /> },
+  { path: "/types", label: "Volume types", content: <VolumeTypes /> },
+  { path: "/group-types", label: "Group types", content: <GroupTypes /> },
+];
+
+export default function Storage() {
+  return (
+    <Page title="Storage" description="Where the disks of all projects are kept.">
+      <Tabs label="Storage" tabs={tabs.map(({ path, label }) => ({ label, to: `/storage${path}` }))} />
+      <Routes>
+        {tabs.map(({ path, content }) => (
+          <Route key={path} path={path || "/"} element={content} />
+        ))}
+      </Routes>
+    </Page>
+  );
+}
