@@ -92,6 +92,8 @@ func explain(err error) error {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted: %w", context.Canceled)
+	case errors.As(err, &answer) && answer.ResponseHeader.Get("Openstack-Auth-Receipt") != "":
+		return errors.New("the user has a second factor: set OS_PASSCODE, or use an application credential")
 	case errors.As(err, &answer):
 		return &apiError{status: answer.Actual, message: errorMessage(answer.Body, answer.Actual)}
 	case errors.As(err, &certificate):

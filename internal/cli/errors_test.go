@@ -55,6 +55,9 @@ func TestExplain_SaysWhatToDo(t *testing.T) {
 	for want, err := range map[string]error{
 		"create server web: No (the user, the password or the project is wrong":  doing("create server web", answer(401)),
 		"create server web: No (the outcome is unknown; run `kilonova node list": doing("create server web", answer(503)),
+		"log in: the user has a second factor": doing("log in", gophercloud.ErrUnexpectedResponseCode{
+			Actual: 401, ResponseHeader: map[string][]string{"Openstack-Auth-Receipt": {"kr1"}},
+		}),
 		"create server web: No": doing("create server web", answer(409)),
 		"stop it: interrupted":  doing("stop it", fmt.Errorf("send: %w", context.Canceled)),
 	} {
