@@ -23,6 +23,14 @@ export function count(n: number, singular: string, plural = `${singular}s`): str
   return `${n.toLocaleString("en")} ${n === 1 ? singular : plural}`;
 }
 
+/** Returns a length of time in its largest one or two units, such as "42 s", "5 min" or "3 d 4 h". */
+export function duration(seconds: number): string {
+  const [minutes, hours, days] = [60, 3600, 86400].map((unit) => Math.floor(seconds / unit));
+  if (days && hours) return `${days} d ${hours % 24} h`;
+  if (hours && minutes) return `${hours} h ${minutes % 60} min`;
+  return minutes ? `${minutes} min` : `${Math.floor(seconds)} s`;
+}
+
 /** Reads a time from the API. Nova and Cinder leave out the zone, which is UTC. */
 export function parseTime(text: string): Date {
   return new Date(/(Z|[+-]\d\d:\d\d)$/.test(text) ? text : `${text}Z`);

@@ -9,6 +9,7 @@ import "./styles/base.css";
 import "./styles/controls.css";
 import "./styles/content.css";
 import "./styles/shell.css";
+import "./styles/tools.css";
 
 applyTheme();
 

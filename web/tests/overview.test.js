@@ -136,7 +136,8 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
 
     await page.goto("/ui/events?result=failed");
     const refused = events(page).getByRole("row").filter({ hasText: "backend" });
-    await refused.getByRole("button", { name: "network.delete" }).click();
+    await refused.getByText("shop-member failed to delete network backend.").waitFor();
+    await refused.getByRole("button", { name: "Details" }).click();
     await page.getByRole("dialog").getByText(/^req-/).waitFor();
     await checkScreen(page, "event");
     await page.goto(`/ui/events?project=${data.project.id}`);

@@ -76,7 +76,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const page = await open(t, data.reader, "");
     await page.getByRole("link", { name: "web-1" }).waitFor();
     const main = page.getByRole("main");
-    assert.equal(await main.getByRole("button").or(main.getByRole("checkbox")).count(), 0);
+    assert.equal(await main.locator("tbody").getByRole("button").or(main.getByRole("checkbox")).count(), 0);
     assert.equal(await page.getByRole("link", { name: "Create server" }).count(), 0);
     await checkScreen(page, "servers-reader");
     await page.goto("/ui/servers/new");
@@ -89,7 +89,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const page = await open(t, data.member, "?name=bulk");
     await page.getByLabel("Select bulk-c").check();
     await page.getByLabel("Name").fill("bulk-");
-    await page.getByText("3 servers on this page").waitFor();
+    await page.getByText("3 servers").waitFor();
 
     await page.getByLabel("Select bulk-a").check();
     await page.getByLabel("Select bulk-b").check();
@@ -124,13 +124,13 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     await page.getByText("50 selected").waitFor();
     const first = await namesOn(page);
     await page.getByRole("button", { name: "Next page" }).click();
-    await page.getByText("10 servers on this page").waitFor();
+    await page.getByText("51–60 of 60 servers").waitFor();
     assert.equal(new Set([...first, ...(await namesOn(page))]).size, 60);
     assert.ok(await page.getByRole("button", { name: "Next page" }).isDisabled());
-    const poll = await page.waitForRequest(/servers\/detail/);
-    assert.match(poll.url(), /limit=51&marker=/);
+    const poll = await page.waitForRequest(/v1\/instances/);
+    assert.match(poll.url(), /offset=50&limit=50/);
     await page.getByRole("button", { name: "Previous page" }).click();
-    await page.getByText("50 servers on this page").waitFor();
+    await page.getByText("1–50 of 60 servers").waitFor();
     assert.deepEqual(await namesOn(page), first);
   });
 

@@ -3,6 +3,7 @@ import { refresh } from "../api/query";
 import { messageOf } from "../format";
 import { Button } from "./Button";
 import { Notice } from "./display";
+import { Message } from "./Message";
 
 /** The values of a form's fields, by their names. */
 export class FormValues {
@@ -99,7 +100,11 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
       onChange={(e) => onChange?.(new FormValues(e.currentTarget))}
     >
       {children}
-      {error && <Notice tone="bad">{error}</Notice>}
+      {error && (
+        <Notice tone="bad">
+          <Message text={error} />
+        </Notice>
+      )}
       <div className="form-buttons">
         {secondary}
         <Button type="submit" variant={danger ? "danger" : "primary"} disabled={disabled} aria-busy={busy}>

@@ -4,6 +4,7 @@ import { ApiError } from "../api/http";
 import { messageOf } from "../format";
 import { Button } from "./Button";
 import { Notice } from "./display";
+import { Message } from "./Message";
 
 interface LoadedProps<T> {
   query: Pick<UseQueryResult<T>, "data" | "error" | "dataUpdatedAt"> & { refetch: () => unknown };
@@ -30,7 +31,7 @@ export function Loaded<T>({ query, children }: LoadedProps<T>) {
             </Button>
           }
         >
-          {messageOf(error).replace(/\w$/, "$&.")}{" "}
+          <Message text={messageOf(error).replace(/\w$/, "$&.")} />{" "}
           {usable && `This is the state of ${new Date(query.dataUpdatedAt).toLocaleTimeString()}.`}
         </Notice>
       )}

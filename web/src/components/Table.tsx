@@ -38,6 +38,7 @@ function cellClass({ optional, numeric }: Pick<Column<never>, "optional" | "nume
 /** A column's heading. The first click sorts numbers from the largest, and everything else from A to Z. */
 function Heading<T>({ column, order }: { column: Column<T>; order: NonNullable<TableProps<T>["order"]> }) {
   const { title, numeric = false, sort } = column;
+  if (!title) return <td className="narrow" />;
   const current = order.value?.column === title ? order.value : undefined;
   const change = () => order.set({ column: title, descending: current ? !current.descending : numeric });
   return (
@@ -46,7 +47,7 @@ function Heading<T>({ column, order }: { column: Column<T>; order: NonNullable<T
       className={cellClass(column)}
       aria-sort={current && (current.descending ? "descending" : "ascending")}
     >
-      {sort === false || !title ? (
+      {sort === false ? (
         title
       ) : (
         <button type="button" onClick={change}>

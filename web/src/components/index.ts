@@ -6,5 +6,6 @@ export * from "./Form";
 export * from "./layout";
 export * from "./Loaded";
 export * from "./Menu";
+export * from "./Message";
 export * from "./Table";
 export * from "./Toast";

@@ -8,9 +8,12 @@ import { switchProject } from "../auth/login";
 import { logout, useSession, type Named } from "../auth/session";
 import { Button, DialogHost, Menu, Notice, Page, perform, Toasts } from "../components";
 import { nameOf } from "../format";
+import { IncidentBanner } from "../pages/incident/story";
 import { areas } from "./areas";
 import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
+import { SearchButton, SearchDialog } from "./Search";
+import { TaskPanel } from "./Tasks";
 import { applyTheme } from "./theme";
 
 const preloadAfterMs = 1000;
@@ -23,6 +26,7 @@ export function Shell() {
   useEffect(() => void scrollTo(0, 0), [pathname]);
   useEffect(() => {
     const pages = areas.filter((area) => isAdmin || !area.adminOnly).map((area) => area.page);
+    SearchDialog.preload();
     const timer = setTimeout(() => pages.forEach((page) => page.preload()), preloadAfterMs);
     return () => clearTimeout(timer);
   }, [isAdmin]);
@@ -45,11 +49,14 @@ export function Shell() {
           <img src="/ui/icon.svg" alt="" /> <span>Kilonova</span>
         </Link>
         <ProjectSwitch />
+        <SearchButton />
+        <TaskPanel />
         <UserMenu />
       </header>
       <Navigation open={navigationOpen} onNavigate={() => setNavigationOpen(false)} />
       <main ref={main} tabIndex={-1}>
         <Connection />
+        <IncidentBanner />
         <ErrorBoundary resetKey={pathname}>
           <Routes>
             {areas.map(({ path, adminOnly, page: Content }) => (

@@ -13,6 +13,7 @@ const KeyPairs = lazyPage(() => import("../pages/compute/KeyPairs"));
 const ServerGroups = lazyPage(() => import("../pages/compute/ServerGroups"));
 const Events = lazyPage(() => import("../pages/events/Events"));
 const Hosts = lazyPage(() => import("../pages/hosts/Hosts"));
+const Incident = lazyPage(() => import("../pages/incident/IncidentPage"));
 const Account = lazyPage(() => import("../pages/identity/Account"));
 const Groups = lazyPage(() => import("../pages/identity/Groups"));
 const Projects = lazyPage(() => import("../pages/identity/Projects"));
@@ -45,6 +46,7 @@ export const areas: Area[] = [
   { path: "", label: "Overview", page: Overview },
   { path: "events", label: "Events", page: Events },
   { path: "start", page: Start },
+  { path: "incident", page: Incident },
   { path: "account", page: Account },
   { path: "servers", label: "Servers", group: "Compute", page: Servers },
   { path: "flavors", label: "Flavors", group: "Compute", page: Flavors },

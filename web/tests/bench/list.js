@@ -35,7 +35,7 @@ try {
     times.load.push(await timeUntilShown(page, name, () => page.goto("/ui/servers")));
 
     // The worst moment for a change is just after the page has read the list.
-    await page.waitForResponse(/servers\/detail/);
+    await page.waitForResponse(/v1\/instances/);
     await sleep(10);
     times.follow.push(await timeUntilShown(page, `${name}-changed`, () => rename(`${name}-changed`)));
   }

@@ -1,11 +1,23 @@
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "react-router";
 import { api, cluster, withQuery } from "../../api/client";
+import { pageOf } from "../../api/names";
 import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { Badge, InfoDialog, LinkButton, Loaded, openDialog, Properties, Table, Time } from "../../components";
+import {
+  Button,
+  InfoDialog,
+  LinkButton,
+  Loaded,
+  Message,
+  openDialog,
+  Properties,
+  Table,
+  Time,
+} from "../../components";
 import { nameOf, parseTime, printable } from "../../format";
+import { sentenceOf } from "./sentence";
 import { liveKey, useEventStream } from "./stream";
 import "./events.css";
 
@@ -16,35 +28,33 @@ export type EventFilter = Partial<
   Record<"object" | "project" | "user" | "action" | "result" | "before", string>
 >;
 
-const pages: Record<string, string | undefined> = {
-  server: "/servers",
-  volume: "/volumes",
-  image: "/images",
-  network: "/networks",
-  router: "/routers",
-  security_group: "/security-groups",
-  load_balancer: "/load-balancers",
-};
-
-function ObjectLink({ event: { object, action, result } }: { event: ClusterEvent }) {
+function Sentence({ event }: { event: ClusterEvent }) {
   const { isAdmin } = useSession();
-  if (!object) return null;
-  const name = nameOf(object);
-  const page = object.type && pages[object.type];
-  let path = page && `${page}/${encodeURIComponent(object.id)}`;
-  if (isAdmin && object.type === "project") path = `/projects/${encodeURIComponent(object.id)}`;
-  if (isAdmin && object.type === "node") path = `/hosts/${encodeURIComponent(object.name || object.id)}`;
+  const { object, action, result } = event;
+  const [before, after] = sentenceOf(event);
+  const name = object && nameOf(object);
   const gone = result === "succeeded" && /^\w+\.(deleted?|removed?)$/.test(action);
-  return path && object.id && !gone ? <Link to={path}>{name}</Link> : name;
+  const page = object && !gone && object.type !== "user" && pageOf(object, isAdmin);
+  return (
+    <>
+      {before}
+      {page ? <Link to={page}>{name}</Link> : name}
+      {after}
+    </>
+  );
 }
 
 function EventDialog({ event }: { event: ClusterEvent }) {
   const { object, user, project } = event;
   return (
-    <InfoDialog title={printable(event.action)} wide>
+    <InfoDialog title="Event" wide>
+      <p>
+        <Sentence event={event} />
+      </p>
       <Properties
         items={[
           ["Time", parseTime(event.time).toLocaleString()],
+          ["Action", <code>{printable(event.action)}</code>],
           ["Result", event.result],
           ["Message", event.message && printable(event.message)],
           ["Object", object && printable(`${(object.type ?? "").replaceAll("_", " ")} ${object.name}`)],
@@ -61,15 +71,16 @@ function EventDialog({ event }: { event: ClusterEvent }) {
   );
 }
 
-function Action({ event, withMessage }: { event: ClusterEvent; withMessage: boolean }) {
+function Summary({ event, withMessage }: { event: ClusterEvent; withMessage: boolean }) {
   return (
-    <>
-      <button className="event-action" onClick={() => openDialog(<EventDialog event={event} />)}>
-        {printable(event.action)}
-      </button>{" "}
-      {event.result === "failed" && <Badge tone="bad">failed</Badge>}
-      {withMessage && event.message && <div className="event-message">{printable(event.message)}</div>}
-    </>
+    <div className={event.result === "failed" ? "event-summary failed" : "event-summary"}>
+      <Sentence event={event} />
+      {withMessage && event.message && (
+        <div className="event-message">
+          <Message text={printable(event.message)} />
+        </div>
+      )}
+    </div>
   );
 }
 
@@ -102,12 +113,9 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
             empty={Object.values(filter).some(Boolean) ? "No events match." : "There are no events yet."}
             columns={[
               { title: "Time", cell: ({ event }) => <Time value={event.time} /> },
-              { title: "Action", cell: ({ event }) => <Action event={event} withMessage={!compact} /> },
-              !filter.object && { title: "Object", cell: ({ event }) => <ObjectLink event={event} /> },
               {
-                title: "User",
-                optional: true,
-                cell: ({ event }) => (event.user ? nameOf(event.user) : <span className="muted">–</span>),
+                title: "What happened",
+                cell: ({ event }) => <Summary event={event} withMessage={!compact} />,
               },
               isAdmin &&
                 !compact &&
@@ -117,6 +125,14 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
                   cell: ({ event }) => event.project && nameOf(event.project),
                 },
               isAdmin && !compact && { title: "Host", optional: true, cell: ({ event }) => event.node },
+              {
+                title: "",
+                cell: ({ event }) => (
+                  <Button small variant="quiet" onClick={() => openDialog(<EventDialog event={event} />)}>
+                    Details
+                  </Button>
+                ),
+              },
             ]}
           />
           {!compact && (events.length > limit || !newest) && (

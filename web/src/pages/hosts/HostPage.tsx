@@ -1,8 +1,6 @@
-import { Link, Route, Routes, useParams } from "react-router";
-import { compute, identity, withQuery } from "../../api/client";
-import { poll, useGet, useList } from "../../api/query";
+import { Route, Routes, useParams } from "react-router";
+import { poll, useGet } from "../../api/query";
 import type { Reply } from "../../api/schemas";
-import type { Named } from "../../auth/session";
 import {
   Button,
   Loaded,
@@ -13,18 +11,17 @@ import {
   Page,
   Properties,
   Section,
-  Status,
-  Table,
   Tabs,
   Time,
 } from "../../components";
-import { bytes, count, GiB, MiB, nameOf, printable } from "../../format";
+import { bytes, count, GiB, MiB, printable } from "../../format";
 import { EventList } from "../events/EventList";
+import { ServerTable } from "../servers/ServerList";
 import { UsageGraphs } from "../usage/UsageGraphs";
 import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
 import { DrainProgress } from "./DrainProgress";
-import { describeLoss, LossBadge } from "./loss";
-import { hostPath, nodeRoute, useCheck, useHosts, warningsOf, type Host } from "./nodes";
+import { describeLoss, LossBadge, StrandedLink } from "./loss";
+import { hostPath, nodeRoute, useCheck, useHosts, useHostUsage, warningsOf, type Host } from "./nodes";
 import { HostBadge, Reasons } from "./parts";
 
 const raftRoles: Record<Host["raft"], string> = {
@@ -75,7 +72,15 @@ export function HostPage() {
             />
             <Routes>
               <Route index element={<Summary host={node} />} />
-              <Route path="servers" element={<HostServers host={node} />} />
+              <Route
+                path="servers"
+                element={
+                  <ServerTable
+                    filters={{ host: node.name, all_projects: "true" }}
+                    empty="The host has no servers."
+                  />
+                }
+              />
               <Route path="events" element={<EventList filter={{ object: node.id }} />} />
             </Routes>
           </>
@@ -138,6 +143,8 @@ function Trouble({ host }: { host: Host }) {
 function Summary({ host }: { host: Host }) {
   const { platform, lease, used, limit } = host;
   const hypervisor = host.role === "hypervisor";
+  const sample = useHostUsage(useHosts().data?.length ?? 0).data?.find(({ id }) => id === host.id);
+  const totals = { memory: sample?.memory_total, disk_used: sample?.disk_total };
   const words = (...parts: (string | undefined)[]) => printable(parts.filter(Boolean).join(", "));
   return (
     <>
@@ -195,7 +202,7 @@ function Summary({ host }: { host: Host }) {
           )}
         </div>
       </div>
-      {host.state === "up" && <UsageGraphs path={`${nodeRoute(host.id)}/usage`} />}
+      {host.state === "up" && <UsageGraphs path={`${nodeRoute(host.id)}/usage`} totals={totals} />}
     </>
   );
 }
@@ -210,10 +217,11 @@ function Loss({ host }: { host: Host }) {
           forecast && (
             <div>
               <p className="loss">{describeLoss(forecast)}</p>
+              <StrandedLink forecast={forecast} />
               <Reasons
                 lines={[
                   ...forecast.cannot_fail_over.first,
-                  ...forecast.no_capacity.first.map((id) => `${id}: no other host has the capacity`),
+                  ...forecast.no_capacity.first.map((id) => `${id}: no other host could take it`),
                 ]}
                 total={forecast.cannot_fail_over.count + forecast.no_capacity.count}
               />
@@ -222,38 +230,5 @@ function Loss({ host }: { host: Host }) {
         }
       </Loaded>
     </Section>
-  );
-}
-
-interface HostedServer extends Named {
-  status: string;
-  tenant_id: string;
-  flavor: { original_name: string };
-}
-
-function HostServers({ host }: { host: Host }) {
-  const path = withQuery(`${compute}/servers/detail`, { all_tenants: 1, host: host.name });
-  const query = useList<HostedServer>(path, "servers");
-  const projects = useList<Named>(`${identity}/projects`, "projects", { every: poll.slow }).data;
-  const projectOf = (id: string) => nameOf(projects?.find((project) => project.id === id) ?? { id });
-  return (
-    <Loaded query={query}>
-      {(servers) => (
-        <Table
-          label="Servers"
-          rows={servers}
-          empty="The host has no servers."
-          columns={[
-            { title: "Name", cell: (s) => <Link to={`/servers/${s.id}`}>{nameOf(s)}</Link> },
-            { title: "Status", cell: (s) => <Status value={host.state === "up" ? s.status : "unknown"} /> },
-            {
-              title: "Project",
-              cell: (s) => <Link to={`/projects/${s.tenant_id}`}>{projectOf(s.tenant_id)}</Link>,
-            },
-            { title: "Flavor", optional: true, cell: (s) => printable(s.flavor.original_name) },
-          ]}
-        />
-      )}
-    </Loaded>
   );
 }

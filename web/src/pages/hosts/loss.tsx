@@ -1,5 +1,7 @@
 // Puts the forecasts of /cluster/v1/check into words.
 
+import { Link } from "react-router";
+import { withQuery } from "../../api/client";
 import { Badge, type Tone } from "../../components";
 import { count } from "../../format";
 import type { Forecast } from "./nodes";
@@ -26,6 +28,17 @@ export function LossBadge({ forecast }: { forecast: Forecast }) {
   return <Badge tone={tone}>{label}</Badge>;
 }
 
+/** Opens the servers that would stay down. Without a quorum, protecting them would not help. */
+export function StrandedLink({ forecast }: { forecast: Forecast }) {
+  const servers = stranded(forecast) + forecast.waiting;
+  if (servers === 0 || !forecast.quorum) return null;
+  return (
+    <Link to={withQuery("/servers", { all_projects: true, host: forecast.node, protected: false })}>
+      Show the {servers === 1 ? "server" : count(servers, "server")} that would stay down
+    </Link>
+  );
+}
+
 /** Returns one line for each consequence. */
 export function describeLoss(f: Forecast): string {
   const servers = f.restarted + stranded(f) + f.waiting;
@@ -39,7 +52,7 @@ export function describeLoss(f: Forecast): string {
   return [
     ...(servers === 0 ? ["No server would go down."] : []),
     ...when(f.restarted, "server", `would restart on ${f.restarted === 1 ? "another host" : "other hosts"}`),
-    ...when(f.no_capacity.count, "HA server", "would stay down, because no other host has the capacity"),
+    ...when(f.no_capacity.count, "HA server", "would stay down, because no other host could take over"),
     ...when(f.cannot_fail_over.count, "HA server", "could not fail over"),
     ...when(f.waiting, "server", "without HA would stay down"),
     ...when(f.replicas, "replica", "would have to be rebuilt"),

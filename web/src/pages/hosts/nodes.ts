@@ -1,8 +1,10 @@
 // The nodes as the cluster API describes them. docs/reference/cluster-api.md explains the fields.
 
-import { cluster } from "../../api/client";
-import { poll, useGet, useList } from "../../api/query";
+import { useQuery } from "@tanstack/react-query";
+import { cluster, getAll } from "../../api/client";
+import { poll, queryClient, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
+import { incidentsUrl, type Incident } from "../incident/story";
 
 export type Resources = Schemas["Resources"];
 export type Drain = Schemas["Drain"];
@@ -17,7 +19,24 @@ export const manyHosts = 24;
 export const hostPath = (name: string) => `/hosts/${encodeURIComponent(name)}`;
 export const nodeRoute = (idOrName: string) => `${cluster}/nodes/${encodeURIComponent(idOrName)}`;
 
-export const useHosts = () => useList<Host>(`${cluster}/nodes`, "nodes");
+/** Reads the hosts. One that an incident suspects counts as down already, so that all pages agree. */
+export function useHosts() {
+  return useQuery({
+    queryKey: ["hosts"],
+    refetchInterval: poll.normal,
+    queryFn: async ({ signal }) => {
+      const hosts = await getAll<Host>(`${cluster}/nodes`, "nodes", { signal });
+      const incidents = await getAll<Incident>(incidentsUrl, "incidents", { signal });
+      signal.throwIfAborted();
+      queryClient.setQueryData(["list", incidentsUrl], incidents);
+      const suspected = new Set(incidents.filter((i) => i.state === "suspected").map((i) => i.host));
+      return hosts.map((host): Host => (suspected.has(host.name) ? { ...host, state: "down" } : host));
+    },
+  });
+}
+
+/** Whether a host is down only as far as this node knows. The forecasts do not allow for that yet. */
+export const isSuspected = (host: Host) => host.state === "down" && !host.silent_for;
 
 /** Reads the forecasts, for which the node simulates the failover of every host. */
 export function useCheck(hosts: number) {

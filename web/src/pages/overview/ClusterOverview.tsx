@@ -7,8 +7,16 @@ import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { Loaded, Section, type Tone } from "../../components";
 import { count, nameOf } from "../../format";
-import { describeLoss, LossBadge, verdictOf } from "../hosts/loss";
-import { isVoter, useCheck, useHosts, useHostUsage, type Forecast, type Host } from "../hosts/nodes";
+import { describeLoss, LossBadge, StrandedLink, verdictOf } from "../hosts/loss";
+import {
+  isSuspected,
+  isVoter,
+  useCheck,
+  useHosts,
+  useHostUsage,
+  type Forecast,
+  type Host,
+} from "../hosts/nodes";
 import { HostLink } from "../hosts/parts";
 import { Capacity } from "./Capacity";
 import { HostMap, LastKnownHosts } from "./HostMap";
@@ -49,8 +57,9 @@ function Cluster({ hosts }: { hosts: Host[] }) {
     );
   }
   const up = new Set(hosts.filter((host) => host.state === "up").map((host) => host.name));
+  const unsettled = hosts.some(isSuspected);
   const forecasts = check.data?.nodes
-    .filter((f) => up.has(f.node))
+    .filter((f) => up.has(f.node) && !unsettled)
     .sort((a, b) => verdictOf(b).rank - verdictOf(a).rank);
   const protectedServers = hosts.reduce((n, host) => n + host.ha_protected, 0);
   const serious = problems.some((p) => p.tone === "bad");
@@ -83,13 +92,21 @@ function Cluster({ hosts }: { hosts: Host[] }) {
           <Loaded query={check}>
             {() => (
               <ul className="panel findings forecasts" aria-label="If a host fails">
+                {unsettled && (
+                  <li>
+                    <p>There is no forecast until the cluster knows which hosts are down.</p>
+                  </li>
+                )}
                 {forecasts?.slice(0, mostForecasts).map((forecast) => (
                   <li key={forecast.node}>
                     <div>
                       <HostLink name={forecast.node} />
                       <LossBadge forecast={forecast} />
                     </div>
-                    <p className="loss">{describeLoss(forecast)}</p>
+                    <div>
+                      <p className="loss">{describeLoss(forecast)}</p>
+                      <StrandedLink forecast={forecast} />
+                    </div>
                   </li>
                 ))}
                 {forecasts && forecasts.length > mostForecasts && (

@@ -4,9 +4,9 @@ import { useState, type ReactNode } from "react";
 import { Link } from "react-router";
 import { compute, withQuery } from "../../api/client";
 import { useGet } from "../../api/query";
-import { Badge, Button, Section } from "../../components";
+import { Badge, Button, Message, Section } from "../../components";
 import { count, nameOf, printable } from "../../format";
-import { drainStuck, hostPath, warningsOf, type Check, type Host } from "../hosts/nodes";
+import { drainStuck, hostPath, isSuspected, warningsOf, type Check, type Host } from "../hosts/nodes";
 import { HostLink, ServerLink } from "../hosts/parts";
 import type { ServerSummary } from "./squares";
 
@@ -40,7 +40,7 @@ export function problem(
     label,
     text: (
       <>
-        {link} {printable(text)}
+        {link} <Message text={printable(text)} />
       </>
     ),
   };
@@ -151,7 +151,8 @@ function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): 
 export function hostProblems(hosts: Host[], check?: Check): Problem[] {
   return [
     ...hosts.flatMap(problemsOf),
-    ...(check ? replicaProblems(hosts, check) : []),
+    // Replicas go stale as soon as their host fails. The host is the news then.
+    ...(check && !hosts.some(isSuspected) ? replicaProblems(hosts, check) : []),
     ...warningProblems(hosts),
   ];
 }

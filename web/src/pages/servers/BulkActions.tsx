@@ -1,36 +1,139 @@
 // Actions on several servers at once.
 
-import { api } from "../../api/client";
-import { Button, FormDialog, InfoDialog, openDialog, toast } from "../../components";
+import type { ReactNode } from "react";
+import { api, cluster } from "../../api/client";
+import { useSession } from "../../auth/session";
+import {
+  Button,
+  CheckField,
+  FormDialog,
+  InfoDialog,
+  Message,
+  openDialog,
+  SelectField,
+  TextField,
+  toast,
+  type FormValues,
+} from "../../components";
 import { count, messageOf, nameOf } from "../../format";
+import { TargetField } from "../backups/fields";
+import { useHosts } from "../hosts/nodes";
 import { deletionWarning } from "./dialogs";
-import { act, serverPath, type Server } from "./server";
+import type { Listed as Server } from "./listed";
+import { protectServer } from "./protect";
+import { serverPath } from "./server";
 
 interface BulkAction {
   verb: string;
-  send: (server: Server) => Promise<unknown>;
-  warning?: string;
+  send: (server: Server, values: FormValues) => Promise<unknown>;
+  /** What the action does. */
+  note?: string;
+  fields?: ReactNode;
+  danger?: boolean;
+  adminOnly?: boolean;
 }
+
+const act = (server: Server, body: object) => api.post(`${serverPath(server.id)}/action`, body);
+
+function migrate(server: Server, values: FormValues) {
+  const host = values.optional("host") ?? null;
+  if (host === server.host) return Promise.resolve();
+  if (server.status === "SHUTOFF") return act(server, { migrate: { host } });
+  return act(server, { "os-migrateLive": { host, block_migration: "auto" } });
+}
+
+function tag(server: Server, values: FormValues) {
+  const name = values.text("tag");
+  const path = `${serverPath(server.id)}/tags/${encodeURIComponent(name)}`;
+  // A browser would take these for a part of the path, and address the server itself.
+  if (/^\.{0,2}$/.test(name)) return Promise.reject(new Error("A tag cannot be empty, “.” or “..”."));
+  if (!values.checked("remove")) return api.put(path);
+  return server.tags.includes(name) ? api.delete(path) : Promise.resolve();
+}
+
+function Destination() {
+  const hosts = useHosts().data?.filter(
+    (h) => h.role === "hypervisor" && h.state === "up" && h.status === "enabled",
+  );
+  const options = (hosts ?? []).map(({ name, instances }) => ({
+    value: name,
+    label: `${name} (${count(instances, "server")})`,
+  }));
+  return (
+    <SelectField
+      label="Destination"
+      name="host"
+      options={[{ value: "", label: "The best host for each" }, ...options]}
+    />
+  );
+}
+
+const protect: BulkAction = {
+  verb: "Protect",
+  send: protectServer,
+  note: "Turns on high availability. Local disks are copied to a second host, which takes as much space there. A server is protected once its copy is complete.",
+};
 
 const bulkActions: BulkAction[] = [
   { verb: "Start", send: (server) => act(server, { "os-start": null }) },
   { verb: "Stop", send: (server) => act(server, { "os-stop": null }) },
   { verb: "Reboot", send: (server) => act(server, { reboot: { type: "SOFT" } }) },
-  { verb: "Delete", send: (server) => api.delete(serverPath(server.id)), warning: deletionWarning },
+  {
+    verb: "Migrate",
+    send: migrate,
+    adminOnly: true,
+    note: "Running servers move without a restart. Stopped ones move too, and then wait for you to confirm that.",
+    fields: <Destination />,
+  },
+  {
+    verb: "Tag",
+    send: tag,
+    fields: (
+      <>
+        <TextField
+          label="Tag"
+          name="tag"
+          required
+          maxLength={60}
+          pattern="[^,\/]+"
+          hint="It cannot have a comma or a slash."
+        />
+        <CheckField label="Remove it instead" name="remove" />
+      </>
+    ),
+  },
+  protect,
+  {
+    verb: "Back up",
+    send: ({ id, name }, values) =>
+      api.post(`${cluster}/backups`, { backup: { server: id, name, target: values.optional("target") } }),
+    note: "The guests keep running. Each server gets a backup of all its disks.",
+    fields: <TargetField />,
+  },
+  {
+    verb: "Delete",
+    send: (server) => api.delete(serverPath(server.id)),
+    note: deletionWarning,
+    danger: true,
+  },
 ];
 
 const parallelRequests = 4;
 const mostNamed = 8;
 
 /** Sends the action to the servers while the dialog is open. It returns the message of each failure. */
-async function sendToAll(action: BulkAction, servers: Server[], isOpen: () => boolean) {
+async function sendToAll(
+  send: (server: Server) => Promise<unknown>,
+  servers: Server[],
+  isOpen: () => boolean,
+) {
   const accepted: Server[] = [];
   const failures = new Map<Server, string>();
   const queue = servers.values();
   const work = async () => {
     for (const server of queue) {
       if (!isOpen()) return;
-      await action.send(server).then(
+      await send(server).then(
         () => accepted.push(server),
         (error: unknown) => failures.set(server, messageOf(error)),
       );
@@ -57,35 +160,43 @@ function describeCancelled(verb: string, total: number, accepted: Server[], fail
     .join(" ");
 }
 
-export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: () => void }) {
-  const confirm = (action: BulkAction) => {
-    const title = `${action.verb} ${count(servers.length, "server")}`;
-    const run = async (_: unknown, isOpen: () => boolean) => {
-      const { accepted, failures } = await sendToAll(action, servers, isOpen);
-      if (!isOpen()) {
-        return toast(describeCancelled(action.verb, servers.length, accepted, [...failures.keys()]), "bad");
-      }
-      onDone();
-      if (failures.size === 0) return toast(`${title}: requested.`);
-      openDialog(
-        <InfoDialog title={`Could not ${action.verb.toLowerCase()} ${failures.size} of ${servers.length}`}>
-          <ServerNames servers={servers.filter((server) => failures.has(server))} notes={failures} />
-        </InfoDialog>,
-      );
-    };
-    // The dialog keeps the servers that it names, whatever happens to the list meanwhile.
+function confirm(action: BulkAction, servers: Server[], onDone?: () => void) {
+  const title = `${action.verb} ${count(servers.length, "server")}`;
+  const run = async (values: FormValues, isOpen: () => boolean) => {
+    const { accepted, failures } = await sendToAll((server) => action.send(server, values), servers, isOpen);
+    if (!isOpen()) {
+      return toast(describeCancelled(action.verb, servers.length, accepted, [...failures.keys()]), "bad");
+    }
+    onDone?.();
+    if (failures.size === 0) return toast(`${title}: requested.`);
     openDialog(
-      <FormDialog title={title} submitLabel={title} danger={!!action.warning} onSubmit={run}>
-        <ServerNames servers={servers} />
-        {action.warning && <p>{action.warning}</p>}
-      </FormDialog>,
+      <InfoDialog title={`Could not ${action.verb.toLowerCase()} ${failures.size} of ${servers.length}`}>
+        <ServerNames servers={servers.filter((server) => failures.has(server))} notes={failures} />
+      </InfoDialog>,
     );
   };
-  return bulkActions.map((action) => (
-    <Button key={action.verb} small onClick={() => confirm(action)}>
-      {action.verb}
-    </Button>
-  ));
+  // The dialog keeps the servers that it names, whatever happens to the list meanwhile.
+  openDialog(
+    <FormDialog title={title} submitLabel={title} danger={action.danger} onSubmit={run}>
+      <ServerNames servers={servers} />
+      {action.note && <p>{action.note}</p>}
+      {action.fields}
+    </FormDialog>,
+  );
+}
+
+/** Asks whether to turn on high availability for the servers. */
+export const confirmProtection = (servers: Server[]) => confirm(protect, servers);
+
+export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: () => void }) {
+  const { isAdmin } = useSession();
+  return bulkActions
+    .filter((action) => isAdmin || !action.adminOnly)
+    .map((action) => (
+      <Button key={action.verb} small onClick={() => confirm(action, servers, onDone)}>
+        {action.verb}
+      </Button>
+    ));
 }
 
 function ServerNames({ servers, notes }: { servers: Server[]; notes?: Map<Server, string> }) {
@@ -94,7 +205,11 @@ function ServerNames({ servers, notes }: { servers: Server[]; notes?: Map<Server
       {servers.map((server) => (
         <li key={server.id}>
           <strong>{nameOf(server)}</strong> <span className="mono muted">{server.id.slice(0, 8)}</span>
-          {notes && <p>{notes.get(server)?.replaceAll(server.id, () => nameOf(server))}</p>}
+          {notes && (
+            <p>
+              <Message text={notes.get(server) ?? ""} />
+            </p>
+          )}
         </li>
       ))}
     </ul>

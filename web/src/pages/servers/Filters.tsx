@@ -24,19 +24,9 @@ const statuses = [
   "SOFT_DELETED",
 ];
 
-const typingPauseMs = 200;
+const protections: Record<string, string | undefined> = { true: "Would fail over", false: "Would stay down" };
 
-/** Converts the URL's filters to the API's. The API takes a regular expression for the name. */
-export function apiFilters(params: URLSearchParams, isAdmin: boolean) {
-  const name = params.get("name")?.trim();
-  return {
-    name: name && `(?i)${name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")}`,
-    status: params.get("status"),
-    tags: params.get("tag")?.trim(),
-    host: isAdmin ? params.get("host") : undefined,
-    all_tenants: isAdmin && params.has("all_projects") ? true : undefined,
-  };
-}
+const typingPauseMs = 200;
 
 export function Filters() {
   const { isAdmin } = useSession();
@@ -46,7 +36,7 @@ export function Filters() {
   const set = (key: string, value: string) => {
     // The address bar has a change that was made a moment ago; params may not have it yet.
     const next = new URLSearchParams(location.search);
-    next.delete("marker");
+    next.delete("offset");
     if (value) next.set(key, value);
     else next.delete(key);
     setParams(next, { replace: true });
@@ -67,8 +57,13 @@ export function Filters() {
   };
   return (
     <div className="server-filters" role="search">
-      <TextFilter label="Name" value={params.get("name") ?? ""} onChange={(name) => set("name", name)} />
+      <TextFilter
+        label="Name, address or ID"
+        value={params.get("name") ?? ""}
+        onChange={(name) => set("name", name)}
+      />
       {select("Status", "status", statuses, words)}
+      {select("Protection", "protected", ["true", "false"], (value) => protections[value] ?? value)}
       <TextFilter label="Tag" value={params.get("tag") ?? ""} onChange={(tag) => set("tag", tag)} />
       {isAdmin &&
         select(

@@ -59,7 +59,7 @@ function options(box: HTMLElement, lines: number, span: number, unit: Unit): uPl
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     scales: {
       x: { range: (_, __, last) => [last - span, last] },
-      y: { range: (_, __, most) => [0, Math.max(unit.leastTop, most * 1.05)] },
+      y: { range: (_, __, most) => [0, most > unit.leastTop ? most * 1.05 : unit.leastTop] },
     },
     axes: [
       {

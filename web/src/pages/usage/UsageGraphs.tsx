@@ -23,7 +23,7 @@ const ranges = [
 ] as const;
 
 const powersOfTwo = Array.from({ length: 56 }, (_, i) => 2 ** i);
-const share: Unit = { format: percent, leastTop: 0.1, steps: [0.02, 0.05, 0.1, 0.25, 0.5] };
+const share: Unit = { format: percent, leastTop: 1, steps: [0.25, 0.5] };
 const size: Unit = { format: bytes, leastTop: MiB, steps: powersOfTwo };
 const rate: Unit = { format: (n) => `${bytes(n)}/s`, leastTop: 4096, steps: powersOfTwo };
 
@@ -53,9 +53,10 @@ const hasSamples = (samples: Samples | undefined) => !!samples?.some((value) => 
 
 /**
  * Shows what a server or a host has used, in a section with its own heading. The path is that of the
- * usage route without a query, such as /cluster/v1/instances/ID/usage.
+ * usage route without a query, such as /cluster/v1/instances/ID/usage. The graph of a series that has a
+ * total reaches up to that.
  */
-export function UsageGraphs({ path }: { path: string }) {
+export function UsageGraphs({ path, totals }: { path: string; totals?: Record<string, number | undefined> }) {
   const [{ range, span }, setRange] = useState<(typeof ranges)[number]>(ranges[0]);
   const query = useGet<Reply<"getNodesByNodeUsage">>(withQuery(path, { range }), {
     every: range === "hour" ? poll.normal : poll.slow,
@@ -84,7 +85,13 @@ export function UsageGraphs({ path }: { path: string }) {
               {graphs
                 .filter((graph) => graph.lines.some(({ key }) => key in usage.series))
                 .map((graph) => (
-                  <UsageGraph key={graph.title} graph={graph} usage={usage} span={span} />
+                  <UsageGraph
+                    key={graph.title}
+                    graph={graph}
+                    usage={usage}
+                    span={span}
+                    total={totals?.[graph.lines[0]?.key ?? ""]}
+                  />
                 ))}
             </div>
           ) : (
@@ -96,7 +103,21 @@ export function UsageGraphs({ path }: { path: string }) {
   );
 }
 
-function UsageGraph({ graph, usage, span }: { graph: Graph; usage: Usage; span: number }) {
+function UsageGraph({
+  graph,
+  usage,
+  span,
+  total,
+}: {
+  graph: Graph;
+  usage: Usage;
+  span: number;
+  total?: number;
+}) {
+  const unit = useMemo(
+    () => (total ? { ...graph.unit, leastTop: total, steps: [total / 4, total / 2] } : graph.unit),
+    [graph, total],
+  );
   const [cursor, setCursor] = useState<number | null>(null);
   const lines = useMemo(
     () => graph.lines.map(({ key }) => usage.series[key] ?? usage.times.map(() => null)),
@@ -126,7 +147,8 @@ function UsageGraph({ graph, usage, span }: { graph: Graph; usage: Usage; span: 
           return (
             <span key={key} className={label && `usage-line-${i}`}>
               {label && <span className="muted">{label} </span>}
-              {value == null ? "no data" : graph.unit.format(value)}
+              {value == null ? "no data" : unit.format(value)}
+              {!!total && <span className="muted"> of {unit.format(total)}</span>}
             </span>
           );
         })}
@@ -136,7 +158,7 @@ function UsageGraph({ graph, usage, span }: { graph: Graph; usage: Usage; span: 
         times={usage.times}
         lines={lines}
         span={span}
-        unit={graph.unit}
+        unit={unit}
         onCursor={setCursor}
       />
     </figure>

@@ -112,7 +112,12 @@ function ServerTabs({ server }: { server: Server }) {
     {
       label: "Graphs",
       path: "/graphs",
-      content: <UsageGraphs path={`${cluster}/instances/${server.id}/usage`} />,
+      content: (
+        <UsageGraphs
+          path={`${cluster}/instances/${server.id}/usage`}
+          totals={{ memory: server.flavor.ram * 2 ** 20 }}
+        />
+      ),
     },
     canWrite && {
       label: "Console",

@@ -1,0 +1,65 @@
+// Rewrites the API's messages, which have OpenStack's wording, for people.
+
+import { bytes, count, MiB, nameOf } from "../format";
+import { anyId, type Found } from "./names";
+
+const amounts: Record<string, ((n: number) => string) | undefined> = {
+  cores: (n) => count(n, "vCPU"),
+  instances: (n) => count(n, "server"),
+  ram: (n) => `${bytes(n * MiB)} of memory`,
+};
+
+const neutronNames: Record<string, string | undefined> = {
+  floatingip: "floating IPs",
+  rbac_policy: "RBAC policies",
+};
+
+const list = new Intl.ListFormat("en");
+
+/** Nova lists each figure of all exceeded quotas together: "Requested 48, 12, but already used 13, 10 of …". */
+function computeQuotas(...figures: string[]): string {
+  const [names = [], asked = [], used = [], limits = []] = figures.map((text) => text.split(", "));
+  const phrases = (figure: (i: number) => number) =>
+    list.format(names.map((name, i) => amounts[name]?.(figure(i)) ?? `${figure(i)} ${name}`));
+  const left = (i: number) => Math.max(0, Number(limits[i]) - Number(used[i]));
+  return `This needs ${phrases((i) => Number(asked[i]))}, but the project's quota has ${phrases(left)} left.`;
+}
+
+const usedUp = (things: string) => `The project has used up its quota of ${things}.`;
+
+const quotaErrors: [RegExp, (...groups: string[]) => string][] = [
+  [
+    /Quota exceeded for ([a-z, ]+): Requested ([\d, ]+), but already used ([\d, ]+) of ([\d, ]+) \1\.?/,
+    computeQuotas,
+  ],
+  [
+    /Quota exceeded for resources: \['(\w+)'\]\.?/,
+    (name = "") => usedUp(neutronNames[name] ?? `${name.replaceAll("_", " ")}s`),
+  ],
+  [/Quota exceeded, too many (key pairs|server groups)\.?/, usedUp],
+  [/Maximum number of (ports) exceeded\.?/, usedUp],
+  [
+    /\w+LimitExceeded: Maximum number of (\w+) allowed \((\d+)\) exceeded(?: for quota '[^']*')?\.?/,
+    (things, limit) => usedUp(`${limit} ${things}`),
+  ],
+  [
+    /\w+ExceedsAvailableQuota: .*? Requested (\d+)G, quota is (\d+)G and (\d+)G has been consumed\.?/,
+    (asked, limit, used) =>
+      `This needs ${asked} GiB, but the project's quota has ${Math.max(0, Number(limit) - Number(used))} GiB left.`,
+  ],
+];
+
+/** Returns a message with names in place of IDs, and whether it is about a quota. */
+export function plainWords(message: string, mentioned: Found[]): { text: string; overQuota: boolean } {
+  const quota = quotaErrors.find(([pattern]) => pattern.test(message));
+  let text = message;
+  if (quota) text = text.replace(quota[0], (_, ...groups: string[]) => quota[1](...groups.slice(0, -2)));
+  // Nova calls a server an instance. Names go in last, so that they are not rewritten themselves.
+  text = text
+    .replace(/\b([Ii])nstance(?= [\da-f]{8}-)/g, (_, first) => (first === "I" ? "Server" : "server"))
+    .replace(anyId, (id) => {
+      const object = mentioned.find((found) => found.id === id);
+      return object?.name ? `“${nameOf(object)}”` : id;
+    });
+  return { text, overQuota: !!quota };
+}

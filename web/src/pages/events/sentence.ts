@@ -1,0 +1,109 @@
+// Turns an event into a sentence about its object.
+
+import { typeName } from "../../api/names";
+import type { Schemas } from "../../api/schemas";
+import { nameOf, printable } from "../../format";
+
+/** What the cluster reports by itself. The second form is for a failure, if the first does not say that. */
+const predicates: Record<string, [string, string?] | undefined> = {
+  "server.active": ["is running"],
+  "server.stopped": ["has stopped"],
+  "server.paused": ["is paused"],
+  "server.suspended": ["is suspended"],
+  "server.rescued": ["is in rescue mode"],
+  "server.shelved": ["is shelved"],
+  "server.shelved_offloaded": ["is shelved and has left its host"],
+  "server.soft_deleted": ["is deleted and can still be restored"],
+  "server.deleted": ["is deleted"],
+  "server.error": ["has failed"],
+  "server.fenced": ["is restarted, because its host was fenced"],
+  "server.medium_failed": ["could not change its CD"],
+  "server.migration_ended": ["was migrated", "could not be migrated"],
+  "server.resize_ended": ["was resized", "could not be resized"],
+  "server.evacuation_ended": ["was evacuated", "could not be evacuated"],
+  "server.failover_ended": ["restarted on another host", "could not restart on another host"],
+  "server_snapshot.completed": ["is complete"],
+  "server_snapshot.failed": ["has failed"],
+  "server_snapshot.moved": ["followed its server", "could not follow its server yet"],
+  "server_snapshot.cloned": ["was cloned", "could not be cloned"],
+  "server_snapshot.rolled_back": ["was restored to its server", "could not be restored to its server"],
+  "node.joined": ["joined the cluster"],
+  "node.became_leader": ["became the leader"],
+  "node.down": ["stopped answering"],
+  "node.up": ["answers again"],
+  "node.declared_dead": ["was declared dead"],
+  "node.returned": ["is back"],
+  "node.fenced": ["was fenced"],
+  "node.unfenced": ["is no longer fenced"],
+  "node.fence_lost": ["has lost its fence"],
+  "node.fence_problem": ["has a problem with fencing"],
+  "cluster.restored": ["restored the cluster"],
+  "cluster.recovered": ["recovered the cluster"],
+  "backup.completed": ["is complete"],
+  "backup.failed": ["has failed"],
+  "backup.damaged": ["is damaged"],
+  "backup.restored": ["was restored", "could not be restored"],
+  "backup.deleted": ["was deleted", "could not be deleted"],
+  "backup.verified": ["was verified", "could not be verified"],
+  "backup_target.failed": ["cannot be used"],
+  "backup_target.recovered": ["can be used again"],
+  "backup_target.verified": ["was verified", "could not be verified"],
+  "backup_target.collected": ["was cleaned up", "could not be cleaned up"],
+  "backup_schedule.failed": ["did not save everything"],
+  "backup_schedule.skipped": ["skipped a backup"],
+  "backup_schedule.rescheduled": ["was rescheduled"],
+  "webhook.failed": ["is losing events"],
+  "webhook.recovered": ["receives events again"],
+  "events.suppressed": ["did not record some events"],
+  "events.dropped": ["has lost events"],
+};
+
+/** The requests whose names do not read as a verb before their object. */
+const verbs: Record<string, string | undefined> = {
+  action: "act on",
+  update: "change",
+  create_console: "open the console of",
+  create_image: "save an image of",
+  confirm_dead: "confirm the death of",
+  undrain: "end the drain of",
+  grant_role: "grant a role in",
+  revoke_role: "revoke a role in",
+  attach_volume: "attach a volume to",
+  detach_volume: "detach a volume from",
+  attach_interface: "attach a port to",
+  detach_interface: "detach a port from",
+  add_router_interface: "connect a subnet to",
+  remove_router_interface: "disconnect a subnet from",
+  add_metadata: "change the metadata of",
+  set_tag: "tag",
+  rollback: "roll back to",
+  live_migrate: "live migrate",
+  live_resize: "resize",
+  force_delete: "permanently delete",
+};
+
+/** Reads a request such as "remove_tag" as "remove the tag of". */
+function verbOf(request: string): string {
+  const [verb = "", ...noun] = request.split("_");
+  const first = verb === "update" ? "change" : verb;
+  return verbs[request] ?? (noun.length > 0 ? `${first} the ${noun.join(" ")} of` : first);
+}
+
+/** Returns the words before and after the object's name. */
+export function sentenceOf({ action, result, user, object }: Schemas["Event"]): [string, string] {
+  const failed = result === "failed";
+  const [subject = "", request = ""] = action.split(".");
+  const type = typeName(object?.type ?? subject);
+  const named = !!(object?.id || object?.name);
+  const predicate = predicates[action];
+  if (predicate) {
+    const start = named ? `${type.replace(/^./, (first) => first.toUpperCase())} ` : "The event log";
+    return [start, ` ${(failed && predicate[1]) || predicate[0]}.`];
+  }
+  if (action === "user.login")
+    return [named ? "" : "Somebody", failed ? " failed to log in." : " logged in."];
+  const who = user ? nameOf(user) : "Somebody";
+  const article = subject === "cluster" ? "the" : /^([aeio]|SSH)/.test(type) ? "an" : "a";
+  const what = named ? `${type} ` : `${article} ${type}`;
+  return [`${who} ${failed ? "failed" : "asked"} to ${printable(verbOf(request))} ${what}`, "."];
+}

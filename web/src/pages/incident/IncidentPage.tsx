@@ -1,0 +1,201 @@
+// What has become of each server of a host that does not answer, and what can be done about it.
+
+import { Link } from "react-router";
+import { api, cluster } from "../../api/client";
+import type { Schemas } from "../../api/schemas";
+import { useSession } from "../../auth/session";
+import {
+  Badge,
+  Button,
+  FormDialog,
+  LinkButton,
+  Loaded,
+  Notice,
+  openDialog,
+  Page,
+  perform,
+  Section,
+  Status,
+  Table,
+  TextField,
+  Time,
+  type Column,
+  type Tone,
+} from "../../components";
+import { ObjectLink } from "../../components/objects";
+import { nameOf } from "../../format";
+import { hostPath } from "../hosts/nodes";
+import { useServerActions } from "../servers/actions";
+import { HostLink } from "../servers/display";
+import { serverPath, type Server } from "../servers/server";
+import { consequences, headline, useIncidents, type Incident } from "./story";
+
+type Affected = Schemas["IncidentServer"];
+
+const outlooks: Record<NonNullable<Affected["outlook"]>, [Tone, string, string]> = {
+  will_restart: ["busy", "will restart", "Wait: it restarts on another host by itself."],
+  restarting: ["busy", "restarting", "Wait: it is starting on another host."],
+  no_capacity: ["bad", "host down", "No other host can take it. It restarts as soon as one can."],
+  waiting: ["bad", "host down", "It comes back with its host."],
+  failed: ["bad", "error", "It could not be started on another host."],
+};
+
+const evacuations: Record<NonNullable<Affected["evacuation"]>, string> = {
+  keeps_data: "An evacuation keeps its data.",
+  loses_data: "An evacuation erases its local disks.",
+  impossible: "It cannot be evacuated.",
+};
+
+export default function IncidentPage() {
+  return (
+    <Page title="Incident">
+      <Loaded query={useIncidents()}>
+        {(incidents) =>
+          incidents.length === 0 ? (
+            <div className="empty">
+              <p>No host is down.</p>
+              <Link to="/events">The events show what happened before.</Link>
+            </div>
+          ) : (
+            incidents.map((incident) => <Story key={incident.host ?? incident.since} incident={incident} />)
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}
+
+function Story({ incident }: { incident: Incident }) {
+  const { isAdmin } = useSession();
+  const { host, down, restarted } = incident;
+  const identity: (Column<Affected> | false)[] = [
+    { title: "Server", cell: (s) => <ObjectLink area="servers" object={s} /> },
+    isAdmin && { title: "Project", optional: true, cell: (s) => nameOf(s.project) },
+  ];
+  const partial = (shown: Affected[], all: number) =>
+    all > shown.length && ` (the first ${shown.length} of ${all})`;
+  return (
+    <Section
+      title={headline(incident)}
+      description={consequences(incident)}
+      actions={host && <LinkButton to={hostPath(host)}>Open the host</LinkButton>}
+    >
+      {down.length > 0 && (
+        <>
+          <h3>Still down{partial(down, incident.down_count)}</h3>
+          <Table
+            label="Servers that are down"
+            rows={down}
+            empty={null}
+            columns={[
+              ...identity,
+              { title: "What happens", cell: (s) => <Outlook server={s} /> },
+              {
+                title: "Last backup",
+                optional: true,
+                cell: (s) =>
+                  s.backup ? <Time value={s.backup.time} /> : <span className="muted">None</span>,
+              },
+              {
+                title: "Instead of waiting",
+                sort: false,
+                cell: (s) => <Remedies server={s} incident={incident} />,
+              },
+            ]}
+          />
+        </>
+      )}
+      {restarted.length > 0 && (
+        <>
+          <h3>Restarted{partial(restarted, incident.restarted_count)}</h3>
+          <Table
+            label="Servers that restarted"
+            rows={restarted}
+            empty={null}
+            columns={[
+              ...identity,
+              { title: "Status", cell: (s) => <Status value={s.status} /> },
+              isAdmin && { title: "Now on", cell: (s) => <HostLink name={s.host} /> },
+            ]}
+          />
+        </>
+      )}
+    </Section>
+  );
+}
+
+function Outlook({ server: { outlook = "waiting", evacuation, status } }: { server: Affected }) {
+  const { isAdmin } = useSession();
+  const [tone, label, text] = outlooks[outlook];
+  return (
+    <div className="incident-outlook">
+      <Badge tone={tone}>{label}</Badge>
+      <p>
+        {status === "SHUTOFF" && "It was stopped. "}
+        {text} {isAdmin && outlook === "waiting" && evacuation && evacuations[evacuation]}
+      </p>
+    </div>
+  );
+}
+
+function Remedies({ server, incident }: { server: Affected; incident: Incident }) {
+  const { isAdmin, canWrite } = useSession();
+  const actionsFor = useServerActions();
+  const { outlook, evacuation, backup } = server;
+  if (incident.state === "suspected" || outlook === "will_restart" || outlook === "restarting") return null;
+  const evacuate = async () => {
+    const shown = await api.get<{ server: Server }>(serverPath(server.id));
+    const action = actionsFor(shown.server).find(({ label }) => label === "Evacuate");
+    if (!action) throw new Error(`${nameOf(server)} cannot be evacuated now.`);
+    action.run();
+  };
+  const mayEvacuate = outlook === "waiting" && evacuation !== "impossible";
+  const mayRestore = backup && canWrite;
+  if (!mayRestore && !(mayEvacuate && isAdmin)) {
+    return (
+      <span className="muted">
+        {mayEvacuate && evacuation === "keeps_data" ? "Ask an administrator to evacuate it." : "–"}
+      </span>
+    );
+  }
+  return (
+    <div className="row">
+      {mayRestore && (
+        <Button small onClick={() => openDialog(<RestoreDialog server={server} backup={backup} />)}>
+          Restore
+        </Button>
+      )}
+      {mayEvacuate && isAdmin && (
+        <Button small onClick={() => perform(evacuate)}>
+          Evacuate
+        </Button>
+      )}
+    </div>
+  );
+}
+
+/** A server cannot be replaced while its host is down, so this restores the backup as a new one. */
+function RestoreDialog({ server, backup }: { server: Affected; backup: Schemas["IncidentBackup"] }) {
+  const name = nameOf(server);
+  return (
+    <FormDialog
+      title={`Restore ${name} from its backup`}
+      submitLabel="Restore"
+      success="The restore has begun. Tasks shows its progress."
+      onSubmit={(v) =>
+        api.post(`${cluster}/backups/${backup.id}/restore`, {
+          restore: { name: v.text("name") },
+        })
+      }
+    >
+      <p>
+        This creates a new server on another host, with the data of {new Date(backup.time).toLocaleString()}.
+        It gets new addresses, because {name} keeps its own.
+      </p>
+      <TextField label="Name" name="name" required maxLength={255} defaultValue={`${server.name}-restored`} />
+      <Notice tone="warn">
+        If the host comes back, both servers run. Delete the one that you do not need.
+      </Notice>
+    </FormDialog>
+  );
+}

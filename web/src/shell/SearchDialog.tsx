@@ -1,0 +1,177 @@
+// Finds objects through the API, and offers the pages and the server actions that match.
+
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useEffect, useId, useState, type KeyboardEvent } from "react";
+import { useNavigate } from "react-router";
+import { api, cluster, withQuery } from "../api/client";
+import { pageOf, typeName, type Found } from "../api/names";
+import { useSession } from "../auth/session";
+import { Button, Dialog, Notice, useCloseDialog } from "../components";
+import { messageOf, nameOf } from "../format";
+import { useServerActions } from "../pages/servers/actions";
+import { serverPath, type Server } from "../pages/servers/server";
+import { areas } from "./areas";
+
+interface Item {
+  key: string;
+  kind: string;
+  label: string;
+  detail?: string;
+  run: () => void;
+}
+
+interface Answer {
+  text: string;
+  results: Found[];
+  /** The best result, if it is a server and no other is as good. */
+  server?: Server;
+  /** The words before the server's name in a text such as "reboot web-1". */
+  verb?: string;
+}
+
+const mostResults = 12;
+
+async function search(text: string, signal: AbortSignal): Promise<Answer> {
+  const find = async (q: string) =>
+    (
+      await api.get<{ results: Found[] }>(withQuery(`${cluster}/search`, { q, limit: mostResults }), {
+        signal,
+      })
+    ).results;
+  const [, verb, name] = /^(.+) (\S+)$/.exec(text) ?? [];
+  const results = text ? await find(text) : [];
+  const asAction = results.length === 0 && name;
+  const [best, next] = asAction ? await find(name) : results;
+  // Actions are offered only for a server that no other one could be mistaken for.
+  const named = (found: Found) => [found.name, found.address].includes(asAction ? name : text);
+  const ambiguous = best && next?.type === "server" && (!named(best) || named(next));
+  if (best?.type !== "server" || ambiguous) return { text, results };
+  const { server } = await api.get<{ server: Server }>(serverPath(best.id), { signal });
+  return { text, results, server, verb: asAction ? verb : undefined };
+}
+
+const contains = (label: string, text = "") => label.toLowerCase().includes(text.toLowerCase());
+
+/** Returns what can be chosen: the objects, then the pages, then the actions on the best server. */
+function useItems(answer: Answer | undefined): Item[] {
+  const { isAdmin, canWrite, project } = useSession();
+  const navigate = useNavigate();
+  const actionsFor = useServerActions();
+  const open =
+    (to = "/") =>
+    () =>
+      void navigate(to);
+  const { text, results = [], server, verb } = answer ?? {};
+  const busiest = withQuery("/servers", {
+    sort: "cpu",
+    descending: true,
+    all_projects: isAdmin || undefined,
+  });
+  const destinations = [
+    ...areas.flatMap(({ label, path, adminOnly }) =>
+      label && (isAdmin || !adminOnly) ? [{ label, to: `/${path}` }] : [],
+    ),
+    { label: "Busiest servers", to: busiest },
+    ...(canWrite ? [{ label: "Create server", to: "/servers/new" }] : []),
+  ];
+  const objects = results.map((found) => ({
+    key: found.id,
+    kind: typeName(found.type),
+    label: nameOf(found),
+    detail: [found.address, found.project && found.project.id !== project.id && `in ${nameOf(found.project)}`]
+      .filter(Boolean)
+      .join(" "),
+    run: open(pageOf(found, isAdmin)),
+  }));
+  const links = destinations
+    .filter(({ label }) => contains(label, text))
+    .map(({ label, to }) => ({ key: to, kind: "page", label, run: open(to) }));
+  if (!server) return [...objects, ...links];
+  const actions = [
+    ...(canWrite ? [{ label: "Console", run: open(`/servers/${server.id}/console`) }] : []),
+    ...actionsFor(server).filter((action) => !action.disabled),
+  ]
+    .filter(({ label }) => contains(label, verb))
+    .map(({ label, run }) => ({ key: label, kind: "action", label: `${label}: ${nameOf(server)}`, run }));
+  return [...objects, ...links, ...actions];
+}
+
+export default function SearchDialog() {
+  const close = useCloseDialog();
+  const id = useId();
+  const [typed, setTyped] = useState("");
+  const [position, setPosition] = useState(0);
+  const [entered, setEntered] = useState(false);
+  const text = typed.trim();
+  const query = useQuery({
+    queryKey: ["search", text],
+    queryFn: ({ signal }) => search(text, signal),
+    placeholderData: keepPreviousData,
+    gcTime: 0,
+  });
+  const items = useItems(query.data);
+  const active = Math.min(position, items.length - 1);
+  const current = query.data?.text === text;
+  const choose = (item?: Item) => {
+    if (!item) return;
+    close();
+    item.run();
+  };
+  // Enter applies to the results of all that was typed, so it waits for them.
+  useEffect(() => {
+    if (entered && current) choose(items[active]);
+  });
+  useEffect(() => {
+    document.getElementById(`${id}-${active}`)?.scrollIntoView({ block: "nearest" });
+  }, [id, active]);
+  const onKeyDown = (event: KeyboardEvent) => {
+    const step = { ArrowDown: 1, ArrowUp: items.length - 1 }[event.key];
+    if (event.key === "Enter" && !event.nativeEvent.isComposing) setEntered(true);
+    else if (step && items.length > 0) setPosition((active + step) % items.length);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <Dialog title="Search" onClose={close} wide>
+      <input
+        className="search-text"
+        role="combobox"
+        aria-label="Name, address, ID or action"
+        aria-expanded={items.length > 0}
+        aria-controls={id}
+        aria-activedescendant={items.length > 0 ? `${id}-${active}` : undefined}
+        placeholder="A name, an address, an ID, or an action such as “reboot web-1”"
+        autoComplete="off"
+        spellCheck={false}
+        maxLength={255}
+        value={typed}
+        onKeyDown={onKeyDown}
+        onChange={({ target }) => {
+          setTyped(target.value);
+          setPosition(0);
+          setEntered(false);
+        }}
+      />
+      {query.error && <Notice tone="bad">{messageOf(query.error)}</Notice>}
+      <ul id={id} className="search-results" role="listbox" aria-label="Results" hidden={items.length === 0}>
+        {items.map((item, i) => (
+          <li
+            key={item.key}
+            id={`${id}-${i}`}
+            role="option"
+            aria-selected={i === active}
+            onPointerMove={() => setPosition(i)}
+            onClick={() => choose(item)}
+          >
+            <span className="eyebrow">{item.kind}</span> <span>{item.label}</span>{" "}
+            <span className="muted">{item.detail}</span>
+          </li>
+        ))}
+      </ul>
+      {current && items.length === 0 && <p className="muted">Nothing matches.</p>}
+      <div className="form-buttons">
+        <Button onClick={close}>Close</Button>
+      </div>
+    </Dialog>
+  );
+}
