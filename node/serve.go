@@ -78,7 +78,7 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg := n.clusterConfig(tokens)
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
-	clusterCfg.Recoverer = rescue
+	clusterCfg.Recoverer, clusterCfg.Guests = rescue, s.guests
 	s.usage = n.newUsageRecorder()
 	s.after.begin(s.usage.Run)
 	reader, loads := usage.NewReader(s.usage, n.members), usage.NewGuestSurvey(s.usage, n.members)

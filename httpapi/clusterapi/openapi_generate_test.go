@@ -185,6 +185,8 @@ func (s schemas) ofType(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[time.Time]():
 		return object{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[[]byte]():
+		return object{"type": "string", "format": "byte"}
 	case reflect.TypeFor[clusterapi.RestoreNetwork]():
 		return object{"anyOf": []object{{"type": "string"}, s.ofStruct(t, "")}}
 	}

@@ -78,6 +78,8 @@ var operations = []operation{
 	{"GET /names?ids", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Look up the names of objects", "search.md#names"},
 	{"GET /instances?q&status&tag&host&protected&all_projects&sort&descending&limit&offset", reader, 200, nil, clusterapi.Instances{},
 		"List servers with their load and protection", "search.md#servers"},
+	{"POST /instances/{instance}/exec", member, 200, object{"exec": clusterapi.ExecRequest{}}, object{"exec": clusterapi.ExecResult{}},
+		"Run a program in a server", "#exec"},
 	{"GET /instances/{instance}/placement", admin, 200, nil, clusterapi.Placement{}, "Explain a server's placement", "#servers"},
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},

@@ -224,6 +224,9 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 
 	e.exchangeBackups()
 	e.exchangeServerSnapshots()
+	e.instance("i2", e.Node.ID, &cluster.Explanation{Node: e.Node.ID})
+	e.reportRunning("i2")
+	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("POST /webhooks", `{"webhook":{"name":"chat","url":"https://example.org/x","headers":{"X-A":"b"}}}`)
 	e.do("POST /ceph-pools", newCephPool)

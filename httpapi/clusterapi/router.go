@@ -39,8 +39,9 @@ type Config struct {
 	Repositories BackupRepositories // nil: backup targets cannot be added
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 
-	Loads  LoadReader // nil: the list of instances has no usage
-	Prober Prober     // nil: an incident begins when gossip reports a node as down
+	Loads  LoadReader    // nil: the list of instances has no usage
+	Prober Prober        // nil: an incident begins when gossip reports a node as down
+	Guests GuestExecutor // nil: commands cannot be run in guests
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -158,6 +159,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/instances/{instance}/protection", handle(s.protection))
+		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
 		r.Get("/events", s.events)
 		r.Get("/instances", s.scoped(s.listInstances))
 		r.Get("/search", s.scoped(search))

@@ -41,6 +41,7 @@ func (s *server) guestRoutes(r chi.Router) {
 	r.Get("/v1/instances/{id}/diagnostics", s.diagnostics)
 	r.Post("/v1/instances/{id}/password", s.setPassword)
 	r.Post("/v1/instances/{id}/crash", s.crash)
+	r.Post("/v1/instances/{id}/exec", s.exec)
 }
 
 func instanceOf(r *http.Request) cluster.InstanceID {

@@ -22,6 +22,8 @@ func argumentsOf(cmd *cobra.Command) []argument {
 	flag := false
 	for _, word := range strings.Fields(cmd.Use)[1:] {
 		switch {
+		case word == "--": // What follows belongs to another program.
+			return out
 		case strings.HasPrefix(word, "--"):
 			flag = true
 			continue

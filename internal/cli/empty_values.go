@@ -21,7 +21,8 @@ func refuseEmptyValues(cmd *cobra.Command) {
 			return err
 		}
 		names := argumentsOf(cmd)
-		if i := slices.Index(args, ""); i >= 0 && len(names) > 0 && cmd.Name() != "create" { // a new resource may have no name
+		if i := slices.Index(args, ""); i >= 0 && len(names) > 0 && cmd.Name() != "create" && // a new resource may have no name
+			(cmd.Name() != "exec" || i == 0) { // a guest's program may have empty arguments
 			return fmt.Errorf("%s is empty", names[min(i, len(names)-1)].name)
 		}
 		return emptyFlag(cmd.Flags())

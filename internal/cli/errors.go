@@ -36,9 +36,12 @@ func usagef(format string, args ...any) error { return usageError{fmt.Errorf(for
 // exitCode is what the process ends with.
 func exitCode(err error) int {
 	var usage usageError
+	var status exitStatus
 	switch {
 	case err == nil:
 		return 0
+	case errors.As(err, &status):
+		return status.code
 	case errors.As(err, &usage):
 		return exitUsage
 	case errors.Is(err, context.Canceled):

@@ -24,7 +24,9 @@ func Main(programVersion string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := execute(ctx, newRootCommand()); err != nil {
-		fmt.Fprintln(os.Stderr, "kilonova:", plainLines(err.Error()))
+		if text := err.Error(); text != "" {
+			fmt.Fprintln(os.Stderr, "kilonova:", plainLines(text))
+		}
 		return exitCode(err)
 	}
 	return 0

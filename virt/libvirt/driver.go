@@ -108,6 +108,7 @@ type background struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
 	once       sync.Once
+	agentCalls chan struct{}             // holds a token for each call of Exec that waits for an agent
 	usageCalls atomic.Int32              // that libvirtd has not answered
 	usageRead  atomic.Pointer[time.Time] // when the latest one was answered
 }
@@ -138,6 +139,7 @@ func New(cfg Config) (*Driver, error) {
 		clocks:    make(guestClocks, eventBuffer),
 	}
 	d.lifetime, d.cancel = ctx, cancel
+	d.agentCalls = make(chan struct{}, maxAgentCalls)
 	d.wg.Go(func() { d.watch(ctx) })
 	d.wg.Go(func() { d.housekeep(ctx) })
 	d.wg.Go(func() { d.thawForgotten(ctx) })

@@ -54,6 +54,8 @@ type Service struct {
 	peers  Peers
 	log    *slog.Logger
 
+	commands runningCommands
+
 	mu     sync.Mutex
 	open   map[*openConsole]struct{} // consoles of this node's guests
 	closed bool
