@@ -138,6 +138,9 @@ func (c *backupCall) findProject(text string) (cluster.ProjectID, error) {
 	if p, ok := c.view.ProjectNamed(text); ok && c.sees(p.ID) {
 		return p.ID, nil
 	}
+	if found := withShortID(text, c.view.Projects(), func(p *cluster.Project) string { return c.visibleID(string(p.ID), p.ID) }); len(found) == 1 {
+		return found[0].ID, nil
+	}
 	return "", notFound("Project", text)
 }
 
@@ -170,6 +173,9 @@ func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluste
 			found = append(found, in)
 		}
 	}
+	if len(found) == 0 {
+		found = withShortID(text, c.view.Instances(), func(in *cluster.Instance) string { return c.visibleID(string(in.ID), in.Project) })
+	}
 	return only("Server", text, found, func(in *cluster.Instance) string { return string(in.ID) })
 }
 
@@ -184,6 +190,9 @@ func (c *backupCall) findVolume(text string) (*cluster.Volume, error) {
 		if v.Name == text {
 			found = append(found, v)
 		}
+	}
+	if len(found) == 0 {
+		found = withShortID(text, c.view.Volumes(), func(v *cluster.Volume) string { return c.visibleID(string(v.ID), v.Project) })
 	}
 	return only("Volume", text, found, func(v *cluster.Volume) string { return string(v.ID) })
 }

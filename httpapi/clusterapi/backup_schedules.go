@@ -95,6 +95,9 @@ func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) 
 			found = append(found, s)
 		}
 	}
+	if len(found) == 0 {
+		found = withShortID(text, c.view.BackupSchedules(), func(s *cluster.BackupSchedule) string { return c.visibleID(s.ID, s.Project) })
+	}
 	return only("Backup schedule", text, found, func(s *cluster.BackupSchedule) string { return s.ID })
 }
 

@@ -122,7 +122,8 @@ func (c *backupCall) findTarget(text string) (*cluster.BackupTarget, error) {
 	case text == "":
 		return nil, cluster.Errorf(cluster.Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
 	}
-	return nil, notFound("Backup target", text)
+	id := func(t *cluster.BackupTarget) string { return t.ID }
+	return only("Backup target", text, withShortID(text, c.view.BackupTargets(), id), id)
 }
 
 // pathTarget returns the target that the path names, if allowed lets the caller through.

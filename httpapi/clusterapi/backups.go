@@ -186,7 +186,7 @@ func (c *backupCall) listBackups() (any, error) {
 		Records: c.view.Backups(f.BackupQuery), // They begin after the marker.
 		ID:      func(b *cluster.Backup) string { return string(b.ID) },
 		Item: func(b *cluster.Backup) (*cluster.Backup, bool) {
-			return b, (f.name == "" || f.name == b.Name) && (f.sourceName == "" || f.sourceName == b.Source.Name)
+			return b, (f.name == "" || f.name == b.Name) && (f.sourceName == "" || f.sourceName == b.Source.Name || HasShortID(b.Source.ID, f.sourceName))
 		},
 	}.Read(listing.Query{Limit: cmp.Or(page.Limit, rest.MaxPage), LookAhead: true})
 	out := Backups{Backups: []Backup{}}
@@ -207,6 +207,9 @@ func (c *backupCall) createBackup() (any, error) {
 		return nil, err
 	}
 	req := &body.Backup
+	if t, err := c.findTarget(req.Target); err == nil && IsShortID(req.Target) {
+		req.Target = t.ID
+	}
 	op := &cluster.CreateBackup{ID: cluster.BackupID(rest.NewUUID()), User: c.user, Target: req.Target, Name: req.Name, Cluster: req.Cluster}
 	switch {
 	case countTrue(req.Server != "", req.Volume != "", req.Cluster) != 1:

@@ -54,7 +54,7 @@ func (q *eventQuery) matches(e *cluster.LogEvent) bool {
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
 	return e.Action == cluster.ActionEventsDropped || (len(q.actions) == 0 || slices.ContainsFunc(q.actions, begins)) &&
-		(q.object == "" || q.object == e.Object || q.object == e.ObjectName) &&
+		(q.object == "" || q.object == e.Object || q.object == e.ObjectName || HasShortID(e.Object, q.object)) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
 		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
 		(q.result == "" || q.result == e.Result())
@@ -149,6 +149,11 @@ func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, er
 func eventProject(view *cluster.View, ref cluster.ProjectID) (cluster.ProjectID, error) {
 	if _, ok := view.Project(ref); ok {
 		return ref, nil
+	}
+	if found := withShortID(string(ref), view.Projects(), func(p *cluster.Project) string { return string(p.ID) }); len(found) == 1 {
+		if _, named := view.ProjectNamed(string(ref)); !named {
+			return found[0].ID, nil
+		}
 	}
 	if p, ok := view.ProjectNamed(string(ref)); ok {
 		return p.ID, nil

@@ -185,6 +185,9 @@ func (s *server) find(r *http.Request) (*cluster.View, *cluster.Node, error) {
 	if n, ok := view.NodeNamed(name); ok {
 		return view, n, nil
 	}
+	if found := withShortID(name, view.Nodes(), func(n *cluster.Node) string { return string(n.ID) }); len(found) == 1 {
+		return view, found[0], nil
+	}
 	return nil, nil, cluster.Errorf(cluster.NotFound, "Node %s could not be found.", name)
 }
 

@@ -98,6 +98,9 @@ func (s *server) createWebhook(r *http.Request) (any, error) {
 func (s *server) deleteWebhook(r *http.Request) (any, error) {
 	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
 		w, ok := view.Webhook(rest.Param(r, "webhook"))
+		if found := withShortID(rest.Param(r, "webhook"), view.Webhooks(), func(w *cluster.Webhook) string { return w.ID }); !ok && len(found) == 1 {
+			w, ok = found[0], true
+		}
 		switch {
 		case ok:
 			return &cluster.DeleteWebhook{ID: w.ID}, nil

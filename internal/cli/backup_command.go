@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +15,7 @@ import (
 )
 
 var backupResource = clusterResource[clusterapi.Backup]{
-	key: "backup", listQuery: "all_projects=true", columns: backupColumns, details: backupDetails, whole: true,
+	noun: "backup", key: "backup", listQuery: "all_projects=true", columns: backupColumns, details: backupDetails, whole: true,
 	name: func(b clusterapi.Backup) string { return cmp.Or(b.Name, b.ID) },
 }
 
@@ -77,7 +78,46 @@ func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.
 	if err != nil {
 		return clusterapi.Backup{}, err
 	}
-	return resolve("backup", arg, all, func(b clusterapi.Backup) named { return named{b.ID, b.Name} })
+	if len(all) == 0 && clusterapi.IsShortID(arg) {
+		if all, err = backupResource.list(ctx, l.get, nil); err != nil {
+			return clusterapi.Backup{}, err
+		}
+	}
+	of := func(b clusterapi.Backup) named { return named{b.ID, b.Name} }
+	if l.cloud != nil {
+		all = ownFirst(all, l.cloud.projectID(), arg, of, func(b clusterapi.Backup) string { return b.ProjectID })
+	}
+	b, err := resolve("backup", arg, all, of)
+	var ambiguous ambiguousError
+	if errors.As(err, &ambiguous) {
+		all = slices.DeleteFunc(all, func(b clusterapi.Backup) bool { return !slices.Contains(ambiguous.ids, b.ID) })
+		err = fmt.Errorf("%s: use one of these IDs:%s", ambiguous.problem, l.describeBackups(all))
+	}
+	return b, err
+}
+
+// describeBackups returns a line for each backup that tells it from others with the same name.
+func (l *clusterClient) describeBackups(all []clusterapi.Backup) string {
+	const most = 50
+	names := &nameCache{lookUp: l.out.names}
+	names.load(namesOf(all, func(b clusterapi.Backup) string { return b.ProjectID }))
+	slices.SortStableFunc(all, func(a, b clusterapi.Backup) int { return compareNaturally(a.Source.Name, b.Source.Name) })
+	lines := namesOf(all[:min(len(all), most)], func(b clusterapi.Backup) string {
+		source := b.Kind + " " + cmp.Or(b.Source.Name, shortID(b.Source.ID))
+		if b.ProjectID != "" {
+			source += " of project " + names.inCell("project", b.ProjectID)
+		}
+		return fmt.Sprintf("%s  %s  %s", b.ID, cell(b.Created), source)
+	})
+	if len(all) > most {
+		lines = append(lines, fmt.Sprintf("and %d more: see `kilonova backup list --server SERVER`", len(all)-most))
+	}
+	return indented(lines)
+}
+
+// backupLabel names a backup and what it holds.
+func backupLabel(b clusterapi.Backup) string {
+	return fmt.Sprintf("%s of %s %s", cmp.Or(b.Name, shortID(b.ID)), b.Kind, cmp.Or(b.Source.Name, shortID(b.Source.ID)))
 }
 
 func hasStatus(err error, status int) bool {
@@ -119,6 +159,7 @@ func newBackupCreateCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		l.out.say("Creating backup %s.", backupLabel(b))
 		if b, err = w.whileStatus(cmd, l, b, "creating"); err != nil {
 			return err
 		}
@@ -157,6 +198,7 @@ func newBackupDeleteCommand() *cobra.Command {
 				failures = append(failures, fmt.Errorf("delete backup %s: %w", arg, err))
 				continue
 			}
+			l.out.say("Deleted backup %s.", backupLabel(b))
 			deleted = append(deleted, map[string]any{"id": b.ID, "deleted": true})
 		}
 		return errors.Join(append(failures, l.out.result(deleted))...)
@@ -213,6 +255,7 @@ type restoreFlags struct {
 	networks, groups                  []string
 	replace                           bool
 	wait                              backupWait
+	confirm                           confirmation
 }
 
 func newBackupRestoreCommand() *cobra.Command {
@@ -234,6 +277,7 @@ to it since. If the restore fails, it keeps its data.`
 	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
 		cmd.MarkFlagsMutuallyExclusive("replace", flag)
 	}
+	r.confirm.add(cmd)
 	return r.wait.addFlags(cmd)
 }
 
@@ -241,6 +285,11 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 	b, err := l.findBackup(cmd.Context(), args[0])
 	if err != nil {
 		return err
+	}
+	if r.replace {
+		if err := r.confirm.ask(l.out, "Restore backup %s in place? What was written since %s will be lost.", backupLabel(b), cell(b.Created)); err != nil {
+			return err
+		}
 	}
 	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
 		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
@@ -252,6 +301,9 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 		return err
 	}
 	destination := b.Kind + " " + res.Restore[b.Kind+"_id"]
+	if l.out.forPeople() {
+		destination = l.out.withNames(destination)
+	}
 	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
 	if r.wait.skip {
 		return l.out.result(res.Restore)

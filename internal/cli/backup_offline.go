@@ -84,8 +84,8 @@ func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
 		if !offline {
 			return online(cmd, args)
 		}
-		output := cmd.Flag("output").Value.String()
-		if err := checkOutput(output); err != nil {
+		out, err := newPrinter(cmd)
+		if err != nil {
 			return err
 		}
 		st, key, err := t.open(cmd.InOrStdin())
@@ -101,7 +101,7 @@ func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
 			printLine(cmd.ErrOrStderr(), "Warning: %s is missing or damaged. The backups can be read without it.", store.Marker)
 		}
 		cmd.SetContext(store.WithRetryFor(cmd.Context(), offlineRetryFor))
-		return o.run(cmd, repo, printer{to: cmd.OutOrStdout(), json: output == asJSON}, args)
+		return o.run(cmd, repo, out, args)
 	}
 	return cmd
 }
@@ -112,7 +112,7 @@ func (o offlineCommand) checkFlags(cmd *cobra.Command, own *pflag.FlagSet, offli
 		switch isOwn := own.Lookup(f.Name) != nil; {
 		case isOwn && !offline:
 			err = usagef("--%s needs --dir or --s3", f.Name)
-		case !isOwn && offline && f.Name != "output" && !slices.Contains(o.shared, f.Name):
+		case !isOwn && offline && f.Name != "output" && !slices.Contains(listFlagNames, f.Name) && !slices.Contains(o.shared, f.Name):
 			err = usagef("--%s needs a cluster, and cannot be used with --dir or --s3", f.Name)
 		}
 	})

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (w *backupWait) until(cmd *cobra.Command, what string, poll func(context.Co
 // whileStatus waits until a backup has left a status, and returns it.
 func (w *backupWait) whileStatus(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup, status string) (clusterapi.Backup, error) {
 	id := b.ID
-	err := w.until(cmd, "backup "+id, func(ctx context.Context) (_ workState, err error) {
+	err := w.until(cmd, "backup "+cmp.Or(b.Name, id), func(ctx context.Context) (_ workState, err error) {
 		if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); b.Waiting != "" {
 			return workState{text: "waiting: " + b.Waiting, percent: -1}, err
 		}
@@ -83,7 +84,7 @@ func (w *backupWait) whileStatus(cmd *cobra.Command, l *clusterClient, b cluster
 func (w *backupWait) untilVerified(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup) (clusterapi.Backup, error) {
 	id, target := b.ID, b.TargetID
 	var faulty faultWatch
-	err := w.until(cmd, "backup "+id, func(ctx context.Context) (_ workState, err error) {
+	err := w.until(cmd, "backup "+cmp.Or(b.Name, id), func(ctx context.Context) (_ workState, err error) {
 		if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || !b.Verifying {
 			return workState{done: true}, err
 		}

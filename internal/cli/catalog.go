@@ -22,17 +22,18 @@ var catalogColumns = []column[catalog.Image]{
 	{"URL", "url", func(i catalog.Image) any { return i.URL }},
 }
 
-func newImageCatalogCommand(f *cloudFlags) *cobra.Command {
+func newImageCatalogCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "catalog",
 		Short:   "List well-known cloud images for \"kilonova image create --catalog\"",
 		Example: "  kilonova image catalog\n  kilonova image create --catalog debian-12 --public",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := checkOutput(f.output); err != nil {
+			out, err := newPrinter(cmd)
+			if err != nil {
 				return err
 			}
-			return printList(printer{to: cmd.OutOrStdout(), json: f.output == asJSON}, catalogColumns, loadCatalog().Images)
+			return printList(out, catalogColumns, loadCatalog().Images)
 		},
 	}
 }

@@ -20,34 +20,18 @@ import (
 // a create, and late enough for a server to say what its flavor was.
 const computeVersion = "2.74"
 
-// The forms in which commands print what they found.
-const (
-	asTable = "table"
-	asJSON  = "json"
-)
-
-const outputUsage = "output format: table or json"
-
-func checkOutput(format string) error {
-	if format != asTable && format != asJSON {
-		return usagef("--output %q is not table or json", format)
-	}
-	return nil
-}
-
 // cloudFlags are the flags that all commands share which use the cloud through OpenStack's API.
 type cloudFlags struct {
 	cloudName string
-	output    string
 }
 
 func (f *cloudFlags) add(cmd *cobra.Command) {
 	p := cmd.PersistentFlags()
 	p.StringVar(&f.cloudName, "os-cloud", "", "name of the cloud in clouds.yaml (default: $OS_CLOUD)")
-	p.StringVarP(&f.output, "output", "o", asTable, outputUsage)
+	p.StringP("output", "o", asTable, outputUsage)
 	p.String("data-dir", node.DefaultDataDir, "data directory of the local node, used to find the administrator's credentials")
 	cmd.Long = cmd.Short + ".\n\n" + credentialsHelp
-	choices(cmd, "output", asTable, asJSON)
+	choices(cmd, "output", outputFormats...)
 }
 
 // choices completes a flag with the values that it takes.
@@ -68,7 +52,8 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 
 		ValidArgsFunction: f.completeArguments,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(f.output); err != nil {
+			out, err := newPrinter(cmd)
+			if err != nil {
 				return err
 			}
 			c, err := f.connect(cmd)
@@ -76,7 +61,11 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 				return err
 			}
 			defer c.close()
-			return do(cmd, c, args)
+			if l, err := c.cluster(); err == nil {
+				out.names = l.nameLookup(cmd.Context())
+			}
+			c.out = out
+			return out.nameError(do(cmd, c, args))
 		},
 	}
 }
@@ -126,7 +115,7 @@ func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error
 	provider.EndpointLocator = creds.Locator(provider.EndpointLocator)
 	return &cloud{
 		provider: provider, source: creds.source,
-		out: printer{to: cmd.OutOrStdout(), json: f.output == asJSON}, notes: cmd.ErrOrStderr(),
+		out: printer{to: cmd.OutOrStdout()}, notes: cmd.ErrOrStderr(),
 	}, nil
 }
 

@@ -27,7 +27,9 @@ func newCheckCommand() *cobra.Command {
 		if l.out.json {
 			err = l.printCheckJSON(cmd.Context(), &report)
 		} else {
-			err = errors.Join(printCheck(l.text, &res), l.printNodeProblems(cmd.Context(), l.text), l.printRotations(cmd.Context(), l.text))
+			var text strings.Builder
+			err = errors.Join(printCheck(&text, &res), l.printNodeProblems(cmd.Context(), &text), l.printRotations(cmd.Context(), &text))
+			fmt.Fprint(l.text, l.out.withNames(text.String()))
 		}
 		if err == nil && !report.OK {
 			err = errNotFaultTolerant

@@ -45,7 +45,6 @@ func localCommand(use, short string, args cobra.PositionalArgs, do clusterAction
 }
 
 func newClusterAPICommand(use, short string, args cobra.PositionalArgs, connect func(*cobra.Command) (*clusterClient, error), do clusterAction) *cobra.Command {
-	var output string
 	cmd := &cobra.Command{
 		Use:   use,
 		Short: short,
@@ -53,7 +52,8 @@ func newClusterAPICommand(use, short string, args cobra.PositionalArgs, connect 
 
 		ValidArgsFunction: completeCluster,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := checkOutput(output); err != nil {
+			out, err := newPrinter(cmd)
+			if err != nil {
 				return err
 			}
 			l, err := connect(cmd)
@@ -61,8 +61,9 @@ func newClusterAPICommand(use, short string, args cobra.PositionalArgs, connect 
 				return err
 			}
 			defer l.close()
-			l.printTo(printer{to: cmd.OutOrStdout(), json: output == asJSON}, cmd.ErrOrStderr())
-			err = do(cmd, l, args)
+			out.names = l.nameLookup(cmd.Context())
+			l.printTo(out, cmd.ErrOrStderr())
+			err = out.nameError(do(cmd, l, args))
 			if no := new(apiError); l.cloud != nil && errors.As(err, &no) && no.status == http.StatusForbidden {
 				return fmt.Errorf("%w (credentials: %s): use an administrator's credentials, or run this command as root on a node", err, l.cloud.source)
 			}
@@ -70,8 +71,8 @@ func newClusterAPICommand(use, short string, args cobra.PositionalArgs, connect 
 		},
 	}
 	addDataDir(cmd.Flags(), new(string))
-	cmd.Flags().StringVarP(&output, "output", "o", asTable, outputUsage)
-	choices(cmd, "output", asTable, asJSON)
+	cmd.Flags().StringP("output", "o", asTable, outputUsage)
+	choices(cmd, "output", outputFormats...)
 	return cmd
 }
 

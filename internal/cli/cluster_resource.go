@@ -83,6 +83,7 @@ func (r clusterResource[T]) change(ctx context.Context, l *clusterClient, method
 	if err != nil {
 		return err
 	}
+	l.out.say("%s %s %s.", map[bool]string{true: "Created", false: "Changed"}[below == ""], r.noun, r.name(x))
 	return r.print(l, x)
 }
 
@@ -98,6 +99,7 @@ func (r clusterResource[T]) delete(ctx context.Context, l *clusterClient, arg, q
 	if err := l.call(ctx, http.MethodDelete, r.path()+segment(arg)+query, nil, nil); err != nil {
 		return err
 	}
+	l.out.say("Removed %s %s.", r.noun, arg)
 	return l.out.result(map[string]any{"id": arg, "deleted": true})
 }
 
@@ -109,20 +111,29 @@ func (r clusterResource[T]) print(l *clusterClient, x T) error {
 }
 
 func (r clusterResource[T]) printList(l *clusterClient, all []T) error {
-	if r.whole && l.out.json {
-		return printJSON(l.out.to, append([]T{}, all...))
-	}
-	return printList(l.out, r.columns, all)
+	return listing[T]{columns: r.columns, extra: r.details, whole: r.whole}.print(l.out, all)
 }
 
 func (r clusterResource[T]) listCommand() *cobra.Command {
-	return clusterCommand("list", "List "+r.noun+"s", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		all, err := r.list(cmd.Context(), l.orStale(cmd), nil)
+	cmd := clusterCommand("list", "List "+r.noun+"s", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		all, err := r.list(cmd.Context(), l.orStale(cmd), projectQuery(cmd))
 		if err != nil {
 			return err
 		}
 		return r.printList(l, all)
 	})
+	if strings.Contains(r.listQuery, "all_projects") {
+		cmd.Flags().String("project", "", "list only the "+r.noun+"s of this project, by name or ID")
+	}
+	return cmd
+}
+
+// projectQuery returns the parameter for a list's flag --project, if that was given.
+func projectQuery(cmd *cobra.Command) url.Values {
+	if project, _ := cmd.Flags().GetString("project"); project != "" {
+		return url.Values{"project_id": {project}}
+	}
+	return url.Values{}
 }
 
 func (r clusterResource[T]) showCommand() *cobra.Command {

@@ -80,8 +80,9 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 			quiet = 0
 		}
 		if quiet > 2 {
-			return fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:%s",
+			err := fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:%s",
 				d.Stuck, d.CopiesStuck, d.VolumesStuck, node, indented(d.Held))
+			return namedError{err, l.out.withNames(err.Error())}
 		}
 		select {
 		case <-time.After(drainPoll):

@@ -102,6 +102,9 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 	if err != nil {
 		return err
 	}
+	if f.follow && (l.out.format == asCSV || slices.ContainsFunc(listFlagNames, cmd.Flags().Changed)) {
+		return usagef("--follow cannot be used with --columns, --sort, --filter, --no-header or --output csv")
+	}
 	var events []cluster.EventJSON
 	var last uint64
 	if f.since != "" || cmd.Flags().Changed("after") {
@@ -112,10 +115,8 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 	switch {
 	case err != nil:
 		return err
-	case !f.follow && l.out.json:
-		return printJSON(l.out.to, append([]cluster.EventJSON{}, events...))
 	case !f.follow:
-		return printList(l.out, eventColumns, events)
+		return listing[cluster.EventJSON]{columns: eventColumns, whole: true}.print(l.out, events)
 	}
 	if !l.out.json {
 		printLine(l.out.to, eventRow, "ID", "TIME", "ACTION", "RESULT", "OBJECT", "USER", "PROJECT", "NODE", "MESSAGE")

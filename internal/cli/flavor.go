@@ -52,7 +52,7 @@ func newFlavorCreateCommand(f *cloudFlags) *cobra.Command {
 	var private bool
 	var properties []string
 	cmd := f.command("create NAME", "Create a flavor (administrators only)", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		specs, err := pairs("property", properties)
+		specs, err := c.properties("flavor", properties)
 		if err != nil {
 			return err
 		}
@@ -88,5 +88,5 @@ func (c *cloud) createFlavor(ctx context.Context, opts flavors.CreateOpts, specs
 			return doing("set the properties of the newly created flavor "+opts.Name, err)
 		}
 	}
-	return flavorResource.print(c, *made)
+	return flavorResource.printCreated(c, *made)
 }

@@ -19,7 +19,8 @@ type floatingIP = floatingips.FloatingIP
 var floatingIPResource = resource[floatingIP]{
 	kind: "floating-ip", noun: "floating IP", arg: "ADDRESS", namedBy: "address or ID",
 	service: (*cloud).network, key: "floatingip", parts: "port_forwardings",
-	named: func(f floatingIP) named { return named{f.ID, f.FloatingIP} },
+	named:   func(f floatingIP) named { return named{f.ID, f.FloatingIP} },
+	project: func(f floatingIP) string { return f.ProjectID },
 	columns: []column[floatingIP]{
 		{"ID", "id", func(f floatingIP) any { return f.ID }},
 		{"Address", "address", func(f floatingIP) any { return f.FloatingIP }},

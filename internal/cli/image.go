@@ -11,6 +11,7 @@ import (
 var imageResource = resource[images.Image]{
 	kind: "image", service: (*cloud).image, key: "image", bare: true, columns: imageColumns, details: imageDetails,
 	named:      func(i images.Image) named { return named{i.ID, i.Name} },
+	project:    func(i images.Image) string { return i.Owner },
 	nameFilter: func(name string) string { return `in:"` + name + `"` }, // With "in:", a name may have a colon.
 }
 
@@ -22,7 +23,7 @@ func newImageCommand() *cobra.Command {
 	}
 	f.add(cmd)
 	r := imageResource
-	cmd.AddCommand(newImageCreateCommand(f), newImageSaveCommand(f), newImageCatalogCommand(f), r.listCommand(f), r.showCommand(f),
+	cmd.AddCommand(newImageCreateCommand(f), newImageSaveCommand(f), newImageCatalogCommand(), r.listCommand(f), r.showCommand(f),
 		r.deleteCommand(f, "servers created from them are not affected"))
 	return cmd
 }

@@ -37,7 +37,7 @@ func newImageCreateCommand(f *cloudFlags) *cobra.Command {
 	cmd := f.command("create NAME", "Create an image from a file, a URL or the catalog", count, func(cmd *cobra.Command, c *cloud, args []string) error {
 		opts.Name = append(args, entry.ID)[0]
 		var err error
-		if opts.Properties, err = pairs("property", properties); err != nil {
+		if opts.Properties, err = c.properties("image", properties); err != nil {
 			return err
 		}
 		if entry.ID != "" {
@@ -115,7 +115,7 @@ func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *i
 	shown.close()
 	if err == nil {
 		if made, err = images.Get(ctx, s, made.ID).Extract(); err == nil {
-			return errors.Join(sameHash(*made, file.sum()), imageResource.print(c, *made))
+			return errors.Join(sameHash(*made, file.sum()), imageResource.printCreated(c, *made))
 		}
 		return doing("show uploaded image "+opts.Name, err)
 	}

@@ -58,6 +58,7 @@ func newKeypairCreateCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return doing("create key pair "+args[0], err)
 		}
+		c.out.say("Imported key pair %s.", made.Name)
 		return printOne(c.out, keypairColumns, keypair{*made})
 	})
 	cmd.Long = `Imports an SSH public key under a name. "server create --key-name" installs the key in a guest.

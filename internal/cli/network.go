@@ -14,6 +14,7 @@ import (
 var networkResource = resource[cloudNetwork]{
 	kind: "network", service: (*cloud).network, key: "network", columns: networkColumns,
 	named:      func(n cloudNetwork) named { return named{n.ID, n.Name} },
+	project:    func(n cloudNetwork) string { return n.ProjectID },
 	nameFilter: func(name string) string { return name },
 }
 

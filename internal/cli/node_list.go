@@ -24,16 +24,27 @@ func newNodeListCommand() *cobra.Command {
 		if err := l.printRotations(cmd.Context(), cmd.ErrOrStderr()); err != nil {
 			return err
 		}
-		if l.out.json {
-			return printJSON(l.out.to, res.Nodes)
-		}
-		return table(cmd.OutOrStdout(), "NAME\tADDRESS\tZONE\tROLE\tSTATE\tRAFT\tSTATUS\tINSTANCES\tVCPU\tMEMORY MiB\tDISK GiB\tVERSION", func(w io.Writer) {
-			for _, n := range res.Nodes {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d/%d\t%d/%d\t%d/%d\t%s\n", oneLine(n.Name), oneLine(n.Address), oneLine(n.Zone), n.Role, state(n), n.Part, n.Status, n.Instances,
-					n.Used.VCPUs, n.Limit.VCPUs, n.Used.MemoryMiB, n.Limit.MemoryMiB, n.Used.DiskGiB, n.Limit.DiskGiB, oneLine(n.Version))
-			}
-		})
+		return nodeListing.print(l.out, res.Nodes)
 	})
+}
+
+var nodeListing = listing[clusterapi.Node]{
+	whole: true, asTyped: true,
+	columns: []column[clusterapi.Node]{
+		{"NAME", "name", func(n clusterapi.Node) any { return n.Name }},
+		{"ADDRESS", "address", func(n clusterapi.Node) any { return n.Address }},
+		{"ZONE", "zone", func(n clusterapi.Node) any { return n.Zone }},
+		{"ROLE", "role", func(n clusterapi.Node) any { return n.Role }},
+		{"STATE", "state", func(n clusterapi.Node) any { return state(n) }},
+		{"RAFT", "raft", func(n clusterapi.Node) any { return n.Part }},
+		{"STATUS", "status", func(n clusterapi.Node) any { return n.Status }},
+		{"INSTANCES", "instances", func(n clusterapi.Node) any { return n.Instances }},
+		{"VCPU", "vcpu", func(n clusterapi.Node) any { return fmt.Sprintf("%d/%d", n.Used.VCPUs, n.Limit.VCPUs) }},
+		{"MEMORY MiB", "memory_mib", func(n clusterapi.Node) any { return fmt.Sprintf("%d/%d", n.Used.MemoryMiB, n.Limit.MemoryMiB) }},
+		{"DISK GiB", "disk_gib", func(n clusterapi.Node) any { return fmt.Sprintf("%d/%d", n.Used.DiskGiB, n.Limit.DiskGiB) }},
+		{"VERSION", "version", func(n clusterapi.Node) any { return n.Version }},
+	},
+	extra: []column[clusterapi.Node]{{"ID", "id", func(n clusterapi.Node) any { return n.ID }}},
 }
 
 func state(n clusterapi.Node) string {
@@ -74,7 +85,7 @@ func (l *clusterClient) nodeResult(ctx context.Context, node string) error {
 }
 
 var tokenResource = clusterResource[clusterapi.Token]{
-	arg: "ID", key: "token", name: func(t clusterapi.Token) string { return string(t.ID) },
+	noun: "join token", arg: "ID", key: "token", name: func(t clusterapi.Token) string { return string(t.ID) },
 }
 
 func newTokenCommand() *cobra.Command {
@@ -85,26 +96,24 @@ func newTokenCommand() *cobra.Command {
 			if err := l.call(cmd.Context(), http.MethodGet, "/tokens", nil, &res); err != nil {
 				return err
 			}
-			if l.out.json {
-				return printJSON(l.out.to, res.Tokens)
-			}
-			return tokenTable(cmd.OutOrStdout(), res.Tokens, time.Now())
+			return tokenTable(l.out, res.Tokens, time.Now())
 		}),
 		tokenResource.deleteCommand("delete", "Revoke a join token"))
 	return cmd
 }
 
 // tokenTable prints join tokens. The cluster keeps one for a while after its time: that is marked.
-func tokenTable(to io.Writer, tokens []clusterapi.Token, now time.Time) error {
-	return table(to, "ID\tUSES LEFT\tEXPIRES", func(w io.Writer) {
-		for _, t := range tokens {
-			expires := t.Expires.Format(time.RFC3339)
+func tokenTable(out printer, tokens []clusterapi.Token, now time.Time) error {
+	return listing[clusterapi.Token]{whole: true, columns: []column[clusterapi.Token]{
+		{"ID", "id", func(t clusterapi.Token) any { return t.ID }},
+		{"Uses left", "uses", func(t clusterapi.Token) any { return t.Uses }},
+		{"Expires", "expires", func(t clusterapi.Token) any {
 			if t.Expires.Unix() > 0 && !now.Before(t.Expires) { // one without a time lasts
-				expires += " (expired)"
+				return t.Expires.Format(time.RFC3339) + " (expired)"
 			}
-			fmt.Fprintf(w, "%s\t%d\t%s\n", t.ID, t.Uses, expires)
-		}
-	})
+			return t.Expires.Format(time.RFC3339)
+		}},
+	}}.print(out, tokens)
 }
 
 func newTokenCreateCommand() *cobra.Command {

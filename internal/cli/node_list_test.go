@@ -12,7 +12,7 @@ import (
 func TestTokenList_MarksWhatHasExpired(t *testing.T) {
 	now := time.Date(2026, 3, 4, 5, 0, 0, 0, time.UTC)
 	var out strings.Builder
-	err := tokenTable(&out, []clusterapi.Token{{ID: "old", Uses: 1, Expires: now.Add(-time.Hour)}, {ID: "new", Uses: 2, Expires: now.Add(time.Hour)}}, now)
+	err := tokenTable(printer{to: &out}, []clusterapi.Token{{ID: "old", Uses: 1, Expires: now.Add(-time.Hour)}, {ID: "new", Uses: 2, Expires: now.Add(time.Hour)}}, now)
 	const want = `ID   USES LEFT  EXPIRES
 old  1          2026-03-04T04:00:00Z (expired)
 new  2          2026-03-04T06:00:00Z

@@ -14,8 +14,13 @@ import (
 
 // printer writes results, for people or for programs.
 type printer struct {
-	to   io.Writer
-	json bool
+	to     io.Writer
+	json   bool      // the format is JSON, or YAML, which to then converts
+	format string    // as --output says
+	width  int       // of the terminal that a table goes to; 0 if it goes elsewhere
+	notes  io.Writer // standard error
+	list   listFlags
+	names  nameLookup // may be nil
 }
 
 // column is one property in the output: a column of a list, or a line of a single item.
@@ -30,35 +35,6 @@ func titled[T any](columns []column[T]) []column[T] {
 	return slices.DeleteFunc(slices.Clone(columns), func(c column[T]) bool { return c.title == "" })
 }
 
-// printList writes a table with a row for each item, or a JSON array of objects.
-func printList[T any](p printer, columns []column[T], items []T) error {
-	if p.json {
-		objects := make([]json.RawMessage, 0, len(items))
-		for _, item := range items {
-			o, err := object(columns, item)
-			if err != nil {
-				return err
-			}
-			objects = append(objects, o)
-		}
-		return printJSON(p.to, objects)
-	}
-	columns = titled(columns)
-	titles := make([]string, len(columns))
-	for i, c := range columns {
-		titles[i] = strings.ToUpper(c.title)
-	}
-	return table(p.to, strings.Join(titles, "\t"), func(w io.Writer) {
-		for _, item := range items {
-			cells := make([]string, len(columns))
-			for i, c := range columns {
-				cells[i] = cell(c.of(item))
-			}
-			fmt.Fprintln(w, strings.Join(cells, "\t"))
-		}
-	})
-}
-
 // printOne writes a line for each property that has a value, or a JSON object.
 func printOne[T any](p printer, columns []column[T], item T) error {
 	if p.json {
@@ -69,9 +45,16 @@ func printOne[T any](p printer, columns []column[T], item T) error {
 		return printJSON(p.to, o)
 	}
 	w := tabwriter.NewWriter(p.to, 0, 4, 2, ' ', 0)
-	for _, c := range titled(columns) {
+	columns, names := titled(columns), &nameCache{lookUp: p.names}
+	if p.forPeople() {
+		names.load(referencedIDs(columns, []T{item}))
+		if i := slices.IndexFunc(columns, func(c column[T]) bool { return c.key == "name" }); i == 1 && columns[0].key == "id" {
+			columns[0], columns[1] = columns[1], columns[0]
+		}
+	}
+	for _, c := range columns {
 		if text := cell(c.of(item)); text != "" {
-			fmt.Fprintf(w, "%s\t%s\n", c.title, text)
+			fmt.Fprintf(w, "%s\t%s\n", c.title, names.inDetail(c.key, text))
 		}
 	}
 	return w.Flush()

@@ -216,7 +216,7 @@ func TestWait_TellsEachStateOnce(t *testing.T) {
 			states = states[1:]
 			return state, len(states) == 0, nil
 		})
-		if err != nil || notes.String() != "server web: BUILD\nserver web: ACTIVE\n" {
+		if err != nil || notes.String() != "server web: being created\nserver web: running\n" {
 			t.Errorf("%v:\n%s", err, notes.String())
 		}
 		failed := errors.New("no")
@@ -224,7 +224,7 @@ func TestWait_TellsEachStateOnce(t *testing.T) {
 			t.Errorf("error %v", err)
 		}
 		forEver := func(context.Context) (string, bool, error) { return "BUILD", false, nil }
-		if err := c.wait(t.Context(), "x", time.Minute, forEver); err == nil || !strings.Contains(err.Error(), "still BUILD after 1m0s") {
+		if err := c.wait(t.Context(), "x", time.Minute, forEver); err == nil || !strings.Contains(err.Error(), "still being created after 1m0s") {
 			t.Errorf("error %v", err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())

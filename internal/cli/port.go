@@ -49,6 +49,7 @@ func newPortCommand() *cobra.Command {
 
 func newPortListCommand(f *cloudFlags) *cobra.Command {
 	var server, network string
+	var p projectFlags
 	cmd := f.command("list", "List ports", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
 		query := url.Values{}
 		if server != "" {
@@ -65,12 +66,13 @@ func newPortListCommand(f *cloudFlags) *cobra.Command {
 			}
 			query.Set("network_id", found.ID)
 		}
-		all, err := portResource.list(cmd.Context(), c, query)
+		all, err := portResource.listOf(cmd.Context(), c, p, query)
 		if err != nil {
 			return err
 		}
-		return printList(c.out, portColumns, all)
+		return portResource.printList(c, all)
 	})
+	p.add(f, cmd, "ports", false)
 	cmd.Flags().StringVar(&server, "server", "", "list only the ports of this server")
 	cmd.Flags().StringVar(&network, "network", "", "list only the ports on this network")
 	f.completeFlags(cmd, map[string]string{"server": "SERVER", "network": "NETWORK"})
@@ -175,7 +177,8 @@ func attachPort(ctx context.Context, c *cloud, p ports.Port, args []string) erro
 		return err
 	}
 	body := attributes{"interfaceAttachment": attributes{"port_id": p.ID}}
-	return doing("attach port "+p.ID, service(c.compute).call(ctx, http.MethodPost, "servers/"+server.ID+"/os-interface", body, "", nil))
+	err = service(c.compute).call(ctx, http.MethodPost, "servers/"+server.ID+"/os-interface", body, "", nil)
+	return c.out.done(doing("attach port "+p.ID, err), "Attached port %s to server %s.", portResource.label(p), server.Name)
 }
 
 func detachPort(ctx context.Context, c *cloud, p ports.Port, _ []string) error {
@@ -183,5 +186,6 @@ func detachPort(ctx context.Context, c *cloud, p ports.Port, _ []string) error {
 		return fmt.Errorf("port %s is not attached to a server", p.ID)
 	}
 	path := "servers/" + url.PathEscape(p.DeviceID) + "/os-interface/" + p.ID
-	return doing("detach port "+p.ID, service(c.compute).call(ctx, http.MethodDelete, path, nil, "", nil))
+	err := service(c.compute).call(ctx, http.MethodDelete, path, nil, "", nil)
+	return c.out.done(doing("detach port "+p.ID, err), "Detaching port %s from its server.", portResource.label(p))
 }

@@ -5,33 +5,62 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // named is what a thing of the cloud is called.
 type named struct{ id, name string }
 
-// resolve finds the one thing that an argument means: by its ID, else by its name. kind is for messages.
-func resolve[T any](kind, arg string, all []T, of func(T) named) (T, error) {
-	var found []T
-	var ids []string
+// unknownError says that nothing has a name or an ID.
+type unknownError struct{ kind, arg string }
+
+func (e unknownError) Error() string {
+	return fmt.Sprintf("there is no %s %q: `kilonova %s list` shows the available ones", e.kind, e.arg, e.kind)
+}
+
+// ambiguousError asks the user to choose an object by its ID.
+type ambiguousError struct {
+	problem string
+	ids     []string
+}
+
+// maxChoices is how many objects an ambiguousError lists.
+const maxChoices = 10
+
+func (e ambiguousError) Error() string {
+	text := strings.Join(slices.Sorted(slices.Values(e.ids))[:min(len(e.ids), maxChoices)], ", ")
+	if more := len(e.ids) - maxChoices; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return e.problem + ": use one of these IDs: " + text
+}
+
+// resolve finds the one thing that an argument means: by its ID, else by its name, else by a short
+// ID. kind is for messages.
+func resolve[T any](kind, arg string, all []T, of func(T) named) (none T, _ error) {
+	var byName, byShortID []T
 	for _, x := range all {
-		n := of(x)
-		if n.id == arg {
+		switch n := of(x); {
+		case n.id == arg:
 			return x, nil
-		}
-		if n.name == arg {
-			found, ids = append(found, x), append(ids, n.id)
+		case n.name == arg:
+			byName = append(byName, x)
+		case clusterapi.HasShortID(n.id, arg):
+			byShortID = append(byShortID, x)
 		}
 	}
-	var none T
+	found, how := byName, "are named"
+	if len(found) == 0 {
+		found, how = byShortID, "have an ID that begins with"
+	}
 	switch len(found) {
+	case 0:
+		return none, unknownError{kind, arg}
 	case 1:
 		return found[0], nil
-	case 0:
-		return none, fmt.Errorf("there is no %s %q: `kilonova %s list` shows the available ones", kind, arg, kind)
 	}
-	slices.Sort(ids)
-	return none, fmt.Errorf("%d %ss are named %q: use one of these IDs: %s", len(found), kind, arg, strings.Join(ids, ", "))
+	return none, ambiguousError{fmt.Sprintf("%d %ss %s %q", len(found), kind, how, arg), namesOf(found, func(x T) string { return of(x).id })}
 }
 
 // pairs reads arguments of the form KEY=VALUE.

@@ -39,8 +39,12 @@ type resource[T any] struct {
 	// unlisted, if set, reports whether an argument may be the ID of an object that lists leave out.
 	unlisted func(arg string) bool
 
-	// project, if set, makes a name mean the object of the token's project before those of others.
+	// project, if set, returns the owner. Lists then take --project, and a name means the object of
+	// the token's project before those of others.
 	project func(T) string
+
+	// perProject says that even an administrator's list has only one project, unless it asks for all_tenants.
+	perProject bool
 
 	// parts, if set, is a collection below an object whose items must be deleted before it.
 	parts string
@@ -115,34 +119,6 @@ func (r resource[T]) names(ctx context.Context, c *cloud) ([]string, error) {
 	return namesOf(all, func(x T) string { return r.named(x).name }), err
 }
 
-// find finds an object by its ID, or else by its name.
-func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, err error) {
-	if r.unlisted != nil && r.unlisted(arg) {
-		if found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil); !isMissing(err) {
-			return found, doing("find "+r.singular()+" "+arg, err)
-		}
-	}
-	query := url.Values{}
-	if r.nameFilter != nil {
-		if isUUID(arg) {
-			found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil)
-			if err = doing("find "+r.singular()+" "+arg, err); !isMissing(err) {
-				return found, err
-			}
-		}
-		query.Set("name", r.nameFilter(arg))
-	}
-	all, err := r.list(ctx, c, query)
-	if err != nil {
-		return found, err
-	}
-	own := c.projectID()
-	if r.project != nil && slices.ContainsFunc(all, func(x T) bool { return r.named(x).name == arg && r.project(x) == own }) {
-		all = slices.DeleteFunc(all, func(x T) bool { return r.project(x) != own })
-	}
-	return resolve(r.kind, arg, all, r.named)
-}
-
 // setID stores the ID of the object that arg names under a key, unless arg is empty.
 func (r resource[T]) setID(ctx context.Context, c *cloud, a attributes, key, arg string) error {
 	if arg == "" {
@@ -164,7 +140,15 @@ func (r resource[T]) create(ctx context.Context, c *cloud, a attributes) error {
 		name, _ := a["name"].(string)
 		return doing(strings.TrimSpace("create "+r.singular()+" "+name), err)
 	}
-	return r.print(c, made)
+	return r.printCreated(c, made)
+}
+
+// label returns the name of an object, or its ID if it has none.
+func (r resource[T]) label(x T) string { return cmp.Or(r.named(x).name, r.named(x).id) }
+
+func (r resource[T]) printCreated(c *cloud, x T) error {
+	c.out.say("Created %s %s.", r.singular(), r.label(x))
+	return r.print(c, x)
 }
 
 // update sends attributes to an object, or to an action below it such as "/add_extraroutes", and
@@ -174,6 +158,7 @@ func (r resource[T]) update(ctx context.Context, c *cloud, method string, x T, a
 	if err != nil {
 		return doing("update "+r.singular()+" "+r.named(x).name, err)
 	}
+	c.out.say("Changed %s %s.", r.singular(), r.label(changed))
 	return r.print(c, changed)
 }
 
@@ -219,13 +204,18 @@ func (r resource[T]) commandForEach(f *cloudFlags, verb, short string, do func(c
 }
 
 func (r resource[T]) listCommand(f *cloudFlags) *cobra.Command {
-	return f.command("list", "List "+r.singular()+"s", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
-		all, err := r.list(cmd.Context(), c, nil)
+	var p projectFlags
+	cmd := f.command("list", "List "+r.singular()+"s", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
+		all, err := r.listOf(cmd.Context(), c, p, url.Values{})
 		if err != nil {
 			return err
 		}
-		return printList(c.out, r.columns, all)
+		return r.printList(c, all)
 	})
+	if r.project != nil {
+		p.add(f, cmd, r.singular()+"s", r.perProject)
+	}
+	return cmd
 }
 
 func (r resource[T]) showCommand(f *cloudFlags) *cobra.Command {
@@ -242,6 +232,6 @@ func (r resource[T]) deleteCommand(f *cloudFlags, remarks ...string) *cobra.Comm
 	short := fmt.Sprintf("Delete %ss, by %s", r.singular(), cmp.Or(r.namedBy, "name or ID"))
 	short = strings.Join(append([]string{short}, remarks...), "; ")
 	return r.commandForEach(f, "delete", short, func(ctx context.Context, c *cloud, x T, arg string) error {
-		return doing("delete "+r.singular()+" "+arg, r.delete(ctx, c, r.named(x).id))
+		return c.out.done(doing("delete "+r.singular()+" "+arg, r.delete(ctx, c, r.named(x).id)), "Deleted %s %s.", r.singular(), r.label(x))
 	})
 }

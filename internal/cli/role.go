@@ -51,7 +51,9 @@ func newRoleChangeCommand(f *cloudFlags, verb, short string) *cobra.Command {
 		if err := errors.Join(noProject, noRole); err != nil {
 			return err
 		}
-		return doing(verb+" role "+args[0], c.assignRole(ctx, verb == "add", project.ID, kind.pathOf(actor.ID), role.ID))
+		err = c.assignRole(ctx, verb == "add", project.ID, kind.pathOf(actor.ID), role.ID)
+		has := map[string]string{"add": "now has", "remove": "no longer has"}[verb]
+		return c.out.done(doing(verb+" role "+args[0], err), "The %s %s %s the role %s in project %s.", kind.kind, actor.Name, has, role.Name, project.Name)
 	})
 	q.add(f, cmd)
 	required(cmd, "project")

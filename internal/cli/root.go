@@ -41,6 +41,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	events.GroupID, webhooks.GroupID = "cloud", "node"
 	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newBackupsCommand(), newSnapshotsCommand(), newCephCommand())
 	eachCommand(root, explainLocalOnly)
+	eachCommand(root, addListFlags)
 	return root
 }
 

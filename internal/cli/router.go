@@ -10,7 +10,8 @@ import (
 
 var routerResource = resource[routers.Router]{
 	kind: "router", service: (*cloud).network, key: "router",
-	named: func(r routers.Router) named { return named{r.ID, r.Name} },
+	named:   func(r routers.Router) named { return named{r.ID, r.Name} },
+	project: func(r routers.Router) string { return r.ProjectID },
 	columns: []column[routers.Router]{
 		{"ID", "id", func(r routers.Router) any { return r.ID }},
 		{"Name", "name", func(r routers.Router) any { return r.Name }},
@@ -68,7 +69,9 @@ func changeInterface(verb string) func(context.Context, *cloud, routers.Router, 
 			return err
 		}
 		path := routerResource.pathOf(router.ID) + "/" + verb + "_router_interface"
-		return doing(verb+" subnet "+args[0], routerResource.in(c).call(ctx, http.MethodPut, path, attributes{"subnet_id": subnet.ID}, "", nil))
+		err = routerResource.in(c).call(ctx, http.MethodPut, path, attributes{"subnet_id": subnet.ID}, "", nil)
+		did := map[string]string{"add": "Attached router %s to subnet %s.", "remove": "Detached router %s from subnet %s."}[verb]
+		return c.out.done(doing(verb+" subnet "+args[0], err), did, routerResource.label(router), subnetResource.label(subnet))
 	}
 }
 

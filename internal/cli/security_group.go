@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/groups"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/rules"
 	"github.com/spf13/cobra"
@@ -35,7 +34,8 @@ var securityGroupResource = resource[groups.SecGroup]{
 var ruleResource = resource[rules.SecGroupRule]{
 	kind: "security-group rule", noun: "security group rule", arg: "ID", namedBy: "ID",
 	service: (*cloud).network, key: "security_group_rule", path: "security-group-rules",
-	named: func(r rules.SecGroupRule) named { return named{id: r.ID} },
+	named:   func(r rules.SecGroupRule) named { return named{id: r.ID} },
+	project: func(r rules.SecGroupRule) string { return r.ProjectID },
 	columns: []column[rules.SecGroupRule]{
 		{"ID", "id", func(r rules.SecGroupRule) any { return r.ID }},
 		{"Direction", "direction", func(r rules.SecGroupRule) any { return r.Direction }},
@@ -85,20 +85,6 @@ func showSecurityGroup(_ context.Context, c *cloud, g groups.SecGroup, _ []strin
 	}
 	fmt.Fprintln(c.out.to)
 	return printList(c.out, slices.DeleteFunc(slices.Clone(ruleResource.columns), func(x column[rules.SecGroupRule]) bool { return x.key == "group" }), g.Rules)
-}
-
-// projectID returns the project of the token, or "".
-func (c *cloud) projectID() string {
-	result, ok := c.provider.GetAuthResult().(interface {
-		ExtractProject() (*tokens.Project, error)
-	})
-	if !ok {
-		return ""
-	}
-	if p, err := result.ExtractProject(); err == nil && p != nil {
-		return p.ID
-	}
-	return ""
 }
 
 // ruleRequest is what the flags of `security-group rule add` say.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ import (
 var serverResource = resource[servers.Server]{
 	kind: "server", service: (*cloud).compute, key: "server", listPath: "servers/detail",
 	named:      func(s servers.Server) named { return named{s.ID, s.Name} },
+	project:    func(s servers.Server) string { return s.TenantID },
+	perProject: true,
 	nameFilter: func(name string) string { return "^" + regexp.QuoteMeta(name) + "$" }, // Nova takes an expression.
 }
 
@@ -58,6 +61,9 @@ const defaultWait = 10 * time.Minute
 type waitFlags struct {
 	wait  bool
 	limit time.Duration
+
+	// check, if set, may refuse an action on a server before it begins.
+	check func(servers.Server) error
 }
 
 func (w *waitFlags) add(cmd *cobra.Command) {
@@ -178,12 +184,21 @@ func (c *cloud) serverPages(ctx context.Context, opts servers.ListOptsBuilder) (
 
 func newServerListCommand(f *cloudFlags) *cobra.Command {
 	var opts servers.ListOpts
-	cmd := f.command("list", "List servers", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
+	var p projectFlags
+	cmd := f.command("list", "List servers", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) (err error) {
+		if opts.AllTenants = p.all; p.project != "" {
+			if opts.TenantID, err = c.findProject(cmd.Context(), p.project); err != nil {
+				return err
+			}
+			opts.AllTenants = p.all || c.isAdmin()
+		}
 		return c.printServers(cmd.Context(), opts)
 	})
 	cmd.Example = `  kilonova server list
-  kilonova server list --all --host node-2     # servers of all projects on one node`
-	cmd.Flags().BoolVar(&opts.AllTenants, "all", false, "list the servers of all projects (administrators only)")
+  kilonova server list --all --host node-2     # servers of all projects on one node
+  kilonova server list --filter 'name=web-*' --sort name --columns name,status,addresses
+  kilonova server list --project shop -o csv`
+	p.add(f, cmd, "servers", true)
 	cmd.Flags().StringVar(&opts.Host, "host", "", "list only servers on this node (administrators only)")
 	cmd.Flags().StringVar(&opts.Status, "status", "", "list only servers with this status, e.g. ACTIVE")
 	return cmd
@@ -208,11 +223,15 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 
 func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
+	var q confirmation
 	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
-		if err := doing("delete server "+arg, serverResource.delete(ctx, c, found.ID)); err != nil || !w.wait {
+		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
 			return err
 		}
-		return c.wait(ctx, "server "+arg, w.limit, func(ctx context.Context) (string, bool, error) {
+		if err := c.started("delete", found, serverResource.delete(ctx, c, found.ID)); err != nil || !w.wait {
+			return err
+		}
+		return c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
 			now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(found.ID), nil)
 			if err = doing("watch server "+arg, err); isMissing(err) {
 				return "deleted", true, nil
@@ -220,21 +239,22 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return "", false, err
 			}
-			return now.Status, false, nil
+			return cmp.Or(now.TaskState, now.Status), false, nil
 		})
 	})
+	q.add(cmd)
 	w.add(cmd)
 	return cmd
 }
 
 func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(context.Context, *gophercloud.ServiceClient, string) error) *cobra.Command {
 	var w waitFlags
-	cmd := serverResource.commandForEach(f, verb, short, func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
+	cmd := serverResource.commandForEach(f, verb, short, func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
 		s, err := c.compute()
 		if err != nil {
 			return err
 		}
-		if err := doing(verb+" server "+arg, act(ctx, s, found.ID)); err != nil || !w.wait {
+		if err := c.started(verb, found, act(ctx, s, found.ID)); err != nil || !w.wait {
 			return err
 		}
 		return c.finish(ctx, s, found, becomes, w.limit)
@@ -256,7 +276,7 @@ func (c *cloud) settle(ctx context.Context, s *gophercloud.ServiceClient, server
 		case now.Status == "ERROR":
 			return "", false, fmt.Errorf("server %s is in ERROR: %s", now.Name, fault(now.Fault))
 		case now.TaskState != "":
-			return now.Status + ", " + now.TaskState, false, nil
+			return now.TaskState, false, nil
 		case becomes == "" || now.Status == becomes:
 			return now.Status, true, nil
 		case now.Status == "BUILD":

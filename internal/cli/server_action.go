@@ -64,7 +64,7 @@ func newLockCommand(f *cloudFlags, verb, short string, act serverAction) *cobra.
 			if err != nil {
 				return err
 			}
-			return doing(verb+" server "+arg, act(ctx, s, found.ID))
+			return c.out.done(doing(verb+" server "+arg, act(ctx, s, found.ID)), "Server %s is %sed.", found.Name, verb)
 		})
 	})
 }
@@ -85,18 +85,35 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 	if err != nil {
 		return err
 	}
-	if err := doing(what+" server "+arg, act(ctx, s, found.ID)); err != nil || !w.wait {
+	if w.check != nil {
+		if err := w.check(found); err != nil {
+			return err
+		}
+	}
+	if err := c.started(what, found, act(ctx, s, found.ID)); err != nil || !w.wait {
+		if err == nil && becomes == statusMoved {
+			c.out.say(`It will then wait for "kilonova server confirm" or "kilonova server revert".`)
+		}
 		return err
 	}
 	return c.finish(ctx, s, found, becomes, w.limit)
 }
 
+// started says that an action on a server has begun, or returns why it has not.
+func (c *cloud) started(what string, server servers.Server, err error) error {
+	return c.out.done(doing(what+" server "+server.Name, err), "%s server %s.", startedActions[what], server.Name)
+}
+
 // finish waits as settle does, and tells what went wrong even when the server is as it was before.
 func (c *cloud) finish(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server, becomes string, limit time.Duration) error {
-	if _, err := c.settle(ctx, s, server, becomes, limit); err != nil {
-		return err
+	now, err := c.settle(ctx, s, server, becomes, limit)
+	if err == nil {
+		err = c.failure(ctx, s, server)
 	}
-	return c.failure(ctx, s, server)
+	if err == nil && now.HypervisorHostname != "" && now.HypervisorHostname != server.HypervisorHostname {
+		c.out.say("Server %s is now on %s.", now.Name, now.HypervisorHostname)
+	}
+	return err
 }
 
 // failure tells how the last thing that was done to a server failed; nil: it did not.

@@ -89,6 +89,9 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 	if err != nil {
 		return err
 	}
+	for _, made := range list {
+		c.out.say("Creating server %s.", made.Name)
+	}
 	var failed error
 	if q.wait.wait {
 		var errs []error
@@ -161,7 +164,7 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest)
 	if q.count > 1 {
 		opts.Min, opts.Max = q.count, q.count
 	}
-	if opts.Metadata, err = pairs("property", q.properties); err != nil {
+	if opts.Metadata, err = c.properties("server", q.properties); err != nil {
 		return opts, err
 	}
 	if q.userData != "" {

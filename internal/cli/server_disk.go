@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -17,6 +18,7 @@ func secretColumns() []column[string] {
 
 func newRebuildCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
+	var q confirmation
 	var opts servers.RebuildOpts
 	cmd := f.command("rebuild SERVER", "Rebuild a server's disk from an image", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		image, err := imageResource.find(cmd.Context(), c, opts.ImageRef)
@@ -24,6 +26,9 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		opts.ImageRef = image.ID
+		w.check = func(s servers.Server) error {
+			return q.ask(c.out, "All data on the root disk of server %s will be lost. Rebuild it?", s.Name)
+		}
 		password := ""
 		err = c.serverActionOn(cmd.Context(), args[0], "rebuild", "", w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			made, err := servers.Rebuild(ctx, s, id, opts).Extract()
@@ -41,6 +46,7 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 The server keeps its ID, IP addresses and volumes.`
 	cmd.Flags().StringVar(&opts.ImageRef, "image", "", "the image, by name or ID")
 	cmd.Flags().StringVar(&opts.AdminPass, "password", "", "administrator password for the guest (default: generated and printed)")
+	q.add(cmd)
 	w.add(cmd)
 	required(cmd, "image")
 	f.completeFlags(cmd, map[string]string{"image": "IMAGE"})
@@ -84,20 +90,26 @@ func newSnapshotCommand(f *cloudFlags) *cobra.Command {
 			return servers.CreateImage(ctx, s, id, servers.CreateImageOpts{Name: name}).ExtractImageID()
 		})
 	})
+	cmd.Long = `Saves a server's root disk as an image, from which new servers can be created. For a snapshot of all
+its disks that the server can be rolled back to, use "kilonova snapshot create".`
 	cmd.Flags().StringVar(&name, "name", "", "name of the new image")
 	w.add(cmd)
 	required(cmd, "name")
 	return cmd
 }
 
+const realBackupHint = "for a backup outside the cluster, run `kilonova backup create --server SERVER`"
+
 func newBackupCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var name, kind string
 	var keep int
-	cmd := f.command("backup SERVER", "Back up a server's disk to an image, and delete the oldest backups", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+	cmd := f.command("backup SERVER", `Save a server's disk as a rotated image; for a real backup, see "backup create"`, cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		if keep < 1 {
 			return usagef("--rotate %d is invalid: it must be at least 1", keep)
 		}
+		c.out.say("Note: this saves only the root disk, as an image inside the cluster. "+
+			"For a backup that survives the cluster, run: kilonova backup create --server %s", args[0])
 		return c.saveDisk(cmd.Context(), args[0], w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) (string, error) {
 			var made struct {
 				ID string `json:"image_id"`
@@ -107,6 +119,18 @@ func newBackupCommand(f *cloudFlags) *cobra.Command {
 			return made.ID, err
 		})
 	})
+	cmd.Long = `Saves a server's root disk as an image, and deletes the oldest images of the same --type. This is
+OpenStack's createBackup action. The image stays inside the cluster, has none of the server's volumes,
+and is not in "kilonova backup list".
+
+For a backup of all disks to a target outside the cluster, use "kilonova backup create --server".`
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w; %s", err, realBackupHint) })
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if !cmd.Flags().Changed("name") {
+			return errors.New("--name is required for the image; " + realBackupHint)
+		}
+		return nil
+	}
 	cmd.Example = `  kilonova server backup web-1 --name web-1-monday --type daily --rotate 7 --wait`
 	cmd.Flags().StringVar(&name, "name", "", "name of the new image")
 	cmd.Flags().StringVar(&kind, "type", "daily", "backup type; backups of the same type are rotated together")

@@ -48,10 +48,13 @@ func (c *cloud) printServers(ctx context.Context, opts servers.ListOpts) error {
 	}
 	columns := serverColumns(opts.AllTenants)
 	if !c.out.json && slices.ContainsFunc(extras, serverExtras.hostDown) {
-		columns = append(columns, column[serverRow]{"Note", "", hostNote})
+		columns = append(columns, column[serverRow]{"Note", "note", hostNote})
 		defer c.note("HOST DOWN: the server's host does not respond, so its status is the last one known.")
 	}
-	return printList(c.out, columns, rows)
+	extra := slices.DeleteFunc(serverDetails(), func(c column[serverRow]) bool {
+		return c.key == "high_availability" || c.key == "replica" // They take a request for each server.
+	})
+	return listing[serverRow]{columns: columns, extra: extra}.print(c.out, rows)
 }
 
 func (c *cloud) extrasOf(ctx context.Context, id string) (serverExtras, error) {

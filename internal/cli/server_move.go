@@ -13,6 +13,7 @@ const statusMoved = "VERIFY_RESIZE"
 
 func newResizeCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
+	var q confirmation
 	var size sizeFlags
 	var live bool
 	cmd := f.command("resize SERVER", "Change the size of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
@@ -28,6 +29,7 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 				return actOn(ctx, s, id, map[string]any{"liveResize": map[string]any{"flavorRef": to}})
 			})
 		}
+		w.check = q.ifRunning(c, "Without --live, it is shut down for the resize. Continue?")
 		return c.serverActionOn(cmd.Context(), args[0], "resize", statusMoved, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return servers.Resize(ctx, s, id, servers.ResizeOpts{FlavorRef: to}).ExtractErr()
 		})
@@ -45,6 +47,7 @@ the guest must bring the new vCPUs and memory online.`
   kilonova server resize web-1 --ram 8192
   kilonova server resize web-1 --live --vcpus 4 --disk 80 --wait`
 	size.add(f, cmd)
+	q.add(cmd)
 	cmd.Flags().BoolVar(&live, "live", false, "add vCPUs, memory and disk without a restart")
 	w.add(cmd)
 	return cmd
@@ -52,6 +55,7 @@ the guest must bring the new vCPUs and memory online.`
 
 func newMigrateCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
+	var q confirmation
 	var host string
 	var live bool
 	cmd := f.command("migrate SERVER", "Move a server to another node (administrators only)", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
@@ -63,6 +67,8 @@ func newMigrateCommand(f *cloudFlags) *cobra.Command {
 		if live {
 			becomes, what = "", "live-migrate"
 			body = map[string]any{"os-migrateLive": map[string]any{"host": to, "block_migration": "auto"}}
+		} else {
+			w.check = q.ifRunning(c, "Without --live, it is shut down for the move. Continue?")
 		}
 		return c.serverActionOn(cmd.Context(), args[0], what, becomes, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return actOn(ctx, s, id, body)
@@ -75,6 +81,7 @@ local disks move with it, and no confirmation is needed.`
   kilonova server migrate web-1 --host node-3`
 	cmd.Flags().BoolVar(&live, "live", false, "migrate without shutting the server down")
 	cmd.Flags().StringVar(&host, "host", "", "destination node (default: chosen by the scheduler)")
+	q.add(cmd)
 	w.add(cmd)
 	return cmd
 }

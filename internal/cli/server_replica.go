@@ -45,8 +45,7 @@ func replicaText(c *clusterapi.Copies) string {
 	return fmt.Sprintf("%s on %s", r.State, r.Node)
 }
 
-// protectionOf says whether a server would fail over. It returns "" for a server that does not ask
-// for that, and on a cloud that does not have the route.
+// protectionOf says whether a server would fail over. It returns "" on a cloud that does not have the route.
 func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, error) {
 	l, err := c.cluster()
 	if err != nil {
@@ -57,8 +56,10 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 	switch {
 	case isHidden(err):
 		return "", nil
-	case err != nil || p.HA == "off":
+	case err != nil:
 		return "", err
+	case p.HA == "off":
+		return "off", nil
 	case p.NeedsReplica:
 		return fmt.Sprintf("not protected: %s; set the property %s=2 to add a disk replica", p.Reason, cluster.KeyReplicas), nil
 	case p.Reason != "":

@@ -23,9 +23,9 @@ type serverRequestStep struct {
 	body               any
 }
 
-func (q *serverChange) steps(fields attributes) ([]serverRequestStep, error) {
+func (q *serverChange) steps(c *cloud, fields attributes) ([]serverRequestStep, error) {
 	var steps []serverRequestStep
-	properties, err := pairs("property", q.properties)
+	properties, err := c.properties("server", q.properties)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 	var q serverChange
 	cmd := f.command("set SERVER", "Change the name, properties or security groups of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		ctx := cmd.Context()
-		steps, err := q.steps(givenTexts(cmd, "name", "description"))
+		steps, err := q.steps(c, givenTexts(cmd, "name", "description"))
 		if err != nil {
 			return err
 		}
@@ -82,6 +82,7 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 		if server, err = serverResource.find(ctx, c, server.ID); err != nil {
 			return err
 		}
+		c.out.say("Changed server %s.", server.Name)
 		return c.showServer(ctx, server)
 	})
 	cmd.Example = `  kilonova server set web-1 --name shop-1 --description "front end"

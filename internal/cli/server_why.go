@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"net/http"
 	"time"
@@ -14,7 +15,7 @@ import (
 // filterTexts say why each filter of package placement excludes a node.
 var filterTexts = map[string]string{
 	"requested_host":                 "not the requested host",
-	"avoided":                        "avoided, for example after a failed build",
+	"avoided":                        "the node that the server was leaving, or one where it had failed to start",
 	"compute_state":                  "down, disabled, draining or not ready",
 	"server_group":                   "against the policy of the server group",
 	"same_host":                      "against the hint same_host",
@@ -55,7 +56,11 @@ func newServerWhyCommand(f *cloudFlags) *cobra.Command {
 			if c.out.json {
 				return printJSON(c.out.to, p)
 			}
-			printPlacement(c.out.to, server.Name, server.HypervisorHostname, &p)
+			name := server.Name
+			if project := l.nameLookup(cmd.Context())([]string{server.ID})[server.ID].Project.Name; project != "" {
+				name += " of project " + project
+			}
+			printPlacement(c.out.to, name, server.HypervisorHostname, c.nodeLeft(cmd.Context(), server.ID, p.Chosen), &p)
 			return nil
 		})
 	cmd.Long = `Shows the scheduler's decision for a server: how many nodes each filter excluded, and the scores of
@@ -63,7 +68,20 @@ the node that won. It also shows where the server would go if it were placed now
 	return cmd
 }
 
-func printPlacement(to io.Writer, name, host string, p *clusterapi.Placement) {
+// nodeLeft returns the node that a server moved away from by a decision, or "" if it was no move.
+func (c *cloud) nodeLeft(ctx context.Context, server string, d *clusterapi.Decision) string {
+	var moves []struct { // newest first
+		From string `json:"source_compute"`
+		To   string `json:"dest_compute"`
+	}
+	err := service(c.compute).call(ctx, http.MethodGet, "os-migrations?instance_uuid="+server, nil, "migrations", &moves)
+	if err != nil || d == nil || len(moves) == 0 || moves[0].To != d.NodeName {
+		return ""
+	}
+	return moves[0].From
+}
+
+func printPlacement(to io.Writer, name, host, left string, p *clusterapi.Placement) {
 	printLine(to, "Server %s is on %s.", name, cmp.Or(host, "no node"))
 	if p.Waiting != "" {
 		printLine(to, "It cannot start there yet, because %s.", p.Waiting)
@@ -77,16 +95,22 @@ func printPlacement(to io.Writer, name, host string, p *clusterapi.Placement) {
 		printLine(to, "At %s, the scheduler chose %s.", d.At.UTC().Format(time.RFC3339), cmp.Or(d.NodeName, string(d.Node)))
 	}
 	if p.Chosen != nil {
-		printDecision(to, p.Chosen)
+		printDecision(to, p.Chosen, left)
 	}
 	printLine(to, "If it were placed now, it would go to %s.", cmp.Or(p.Now.NodeName, "no node"))
-	printDecision(to, &p.Now)
+	printDecision(to, &p.Now, "")
 }
 
-func printDecision(to io.Writer, d *clusterapi.Decision) {
+func printDecision(to io.Writer, d *clusterapi.Decision, left string) {
 	printLine(to, "  Nodes considered: %d", d.Considered)
 	for _, f := range d.Removed {
-		printLine(to, "    %d excluded: %s", f.Nodes, cmp.Or(filterTexts[f.Filter], f.Filter))
+		text := cmp.Or(filterTexts[f.Filter], f.Filter)
+		if f.Filter == "avoided" && left != "" {
+			if text = left + ", which the server was leaving"; f.Nodes > 1 {
+				text += ", and nodes that had been tried"
+			}
+		}
+		printLine(to, "    %d excluded: %s", f.Nodes, text)
 	}
 	for _, reason := range d.Reasons {
 		printLine(to, "      %s", reason)

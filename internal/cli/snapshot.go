@@ -15,6 +15,7 @@ import (
 
 var serverSnapshotResource = clusterResource[clusterapi.ServerSnapshot]{
 	key: "server_snapshot", whole: true,
+	details: []column[clusterapi.ServerSnapshot]{{"ID", "id", func(n clusterapi.ServerSnapshot) any { return n.ID }}},
 	columns: []column[clusterapi.ServerSnapshot]{
 		{"Server", "server_name", func(n clusterapi.ServerSnapshot) any { return n.ServerName }},
 		{"Name", "name", func(n clusterapi.ServerSnapshot) any { return n.Name }},
@@ -32,14 +33,17 @@ func newSnapshotsCommand() *cobra.Command {
 
 A snapshot stays with its server, and is no backup. To save a root disk as an image, use
 "kilonova server snapshot".`
-	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(),
-		clusterCommand("list [SERVER]", "List snapshots, newest first", cobra.MaximumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			all, err := serverSnapshotResource.list(cmd.Context(), l.get, url.Values{"server": args})
-			if err != nil {
-				return err
-			}
-			return serverSnapshotResource.printList(l, all)
-		}),
+	list := clusterCommand("list [SERVER]", "List snapshots, newest first", cobra.MaximumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		query := projectQuery(cmd)
+		query["server"] = args
+		all, err := serverSnapshotResource.list(cmd.Context(), l.get, query)
+		if err != nil {
+			return err
+		}
+		return serverSnapshotResource.printList(l, all)
+	})
+	list.Flags().String("project", "", "list only the snapshots of this project, by name or ID")
+	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(), list,
 		clusterCommand("show SERVER NAME", "Show a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
 			if err != nil {
@@ -52,7 +56,11 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 			if err != nil {
 				return err
 			}
-			return serverSnapshotResource.delete(cmd.Context(), l, n.ID, "")
+			if err := l.call(cmd.Context(), http.MethodDelete, serverSnapshotResource.path()+segment(n.ID), nil, nil); err != nil {
+				return err
+			}
+			l.out.say("Deleted snapshot %s of server %s.", n.Name, n.ServerName)
+			return l.out.result(attributes{"id": n.ID, "deleted": true})
 		}),
 	)
 	return cmd
@@ -89,6 +97,7 @@ func newSnapshotCreateCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		l.out.say("Taking snapshot %s of server %s.", n.Name, n.ServerName)
 		if err := w.whileSnapshot(cmd, l, &n, "creating"); err != nil {
 			return err
 		}
@@ -100,15 +109,20 @@ func newSnapshotCreateCommand() *cobra.Command {
 
 func newSnapshotRollbackCommand() *cobra.Command {
 	var w backupWait
+	var q confirmation
 	cmd := clusterCommand("rollback SERVER NAME", "Roll a server back to a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
 		if err != nil {
+			return err
+		}
+		if err := q.ask(l.out, "Server %s will lose what was written since %s. Roll it back?", n.ServerName, cell(n.Created)); err != nil {
 			return err
 		}
 		return w.restoreSnapshot(cmd, l, n, "rollback", nil)
 	})
 	cmd.Long = `Roll a server back to a snapshot. What was written to its disks and volumes since then is lost, and a
 running server is restarted. If the rollback fails, the server keeps its data.`
+	q.add(cmd)
 	return w.addFlags(cmd)
 }
 
@@ -121,8 +135,10 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 	if err := w.whileSnapshot(cmd, l, &n, "restoring"); err != nil {
 		return err
 	}
-	if !w.skip {
-		printLine(l.text, "Server %s now has the disks of snapshot %s.", res.Restore.ServerID, n.Name)
+	if server := l.out.withNames(res.Restore.ServerID); w.skip {
+		l.out.say("Server %s is getting the disks of snapshot %s.", server, n.Name)
+	} else {
+		printLine(l.text, "Server %s now has the disks of snapshot %s.", server, n.Name)
 	}
 	return l.out.result(res.Restore)
 }

@@ -154,7 +154,7 @@ func newSSORemoveCommand(f *cloudFlags) *cobra.Command {
 		if n := p.Users; n > 0 && !deleteUsers {
 			return fmt.Errorf("%s: it has users (%d): add --delete-users, or keep them with `kilonova sso set %s --disable`", act, n, args[0])
 		}
-		return doing(act, ssoResource.delete(cmd.Context(), c, args[0]))
+		return c.out.done(doing(act, ssoResource.delete(cmd.Context(), c, args[0])), "Removed identity provider %s.", args[0])
 	})
 	cmd.Long = `Removes an identity provider. Its users are deleted with their key pairs, application credentials
 and trusts. Servers and other resources belong to projects, and stay.`

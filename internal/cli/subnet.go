@@ -10,7 +10,8 @@ import (
 
 var subnetResource = resource[subnets.Subnet]{
 	kind: "subnet", service: (*cloud).network, key: "subnet", columns: subnetColumns,
-	named: func(s subnets.Subnet) named { return named{s.ID, s.Name} },
+	named:   func(s subnets.Subnet) named { return named{s.ID, s.Name} },
+	project: func(s subnets.Subnet) string { return s.ProjectID },
 }
 
 func newSubnetCommand() *cobra.Command {
@@ -73,7 +74,7 @@ func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return doing("create subnet "+args[0], err)
 		}
-		return printOne(c.out, subnetColumns, *made)
+		return subnetResource.printCreated(c, *made)
 	})
 	cmd.Example = `  kilonova subnet create lan --network lan --range 192.0.2.0/24 --gateway 192.0.2.1 --pool 192.0.2.100-192.0.2.200 --dns 192.0.2.1`
 	fl := cmd.Flags()

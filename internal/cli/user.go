@@ -52,7 +52,7 @@ func newUserCreateCommand(f *cloudFlags) *cobra.Command {
 				return doing("give the newly created user "+args[0]+" the role "+role, err)
 			}
 		}
-		return userResource.print(c, made)
+		return userResource.printCreated(c, made)
 	})
 	cmd.Long = `Creates a user. It asks for the password, unless you give --password-file. With --project, the user
 gets a role in that project, which becomes the user's default project.`
@@ -101,9 +101,21 @@ const maxPasswordFile = 8 << 10
 // newPassword reads a password from a file or the terminal. No flag takes one, because other users
 // of the machine can see a command line.
 func newPassword(cmd *cobra.Command, file string) (string, error) {
+	password, err := readPassword(cmd, file, "Password: ", "Repeat the password: ")
+	if err == nil && utf8.RuneCountInString(password) < advisedPasswordLength {
+		printLine(cmd.ErrOrStderr(), "Warning: the password has fewer than %d characters, so it is easy to guess.", advisedPasswordLength)
+	}
+	return password, err
+}
+
+// advisedPasswordLength is the minimum of NIST SP 800-63B. The API accepts shorter passwords, as Keystone does.
+const advisedPasswordLength = 8
+
+// readPassword reads a file, or asks each of the prompts at the terminal.
+func readPassword(cmd *cobra.Command, file string, prompts ...string) (string, error) {
 	in := cmd.InOrStdin()
 	if tty, ok := in.(*os.File); ok && (file == "" || file == "-") && term.IsTerminal(int(tty.Fd())) {
-		return promptPassword(cmd.Context(), int(tty.Fd()), cmd.ErrOrStderr())
+		return promptPassword(cmd.Context(), int(tty.Fd()), cmd.ErrOrStderr(), prompts)
 	}
 	switch file {
 	case "":
@@ -128,14 +140,14 @@ func newPassword(cmd *cobra.Command, file string) (string, error) {
 	return password, nil
 }
 
-// promptPassword asks twice. If it is interrupted, it turns the terminal's echo on again.
-func promptPassword(ctx context.Context, tty int, notes io.Writer) (string, error) {
+// promptPassword needs the same answer to each prompt. If it is interrupted, it turns the terminal's echo on again.
+func promptPassword(ctx context.Context, tty int, notes io.Writer, prompts []string) (string, error) {
 	before, err := term.GetState(tty)
 	if err != nil {
 		return "", err
 	}
-	var typed [2]string
-	for i, prompt := range []string{"Password: ", "Repeat the password: "} {
+	typed := make([]string, len(prompts))
+	for i, prompt := range prompts {
 		fmt.Fprint(notes, prompt)
 		done := make(chan error, 1)
 		go func() { // It ends with the program if the user interrupts it: nothing wakes a reader of a terminal.
@@ -152,7 +164,7 @@ func promptPassword(ctx context.Context, tty int, notes io.Writer) (string, erro
 			return "", fmt.Errorf("read the password: %w", err)
 		}
 	}
-	if typed[0] != typed[1] || typed[0] == "" {
+	if typed[0] != typed[len(typed)-1] || typed[0] == "" {
 		return "", errors.New("the passwords differ or are empty")
 	}
 	return typed[0], nil

@@ -11,7 +11,9 @@ import (
 
 var volumeResource = resource[volumes.Volume]{
 	kind: "volume", service: (*cloud).volume, key: "volume", listPath: "volumes/detail", columns: volumeColumns,
-	named: func(v volumes.Volume) named { return named{v.ID, v.Name} },
+	named:      func(v volumes.Volume) named { return named{v.ID, v.Name} },
+	project:    func(v volumes.Volume) string { return v.TenantID },
+	perProject: true,
 }
 
 func newVolumeCommand() *cobra.Command {
@@ -75,7 +77,7 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 			}
 			opts.SnapshotID, opts.Size = found.ID, cmp.Or(opts.Size, found.Size)
 		}
-		if opts.Metadata, err = pairs("property", properties); err != nil {
+		if opts.Metadata, err = c.properties("volume", properties); err != nil {
 			return err
 		}
 		opts.Name = args[0]
@@ -88,7 +90,7 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 				return err
 			}
 		}
-		return printOne(c.out, volumeColumns, *made)
+		return volumeResource.printCreated(c, *made)
 	})
 	cmd.Long = `Creates a volume, either empty or from an image or a snapshot. The file of a local volume is
 created on the node of the first server that it is attached to.`

@@ -40,6 +40,7 @@ func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
 		if err := atVersion(c.compute, attachVersion).call(ctx, http.MethodPost, path, body, "volumeAttachment", &made); err != nil {
 			return doing("attach volume "+args[0], err)
 		}
+		c.out.say("Attaching volume %s to server %s.", volumeResource.label(v), server.Name)
 		if w.wait {
 			if err := c.awaitAttachment(ctx, v, server, true, w.limit); err != nil {
 				return err
@@ -82,7 +83,7 @@ func newVolumeDetachCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		err = service(c.compute).call(ctx, http.MethodDelete, "servers/"+server.ID+"/os-volume_attachments/"+v.ID, nil, "", nil)
-		if err != nil || !w.wait {
+		if c.out.done(err, "Detaching volume %s from server %s.", volumeResource.label(v), server.Name) != nil || !w.wait {
 			return doing("detach volume "+args[0], err)
 		}
 		return c.awaitAttachment(ctx, v, server, false, w.limit)
@@ -159,7 +160,8 @@ func newVolumeExtendCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		body := attributes{"os-extend": attributes{"new_size": size}}
-		if err := atVersion(c.volume, extendVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil); err != nil || !w.wait {
+		err = atVersion(c.volume, extendVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
+		if c.out.done(err, "Extending volume %s to %d GiB.", volumeResource.label(v), size) != nil || !w.wait {
 			return doing("extend volume "+args[0], err)
 		}
 		if v, err = c.awaitVolume(ctx, v, w.limit, nil); err == nil && v.Size < size {

@@ -12,8 +12,10 @@ import (
 )
 
 var volumeSnapshotResource = resource[snapshots.Snapshot]{
-	kind: "volume snapshot", arg: "SNAPSHOT", service: (*cloud).volume, key: "snapshot", columns: volumeSnapshotColumns,
-	named: func(s snapshots.Snapshot) named { return named{s.ID, s.Name} },
+	kind: "volume snapshot", arg: "SNAPSHOT", service: (*cloud).volume, key: "snapshot", listPath: "snapshots/detail", columns: volumeSnapshotColumns,
+	named:      func(s snapshots.Snapshot) named { return named{s.ID, s.Name} },
+	project:    func(s snapshots.Snapshot) string { return s.ProjectID },
+	perProject: true,
 }
 
 var volumeSnapshotColumns = []column[snapshots.Snapshot]{
@@ -56,7 +58,7 @@ func newVolumeSnapshotCreateCommand(f *cloudFlags) *cobra.Command {
 				return err
 			}
 		}
-		return printOne(c.out, volumeSnapshotColumns, *made)
+		return volumeSnapshotResource.printCreated(c, *made)
 	})
 	cmd.Long = `Creates a snapshot of a volume, which may be attached. To use a snapshot, create a volume from it,
 or revert its volume to it.`
@@ -86,7 +88,8 @@ func newVolumeSnapshotRevertCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		body := attributes{"revert": attributes{"snapshot_id": snap.ID}}
-		if err := atVersion(c.volume, revertVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil); err != nil || !w.wait {
+		err = atVersion(c.volume, revertVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
+		if c.out.done(err, "Reverting volume %s to snapshot %s.", volumeResource.label(v), volumeSnapshotResource.label(snap)) != nil || !w.wait {
 			return doing("revert to snapshot "+args[0], err)
 		}
 		_, err = c.awaitVolume(ctx, v, w.limit, nil)

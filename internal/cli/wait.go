@@ -21,6 +21,7 @@ func (c *cloud) wait(ctx context.Context, what string, limit time.Duration, poll
 	last, answered := "", time.Now()
 	for every := firstPoll; ; every = min(every*3/2, slowestPoll) {
 		state, done, err := poll(bounded)
+		state = plainState(state)
 		if no := new(apiError); errors.As(err, &no) && no.status == http.StatusServiceUnavailable && time.Since(answered) < writeRetryTimeout {
 			state, err = last, nil // The cluster may be electing a leader.
 		} else {

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+const ownPrefix = "kilonova:"
+
+// ownProperties are the keys that Kilonova acts on, by the kind of object.
+var ownProperties = map[string][]string{
+	"server": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd},
+	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, ownPrefix + "root_volume_type"},
+	"volume": {cluster.KeyReplicas},
+}
+
+// properties reads the values of --property, and warns of those that look like Kilonova's own but
+// would have no effect. They are set all the same, because a newer cluster may know them.
+func (c *cloud) properties(kind string, args []string) (map[string]string, error) {
+	all, err := pairs("property", args)
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if warning := propertyWarning(kind, key, all[key]); warning != "" {
+			c.note("Warning: %s", warning)
+		}
+	}
+	return all, err
+}
+
+func propertyWarning(kind, key, value string) string {
+	known := ownProperties[kind]
+	if slices.Contains(known, key) {
+		if _, ok := cluster.ParseBool(value); !ok && (key == cluster.KeyHA || key == cluster.KeyHotAdd) {
+			return "the property " + key + " takes true or false, so the value \"" + value + "\" has no effect."
+		}
+		return ""
+	}
+	const maxTypos = 2
+	lower := strings.ToLower(strings.TrimSpace(key))
+	warning := "the property " + key + " has no effect on this " + kind + "."
+	if len(known) > 0 {
+		nearest := slices.MinFunc(known, func(a, b string) int { return editDistance(lower, a) - editDistance(lower, b) })
+		if editDistance(lower, nearest) <= maxTypos {
+			return warning + " Did you mean " + nearest + "?"
+		}
+		warning += " Kilonova's properties are " + strings.Join(known, ", ") + "."
+	}
+	if strings.HasPrefix(lower, ownPrefix) {
+		return warning
+	}
+	return ""
+}
+
+// editDistance is the Levenshtein distance of two texts, in bytes.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

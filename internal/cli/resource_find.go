@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// find finds an object by its ID, or else by its name, or else by a short ID. A name means the
+// object of the token's project before those of others.
+func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, err error) {
+	if r.unlisted != nil && r.unlisted(arg) || isUUID(arg) && (r.nameFilter != nil || r.perProject) {
+		found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil)
+		if err = doing("find "+r.singular()+" "+arg, err); !isMissing(err) {
+			return found, err
+		}
+	}
+	query := url.Values{}
+	if r.nameFilter != nil {
+		query.Set("name", r.nameFilter(arg))
+	}
+	all, err := r.list(ctx, c, query)
+	if err != nil {
+		return found, err
+	}
+	found, err = resolve(r.kind, arg, ownFirst(all, c.projectID(), arg, r.named, r.project), r.named)
+	if !errors.As(err, new(unknownError)) {
+		return found, err
+	}
+	return r.findElsewhere(ctx, c, arg, query, err)
+}
+
+// findElsewhere looks for a short ID among the objects that the first query left out. It never picks
+// another project's server or volume by its name, but adds it to the error.
+func (r resource[T]) findElsewhere(ctx context.Context, c *cloud, arg string, query url.Values, unknown error) (none T, _ error) {
+	short, others := clusterapi.IsShortID(arg), r.perProject && c.isAdmin()
+	if !others && (!short || r.nameFilter == nil) {
+		return none, unknown
+	}
+	if short {
+		query.Del("name")
+	}
+	if others {
+		query.Set("all_tenants", "true")
+	}
+	all, err := r.list(ctx, c, query)
+	if err != nil {
+		return none, unknown
+	}
+	var ids []string
+	for _, x := range all {
+		if n := r.named(x); n.name == arg {
+			ids = append(ids, n.id)
+		}
+	}
+	if len(ids) > 0 {
+		return none, ambiguousError{fmt.Sprintf("there is no %s %q in your project, but in others", r.kind, arg), ids}
+	}
+	return resolve(r.kind, arg, all, r.named)
+}
+
+// ownFirst drops the objects of other projects that have a name which the own project uses, too.
+func ownFirst[T any](all []T, own, name string, of func(T) named, project func(T) string) []T {
+	if project == nil || !slices.ContainsFunc(all, func(x T) bool { return of(x).name == name && project(x) == own }) {
+		return all
+	}
+	return slices.DeleteFunc(all, func(x T) bool { return of(x).name == name && project(x) != own })
+}
+
+// isAdmin reports whether the token has the role admin.
+func (c *cloud) isAdmin() bool {
+	result, ok := c.provider.GetAuthResult().(interface{ ExtractRoles() ([]tokens.Role, error) })
+	if !ok {
+		return false
+	}
+	roles, _ := result.ExtractRoles()
+	return slices.ContainsFunc(roles, func(r tokens.Role) bool { return r.Name == "admin" })
+}
+
+// tokenProject returns the project of the token, or the zero value.
+func (c *cloud) tokenProject() tokens.Project {
+	if result, ok := c.provider.GetAuthResult().(interface {
+		ExtractProject() (*tokens.Project, error)
+	}); ok {
+		if p, err := result.ExtractProject(); err == nil && p != nil {
+			return *p
+		}
+	}
+	return tokens.Project{}
+}
+
+// projectID returns the project of the token, or "".
+func (c *cloud) projectID() string { return c.tokenProject().ID }
+
+// findProject returns the ID of a project. Members may name only their own.
+func (c *cloud) findProject(ctx context.Context, arg string) (string, error) {
+	switch own := c.tokenProject(); {
+	case arg == own.ID, arg == own.Name, !c.isAdmin() && clusterapi.HasShortID(own.ID, arg):
+		return own.ID, nil
+	case !c.isAdmin():
+		return "", fmt.Errorf("only administrators can name another project than their own, which is %q: log in to %q instead", own.Name, arg)
+	}
+	found, err := projectResource.find(ctx, c, arg)
+	return found.ID, err
+}
+
+// projectFlags choose whose objects a list shows.
+type projectFlags struct {
+	project string
+	all     bool
+}
+
+// add leaves out --all for the kinds whose lists always have everything that the user sees.
+func (p *projectFlags) add(f *cloudFlags, cmd *cobra.Command, plural string, perProject bool) {
+	cmd.Flags().StringVar(&p.project, "project", "", "list only the "+plural+" of this project, by name or ID")
+	f.completeFlags(cmd, map[string]string{"project": "PROJECT"})
+	if perProject {
+		cmd.Flags().BoolVar(&p.all, "all", false, "list the "+plural+" of all projects (administrators only)")
+	}
+}
+
+// listOf lists the objects that the flags and the query select.
+func (r resource[T]) listOf(ctx context.Context, c *cloud, p projectFlags, query url.Values) ([]T, error) {
+	project := ""
+	if p.project != "" {
+		var err error
+		if project, err = c.findProject(ctx, p.project); err != nil {
+			return nil, err
+		}
+	}
+	if p.all && !c.isAdmin() {
+		return nil, errors.New("only administrators can list all projects")
+	}
+	if r.perProject && (p.all || project != "" && project != c.projectID()) {
+		query.Set("all_tenants", "true")
+		if project != "" {
+			query.Set("project_id", project)
+		}
+	}
+	all, err := r.list(ctx, c, query)
+	return slices.DeleteFunc(all, func(x T) bool { return project != "" && r.project(x) != project }), err
+}
+
+// printList prints objects. The details of a single object are further columns to choose from.
+func (r resource[T]) printList(c *cloud, all []T) error {
+	l := listing[T]{columns: r.columns, extra: slices.Clone(r.details)}
+	if r.project != nil && !slices.ContainsFunc(r.allColumns(), func(c column[T]) bool { return isProjectKey(c.key) }) {
+		l.extra = append(l.extra, column[T]{"Project", "project", func(x T) any { return r.project(x) }})
+	}
+	return l.print(c.out, all)
+}
