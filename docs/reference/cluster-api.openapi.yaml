@@ -1137,6 +1137,45 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List servers with their load and protection
       x-access: reader
+  /instances/{instance}/exec:
+    post:
+      externalDocs:
+        url: cluster-api.md#exec
+      operationId: postInstancesByInstanceExec
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                exec:
+                  $ref: '#/components/schemas/ExecRequest'
+              required:
+                - exec
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  exec:
+                    $ref: '#/components/schemas/ExecResult'
+                required:
+                  - exec
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Run a program in a server
+      x-access: member
   /instances/{instance}/placement:
     get:
       externalDocs:
@@ -2816,6 +2855,43 @@ components:
       required:
         - events
         - last_id
+      type: object
+    ExecRequest:
+      properties:
+        command:
+          items:
+            type: string
+          type: array
+        stdin:
+          format: byte
+          type: string
+        timeout_seconds:
+          format: int64
+          type: integer
+      required:
+        - command
+      type: object
+    ExecResult:
+      properties:
+        exit_code:
+          format: int64
+          type: integer
+        stderr:
+          format: byte
+          type: string
+        stdout:
+          format: byte
+          type: string
+        timed_out:
+          type: boolean
+        truncated:
+          type: boolean
+      required:
+        - exit_code
+        - stdout
+        - stderr
+        - truncated
+        - timed_out
       type: object
     Fault:
       properties:

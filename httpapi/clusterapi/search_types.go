@@ -90,6 +90,12 @@ func (r *scopedRead) searchTypes() []searchType {
 		typeOf("server_snapshot", v.ServerSnapshot, nil, func(s *cluster.ServerSnapshot) searchable {
 			return searchable{id: s.ID, name: s.Name, project: s.Project}
 		}),
+		typeOf("backup_target", v.BackupTarget, nil, func(t *cluster.BackupTarget) searchable {
+			return searchable{id: t.ID, name: t.Name, shared: true}
+		}),
+		typeOf("backup_schedule", v.BackupSchedule, nil, func(s *cluster.BackupSchedule) searchable {
+			return searchable{id: s.ID, name: s.Name, project: s.Project}
+		}),
 		typeOf("backup", v.Backup, nil, func(b *cluster.Backup) searchable {
 			return searchable{id: string(b.ID), name: b.Name, project: b.Project}
 		}),

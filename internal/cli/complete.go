@@ -29,6 +29,8 @@ var listers = map[string]lister{
 	"ROUTER":   routerResource.names,
 	"ADDRESS":  floatingIPResource.names,
 	"GROUP":    securityGroupResource.names,
+	"BALANCER": balancerResource.names,
+	"MEMBER":   serverResource.names,
 	"PORT":     portResource.names,
 	"USER":     userResource.names,
 	"PROJECT":  projectResource.names,

@@ -16,7 +16,8 @@ import (
 
 const credentialsHelp = `As with other OpenStack clients, the credentials and the API address come from clouds.yaml
 (--os-cloud or OS_CLOUD), or else from the variables OS_AUTH_URL, OS_USERNAME and so on.
-Root on the first node needs neither. If clouds.yaml has only one cloud, it need not be named.`
+After "kilonova login", and as root on the first node, you need neither.
+If clouds.yaml has only one cloud, it need not be named.`
 
 // credentials say who the user is, and where the cloud is.
 type credentials struct {
@@ -25,8 +26,8 @@ type credentials struct {
 }
 
 // credentials takes the first of these that exists: a cloud that is named, the OS_* variables, the
-// file that OS_CLIENT_CONFIG_FILE names, the administrator's clouds.yaml in the local node's data
-// directory, and a clouds.yaml in the standard places.
+// file that OS_CLIENT_CONFIG_FILE names, the saved login unless a data directory is named, the
+// administrator's clouds.yaml in the local node's data directory, and a clouds.yaml in the standard places.
 func (f *cloudFlags) credentials(cmd *cobra.Command) (credentials, error) {
 	name := cmp.Or(f.cloudName, strings.TrimSpace(os.Getenv("OS_CLOUD")))
 	if os.Getenv("OS_AUTH_URL") != "" && (name == "" || name == cloudconfig.EnvironmentName()) {
@@ -41,6 +42,13 @@ func (f *cloudFlags) credentials(cmd *cobra.Command) (credentials, error) {
 		}
 		return cloudOfFile(file, name)
 	}
+	if !cmd.Flags().Changed("data-dir") && os.Getenv(envPrefix+"DATA_DIR") == "" {
+		if login, err := readLogin(); err != nil {
+			return credentials{}, err
+		} else if login.Token != "" {
+			return login.tokenCredentials()
+		}
+	}
 	dir, err := dataDir(cmd.Flags())
 	if err != nil {
 		return credentials{}, err
@@ -53,7 +61,7 @@ func (f *cloudFlags) credentials(cmd *cobra.Command) (credentials, error) {
 func defaultCredentials(nodeFile string, search bool) (credentials, error) {
 	missing := errors.New("no credentials found: copy clouds.yaml from the first node (`kilonova node init` printed its path) " +
 		"to ~/.config/openstack/clouds.yaml, and copy the ca.pem that its cacert entry names; " +
-		"or set OS_AUTH_URL and the related variables; or, on the first node, pass --data-dir")
+		"or run `kilonova login`; or set OS_AUTH_URL and the related variables; or, on the first node, pass --data-dir")
 	if nodeFile != "" {
 		file, err := cloudconfig.OpenAlone(nodeFile)
 		if err == nil {

@@ -96,7 +96,7 @@ func explain(err error) error {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("interrupted: %w", context.Canceled)
 	case errors.As(err, &answer) && answer.ResponseHeader.Get("Openstack-Auth-Receipt") != "":
-		return errors.New("the user has a second factor: set OS_PASSCODE, or use an application credential")
+		return errNeedsPasscode
 	case errors.As(err, &answer):
 		return &apiError{status: answer.Actual, message: errorMessage(answer.Body, answer.Actual)}
 	case errors.As(err, &certificate):
@@ -117,6 +117,9 @@ func errorMessage(body []byte, status int) string {
 	var fields map[string]json.RawMessage
 	text := ""
 	if json.Unmarshal(body, &fields) == nil {
+		if raw, ok := fields["faultstring"]; ok { // Octavia
+			fields["message"] = raw
+		}
 		if raw, ok := fields["message"]; ok {
 			_ = json.Unmarshal(raw, &text) // what is no text says nothing
 		}

@@ -59,7 +59,7 @@ func newFloatingIPCommand() *cobra.Command {
 }
 
 func newFloatingIPCreateCommand(f *cloudFlags) *cobra.Command {
-	var server, fixed, address, description string
+	var server, balancer, fixed, address, description string
 	cmd := f.command("create NETWORK", "Allocate a floating IP on an external network", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
 			if fixed != "" && server == "" {
@@ -69,6 +69,11 @@ func newFloatingIPCreateCommand(f *cloudFlags) *cobra.Command {
 			a := attributes{}
 			if err == nil && server != "" {
 				a, err = c.floatingTarget(cmd.Context(), server, fixed)
+			}
+			if err == nil && balancer != "" {
+				var b loadBalancer
+				b, err = balancerResource.find(cmd.Context(), c, balancer)
+				a["port_id"], a["fixed_ip_address"] = b.Port, b.Address
 			}
 			if err != nil {
 				return err
@@ -87,7 +92,9 @@ on the same external network. The server's security groups still apply.`
 	fl.StringVar(&fixed, "fixed-address", "", fixedAddressUsage)
 	fl.StringVar(&address, "address", "", "the external address (administrators only; default: the lowest free one)")
 	fl.StringVar(&description, "description", "", "description of the floating IP")
-	f.completeFlags(cmd, map[string]string{"server": "SERVER"})
+	fl.StringVar(&balancer, "load-balancer", "", "load balancer to point at, by name or ID")
+	cmd.MarkFlagsMutuallyExclusive("server", "load-balancer")
+	f.completeFlags(cmd, map[string]string{"server": "SERVER", "load-balancer": "BALANCER"})
 	return cmd
 }
 

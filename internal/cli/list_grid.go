@@ -24,7 +24,10 @@ const (
 var proseKeys = []string{"message", "reason", "fault", "last_fault", "last_error"}
 
 // essentialKeys are the columns that a narrow terminal keeps, besides the first and those of proseKeys.
-var essentialKeys = []string{"id", "status", "state", "note", "source", "object", "action", "result"}
+var essentialKeys = []string{"id", "status", "state", "note", "source", "object", "action", "result", "created", "time"}
+
+// minorKeys are the columns that a narrow terminal loses first. The others go from right to left.
+var minorKeys = []string{"zone", "role", "version", "image", "mac", "uploaded_bytes", "request_id", "device_owner"}
 
 // grid is a table of texts.
 type grid struct {
@@ -64,14 +67,22 @@ func (g *grid) arrange(width int) (hidden []string) {
 		if width > 0 && c.key == "id" {
 			shortenIDs(c.cells)
 		}
+		for i, text := range c.cells {
+			if width > 0 && isUUID(text) && !slices.Contains(literalKeys, c.key) {
+				c.cells[i] = shortID(text)
+			}
+		}
 		c.width = c.naturalWidth(uniseg.StringWidth)
 	}
 	if g.fitted = true; width == 0 || len(g.columns) == 0 {
 		return nil
 	}
-	for i := len(g.columns) - 1; i > 0 && g.total(comfortableWidth) > width; i-- {
-		if key := g.columns[i].key; !slices.Contains(essentialKeys, key) && !slices.Contains(proseKeys, key) {
-			hidden, g.columns = slices.Insert(hidden, 0, key), slices.Delete(g.columns, i, i+1)
+	for _, onlyMinor := range []bool{true, false} {
+		for i := len(g.columns) - 1; i > 0 && g.total(comfortableWidth) > width; i-- {
+			key := g.columns[i].key
+			if slices.Contains(minorKeys, key) || !onlyMinor && !slices.Contains(essentialKeys, key) && !slices.Contains(proseKeys, key) {
+				hidden, g.columns = slices.Insert(hidden, 0, key), slices.Delete(g.columns, i, i+1)
+			}
 		}
 	}
 	for limit := width; ; limit-- {
@@ -84,10 +95,14 @@ func (g *grid) arrange(width int) (hidden []string) {
 	}
 }
 
-// widthWithin never cuts an ID or a time, which would be useless then.
+// widthWithin never cuts an ID or a time, which would be useless then. A name gets more space,
+// because names often differ only at their ends.
 func (c *gridColumn) widthWithin(limit int) int {
-	if c.key == "id" || c.key == "time" {
+	switch c.key {
+	case "id", "time", "created":
 		return c.width
+	case "name":
+		return min(c.width, 2*limit-narrowestWidth)
 	}
 	return min(c.width, limit)
 }

@@ -21,5 +21,8 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("XDG_CACHE_HOME", cache); err != nil {
 		log.Fatal(err)
 	}
+	if err := os.Setenv("XDG_CONFIG_HOME", cache); err != nil { // The developer may have a saved login.
+		log.Fatal(err)
+	}
 	m.Run()
 }

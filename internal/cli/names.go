@@ -17,7 +17,7 @@ import (
 var idsInText = regexp.MustCompile(`\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32})\b`)
 
 // literalKeys are the columns in which an ID does not refer to another object, or is a user's own text.
-var literalKeys = []string{"id", "name", "description", "properties", "checksum", "request_id"}
+var literalKeys = []string{"id", "name", "description", "properties", "checksum", "fsid", "request_id"}
 
 // shortID returns the beginning of a UUID, and any other ID as it is.
 func shortID(id string) string {
@@ -36,6 +36,10 @@ func (l *clusterClient) nameLookup(ctx context.Context) nameLookup {
 	return func(ids []string) map[string]clusterapi.Found {
 		const perRequest = 100
 		known := map[string]clusterapi.Found{}
+		if l.cloud != nil { // Only administrators can look up projects.
+			own := l.cloud.tokenProject()
+			known[own.ID] = clusterapi.Found{Type: "project", ID: own.ID, Name: own.Name}
+		}
 		for some := range slices.Chunk(ids, perRequest) {
 			var res struct{ Results []clusterapi.Found }
 			if _, err := l.send(ctx, http.MethodGet, "/names?ids="+strings.Join(some, ","), nil, &res, consistency, "stale"); err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -73,7 +74,8 @@ type yamlWriter struct {
 
 func (w *yamlWriter) Write(value []byte) (int, error) {
 	var document yaml.Node
-	if err := yaml.Unmarshal(value, &document); err != nil { // JSON is YAML, and a Node keeps the order of keys.
+	printable := strings.NewReplacer("\ufffe", `\ufffe`, "\uffff", `\uffff`).Replace(string(value))
+	if err := yaml.Unmarshal([]byte(printable), &document); err != nil { // JSON is YAML, and a Node keeps the order of keys.
 		return 0, err
 	}
 	if err := useBlockStyle(&document); err != nil {

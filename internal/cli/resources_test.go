@@ -40,6 +40,9 @@ func TestCLI_VolumesThroughTheirLife(t *testing.T) {
 	c := startNode(t)
 	c.furnish()
 	web := c.one("server create web --image debian --flavor small --wait")
+	c.contains(c.notes("volume create usable --size 1")+c.notes("volume create nowhere --size 1 --type shared"),
+		"Created volume usable.\nWarning: no node has storage for the type shared")
+	c.must("volume delete usable nowhere")
 	c.has(c.one("volume create data --size 1 --wait"), "status", "available")
 	c.fails("is not attached", "volume detach data")
 	c.has(c.one("volume attach data web --wait"), "server", web["id"], "device", "/dev/vdb")

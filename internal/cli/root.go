@@ -19,7 +19,8 @@ On the first host:    kilonova node init --bind 192.0.2.11
                       kilonova node token create     (once for each other host)
 On every other host:  kilonova node join 192.0.2.11 --token kn1... --bind 192.0.2.12
 Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml OS_CLOUD=kilonova
-                      kilonova server list           (on another host, copy that file and ca.pem)`,
+                      kilonova server list
+On another machine:   kilonova login 192.0.2.11`,
 		Version:       version,
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -28,7 +29,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	for _, cmd := range []*cobra.Command{
 		newServerCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
 		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(), newPortCommand(),
-		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(),
+		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(), newLoadBalancerCommand(),
 	} {
 		cmd.GroupID = "cloud"
 		root.AddCommand(cmd)
@@ -40,6 +41,7 @@ Then:                 export OS_CLIENT_CONFIG_FILE=/var/lib/kilonova/clouds.yaml
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
 	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newBackupsCommand(), newSnapshotsCommand(), newCephCommand())
+	root.AddCommand(newLoginCommand(), newLogoutCommand(), newVersionCommand())
 	eachCommand(root, explainLocalOnly)
 	eachCommand(root, addListFlags)
 	return root

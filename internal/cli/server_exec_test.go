@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // A user runs programs in a server. The output and the exit status are the program's, and the events
 // say who ran something, but not what.
 func TestCLI_ServerExec(t *testing.T) {
+	testenv.Slow(t)
 	c := startNode(t)
 	c.furnish()
 	c.must("image create agent --file %s --disk-format raw --property hw_qemu_guest_agent=yes", disk(t))

@@ -101,7 +101,7 @@ func newSSOAddCommand(f *cloudFlags) *cobra.Command {
 			if len(p.Mappings) == 0 {
 				c.note("Nobody can log in until a group is mapped: kilonova sso set %s --map GROUP=PROJECT:ROLE", args[0])
 			}
-			return ssoResource.print(c, p)
+			return ssoResource.printCreated(c, p)
 		})
 	cmd.Long = `Adds an OpenID Connect provider, and a domain of the same name for its users. First register a
 client at the provider, with the redirect URI https://ADDRESS:8774/ui/sso/NAME for each address
@@ -133,6 +133,7 @@ func newSSOSetCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return doing(act, err)
 		}
+		c.out.say("Changed identity provider %s.", p.ID)
 		return ssoResource.print(c, p)
 	})
 	cmd.Long = `Changes only what the flags name. --map adds to the mappings, and --audience and --scope replace

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"cmp"
+	"context"
+	"net/http"
+	"net/url"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
@@ -53,6 +56,16 @@ func (c *cloud) volume() (*gophercloud.ServiceClient, error) {
 	return s, noService("volume", err)
 }
 
+// warnOfUnusableType warns if no node can hold volumes of a type. Only administrators may ask that.
+func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
+	var pools []struct{}
+	path := "scheduler-stats/get_pools?volume_type=" + url.QueryEscape(name)
+	if c.isAdmin() && service(c.volume).call(ctx, http.MethodGet, path, nil, "pools", &pools) == nil && len(pools) == 0 {
+		c.note("Warning: no node has storage for the type %s, so the volume cannot be attached yet. "+
+			"A shared type needs nodes with --shared-dir.", name)
+	}
+}
+
 func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 	var opts volumes.CreateOpts
 	var image, snapshot string
@@ -85,6 +98,7 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return doing("create volume "+args[0], err)
 		}
+		c.warnOfUnusableType(cmd.Context(), made.VolumeType)
 		if w.wait {
 			if *made, err = c.awaitVolume(cmd.Context(), *made, w.limit, nil); err != nil {
 				return err

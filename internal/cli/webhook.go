@@ -29,15 +29,15 @@ var webhookColumns = []column[clusterapi.Webhook]{
 	{"Name", "name", func(w clusterapi.Webhook) any { return w.Name }},
 	{"URL", "url", func(w clusterapi.Webhook) any { return w.URL }},
 	{"Actions", "actions", func(w clusterapi.Webhook) any { return w.Actions }},
-	{"Format", "format", func(w clusterapi.Webhook) any { return w.Format }},
-	{"Failures only", "failed_only", func(w clusterapi.Webhook) any { return w.FailedOnly }},
 	{"", "headers", func(w clusterapi.Webhook) any { return w.Headers }},
 	{"", "has_ca_cert", func(w clusterapi.Webhook) any { return w.HasCA }},
 	{"Signed", "signed", func(w clusterapi.Webhook) any { return w.Signed }},
 	{"", "created", func(w clusterapi.Webhook) any { return w.Created }},
 	{"", "delivered", func(w clusterapi.Webhook) any { return w.Delivered }},
-	{"Skipped", "skipped", func(w clusterapi.Webhook) any { return w.Skipped }},
 	{"Last error", "last_error", func(w clusterapi.Webhook) any { return w.LastError }},
+	{"Format", "format", func(w clusterapi.Webhook) any { return w.Format }},
+	{"Failures only", "failed_only", func(w clusterapi.Webhook) any { return w.FailedOnly }},
+	{"Skipped", "skipped", func(w clusterapi.Webhook) any { return w.Skipped }},
 }
 
 func newWebhookCommand() *cobra.Command {

@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// listenerFlags describe a listener with its own pool, members and health monitor.
+type listenerFlags struct {
+	port, memberPort             int
+	protocol, algorithm, monitor string
+	urlPath                      string
+	members, allowed             []string
+}
+
+func (q *listenerFlags) add(f *cloudFlags, cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.IntVar(&q.port, "port", 0, "port to listen on")
+	fl.StringVar(&q.protocol, "protocol", "tcp", "tcp or udp")
+	fl.StringArrayVar(&q.members, "member", nil, "server or address to send traffic to; may be given more than once")
+	fl.IntVar(&q.memberPort, "member-port", 0, "port of the members (default: the same as --port)")
+	fl.StringVar(&q.algorithm, "algorithm", "round-robin", "round-robin, source-ip or source-ip-port")
+	fl.StringVar(&q.monitor, "monitor", "", "health check: tcp, udp-connect, http, https, tls-hello, ping or none (default: by --protocol, or http with --url-path)")
+	fl.StringVar(&q.urlPath, "url-path", "", "path that an http or https check requests (default: /)")
+	fl.StringArrayVar(&q.allowed, "allow", nil, "accept only clients in this CIDR range; may be given more than once")
+	required(cmd, "port")
+	choices(cmd, "protocol", "tcp", "udp")
+	choices(cmd, "algorithm", "round-robin", "source-ip", "source-ip-port")
+	choices(cmd, "monitor", "tcp", "udp-connect", "http", "https", "tls-hello", "ping", "none")
+	f.completeFlags(cmd, map[string]string{"member": "SERVER"})
+}
+
+// listener returns the body of a listener that contains its pool, so that one request creates everything.
+func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) (attributes, error) {
+	protocol, name := strings.ToUpper(q.protocol), fmt.Sprintf("%s-%d", b.Name, q.port)
+	members := []attributes{}
+	for _, arg := range q.members {
+		m, err := c.memberFor(ctx, b, arg)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, attributes{"name": m.Name, "address": m.Address, "protocol_port": cmp.Or(q.memberPort, q.port)})
+	}
+	pool := attributes{"name": name, "protocol": protocol, "members": members, "lb_algorithm": strings.ToUpper(strings.ReplaceAll(q.algorithm, "-", "_"))}
+	check := map[bool]string{true: "UDP-CONNECT", false: "TCP"}[protocol == "UDP"]
+	monitor := attributes{"delay": 5, "timeout": 3, "max_retries": 1, "max_retries_down": 3}
+	if q.urlPath != "" {
+		check, monitor["url_path"] = "HTTP", q.urlPath
+	}
+	if monitor["type"] = cmp.Or(strings.ToUpper(q.monitor), check); monitor["type"] != "NONE" {
+		pool["healthmonitor"] = monitor
+	} else if q.urlPath != "" {
+		return nil, usagef("--url-path cannot be used with --monitor none")
+	}
+	listener := attributes{"name": name, "protocol": protocol, "protocol_port": q.port, "default_pool": pool}
+	if q.allowed != nil {
+		listener["allowed_cidrs"] = namesOf(q.allowed, usertext.Canonical(usertext.Prefix))
+	}
+	return listener, nil
+}
+
+// sayWhatToAllow names the rule without which the members' security groups drop the traffic.
+func (q *listenerFlags) sayWhatToAllow(c *cloud, b loadBalancer) {
+	c.out.say("The members' security group must admit it: kilonova security-group rule add GROUP --protocol %s --port %d --remote %s",
+		strings.ToLower(q.protocol), cmp.Or(q.memberPort, q.port), b.Address)
+}
+
+func newBalancerCreateCommand(f *cloudFlags) *cobra.Command {
+	var q listenerFlags
+	var subnet, address string
+	cmd := f.command("create NAME --subnet SUBNET --port PORT", "Create a load balancer with its first listener", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, c *cloud, args []string) error {
+			ctx := cmd.Context()
+			s, err := subnetResource.find(ctx, c, subnet)
+			if err != nil {
+				return err
+			}
+			// The range stands in for the address, of which only the IP version counts.
+			listener, err := q.listener(ctx, c, loadBalancer{Name: args[0], Subnet: s.ID, Network: s.NetworkID, Address: s.CIDR})
+			if err != nil {
+				return err
+			}
+			a := givenTexts(cmd, "description")
+			a["name"], a["vip_subnet_id"], a["listeners"] = args[0], s.ID, []attributes{listener}
+			if address != "" {
+				a["vip_address"] = address
+			}
+			b, err := balancerResource.send(ctx, c, http.MethodPost, balancerResource.path, a)
+			if err != nil {
+				return doing("create load balancer "+args[0], err)
+			}
+			c.out.say("Created load balancer %s at %s.", balancerResource.label(b), b.Address)
+			q.sayWhatToAllow(c, b)
+			return showBalancer(ctx, c, b, nil)
+		})
+	cmd.Long = `Creates a load balancer that spreads the TCP connections or UDP flows of one port over its members.
+Members are checked every 5 s, and get no traffic after three failed checks.`
+	cmd.Example = `  kilonova load-balancer create web --subnet private --port 80 --member web-1 --member web-2 --url-path /healthz
+  kilonova floating-ip create public --load-balancer web`
+	cmd.Flags().StringVar(&subnet, "subnet", "", "subnet of the load balancer's address, by name or ID")
+	cmd.Flags().StringVar(&address, "address", "", "the load balancer's address (default: a free one)")
+	cmd.Flags().String("description", "", "description of the load balancer")
+	q.add(f, cmd)
+	required(cmd, "subnet")
+	f.completeFlags(cmd, map[string]string{"subnet": "SUBNET"})
+	return cmd
+}
+
+func newAddListenerCommand(f *cloudFlags) *cobra.Command {
+	var q listenerFlags
+	cmd := balancerResource.command(f, "add-listener BALANCER", "Balance another port", func(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
+		listener, err := q.listener(ctx, c, b)
+		if err != nil {
+			return err
+		}
+		listener["loadbalancer_id"] = b.ID
+		if err := c.lbaas(ctx, http.MethodPost, "listeners", attributes{"listener": listener}, "", nil); err != nil {
+			return doing("add a listener to load balancer "+b.Name, err)
+		}
+		c.out.say("Load balancer %s now listens on port %d.", b.Name, q.port)
+		q.sayWhatToAllow(c, b)
+		return nil
+	})
+	cmd.Example = `  kilonova load-balancer add-listener web --port 443 --member-port 8443 --member web-1 --member web-2`
+	q.add(f, cmd)
+	return cmd
+}
+
+// listenerChoice selects listeners. Without flags it selects all.
+type listenerChoice struct {
+	port     int
+	protocol string
+}
+
+func (q *listenerChoice) add(cmd *cobra.Command, usage string) {
+	cmd.Flags().IntVar(&q.port, "port", 0, usage)
+	cmd.Flags().StringVar(&q.protocol, "protocol", "", "tcp or udp, if both use that port")
+	choices(cmd, "protocol", "tcp", "udp")
+}
+
+func (q *listenerChoice) of(b loadBalancer, all []balancerListener) ([]balancerListener, error) {
+	chosen := slices.DeleteFunc(slices.Clone(all), func(l balancerListener) bool {
+		return q.port != 0 && l.Port != q.port || q.protocol != "" && !strings.EqualFold(l.Protocol, q.protocol)
+	})
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("load balancer %s has no such listener: it has %s", b.Name, cmp.Or(strings.Join(namesOf(all, balancerListener.String), ", "), "none"))
+	}
+	return chosen, nil
+}
+
+func newRemoveListenerCommand(f *cloudFlags) *cobra.Command {
+	var q listenerChoice
+	cmd := balancerResource.command(f, "remove-listener BALANCER", "Stop balancing a port", func(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
+		all, err := c.listenersOf(ctx, b)
+		if err != nil {
+			return err
+		}
+		chosen, err := q.of(b, all)
+		if err != nil {
+			return err
+		}
+		if q.port == 0 || len(chosen) > 1 {
+			return usagef("choose one of %s with --port and --protocol", strings.Join(namesOf(chosen, balancerListener.String), ", "))
+		}
+		gone := chosen[0]
+		if err := c.lbaas(ctx, http.MethodDelete, "listeners/"+gone.ID, nil, "", nil); err != nil {
+			return doing("remove listener "+gone.String(), err)
+		}
+		c.out.say("Load balancer %s no longer listens on %s.", b.Name, gone)
+		if len(gone.Pools) == 0 || slices.ContainsFunc(all, func(l balancerListener) bool {
+			return l.ID != gone.ID && len(l.Pools) > 0 && l.Pools[0].ID == gone.Pools[0].ID
+		}) {
+			return nil
+		}
+		return doing("remove the listener's pool", c.lbaas(ctx, http.MethodDelete, "pools/"+gone.Pools[0].ID, nil, "", nil))
+	})
+	cmd.Long = "Removes a listener, and its pool unless another listener uses that."
+	q.add(cmd, "port of the listener")
+	required(cmd, "port")
+	return cmd
+}

@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/cloudconfig"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// savedLogin is what "kilonova login" stores for later commands. It has a token, but no password.
+type savedLogin struct {
+	AuthURL string    `json:"auth_url"`
+	CA      string    `json:"ca,omitempty"` // PEM; empty: the system's CAs
+	User    string    `json:"user"`
+	Domain  string    `json:"domain"`
+	Project string    `json:"project_id"`
+	Token   string    `json:"token"`
+	Expires time.Time `json:"expires"`
+}
+
+func loginPath() (string, error) {
+	dir, err := os.UserConfigDir()
+	return filepath.Join(dir, "kilonova", "login.json"), err
+}
+
+// readLogin returns the zero value if nobody has logged in.
+func readLogin() (s savedLogin, _ error) {
+	path, err := loginPath()
+	if err != nil {
+		return s, nil // Without a home directory, nothing can have been saved.
+	}
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return s, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &s)
+	}
+	if err != nil {
+		return savedLogin{}, fmt.Errorf("read the saved login %s: %w: run `kilonova login` or `kilonova logout`", path, err)
+	}
+	return s, nil
+}
+
+// write makes a file that only its owner can read.
+func (s savedLogin) write() error {
+	path, err := loginPath()
+	if err != nil {
+		return err
+	}
+	data, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return durable.Replace(path, append(data, '\n'))
+}
+
+// credentials returns the login's address and CA with a way to authenticate.
+func (s savedLogin) credentials(auth gophercloud.AuthOptions) (credentials, error) {
+	auth.IdentityEndpoint = s.AuthURL
+	c := &cloudconfig.Cloud{Auth: auth, TLS: &tls.Config{}}
+	if s.CA != "" {
+		var err error
+		if c.TLS.RootCAs, err = usertext.CertPool([]byte(s.CA)); err != nil {
+			return credentials{}, fmt.Errorf("read the CA of the login: %w", err)
+		}
+	}
+	return credentials{c, "`kilonova login` as " + s.User}, nil
+}
+
+// tokenCredentials fails once the token has expired. Other credentials do not take over then, since
+// they may be for another cloud.
+func (s savedLogin) tokenCredentials() (credentials, error) {
+	if time.Now().After(s.Expires) {
+		return credentials{}, fmt.Errorf("the login of %s at %s has expired: run `kilonova login`, or `kilonova logout` to use other credentials", s.User, s.AuthURL)
+	}
+	return s.credentials(gophercloud.AuthOptions{TokenID: s.Token})
+}
