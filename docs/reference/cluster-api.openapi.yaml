@@ -524,6 +524,11 @@ paths:
           schema:
             type: string
         - in: query
+          name: search
+          required: false
+          schema:
+            type: string
+        - in: query
           name: server
           required: false
           schema:
@@ -1638,6 +1643,24 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Find objects by name, address or ID
+      x-access: reader
+  /server-options:
+    get:
+      externalDocs:
+        url: cluster-api.md#servers
+      operationId: getServerOptions
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ServerOptions'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show which sizes and volume types can be used
       x-access: reader
   /server-snapshots:
     get:
@@ -3804,6 +3827,18 @@ components:
       required:
         - weigher
         - score
+      type: object
+    ServerOptions:
+      properties:
+        custom_sizes:
+          type: boolean
+        unreachable_volume_types:
+          items:
+            type: string
+          type: array
+      required:
+        - custom_sizes
+        - unreachable_volume_types
       type: object
     ServerSnapshot:
       properties:

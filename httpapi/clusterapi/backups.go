@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -117,6 +118,13 @@ func (c *backupCall) showBackup() (any, error) { return c.replyBackup(rest.Param
 type backupFilter struct {
 	cluster.BackupQuery
 	name, sourceName string
+	search           string // in lower case
+}
+
+func (f *backupFilter) matchesNames(b *cluster.Backup) bool {
+	return (f.name == "" || f.name == b.Name) &&
+		(f.sourceName == "" || f.sourceName == b.Source.Name || HasShortID(b.Source.ID, f.sourceName)) &&
+		(strings.Contains(strings.ToLower(b.Name), f.search) || strings.Contains(strings.ToLower(b.Source.Name), f.search))
 }
 
 var (
@@ -129,6 +137,7 @@ var (
 func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
 	q := c.r.URL.Query()
 	f.Kind, f.Status, f.name = cluster.BackupKind(q.Get("kind")), cluster.BackupStatus(q.Get("status")), q.Get("name")
+	f.search = strings.ToLower(q.Get("search"))
 	if !slices.Contains(backupKinds, f.Kind) {
 		return f, cluster.Errorf(cluster.Invalid, "The parameter kind must be server, volume or cluster.")
 	}
@@ -185,9 +194,7 @@ func (c *backupCall) listBackups() (any, error) {
 	found, err := listing.Spec[*cluster.Backup, *cluster.Backup]{
 		Records: c.view.Backups(f.BackupQuery), // They begin after the marker.
 		ID:      func(b *cluster.Backup) string { return string(b.ID) },
-		Item: func(b *cluster.Backup) (*cluster.Backup, bool) {
-			return b, (f.name == "" || f.name == b.Name) && (f.sourceName == "" || f.sourceName == b.Source.Name || HasShortID(b.Source.ID, f.sourceName))
-		},
+		Item:    func(b *cluster.Backup) (*cluster.Backup, bool) { return b, f.matchesNames(b) },
 	}.Read(listing.Query{Limit: cmp.Or(page.Limit, rest.MaxPage), LookAhead: true})
 	out := Backups{Backups: []Backup{}}
 	for _, b := range found.Items {

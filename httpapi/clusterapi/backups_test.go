@@ -172,7 +172,8 @@ func TestBackups_AreListedInPagesAndHiddenFromOtherProjects(t *testing.T) {
 	if got := strings.Join(names, " "); got != "state b2 b1 b0" {
 		t.Errorf("the pages have %s", got)
 	}
-	for query, want := range map[string]int{"": 3, "all_projects=true": 3, "kind=cluster": 0, "server=web&name=b1": 1, "server=" + webID: 3, "status=error": 0} {
+	for query, want := range map[string]int{"": 3, "all_projects=true": 3, "kind=cluster": 0, "server=web&name=b1": 1, "server=" + webID: 3, "status=error": 0,
+		"search=WE": 3, "search=B1": 1, "search=other": 0} {
 		if got := strings.Count(a.as("demo", 200, "GET /backups?"+query, ""), `"kind"`); got != want {
 			t.Errorf("%q selects %d backups, want %d", query, got, want)
 		}

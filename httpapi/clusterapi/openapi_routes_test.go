@@ -82,6 +82,7 @@ var operations = []operation{
 		"Run a program in a server", "#exec"},
 	{"GET /instances/{instance}/placement", admin, 200, nil, clusterapi.Placement{}, "Explain a server's placement", "#servers"},
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
+	{"GET /server-options", reader, 200, nil, clusterapi.ServerOptions{}, "Show which sizes and volume types can be used", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},
 
@@ -112,7 +113,7 @@ var operations = []operation{
 	{"POST /backup-targets/{target}/verify", admin, 202, nil, targetBody, "Verify all of a target's backups", ""},
 	{"POST /backup-targets/{target}/collect?now", admin, 202, nil, targetBody, "Collect a target's garbage", ""},
 
-	{"GET /backups?kind&status&name&server&volume&target&schedule&project_id&all_projects&limit&marker", reader, 200, nil, clusterapi.Backups{},
+	{"GET /backups?kind&status&name&search&server&volume&target&schedule&project_id&all_projects&limit&marker", reader, 200, nil, clusterapi.Backups{},
 		"List backups", "#backups"},
 	{"POST /backups", member, 202, object{"backup": clusterapi.NewBackup{}}, backupBody, "Create a backup", "#backups"},
 	{"GET /backups/{backup}", reader, 200, nil, backupBody, "Show a backup", "#backups"},

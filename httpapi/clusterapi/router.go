@@ -160,6 +160,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.Get("/instances/{instance}/protection", handle(s.protection))
 		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
+		r.Get("/server-options", handle(s.serverOptions))
 		r.Get("/events", s.events)
 		r.Get("/instances", s.scoped(s.listInstances))
 		r.Get("/search", s.scoped(search))

@@ -103,7 +103,7 @@ func (o *order) imageMetadata(d *blockDevice) map[string]string {
 	case "blank": // A system is installed on it for the hardware that its installer asks for.
 		for _, other := range o.devices {
 			if d == o.root && other.Source != "blank" && other.Kind == cdromKind && other.laterBootIndex() == 1 {
-				return hardware(o.imageMetadata(other))
+				return o.withImageProperties(hardware(o.imageMetadata(other)))
 			}
 		}
 	}

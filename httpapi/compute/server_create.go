@@ -55,8 +55,8 @@ func (c *call) createServer() error {
 		return err
 	}
 	o := &order{call: c, body: &body, want: &body.Server}
-	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule,
-		o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
+	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.overrideImageProperties,
+		o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule, o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -46,6 +46,8 @@ type createWhat struct {
 	OldDevices   []json.RawMessage `json:"block_device_mapping"`
 	Personality  []fileRequest     `json:"personality"`
 	Certificates []string          `json:"trusted_image_certificates"`
+
+	ImageProperties map[string]string `json:"kilonova:image_properties"`
 }
 
 // createWhere is where a new server goes.
@@ -111,6 +113,7 @@ func createSchema(v version) *schema.Schema {
 		"security_groups": schema.ArrayOf(schema.Loose(map[string]*schema.Schema{
 			"name": schema.Text(1, 255)}), 64),
 	}
+	known["kilonova:image_properties"] = schemaImageProperties
 	addVersioned(known, v)
 	required := []string{"name", "flavorRef"}
 	if v >= 37 {

@@ -1,0 +1,44 @@
+package clusterapi
+
+import (
+	"net/http"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// ServerOptions tells a client which choices for a server can work, where the OpenStack APIs do not.
+type ServerOptions struct {
+	// CustomSizes is true if the caller may ask for a size that no flavor has.
+	CustomSizes bool `json:"custom_sizes"`
+
+	// UnreachableVolumeTypes has the IDs of the caller's volume types whose storage no host has.
+	UnreachableVolumeTypes []string `json:"unreachable_volume_types"`
+}
+
+func (s *server) serverOptions(r *http.Request) (any, error) {
+	admin, project, err := s.scope(r)
+	if err != nil {
+		return nil, err
+	}
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
+	for _, t := range view.VolumeTypes() {
+		if (admin || t.OpenTo(project)) && !anyHostReaches(view, t.Backend()) {
+			options.UnreachableVolumeTypes = append(options.UnreachableVolumeTypes, t.ID)
+		}
+	}
+	return options, nil
+}
+
+func anyHostReaches(view *cluster.View, backend cluster.VolumeBackend) bool {
+	for n := range view.Hypervisors() {
+		if n.ReachesBackend(backend) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,34 @@
+package compute_test
+
+import "testing"
+
+// A request chooses the hardware for a public installer. Its server and its blank boot volume get it,
+// and the image and other servers do not.
+func TestCreate_ImagePropertiesApplyToThatServerAlone(t *testing.T) {
+	const key = "kilonova:image_properties"
+	l := newLab(t)
+	iso, sata := l.addISO(), object{"hw_disk_bus": "SATA"}
+	l.wantDisks(l.server("demo", "local", object{"imageRef": iso, key: sata}), "sda:sata:1 sr0:sata:2 sr1:sata:0")
+	if got := l.instance(l.server("demo", "plain", object{"imageRef": iso})).Spec.Boot.Properties; got["hw_disk_bus"] != "" {
+		t.Errorf("the next server has the properties %v", got)
+	}
+
+	id := l.server("demo", "on-volume", object{"imageRef": "", key: sata, "block_device_mapping_v2": []object{
+		{"source_type": "blank", "destination_type": "volume", "volume_size": 2, "boot_index": 0},
+		{"source_type": "image", "destination_type": "volume", "volume_size": 1, "boot_index": 1, "uuid": iso},
+	}})
+	l.wantDisks(id, "sda:sata:1 sr0:sata:3 sr1:sata:0")
+	for v, a := range l.Local().VolumesOf(id) {
+		if a.Boot && v.ImageMetadata["hw_disk_bus"] != "sata" {
+			t.Errorf("the boot volume has the properties %v", v.ImageMetadata)
+		}
+	}
+
+	for message, properties := range map[string]object{
+		"hw_firmware_type":                       {"hw_firmware_type": "coreboot"},
+		"needs the image property hw_firmware_t": {"os_secure_boot": "required"},
+		"kernel_id":                              {"kernel_id": string(l.image)},
+	} {
+		l.do("demo", "2.90", "POST", "/servers", l.request("bad", object{key: properties})).fails(400, message)
+	}
+}
