@@ -65,14 +65,16 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await row(page, name).getByText("available").waitFor();
       await checkScreen(page, "backups");
 
-      await act(page, name, "Restore as a new server", { Name: "again" });
+      await click(row(page, name), "Restore");
+      await submitDialog(page, { Name: "again" });
       const [restored] = await findServers(api, "again");
       await page.waitForURL(`**/servers/${restored.id}`);
       await awaitStatus(api, restored.id, "ACTIVE");
 
       await available("/cluster/v1/backups", name);
       await navigate(page, "Backups");
-      await act(page, name, "Replace the server", {});
+      await click(row(page, name), "Restore");
+      await submitDialog(page, { "In place": true });
       await page.waitForURL(`**/servers/${server.id}`);
       await available("/cluster/v1/backups", name);
       await awaitStatus(api, server.id, "ACTIVE");

@@ -11,7 +11,15 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { awaitStatus, liftQuota, openTab, serversPath, showServer } from "./support/servers.js";
+import {
+  addBackupTarget,
+  awaitSaved,
+  awaitStatus,
+  liftQuota,
+  openTab,
+  serversPath,
+  showServer,
+} from "./support/servers.js";
 
 const hostOf = (server) => server["OS-EXT-SRV-ATTR:host"];
 
@@ -46,7 +54,9 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
       await page.getByRole("menuitem").allTextContents(),
-      "Start,Hard reboot,Shelve,Rename,Snapshot,Back up,Resize,Rescue,Lock,Rebuild,Delete".split(","),
+      "Start,Hard reboot,Shelve,Take snapshot,Back up,Clone,Save as image,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
+        ",",
+      ),
     );
     await page.keyboard.press("Escape");
     await act("Start", "ACTIVE");
@@ -75,7 +85,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
   await it("resize, snapshot, rebuild, lock, delete and restore", async (t) => {
     const { id, page, show, act } = await open(t, data.member, "changing");
-    const large = { "New flavor": data.flavors.large.id };
+    const large = { "New flavor": data.flavors.large.id, "Without a restart": false };
     await act("Resize", "VERIFY_RESIZE", large);
     await page.getByRole("button", { name: "Confirm resize" }).waitFor();
     await checkScreen(page, "server-verify-resize");
@@ -83,7 +93,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await act("Resize", "VERIFY_RESIZE", large);
     assert.equal((await act("Confirm resize", "ACTIVE")).flavor.original_name, "large");
 
-    await act("Snapshot", "ACTIVE", { "Image name": "saved" });
+    await act("Save as image", "ACTIVE", { "Image name": "saved" });
     const saved = await eventually(
       "the snapshot",
       async () => (await api("GET", "/image/v2/images?name=saved&status=active")).images[0],
@@ -111,16 +121,21 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     const { page } = await open(t, data.member, "exposed", { metadata: { "kilonova:ha": "true" } });
     await page.getByText("its root disk is only on its host").waitFor();
     await checkScreen(page, "server-unprotected");
-    await page.getByRole("button", { name: "Add a disk replica" }).click();
+    await page.getByRole("button", { name: "Add replica" }).click();
     await submitDialog(page);
-    await page.locator("dt:text-is('High availability') + dd").getByText("On", { exact: true }).waitFor();
+    await page
+      .locator("dt:text-is('High availability') + dd")
+      .getByText("Protected", { exact: true })
+      .waitFor();
   });
 
   await it("the name, tags and metadata can be edited, and stay text", async (t) => {
     const { page, show } = await open(t, data.member, "plain");
     await choose(page, "Actions", "Rename");
-    await submitDialog(page, { Name: hostileName, Description: hostileName });
+    await submitDialog(page, { Name: hostileName });
     await page.getByRole("heading", { name: hostileName }).waitFor();
+    await page.getByRole("button", { name: "Edit notes" }).click();
+    await submitDialog(page, { Notes: hostileName });
     await page.getByRole("button", { name: "Edit tags" }).click();
     await submitDialog(page, { Tags: `prod, ${hostileName}, prod,` });
     for (const [Key, Value] of [
@@ -156,7 +171,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       (await api("GET", `/volume/v3/volumes/${volume.id}`)).volume.status === status;
     await eventually("the volume", hasStatus("available"));
     const { page } = await open(t, data.member, "with-volume");
-    await openTab(page, "Volumes");
+    await openTab(page, "Hardware");
     await page.getByRole("button", { name: "Attach volume" }).click();
     await submitDialog(page, { Volume: volume.id });
     await eventually("the volume to be attached", hasStatus("in-use"));
@@ -233,12 +248,14 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("cell", { name: "owner" }).waitFor();
     assert.deepEqual(
       await page.getByRole("navigation", { name: "Server" }).getByRole("link").allTextContents(),
-      ["Summary", "Graphs", "Volumes", "Ports", "History"],
+      ["Summary", "Hardware", "Ports", "Snapshots", "Backups", "Graphs", "History"],
     );
     await checkScreen(page, "server-reader");
     for (const [tab, text] of [
       ["Summary", "Boots from"],
-      ["Volumes", "No volume is attached."],
+      ["Hardware", "No volume is attached."],
+      ["Snapshots", "has no snapshots"],
+      ["Backups", "has no backups"],
       ["Ports", "backend"],
     ]) {
       await openTab(page, tab);
@@ -273,9 +290,13 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
     const other = cluster.nodes.find((node) => node.name !== first).name;
     await choose(page, "Actions", "Live migrate");
+    await page
+      .getByText(/CPU \d+ % · memory .* of .* · \d+ server/)
+      .first()
+      .waitFor();
     await checkScreen(page, "server-migrate");
     await page.keyboard.press("Escape");
-    assert.equal(hostOf(await act("Live migrate", "ACTIVE", { Destination: other })), other);
+    assert.equal(hostOf(await act("Live migrate", "ACTIVE", { [other]: true })), other);
     await openTab(page, "Summary");
     await page.getByRole("heading", { name: "Details" }).waitFor();
     await page.getByRole("link", { name: other }).waitFor();
@@ -302,9 +323,11 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
   await it("a server on a dead host is marked, and can be evacuated", async (t) => {
     const { id, page, show, act } = await open(t, data.admin, "stranded");
+    await addBackupTarget(cluster);
+    await api("POST", "/cluster/v1/backups", { backup: { server: id } });
+    await awaitSaved(api, "backups", id);
     const [, , victim] = cluster.nodes;
-    if (hostOf(await show()) !== victim.name)
-      await act("Live migrate", "ACTIVE", { Destination: victim.name });
+    if (hostOf(await show()) !== victim.name) await act("Live migrate", "ACTIVE", { [victim.name]: true });
     const member = await login(t, browser, cluster.url, data.member);
     await member.goto("/ui/servers?name=stranded");
     await member.getByRole("link", { name: "stranded" }).waitFor();
@@ -331,6 +354,10 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await eventually("the host to be confirmed dead", () =>
       cluster.api("POST", `/cluster/v1/nodes/${victim.name}/confirm-dead`).then(() => true),
     );
+    await choose(page, "Actions", "Evacuate");
+    await page.getByRole("link", { name: "restore the backup" }).waitFor();
+    await checkScreen(page, "server-evacuate");
+    await page.keyboard.press("Escape");
     await act("Evacuate", "ACTIVE", {});
     await eventually("another host", async () => hostOf(await showServer(cluster.api, id)) !== victim.name);
     await member.getByText("host down").waitFor({ state: "detached" });

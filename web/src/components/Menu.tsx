@@ -5,6 +5,8 @@ export interface Action {
   label: string;
   run: () => void;
   danger?: boolean;
+  /** The heading under which the menu lists the action. */
+  group?: string;
   /** Why the action is not possible at the moment. */
   disabled?: string | false;
 }
@@ -32,6 +34,26 @@ function place(menu: HTMLElement, button: HTMLElement) {
   menu.style.left = `${Math.max(margin, anchor.right - menu.offsetWidth)}px`;
 }
 
+function MenuItem({ action }: { action: Action }) {
+  return (
+    <button
+      type="button"
+      role="menuitem"
+      tabIndex={-1}
+      className={action.danger ? "danger" : undefined}
+      aria-disabled={!!action.disabled}
+      title={action.disabled || undefined}
+      onClick={({ currentTarget }) => {
+        if (action.disabled) return;
+        currentTarget.closest<HTMLElement>("[popover]")?.hidePopover();
+        action.run();
+      }}
+    >
+      {action.label}
+    </button>
+  );
+}
+
 /** A button that opens a menu. Without children, it shows three dots and is named by the label. */
 export function Menu({
   label,
@@ -44,10 +66,11 @@ export function Menu({
 }) {
   const id = useId();
   const button = useRef<HTMLButtonElement>(null);
-  const menu = useRef<HTMLDivElement>(null);
   const [open, setOpen] = useState(false);
   const items = actions.filter((action) => !!action);
   if (items.length === 0) return null;
+  const groups = [...new Set(items.map((action) => action.group))];
+  const item = (action: Action) => <MenuItem key={action.label} action={action} />;
   return (
     <>
       <Button
@@ -62,7 +85,6 @@ export function Menu({
         {children && <span className="caret" />}
       </Button>
       <div
-        ref={menu}
         id={id}
         popover="auto"
         role="menu"
@@ -76,24 +98,16 @@ export function Menu({
           currentTarget.querySelector<HTMLElement>("[role=menuitem]")?.focus();
         }}
       >
-        {items.map((action) => (
-          <button
-            key={action.label}
-            type="button"
-            role="menuitem"
-            tabIndex={-1}
-            className={action.danger ? "danger" : undefined}
-            aria-disabled={!!action.disabled}
-            title={action.disabled || undefined}
-            onClick={() => {
-              if (action.disabled) return;
-              menu.current?.hidePopover();
-              action.run();
-            }}
-          >
-            {action.label}
-          </button>
-        ))}
+        {groups.length > 1
+          ? groups.map((group) => (
+              <div key={group ?? ""} role="group" aria-label={group}>
+                <div className="eyebrow" aria-hidden="true">
+                  {group}
+                </div>
+                {items.filter((action) => action.group === group).map(item)}
+              </div>
+            ))
+          : items.map(item)}
       </div>
     </>
   );

@@ -1,4 +1,4 @@
-import { poll, useList } from "../../api/query";
+import { poll, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 
 export const backupsUrl = "/cluster/v1/backups";
@@ -13,4 +13,18 @@ export type Schedule = Schemas["BackupSchedule"];
 export type Target = Schemas["BackupTarget"];
 export function useTargets(every: number | false = poll.slow) {
   return useList<Target>(targetsUrl, "backup_targets", { every });
+}
+
+/** Whether a backup could be stored somewhere. It is false until that is known. */
+export function useHasTarget(): boolean {
+  return !!useTargets().data?.some((target) => !target.read_only);
+}
+
+export function isRestorable(backup: Backup): boolean {
+  return ["available", "restoring"].includes(backup.status) && !backup.damaged;
+}
+
+/** Reads the newest backups of a server. */
+export function useServerBackups(server: string) {
+  return useGet<Schemas["Backups"]>(`${backupsUrl}?server=${encodeURIComponent(server)}&limit=50`);
 }

@@ -3,10 +3,10 @@ import { useNavigate } from "react-router";
 import { api } from "../../api/client";
 import type { Reply } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { FormDialog, SelectField, TextField } from "../../components";
+import { CheckField, FieldGroup, FormDialog, SelectField, TextField } from "../../components";
 import type { ApiObject } from "../../components/objects";
 import { nameOf, parseTime } from "../../format";
-import { backupsUrl, type Backup } from "./backup";
+import { backupsUrl, useHasTarget, type Backup } from "./backup";
 import { ServerField, TargetField, VolumeField } from "./fields";
 
 /** Backs up the given server or volume, or asks what to back up. */
@@ -18,7 +18,8 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
     <FormDialog
       title={source ? `Back up ${nameOf(source)}` : "Create backup"}
       submitLabel="Back up"
-      success="The backup has begun. The Backups page shows its progress."
+      disabled={!useHasTarget()}
+      success="The backup has begun. Its progress is shown under Backups."
       onSubmit={(v) =>
         api.post(backupsUrl, {
           backup: {
@@ -51,50 +52,52 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
 }
 
 /** Returns a function that starts a restore, and then opens the page of what is being restored. */
-function useRestore(backup: Backup) {
+export function useRestore() {
   const navigate = useNavigate();
-  return async (request: object) => {
+  return async (backup: string, request: object) => {
     const { restore } = await api.post<Reply<"postBackupsByBackupRestore">>(
-      `${backupsUrl}/${backup.id}/restore`,
+      `${backupsUrl}/${backup}/restore`,
       { restore: request },
     );
     await navigate(restore.server_id ? `/servers/${restore.server_id}` : `/volumes/${restore.volume_id}`);
   };
 }
 
-const started = "The restore has begun.";
+export const restoreExplanation =
+  "It gets the saved size and networks, and the saved addresses where they are free.";
 
+/** Restores a backup as a new server or volume, or in place of the one that was saved. */
 export function RestoreDialog({ backup }: { backup: Backup }) {
-  const restore = useRestore(backup);
+  const restore = useRestore();
+  const [replace, setReplace] = useState(false);
+  const source = nameOf(backup.source);
   return (
     <FormDialog
-      title={`Restore as a new ${backup.kind}`}
-      submitLabel="Restore"
-      success={started}
-      onSubmit={(v) => restore({ name: v.text("name") })}
+      title={`Restore: ${source}`}
+      submitLabel={replace ? `Replace the ${backup.kind}` : "Restore"}
+      success="The restore has begun."
+      danger={replace}
+      onSubmit={(v) => restore(backup.id, replace ? { replace } : { name: v.text("name") })}
     >
-      <TextField label="Name" name="name" required defaultValue={`${nameOf(backup.source)}-restored`} />
-      {backup.kind === "server" && (
-        <p>It gets the saved flavor and networks, and the saved addresses where they are free.</p>
-      )}
-    </FormDialog>
-  );
-}
-
-export function ReplaceDialog({ backup }: { backup: Backup }) {
-  const restore = useRestore(backup);
-  return (
-    <FormDialog
-      title={`Replace the ${backup.kind}`}
-      submitLabel="Replace"
-      success={started}
-      danger
-      onSubmit={() => restore({ replace: true })}
-    >
-      <p>
-        Replace the data of <strong>{nameOf(backup.source)}</strong> with its backup of{" "}
-        {parseTime(backup.created).toLocaleString()}? Everything that was written since then is lost.
-      </p>
+      <FieldGroup label={`The backup of ${parseTime(backup.created).toLocaleString()}`}>
+        <CheckField
+          type="radio"
+          name="how"
+          label={`As a new ${backup.kind}`}
+          checked={!replace}
+          onChange={() => setReplace(false)}
+          hint={backup.kind === "server" && restoreExplanation}
+        />
+        <CheckField
+          type="radio"
+          name="how"
+          label="In place"
+          checked={replace}
+          onChange={() => setReplace(true)}
+          hint={`Replaces the data of ${source}. Everything that was written since the backup is lost.`}
+        />
+      </FieldGroup>
+      {!replace && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
     </FormDialog>
   );
 }

@@ -49,7 +49,7 @@ export function leastDisk(i: Image): number {
 }
 
 /** Returns the account that accepts the SSH key, if it is known. */
-export function loginUser(i: Image): string | undefined {
+export function loginUser(i: Pick<Image, "os_admin_user" | "os_distro">): string | undefined {
   return i.os_admin_user || catalog.images.find((entry) => entry.os_distro === i.os_distro)?.login_user;
 }
 

@@ -1,12 +1,15 @@
 // What can be done to a server, and in which states.
 
-import type { ComponentType } from "react";
+import type { ComponentProps, ComponentType } from "react";
 import { useSession } from "../../auth/session";
-import { openDialog, perform, type Action } from "../../components";
+import { Button, openDialog, perform, type Action } from "../../components";
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
 import * as dialogs from "./dialogs";
+import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
+import { ResizeDialog } from "./ResizeDialog";
 import { act, words, type Server } from "./server";
+import { CloneDialog, TakeSnapshotDialog } from "./snapshotDialogs";
 
 interface Rule {
   label: string;
@@ -27,20 +30,11 @@ type Lifecycle = Rule & ({ dialog: ComponentType<{ server: Server }> } | { body:
 const capturable = "active stopped paused suspended";
 const anyTime = { duringTask: true, despiteLock: true };
 
-const lifecycle: Lifecycle[] = [
+const power: Lifecycle[] = [
   { label: "Start", states: "stopped", body: { "os-start": null } },
   { label: "Unpause", states: "paused", body: { unpause: null } },
   { label: "Resume", states: "suspended", body: { resume: null } },
   { label: "Unshelve", states: "shelved shelved_offloaded", body: { unshelve: null } },
-  { label: "Unrescue", states: "rescued", body: { unrescue: null } },
-  { label: "Restore", states: "soft-delete", body: { restore: null } },
-  { label: "Confirm resize", states: "resized", body: { confirmResize: null } },
-  {
-    label: "Revert resize",
-    states: "resized",
-    body: { revertResize: null },
-    warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
-  },
   {
     label: "Stop",
     states: "active error",
@@ -78,15 +72,29 @@ const lifecycle: Lifecycle[] = [
     body: { shelve: null },
     warning: "It shuts down and leaves its host. Its root disk is kept, but ephemeral disks are lost.",
   },
-  { label: "Rename", ...anyTime, dialog: dialogs.Rename },
-  { label: "Snapshot", states: capturable, despiteLock: true, dialog: dialogs.Snapshot },
+];
+
+const data: Lifecycle[] = [
+  { label: "Take snapshot", states: capturable, despiteLock: true, dialog: TakeSnapshotDialog },
   { label: "Back up", states: capturable, despiteLock: true, dialog: BackUpDialog },
-  { label: "Resize", states: "active stopped", dialog: dialogs.Resize },
+  { label: "Clone", states: capturable, despiteLock: true, dialog: CloneDialog },
+  { label: "Save as image", states: capturable, despiteLock: true, dialog: dialogs.SaveAsImage },
   { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
-  { label: "Lock", when: (server) => !server.locked, ...anyTime, dialog: dialogs.Lock },
-  { label: "Unlock", when: (server) => server.locked, ...anyTime, body: { unlock: null } },
-  { label: "Live migrate", states: "active paused", adminOnly: true, dialog: dialogs.LiveMigrate },
-  { label: "Cold migrate", states: "active stopped", adminOnly: true, dialog: dialogs.ColdMigrate },
+  { label: "Unrescue", states: "rescued", body: { unrescue: null } },
+  { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
+];
+
+const move: Lifecycle[] = [
+  { label: "Resize", states: "active stopped", dialog: ResizeDialog },
+  { label: "Confirm resize", states: "resized", body: { confirmResize: null } },
+  {
+    label: "Revert resize",
+    states: "resized",
+    body: { revertResize: null },
+    warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
+  },
+  { label: "Live migrate", states: "active paused", adminOnly: true, dialog: LiveMigrate },
+  { label: "Cold migrate", states: "active stopped", adminOnly: true, dialog: ColdMigrate },
   {
     label: "Evacuate",
     states: "active stopped error",
@@ -94,9 +102,15 @@ const lifecycle: Lifecycle[] = [
     when: (server) => !!server.host_status && server.host_status !== "UP",
     adminOnly: true,
     duringTask: true,
-    dialog: dialogs.Evacuate,
+    dialog: Evacuate,
   },
-  { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
+];
+
+const manage: Lifecycle[] = [
+  { label: "Restore", states: "soft-delete", body: { restore: null } },
+  { label: "Rename", ...anyTime, dialog: dialogs.Rename },
+  { label: "Lock", when: (server) => !server.locked, ...anyTime, dialog: dialogs.Lock },
+  { label: "Unlock", when: (server) => server.locked, ...anyTime, body: { unlock: null } },
   { label: "Delete", duringTask: true, danger: true, dialog: dialogs.Delete },
   {
     label: "Delete permanently",
@@ -106,6 +120,10 @@ const lifecycle: Lifecycle[] = [
     warning: "Its local disks are erased, and it can no longer be restored.",
   },
 ];
+
+const lifecycle = Object.entries({ Power: power, Data: data, "Size and host": move, Manage: manage }).flatMap(
+  ([group, actions]) => actions.map((action) => ({ ...action, group })),
+);
 
 function run(action: Lifecycle, server: Server): void {
   if ("dialog" in action) return openDialog(<action.dialog server={server} />);
@@ -130,6 +148,7 @@ export function useServerActions(): (server: Server) => Action[] {
       (when?.(server) ?? true);
     return lifecycle.filter(offered).map((action) => ({
       label: action.label,
+      group: action.group,
       danger: action.danger,
       disabled:
         (server.locked && !isAdmin && !action.despiteLock && `${nameOf(server)} is locked.`) ||
@@ -137,4 +156,25 @@ export function useServerActions(): (server: Server) => Action[] {
       run: () => run(action, server),
     }));
   };
+}
+
+/** Shows one of a server's actions as a button, if it is offered. */
+export function ActionButton({
+  server,
+  label,
+  ...look
+}: { server: Server; label: string } & Pick<ComponentProps<typeof Button>, "variant" | "small">) {
+  const action = useServerActions()(server).find((offered) => offered.label === label);
+  return (
+    action && (
+      <Button
+        {...look}
+        disabled={!!action.disabled}
+        title={action.disabled || undefined}
+        onClick={action.run}
+      >
+        {label}
+      </Button>
+    )
+  );
 }

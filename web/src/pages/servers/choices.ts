@@ -16,6 +16,8 @@ export interface Image extends Named {
   virtual_size: number | null;
   min_disk: number;
   min_ram: number;
+  os_type?: string;
+  hw_firmware_type?: string;
 }
 
 export interface Flavor extends Named, FlavorSize {}
@@ -75,6 +77,8 @@ export function bootable(images: Image[], project: string): Image[] {
       !["aki", "ari"].includes(i.disk_format ?? "") && (i.owner === project || i.visibility !== "private"),
   );
 }
+
+export const isInstaller = (i: Image) => i.disk_format === "iso";
 
 export function usableBy<T extends Shareable>(items: T[], project: string): T[] {
   return items.filter((item) => item.project_id === project || item.shared);

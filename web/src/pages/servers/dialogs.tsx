@@ -2,12 +2,11 @@
 
 import type { ReactNode } from "react";
 import { useLocation, useNavigate } from "react-router";
-import { api, cluster, getAll } from "../../api/client";
-import type { Schemas } from "../../api/schemas";
-import { FormDialog, Notice, TextField, type FormValues } from "../../components";
+import { api } from "../../api/client";
+import { FormDialog, TextField, type FormValues } from "../../components";
 import { nameOf } from "../../format";
 import { ChoiceField } from "./ChoiceField";
-import { bootable, flavorOptions, loadFlavors, loadImages, optionsOf } from "./choices";
+import { bootable, loadImages, optionsOf } from "./choices";
 import { act, serverPath, type Server } from "./server";
 
 interface Props {
@@ -15,7 +14,7 @@ interface Props {
 }
 
 export const deletionWarning =
-  "Local disks are erased. Attached volumes are kept, unless they are set to be deleted with the server.";
+  "Local disks and snapshots are erased. Attached volumes are kept, unless they are set to be deleted with the server.";
 
 /** The API accepts most actions before the host has carried them out. */
 export function requested(verb: string, server: Server): string {
@@ -47,7 +46,7 @@ export function ActionDialog({ server, verb, children, fields, ...form }: Action
 
 export function Rename({ server }: Props) {
   const save = async (v: FormValues) => {
-    const changes = v.edits({ name: v.text("name"), description: v.optional("description") ?? null });
+    const changes = v.edits({ name: v.text("name") });
     if (changes) await api.put(serverPath(server.id), { server: changes });
   };
   return (
@@ -58,12 +57,6 @@ export function Rename({ server }: Props) {
         defaultValue={server.name}
         hint="The guest's host name does not change."
         required
-        maxLength={255}
-      />
-      <TextField
-        label="Description"
-        name="description"
-        defaultValue={server.description ?? ""}
         maxLength={255}
       />
     </FormDialog>
@@ -83,38 +76,17 @@ export function Lock({ server }: Props) {
   );
 }
 
-export function Snapshot({ server }: Props) {
+export function SaveAsImage({ server }: Props) {
   const name = `${server.name}-${new Date().toISOString().slice(0, 10)}`;
   return (
     <ActionDialog
       server={server}
-      verb="Snapshot"
+      verb="Save as image"
       onSubmit={(v) => act(server, { createImage: { name: v.text("name") } })}
       fields={<TextField label="Image name" name="name" defaultValue={name} required maxLength={255} />}
     >
       Saves {server.image ? "its root disk" : "a snapshot of each of its volumes"} as an image, from which you
-      can create servers.
-    </ActionDialog>
-  );
-}
-
-export function Resize({ server }: Props) {
-  const { original_name: current, disk } = server.flavor;
-  // A local disk cannot shrink.
-  const load = async () =>
-    flavorOptions(
-      (await loadFlavors()).filter((f) => f.name !== current && (!server.image || f.disk >= disk)),
-    );
-  return (
-    <ActionDialog
-      server={server}
-      verb="Resize"
-      onSubmit={(v) => act(server, { resize: { flavorRef: v.raw("flavor") } })}
-      fields={
-        <ChoiceField label="New flavor" name="flavor" load={load} empty="No other flavor is large enough." />
-      }
-    >
-      A running server is restarted, possibly on another host. Afterwards you confirm or revert the resize.
+      can create servers. It is listed under Images.
     </ActionDialog>
   );
 }
@@ -153,75 +125,6 @@ export function Rebuild({ server }: Props) {
     >
       Everything on its {server.image ? "local disks" : "boot volume"} is erased and replaced by the image.
       Its addresses and other volumes stay.
-    </ActionDialog>
-  );
-}
-
-function HostField({ server }: Props) {
-  const load = async () =>
-    (await getAll<Schemas["Node"]>(`${cluster}/nodes`, "nodes"))
-      .filter((n) => n.role === "hypervisor" && n.state === "up" && n.status === "enabled")
-      .filter((n) => n.name !== server["OS-EXT-SRV-ATTR:host"])
-      .map(({ name }) => ({ value: name, label: name }));
-  return (
-    <ChoiceField
-      label="Destination"
-      name="host"
-      load={load}
-      optional="The best available host"
-      empty="No other host accepts servers."
-    />
-  );
-}
-
-export function LiveMigrate({ server }: Props) {
-  return (
-    <ActionDialog
-      server={server}
-      verb="Live migrate"
-      onSubmit={(v) =>
-        act(server, { "os-migrateLive": { host: v.optional("host") ?? null, block_migration: "auto" } })
-      }
-      fields={<HostField server={server} />}
-    >
-      Moves the server and its local disks to another host while it runs.
-    </ActionDialog>
-  );
-}
-
-export function ColdMigrate({ server }: Props) {
-  return (
-    <ActionDialog
-      server={server}
-      verb="Cold migrate"
-      onSubmit={(v) => act(server, { migrate: { host: v.optional("host") ?? null } })}
-      fields={<HostField server={server} />}
-    >
-      The server is off while it moves to another host. Afterwards you confirm or revert the move, as for a
-      resize.
-    </ActionDialog>
-  );
-}
-
-export function Evacuate({ server }: Props) {
-  return (
-    <ActionDialog
-      server={server}
-      verb="Evacuate"
-      danger
-      onSubmit={(v) => act(server, { evacuate: { host: v.optional("host") } })}
-      fields={
-        <>
-          <Notice tone="warn">
-            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off. If the guest still runs there, it
-            will run twice and can corrupt its disks.
-          </Notice>
-          <HostField server={server} />
-        </>
-      }
-    >
-      Starts the server on another host. A root disk that has no current replica is recreated from the image,
-      and its data is lost.
     </ActionDialog>
   );
 }

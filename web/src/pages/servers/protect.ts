@@ -1,6 +1,8 @@
 // Turns high availability on and off, together with the replica that it needs.
 
-import { api } from "../../api/client";
+import { api, cluster } from "../../api/client";
+import { useGet } from "../../api/query";
+import type { Schemas } from "../../api/schemas";
 import { haKey, replicasKey, serverPath } from "./server";
 
 /** The metadata of a protected server. The cluster makes no replica of disks that every host reaches. */
@@ -15,4 +17,13 @@ export function protectServer({ id }: { id: string }): Promise<unknown> {
 export function unprotectServer({ id }: { id: string }, keepReplica: boolean): Promise<unknown> {
   const metadata = { [haKey]: "false", ...(!keepReplica && { [replicasKey]: "1" }) };
   return api.post(`${serverPath(id)}/metadata`, { metadata });
+}
+
+export function requestReplica({ id }: { id: string }): Promise<unknown> {
+  return api.post(`${serverPath(id)}/metadata`, { metadata: { [replicasKey]: "2" } });
+}
+
+/** Reads whether a server would fail over now. */
+export function useProtection(id: string) {
+  return useGet<Schemas["Protection"]>(`${cluster}/instances/${encodeURIComponent(id)}/protection`);
 }

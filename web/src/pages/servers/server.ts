@@ -42,6 +42,7 @@ export interface Server {
 
 export const haKey = "kilonova:ha";
 export const replicasKey = "kilonova:replicas";
+export const hotAddKey = "kilonova:hot_add";
 
 /** Reads a boolean property, in any of the spellings that OpenStack takes for true. */
 export function isTrue(value = ""): boolean {
@@ -64,6 +65,15 @@ export function useHostIsDown(server: Server): boolean {
   const nodes = useList<Schemas["Node"]>(inMaintenance && `${cluster}/nodes`, "nodes").data;
   const node = nodes?.find(({ name }) => name === server["OS-EXT-SRV-ATTR:host"]);
   return server.host_status === "UNKNOWN" || server.host_status === "DOWN" || node?.state === "down";
+}
+
+/** Whether the guest is running or paused. It then has consoles, and uses its host. */
+export function isPoweredOn(server: Server): boolean {
+  return [1, 3].includes(server["OS-EXT-STS:power_state"]);
+}
+
+export function takesServers(host: Schemas["Node"]): boolean {
+  return host.role === "hypervisor" && host.state === "up" && host.status === "enabled";
 }
 
 export function describeSize({ vcpus, ram, disk }: FlavorSize): string {

@@ -4,7 +4,6 @@ import { useState } from "react";
 import { Link } from "react-router";
 import { api, compute } from "../../api/client";
 import {
-  CopyBlock,
   FormDialog,
   Loaded,
   Notice,
@@ -14,11 +13,12 @@ import {
   type FormValues,
 } from "../../components";
 import { DialogButton, ObjectLink, optionsOf } from "../../components/objects";
-import { nameOf, printable, shellWord } from "../../format";
+import { nameOf } from "../../format";
 import { sizeOf, type Flavor } from "../compute/lists";
-import { isBootable, leastDisk, loginUser } from "../images/image";
+import { isBootable, leastDisk } from "../images/image";
 import { AddFloatingIpDialog } from "../networks/floatingIpDialogs";
 import { externalNetworkOf, usePorts, type Port } from "../networks/model";
+import { SshCommand } from "../servers/SshCommand";
 import { serverNetworks, type Facts, type Server } from "./facts";
 import type { Step } from "./Step";
 
@@ -88,24 +88,6 @@ function FirstServerDialog({ facts }: { facts: Facts }) {
   );
 }
 
-function SshCommand({ server, facts, address }: { server: Server; facts: Facts; address: string }) {
-  const image = facts.images.find(({ id }) => server.image && id === server.image.id);
-  const user = image && loginUser(image);
-  // The user's name comes from the image, and must not be read as an option or a keystroke.
-  const known = user && !user.startsWith("-") && user === printable(user);
-  return (
-    <>
-      <CopyBlock label="Command to log in" text={`ssh ${shellWord(`${known ? user : "USER"}@${address}`)}`} />
-      <p className="muted">
-        {!known && "Replace USER with the image's account, such as debian or ubuntu. "}
-        {server.key_name
-          ? "The guest may need a minute to boot."
-          : "The server has no SSH key, so this needs a password from the image."}
-      </p>
-    </>
-  );
-}
-
 function LogIn({ server, facts, port }: { server: Server; facts: Facts; port?: Port }) {
   const { n } = facts;
   const addresses = Object.values(server.addresses)
@@ -129,7 +111,12 @@ function LogIn({ server, facts, port }: { server: Server; facts: Facts; port?: P
   return (
     address && (
       <>
-        <SshCommand server={server} facts={facts} address={address.addr} />
+        <SshCommand
+          address={address.addr}
+          image={facts.images.find(({ id }) => server.image && id === server.image.id)}
+          hasKey={!!server.key_name}
+        />
+        <p className="muted">The guest may need a minute to boot.</p>
         {!floating && (
           <p className="muted">
             This works from a machine that reaches the server's network. From anywhere else, open the console

@@ -1,10 +1,9 @@
 import { useState } from "react";
-import { api, volume } from "../../api/client";
-import { poll, useList } from "../../api/query";
+import { api } from "../../api/client";
 import { FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
 import { isBootable, leastDisk, useImages } from "../images/image";
-import { useSnapshots, volumesUrl } from "./volume";
+import { useSnapshots, useVolumeTypeOptions, volumesUrl } from "./volume";
 
 const sources = [
   { value: "blank", label: "Blank" },
@@ -27,8 +26,7 @@ function create(v: FormValues) {
 export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; snapshotId?: string }) {
   const [source, setSource] = useState(imageId ? "image" : snapshotId ? "snapshot" : "blank");
   const [chosenId, setChosenId] = useState(imageId ?? snapshotId ?? "");
-  const types = useList<ApiObject>(`${volume}/types`, "volume_types", { every: poll.never });
-  const query = together(types, useImages(), useSnapshots());
+  const query = together(useVolumeTypeOptions(), useImages(), useSnapshots());
   return (
     <FormDialog
       title="Create volume"
@@ -83,7 +81,7 @@ export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; 
                 name="type"
                 options={[
                   { value: "", label: source === "snapshot" ? "Same as the snapshot" : "Default" },
-                  ...optionsOf(types),
+                  ...types,
                 ]}
                 hint="A local volume is a file on its server's host. A shared volume needs the cluster's shared directory."
               />

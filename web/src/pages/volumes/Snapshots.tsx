@@ -2,7 +2,7 @@ import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
-import { Loaded, openDialog, Page, Status, Table, Time } from "../../components";
+import { Loaded, openDialog, Page, Section, Status, Table, Time } from "../../components";
 import {
   confirmAction,
   editAction,
@@ -12,6 +12,9 @@ import {
   useDeleteAction,
 } from "../../components/objects";
 import { nameOf } from "../../format";
+import { useServerNames } from "../compute/lists";
+import { useServerSnapshots } from "../servers/snapshots";
+import { ServerSnapshotTable } from "../servers/SnapshotTable";
 import { CreateVolumeDialog } from "./CreateVolumeDialog";
 import {
   snapshotsUrl,
@@ -19,24 +22,37 @@ import {
   useSnapshots,
   useVolumes,
   volumesUrl,
+  withName,
   type Snapshot,
   type Volume,
 } from "./volume";
 
 export default function Snapshots() {
+  const servers = useServerNames().data;
   const empty = (
     <p>
-      This project has no snapshots. Take one from the menu of a <Link to="/volumes">volume</Link>.
+      No volume has a snapshot. Take one from the menu of a <Link to="/volumes">volume</Link>.
+    </p>
+  );
+  const noServer = (
+    <p>
+      No server has a snapshot. Take one on the page of a <Link to="/servers">server</Link>.
     </p>
   );
   return (
-    <Page
-      title="Snapshots"
-      description="Copies of volumes at one moment. To get the data back, revert the volume or create a new one."
-    >
-      <Loaded query={together(useSnapshots(), useVolumes())}>
-        {([rows, volumes]) => <SnapshotTable rows={rows} volumes={volumes} empty={empty} />}
-      </Loaded>
+    <Page title="Snapshots" description="Disks as they were at one moment.">
+      <Section title="Of servers" description="All disks of a server. Roll the server back, or clone it.">
+        <Loaded query={useServerSnapshots()}>
+          {(rows) => <ServerSnapshotTable rows={rows} empty={noServer} withServer />}
+        </Loaded>
+      </Section>
+      <Section title="Of volumes" description="Revert a detached volume, or create a new one.">
+        <Loaded query={together(useSnapshots(), useVolumes())}>
+          {([rows, volumes]) => (
+            <SnapshotTable rows={rows} volumes={volumes.map((v) => withName(v, servers))} empty={empty} />
+          )}
+        </Loaded>
+      </Section>
     </Page>
   );
 }
@@ -54,6 +70,8 @@ export function SnapshotTable({
   const { canWrite } = useSession();
   const faultOf = useFaults();
   const deleteAction = useDeleteAction("snapshot", "snapshots");
+  const all = useVolumes().data;
+  const isAttached = (id: string) => !!all?.find((v) => v.id === id)?.attachments.length;
   const actions = (s: Snapshot) => [
     {
       label: "Create volume",
@@ -67,7 +85,10 @@ export function SnapshotTable({
         `The volume returns to the snapshot ${nameOf(s)}, which must be its latest. Everything that was written since then is lost.`,
         () => api.post(`${volumesUrl}/${s.volume_id}/action`, { revert: { snapshot_id: s.id } }),
       ),
-      disabled: s.status !== "available" && "The snapshot is not available.",
+      disabled:
+        (s.status !== "available" && "The snapshot is not available.") ||
+        (isAttached(s.volume_id) &&
+          "Detach the volume first. To roll a server back, use the server's snapshots."),
     },
     editAction("snapshot", "snapshot", `${snapshotsUrl}/${s.id}`, s),
     deleteAction(`${snapshotsUrl}/${s.id}`, s),

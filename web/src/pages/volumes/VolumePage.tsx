@@ -17,7 +17,7 @@ import { nameOf, printable } from "../../format";
 import { useServerNames } from "../compute/lists";
 import { SnapshotDialog, useVolumeActions } from "./actions";
 import { SnapshotTable } from "./Snapshots";
-import { snapshotsUrl, useFaults, volumesUrl, type Snapshot, type Volume } from "./volume";
+import { snapshotsUrl, useFaults, volumesUrl, withName, type Snapshot, type Volume } from "./volume";
 
 export function Attachments({ volume, servers }: { volume: Volume; servers?: ApiObject[] }) {
   return (
@@ -34,17 +34,18 @@ export function Attachments({ volume, servers }: { volume: Volume; servers?: Api
 
 export function VolumePage() {
   const actions = useVolumeActions();
+  const servers = useServerNames().data;
   return (
     <DetailPage
       kind="Volume"
       parent={{ label: "Volumes", to: "/volumes" }}
       query={useGet<{ volume: Volume }>(`${volumesUrl}/${usePathId()}`, { every: poll.fast })}
       head={({ volume }) => ({
-        title: nameOf(volume),
+        title: nameOf(withName(volume, servers)),
         status: <Status value={volume.status} />,
         description: volume.description,
         actions: (
-          <Menu label="Actions" actions={actions(volume)}>
+          <Menu label="Actions" actions={actions(withName(volume, servers))}>
             Actions
           </Menu>
         ),

@@ -4,7 +4,7 @@ import { byName, DialogButton, ObjectLink } from "../../components/objects";
 import { useServerNames } from "../compute/lists";
 import { useVolumeActions } from "./actions";
 import { CreateVolumeDialog } from "./CreateVolumeDialog";
-import { useVolumes } from "./volume";
+import { useVolumes, withName } from "./volume";
 import { Attachments, VolumePage } from "./VolumePage";
 
 export default function Volumes() {
@@ -33,7 +33,7 @@ function VolumeList() {
         {(volumes) => (
           <Table
             label="Volumes"
-            rows={byName(volumes)}
+            rows={byName(volumes.map((v) => withName(v, servers)))}
             empty="This project has no volumes. Create one to give a server more space."
             actions={actions}
             columns={[

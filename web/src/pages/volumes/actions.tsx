@@ -90,7 +90,7 @@ function DetachDialog({ volume }: { volume: Volume }) {
   );
 }
 
-function ExtendDialog({ volume }: { volume: Volume }) {
+export function ExtendDialog({ volume }: { volume: Volume }) {
   return (
     <FormDialog
       title={`Extend ${nameOf(volume)}`}

@@ -1,8 +1,11 @@
 // Volumes and snapshots as Cinder describes them.
 
-import { volume } from "../../api/client";
-import { poll, useList } from "../../api/query";
-import type { ApiObject } from "../../components/objects";
+import { cluster, volume } from "../../api/client";
+import { poll, useGet, useList } from "../../api/query";
+import type { Schemas } from "../../api/schemas";
+import type { Option } from "../../components";
+import { optionsOf, together, type ApiObject } from "../../components/objects";
+import { nameOf } from "../../format";
 
 export const volumesUrl = `${volume}/volumes`;
 export const snapshotsUrl = `${volume}/snapshots`;
@@ -19,7 +22,12 @@ export interface Volume extends ApiObject {
   attachments: { server_id: string; device: string | null }[];
   metadata: Record<string, string>;
   created_at: string;
-  volume_image_metadata?: { image_id?: string; image_name?: string };
+  volume_image_metadata?: {
+    image_id?: string;
+    image_name?: string;
+    os_admin_user?: string;
+    os_distro?: string;
+  };
   "os-vol-tenant-attr:tenant_id": string;
   /** For administrators, in the form host@backend#pool. */
   "os-vol-host-attr:host"?: string | null;
@@ -47,4 +55,30 @@ export function useFaults(allProjects = false): (id: string) => string | undefin
     "messages",
   );
   return (id) => data?.find((message) => message.resource_uuid === id)?.user_message;
+}
+
+export function useServerOptions() {
+  return useGet<Schemas["ServerOptions"]>(`${cluster}/server-options`, { every: poll.slow });
+}
+
+/** Lists the volume types for a form. One whose storage no host has cannot be chosen. */
+export function useVolumeTypeOptions() {
+  const types = useList<ApiObject>(`${volume}/types`, "volume_types", { every: poll.never });
+  const query = together(types, useServerOptions());
+  const unreachable = query.data?.[1].unreachable_volume_types ?? [];
+  const mark = (option: Option): Option =>
+    unreachable.includes(option.value)
+      ? { ...option, label: `${option.label} (no host has this storage)`, disabled: true }
+      : option;
+  return { ...query, data: query.data && optionsOf(query.data[0]).map(mark) };
+}
+
+/** Names a volume that was made with its server, and so has no name, after that server or its image. */
+export function withName<T extends Volume>(v: T, servers?: ApiObject[]): T {
+  if (v.name?.trim()) return v;
+  const server = servers?.find(({ id }) => id === v.attachments[0]?.server_id);
+  const image = v.volume_image_metadata?.image_name;
+  if (!server) return image ? { ...v, name: `${image} (${v.id.slice(0, 8)})` } : v;
+  const isCd = v.attachments[0]?.device?.startsWith("/dev/sr");
+  return { ...v, name: `${nameOf(server)} (${isCd ? "CD" : v.bootable === "true" ? "boot disk" : "disk"})` };
 }

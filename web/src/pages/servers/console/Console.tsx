@@ -12,7 +12,7 @@ import {
   type Tone,
 } from "../../../components";
 import { messageOf } from "../../../format";
-import type { Server } from "../server";
+import { isPoweredOn, type Server } from "../server";
 import { keepConnected, type ConnectionState } from "./connection";
 import type { ConsoleKind, Viewer } from "./viewer";
 import "./console.css";
@@ -20,9 +20,6 @@ import "./console.css";
 async function loadViewer(kind: ConsoleKind): Promise<(element: HTMLElement) => Viewer> {
   return (kind === "vnc" ? await import("./vnc") : await import("./serial")).createViewer;
 }
-
-/** The power states "running" and "paused", in which a guest has consoles. */
-const poweredOn = [1, 3];
 
 const tones: Record<ConnectionState["phase"], Tone> = {
   connecting: "busy",
@@ -35,7 +32,7 @@ function useConsole(server: Server, kind: ConsoleKind) {
   const screen = useRef<HTMLDivElement>(null);
   const [viewer, setViewer] = useState<Viewer>();
   const [state, setState] = useState<ConnectionState>({ phase: "connecting" });
-  const running = poweredOn.includes(server["OS-EXT-STS:power_state"]);
+  const running = isPoweredOn(server);
 
   useEffect(() => {
     let created: Viewer | undefined;

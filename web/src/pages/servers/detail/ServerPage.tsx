@@ -1,27 +1,33 @@
-import { Link, Navigate, Route, Routes } from "react-router";
+import { Link, Navigate, Route, Routes, useMatch } from "react-router";
 import { cluster } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession } from "../../../auth/session";
-import { Button, Loaded, Menu, Notice, Page, Tabs, type Action } from "../../../components";
+import { Button, Loaded, Menu, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { UsageGraphs } from "../../usage/UsageGraphs";
-import { useServerActions } from "../actions";
+import { ActionButton, useServerActions } from "../actions";
 import { Console } from "../console/Console";
+import { ConsoleWindow, openConsoleWindow } from "../console/ConsoleWindow";
 import { ServerStatus } from "../display";
+import { misspelling } from "../metadataKeys";
 import { serverPath, useHostIsDown, type Server } from "../server";
+import { Backups } from "./Backups";
 import { BootLog } from "./BootLog";
+import { Hardware } from "./Hardware";
 import { History, LastFailure } from "./History";
 import { Placement } from "./Placement";
 import { Ports } from "./Ports";
+import { Snapshots } from "./Snapshots";
 import { Summary } from "./Summary";
-import { Volumes } from "./Volumes";
 
 /** The actions that get a button beside the menu. A state has at most one that brings the server back. */
 const prominent = ["Start", "Unpause", "Resume", "Unshelve", "Unrescue", "Restore", "Confirm resize"];
 
 export function ServerPage({ id }: { id: string }) {
   const query = useGet<{ server: Server }>(serverPath(id), { every: poll.fast });
-  const actionsFor = useServerActions();
+  const { canWrite } = useSession();
+  const inWindow = useMatch("/servers/:id/window");
+  if (inWindow && canWrite) return <Loaded query={query}>{(data) => <ConsoleWindow {...data} />}</Loaded>;
   const server = query.data?.server;
   // After an error, the state and the actions that it allows are not known.
   const current = query.error ? undefined : server;
@@ -30,8 +36,7 @@ export function ServerPage({ id }: { id: string }) {
       title={server ? nameOf(server) : "Server"}
       parent={{ label: "Servers", to: "/servers" }}
       status={current && <ServerStatus server={current} />}
-      description={server?.description && printable(server.description)}
-      actions={current && <ActionButtons status={current.status} actions={actionsFor(current)} />}
+      actions={current && <ActionButtons server={current} />}
     >
       <Loaded query={query}>
         {({ server }) => (
@@ -45,21 +50,19 @@ export function ServerPage({ id }: { id: string }) {
   );
 }
 
-function ActionButtons({ status, actions }: { status: string; actions: Action[] }) {
-  const button = (labels: string[], variant?: "primary") => {
-    const action = actions.find(({ label }) => labels.includes(label));
-    return (
-      action && (
-        <Button variant={variant} disabled={!!action.disabled} onClick={action.run}>
-          {action.label}
-        </Button>
-      )
-    );
-  };
+function ActionButtons({ server }: { server: Server }) {
+  const { canWrite } = useSession();
+  const actions = useServerActions()(server);
+  const plain = server.status === "ERROR" ? [] : ["Stop", "Revert resize", "Live migrate"];
   return (
     <>
-      {button(prominent, "primary")}
-      {status !== "ERROR" && button(["Stop", "Revert resize"])}
+      {prominent.map((label) => (
+        <ActionButton key={label} variant="primary" server={server} label={label} />
+      ))}
+      {canWrite && <Button onClick={() => openConsoleWindow(server)}>Open console</Button>}
+      {plain.map((label) => (
+        <ActionButton key={label} server={server} label={label} />
+      ))}
       <Menu label="Server actions" actions={actions}>
         Actions
       </Menu>
@@ -92,6 +95,13 @@ function Notices({ server }: { server: Server }) {
       ) : (
         <LastFailure server={server} />
       )}
+      {Object.keys(server.metadata)
+        .filter(misspelling)
+        .map((key) => (
+          <Notice key={key} tone="warn">
+            {misspelling(key)}
+          </Notice>
+        ))}
       {server.status === "VERIFY_RESIZE" && (
         <Notice>
           The server was resized or moved. Its old disks are kept until the change is confirmed or reverted.
@@ -109,6 +119,10 @@ function ServerTabs({ server }: { server: Server }) {
   const base = `/servers/${server.id}`;
   const tabs = [
     { label: "Summary", path: "", content: <Summary server={server} /> },
+    { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
+    { label: "Ports", path: "/ports", content: <Ports server={server} /> },
+    { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
+    { label: "Backups", path: "/backups", content: <Backups server={server} /> },
     {
       label: "Graphs",
       path: "/graphs",
@@ -130,8 +144,6 @@ function ServerTabs({ server }: { server: Server }) {
       content: <Console key="serial" server={server} kind="serial" />,
     },
     canWrite && { label: "Boot log", path: "/log", content: <BootLog server={server} /> },
-    { label: "Volumes", path: "/volumes", content: <Volumes server={server} /> },
-    { label: "Ports", path: "/ports", content: <Ports server={server} /> },
     { label: "History", path: "/history", content: <History server={server} /> },
     isAdmin && { label: "Placement", path: "/placement", content: <Placement server={server} /> },
   ].filter((tab) => !!tab);
@@ -142,6 +154,7 @@ function ServerTabs({ server }: { server: Server }) {
         {tabs.map(({ path, content }) => (
           <Route key={path} path={path || "/"} element={content} />
         ))}
+        <Route path="/volumes" element={<Navigate to={`${base}/hardware`} replace />} />
         <Route path="*" element={<Navigate to={base} replace />} />
       </Routes>
     </>

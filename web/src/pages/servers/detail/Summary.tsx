@@ -3,7 +3,6 @@ import { api, compute, identity, image } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession, type Named } from "../../../auth/session";
 import {
-  Badge,
   Button,
   confirmDelete,
   FormDialog,
@@ -11,14 +10,19 @@ import {
   Properties,
   Section,
   Table,
+  TextAreaField,
   TextField,
   Time,
   type FormValues,
 } from "../../../components";
+import { DialogButton } from "../../../components/objects";
 import { nameOf, printable } from "../../../format";
 import { HostLink, LinkTo } from "../display";
+import { misspelling } from "../metadataKeys";
 import { describeSize, serverPath, type Server } from "../server";
-import { DiskReplica, HighAvailability } from "./protection";
+import { Connect } from "./Connect";
+import { LiveUsage } from "./LiveUsage";
+import { ProtectionCard } from "./protection";
 
 interface Props {
   server: Server;
@@ -27,11 +31,16 @@ interface Props {
 export function Summary({ server }: Props) {
   return (
     <div className="columns server-summary">
-      <Section title="Details" boxed>
-        <Details server={server} />
-      </Section>
       <div className="stack">
-        <Addresses server={server} />
+        <LiveUsage server={server} />
+        <Connect server={server} />
+        <Section title="Details" boxed>
+          <Details server={server} />
+        </Section>
+      </div>
+      <div className="stack">
+        <ProtectionCard server={server} />
+        <Notes server={server} />
         <Tags server={server} />
         <Metadata server={server} />
       </div>
@@ -52,7 +61,6 @@ function Details({ server }: Props) {
   return (
     <Properties
       items={[
-        ["ID", <span className="mono">{server.id}</span>],
         [
           "Flavor",
           <>
@@ -65,12 +73,10 @@ function Details({ server }: Props) {
           server.image ? (
             <LinkTo area="images" id={server.image.id} among={source && [source]} />
           ) : (
-            <Link to={`/servers/${server.id}/volumes`}>A volume</Link>
+            <Link to={`/servers/${server.id}/hardware`}>A volume</Link>
           ),
         ],
         ["SSH key", printable(server.key_name ?? "")],
-        ["High availability", <HighAvailability server={server} />],
-        ["Disk replica", <DiskReplica server={server} />],
         !!groupId && [
           "Server group",
           <Link to="/server-groups">{nameOf(group?.server_group ?? { id: groupId })}</Link>,
@@ -83,29 +89,40 @@ function Details({ server }: Props) {
         ["Availability zone", printable(server["OS-EXT-AZ:availability_zone"])],
         server.locked && ["Locked", printable(server.locked_reason ?? "Yes")],
         ["Created", <Time value={server.created} />],
+        ["ID", <span className="mono">{server.id}</span>],
       ]}
     />
   );
 }
 
-function Addresses({ server }: Props) {
-  const networks = Object.entries(server.addresses);
+/** The notes are the server's description, in which Nova allows no line breaks. */
+function Notes({ server }: Props) {
+  const save = async (v: FormValues) => {
+    const description = v.text("notes").replace(/\s+/g, " ") || null;
+    if (v.edited("notes")) await api.put(serverPath(server.id), { server: { description } });
+  };
+  const dialog = (
+    <FormDialog title="Edit notes" submitLabel="Save" onSubmit={save}>
+      <TextAreaField
+        label="Notes"
+        name="notes"
+        defaultValue={server.description ?? ""}
+        maxLength={255}
+        hint="One paragraph of up to 255 characters. Everyone in the project can read it."
+      />
+    </FormDialog>
+  );
+  const edit = (
+    <DialogButton small dialog={dialog}>
+      Edit notes
+    </DialogButton>
+  );
   return (
-    <Section title="Addresses" boxed>
-      {networks.length === 0 ? (
-        <p className="muted">The server has no address.</p>
+    <Section title="Notes" boxed actions={edit}>
+      {server.description ? (
+        <p className="server-notes">{printable(server.description)}</p>
       ) : (
-        <Properties
-          items={networks.map(([name, addresses]) => [
-            printable(name),
-            addresses.map((address) => (
-              <div key={address.addr}>
-                <span className="mono">{address.addr}</span>{" "}
-                {address["OS-EXT-IPS:type"] === "floating" && <Badge>floating</Badge>}
-              </div>
-            )),
-          ])}
-        />
+        <p className="muted">No notes. Say what the server is for, and whom to ask.</p>
       )}
     </Section>
   );
@@ -165,6 +182,8 @@ function Metadata({ server }: Props) {
         title={key ? "Edit metadata" : "Add metadata"}
         submitLabel="Save"
         onSubmit={async (v) => {
+          const mistake = !key && misspelling(v.text("key"));
+          if (mistake) throw new Error(mistake);
           if (!key || v.edited("value"))
             await api.post(path, { metadata: { [key ?? v.text("key")]: v.raw("value") } });
         }}

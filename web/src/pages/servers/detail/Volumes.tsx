@@ -13,9 +13,12 @@ import {
   Table,
 } from "../../../components";
 import { nameOf, printable } from "../../../format";
+import { ExtendDialog } from "../../volumes/actions";
+import { withName, type Volume } from "../../volumes/volume";
 import { ChoiceField } from "../ChoiceField";
-import { loadVolumes, useLoad, volumeOptions, type Volume } from "../choices";
+import { loadVolumes, useLoad, volumeOptions } from "../choices";
 import { serverPath, type Server } from "../server";
+import { AddDiskDialog } from "./AddDiskDialog";
 
 interface Attachment {
   volumeId: string;
@@ -58,7 +61,7 @@ export function Volumes({ server }: { server: Server }) {
           label="Volume"
           name="volume"
           load={loadFree}
-          empty={<Link to="/volumes">No volume is available. Create one first.</Link>}
+          empty="No volume is available. Add disk creates one."
         />
         <CheckField label="Delete the volume with the server" name="delete" />
       </FormDialog>,
@@ -77,13 +80,25 @@ export function Volumes({ server }: { server: Server }) {
       </FormDialog>,
     );
 
+  const actions = canWrite && (
+    <>
+      <Button onClick={attach}>Attach volume</Button>
+      {server.tenant_id === project.id ? (
+        <Button onClick={() => openDialog(<AddDiskDialog server={server} />)}>Add disk</Button>
+      ) : (
+        // A new volume belongs to the project of the login.
+        <span className="muted">To add a new disk, switch to the server's project.</span>
+      )}
+    </>
+  );
+
   return (
-    <Section title="Attached volumes" actions={canWrite && <Button onClick={attach}>Attach volume</Button>}>
+    <Section title="Attached volumes" actions={actions}>
       <Loaded query={query}>
         {(volumes) => (
           <Table
             label="Attached volumes"
-            rows={volumes}
+            rows={volumes.map((v) => withName(v, [server]))}
             empty="No volume is attached. A volume is a disk that can outlive the server."
             columns={[
               { title: "Name", cell: (v) => <Link to={`/volumes/${v.id}`}>{nameOf(v)}</Link> },
@@ -97,7 +112,10 @@ export function Volumes({ server }: { server: Server }) {
                 cell: (v) => (v.delete_on_termination ? "Yes" : "No"),
               },
             ]}
-            actions={(v) => [canWrite && { label: "Detach", danger: true, run: () => detach(v) }]}
+            actions={(v) => [
+              canWrite && { label: "Extend", run: () => openDialog(<ExtendDialog volume={v} />) },
+              canWrite && { label: "Detach", danger: true, run: () => detach(v) },
+            ]}
           />
         )}
       </Loaded>

@@ -1,59 +1,201 @@
-// Whether a server would fail over, as the cluster sees it now.
+// The Protection card: what would save the server and its data, as the cluster sees it now.
 
-import { api, cluster } from "../../../api/client";
-import { useGet } from "../../../api/query";
+import type { ReactNode } from "react";
+import { Link } from "react-router";
+import { poll } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
-import { Badge, Button, FormDialog, openDialog } from "../../../components";
-import { printable } from "../../../format";
-import { replicasKey, serverPath, type Server } from "../server";
+import {
+  Badge,
+  Button,
+  CheckField,
+  FormDialog,
+  Loaded,
+  openDialog,
+  perform,
+  Section,
+  Time,
+  type Tone,
+} from "../../../components";
+import { DialogButton } from "../../../components/objects";
+import { count, nameOf, printable } from "../../../format";
+import { isRestorable, useServerBackups } from "../../backups/backup";
+import { ActionButton } from "../actions";
+import { protectServer, requestReplica, unprotectServer, useProtection } from "../protect";
+import { replicasKey, type Server } from "../server";
+import { useServerSnapshots } from "../snapshots";
 
 type Protection = Schemas["Protection"];
 
-function useProtection(server: Server): Protection | "Unknown" | "…" {
-  const query = useGet<Protection>(`${cluster}/instances/${encodeURIComponent(server.id)}/protection`);
-  return query.isError ? "Unknown" : (query.data ?? "…");
+interface Props {
+  server: Server;
 }
 
-export function HighAvailability({ server }: { server: Server }) {
-  const { canWrite } = useSession();
-  const protection = useProtection(server);
-  if (typeof protection === "string") return protection;
-  if (protection.ha !== "unprotected") return protection.ha === "off" ? "Off" : "On";
-  const addReplica = () =>
-    openDialog(
-      <FormDialog
-        title="Add a disk replica"
-        submitLabel="Add replica"
-        onSubmit={() => api.post(`${serverPath(server.id)}/metadata`, { metadata: { [replicasKey]: "2" } })}
-      >
-        <p>
-          A second host keeps a synchronous copy of the server’s local disks. The copy is made while the
-          server runs, and the server is protected when it is complete.
-        </p>
-      </FormDialog>,
-    );
+export function ProtectionCard({ server }: Props) {
   return (
-    <>
-      <Badge tone="warn">Not protected</Badge> {printable(protection.reason ?? "")}.{" "}
-      {canWrite && protection.needs_replica && (
-        <Button small onClick={addReplica}>
-          Add a disk replica
-        </Button>
-      )}
-    </>
+    <Section title="Protection" boxed>
+      <div className="server-protection">
+        <Loaded query={useProtection(server.id)}>
+          {(protection) => (
+            <>
+              <HighAvailability server={server} protection={protection} />
+              <Replica server={server} protection={protection} />
+            </>
+          )}
+        </Loaded>
+        <Row name="Last backup" control={<ActionButton small server={server} label="Back up" />}>
+          <LastBackup server={server} />
+        </Row>
+        <Row name="Snapshots" control={<ActionButton small server={server} label="Take snapshot" />}>
+          <Snapshots server={server} />
+        </Row>
+      </div>
+    </Section>
   );
 }
 
-const replicaStates: Record<Protection["replica"], string> = {
-  off: "Off",
-  missing: "Requested, but there is none yet",
-  building: "Being copied",
-  current: "On",
-  stale: "Out of date",
+function Row({ name, control, children }: { name: string; control: ReactNode; children: ReactNode }) {
+  return (
+    <dl>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+      <dd>{control}</dd>
+    </dl>
+  );
+}
+
+function TurnOffDialog({ server, hasReplica }: Props & { hasReplica: boolean }) {
+  return (
+    <FormDialog
+      title={`Turn off high availability: ${nameOf(server)}`}
+      submitLabel="Turn off"
+      onSubmit={(v) => unprotectServer(server, v.checked("replica"))}
+    >
+      <p>If its host dies, the server stays down until the host returns or an administrator evacuates it.</p>
+      {hasReplica && (
+        <CheckField
+          label="Keep the disk replica"
+          name="replica"
+          hint="With it, an evacuation loses no data."
+        />
+      )}
+    </FormDialog>
+  );
+}
+
+function HighAvailability({ server, protection }: Props & { protection: Protection }) {
+  const { canWrite } = useSession();
+  const on = protection.ha !== "off";
+  const toggle = () =>
+    on
+      ? openDialog(<TurnOffDialog server={server} hasReplica={protection.replica !== "off"} />)
+      : perform(() => protectServer(server), `Turned on high availability for ${nameOf(server)}.`);
+  const control = canWrite && (
+    <input type="checkbox" role="switch" aria-label="High availability" checked={on} onChange={toggle} />
+  );
+  return (
+    <Row name="High availability" control={control}>
+      {protection.ha === "off" && (
+        <>
+          <Badge>Off</Badge> It stays down if its host dies.
+        </>
+      )}
+      {protection.ha === "protected" && (
+        <>
+          <Badge tone="good">Protected</Badge> It restarts elsewhere if its host dies.
+        </>
+      )}
+      {protection.ha === "unprotected" && (
+        <>
+          <Badge tone="warn">Not protected</Badge> It cannot fail over: {printable(protection.reason ?? "")}.
+        </>
+      )}
+    </Row>
+  );
+}
+
+const replicaStates: Record<Protection["replica"], [Tone, string, string]> = {
+  off: ["neutral", "None", "Its local disks are on one host only."],
+  missing: ["warn", "Missing", "It is requested, but no other host has it yet."],
+  building: ["busy", "Copying", "The disks are being copied to a second host."],
+  current: ["good", "Current", "A second host has every write."],
+  stale: ["warn", "Out of date", "It lacks some writes."],
 };
 
-export function DiskReplica({ server }: { server: Server }) {
-  const protection = useProtection(server);
-  return typeof protection === "string" ? protection : replicaStates[protection.replica];
+function Replica({ server, protection }: Props & { protection: Protection }) {
+  const [tone, state, text] = replicaStates[protection.replica];
+  // The cluster makes no replica of a server whose disks are all on shared storage.
+  const needless =
+    protection.replica === "off" && (server.metadata[replicasKey] === "2" || protection.ha === "protected");
+  const dialog = (
+    <FormDialog title="Add a disk replica" submitLabel="Add replica" onSubmit={() => requestReplica(server)}>
+      <p>
+        A second host keeps a synchronous copy of the server’s local disks. The copy is made while the server
+        runs.
+      </p>
+    </FormDialog>
+  );
+  const add = protection.replica === "off" && !needless && (
+    <DialogButton small variant={protection.needs_replica ? "primary" : "secondary"} dialog={dialog}>
+      Add replica
+    </DialogButton>
+  );
+  return (
+    <Row name="Disk replica" control={add}>
+      <Badge tone={tone}>{needless ? "Not needed" : state}</Badge>{" "}
+      {needless ? "Its disks are on shared storage." : text}
+    </Row>
+  );
+}
+
+function LastBackup({ server }: Props) {
+  return (
+    <Loaded query={useServerBackups(server.id)}>
+      {({ backups, next_marker: more }) => {
+        const [newest] = backups;
+        const good = backups.find(isRestorable);
+        return (
+          <>
+            {good ? (
+              <Link to={`/servers/${server.id}/backups`}>
+                <Time value={good.created} />
+              </Link>
+            ) : (
+              <Badge tone="warn">{more ? "No recent backup" : "Not backed up"}</Badge>
+            )}{" "}
+            {newest?.status === "creating" && <Badge tone="busy">Backing up, {newest.progress} %</Badge>}
+            {(newest?.status === "error" || newest?.damaged) && (
+              <div>The newest one cannot be used. {printable(newest.fault)}</div>
+            )}
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Snapshots({ server }: Props) {
+  return (
+    <Loaded query={useServerSnapshots(server.id, poll.normal)}>
+      {(snapshots) => {
+        const taken = snapshots.filter(({ status }) => !["creating", "error"].includes(status));
+        return (
+          <>
+            {taken[0] ? (
+              <>
+                <Link to={`/servers/${server.id}/snapshots`}>{count(taken.length, "snapshot")}</Link>, the
+                newest <Time value={taken[0].created} />
+              </>
+            ) : (
+              <Badge>None</Badge>
+            )}{" "}
+            {snapshots[0]?.status === "creating" && <Badge tone="busy">Taking one</Badge>}
+            {snapshots[0]?.status === "error" && (
+              <div>The newest one failed: {printable(snapshots[0].fault)}</div>
+            )}
+          </>
+        );
+      }}
+    </Loaded>
+  );
 }

@@ -1,0 +1,83 @@
+import type { ReactNode } from "react";
+import { Link } from "react-router";
+import { api } from "../../api/client";
+import { useSession } from "../../auth/session";
+import { Button, confirmDelete, openDialog, Status, Table, Time } from "../../components";
+import { nameOf, printable } from "../../format";
+import { CloneDialog, RollBackDialog } from "./snapshotDialogs";
+import { serverSnapshotsUrl, type ServerSnapshot } from "./snapshots";
+
+const serverOf = (s: ServerSnapshot) => ({ id: s.server_id, name: s.server_name });
+
+function actionsOf(s: ServerSnapshot) {
+  const remove = () => api.delete(`${serverSnapshotsUrl}/${s.id}`);
+  return [
+    {
+      label: "Clone",
+      disabled: s.status !== "available" && "The snapshot is not available.",
+      run: () => openDialog(<CloneDialog server={serverOf(s)} snapshot={s} />),
+    },
+    {
+      label: "Delete",
+      danger: true,
+      run: () => confirmDelete("snapshot", `${nameOf(s)} of ${nameOf(serverOf(s))}`, remove),
+    },
+  ];
+}
+
+interface Props {
+  rows: ServerSnapshot[];
+  empty: ReactNode;
+  withServer?: boolean;
+}
+
+export function ServerSnapshotTable({ rows, empty, withServer = false }: Props) {
+  const { canWrite } = useSession();
+  return (
+    <Table
+      label="Snapshots of servers"
+      rows={rows}
+      empty={empty}
+      actions={canWrite ? actionsOf : undefined}
+      columns={[
+        {
+          title: "Name",
+          cell: (s) => (
+            <>
+              {nameOf(s)}
+              <div className="muted">{printable(s.description)}</div>
+            </>
+          ),
+        },
+        withServer && {
+          title: "Server",
+          cell: (s) => <Link to={`/servers/${s.server_id}/snapshots`}>{nameOf(serverOf(s))}</Link>,
+        },
+        {
+          title: "Status",
+          cell: (s) => (
+            <>
+              <Status value={s.status} />
+              <div className="muted">{printable(s.fault)}</div>
+            </>
+          ),
+        },
+        { title: "Size", numeric: true, optional: true, cell: (s) => `${s.size_gib} GiB` },
+        { title: "Taken", optional: true, cell: (s) => <Time value={s.created} /> },
+        canWrite && {
+          title: "Rollback",
+          sort: false,
+          cell: (s) => (
+            <Button
+              small
+              disabled={s.status !== "available"}
+              onClick={() => openDialog(<RollBackDialog snapshot={s} />)}
+            >
+              Roll back
+            </Button>
+          ),
+        },
+      ]}
+    />
+  );
+}

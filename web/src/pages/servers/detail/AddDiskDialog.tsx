@@ -1,0 +1,44 @@
+import { api } from "../../../api/client";
+import { CheckField, FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../../components";
+import { completeOrDelete } from "../../../components/objects";
+import { nameOf } from "../../../format";
+import { useVolumeTypeOptions, volumesUrl, type Volume } from "../../volumes/volume";
+import { readUntil } from "../followUp";
+import { serverPath, type Server } from "../server";
+
+async function addDisk(server: Server, v: FormValues) {
+  const volume = { name: v.text("name"), size: v.number("size"), volume_type: v.optional("type") };
+  const { id } = (await api.post<{ volume: Volume }>(volumesUrl, { volume })).volume;
+  const url = `${volumesUrl}/${id}`;
+  await completeOrDelete("volume", url, async () => {
+    await readUntil(
+      () => api.get<{ volume: Volume }>(url),
+      ({ volume }) => volume.status !== "creating",
+    );
+    await api.post(`${serverPath(server.id)}/os-volume_attachments`, {
+      volumeAttachment: { volumeId: id, delete_on_termination: v.checked("delete") },
+    });
+  });
+}
+
+/** Creates a volume and attaches it. */
+export function AddDiskDialog({ server }: { server: Server }) {
+  const number = server["os-extended-volumes:volumes_attached"].length + (server.image ? 2 : 1);
+  return (
+    <FormDialog
+      title={`Add a disk: ${nameOf(server)}`}
+      submitLabel="Add disk"
+      success={`Attaching a new volume to ${nameOf(server)}.`}
+      onSubmit={(v) => addDisk(server, v)}
+    >
+      <TextField label="Size (GiB)" name="size" type="number" min={1} defaultValue={10} required />
+      <TextField label="Name" name="name" defaultValue={`${nameOf(server)}-disk-${number}`} required />
+      <Loaded query={useVolumeTypeOptions()}>
+        {(types) => (
+          <SelectField label="Type" name="type" options={[{ value: "", label: "Default" }, ...types]} />
+        )}
+      </Loaded>
+      <CheckField label="Delete the volume with the server" name="delete" />
+    </FormDialog>
+  );
+}

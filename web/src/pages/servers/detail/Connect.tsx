@@ -1,0 +1,51 @@
+import { Link } from "react-router";
+import { image } from "../../../api/client";
+import { poll, useGet } from "../../../api/query";
+import { Badge, Properties, Section } from "../../../components";
+import { printable } from "../../../format";
+import type { Image } from "../../images/image";
+import { volumesUrl, type Volume } from "../../volumes/volume";
+import type { Server } from "../server";
+import { SshCommand } from "../SshCommand";
+
+/** Reads the properties of the image that the server, or else its first volume, was made from. */
+function useOrigin(server: Server) {
+  const once = { every: poll.never };
+  const [root] = server["os-extended-volumes:volumes_attached"];
+  const own = useGet<Image>(!!server.image && `${image}/images/${server.image.id}`, once).data;
+  const volume = useGet<{ volume: Volume }>(!server.image && !!root && `${volumesUrl}/${root.id}`, once).data;
+  return own ?? volume?.volume.volume_image_metadata;
+}
+
+export function Connect({ server }: { server: Server }) {
+  const origin = useOrigin(server);
+  const networks = Object.entries(server.addresses);
+  const all = networks.flatMap(([, addresses]) => addresses);
+  const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
+  const best = floating ?? all.find(({ addr }) => !addr.includes(":")) ?? all[0];
+  const ports = (
+    <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Attach a port"}</Link>
+  );
+  return (
+    <Section title="Connect" boxed actions={!floating && ports}>
+      {best ? (
+        <>
+          <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
+          <Properties
+            items={networks.map(([name, addresses]) => [
+              printable(name),
+              addresses.map((address) => (
+                <div key={address.addr}>
+                  <span className="mono">{address.addr}</span>{" "}
+                  {address["OS-EXT-IPS:type"] === "floating" && <Badge>floating</Badge>}
+                </div>
+              )),
+            ])}
+          />
+        </>
+      ) : (
+        <p className="muted">The server has no address, so only its console reaches it.</p>
+      )}
+    </Section>
+  );
+}

@@ -1,0 +1,89 @@
+import { Link } from "react-router";
+import { poll, useList } from "../../../api/query";
+import { useSession } from "../../../auth/session";
+import { FormDialog, Loaded, Section, SelectField, Table } from "../../../components";
+import { confirmAction, DialogButton } from "../../../components/objects";
+import { nameOf } from "../../../format";
+import { bootable, isInstaller, loadImages, optionsOf, useLoad } from "../choices";
+import { LinkTo } from "../display";
+import { act, serverPath, type Server } from "../server";
+
+interface Drive {
+  drive: number;
+  device: string;
+  image_id: string | null;
+}
+
+const mostDrives = 2;
+
+const useImages = () => useLoad(["images"], loadImages, poll.slow);
+
+function InsertDialog({ server, drive }: { server: Server; drive?: number }) {
+  const query = useImages();
+  const isos = bootable(query.data ?? [], server.tenant_id).filter(isInstaller);
+  return (
+    <FormDialog
+      title={`Insert a CD: ${nameOf(server)}`}
+      submitLabel="Insert"
+      disabled={isos.length === 0}
+      onSubmit={(v) => act(server, { insertMedium: { imageRef: v.raw("image"), drive } })}
+    >
+      <Loaded query={query}>
+        {() => (
+          <SelectField
+            label="ISO image"
+            name="image"
+            options={optionsOf(isos)}
+            hint={isos.length === 0 && <Link to="/images">There is no ISO image. Upload one first.</Link>}
+          />
+        )}
+      </Loaded>
+    </FormDialog>
+  );
+}
+
+export function Drives({ server }: { server: Server }) {
+  const { canWrite } = useSession();
+  const query = useList<Drive>(`${serverPath(server.id)}/cdrom-drives`, "cdrom_drives", { every: poll.fast });
+  const images = useImages().data;
+  const eject = ({ drive }: Drive) =>
+    confirmAction("Eject", `Eject drive ${drive}`, "The CD is removed even if the guest is reading it.", () =>
+      act(server, { ejectMedium: { drive } }),
+    );
+  const add = query.data && query.data.length < mostDrives && (
+    <DialogButton dialog={<InsertDialog server={server} drive={query.data.length + 1} />}>
+      {query.data.length === 0 ? "Insert CD" : "Add a second CD"}
+    </DialogButton>
+  );
+  return (
+    <Section title="CD drives" actions={add}>
+      <Loaded query={query}>
+        {(drives) => (
+          <Table
+            label="CD drives"
+            rows={drives.map((d) => ({ ...d, id: String(d.drive), name: `drive ${d.drive}` }))}
+            empty="The server gets a drive when you insert a CD."
+            actions={(d) => [canWrite && !!d.image_id && eject(d)]}
+            columns={[
+              { title: "Drive", cell: (d) => d.drive },
+              {
+                title: "CD",
+                cell: (d) => (d.image_id ? <LinkTo area="images" id={d.image_id} among={images} /> : "Empty"),
+              },
+              { title: "Device", optional: true, cell: (d) => <span className="mono">{d.device}</span> },
+              canWrite && {
+                title: "Change",
+                sort: false,
+                cell: (d) => (
+                  <DialogButton small dialog={<InsertDialog server={server} drive={d.drive} />}>
+                    {d.image_id ? "Change CD" : "Insert CD"}
+                  </DialogButton>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Section>
+  );
+}

@@ -1,0 +1,133 @@
+// The dialogs that move a server to another host.
+
+import { Link } from "react-router";
+import { CheckField, FieldGroup, Loaded, Notice, Time, useCloseDialog } from "../../components";
+import { bytes, count, percent } from "../../format";
+import { isRestorable, useServerBackups } from "../backups/backup";
+import { useHosts, useHostUsage, type Host, type HostUsage } from "../hosts/nodes";
+import { ActionDialog } from "./dialogs";
+import { useProtection } from "./protect";
+import { act, takesServers, type Server } from "./server";
+
+interface Props {
+  server: Server;
+}
+
+function describeLoad(host: Host, load?: HostUsage): string {
+  const parts = [
+    load && `CPU ${percent(load.cpu)}`,
+    load?.memory_total && `memory ${bytes(load.memory)} of ${bytes(load.memory_total)}`,
+    count(host.instances, "server"),
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
+function Destination({ server }: Props) {
+  const hosts = useHosts();
+  const usage = useHostUsage(hosts.data?.length ?? 0).data;
+  const current = server["OS-EXT-SRV-ATTR:host"];
+  return (
+    <FieldGroup label="Destination">
+      <div className="server-checks server-hosts">
+        <CheckField type="radio" name="host" value="" label="The best available host" defaultChecked />
+        <Loaded query={hosts}>
+          {(all) =>
+            all.filter(takesServers).map((host) => (
+              <CheckField
+                key={host.id}
+                type="radio"
+                name="host"
+                value={host.name}
+                label={host.name === current ? `${host.name} (its host now)` : host.name}
+                disabled={host.name === current}
+                hint={describeLoad(
+                  host,
+                  usage?.find(({ id }) => id === host.id),
+                )}
+              />
+            ))
+          }
+        </Loaded>
+      </div>
+      {hosts.data?.every((host) => host.name === current || !takesServers(host)) && (
+        <Notice tone="warn">No other host accepts servers.</Notice>
+      )}
+    </FieldGroup>
+  );
+}
+
+export function LiveMigrate({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Live migrate"
+      onSubmit={(v) =>
+        act(server, { "os-migrateLive": { host: v.optional("host") ?? null, block_migration: "auto" } })
+      }
+      fields={<Destination server={server} />}
+    >
+      Moves the server and its local disks to another host while it runs.
+    </ActionDialog>
+  );
+}
+
+export function ColdMigrate({ server }: Props) {
+  return (
+    <ActionDialog
+      server={server}
+      verb="Cold migrate"
+      onSubmit={(v) => act(server, { migrate: { host: v.optional("host") ?? null } })}
+      fields={<Destination server={server} />}
+    >
+      The server is off while it moves to another host. Afterwards you confirm or revert the move, as for a
+      resize.
+    </ActionDialog>
+  );
+}
+
+/** Says whether a backup could bring back the data that an evacuation loses. */
+function BackupAdvice({ server }: Props) {
+  const close = useCloseDialog();
+  return (
+    <Loaded query={useServerBackups(server.id)}>
+      {({ backups }) => {
+        const backup = backups.find(isRestorable);
+        if (!backup) return <Notice>It has no recent backup. If the host may return, wait for it.</Notice>;
+        return (
+          <Notice>
+            It was backed up <Time value={backup.created} />. To get that data back,{" "}
+            <Link to={`/servers/${server.id}/backups`} onClick={close}>
+              restore the backup
+            </Link>
+            .
+          </Notice>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+export function Evacuate({ server }: Props) {
+  const replicated = useProtection(server.id).data?.replica === "current";
+  return (
+    <ActionDialog
+      server={server}
+      verb="Evacuate"
+      danger
+      onSubmit={(v) => act(server, { evacuate: { host: v.optional("host") } })}
+      fields={
+        <>
+          {!replicated && <BackupAdvice server={server} />}
+          <Notice tone="warn">
+            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off. If the guest still runs there, it
+            will run twice and can corrupt its disks.
+          </Notice>
+          <Destination server={server} />
+        </>
+      }
+    >
+      Starts the server on another host. A root disk that has no current replica is recreated from the image,
+      and its data is lost. {replicated && "This server has a current replica."}
+    </ActionDialog>
+  );
+}
