@@ -1,6 +1,8 @@
 package ui
 
 import (
+	"net/http"
+	"os"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
@@ -16,4 +18,38 @@ func TestGuestConsoles(t *testing.T) {
 	g := s.BootGuest("console", s.Nodes[1])
 	runScript(t, nil, "guest/consoles.js",
 		"KILONOVA_CLOUDS="+s.CloudsFile(), "KILONOVA_URL="+g.Via.URL(), "KILONOVA_SERVER="+g.ID)
+}
+
+// A user creates servers from an ISO image. On a volume, the guest boots the CD and has an empty
+// disk of the typed size. With the settings of Windows, it has an Intel NIC and no virtio disk.
+func TestGuestInstaller(t *testing.T) {
+	small := harness.BuildSmall(t)
+	s := harness.NewCluster(t, cloud.Options{Nodes: 1, DiskMiB: 16 << 10})
+	s.CreateGuestResources(small)
+	via := s.Nodes[0]
+	path, err := small.WriteISO(s.Ctx, t.TempDir())
+	s.Must(err)
+	content, err := os.ReadFile(path)
+	s.Must(err)
+	var iso struct{ ID string }
+	image := harness.Object{"name": "installer", "disk_format": "iso", "container_format": "bare"}
+	s.Must(s.Do(s.Ctx, via, cloud.Request{Method: http.MethodPost, Path: "/image/v2/images", Body: image}, &iso, http.StatusCreated))
+	s.Must(s.Upload(via, iso.ID, content))
+	runScript(t, nil, "guest/installer.js", "KILONOVA_CLOUDS="+s.CloudsFile(), "KILONOVA_URL="+via.URL(), "KILONOVA_ISO="+iso.ID)
+
+	checks := map[string]struct{ command, want string }{
+		"on-volume": {`cat /sys/block/vda/size; head -c 65536 /dev/vda | tr -d '\0'`, "6291456"},
+		"windows":   {`ls /sys/block | grep vd; grep -h 0x10d3 /sys/bus/pci/devices/*/device`, "0x10d3"},
+	}
+	servers, err := s.Servers(via)
+	if err != nil || len(servers) != len(checks) {
+		t.Fatalf("the servers are %+v: %v", servers, err)
+	}
+	for _, server := range servers {
+		g := &harness.Guest{Cluster: s, Server: s.AwaitSettled(server.ID), Via: via}
+		g.WaitConsole(via, g.ID, "READY", harness.BootLimit) // Without a SATA driver, it cannot read its ID.
+		if check := checks[server.Name]; g.Command(check.command) != check.want {
+			t.Errorf("in %s, %q prints %q, want %q", server.Name, check.command, g.Command(check.command), check.want)
+		}
+	}
 }

@@ -97,7 +97,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
 
   await it("an empty project points to the guide", async (t) => {
     const page = await login(t, browser, cluster.url, stranger);
-    assert.equal(await page.getByRole("link", { name: "Get started" }).getAttribute("href"), "/ui/start");
+    assert.equal(await page.getByRole("link", { name: "First steps" }).getAttribute("href"), "/ui/start");
     await checkScreen(page, "overview-empty");
   });
 
@@ -254,7 +254,7 @@ suite("the overview of a new cluster", { size: 1, empty: true }, async (it, { cl
     await page.getByText("This cluster has no servers yet").waitFor();
     await page.getByText("The quorum would be lost").waitFor();
     await checkScreen(page, "overview-new");
-    await page.getByRole("link", { name: "Get started" }).click();
+    await page.getByRole("link", { name: "First steps" }).click();
     await page.waitForURL("/ui/start");
   });
 });

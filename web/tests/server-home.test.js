@@ -61,7 +61,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await page.getByRole("switch", { name: "High availability" }).click();
     await submitDialog(page);
     await state("High availability", "It stays down");
-    await state("Disk replica", "on one host only");
+    await state("Disk replica", "No second host");
   });
 
   await it("a misspelled key of Kilonova's is named, and cannot be added", async (t) => {
@@ -122,7 +122,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await api("POST", "/cluster/v1/backups", { backup: { server: "web-1", name: "nightly" } });
 
     await openTab(page, "Backups");
-    await page.getByText("No schedule backs this server up.").waitFor();
+    await page.getByText("No schedule of this project backs this server up.").waitFor();
     await click(page, "Schedule backups");
     await submitDialog(page, { Time: "03:15" });
     await page.getByText(/The schedule ledger-daily backs it up next/).waitFor();

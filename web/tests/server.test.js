@@ -260,7 +260,8 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     ]) {
       await openTab(page, tab);
       await page.getByText(text).waitFor();
-      assert.equal(await page.getByRole("main").getByRole("button").count(), 0, tab);
+      const controls = page.getByRole("main").locator("button:not(th button, .copy-block button), input");
+      assert.equal(await controls.filter({ visible: true }).count(), 0, tab);
     }
   });
 

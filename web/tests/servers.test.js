@@ -14,7 +14,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { awaitStatus, findServers, liftQuota, serversPath, showServer } from "./support/servers.js";
+import { addIso, awaitStatus, findServers, liftQuota, serversPath, showServer } from "./support/servers.js";
 
 const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g test";
 
@@ -152,6 +152,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       metadata: s.metadata,
       userData: atob(s["OS-EXT-SRV-ATTR:user_data"] ?? ""),
       serverGroups: s.server_groups,
+      tags: s.tags,
       volumeSizes: (
         await Promise.all(
           volumes.map(async (v) => (await api("GET", `/volume/v3/volumes/${v.id}`)).volume.size),
@@ -195,10 +196,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     await page.getByLabel("Name").fill(name);
     await page.getByLabel("Flavor").selectOption(data.flavors.large.id);
     await page.getByLabel(hostileName).check();
-    await page.getByLabel("Floating IP").selectOption(data.external.id);
     await page.getByLabel("High availability").check();
-    await page.getByText("a server can fail over only if").waitFor();
-    await page.getByLabel("Disk replica").check();
 
     await page.getByLabel("User data").fill("x".repeat(50_000));
     await page.locator("[type=submit]").click();
@@ -215,6 +213,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       metadata: { "kilonova:ha": "true", "kilonova:replicas": "2" },
       userData: `${userData}\n`,
       serverGroups: [],
+      tags: [],
       volumeSizes: [],
     });
   });
@@ -226,28 +225,43 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const page = await open(t, data.member, "/new");
     await page.getByLabel("Name").fill("pair");
     await page.getByLabel("Count", { exact: true }).fill("2");
-    await page.getByLabel("An image, copied to a new volume").check();
+    await page.getByLabel("Root disk on").selectOption("volume");
     await page.getByLabel("Volume size").fill("3");
     await page.getByLabel("backend").uncheck();
     await page.getByLabel("User data").fill("#!/bin/sh\n");
     await page.getByLabel("Server group").selectOption(group.id);
-    const { names, volumeSizes, serverGroups, addresses } = await createBothWays(page, "openstack", "^pair");
+    await page.getByLabel("Tags").fill("a b, -c");
+    const { names, volumeSizes, serverGroups, addresses, tags } = await createBothWays(
+      page,
+      "openstack",
+      "^pair",
+    );
     assert.deepEqual(
-      [names, volumeSizes, serverGroups, addresses],
-      [["pair-1", "pair-2"], [3], [group.id], []],
+      [names, volumeSizes, serverGroups, addresses, tags],
+      [["pair-1", "pair-2"], [3], [group.id], [], ["-c", "a b"]],
     );
   });
 
+  await it("a typed size and a fixed IP are in the command", async (t) => {
+    await cluster.api("PUT", "/cluster/v1/settings", { settings: { custom_sizes: true } });
+    for (const [program, address] of [
+      ["kilonova", ""],
+      ["openstack", "10.1.0.240"],
+    ]) {
+      const page = await open(t, data.member, "/new");
+      await page.getByLabel("Name").fill("typed");
+      await page.getByLabel("Memory (GiB)").fill("3");
+      await page.getByLabel("Fixed IP").fill(address);
+      assert.equal((await createBothWays(page, program, "typed")).flavor, "custom-2c-3072m-20g");
+    }
+    await cluster.api("PUT", "/cluster/v1/settings", { settings: { custom_sizes: false } });
+  });
+
   await it("an ISO image onto a volume gives an empty disk and a CD-ROM", async (t) => {
-    const format = { disk_format: "iso", container_format: "bare" };
-    const iso = await api("POST", "/image/v2/images", { name: "installer", ...format });
-    const data9660 = Buffer.alloc(1 << 16);
-    data9660.write("\x01CD001\x01", 0x8000, "latin1");
-    const octets = { "Content-Type": "application/octet-stream" };
-    await api("PUT", `/image/v2/images/${iso.id}/file`, data9660, octets);
+    const iso = await addIso(api, "installer");
     const page = await open(t, data.member, `/new?image=${iso.id}`);
     await page.getByLabel("Name").fill("from-iso");
-    await page.getByLabel("An image, copied to a new volume").check();
+    await page.getByLabel("Root disk on").selectOption("volume");
     await page.getByLabel("Volume size").fill("20");
     await page.getByText("The volume starts empty").waitFor();
     const { volumeSizes } = await createBothWays(page, "kilonova", "from-iso");
@@ -264,7 +278,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     );
     const page = await open(t, data.member, `/new?volume=${volume.id}`);
     await page.getByLabel("Name").fill("from-volume");
-    assert.deepEqual((await createBothWays(page, "openstack", "from-volume")).volumeSizes, [7]);
+    assert.deepEqual((await createBothWays(page, "kilonova", "from-volume")).volumeSizes, [7]);
   });
 
   await it("after an expired login, the same form creates one server", async (t) => {

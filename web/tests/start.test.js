@@ -36,6 +36,11 @@ suite("first steps", { size: 1, empty: true }, async (it, { cluster, browser }) 
     await done("SSH key");
     await take("SSH and ping", "Allow SSH and ping");
     await done("SSH and ping");
+    await take("Quota", "Lift quota");
+    await done("Quota");
+    const { limits } = await cluster.api("GET", "/compute/v2.1/limits");
+    assert.deepEqual([limits.absolute.maxTotalInstances, limits.absolute.maxTotalCores], [-1, -1]);
+    assert.equal((await cluster.api("GET", "/image/v2/images")).images[0].visibility, "public");
     await take("First server", "Create server", { Flavor: "tiny (1 vCPU, 512 MiB memory, 5 GiB disk)" });
     await take("First server", "Add floating IP");
 

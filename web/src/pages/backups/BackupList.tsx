@@ -42,7 +42,7 @@ function Source({ backup: { kind, source } }: { backup: Backup }) {
   if (kind === "cluster") return "The cluster's state";
   return (
     <>
-      <strong>{nameOf(source)}</strong> <span className="muted">{kind}</span>
+      <strong>{nameOf(source)}</strong> {kind === "volume" && <span className="muted">volume</span>}
     </>
   );
 }
@@ -91,7 +91,7 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
             empty={empty}
             actions={canWrite ? actionsOf : undefined}
             columns={[
-              !ofOneServer && { title: "Of", cell: (b) => <Source backup={b} /> },
+              !ofOneServer && { title: "Source", cell: (b) => <Source backup={b} /> },
               { title: "Created", cell: (b) => <Time value={b.created} /> },
               { title: "Name", optional: true, cell: nameOf },
               { title: "Status", cell: (b) => <BackupStatus backup={b} /> },

@@ -51,16 +51,9 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
   );
 }
 
-/** Returns a function that starts a restore, and then opens the page of what is being restored. */
-export function useRestore() {
-  const navigate = useNavigate();
-  return async (backup: string, request: object) => {
-    const { restore } = await api.post<Reply<"postBackupsByBackupRestore">>(
-      `${backupsUrl}/${backup}/restore`,
-      { restore: request },
-    );
-    await navigate(restore.server_id ? `/servers/${restore.server_id}` : `/volumes/${restore.volume_id}`);
-  };
+export async function startRestore(backup: string, request: object) {
+  const url = `${backupsUrl}/${backup}/restore`;
+  return (await api.post<Reply<"postBackupsByBackupRestore">>(url, { restore: request })).restore;
 }
 
 export const restoreExplanation =
@@ -68,7 +61,11 @@ export const restoreExplanation =
 
 /** Restores a backup as a new server or volume, or in place of the one that was saved. */
 export function RestoreDialog({ backup }: { backup: Backup }) {
-  const restore = useRestore();
+  const navigate = useNavigate();
+  const restore = async (request: object) => {
+    const { server_id: server, volume_id: volume } = await startRestore(backup.id, request);
+    await navigate(server ? `/servers/${server}` : `/volumes/${volume}`);
+  };
   const [replace, setReplace] = useState(false);
   const source = nameOf(backup.source);
   return (
@@ -77,7 +74,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
       submitLabel={replace ? `Replace the ${backup.kind}` : "Restore"}
       success="The restore has begun."
       danger={replace}
-      onSubmit={(v) => restore(backup.id, replace ? { replace } : { name: v.text("name") })}
+      onSubmit={(v) => restore(replace ? { replace } : { name: v.text("name") })}
     >
       <FieldGroup label={`The backup of ${parseTime(backup.created).toLocaleString()}`}>
         <CheckField

@@ -47,7 +47,11 @@ export function LoginUserField({ current }: { current?: string }) {
   return <TextField label="Login user" name="user" defaultValue={current} hint={hint} />;
 }
 
-function ImageFields({ fileName, detected }: { fileName: string; detected?: Format }) {
+interface Defaults {
+  visibility?: string;
+}
+
+function ImageFields({ fileName, detected, visibility }: { fileName: string; detected?: Format } & Defaults) {
   const found = detected?.container_format === "bare" ? detected.disk_format : detected?.container_format;
   const formats = diskFormats.map((format) => ({ value: format, label: format }));
   return (
@@ -59,7 +63,7 @@ function ImageFields({ fileName, detected }: { fileName: string; detected?: Form
         options={[{ value: "", label: found ? `Automatic (${found})` : "Automatic" }, ...formats]}
       />
       <LoginUserField />
-      <VisibilityField />
+      <VisibilityField current={visibility} />
     </>
   );
 }
@@ -74,7 +78,7 @@ function attributesFrom(v: FormValues, fileName: string, detected: Format) {
   };
 }
 
-export function UploadDialog() {
+export function UploadDialog(defaults: Defaults) {
   const [chosen, setChosen] = useState<{ fileName: string; detected?: Format }>({ fileName: "" });
   const inspect = async (file?: File) => {
     // The form requires a name until it knows the file's, so that must not wait for the file to be read.
@@ -98,7 +102,7 @@ export function UploadDialog() {
         hint="A disk image, an ISO or an OVA. It may be compressed."
         onChange={({ target }) => void inspect(target.files?.[0])}
       />
-      <ImageFields {...chosen} />
+      <ImageFields {...chosen} {...defaults} />
     </FormDialog>
   );
 }
@@ -112,7 +116,7 @@ async function startImport(attributes: object, uri: string) {
 
 const importStarted = "The import has started. You can leave this page.";
 
-export function ImportDialog() {
+export function ImportDialog(defaults: Defaults) {
   const [fileName, setFileName] = useState("");
   return (
     <FormDialog
@@ -129,7 +133,11 @@ export function ImportDialog() {
         hint="A node downloads the file. A private address must be allowed by the import-from setting."
         onChange={({ target }) => setFileName(fileNameOf(target.value.trim()))}
       />
-      <ImageFields fileName={fileName} detected={fileName ? formatOfName(fileName) : undefined} />
+      <ImageFields
+        fileName={fileName}
+        detected={fileName ? formatOfName(fileName) : undefined}
+        {...defaults}
+      />
     </FormDialog>
   );
 }

@@ -37,7 +37,7 @@ export function FirstSteps({ subject }: { subject: "cluster" | "project" }) {
       actions={
         canWrite && (
           <LinkButton variant="primary" to="/start">
-            Get started
+            First steps
           </LinkButton>
         )
       }

@@ -121,9 +121,12 @@ const manage: Lifecycle[] = [
   },
 ];
 
-const lifecycle = Object.entries({ Power: power, Data: data, "Size and host": move, Manage: manage }).flatMap(
-  ([group, actions]) => actions.map((action) => ({ ...action, group })),
-);
+const lifecycle = Object.entries({
+  Power: power,
+  Data: data,
+  "Resize and move": move,
+  Manage: manage,
+}).flatMap(([group, actions]) => actions.map((action) => ({ ...action, group })));
 
 function run(action: Lifecycle, server: Server): void {
   if ("dialog" in action) return openDialog(<action.dialog server={server} />);

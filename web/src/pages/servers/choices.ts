@@ -39,6 +39,7 @@ export interface Shareable extends Named {
 export interface Network extends Shareable {
   subnets: string[];
   "router:external": boolean;
+  port_security_enabled: boolean;
 }
 
 /** Is like useGet, for a result that takes several requests. The key must identify the result. */

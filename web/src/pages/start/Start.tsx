@@ -11,13 +11,15 @@ import { useImages } from "../images/image";
 import { useNetworking } from "../networks/model";
 import { usePhysicalNetworks } from "../networks/networkDialogs";
 import { useSecurityGroups } from "../networks/securityRules";
+import { useQuota } from "../servers/create/quota";
 import { accessStep } from "./accessStep";
 import type { Facts, Server } from "./facts";
+import { quotaStep } from "./quotaStep";
 import { serverStep } from "./serverStep";
 import { externalStep, flavorStep, imageStep, keyStep, networkStep } from "./setupSteps";
 import { Steps } from "./Step";
 
-const steps = [networkStep, externalStep, imageStep, flavorStep, keyStep, accessStep, serverStep];
+const steps = [networkStep, externalStep, imageStep, flavorStep, keyStep, accessStep, quotaStep, serverStep];
 
 export default function Start() {
   const { isAdmin, canWrite, project, user } = useSession();
@@ -30,6 +32,7 @@ export default function Start() {
     useSecurityGroups(project.id),
     useGet<{ servers: Server[] }>(`${compute}/servers/detail?limit=1`, { every: poll.fast }),
     isAdmin ? physical : { ...physical, data: [], dataUpdatedAt: Infinity },
+    useQuota(),
   );
   return (
     <Page
@@ -40,10 +43,12 @@ export default function Start() {
         <Notice>Your role can only read. A member or an administrator can take these steps.</Notice>
       )}
       <Loaded query={query}>
-        {([n, images, flavors, keys, groups, { servers }, bridges]) => {
+        {([n, images, flavors, keys, groups, { servers }, bridges, quota]) => {
           const facts: Facts = {
             isAdmin,
             projectId: project.id,
+            projectName: project.name,
+            quota,
             userName: user.name,
             n,
             hasBridge: bridges.length > 0,
@@ -53,7 +58,7 @@ export default function Start() {
             defaultGroup: groups.find((group) => group.name === "default"),
             server: servers[0],
           };
-          return <Steps steps={steps.map((step) => step(facts))} />;
+          return <Steps steps={steps.flatMap((step) => step(facts) ?? [])} />;
         }}
       </Loaded>
     </Page>

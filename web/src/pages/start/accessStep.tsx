@@ -3,6 +3,7 @@
 import { api } from "../../api/client";
 import { FormDialog, TextField, type FormValues } from "../../components";
 import { ObjectLink } from "../../components/objects";
+import { nameOf } from "../../format";
 import { protocolOf, remoteRange, rulesUrl, type Rule, type SecurityGroup } from "../networks/securityRules";
 import type { Facts } from "./facts";
 import type { Step } from "./Step";
@@ -26,7 +27,11 @@ function missingFrom(group: SecurityGroup) {
   return [ssh, ping].filter((traffic) => !group.security_group_rules.some((rule) => allows(rule, traffic)));
 }
 
-function AllowDialog({ group }: { group: SecurityGroup }) {
+export function allowsSsh(group: SecurityGroup): boolean {
+  return !missingFrom(group).includes(ssh);
+}
+
+export function AllowDialog({ group }: { group: SecurityGroup }) {
   const submit = (v: FormValues) => {
     const common = { security_group_id: group.id, direction: "ingress", ...remoteRange(v.text("range")) };
     return api.post(rulesUrl, {
@@ -36,7 +41,8 @@ function AllowDialog({ group }: { group: SecurityGroup }) {
   return (
     <FormDialog title="Allow SSH and ping" submitLabel="Allow" onSubmit={submit}>
       <p>
-        This adds rules to the project's default security group. They apply to every server in that group.
+        This adds rules to the security group <strong>{nameOf(group)}</strong>. They apply to every server in
+        it.
       </p>
       <TextField
         label="From"

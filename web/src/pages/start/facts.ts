@@ -3,6 +3,7 @@ import type { Flavor, KeyPair } from "../compute/lists";
 import type { Image } from "../images/image";
 import { usableNetworks, type Network, type Networking } from "../networks/model";
 import type { SecurityGroup } from "../networks/securityRules";
+import type { QuotaSet } from "../servers/create/quota";
 
 export interface Server extends Named {
   status: string;
@@ -17,6 +18,8 @@ export interface Server extends Named {
 export interface Facts {
   isAdmin: boolean;
   projectId: string;
+  projectName: string;
+  quota: QuotaSet;
   userName: string;
   n: Networking;
   /** Whether a host has a provider bridge. Only administrators can tell. */

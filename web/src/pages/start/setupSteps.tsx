@@ -99,7 +99,9 @@ export function externalStep(facts: Facts): Step {
   };
 }
 
-export function imageStep({ images }: Facts): Step {
+export function imageStep({ images, isAdmin }: Facts): Step {
+  // The first image is for the projects that come later too.
+  const visibility = isAdmin ? "public" : "private";
   const title = "Image";
   const ready = images.filter(isBootable);
   if (ready.length > 0) {
@@ -123,8 +125,8 @@ export function imageStep({ images }: Facts): Step {
     text: "The operating system that a server boots. Pick a well-known cloud image, or bring your own.",
     buttons: [
       ["Add cloud image", <CatalogDialog />],
-      ["Upload file", <UploadDialog />],
-      ["Import from URL", <ImportDialog />],
+      ["Upload file", <UploadDialog visibility={visibility} />],
+      ["Import from URL", <ImportDialog visibility={visibility} />],
     ],
     details: (
       <>

@@ -1,37 +1,49 @@
-import { useState } from "react";
-import { Link, useNavigate, useSearchParams } from "react-router";
+import { useEffect, useRef } from "react";
+import { Link, useNavigate } from "react-router";
 import { api, compute, getAll, network } from "../../../api/client";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
-import { CopyBlock, Form, LinkButton, Loaded, Notice, Page, Section, toast } from "../../../components";
+import {
+  Button,
+  CopyBlock,
+  Form,
+  LinkButton,
+  Loaded,
+  Notice,
+  Page,
+  Section,
+  toast,
+} from "../../../components";
+import { together } from "../../../components/objects";
 import { count, messageOf, printable } from "../../../format";
-import * as choices from "../choices";
-import { canHaveFloatingIp, commandOf, countOf, requestOf, type Catalog, type Order } from "./order";
-import { Access, Availability, Basics, Networking } from "./sections";
-
-async function loadCatalog(): Promise<Catalog> {
-  const [images, flavors, volumes, networks, securityGroups, serverGroups, keyPairs] = await Promise.all([
-    choices.loadImages(),
-    choices.loadFlavors(),
-    choices.loadVolumes(),
-    choices.loadNetworks(),
-    choices.loadSecurityGroups(),
-    getAll<Catalog["serverGroups"][number]>(`${compute}/os-server-groups`, "server_groups"),
-    getAll<{ keypair: { name: string } }>(`${compute}/os-keypairs`, "keypairs"),
-  ]);
-  const keys = keyPairs.map(({ keypair }) => keypair.name);
-  return { images, flavors, volumes, networks, securityGroups, serverGroups, keys };
-}
+import { startRestore } from "../../backups/dialogs";
+import { useServerOptions } from "../../volumes/volume";
+import { useLoad } from "../choices";
+import { followUp, readUntil } from "../followUp";
+import { act, serverPath, type Server } from "../server";
+import { cloneServer, cloneSnapshot } from "../snapshots";
+import { loadCatalog, offerOf, type Catalog } from "./catalog";
+import { commandOf } from "./command";
+import { useOrder } from "./draft";
+import { countOf, driversOf, gatewayOf, isCopy, requestOf, type Order } from "./order";
+import { demandsOf, exceeds, leftOf, QuotaPanel, QuotaShortage, useQuota, type QuotaSet } from "./quota";
+import { Access, Networking, Placement, Size } from "./sections";
+import { Source } from "./source";
 
 export function CreateServer() {
-  const { canWrite } = useSession();
-  const query = choices.useLoad(["catalog"], loadCatalog, poll.slow);
+  const { canWrite, project } = useSession();
+  const catalog = useLoad(["catalog"], () => loadCatalog(project.id), poll.slow);
   // The defaults are chosen once, so they must not come from an earlier visit.
-  const current = { ...query, data: query.isFetchedAfterMount ? query.data : undefined };
+  const current = { ...catalog, data: catalog.isFetchedAfterMount ? catalog.data : undefined };
+  const query = together(current, useQuota(), useServerOptions());
   return (
     <Page title="Create server" parent={{ label: "Servers", to: "/servers" }}>
       {canWrite ? (
-        <Loaded query={current}>{(catalog) => <CreateForm catalog={catalog} />}</Loaded>
+        <Loaded query={query}>
+          {([catalog, quota, options]) => (
+            <CreateForm catalog={catalog} quota={quota} customSizes={options.custom_sizes} />
+          )}
+        </Loaded>
       ) : (
         <Notice>Creating a server needs the member role, which you do not have in this project.</Notice>
       )}
@@ -39,102 +51,136 @@ export function CreateServer() {
   );
 }
 
-/** Returns the part of the catalog that the form offers. */
-function offerOf(catalog: Catalog, project: string): Catalog {
-  return {
-    ...catalog,
-    images: choices.bootable(catalog.images, project),
-    volumes: catalog.volumes.filter((v) => v.bootable === "true" && v.status === "available"),
-    networks: choices.connectable(catalog.networks, project),
-    securityGroups: choices.usableBy(catalog.securityGroups, project),
-  };
-}
-
-function defaultOrder(offer: Catalog, params: URLSearchParams): Order {
-  // A link can come from anybody, so only the IDs that the form offers are taken from it.
-  const image = params.has("image")
-    ? offer.images.find(({ id }) => id === params.get("image"))
-    : offer.images[0];
-  const volume = offer.volumes.find(({ id }) => id === params.get("volume"));
-  const minDisk = Math.max(image?.min_disk ?? 0, 1);
-  const flavor = offer.flavors.find((f) => f.disk >= minDisk && f.ram >= (image?.min_ram ?? 0));
-  const net = offer.networks.find((n) => !n["router:external"]) ?? offer.networks[0];
-  return {
-    name: "",
-    count: "1",
-    source: params.has("volume") ? "volume" : "image",
-    image: image?.id ?? "",
-    volumeSize: String(Math.max(minDisk, 20)),
-    volume: volume?.id ?? "",
-    flavor: flavor?.id ?? "",
-    networks: net ? [net.id] : [],
-    securityGroups: [],
-    floatingNetwork: "",
-    key: offer.keys[0] ?? "",
-    userData: "",
-    serverGroup: "",
-    ha: false,
-    replica: false,
-  };
-}
-
 /** Gives the server's first port a new floating IP. */
-async function addFloatingIp(serverId: string, order: Order) {
+async function addFloatingIp(serverId: string, order: Order, external: string) {
   const path = `${network}/ports?device_id=${serverId}&network_id=${order.networks[0]}`;
   const [port] = await getAll<{ id: string }>(path, "ports");
   if (!port) throw new Error("It has no port.");
   await api.post(`${network}/floatingips`, {
-    floatingip: { floating_network_id: order.floatingNetwork, port_id: port.id },
+    floatingip: { floating_network_id: external, port_id: port.id },
   });
 }
 
-function CreateForm({ catalog }: { catalog: Catalog }) {
-  const { project } = useSession();
+/** Puts a CD into the first empty drive. The API allows that only once the server is built. */
+async function insertWhenBuilt(serverId: string, image: string) {
+  const { server } = await readUntil(
+    () => api.get<{ server: Server }>(serverPath(serverId)),
+    ({ server }) => server.status !== "BUILD" && !server["OS-EXT-STS:task_state"],
+  );
+  if (server.status !== "ERROR") await act(server, { insertMedium: { imageRef: image } });
+}
+
+/** Carries out the order, and returns the ID of the first server unless the user has abandoned a clone. */
+async function place(order: Order, catalog: Catalog, wanted: () => boolean): Promise<string | undefined> {
+  const name = order.name.trim();
+  if (order.intent === "backup") return (await startRestore(order.backup, { name })).server_id;
+  if (order.intent === "clone")
+    return order.snapshot ? cloneSnapshot(order.snapshot, name) : cloneServer(order.original, name, wanted);
+  const { server } = await api.post<{ server: { id: string } }>(
+    `${compute}/servers`,
+    requestOf(order, catalog),
+  );
+  // The server exists from here on, so a failure must not leave the form open to be submitted again.
+  const drivers = driversOf(order);
+  if (drivers) followUp(() => insertWhenBuilt(server.id, drivers), `${printable(name)} got no drivers CD.`);
+  const external = order.floating && gatewayOf(order, catalog);
+  if (external) {
+    await addFloatingIp(server.id, order, external).catch((error: unknown) =>
+      toast(`${printable(name)} was created, but got no floating IP. ${messageOf(error)}`, "bad"),
+    );
+  }
+  return server.id;
+}
+
+function useIsMounted(): () => boolean {
+  const mounted = useRef(false);
+  useEffect(() => {
+    mounted.current = true;
+    return () => void (mounted.current = false);
+  }, []);
+  return () => mounted.current;
+}
+
+function CreateForm({
+  catalog,
+  quota,
+  customSizes,
+}: {
+  catalog: Catalog;
+  quota: QuotaSet;
+  customSizes: boolean;
+}) {
   const navigate = useNavigate();
-  const [params] = useSearchParams();
-  const offer = offerOf(catalog, project.id);
-  const [order, setOrder] = useState(() => defaultOrder(offer, params));
-  const part = { order, offer, set: (change: Partial<Order>) => setOrder((old) => ({ ...old, ...change })) };
+  const isMounted = useIsMounted();
+  const offer = offerOf(catalog, useSession().project.id);
+  const draft = useOrder(offer);
+  const floatingAvailable = leftOf(quota, "floatingip") > 0;
+  const order = { ...draft.order, floating: draft.order.floating && floatingAvailable };
+  const part = { order, offer, set: draft.set };
+  const demands = demandsOf(order, catalog, quota);
   const n = countOf(order);
 
   const create = async () => {
-    const { server } = await api.post<{ server: { id: string } }>(
-      `${compute}/servers`,
-      requestOf(order, catalog.images),
-    );
+    const id = await place(order, catalog, isMounted);
+    if (!id) return;
+    draft.forget();
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
-    // The server exists from here on, so a failure must not leave the form open to be submitted again.
-    if (order.floatingNetwork && canHaveFloatingIp(order)) {
-      await addFloatingIp(server.id, order).catch((error: unknown) =>
-        toast(`The server was created, but got no floating IP. ${messageOf(error)}`, "bad"),
-      );
-    }
-    await navigate(n === 1 ? `/servers/${server.id}` : "/servers");
+    if (isMounted()) await navigate(n === 1 ? `/servers/${id}` : "/servers");
   };
+  const startOver = (
+    <Button small onClick={draft.reset}>
+      Start over
+    </Button>
+  );
 
   return (
     <>
-      <Missing offer={offer} needsImage={order.source !== "volume"} />
+      {draft.restored && <Notice action={startOver}>The form has what you entered before.</Notice>}
+      {!isCopy(order) && (
+        <Missing offer={offer} needsImage={order.intent !== "volume"} needsFlavor={!customSizes} />
+      )}
       <div className="server-create">
         <Form
           submitLabel={n === 1 ? "Create server" : `Create ${count(n, "server")}`}
           onSubmit={create}
-          secondary={<LinkButton to="/servers">Cancel</LinkButton>}
+          disabled={demands.some(exceeds)}
+          secondary={
+            <LinkButton to="/servers" onClick={draft.forget}>
+              Cancel
+            </LinkButton>
+          }
         >
-          <Basics {...part} />
-          <Networking {...part} external={catalog.networks.filter((net) => net["router:external"])} />
-          <Access {...part} />
-          <Availability {...part} />
+          <Source {...part} />
+          {!isCopy(order) && (
+            <>
+              <Size {...part} customSizes={customSizes} />
+              <Networking {...part} floatingAvailable={floatingAvailable} />
+              <Access {...part} />
+              <Placement {...part} />
+            </>
+          )}
+          <QuotaShortage demands={demands} />
         </Form>
-        <Section title="Equivalent command" description="Run this in a shell to do the same.">
-          <CopyBlock label="Equivalent command" text={commandOf(order, catalog)} />
-        </Section>
+        <div className="stack">
+          <QuotaPanel demands={demands} />
+          <Section title="Equivalent command" description="Run this in a shell to do the same.">
+            <CopyBlock label="Equivalent command" text={commandOf(order, catalog)} />
+          </Section>
+        </div>
       </div>
     </>
   );
 }
 
-function Missing({ offer, needsImage }: { offer: Catalog; needsImage: boolean }) {
+function Missing({
+  offer,
+  needsImage,
+  needsFlavor,
+}: {
+  offer: Catalog;
+  needsImage: boolean;
+  needsFlavor: boolean;
+}) {
   const { isAdmin } = useSession();
   return (
     <>
@@ -143,7 +189,7 @@ function Missing({ offer, needsImage }: { offer: Catalog; needsImage: boolean })
           There is no image to boot. <Link to="/images">Add an image.</Link>
         </Notice>
       )}
-      {offer.flavors.length === 0 && (
+      {needsFlavor && offer.flavors.length === 0 && (
         <Notice tone="warn">
           There is no flavor, which sets a server's size.{" "}
           <Link to="/flavors">{isAdmin ? "Add a flavor." : "An administrator must add one."}</Link>

@@ -1,171 +1,184 @@
-// What the create form asks for, as a request and as the equivalent command.
+// What the create form asks for, and the request that it becomes.
 
-import type { Named } from "../../../auth/session";
-import { pasteable, printable, shellWord } from "../../../format";
-import type { Flavor, Image, Network, Shareable, Volume } from "../choices";
-import { haKey, replicasKey } from "../server";
+import { GiB } from "../../../format";
+import type { Image } from "../choices";
+import { protectedMetadata } from "../protect";
+import type { FlavorSize } from "../server";
+import { flavorRefOf, sizeOf, type TypedSize } from "../size";
+import type { Catalog } from "./catalog";
 
-/** Everything that the user can see, including what the form does not offer. */
-export interface Catalog {
-  images: Image[];
-  flavors: Flavor[];
-  volumes: Volume[];
-  networks: Network[];
-  securityGroups: Shareable[];
-  serverGroups: (Named & { policy: string })[];
-  keys: string[];
+/** What the server starts from. Objects are given by their IDs. */
+interface Source {
+  intent: "image" | "iso" | "clone" | "backup" | "volume";
+  image: string;
+  iso: string;
+  volume: string;
+  /** The server to clone, and its snapshot if it is not cloned as it is now. */
+  original: string;
+  snapshot: string;
+  /** The server whose backups are offered, and the chosen one. */
+  saved: string;
+  backup: string;
 }
 
-/** The form's values. Objects are given by their IDs. */
-export interface Order {
+interface Hardware {
+  flavor: string;
+  size: TypedSize;
+  storage: "local" | "volume";
+  volumeSize: string;
+  volumeType: string;
+  windows: boolean;
+  /** An empty string leaves it to the image. */
+  firmware: "" | "uefi" | "secure";
+  /** The ISO image for the second drive of Windows. */
+  drivers: string;
+}
+
+/** The form's values. */
+export interface Order extends Source, Hardware {
   name: string;
   count: string;
-  source: "image" | "new-volume" | "volume";
-  image: string;
-  volumeSize: string;
-  volume: string;
-  flavor: string;
   networks: string[];
+  /** The address on the first network. */
+  fixedIp: string;
   securityGroups: string[];
-  /** The external network from which the server gets a floating IP. */
-  floatingNetwork: string;
+  floating: boolean;
   key: string;
   userData: string;
-  serverGroup: string;
   ha: boolean;
-  replica: boolean;
+  serverGroup: string;
+  host: string;
+  tags: string;
 }
 
 /** The API takes 65,535 characters of base64. */
 const maxUserDataBytes = 49_149;
 
-/** A volume can boot only one server. */
+/** Clones and restores take their settings from their source. */
+export const isCopy = (order: Order) => order.intent === "clone" || order.intent === "backup";
+
+/** Only a cloud image starts several servers at once. */
 export function countOf(order: Order): number {
-  return order.source === "volume" ? 1 : Number(order.count) || 1;
+  return order.intent === "image" ? Number(order.count) || 1 : 1;
 }
 
-export function canHaveFloatingIp(order: Order): boolean {
-  return countOf(order) === 1 && order.networks.length > 0;
+export function imageIdOf(order: Pick<Order, "intent" | "image" | "iso">): string {
+  return order.intent === "image" || order.intent === "iso" ? order[order.intent] : "";
 }
+
+export const makesVolume = (order: Order) => order.intent !== "volume" && order.storage === "volume";
+export const hasLocalDisk = (order: Order) => order.intent !== "volume" && order.storage === "local";
+export const driversOf = (order: Order) => (order.intent === "iso" && order.windows ? order.drivers : "");
+export const fixedIpOf = (order: Order) =>
+  countOf(order) === 1 && order.networks.length > 0 ? order.fixedIp.trim() : "";
+export const metadataOf = (order: Order) => (order.ha ? protectedMetadata : {});
+
+export function tagsOf(order: Order): string[] {
+  return [...new Set(order.tags.split(",").map((tag) => tag.trim()))].filter(Boolean);
+}
+
+/** Returns the external network that could give the server a floating IP. */
+export function gatewayOf(order: Order, catalog: Catalog): string | undefined {
+  return countOf(order) === 1 ? catalog.gateways[order.networks[0] ?? ""] : undefined;
+}
+
+/** Returns the flavor, or the size that the fields start from without one. */
+export function baseOf(order: Order, catalog: Catalog): FlavorSize {
+  const flavor = catalog.flavors.find(({ id }) => id === order.flavor);
+  return flavor ?? { vcpus: 2, ram: 2048, disk: hasLocalDisk(order) ? 20 : 0 };
+}
+
+export function orderedSize(order: Order, catalog: Catalog): FlavorSize {
+  return sizeOf(baseOf(order, catalog), { ...order.size, ...(!hasLocalDisk(order) && { disk: undefined }) });
+}
+
+export function orderedFlavorRef(order: Order, catalog: Catalog): string {
+  const flavor = catalog.flavors.find(({ id }) => id === order.flavor);
+  return flavorRefOf(orderedSize(order, catalog), flavor);
+}
+
+export function leastDiskOf(image?: Image): number {
+  return Math.max(1, image?.min_disk ?? 0, Math.ceil((image?.virtual_size ?? image?.size ?? 0) / GiB));
+}
+
+/** Returns the image properties that the server has in place of its installer's. */
+export function imagePropertiesOf(order: Order, catalog: Catalog): Record<string, string> {
+  if (order.intent !== "iso") return {};
+  // An image that is marked as Windows has its own choice of devices.
+  const marked = isWindows(catalog.images.find(({ id }) => id === order.iso));
+  return {
+    ...(order.windows && !marked && { os_type: "windows", hw_disk_bus: "sata", hw_vif_model: "e1000e" }),
+    ...(order.firmware && { hw_firmware_type: "uefi" }),
+    ...(order.firmware === "secure" && { os_secure_boot: "required", hw_tpm_version: "2.0" }),
+  };
+}
+
+export const isWindows = (image?: Image) => image?.os_type?.toLowerCase() === "windows";
 
 /** Drops a byte order mark, which hides "#cloud-config" from cloud-init, and ends the last line. */
-function userDataOf(order: Order): string {
+export function userDataOf(order: Order): string {
   const text = order.userData.replace(/^\ufeff/, "");
   return text.trim() ? text.replace(/(?<!\n)$/, "\n") : "";
 }
 
-function metadataOf(order: Order): Record<string, string> {
-  return { ...(order.ha && { [haKey]: "true" }), ...(order.replica && { [replicasKey]: "2" }) };
+export function base64(data: Uint8Array): string {
+  return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
 }
 
-/** Returns the ISO image that is to be installed on a new volume, if that is the order. */
-export function installerOf(order: Order, images: Image[]): Image | undefined {
-  if (order.source !== "new-volume") return undefined;
-  return images.find((image) => image.id === order.image && image.disk_format === "iso");
-}
-
-function bootDevices(order: Order, images: Image[]): object[] {
+/** Returns the volumes that a server boots from. An installer gets a blank one, and is itself a CD-ROM. */
+export function bootVolumesOf(
+  order: Order,
+  catalog: Catalog,
+): { volume_size?: number; [field: string]: unknown }[] {
+  if (hasLocalDisk(order)) return [];
   const root = { destination_type: "volume", boot_index: 0 };
-  if (order.source === "volume") return [{ ...root, source_type: "volume", uuid: order.volume }];
-  const sized = { ...root, volume_size: Number(order.volumeSize) };
-  const iso = installerOf(order, images);
-  if (!iso) return [{ ...sized, source_type: "image", uuid: order.image }];
-  const volume_size = Math.max(Math.ceil((iso.virtual_size ?? iso.size ?? 0) / 2 ** 30), iso.min_disk, 1);
+  if (order.intent === "volume") return [{ ...root, source_type: "volume", uuid: order.volume }];
+  const made = { ...root, volume_size: Number(order.volumeSize), volume_type: order.volumeType || undefined };
+  if (order.intent === "image") return [{ ...made, source_type: "image", uuid: order.image }];
+  const volume_size = leastDiskOf(catalog.images.find(({ id }) => id === order.iso));
   return [
-    { ...sized, source_type: "blank" },
-    { ...root, source_type: "image", uuid: iso.id, volume_size, boot_index: 1, delete_on_termination: true },
+    { ...made, source_type: "blank" },
+    {
+      ...made,
+      source_type: "image",
+      uuid: order.iso,
+      volume_size,
+      boot_index: 1,
+      delete_on_termination: true,
+    },
   ];
 }
 
 /** Returns the body of the request that creates the servers. */
-export function requestOf(order: Order, images: Image[]) {
+export function requestOf(order: Order, catalog: Catalog) {
   const userData = new TextEncoder().encode(userDataOf(order));
   if (userData.length > maxUserDataBytes) {
     throw new Error(`The user data has ${userData.length} bytes, but the limit is ${maxUserDataBytes}.`);
   }
   const connected = order.networks.length > 0;
+  const nics = order.networks.map((uuid, i) => ({
+    uuid,
+    fixed_ip: (i === 0 && fixedIpOf(order)) || undefined,
+  }));
+  const properties = imagePropertiesOf(order, catalog);
   return {
     server: {
       name: order.name.trim(),
-      flavorRef: order.flavor,
-      ...(order.source === "image"
-        ? { imageRef: order.image }
-        : { block_device_mapping_v2: bootDevices(order, images) }),
-      networks: connected ? order.networks.map((uuid) => ({ uuid })) : "none",
+      flavorRef: orderedFlavorRef(order, catalog),
+      ...(hasLocalDisk(order)
+        ? { imageRef: imageIdOf(order) }
+        : { block_device_mapping_v2: bootVolumesOf(order, catalog) }),
+      ...(Object.keys(properties).length > 0 && { "kilonova:image_properties": properties }),
+      networks: connected ? nics : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],
       key_name: order.key || undefined,
       user_data: base64(userData) || undefined,
       metadata: metadataOf(order),
+      tags: tagsOf(order),
+      host: order.host || undefined,
       min_count: countOf(order),
       max_count: countOf(order),
     },
     ...(order.serverGroup && { "os:scheduler_hints": { group: order.serverGroup } }),
   };
-}
-
-/** Returns the name by which a command finds the object, or its ID if the name could mean something else. */
-function reference(all: Named[], id: string): string {
-  const name = all.find((item) => item.id === id)?.name ?? "";
-  const unique = all.every((item) => item.id === id || (item.name !== name && item.id !== name));
-  return unique && name === printable(name) && !/^(none$|auto$|-|$)/.test(name) ? name : id;
-}
-
-/** Returns a placeholder for text that is empty, or that a command cannot hold. */
-function orPlaceholder(text: string, placeholder: string): string {
-  return text && text === printable(text) ? text : placeholder;
-}
-
-function base64(data: Uint8Array): string {
-  return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
-}
-
-function flag(name: string, value: string): string {
-  return `--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
-}
-
-/**
- * Returns the shell command that does the same. Boot volumes and server groups use "openstack", but
- * only "kilonova" installs an ISO image on a volume.
- */
-export function commandOf(order: Order, catalog: Catalog): string {
-  const openstack = !installerOf(order, catalog.images) && (order.source !== "image" || !!order.serverGroup);
-  const name = orPlaceholder(order.name.trim(), "NAME");
-  const count = countOf(order);
-  const connected = order.networks.length > 0;
-  const userData = userDataOf(order);
-  const floating = canHaveFloatingIp(order) && order.floatingNetwork;
-  const lines = [
-    !openstack
-      ? "kilonova server create"
-      : `openstack${connected ? "" : " --os-compute-api-version 2.37"} server create`,
-    order.source === "volume"
-      ? flag("volume", reference(catalog.volumes, order.volume) || "VOLUME")
-      : flag("image", reference(catalog.images, order.image) || "IMAGE"),
-    order.source === "new-volume" && flag("boot-from-volume", order.volumeSize || "SIZE"),
-    flag("flavor", reference(catalog.flavors, order.flavor) || "FLAVOR"),
-    ...order.networks.map((id) => flag("network", reference(catalog.networks, id))),
-    ...(connected
-      ? order.securityGroups.map((id) => flag("security-group", reference(catalog.securityGroups, id)))
-      : [openstack ? "--nic none" : "--network none"]),
-    order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
-    ...Object.entries(metadataOf(order)).map(([key, value]) => flag("property", `${key}=${value}`)),
-    openstack && order.serverGroup && flag("hint", `group=${order.serverGroup}`),
-    count > 1 && (openstack ? `--min ${count} --max ${count}` : `--count ${count}`),
-    userData && "--user-data /dev/stdin",
-    (name.startsWith("-") ? "-- " : "") + shellWord(name),
-  ];
-  let command = lines.filter(Boolean).join(" \\\n  ");
-  if (userData !== pasteable(userData)) {
-    command = `echo ${base64(new TextEncoder().encode(userData))} | base64 -d | ${command}`;
-  } else if (userData) {
-    let end = "EOF";
-    while (userData.includes(end)) end += "_";
-    command += ` <<'${end}'\n${userData}${end}`;
-  }
-  if (order.serverGroup && !openstack) command += "\n# This command cannot name the server group.";
-  if (floating) {
-    const from = shellWord(reference(catalog.networks, floating));
-    command += `\nkilonova floating-ip create ${from} ${flag("server", name)}`;
-  }
-  return command;
 }

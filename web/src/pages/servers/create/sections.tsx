@@ -1,114 +1,90 @@
-// The sections of the create form.
+// The sections of the create form that describe a new server.
 
-import { Link } from "react-router";
+import { cluster } from "../../../api/client";
+import { useList } from "../../../api/query";
+import type { Schemas } from "../../../api/schemas";
+import { useSession } from "../../../auth/session";
 import {
   CheckField,
   FieldGroup,
+  Loaded,
   Notice,
   Section,
   SelectField,
   TextAreaField,
   TextField,
-  type Option,
 } from "../../../components";
+import { DialogButton } from "../../../components/objects";
 import { printable } from "../../../format";
-import { flavorOptions, optionsOf, volumeOptions, type Network } from "../choices";
-import { haKey, isTrue, replicasKey } from "../server";
-import { canHaveFloatingIp, countOf, installerOf, type Catalog, type Order } from "./order";
+import { AddKeyDialog } from "../../compute/KeyPairs";
+import { useSecurityGroups } from "../../networks/securityRules";
+import { AllowDialog, allowsSsh } from "../../start/accessStep";
+import { useVolumeTypeOptions } from "../../volumes/volume";
+import { flavorOptions, optionsOf } from "../choices";
+import { haKey, isTrue, takesServers } from "../server";
+import { SizeFields } from "../size";
+import { baseOf, countOf, gatewayOf, hasLocalDisk, imageIdOf, leastDiskOf, makesVolume } from "./order";
+import { bind, withEmpty, type PartProps as Props } from "./part";
 
-interface Props {
-  order: Order;
-  offer: Catalog;
-  set: (change: Partial<Order>) => void;
-}
-
-type KeysOf<Value> = { [K in keyof Order]: Order[K] extends Value ? K : never }[keyof Order];
-
-/** Returns the properties that connect a control to one value of the order. */
-function bind({ order, set }: Props, key: KeysOf<string>) {
-  return {
-    value: order[key],
-    onChange: (event: { target: { value: string } }) => set({ [key]: event.target.value }),
-  };
-}
-
-function withEmpty(label: string, options: Option[]): Option[] {
-  return [{ value: "", label }, ...options];
-}
-
-const sources: [Order["source"], string][] = [
-  ["image", "An image, on the host's local disk"],
-  ["new-volume", "An image, copied to a new volume"],
-  ["volume", "An existing volume"],
+const storages = [
+  { value: "local", label: "The host's local disk" },
+  { value: "volume", label: "A new volume" },
 ];
 
-export function Basics(props: Props) {
+export function Size({ customSizes, ...props }: Props & { customSizes: boolean }) {
   const { order, offer, set } = props;
-  const fromVolume = order.source === "volume";
+  const leastDisk = leastDiskOf(offer.images.find(({ id }) => id === imageIdOf(order)));
   return (
-    <Section title="Server" boxed>
-      <div className="server-name-count">
-        <TextField
-          label="Name"
-          {...bind(props, "name")}
-          hint={countOf(order) > 1 && "The servers get the suffixes -1, -2 and so on."}
-          required
-          maxLength={250}
-          autoFocus
-        />
-        {!fromVolume && (
-          <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
-        )}
-      </div>
-      <FieldGroup label="Boot from">
-        {sources.map(([source, label]) => (
-          <CheckField
-            key={source}
-            type="radio"
-            name="source"
-            label={label}
-            checked={order.source === source}
-            onChange={() => set({ source })}
-          />
-        ))}
-      </FieldGroup>
-      {fromVolume ? (
-        <SelectField
-          label="Volume"
-          {...bind(props, "volume")}
-          options={withEmpty("Choose…", volumeOptions(offer.volumes))}
-          hint={offer.volumes.length === 0 && <Link to="/volumes">Create a volume from an image first.</Link>}
-          required
-        />
-      ) : (
-        <SelectField
-          label="Image"
-          {...bind(props, "image")}
-          options={withEmpty("Choose…", optionsOf(offer.images))}
-          required
-        />
-      )}
-      {order.source === "new-volume" && (
-        <TextField
-          label="Volume size (GiB)"
-          type="number"
-          min={1}
-          {...bind(props, "volumeSize")}
-          hint={
-            installerOf(order, offer.images)
-              ? "The volume starts empty, and the ISO image is a CD-ROM. The volume is kept when the server is deleted."
-              : "The volume is kept when the server is deleted."
-          }
-          required
-        />
-      )}
+    <Section title="Size" boxed>
       <SelectField
         label="Flavor"
-        {...bind(props, "flavor")}
-        options={withEmpty("Choose…", flavorOptions(offer.flavors))}
+        value={order.flavor}
+        onChange={({ target }) => set({ flavor: target.value, size: {} })}
+        options={withEmpty(
+          customSizes ? "None: only the size below" : "Choose…",
+          flavorOptions(offer.flavors),
+        )}
+        required={!customSizes}
+      />
+      {customSizes && (
+        <SizeFields
+          base={baseOf(order, offer)}
+          typed={order.size}
+          onChange={(size) => set({ size })}
+          leastDisk={hasLocalDisk(order) ? leastDisk : undefined}
+        />
+      )}
+      {order.intent !== "volume" && (
+        <SelectField label="Root disk on" {...bind(props, "storage")} options={storages} />
+      )}
+      {makesVolume(order) && <NewVolume {...props} leastDisk={order.intent === "iso" ? 1 : leastDisk} />}
+    </Section>
+  );
+}
+
+function NewVolume({ leastDisk, ...props }: Props & { leastDisk: number }) {
+  const blank =
+    props.order.intent === "iso" ? "The volume starts empty, and the ISO image is a CD-ROM. " : "";
+  return (
+    <div className="field-row">
+      <TextField
+        label="Volume size (GiB)"
+        type="number"
+        min={leastDisk}
+        {...bind(props, "volumeSize")}
+        hint={`${blank}The volume is kept when the server is deleted.`}
         required
       />
-    </Section>
+      <Loaded query={useVolumeTypeOptions()}>
+        {(types) => (
+          <SelectField
+            label="Volume type"
+            {...bind(props, "volumeType")}
+            options={withEmpty("Default", types)}
+          />
+        )}
+      </Loaded>
+    </div>
   );
 }
 
@@ -143,12 +119,54 @@ function CheckList({ order, offer, set, label, list, hint }: CheckListProps) {
   );
 }
 
-export function Networking({ external, ...props }: Props & { external: Network[] }) {
+/** Warns if none of the server's security groups lets SSH in. */
+function SshBlocked({ order, offer }: Props) {
+  const own = useSecurityGroups(useSession().project.id).data ?? [];
+  const chosen = order.securityGroups;
+  const groups = own.filter(({ id, name }) => (chosen.length ? chosen.includes(id) : name === "default"));
+  const filtered = offer.networks.find(({ id }) => id === order.networks[0])?.port_security_enabled;
+  const [first] = groups;
+  // The rules of another project's group are not read.
+  if (!filtered || order.windows || !first || groups.length < chosen.length || groups.some(allowsSsh))
+    return null;
+  const allow = (
+    <DialogButton small dialog={<AllowDialog group={first} />}>
+      Allow SSH and ping
+    </DialogButton>
+  );
+  return (
+    <Notice tone="warn" action={allow}>
+      No security group of the server lets SSH in from outside.
+    </Notice>
+  );
+}
+
+function FloatingIp({ available, ...props }: Props & { available: boolean }) {
+  const { order, offer, set } = props;
+  const external = offer.networks.find(({ id }) => id === order.networks[0])?.["router:external"];
+  const obstacle =
+    (external && "The server is on an external network, and needs none.") ||
+    (countOf(order) > 1 && "Add them to the servers afterwards.") ||
+    (!gatewayOf(order, offer) && "No router of this project connects its first network to the outside.") ||
+    (!available && "The project has used up its quota of floating IPs.");
+  return (
+    <CheckField
+      label="Floating IP"
+      checked={order.floating && !obstacle}
+      disabled={!!obstacle}
+      onChange={({ target }) => set({ floating: target.checked })}
+      hint={obstacle || "A new address that reaches the server from outside."}
+    />
+  );
+}
+
+export function Networking({ floatingAvailable, ...props }: Props & { floatingAvailable: boolean }) {
+  const connected = props.order.networks.length > 0;
   return (
     <Section title="Network" boxed>
       <div className="columns server-pair">
         <CheckList {...props} label="Networks" list="networks" hint="The server gets no network interface." />
-        {props.order.networks.length > 0 && (
+        {connected && (
           <CheckList
             {...props}
             label="Security groups"
@@ -157,15 +175,14 @@ export function Networking({ external, ...props }: Props & { external: Network[]
           />
         )}
       </div>
-      {external.length > 0 && canHaveFloatingIp(props.order) && (
-        <SelectField
-          label="Floating IP"
-          {...bind(props, "floatingNetwork")}
-          options={withEmpty(
-            "None",
-            optionsOf(external).map((o) => ({ ...o, label: `A new address from ${o.label}` })),
-          )}
-          hint="Makes the server reachable from outside. Its first network needs a router."
+      <SshBlocked {...props} />
+      {connected && <FloatingIp {...props} available={floatingAvailable} />}
+      {connected && countOf(props.order) === 1 && (
+        <TextField
+          label="Fixed IP"
+          {...bind(props, "fixedIp")}
+          placeholder="Automatic"
+          hint="Optional. Its address on the first network."
         />
       )}
     </Section>
@@ -176,21 +193,20 @@ export function Access(props: Props) {
   const { keys } = props.offer;
   return (
     <Section title="Access" boxed>
-      <SelectField
-        label="SSH key"
-        {...bind(props, "key")}
-        options={withEmpty(
-          "None",
-          keys.map((name) => ({ value: name, label: printable(name) })),
-        )}
-        hint={
-          keys.length === 0 && (
-            <>
-              Most cloud images let you log in only with a key. <Link to="/keys">Add an SSH key.</Link>
-            </>
-          )
-        }
-      />
+      <div className="server-with-button">
+        <SelectField
+          label="SSH key"
+          {...bind(props, "key")}
+          options={withEmpty(
+            "None",
+            keys.map((name) => ({ value: name, label: printable(name) })),
+          )}
+        />
+        <DialogButton dialog={<AddKeyDialog />}>Add a key</DialogButton>
+      </div>
+      {!props.order.key && props.order.intent === "image" && (
+        <Notice tone="warn">Most cloud images let you log in only with an SSH key.</Notice>
+      )}
       <TextAreaField
         label="User data"
         {...bind(props, "userData")}
@@ -201,44 +217,47 @@ export function Access(props: Props) {
   );
 }
 
-export function Availability(props: Props) {
+export function Placement(props: Props) {
   const { order, offer, set } = props;
-  const specs = offer.flavors.find(({ id }) => id === order.flavor)?.extra_specs;
-  const flavorHa = isTrue(specs?.[haKey]);
-  const flavorReplica = specs?.[replicasKey] === "2";
-  const byFlavor = "The flavor turns this on.";
+  const { isAdmin } = useSession();
+  const hosts = useList<Schemas["Node"]>(isAdmin && `${cluster}/nodes`, "nodes").data ?? [];
+  const byFlavor = isTrue(baseOf(order, offer).extra_specs?.[haKey]);
+  const hostOptions = hosts
+    .filter((host) => takesServers(host) || host.name === order.host)
+    .map(({ name }) => ({ value: name, label: name }));
   return (
-    <Section title="Availability" boxed>
+    <Section title="Placement and tags" boxed>
       <CheckField
         label="High availability"
         role="switch"
-        checked={order.ha || flavorHa}
-        disabled={flavorHa}
+        checked={order.ha || byFlavor}
+        disabled={byFlavor}
         onChange={({ target }) => set({ ha: target.checked })}
-        hint={flavorHa ? byFlavor : "Restart the server on another host if its host dies."}
+        hint={
+          byFlavor
+            ? "The flavor turns this on."
+            : "Restarts the server on another host if its host dies. That host keeps a replica of its local disks."
+        }
       />
-      <CheckField
-        label="Disk replica"
-        role="switch"
-        checked={order.replica || flavorReplica}
-        disabled={flavorReplica}
-        onChange={({ target }) => set({ replica: target.checked })}
-        hint={flavorReplica ? byFlavor : "Keep a synchronous copy of its disks on a second host."}
-      />
-      {(order.ha || flavorHa) && !order.replica && !flavorReplica && (
-        <Notice tone="warn">
-          Without a disk replica, a server can fail over only if it boots from a shared volume.
-        </Notice>
-      )}
-      <SelectField
-        label="Server group"
-        {...bind(props, "serverGroup")}
-        options={withEmpty(
-          "None",
-          optionsOf(offer.serverGroups, (group) => group.policy),
+      <div className="field-row">
+        {isAdmin && (
+          <SelectField
+            label="Host"
+            {...bind(props, "host")}
+            options={withEmpty("The best available", hostOptions)}
+          />
         )}
-        hint="Keeps the group's servers on different hosts, or on the same one."
-      />
+        <SelectField
+          label="Server group"
+          {...bind(props, "serverGroup")}
+          options={withEmpty(
+            "None",
+            optionsOf(offer.serverGroups, (group) => group.policy),
+          )}
+          hint="Keeps the group's servers on different hosts, or on the same one."
+        />
+      </div>
+      <TextField label="Tags" {...bind(props, "tags")} hint="Optional. Separate tags with commas." />
     </Section>
   );
 }

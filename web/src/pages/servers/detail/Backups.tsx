@@ -54,8 +54,14 @@ function DailyBackupDialog({ server }: Props) {
 }
 
 function covers(schedule: Schedule, server: Server): boolean {
-  if (!schedule.enabled || schedule.project_id !== server.tenant_id) return false;
-  return !!schedule.project || schedule.server === server.id || server.tags.includes(schedule.tag ?? "");
+  if (!schedule.enabled) return false;
+  if (schedule.project_id !== server.tenant_id) return !!schedule.all_projects;
+  return (
+    !!schedule.all_projects ||
+    !!schedule.project ||
+    schedule.server === server.id ||
+    server.tags.includes(schedule.tag ?? "")
+  );
 }
 
 function Schedules({ server }: Props) {
@@ -65,7 +71,9 @@ function Schedules({ server }: Props) {
     <Loaded query={useList<Schedule>(path, "backup_schedules")}>
       {(all) => {
         const schedules = all.filter((schedule) => covers(schedule, server));
-        if (schedules.length === 0) return <Notice>No schedule backs this server up.</Notice>;
+        // Only administrators see a schedule for all projects.
+        if (schedules.length === 0)
+          return <Notice>No schedule {!isAdmin && "of this project "}backs this server up.</Notice>;
         return schedules.map((s) => (
           <Notice key={s.id} tone={s.last_fault ? "warn" : "good"}>
             The schedule <Link to="/backups/schedules">{nameOf(s)}</Link> backs it up

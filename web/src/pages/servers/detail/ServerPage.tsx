@@ -53,7 +53,8 @@ export function ServerPage({ id }: { id: string }) {
 function ActionButtons({ server }: { server: Server }) {
   const { canWrite } = useSession();
   const actions = useServerActions()(server);
-  const plain = server.status === "ERROR" ? [] : ["Stop", "Revert resize", "Live migrate"];
+  const usual = server.status === "ERROR" ? [] : ["Stop", "Revert resize", "Live migrate"];
+  const plain = useHostIsDown(server) ? ["Evacuate"] : usual;
   return (
     <>
       {prominent.map((label) => (

@@ -7,7 +7,6 @@ import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
 import {
   Badge,
-  Button,
   CheckField,
   FormDialog,
   Loaded,
@@ -115,7 +114,7 @@ function HighAvailability({ server, protection }: Props & { protection: Protecti
 }
 
 const replicaStates: Record<Protection["replica"], [Tone, string, string]> = {
-  off: ["neutral", "None", "Its local disks are on one host only."],
+  off: ["neutral", "None", "No second host has its local disks."],
   missing: ["warn", "Missing", "It is requested, but no other host has it yet."],
   building: ["busy", "Copying", "The disks are being copied to a second host."],
   current: ["good", "Current", "A second host has every write."],
@@ -126,7 +125,9 @@ function Replica({ server, protection }: Props & { protection: Protection }) {
   const [tone, state, text] = replicaStates[protection.replica];
   // The cluster makes no replica of a server whose disks are all on shared storage.
   const needless =
-    protection.replica === "off" && (server.metadata[replicasKey] === "2" || protection.ha === "protected");
+    protection.replica === "off" &&
+    !server.image &&
+    (server.metadata[replicasKey] === "2" || protection.ha === "protected");
   const dialog = (
     <FormDialog title="Add a disk replica" submitLabel="Add replica" onSubmit={() => requestReplica(server)}>
       <p>

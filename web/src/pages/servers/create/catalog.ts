@@ -1,0 +1,60 @@
+// What the create form can choose from.
+
+import { compute, getAll, network } from "../../../api/client";
+import type { Named } from "../../../auth/session";
+import type { Port, Router } from "../../networks/model";
+import * as choices from "../choices";
+
+/** Everything that the user can see, including what the form does not offer. */
+export interface Catalog {
+  images: choices.Image[];
+  flavors: choices.Flavor[];
+  volumes: choices.Volume[];
+  networks: choices.Network[];
+  /** For each network on which a floating IP can work, the external network that it would come from. */
+  gateways: Record<string, string>;
+  securityGroups: choices.Shareable[];
+  serverGroups: (Named & { policy: string })[];
+  keys: string[];
+}
+
+async function loadGateways(project: string): Promise<Catalog["gateways"]> {
+  const [routers, ports] = await Promise.all([
+    getAll<Router>(`${network}/routers?project_id=${project}`, "routers"),
+    getAll<Port>(`${network}/ports?project_id=${project}&device_owner=network:router_interface`, "ports"),
+  ]);
+  const gateways: Catalog["gateways"] = {};
+  for (const port of ports) {
+    const gateway = routers.find(({ id }) => id === port.device_id)?.external_gateway_info;
+    const hasIpv4 = port.fixed_ips.some(({ ip_address }) => !ip_address.includes(":"));
+    if (gateway && hasIpv4) gateways[port.network_id] = gateway.network_id;
+  }
+  return gateways;
+}
+
+export async function loadCatalog(project: string): Promise<Catalog> {
+  const [images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keyPairs] =
+    await Promise.all([
+      choices.loadImages(),
+      choices.loadFlavors(),
+      choices.loadVolumes(),
+      choices.loadNetworks(),
+      loadGateways(project),
+      choices.loadSecurityGroups(),
+      getAll<Catalog["serverGroups"][number]>(`${compute}/os-server-groups`, "server_groups"),
+      getAll<{ keypair: { name: string } }>(`${compute}/os-keypairs`, "keypairs"),
+    ]);
+  const keys = keyPairs.map(({ keypair }) => keypair.name);
+  return { images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keys };
+}
+
+/** Returns the part of the catalog that the form offers. */
+export function offerOf(catalog: Catalog, project: string): Catalog {
+  return {
+    ...catalog,
+    images: choices.bootable(catalog.images, project),
+    volumes: catalog.volumes.filter((v) => v.bootable === "true" && v.status === "available"),
+    networks: choices.connectable(catalog.networks, project),
+    securityGroups: choices.usableBy(catalog.securityGroups, project),
+  };
+}

@@ -1,0 +1,125 @@
+// The shell command that does the same as the create form.
+
+import type { Named } from "../../../auth/session";
+import { pasteable, printable, shellWord } from "../../../format";
+import type { Catalog } from "./catalog";
+import * as orders from "./order";
+import type { Order } from "./order";
+
+/** Returns the name by which a command finds the object, or its ID if the name could mean something else. */
+function reference(all: Named[], id: string): string {
+  const name = all.find((item) => item.id === id)?.name ?? "";
+  const unique = all.every((item) => item.id === id || (item.name !== name && item.id !== name));
+  return unique && name === printable(name) && !/^(none$|auto$|-|$)/.test(name) ? name : id;
+}
+
+/** Returns a placeholder for text that is empty, or that a command cannot hold. */
+function orPlaceholder(text: string, placeholder: string): string {
+  return text && text === printable(text) ? text : placeholder;
+}
+
+function flag(name: string, value: string): string {
+  return `--${name}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;
+}
+
+/** A name is the last argument, and must not be read as a flag. */
+function lastArgument(name: string): string {
+  return (name.startsWith("-") ? "-- " : "") + shellWord(name);
+}
+
+function copyCommand(order: Order, name: string): string {
+  if (order.intent === "backup")
+    return `kilonova backup restore ${shellWord(order.backup || "BACKUP")} ${flag("name", name)}`;
+  const from = order.snapshot && `${flag("from-snapshot", order.snapshot)} `;
+  return `kilonova server clone ${from}${shellWord(order.original || "SERVER")} ${lastArgument(name)}`;
+}
+
+function bootFlags(order: Order, catalog: Catalog) {
+  if (order.intent === "volume")
+    return [flag("volume", reference(catalog.volumes, order.volume) || "VOLUME")];
+  const onVolume = orders.makesVolume(order);
+  return [
+    flag("image", reference(catalog.images, orders.imageIdOf(order)) || "IMAGE"),
+    onVolume && flag("boot-from-volume", order.volumeSize || "SIZE"),
+    onVolume && order.volumeType && flag("volume-type", order.volumeType),
+  ];
+}
+
+function sizeFlags(order: Order, catalog: Catalog, openstack: boolean) {
+  const ref = orders.orderedFlavorRef(order, catalog);
+  if (ref === order.flavor || openstack) return [flag("flavor", reference(catalog.flavors, ref))];
+  const { vcpus, ram, disk } = orders.orderedSize(order, catalog);
+  return [
+    order.flavor && flag("flavor", reference(catalog.flavors, order.flavor)),
+    `--vcpus ${vcpus} --ram ${ram}${disk && orders.hasLocalDisk(order) ? ` --disk ${disk}` : ""}`,
+  ];
+}
+
+function networkFlags(order: Order, catalog: Catalog, openstack: boolean) {
+  if (order.networks.length === 0) return [openstack ? "--nic none" : "--network none"];
+  const address = openstack && orders.fixedIpOf(order);
+  const nic = (id: string, i: number) =>
+    address && i === 0
+      ? flag("nic", `net-id=${id},${address.includes(":") ? "v6" : "v4"}-fixed-ip=${address}`)
+      : flag("network", reference(catalog.networks, id));
+  return [
+    ...order.networks.map(nic),
+    ...order.securityGroups.map((id) => flag("security-group", reference(catalog.securityGroups, id))),
+  ];
+}
+
+function withUserData(command: string, userData: string): string {
+  if (userData !== pasteable(userData))
+    return `echo ${orders.base64(new TextEncoder().encode(userData))} | base64 -d | ${command}`;
+  let end = "EOF";
+  while (userData.includes(end)) end += "_";
+  return userData ? `${command} <<'${end}'\n${userData}${end}` : command;
+}
+
+/**
+ * Only "openstack" sets a server group, a fixed IP and tags. Only "kilonova" sets the type of a boot
+ * volume, and installs on one. A comment names what the command leaves out.
+ */
+export function commandOf(order: Order, catalog: Catalog): string {
+  const name = orPlaceholder(order.name.trim(), "NAME");
+  if (orders.isCopy(order)) return copyCommand(order, name);
+  const tags = orders.tagsOf(order);
+  const extras = [
+    order.serverGroup && "the server group",
+    orders.fixedIpOf(order) && "the fixed IP",
+    tags.length > 0 && "the tags",
+  ].filter(Boolean);
+  const openstack =
+    extras.length > 0 && !(orders.makesVolume(order) && (order.intent === "iso" || order.volumeType));
+  const count = orders.countOf(order);
+  const userData = orders.userDataOf(order);
+  const drivers = orders.driversOf(order);
+  const floating = order.floating && orders.gatewayOf(order, catalog);
+  const properties = Object.entries(orders.imagePropertiesOf(order, catalog)).map((pair) => pair.join("="));
+  const create = [
+    openstack ? "openstack --os-compute-api-version 2.74 server create" : "kilonova server create",
+    ...bootFlags(order, catalog),
+    ...sizeFlags(order, catalog, openstack),
+    ...networkFlags(order, catalog, openstack),
+    order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
+    ...Object.entries(orders.metadataOf(order)).map((pair) => flag("property", pair.join("="))),
+    order.host && flag("host", order.host),
+    openstack && order.serverGroup && flag("hint", `group=${order.serverGroup}`),
+    ...(openstack ? tags.map((tag) => flag("tag", tag)) : []),
+    count > 1 && (openstack ? `--min ${count} --max ${count}` : `--count ${count}`),
+    userData && "--user-data /dev/stdin",
+    drivers && "--wait",
+    lastArgument(name),
+  ];
+  return [
+    properties.length > 0 && `# First give the image these properties: ${properties.join(" ")}`,
+    withUserData(create.filter(Boolean).join(" \\\n  "), userData),
+    !openstack && extras.length > 0 && `# This command cannot set ${extras.join(" or ")}.`,
+    drivers &&
+      `kilonova server cdrom insert ${lastArgument(name)} ${shellWord(reference(catalog.images, drivers))}`,
+    floating &&
+      `kilonova floating-ip create ${shellWord(reference(catalog.networks, floating))} ${flag("server", name)}`,
+  ]
+    .filter(Boolean)
+    .join("\n");
+}

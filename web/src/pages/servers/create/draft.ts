@@ -1,0 +1,117 @@
+// The values of the create form: what the user has entered, on top of defaults that follow from it.
+// The entered part is kept in the tab until the server is created, the form is cancelled or the user logs out.
+
+import { useState } from "react";
+import { useSearchParams } from "react-router";
+import { currentSession, onSessionChange, scopeOf, useSession } from "../../../auth/session";
+import { isInstaller, type Flavor, type Image } from "../choices";
+import type { Catalog } from "./catalog";
+import { imageIdOf, isWindows, leastDiskOf, type Order } from "./order";
+
+type Draft = Partial<Order>;
+
+const prefix = "kilonova.server-draft.";
+
+// User data can hold secrets.
+onSessionChange(() => {
+  if (currentSession()) return;
+  for (const key of Object.keys(sessionStorage)) if (key.startsWith(prefix)) sessionStorage.removeItem(key);
+});
+
+/** Reads a stored draft, without the choices that no longer exist. */
+function restore(key: string, offer: Catalog): Draft {
+  const draft = JSON.parse(sessionStorage.getItem(key) ?? "{}") as Draft;
+  const { images, volumes, flavors, serverGroups } = offer;
+  const lists = {
+    image: images,
+    iso: images,
+    drivers: images,
+    volume: volumes,
+    flavor: flavors,
+    serverGroup: serverGroups,
+  };
+  for (const field of Object.keys(lists) as (keyof typeof lists)[]) {
+    if (draft[field] && !lists[field].some(({ id }) => id === draft[field])) draft[field] = "";
+  }
+  if (draft.key && !offer.keys.includes(draft.key)) delete draft.key;
+  return draft;
+}
+
+/** A link can come from anybody, so only the IDs that the form offers are taken from it. */
+function linked(params: URLSearchParams, offer: Catalog): Draft {
+  const image = offer.images.find(({ id }) => id === params.get("image"));
+  const volume = offer.volumes.find(({ id }) => id === params.get("volume"));
+  if (params.has("volume")) return { intent: "volume", volume: volume?.id ?? "" };
+  if (image && isInstaller(image)) return { intent: "iso", iso: image.id };
+  return params.has("image") ? { intent: "image", image: image?.id ?? "" } : {};
+}
+
+/** What Windows 11 requires, and what most other systems need although their images state no minimum. */
+const windowsSize = { vcpus: 2, ram: 4096, disk: 64 };
+const usualSize = { vcpus: 1, ram: 1024, disk: 1 };
+
+function defaultFlavor(flavors: Flavor[], image: Image | undefined, windows: boolean): Flavor | undefined {
+  const wanted = windows ? windowsSize : usualSize;
+  const fitting = flavors.filter((f) => f.disk >= leastDiskOf(image) && f.ram >= (image?.min_ram ?? 0));
+  const enough = fitting.find((f) => f.vcpus >= wanted.vcpus && f.ram >= wanted.ram && f.disk >= wanted.disk);
+  return enough ?? fitting.at(-1);
+}
+
+/** Prefers a network with a router to the outside, and then one that the operator shares. */
+function defaultNetwork({ networks, gateways }: Catalog) {
+  return networks.find(({ id }) => gateways[id]) ?? networks.find(({ shared }) => shared) ?? networks[0];
+}
+
+/** Defaults come from the first offer, so that they do not change while the user looks at them. */
+function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
+  const pick = <T>(choose: (catalog: Catalog) => T | undefined) => choose(first) ?? choose(offer);
+  const cloudImage = pick(({ images }) => images.find((i) => !isInstaller(i)));
+  const installer = pick(({ images }) => images.find(isInstaller));
+  const onlyInstallers = first.images.length > 0 && first.images.every(isInstaller);
+  const source = {
+    intent: draft.intent ?? (onlyInstallers ? "iso" : "image"),
+    image: draft.image ?? cloudImage?.id ?? "",
+    iso: draft.iso ?? installer?.id ?? "",
+  };
+  const image = offer.images.find(({ id }) => id === imageIdOf(source));
+  const windows = isWindows(image) || (source.intent === "iso" && !!draft.windows);
+  const net = pick(defaultNetwork);
+  return {
+    ...{ name: "", count: "1", volume: "", original: "", snapshot: "", saved: "", backup: "" },
+    ...{ size: {}, volumeType: "", drivers: "", fixedIp: "", securityGroups: [], floating: true },
+    ...{ userData: "", ha: false, serverGroup: "", host: "", tags: "" },
+    flavor: pick(({ flavors }) => defaultFlavor(flavors, image, windows))?.id ?? "",
+    storage: "local",
+    volumeSize: String(Math.max(leastDiskOf(image), windows ? windowsSize.disk : 20)),
+    firmware: windows && !isWindows(image) ? "secure" : "",
+    networks: net ? [net.id] : [],
+    key: pick(({ keys }) => keys[0]) ?? "",
+    ...draft,
+    ...source,
+    windows,
+  };
+}
+
+export function useOrder(offer: Catalog) {
+  const key = prefix + scopeOf(useSession());
+  const [params] = useSearchParams();
+  const [first] = useState(offer);
+  const [restored, setRestored] = useState(() => sessionStorage.getItem(key) !== null);
+  const [draft, setDraft] = useState<Draft>(() => ({ ...restore(key, offer), ...linked(params, offer) }));
+  const forget = () => sessionStorage.removeItem(key);
+  return {
+    order: complete(draft, first, offer),
+    /** Whether the values are from an earlier visit. */
+    restored,
+    set(change: Draft) {
+      setDraft({ ...draft, ...change });
+      sessionStorage.setItem(key, JSON.stringify({ ...draft, ...change }));
+    },
+    forget,
+    reset() {
+      forget();
+      setDraft({});
+      setRestored(false);
+    },
+  };
+}

@@ -1,0 +1,103 @@
+// What is left of the project's quotas, and whether the order fits.
+
+import { Link } from "react-router";
+import { compute, network, volume } from "../../../api/client";
+import { useGet } from "../../../api/query";
+import { useSession } from "../../../auth/session";
+import { Meter, Notice, Section } from "../../../components";
+import { together } from "../../../components/objects";
+import { bytes, GiB, MiB } from "../../../format";
+import type { Catalog } from "./catalog";
+import { bootVolumesOf, countOf, isCopy, orderedSize, type Order } from "./order";
+
+/** Neutron calls the usage "used", and the other services "in_use". */
+export type QuotaSet = Record<string, { limit: number; in_use?: number; used?: number } | undefined>;
+
+export function useQuota() {
+  const { id } = useSession().project;
+  const query = together(
+    useGet<{ quota_set: QuotaSet }>(`${compute}/os-quota-sets/${id}/detail`),
+    useGet<{ quota_set: QuotaSet }>(`${volume}/os-quota-sets/${id}?usage=true`),
+    useGet<{ quota: QuotaSet }>(`${network}/quotas/${id}/details`),
+  );
+  const data = query.data && {
+    ...query.data[0].quota_set,
+    ...query.data[1].quota_set,
+    ...query.data[2].quota,
+  };
+  return { ...query, data };
+}
+
+export function leftOf(quota: QuotaSet, name: string): number {
+  const { limit = -1, in_use, used } = quota[name] ?? {};
+  return limit < 0 ? Infinity : Math.max(0, limit - (in_use ?? used ?? 0));
+}
+
+interface Demand {
+  label: string;
+  needed: number;
+  left: number;
+  limit: number;
+  format: (n: number) => string;
+}
+
+/** Lists what the order takes of each quota that has a limit. The size of a copy is not known here. */
+export function demandsOf(order: Order, catalog: Catalog, quota: QuotaSet): Demand[] {
+  const copy = isCopy(order);
+  const { vcpus, ram } = copy ? { vcpus: 0, ram: 0 } : orderedSize(order, catalog);
+  const sizes = copy ? [] : bootVolumesOf(order, catalog).flatMap((v) => v.volume_size ?? []);
+  const demand = (name: string, label: string, each: number, unit?: number): Demand => ({
+    label,
+    needed: each * countOf(order),
+    left: leftOf(quota, name),
+    limit: quota[name]?.limit ?? -1,
+    format: (n) => (unit ? bytes(n * unit) : n.toLocaleString("en")),
+  });
+  const gigabytes = sizes.reduce((sum, size) => sum + size, 0);
+  return [
+    demand("instances", "Servers", 1),
+    demand("cores", "vCPUs", vcpus),
+    demand("ram", "Memory", ram, MiB),
+    ...(sizes.length > 0
+      ? [demand("volumes", "Volumes", sizes.length), demand("gigabytes", "Storage", gigabytes, GiB)]
+      : []),
+  ].filter(({ limit }) => limit >= 0);
+}
+
+export const exceeds = ({ needed, left }: Demand) => needed > left;
+
+export function QuotaPanel({ demands }: { demands: Demand[] }) {
+  return (
+    <Section title="Remaining quota" boxed>
+      {demands.length === 0 && <p className="muted">The project has no limit on servers.</p>}
+      {demands.map(({ label, needed, left, limit, format }) => (
+        <Meter
+          key={label}
+          label={label}
+          used={limit - left + needed}
+          limit={limit}
+          text={`${needed ? `${format(needed)} needed, ` : ""}${format(left)} free`}
+        />
+      ))}
+    </Section>
+  );
+}
+
+export function QuotaShortage({ demands }: { demands: Demand[] }) {
+  const { isAdmin, project } = useSession();
+  const short = demands.filter(exceeds);
+  if (short.length === 0) return null;
+  return (
+    <Notice tone="warn">
+      This exceeds the project's quota.{" "}
+      {short.map(
+        ({ label, needed, left, format }) => `${label}: ${format(needed)} needed, ${format(left)} free. `,
+      )}
+      {isAdmin ? (
+        <Link to={`/projects/${project.id}`}>Raise the quota.</Link>
+      ) : (
+        "An administrator can raise it."
+      )}
+    </Notice>
+  );
+}

@@ -1,0 +1,162 @@
+// The intents, the defaults and the draft of the create form. servers.test.js compares it with its command.
+
+import assert from "node:assert/strict";
+import {
+  checkScreen,
+  choose,
+  eventually,
+  hostileName,
+  login,
+  navigate,
+  submitDialog,
+  suite,
+} from "./support/index.js";
+import { click, publicKey } from "./support/resources.js";
+import {
+  addBackupTarget,
+  addIso,
+  awaitSaved,
+  awaitStatus,
+  findServers,
+  liftQuota,
+  serversPath,
+} from "./support/servers.js";
+
+suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => {
+  const api = data.memberApi;
+  const open = async (t, name, user = data.member) => {
+    const page = await login(t, browser, cluster.url, user);
+    await page.goto("/ui/servers/new");
+    const field = (label) => page.getByLabel(label, { exact: true });
+    await field("Name").fill(name);
+    const submit = async () => {
+      await click(page, "Create server");
+      await page.getByRole("heading", { name }).waitFor();
+      return awaitStatus(cluster.api, page.url().split("/").at(-1), "ACTIVE");
+    };
+    return { page, field, submit };
+  };
+
+  await it("the remaining quota is shown, and a shortage is explained", async (t) => {
+    const { page, field } = await open(t, "greedy");
+    await page.getByText("2 needed, 14 free", { exact: true }).waitFor();
+    await field("Count").fill("8");
+    await page.getByText("Servers: 8 needed, 7 free. vCPUs: 16 needed, 14 free. An administrator").waitFor();
+    assert.ok(await page.locator("[type=submit]").isDisabled());
+    await checkScreen(page, "create-quota");
+  });
+  await liftQuota(cluster.api, data.project);
+
+  await it("the defaults lead to a reachable server", async (t) => {
+    const { network } = await api("POST", "/network/v2.0/networks", { network: { name: "a-closed" } });
+    const subnet = { network_id: network.id, ip_version: 4, cidr: "10.2.0.0/24" };
+    await api("POST", "/network/v2.0/subnets", { subnet });
+    const { page, field, submit } = await open(t, "reachable");
+    await checkScreen(page, "create-image");
+    await click(page, "Add a key");
+    await submitDialog(page, { Name: "laptop", "Public key": publicKey() });
+    await click(page, "Allow SSH and ping");
+    await submitDialog(page);
+    await page.getByText("lets SSH in").waitFor({ state: "detached" });
+    await page.getByText("only with an SSH key").waitFor({ state: "detached" });
+    assert.equal(await field("Name").inputValue(), "reachable");
+    const server = await submit();
+    const floating = server.addresses.backend.find((a) => a["OS-EXT-IPS:type"] === "floating");
+    assert.equal(server.key_name, "laptop");
+    await page.getByText(`ssh USER@${floating.addr}`).waitFor();
+
+    await page.goto("/ui/servers/new");
+    assert.equal(await field("Name").inputValue(), "");
+    await field("backend").uncheck();
+    await field("a-closed").check();
+    await page.getByText("No router of this project connects").waitFor();
+    assert.ok(!(await field("Floating IP").isChecked()));
+  });
+
+  await it("what was typed survives other pages and a reload, but not a logout", async (t) => {
+    const { page, field } = await open(t, hostileName);
+    await field("User data").fill("secret");
+    await navigate(page, "SSH keys");
+    await page.goBack();
+    await page.reload();
+    assert.deepEqual(
+      [await field("Name").inputValue(), await field("User data").inputValue()],
+      [hostileName, "secret"],
+    );
+    await click(page, "Start over");
+    assert.equal(await field("Name").inputValue(), "");
+    await field("User data").fill("secret");
+    await choose(page, data.member.name, "Log out");
+    await page.getByLabel("User name").waitFor();
+    assert.doesNotMatch(await page.evaluate(() => JSON.stringify(sessionStorage)), /secret/);
+  });
+
+  await it("an administrator types a size, an address, a host, a volume type and tags", async (t) => {
+    const { page, field, submit } = await open(t, "exact", data.admin);
+    await field("vCPUs").fill("3");
+    await field("Memory (GiB)").fill("1.5");
+    await field("Root disk on").selectOption("volume");
+    await field("Volume size (GiB)").fill("4");
+    const type = await field("Volume type").locator("option:not([disabled])").last().textContent();
+    await field("Volume type").selectOption({ label: type });
+    await field("Fixed IP").fill("10.1.0.77");
+    await field("Host").selectOption("node2");
+    await field("Tags").fill("prod, db,");
+    await checkScreen(page, "create-exact");
+    const server = await submit();
+    const [{ id }] = server["os-extended-volumes:volumes_attached"];
+    const { volume } = await api("GET", `/volume/v3/volumes/${id}`);
+    assert.deepEqual(
+      [
+        server.flavor.vcpus,
+        server.flavor.ram,
+        server.addresses.backend[0].addr,
+        server["OS-EXT-SRV-ATTR:host"],
+      ],
+      [3, 1536, "10.1.0.77", "node2"],
+    );
+    assert.deepEqual([server.tags, volume.size, volume.volume_type], [["db", "prod"], 4, type]);
+  });
+
+  await it("Windows is installed from a public ISO image, with a drivers CD", async (t) => {
+    const iso = await addIso(cluster.api, "installer", { visibility: "public" });
+    const drivers = await addIso(api, "virtio-win");
+    for (const storage of ["local", "volume"]) {
+      const { page, field, submit } = await open(t, `windows-${storage}`);
+      await field("ISO installer").check();
+      await field("It installs Windows").check();
+      assert.equal(await field("Firmware").inputValue(), "secure");
+      await field("Firmware").selectOption("uefi"); // Simulated hosts have no TPM.
+      await field("Drivers CD").selectOption(drivers.id);
+      await field("Root disk on").selectOption(storage);
+      await checkScreen(page, "create-windows");
+      const { id, ...server } = await submit();
+      assert.equal(server["OS-EXT-SRV-ATTR:root_device_name"], "/dev/sda");
+      await eventually("the drivers CD", async () => {
+        const { cdrom_drives: drives } = await api("GET", `${serversPath}/${id}/cdrom-drives`);
+        const media = drives.flatMap((drive) => drive.image_id ?? []);
+        assert.deepEqual(media, storage === "local" ? [iso.id, drivers.id] : [drivers.id]);
+        return true;
+      });
+    }
+    assert.equal((await api("GET", `/image/v2/images/${iso.id}`)).os_type, undefined);
+  });
+
+  await it("a server starts as a clone, or from a backup", async (t) => {
+    const [original] = await findServers(api, "web-1");
+    const clone = await open(t, "twin");
+    await clone.field("Clone").check();
+    await clone.field("Server to clone").selectOption(original.id);
+    await checkScreen(clone.page, "create-clone");
+    assert.equal((await clone.submit()).flavor.original_name, "small");
+
+    await addBackupTarget(cluster);
+    await api("POST", "/cluster/v1/backups", { backup: { server: original.id } });
+    await awaitSaved(api, "backups", original.id);
+    const restore = await open(t, "revived");
+    await restore.field("Backup").check();
+    await restore.field("Saved server").selectOption(original.id);
+    await checkScreen(restore.page, "create-backup");
+    assert.notEqual((await restore.submit()).id, original.id);
+  });
+});
