@@ -47,13 +47,14 @@ func TestLoadBalancer(t *testing.T) {
 	b.createBalancer(front, address(first, false), address(second, false))
 	b.floating = b.NewFloatingIP(b.lan, b.balancer.Port)
 	b.NewFloatingIP(b.lan, first.ID)
-	home := b.awaitHost(nil)
+	home, admin := b.awaitHost(nil), b.Nodes[0]
 	// The harness sends its requests to the first node, and the load balancer's host will be cut off.
 	b.Nodes[home], b.Nodes[2] = b.Nodes[2], b.Nodes[home]
 	b.home = b.Nodes[2]
 	b.one, b.two = b.create("one", 0, first, nil), b.create("two", 1, second, nil)
 	b.await(b.one, b.two)
 	b.step("members that pass their checks get connections in turn", b.spreads)
+	b.step("the command line makes one that works", func() { b.byCommands(admin, front) })
 	b.step("a member that fails its checks gets none", b.failure)
 	b.step("connections survive a restart of the daemon", b.restart)
 	b.step("another host takes over from a dead one", b.failover)
@@ -157,6 +158,26 @@ func (b *balancerTest) spreads() {
 		v.finds(b.balancer.Address, v.Name)
 		v.finds(b.floating.Floating, v.Name)
 	}
+}
+
+// byCommands uses a second load balancer. admin is the node that has the administrator's credentials.
+func (b *balancerTest) byCommands(admin *cloud.Node, n harness.Network) {
+	run := func(format string, args ...any) string {
+		return strings.TrimSpace(b.Kilonova(admin, strings.Fields(fmt.Sprintf(format, args...))...))
+	}
+	run("load-balancer create shop --subnet %s --port 8000 --member-port %d --member one --member two", n.Subnet, namePort)
+	var floating struct{ Address string }
+	b.Must(json.Unmarshal([]byte(run("floating-ip create %s --load-balancer shop -o json", b.lan.ID)), &floating))
+	second := *b
+	second.floating.Floating = floating.Address
+	run("load-balancer add-listener shop --port %d --member one", namePort)
+	run("load-balancer remove-listener shop --port 8000")
+	second.awaitMembers("one one one one")
+	run("load-balancer add-member shop two")
+	second.awaitMembers("one one two two")
+	run("load-balancer remove-member shop one")
+	second.awaitMembers("two two two two")
+	run("load-balancer delete shop")
 }
 
 func (b *balancerTest) failure() {
