@@ -78,7 +78,7 @@ func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.
 	if err != nil {
 		return clusterapi.Backup{}, err
 	}
-	if len(all) == 0 && clusterapi.IsShortID(arg) {
+	if len(all) == 0 && clusterapi.IsShortID(arg) && !isUUID(arg) {
 		if all, err = backupResource.list(ctx, l.get, nil); err != nil {
 			return clusterapi.Backup{}, err
 		}

@@ -41,7 +41,7 @@ func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, e
 // findElsewhere looks for a short ID among the objects that the first query left out. It never picks
 // another project's server or volume by its name, but adds it to the error.
 func (r resource[T]) findElsewhere(ctx context.Context, c *cloud, arg string, query url.Values, unknown error) (none T, _ error) {
-	short, others := clusterapi.IsShortID(arg), r.perProject && c.isAdmin()
+	short, others := clusterapi.IsShortID(arg) && !isUUID(arg), r.perProject && c.isAdmin()
 	if !others && (!short || r.nameFilter == nil) {
 		return none, unknown
 	}
