@@ -118,6 +118,23 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
     assert.deepEqual([server.tags, volume.size, volume.volume_type], [["db", "prod"], 4, type]);
   });
 
+  await it("a flavor's high availability gets its replica, and a link does not undo a choice", async (t) => {
+    const flavors = "/compute/v2.1/flavors";
+    const { flavor } = await cluster.api("POST", flavors, {
+      flavor: { name: "safe", vcpus: 1, ram: 512, disk: 5 },
+    });
+    await cluster.api("POST", `${flavors}/${flavor.id}/os-extra_specs`, {
+      extra_specs: { "kilonova:ha": "true" },
+    });
+    const { page, field, submit } = await open(t, "by-flavor");
+    await page.goto("/ui/servers/new?volume=none");
+    await field("Cloud image").check();
+    await field("Flavor").selectOption(flavor.id);
+    await page.reload();
+    assert.ok(await field("Cloud image").isChecked());
+    assert.equal((await submit()).metadata["kilonova:replicas"], "2");
+  });
+
   await it("Windows is installed from a public ISO image, with a drivers CD", async (t) => {
     const iso = await addIso(cluster.api, "installer", { visibility: "public" });
     const drivers = await addIso(api, "virtio-win");

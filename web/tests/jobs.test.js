@@ -100,6 +100,7 @@ suite("jobs and their clicks", {}, async (it, { cluster, browser, data }) => {
   await job("New VM from a cloud image", async (user) => {
     await user.navigate("Servers");
     await user.follow("Create server");
+    await user.field("Flavor").waitFor(); // The list has a field "Name" too.
     await user.type("Name", "fresh");
     await user.press("Create server");
     assert.equal((await awaitNew("fresh")).image.id, data.image.id);
@@ -200,6 +201,7 @@ suite("jobs and their clicks", {}, async (it, { cluster, browser, data }) => {
     const iso = await addIso(api, "installer");
     await user.navigate("Servers");
     await user.follow("Create server");
+    await user.field("Flavor").waitFor(); // The list has a field "Name" too.
     await user.type("Name", "installed");
     await user.click(user.field("ISO installer"));
     await user.select("ISO image", "installer");

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { useSearchParams } from "react-router";
 import { currentSession, onSessionChange, scopeOf, useSession } from "../../../auth/session";
 import { isInstaller, type Flavor, type Image } from "../choices";
+import { haKey, isTrue } from "../server";
 import type { Catalog } from "./catalog";
 import { imageIdOf, isWindows, leastDiskOf, type Order } from "./order";
 
@@ -76,11 +77,13 @@ function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
   const image = offer.images.find(({ id }) => id === imageIdOf(source));
   const windows = isWindows(image) || (source.intent === "iso" && !!draft.windows);
   const net = pick(defaultNetwork);
+  const flavor = draft.flavor ?? pick(({ flavors }) => defaultFlavor(flavors, image, windows))?.id ?? "";
+  // A flavor that turns high availability on may not ask for the replica that it needs.
+  const haByFlavor = isTrue(offer.flavors.find(({ id }) => id === flavor)?.extra_specs?.[haKey]);
   return {
     ...{ name: "", count: "1", volume: "", original: "", snapshot: "", saved: "", backup: "" },
     ...{ size: {}, volumeType: "", drivers: "", fixedIp: "", securityGroups: [], floating: true },
-    ...{ userData: "", ha: false, serverGroup: "", host: "", tags: "" },
-    flavor: pick(({ flavors }) => defaultFlavor(flavors, image, windows))?.id ?? "",
+    ...{ userData: "", serverGroup: "", host: "", tags: "" },
     storage: "local",
     volumeSize: String(Math.max(leastDiskOf(image), windows ? windowsSize.disk : 20)),
     firmware: windows && !isWindows(image) ? "secure" : "",
@@ -89,12 +92,14 @@ function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
     ...draft,
     ...source,
     windows,
+    flavor,
+    ha: haByFlavor || !!draft.ha,
   };
 }
 
 export function useOrder(offer: Catalog) {
   const key = prefix + scopeOf(useSession());
-  const [params] = useSearchParams();
+  const [params, setParams] = useSearchParams();
   const [first] = useState(offer);
   const [restored, setRestored] = useState(() => sessionStorage.getItem(key) !== null);
   const [draft, setDraft] = useState<Draft>(() => ({ ...restore(key, offer), ...linked(params, offer) }));
@@ -106,6 +111,8 @@ export function useOrder(offer: Catalog) {
     set(change: Draft) {
       setDraft({ ...draft, ...change });
       sessionStorage.setItem(key, JSON.stringify({ ...draft, ...change }));
+      // After a reload, the link would replace what the user has chosen since.
+      if (params.size > 0) setParams({}, { replace: true });
     },
     forget,
     reset() {

@@ -230,7 +230,7 @@ export function Placement(props: Props) {
       <CheckField
         label="High availability"
         role="switch"
-        checked={order.ha || byFlavor}
+        checked={order.ha}
         disabled={byFlavor}
         onChange={({ target }) => set({ ha: target.checked })}
         hint={
