@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -239,6 +240,7 @@ func TestFailover(t *testing.T) {
 		return nil
 	})
 	m.mover.Reboots(before)
+	m.reportsFailover(dead.Name())
 	m.reachable()
 	m.peer.pings(lab.FarAddress)
 
@@ -247,4 +249,20 @@ func TestFailover(t *testing.T) {
 	m.Eventually("nothing of the guest is left on its former host", harness.ActLimit, func() error { return m.NoGuests(dead) })
 	m.reachable()
 	m.seenOutsideAs(m.peer, m.gatewayAddress(m.router, false))
+}
+
+// reportsFailover checks that the incident and the tasks tell of the restart on another host.
+func (m *moveTest) reportsFailover(dead string) {
+	var got struct{ Incidents []clusterapi.Incident }
+	m.Must(m.Get(m.Ctx, m.Nodes[2], "/cluster/v1/incidents", &got))
+	if i := got.Incidents; len(i) != 1 || i[0].Host != dead || len(i[0].Restarted) != 1 || i[0].Restarted[0].ID != m.mover.ID {
+		m.T.Errorf("the incidents are %+v", i)
+	}
+	var list clusterapi.Tasks
+	m.Must(m.Get(m.Ctx, m.Nodes[2], "/cluster/v1/tasks", &list))
+	if !slices.ContainsFunc(list.Tasks, func(t clusterapi.Task) bool {
+		return t.Object.ID == m.mover.ID && t.Action == "evacuate" && t.State == "succeeded"
+	}) {
+		m.T.Errorf("the tasks are %+v", list.Tasks)
+	}
 }

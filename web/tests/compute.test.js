@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { checkScreen, choose, hostileName, login, navigate, submitDialog, suite } from "./support/index.js";
+import {
+  actionButtons,
+  checkScreen,
+  choose,
+  hostileName,
+  login,
+  navigate,
+  submitDialog,
+  suite,
+} from "./support/index.js";
 import { act, click, file, findByName, publicKey, refused, row } from "./support/resources.js";
 
 suite("flavors, keys and server groups", { size: 1 }, async (it, { cluster, browser, data }) => {
@@ -41,7 +50,7 @@ suite("flavors, keys and server groups", { size: 1 }, async (it, { cluster, brow
     const page = await login(t, browser, cluster.url, data.member);
     await navigate(page, "Flavors");
     await row(page, "large").waitFor();
-    assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), []);
+    assert.deepEqual(await actionButtons(page).allTextContents(), []);
   });
 
   await it("keys are read as people save them", async (t) => {

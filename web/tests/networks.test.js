@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  actionButtons,
   checkScreen,
   choose,
   createServer,
@@ -286,7 +287,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     const page = await login(t, browser, cluster.url, data.reader);
     const noButtons = async () => {
       await page.waitForFunction(() => !document.querySelector(".loading"));
-      assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), [], page.url());
+      assert.deepEqual(await actionButtons(page).allTextContents(), [], page.url());
     };
     for (const [label, name] of [
       ["Floating IPs"],

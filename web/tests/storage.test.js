@@ -4,6 +4,7 @@ import { once } from "node:events";
 import http from "node:http";
 import { gzipSync } from "node:zlib";
 import {
+  actionButtons,
   checkScreen,
   choose,
   eventually,
@@ -217,10 +218,10 @@ suite(
       ]) {
         await navigate(page, label);
         await row(page, name).waitFor();
-        assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), []);
+        assert.deepEqual(await actionButtons(page).allTextContents(), []);
         await openRow(page, name);
         await page.getByRole("heading", { name, exact: true }).waitFor();
-        assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), []);
+        assert.deepEqual(await actionButtons(page).allTextContents(), []);
       }
       await checkScreen(page, "volume-reader");
     });

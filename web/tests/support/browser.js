@@ -127,6 +127,11 @@ export function navigate(page, label) {
     .click();
 }
 
+/** Returns the page's buttons, without the headings that sort its tables. */
+export function actionButtons(page) {
+  return page.getByRole("main").getByRole("button").and(page.locator(":not(th > button)"));
+}
+
 /** Chooses an item from the menu whose button has the given name, such as "Actions for web-1". */
 export async function choose(page, menu, item) {
   await page.getByRole("button", { name: menu, exact: true }).click();

@@ -1,6 +1,6 @@
 // Actions on several servers at once.
 
-import type { ReactNode } from "react";
+import type { ComponentProps, ReactNode } from "react";
 import { api, cluster } from "../../api/client";
 import { useSession } from "../../auth/session";
 import {
@@ -16,6 +16,7 @@ import {
   type FormValues,
 } from "../../components";
 import { count, messageOf, nameOf } from "../../format";
+import { useHasTarget } from "../backups/backup";
 import { TargetField } from "../backups/fields";
 import { useHosts } from "../hosts/nodes";
 import { deletionWarning } from "./dialogs";
@@ -29,6 +30,8 @@ interface BulkAction {
   /** What the action does. */
   note?: string;
   fields?: ReactNode;
+  /** Replaces FormDialog. */
+  dialog?: typeof FormDialog;
   danger?: boolean;
   adminOnly?: boolean;
 }
@@ -66,6 +69,10 @@ function Destination() {
       options={[{ value: "", label: "The best host for each" }, ...options]}
     />
   );
+}
+
+function BackUpForm(props: ComponentProps<typeof FormDialog>) {
+  return <FormDialog {...props} disabled={!useHasTarget()} />;
 }
 
 const protect: BulkAction = {
@@ -109,6 +116,7 @@ const bulkActions: BulkAction[] = [
       api.post(`${cluster}/backups`, { backup: { server: id, name, target: values.optional("target") } }),
     note: "The guests keep running. Each server gets a backup of all its disks.",
     fields: <TargetField />,
+    dialog: BackUpForm,
   },
   {
     verb: "Delete",
@@ -175,13 +183,14 @@ function confirm(action: BulkAction, servers: Server[], onDone?: () => void) {
       </InfoDialog>,
     );
   };
+  const Form = action.dialog ?? FormDialog;
   // The dialog keeps the servers that it names, whatever happens to the list meanwhile.
   openDialog(
-    <FormDialog title={title} submitLabel={title} danger={action.danger} onSubmit={run}>
+    <Form title={title} submitLabel={title} danger={action.danger} onSubmit={run}>
       <ServerNames servers={servers} />
       {action.note && <p>{action.note}</p>}
       {action.fields}
-    </FormDialog>,
+    </Form>,
   );
 }
 

@@ -2,7 +2,7 @@ import { Link, Navigate, Route, Routes, useMatch } from "react-router";
 import { cluster } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession } from "../../../auth/session";
-import { Button, Loaded, Menu, Notice, Page, Tabs } from "../../../components";
+import { Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { UsageGraphs } from "../../usage/UsageGraphs";
 import { ActionButton, useServerActions } from "../actions";
@@ -85,7 +85,9 @@ function Notices({ server }: { server: Server }) {
       )}
       {fault ? (
         <Notice tone="bad">
-          <strong>{printable(fault.message)}</strong>
+          <strong>
+            <Message text={printable(fault.message)} />
+          </strong>
           {fault.details
             ?.split("\n")
             .filter((line) => !fault.message.includes(line))
