@@ -287,7 +287,8 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     const page = await login(t, browser, cluster.url, data.reader);
     const noButtons = async () => {
       await page.waitForFunction(() => !document.querySelector(".loading"));
-      assert.deepEqual(await actionButtons(page).allTextContents(), [], page.url());
+      const changing = actionButtons(page).filter({ hasNotText: "Can A reach B?" });
+      assert.deepEqual(await changing.allTextContents(), [], page.url());
     };
     for (const [label, name] of [
       ["Floating IPs"],
