@@ -50,20 +50,25 @@ func (n *node) newCephVerifier() cephVerifier {
 	return v
 }
 
-// VerifyPool implements clusterapi.CephVerifier.
-func (v cephVerifier) VerifyPool(ctx context.Context, p *cluster.CephPool) (string, error) {
+// withClient calls use with a client whose files, which hold the key, exist only meanwhile.
+func (v cephVerifier) withClient(p *cluster.CephPool, use func(*rbd.Client) error) error {
 	if err := os.MkdirAll(v.dir, 0o700); err != nil {
-		return "", err
+		return err
 	}
 	dir, err := os.MkdirTemp(v.dir, "")
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer os.RemoveAll(dir)
 	client, err := cephpools.Open(dir, p, cephTrialTimeout)
 	if err != nil {
-		return "", err
+		return err
 	}
+	return use(client)
+}
+
+// VerifyPool implements clusterapi.CephVerifier.
+func (v cephVerifier) VerifyPool(ctx context.Context, p *cluster.CephPool) (fsid string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cephTrialWithin)
 	defer cancel()
 	if p.Namespace != "" {
@@ -71,7 +76,10 @@ func (v cephVerifier) VerifyPool(ctx context.Context, p *cluster.CephPool) (stri
 			return "", err
 		}
 	}
-	fsid, err := client.Verify(ctx)
+	err = v.withClient(p, func(client *rbd.Client) (err error) {
+		fsid, err = client.Verify(ctx)
+		return err
+	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = rbd.ErrUnavailable
 	}

@@ -136,10 +136,11 @@ const maxJoinConnections = 512
 const handshakeGrace = 10 * time.Second
 
 func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
+	ceph := n.newCephVerifier()
 	return clusterapi.Config{
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{},
-		Addresses: n.cfg.bindInterface(), Ceph: n.newCephVerifier(), Repositories: backups.Targets{},
+		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
 	}
 }
 

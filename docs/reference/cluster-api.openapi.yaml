@@ -915,6 +915,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Lift a node's fence
       x-access: administrator
+  /ceph-pools/{pool}/space:
+    get:
+      externalDocs:
+        url: cluster-api.md#free-space
+      operationId: getCephPoolsByPoolSpace
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  space:
+                    $ref: '#/components/schemas/Space'
+                required:
+                  - space
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Measure a Ceph pool
+      x-access: administrator
   /check:
     get:
       externalDocs:
@@ -1901,6 +1929,29 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Change the cluster settings
+      x-access: administrator
+  /shared-dir/space:
+    get:
+      externalDocs:
+        url: cluster-api.md#free-space
+      operationId: getSharedDirSpace
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  space:
+                    $ref: '#/components/schemas/Space'
+                required:
+                  - space
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Measure the shared directory
       x-access: administrator
   /state:
     get:
@@ -3916,6 +3967,18 @@ components:
           type: integer
         vni_range:
           type: string
+      type: object
+    Space:
+      properties:
+        free_bytes:
+          format: int64
+          type: integer
+        used_bytes:
+          format: int64
+          type: integer
+      required:
+        - used_bytes
+        - free_bytes
       type: object
     State:
       properties:

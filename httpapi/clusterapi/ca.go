@@ -17,7 +17,9 @@ func (s *server) showCA(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	encode := func(der []byte) string { return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) }
+	encode := func(der []byte) string {
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
 	authority := view.Authority()
 	text := encode(authority.CACert)
 	if authority.Other != nil {

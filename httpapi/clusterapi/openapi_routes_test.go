@@ -99,6 +99,8 @@ var operations = []operation{
 	{"GET /ceph-pools", admin, 200, nil, object{"ceph_pools": []clusterapi.CephPool{}}, "List the Ceph pools", "#ceph-pools"},
 	{"POST /ceph-pools", admin, 201, poolRequest, poolBody, "Register a Ceph pool", "#ceph-pools"},
 	{"GET /ceph-pools/{pool}", admin, 200, nil, poolBody, "Show a Ceph pool", "#ceph-pools"},
+	{"GET /ceph-pools/{pool}/space", admin, 200, nil, object{"space": clusterapi.Space{}}, "Measure a Ceph pool", "#free-space"},
+	{"GET /shared-dir/space", admin, 200, nil, object{"space": clusterapi.Space{}}, "Measure the shared directory", "#free-space"},
 	{"PATCH /ceph-pools/{pool}", admin, 200, poolRequest, poolBody, "Change a Ceph pool", "#ceph-pools"},
 	{"DELETE /ceph-pools/{pool}", admin, 204, nil, nil, "Remove a Ceph pool", "#ceph-pools"},
 	{"POST /ceph-pools/{pool}/nodes/{node}/unfence", admin, 204, nil, nil, "Lift a node's fence", "../operations/ceph.md#lift-a-fence-by-hand"},

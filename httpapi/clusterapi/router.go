@@ -16,6 +16,8 @@ import (
 const Path = "/cluster/v1"
 
 // Config is what the service needs; all of it must be set.
+//
+// tidy: each field is a separate dependency, and released fields cannot move into parts.
 type Config struct {
 	Backend  rest.Backend
 	Verifier rest.Verifier
@@ -38,6 +40,7 @@ type Config struct {
 
 	Repositories BackupRepositories // nil: backup targets cannot be added
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
+	Space        SpaceReader        // nil: shared storage cannot be measured
 
 	Loads  LoadReader    // nil: the list of instances has no usage
 	Prober Prober        // nil: an incident begins when gossip reports a node as down
@@ -190,6 +193,8 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
 		r.Post("/confirm-restore", handle(s.confirmRestore))
 		s.cephRoutes(r)
+		r.Get("/ceph-pools/{pool}/space", handle(s.cephPoolSpace))
+		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))

@@ -28,6 +28,9 @@ func (m *Monitor) check(ctx context.Context, prepared bool) (string, error) {
 	if err == nil && !prepared {
 		err = m.watch(ctx, m.cfg.Store.PrepareShare)
 	}
+	if err == nil {
+		err = m.watch(ctx, m.measure)
+	}
 	if err == nil && view.SharedDirID() == "" && view.AllKnow(cluster.SharedDirCommands) {
 		err = m.record(ctx, view, id)
 	}

@@ -62,6 +62,7 @@ type Monitor struct {
 
 	mu     sync.Mutex
 	status Status
+	space  *space // nil: not known
 }
 
 // New returns a Monitor. The caller calls Run.

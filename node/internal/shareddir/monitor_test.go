@@ -149,3 +149,19 @@ func TestMonitor_NamesADirectoryThatHangs(t *testing.T) {
 	must(t, release.Close())
 	running.await("")
 }
+
+// The size of an empty mount point would be that of the host's own disk.
+func TestMonitor_MeasuresOnlyAUsableDirectory(t *testing.T) {
+	dir := t.TempDir()
+	n := start(t, resttest.NewCloud(t), dir)
+	n.await("")
+	if used, free, ok := n.Space(); !ok || used <= 0 || free <= 0 {
+		t.Errorf("%d bytes are used and %d free; measured: %v", used, free, ok)
+	}
+	must(t, os.Rename(dir, filepath.Join(t.TempDir(), "unmounted")))
+	must(t, os.Mkdir(dir, 0o755))
+	n.await("mounted")
+	if _, _, ok := n.Space(); ok {
+		t.Error("an empty mount point was measured")
+	}
+}

@@ -1,9 +1,13 @@
 import { Link } from "react-router";
+import { cluster } from "../../api/client";
+import { poll, useGet } from "../../api/query";
+import type { Schemas } from "../../api/schemas";
 import { Badge, Loaded, Meter, Section, Table } from "../../components";
 import { byName, together } from "../../components/objects";
-import { bytes, count, GiB, nameOf, printable } from "../../format";
+import { bytes, count, GiB, messageOf, nameOf, printable } from "../../format";
 import { hostPath, useHosts, type Host } from "../hosts/nodes";
 import {
+  poolsUrl,
   storageLabel,
   totalGiB,
   useAllTypes,
@@ -33,16 +37,27 @@ function Reach({ hosts, all }: { hosts: number; all: number }) {
   );
 }
 
-function HostDisks({ hosts }: { hosts: Host[] }) {
+/** Shows how full a Ceph pool or the shared directory is, or why that is not known. */
+function Space({ storage }: { storage: string }) {
+  const path = storage === "shared" ? `${cluster}/shared-dir` : `${poolsUrl}/${encodeURIComponent(storage)}`;
+  const { data, error } = useGet<{ space: Schemas["Space"] }>(`${path}/space`, { every: poll.slow });
+  if (error) return <span className="muted">{messageOf(error)}</span>;
+  if (!data) return <span className="muted">Measuring…</span>;
+  const { used_bytes: used, free_bytes: free } = data.space;
+  return <Meter label="" used={used} limit={used + free} format={bytes} />;
+}
+
+function Allocation({ hosts }: { hosts: Host[] }) {
   const sum = (of: (host: Host) => number) => hosts.reduce((total, host) => total + of(host), 0);
+  return <Meter label="" used={sum(allocated)} limit={sum(capacity)} format={size} />;
+}
+
+function HostDisks({ hosts }: { hosts: Host[] }) {
   return (
     <Section
       title="Local disks"
       description="Servers' own disks, local volumes, snapshots and replicas count with their full size."
     >
-      <div className="panel">
-        <Meter label="Allocated on all hosts" used={sum(allocated)} limit={sum(capacity)} format={size} />
-      </div>
       <Table
         label="Local disks"
         rows={byName(hosts)}
@@ -61,7 +76,7 @@ function HostDisks({ hosts }: { hosts: Host[] }) {
           {
             title: "Allocated",
             sort: (host) => allocated(host) / (capacity(host) || 1),
-            cell: (host) => <Meter label="" used={allocated(host)} limit={capacity(host)} format={size} />,
+            cell: (host) => <Allocation hosts={[host]} />,
           },
           {
             title: "Free",
@@ -92,7 +107,7 @@ export function Capacity() {
           <>
             <Section
               title="Storage for volumes"
-              description="The free space of the shared directory and of Ceph is known only to those systems."
+              description="Local disks show what is allocated. Other storage shows what is written, also by others."
             >
               <Table
                 label="Storage for volumes"
@@ -121,8 +136,23 @@ export function Capacity() {
                         <Reach hosts={row.hosts} all={hosts.length} />
                       ),
                   },
+                  {
+                    title: "Space",
+                    sort: false,
+                    cell: (row) =>
+                      row.id === "local" ? (
+                        <Allocation hosts={hosts} />
+                      ) : (
+                        !unused(row) && <Space storage={row.id} />
+                      ),
+                  },
                   { title: "Volumes", numeric: true, optional: true, cell: (row) => row.volumes.length },
-                  { title: "Their size", numeric: true, cell: (row) => size(totalGiB(row.volumes)) },
+                  {
+                    title: "Their size",
+                    numeric: true,
+                    optional: true,
+                    cell: (row) => size(totalGiB(row.volumes)),
+                  },
                 ]}
               />
             </Section>
