@@ -191,7 +191,7 @@ suite(
       const snapshot = await findByName(api, "/volume/v3/snapshots", "monday");
       assert.deepEqual([restored.snapshot_id, restored.size], [snapshot.id, 2]);
       await act(page, "monday", "Delete");
-      await page.getByText("This project has no snapshots.").waitFor();
+      await page.getByText("No volume has a snapshot.").waitFor();
 
       await navigate(page, "Volumes");
       await act(page, "data", "Detach");
