@@ -20,6 +20,9 @@ const (
 // shortestID keeps a short word such as "db" from matching the IDs that begin with it.
 const shortestID = 4
 
+// longestAddress is more than the length of any IP or MAC address.
+const longestAddress = 64
+
 // searchText is what a user looks for, in lower case.
 type searchText string
 
@@ -29,7 +32,7 @@ func newSearchText(typed string) searchText {
 
 // mayBeAddress reports whether the text can be the start of an IP or MAC address.
 func (t searchText) mayBeAddress() bool {
-	return strings.ContainsAny(string(t), ".:") && strings.Trim(string(t), "0123456789abcdef.:/") == ""
+	return len(t) <= longestAddress && strings.ContainsAny(string(t), ".:") && strings.Trim(string(t), "0123456789abcdef.:/") == ""
 }
 
 func (t searchText) rankStart(s string) rank {

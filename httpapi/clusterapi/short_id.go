@@ -16,9 +16,10 @@ func IsShortID(text string) bool {
 	return len(text) >= ShortIDLength && strings.Trim(strings.ToLower(text), "0123456789abcdef-") == ""
 }
 
-// HasShortID reports whether text is a short form of id.
+// HasShortID reports whether text is a short form of id. Callers ask for every record, so it does not
+// read a text that is too long to match.
 func HasShortID(id, text string) bool {
-	return IsShortID(text) && strings.HasPrefix(id, strings.ToLower(text))
+	return len(text) <= len(id) && IsShortID(text) && strings.HasPrefix(id, strings.ToLower(text))
 }
 
 // withShortID returns the records for which text is a short ID. id returns "" for a record that the

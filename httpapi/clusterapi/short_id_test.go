@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // A short ID finds a server only for those who see it, and only with enough characters.
@@ -18,5 +19,18 @@ func TestShortIDs_AreOnlyForThoseWhoSeeTheObject(t *testing.T) {
 				t.Errorf("%s gets %d %s for the server %s", token, status, body, short)
 			}
 		}
+	}
+}
+
+// A request's text is compared with every record of the cluster, so a long one is not even copied.
+func TestHasShortID_DoesNotReadALongText(t *testing.T) {
+	long := webID + strings.Repeat("A", 1<<20)
+	copies := testing.AllocsPerRun(100, func() {
+		if clusterapi.HasShortID(webID, long) {
+			t.Error("a text that is longer than the ID matches it")
+		}
+	})
+	if copies > 0 {
+		t.Errorf("each comparison makes %v copies", copies)
 	}
 }
