@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"os"
 	"strings"
@@ -207,7 +206,7 @@ func newLogoutCommand() *cobra.Command {
 				err = os.Remove(path)
 			}
 			switch {
-			case errors.Is(err, fs.ErrNotExist):
+			case isNoLoginFile(err):
 				printLine(cmd.ErrOrStderr(), "You are not logged in.")
 				return nil
 			case err != nil:

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -33,6 +34,12 @@ func loginPath() (string, error) {
 	return filepath.Join(dir, "kilonova", "login.json"), err
 }
 
+// isNoLoginFile reports whether an error says that the file does not exist. That includes a home that
+// is no directory, such as the /dev/null of service accounts.
+func isNoLoginFile(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
 // readLogin returns the zero value if nobody has logged in.
 func readLogin() (s savedLogin, _ error) {
 	path, err := loginPath()
@@ -40,7 +47,7 @@ func readLogin() (s savedLogin, _ error) {
 		return s, nil // Without a home directory, nothing can have been saved.
 	}
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+	if isNoLoginFile(err) || errors.Is(err, fs.ErrPermission) {
 		return s, nil
 	}
 	if err == nil {

@@ -107,6 +107,25 @@ func TestCLI_Login(t *testing.T) {
 	}
 }
 
+// A service account's home is /dev/null. Its scripts go on to their other credentials.
+func TestReadLogin_FindsNoneInAHomeThatIsNoDirectory(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", "")
+	t.Setenv("HOME", os.DevNull)
+	if s, err := readLogin(); err != nil || s.Token != "" {
+		t.Errorf("got %+v, %v", s, err)
+	}
+	c := &cli{t: t}
+	c.contains(c.notes("logout"), "You are not logged in.")
+}
+
+// Alice is no administrator, and no node has a shared directory.
+func TestCLI_WarnsAMemberOfAVolumeThatNoNodeCanHold(t *testing.T) {
+	c := startNode(t)
+	c.must("login %s", c.addAlice())
+	c.contains(c.notes("volume create usable --size 1")+c.notes("volume create nowhere --size 1 --type shared"),
+		"Created volume usable.\nWarning: no node has storage for the type shared")
+}
+
 func TestCLI_VersionNeedsNoCluster(t *testing.T) {
 	c := &cli{t: t}
 	c.contains(c.must("version")+c.must("version -o yaml"), "kilonova devel (go", "version: devel\n")

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/url"
+	"slices"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 var volumeResource = resource[volumes.Volume]{
@@ -56,11 +58,15 @@ func (c *cloud) volume() (*gophercloud.ServiceClient, error) {
 	return s, noService("volume", err)
 }
 
-// warnOfUnusableType warns if no node can hold volumes of a type. Only administrators may ask that.
+// warnOfUnusableType warns if no node can hold volumes of a type. It is silent if it cannot find that out.
 func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
-	var pools []struct{}
-	path := "scheduler-stats/get_pools?volume_type=" + url.QueryEscape(name)
-	if c.isAdmin() && service(c.volume).call(ctx, http.MethodGet, path, nil, "pools", &pools) == nil && len(pools) == 0 {
+	var options clusterapi.ServerOptions
+	if l, err := c.cluster(); err != nil || l.get(ctx, "/server-options", &options) != nil || len(options.UnreachableVolumeTypes) == 0 {
+		return
+	}
+	var volumeType struct{ ID string }
+	err := service(c.volume).call(ctx, http.MethodGet, "types"+segment(name), nil, "volume_type", &volumeType)
+	if err == nil && slices.Contains(options.UnreachableVolumeTypes, volumeType.ID) {
 		c.note("Warning: no node has storage for the type %s, so the volume cannot be attached yet. "+
 			"A shared type needs nodes with --shared-dir.", name)
 	}
