@@ -60,6 +60,7 @@ func (instanceTables) commands() []commandDef {
 		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend),
 		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize),
 		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize),
+		op(KindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels),
 		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium),
 		op(KindDeclineMedium, "DeclineMedium", instanceState.declineMedium),
 		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance),

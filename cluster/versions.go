@@ -260,6 +260,9 @@ const (
 	// outdated copy.
 	ReplicaSwapCommands uint32 = 15
 
+	// VolumeImportCommands gates imports of disks into volumes, and changes of a server's device models.
+	VolumeImportCommands uint32 = 15
+
 	// ReplicaChangeCommands gates keeping a replica in sync through suspends, images and changes of
 	// volumes.
 	ReplicaChangeCommands uint32 = 15

@@ -47,6 +47,7 @@ type Volume struct {
 
 	Restore string        `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
 	Group   VolumeGroupID `json:"group,omitempty"`   // see VolumeGroupCommands
+	Import  *VolumeImport `json:"import,omitempty"`  // see VolumeImportCommands
 }
 
 // VolumeFile locates a volume's data, and always refers to the newest version. A copy that is being
@@ -198,7 +199,7 @@ func (v *Volume) AttachmentTo(id InstanceID) (*Attachment, bool) {
 	return &v.Attachments[i], true
 }
 
-// Clone returns a copy that may be changed. Source, Upload, Transfer, Retype and Secret are shared: replace them, never write into them.
+// Clone returns a copy that may be changed. Source, Upload, Transfer, Retype, Import and Secret are shared: replace them, never write into them.
 func (v *Volume) Clone() *Volume {
 	c := *v
 	c.Metadata, c.ImageMetadata = maps.Clone(v.Metadata), maps.Clone(v.ImageMetadata)
@@ -232,6 +233,8 @@ func (v *Volume) flow() VolumeStatus {
 		return VolumeInUse
 	case v.File.Node != "" && v.File.SizeGiB == 0:
 		return VolumeCreating
+	case v.Importing():
+		return VolumeImporting
 	case v.Transfer != nil:
 		return VolumeOffered
 	}

@@ -49,7 +49,7 @@ func (s volumeState) makeVolume(asked *Volume) (*Volume, *Error) {
 	v.Traits.ReadOnly, v.Traits.ModeSaid = false, false
 	v.Generation, v.Revision = 1, s.t.meta.Index
 	v.Attachments, v.Upload, v.Transfer, v.Fault, v.Times = nil, nil, nil, "", VolumeTimes{Created: s.t.meta.Time}
-	v.Retype, v.MigrationStatus, v.Restore = nil, "", ""
+	v.Retype, v.MigrationStatus, v.Restore, v.Import = nil, "", "", nil
 	if err := s.checkVolumeFits(v, v.File.Node); err != nil {
 		return nil, err
 	}
@@ -170,6 +170,9 @@ func (s volumeState) resetVolume(v *Volume, to VolumeStatus) *Error {
 	}
 	if v.File.Remove {
 		return invalidVolume("Volume %s is being deleted by its node.", v.ID)
+	}
+	if v.Importing() && to != VolumeError {
+		return invalidVolume("Volume %s has only a part of its data. Finish its import, or delete it.", v.ID)
 	}
 	if v.Unrestored() && to != VolumeError {
 		return invalidVolume("Volume %s has no data. Restore a backup to it, or delete it.", v.ID)

@@ -3,7 +3,7 @@ package cluster
 import "slices"
 
 // deletable are the statuses in which Cinder deletes a volume.
-var deletable = []VolumeStatus{VolumeAvailable, VolumeError, VolumeErrorDeleting, VolumeErrorExtending, VolumeErrorRestoring, VolumeDeleting}
+var deletable = []VolumeStatus{VolumeAvailable, VolumeError, VolumeErrorDeleting, VolumeErrorExtending, VolumeErrorRestoring, VolumeDeleting, VolumeImporting}
 
 func (s volumeState) deleteVolume(o *DeleteVolume) ([]string, *Error) {
 	v, ok := s.t.volumes.Get(o.ID)

@@ -101,7 +101,7 @@ func (t *tables) atRest(v *Volume) bool {
 
 // unread is atRest for a file that may still have to grow: that is done where it goes.
 func (t *tables) unread(v *Volume) bool {
-	return v.File.SizeGiB > 0 && v.Upload == nil && !v.File.Remove && !t.isCopied(v.ID, "")
+	return v.File.SizeGiB > 0 && v.Upload == nil && !v.Importing() && !v.File.Remove && !t.isCopied(v.ID, "")
 }
 
 // written tells whether a guest on the node of a volume's file may write to it, as far as anybody can know.

@@ -11,6 +11,7 @@ const (
 	KindAttachVolume         Kind = 104
 	KindDetachVolume         Kind = 105
 	KindUpdateAttachment     Kind = 106
+	KindImportVolume         Kind = 124
 	KindUploadVolume         Kind = 107
 	KindCreateVolumeSnapshot Kind = 108
 	KindUpdateVolumeSnapshot Kind = 109
@@ -66,6 +67,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindAttachVolume, "AttachVolume", volumeState.attachVolume),
 		op(KindDetachVolume, "DetachVolume", volumeState.detachVolume),
 		op(KindUpdateAttachment, "UpdateAttachment", volumeState.updateAttachment),
+		op(KindImportVolume, "ImportVolume", volumeState.importVolume),
 		op(KindUploadVolume, "UploadVolume", volumeState.uploadVolume),
 		op(KindCreateVolumeSnapshot, "CreateVolumeSnapshot", volumeState.createSnapshot),
 		op(KindUpdateVolumeSnapshot, "UpdateVolumeSnapshot", volumeState.updateSnapshot),

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/compute"
@@ -25,6 +26,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/volume"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/guestio"
+	"github.com/kilonova/kilonova/node/internal/imports"
 	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/placement"
@@ -78,7 +80,10 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg := n.clusterConfig(tokens)
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
-	clusterCfg.Recoverer, clusterCfg.Guests = rescue, s.guests
+	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.client, Path: func(v *cluster.Volume) (string, error) {
+		return n.host.volumes.CopyPath(v, cluster.ReplicaVolume{Place: v.File.Place})
+	}}
+	clusterCfg.Recoverer, clusterCfg.Guests, clusterCfg.Volumes = rescue, s.guests, importer
 	s.usage = n.newUsageRecorder()
 	s.after.begin(s.usage.Run)
 	reader, loads := usage.NewReader(s.usage, n.members), usage.NewGuestSurvey(s.usage, n.members)
@@ -89,7 +94,7 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Log: n.cfg.Log,
+		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

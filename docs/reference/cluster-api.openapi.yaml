@@ -1170,6 +1170,68 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List servers with their load and protection
       x-access: reader
+  /instances/{instance}/devices:
+    get:
+      operationId: getInstancesByInstanceDevices
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    $ref: '#/components/schemas/Devices'
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the models of a server's devices
+      x-access: reader
+    put:
+      operationId: putInstancesByInstanceDevices
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                devices:
+                  $ref: '#/components/schemas/Devices'
+              required:
+                - devices
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    $ref: '#/components/schemas/Devices'
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Change the models of a stopped server's devices
+      x-access: member
   /instances/{instance}/exec:
     post:
       externalDocs:
@@ -2108,6 +2170,71 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Remove a user's second factor
       x-access: administrator
+  /volumes/{volume}/import:
+    put:
+      externalDocs:
+        url: cluster-api.md#imports
+      operationId: putVolumesByVolumeImport
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: volume
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                import:
+                  $ref: '#/components/schemas/VolumeImport'
+              required:
+                - import
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  import:
+                    $ref: '#/components/schemas/VolumeImport'
+                required:
+                  - import
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Begin, continue or end the import of a disk into a volume
+      x-access: member
+  /volumes/{volume}/import/data:
+    put:
+      externalDocs:
+        url: cluster-api.md#imports
+      operationId: putVolumesByVolumeImportData
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: volume
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/octet-stream:
+            schema:
+              format: binary
+              type: string
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Write data of an imported disk
+      x-access: member
   /webhooks:
     get:
       externalDocs:
@@ -2795,6 +2922,15 @@ components:
       required:
         - at
         - considered
+      type: object
+    Devices:
+      properties:
+        disk_bus:
+          type: string
+        nic_model:
+          type: string
+        scsi_model:
+          type: string
       type: object
     Drain:
       properties:
@@ -4103,6 +4239,22 @@ components:
         - step
         - times
         - series
+      type: object
+    VolumeImport:
+      properties:
+        beside:
+          type: string
+        done:
+          type: boolean
+        source:
+          type: string
+        written:
+          format: int64
+          type: integer
+      required:
+        - source
+        - written
+        - done
       type: object
     Webhook:
       properties:

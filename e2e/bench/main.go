@@ -179,6 +179,7 @@ func measurements() []measurement {
 		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
 		{"replica/writes", "writes with a replica, compared with QEMU's own mirror", measureReplicaWrites},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
+		{"import", "imports of disks, compared with qemu-img", measureImport},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},

@@ -86,7 +86,11 @@ func (h *History) all() ([]ClientOp, error) {
 func tally(clientOps []ClientOp) map[string]int {
 	count := map[string]int{}
 	for _, d := range clientOps {
-		count[d.Kind+" "+string(d.Outcome)]++
+		kind := d.Kind
+		if kind == kindAct && (d.Value == "snapshot" || d.Value == "rollback") {
+			kind = d.Value
+		}
+		count[kind+" "+string(d.Outcome)]++
 	}
 	return count
 }

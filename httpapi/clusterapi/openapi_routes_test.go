@@ -132,6 +132,13 @@ var operations = []operation{
 	{"DELETE /backup-schedules/{schedule}", member, 204, nil, nil, "Delete a backup schedule", ""},
 	{"POST /backup-schedules/{schedule}/run", member, 202, nil, scheduleBody, "Run a backup schedule at once", ""},
 
+	{"PUT /volumes/{volume}/import", member, 200, object{"import": clusterapi.VolumeImport{}}, object{"import": clusterapi.VolumeImport{}},
+		"Begin, continue or end the import of a disk into a volume", "#imports"},
+	{"PUT /volumes/{volume}/import/data", member, 204, mediaType("application/octet-stream"), nil, "Write data of an imported disk", "#imports"},
+	{"GET /instances/{instance}/devices", reader, 200, nil, object{"devices": clusterapi.Devices{}}, "Show the models of a server's devices", ""},
+	{"PUT /instances/{instance}/devices", member, 200, object{"devices": clusterapi.Devices{}}, object{"devices": clusterapi.Devices{}},
+		"Change the models of a stopped server's devices", ""},
+
 	{"GET /server-snapshots?server&project_id&all_projects", reader, 200, nil, object{"server_snapshots": []clusterapi.ServerSnapshot{}},
 		"List snapshots of servers", "#server-snapshots"},
 	{"POST /server-snapshots", member, 202, object{"server_snapshot": clusterapi.NewServerSnapshot{}}, snapshotBody,

@@ -179,7 +179,9 @@ func (e *exchanges) do(request, body string) {
 	method, path, _ := strings.Cut(request, " ")
 	newRequest := func() *http.Request {
 		req := httptest.NewRequest(method, "http://node"+clusterapi.Path+path, strings.NewReader(body))
-		req.Header.Set("Content-Type", "application/json")
+		if req.Header.Set("Content-Type", "application/json"); strings.HasSuffix(path, "/import/data") {
+			req.Header.Set("Content-Type", "application/octet-stream")
+		}
 		return req
 	}
 	in := described(newRequest())
@@ -228,6 +230,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.instance("i2", e.Node.ID, &cluster.Explanation{Node: e.Node.ID})
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
+	e.exchangeImports()
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("GET /server-options", "")
 	e.do("POST /webhooks", `{"webhook":{"name":"chat","url":"https://example.org/x","headers":{"X-A":"b"}}}`)

@@ -39,6 +39,7 @@ type Config struct {
 	Addresses AddressChecker // nil: a virtual API address is not checked against this node's subnet
 
 	Repositories BackupRepositories // nil: backup targets cannot be added
+	Volumes      VolumeWriter       // for the data of imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 	Space        SpaceReader        // nil: shared storage cannot be measured
 
@@ -172,6 +173,9 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/incidents", s.scoped(s.listIncidents))
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)
+		s.volumeImportRoutes(r)
+		r.Get("/instances/{instance}/devices", s.forBackups(http.StatusOK, (*backupCall).showDevices))
+		r.Put("/instances/{instance}/devices", s.forBackups(http.StatusOK, (*backupCall).changeDevices))
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))

@@ -37,6 +37,7 @@ func Router(s Services) http.Handler {
 	h.recoveryRoutes(r)
 	h.moveRoutes(r)
 	h.replicaRoutes(r)
+	h.importRoutes(r)
 	h.usageRoutes(r)
 	return r
 }

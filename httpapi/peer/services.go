@@ -22,6 +22,7 @@ type Services struct {
 	Disks      DiskSource
 	Landings   MigrationReceiver
 	Replicas   Replicas
+	Imports    Imports
 	Survivor   Survivor
 	Usage      UsageStore
 	GuestLoads GuestLoadStore

@@ -35,6 +35,7 @@ type auditTrail struct {
 	userName string
 	verb     string // the action that the body names
 	forced   bool   // see AuditRead
+	skipped  bool   // see SkipAudit
 
 	proposed bool
 	stored   bool // a command stored an event
@@ -56,6 +57,9 @@ func ClaimedUser(r *http.Request) string { return exchangeOf(r).audit.userName }
 
 // AuditRead has a GET request recorded and logged like a write.
 func AuditRead(r *http.Request) { exchangeOf(r).audit.forced = true }
+
+// SkipAudit has a request make an event only if it fails. It is for the many steps of a transfer.
+func SkipAudit(r *http.Request) { exchangeOf(r).audit.skipped = true }
 
 // Propose is Backend.Propose for code that has only the context of a request. The command carries
 // the request's event. It must be called from the goroutine that serves the request.
@@ -100,7 +104,7 @@ func UndoAudit(r *http.Request, id string) *cluster.Audit {
 // auditFor returns the audit record that a command of the request should carry, or nil.
 func (x *exchange) auditFor(op cluster.Op) *cluster.Audit {
 	t := &x.audit
-	if t.auditor == nil || t.stored && op.Kind() != t.kind {
+	if t.auditor == nil || t.skipped || t.stored && op.Kind() != t.kind {
 		return nil
 	}
 	a := x.describe()
@@ -212,7 +216,7 @@ func (x *exchange) finishAudit(status int) {
 	t, failed := &x.audit, status >= http.StatusBadRequest
 	anonymous := x.caller == nil && !t.local
 	switch {
-	case t.auditor == nil, t.stored && t.failed == failed, x.shed, !x.writes():
+	case t.auditor == nil, t.stored && t.failed == failed, t.skipped && !failed, x.shed, !x.writes():
 		return
 	case anonymous && t.userName == "", status == http.StatusMethodNotAllowed:
 		return

@@ -80,6 +80,7 @@ var actionRenames = map[string]string{
 	"server.add_remote_console":       "server.create_console",
 	"server.remove_migration":         "server.abort_migration",
 	"server.remove_server_password":   "server.clear_password",
+	"volume.data":                     "volume.import",
 	"image.file":                      "image.upload",
 	"aggregate.add_image":             "aggregate.cache_images",
 	"project.remove_quota":            "project.reset_quota",

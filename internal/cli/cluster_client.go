@@ -107,8 +107,10 @@ func (l *clusterClient) send(ctx context.Context, method, path string, in, out a
 // open sends a request and returns a successful response, whose body the caller reads and closes.
 // It suits streams. If the token has expired, it logs in again.
 func (l *clusterClient) open(ctx context.Context, method, path string, in any, headers ...string) (*http.Response, error) {
-	var body []byte
-	if in != nil {
+	body, raw := in.(rawBody)
+	if raw {
+		headers = append([]string{"Content-Type", "application/octet-stream"}, headers...)
+	} else if in != nil {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
 			return nil, err
@@ -144,6 +146,9 @@ func (l *clusterClient) open(ctx context.Context, method, path string, in any, h
 		}
 	}
 }
+
+// rawBody is a request's body that is sent as it is, instead of as JSON.
+type rawBody []byte
 
 const tokenHeader = "X-Auth-Token"
 

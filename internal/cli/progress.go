@@ -36,10 +36,15 @@ func newProgress(to io.Writer, label string, total int64) *progress {
 
 // Write counts.
 func (p *progress) Write(b []byte) (int, error) {
-	p.done += int64(len(b))
+	p.add(int64(len(b)))
+	return len(b), nil
+}
+
+func (p *progress) add(bytes int64) {
+	p.done += bytes
 	if p.bar != nil {
-		_ = p.bar.Add(len(b)) // a terminal that is gone does not end the transfer
-		return len(b), nil
+		_ = p.bar.Add64(bytes) // a terminal that is gone does not end the transfer
+		return
 	}
 	if now := p.now(); p.done == p.total || now.Sub(p.said) >= sayEvery {
 		p.said = now
@@ -49,7 +54,6 @@ func (p *progress) Write(b []byte) (int, error) {
 			fmt.Fprintf(p.to, "%s: %s of %s\n", p.label, bytesSize(p.done), bytesSize(p.total))
 		}
 	}
-	return len(b), nil
 }
 
 // close leaves the terminal on a line of its own.

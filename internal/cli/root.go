@@ -27,7 +27,7 @@ On another machine:   kilonova login 192.0.2.11`,
 	}
 	root.AddGroup(&cobra.Group{ID: "cloud", Title: "Cloud Commands:"}, &cobra.Group{ID: "node", Title: "Administration Commands:"})
 	for _, cmd := range []*cobra.Command{
-		newServerCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
+		newServerCommand(), newImportCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
 		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(), newPortCommand(),
 		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(), newLoadBalancerCommand(),
 	} {

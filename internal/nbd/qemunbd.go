@@ -60,6 +60,9 @@ func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error
 
 	p := &qemuNBD{exited: make(chan struct{}), cmd: exec.Command(program, "--read-only", "--socket="+socket)}
 	options := "driver=" + driver + "," + disk.FileOptions(s.Path)
+	if s.Length > 0 {
+		options = fmt.Sprintf("driver=%s,file.driver=raw,file.offset=%d,file.size=%d,file.%s", driver, s.Offset, (s.Length+511)&^511, disk.FileOptions(s.Path))
+	}
 	if len(s.Secret) > 0 {
 		secret, err := secretFile(s.Secret)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -22,7 +23,9 @@ type Source struct {
 	// must not contain a key. The backing file of a qcow2 image is read, too.
 	Path string
 
-	Format string // "raw" or "qcow2"; it is never probed
+	Offset, Length int64 // if Length is not 0, the image is this part of the file
+
+	Format string // "raw", "qcow2", "vmdk", "vdi", "vpc" or "vhdx"; it is never probed
 	Secret []byte // the passphrase if the disk is a LUKS container; Format is then "raw" or "luks"
 }
 
@@ -60,7 +63,7 @@ func (d *Disk) open(ctx context.Context, s Source) (err error) {
 		if d.initial, err = d.file.Stat(); err != nil {
 			return err
 		}
-		if driver == "raw" && d.initial.Mode().IsRegular() {
+		if driver == "raw" && s.Length == 0 && d.initial.Mode().IsRegular() {
 			d.reader, d.Size = d.file, d.initial.Size()
 			d.Data, err = fileExtents(ctx, d.file, d.Size)
 			return err
@@ -84,7 +87,7 @@ func (s Source) driver() (string, error) {
 		return "luks", nil
 	case len(s.Secret) > 0:
 		return "", fmt.Errorf("a disk in format %q cannot have a passphrase", s.Format)
-	case s.Format != "raw" && s.Format != "qcow2":
+	case !slices.Contains([]string{"raw", "qcow2", "vmdk", "vdi", "vpc", "vhdx"}, s.Format):
 		return "", fmt.Errorf("format %q is not supported without a passphrase", s.Format)
 	}
 	return s.Format, nil

@@ -23,6 +23,13 @@ var decoders = map[string]string{
 	"internal/backup/repository.ref.UnmarshalText": "FuzzDecodeRecords",
 	"internal/backup/repository.sealer.unseal":     "FuzzUnsealObject",
 
+	"internal/vmimport.parseOVF":     "FuzzDescriptors",
+	"internal/vmimport.parseProxmox": "FuzzDescriptors",
+	"internal/vmimport.parseLibvirt": "FuzzDescriptors",
+	"internal/vmimport.parseXML":     "FuzzDescriptors",
+	"internal/vmimport.ParseVMDK":    "FuzzDescriptors",
+	"internal/vmimport.inspect":      "it only calls virt/image.Inspect",
+
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
 	"httpapi/compute.optionalText.UnmarshalJSON":  "as flexText",

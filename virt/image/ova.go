@@ -47,6 +47,10 @@ func hasOVF(r *io.SectionReader) bool {
 	return false
 }
 
+// ListOVA returns the files of an OVA by their cleaned names. It refuses links, and paths that lead
+// outside the archive.
+func ListOVA(ova *io.SectionReader) (map[string]*io.SectionReader, error) { return listOVA(ova) }
+
 // listOVA returns the files of an OVA.
 func listOVA(ova *io.SectionReader) (ovaFiles, error) {
 	r := io.NewSectionReader(ova, 0, ova.Size())

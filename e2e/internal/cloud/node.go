@@ -136,6 +136,13 @@ func (n *Node) PowerOn(ctx context.Context) error {
 	return n.StartDaemon()
 }
 
+// KilonovaOutside returns a command of the kilonova program that runs on this machine, as the administrator.
+func (n *Node) KilonovaOutside(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, n.binary(), args...)
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "OS_CLIENT_CONFIG_FILE=" + n.cloud.CloudsFile(), "OS_CLOUD=kilonova"}
+	return cmd
+}
+
 // Kilonova runs the kilonova program on the node's host and returns its output.
 func (n *Node) Kilonova(ctx context.Context, args ...string) (string, error) {
 	argv := append([]string{n.binary()}, args...)

@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+)
+
+// DeviceModels are the kinds of a guest's disk controller and NICs, under the values of the image
+// properties hw_disk_bus, hw_scsi_model and hw_vif_model.
+type DeviceModels struct {
+	DiskBus   string `json:"disk_bus,omitempty"`
+	SCSIModel string `json:"scsi_model,omitempty"`
+	NICModel  string `json:"nic_model,omitempty"`
+}
+
+// DeviceModels returns the models that the spec's disks and NICs have by default.
+func (s *Spec) DeviceModels() DeviceModels {
+	p := s.Boot.Properties
+	return DeviceModels{cmp.Or(p["hw_disk_bus"], BusVirtio), cmp.Or(p["hw_scsi_model"], VirtioSCSI), cmp.Or(p["hw_vif_model"], BusVirtio)}
+}
+
+// ChangeDeviceModels gives a stopped instance other devices. Empty fields stay as they are. A disk
+// bus applies to all disks, also to volumes that were attached with another one.
+type ChangeDeviceModels struct {
+	ID     InstanceID   `json:"id"`
+	Models DeviceModels `json:"models"`
+}
+
+// KindChangeDeviceModels is the kind of ChangeDeviceModels.
+const KindChangeDeviceModels Kind = 70
+
+// Kind implements Op.
+func (*ChangeDeviceModels) Kind() Kind { return KindChangeDeviceModels }
+
+var changeDevicesTransition = transition{action: "changeDevices", from: []VMState{VMStopped}, during: []TaskState{TaskNone}}
+
+func (s instanceState) changeDeviceModels(o *ChangeDeviceModels) ([]string, *Error) {
+	if !s.t.allKnow(VolumeImportCommands) {
+		return nil, Errorf(Conflict, "The devices of a server cannot be changed until all nodes are upgraded.")
+	}
+	old, err := s.permitted(o.ID, &changeDevicesTransition)
+	switch {
+	case err != nil:
+		return nil, err
+	case old.Op != nil || old.Mode.Restore != "":
+		return nil, Errorf(Conflict, "Instance %s is in another operation", o.ID)
+	case old.Spec.Boot.Layout == nil:
+		return nil, Errorf(Conflict, "The server was created before release 0.2.0, and its devices cannot be changed.")
+	}
+	in := old.Clone()
+	if err := in.Spec.setDeviceModels(o.Models); err != nil {
+		return nil, err
+	}
+	volumes := s.t.attachedDisks(in)
+	for i := range volumes {
+		if !volumes[i].CDROM && o.Models.DiskBus != "" {
+			volumes[i].Bus = ""
+		}
+	}
+	disks := arrangeDisks(listDisks(in, volumes), true)
+	if err := in.Spec.Boot.Layout.checkCapacity(disks); err != nil {
+		return nil, err
+	}
+	for _, v := range s.volume().volumesOf(in.ID) {
+		v = v.Clone()
+		if a, _ := v.AttachmentTo(in.ID); !a.CDROM && o.Models.DiskBus != "" {
+			a.Bus = ""
+			s.volume().saveVolume(v)
+		}
+	}
+	s.storeDiskNames(in, disks)
+	in.Generation++
+	s.saveInstance(in)
+	return []string{string(in.ID)}, nil
+}
+
+func (s *Spec) setDeviceModels(m DeviceModels) *Error {
+	old, properties := s.Boot.Layout, map[string]string{}
+	maps.Copy(properties, s.Boot.Properties)
+	if old.IDE { // The machine stays the same without its IDE disks.
+		properties["hw_machine_type"] = cmp.Or(properties["hw_machine_type"], "pc")
+	}
+	if m.SCSIModel != "" && SCSICapacityOf(m.SCSIModel).Disks == 0 {
+		return Errorf(Invalid, "The SCSI controller %.64q is not supported.", m.SCSIModel)
+	}
+	if m.DiskBus == BusIDE && !old.IDE {
+		return Errorf(Invalid, "The server's machine type has no IDE bus.")
+	}
+	if m.NICModel != "" {
+		if err := oneOf("The NIC model", m.NICModel, "virtio", "e1000", "e1000e", "ne2k_pci", "pcnet", "rtl8139", "vmxnet3"); err != nil {
+			return err
+		}
+	}
+	for name, value := range map[string]string{"hw_disk_bus": m.DiskBus, "hw_scsi_model": m.SCSIModel, "hw_vif_model": m.NICModel} {
+		if value != "" {
+			properties[name] = value
+		}
+	}
+	l, err := NewDiskLayout(properties)
+	if err != nil {
+		return Errorf(Invalid, "The disk bus %.64q is not supported.", m.DiskBus)
+	}
+	l.ISO, l.Drives = old.ISO, old.Drives
+	for _, d := range old.Local {
+		if m.DiskBus != "" && d.ID != ISODiskID {
+			d.Bus = ""
+		}
+		l.Local = append(l.Local, d)
+	}
+	s.Boot.Properties, s.Boot.Layout = properties, l
+	return nil
+}

@@ -1,0 +1,73 @@
+package cluster
+
+// VolumeImporting is the status of a volume that a client is filling. Cinder uses the word for a
+// volume that is being filled from an image.
+const VolumeImporting VolumeStatus = "downloading"
+
+// VolumeImport records how much of a disk a client has written into a volume.
+type VolumeImport struct {
+	Source  string `json:"source"`            // identifies the content; the client chooses it
+	Written int64  `json:"written,omitempty"` // the volume durably has all data below this offset
+	Done    bool   `json:"done,omitempty"`
+}
+
+// Importing reports whether a client may write to the volume. Nothing else uses or moves it meanwhile.
+func (v *Volume) Importing() bool { return v.Import != nil && !v.Import.Done }
+
+// ImportVolume begins the import into a new, empty volume on Node, or records its progress. It is
+// refused with Conflict if the volume's import has another source. Before the proposer sets Done,
+// the volume's node has to refuse further writes.
+type ImportVolume struct {
+	ID     VolumeID     `json:"id"`
+	Node   NodeID       `json:"node,omitempty"`
+	Import VolumeImport `json:"import"`
+}
+
+// Kind implements Op.
+func (*ImportVolume) Kind() Kind { return KindImportVolume }
+
+func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
+	old, ok := s.t.volumes.Get(o.ID)
+	switch {
+	case !s.t.allKnow(VolumeImportCommands):
+		return nil, Errorf(Conflict, "Disks cannot be imported until all nodes are upgraded.")
+	case !ok:
+		return nil, missingVolume(o.ID)
+	case o.Import.Source == "":
+		return nil, Errorf(Invalid, "An import needs a source.")
+	}
+	if err := firstOf(checkText("The source", o.Import.Source), checkAmount("The offset", o.Import.Written, 0, old.SizeGiB<<30)); err != nil {
+		return nil, err
+	}
+	v := old.Clone()
+	switch {
+	case old.Import == nil:
+		if err := s.checkImport(old, o); err != nil {
+			return nil, err
+		}
+		v.File.Node = o.Node
+		v.Generation++
+	case old.Import.Source != o.Import.Source:
+		return nil, Errorf(Conflict, "Volume %s holds the data of another source.", o.ID)
+	case old.Import.Done, !o.Import.Done && o.Import.Written <= old.Import.Written:
+		return []string{string(o.ID)}, nil
+	case old.Status != VolumeImporting:
+		return nil, invalidVolume("Volume %s cannot be written: its status is %s.", o.ID, old.Status)
+	}
+	v.Import = new(o.Import)
+	v.proceed()
+	s.saveVolume(v)
+	return []string{string(o.ID)}, nil
+}
+
+func (s volumeState) checkImport(v *Volume, o *ImportVolume) *Error {
+	switch {
+	case v.Status != VolumeAvailable || v.File.Node != "" || v.Source != nil || len(v.Attachments) > 0 || o.Import.Written != 0 || o.Import.Done:
+		return invalidVolume("An import needs a new, empty volume, and volume %s is not one.", v.ID)
+	case v.Backend().ClusterWide() || v.Traits.Encrypted:
+		return invalidVolume("An import needs a local volume without encryption. Change the type of volume %s afterwards.", v.ID)
+	case o.Node == "":
+		return Errorf(NoRoom, "No node can take a volume of %d GiB.", v.SizeGiB)
+	}
+	return s.checkVolumeFits(v, o.Node)
+}

@@ -1,0 +1,121 @@
+package clusterapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+const (
+	// MaxImportBytes is the largest body of a request that sends data to a volume.
+	MaxImportBytes = 32 << 20
+
+	importTimeout = 5 * time.Minute // for one such request
+)
+
+// VolumeWriter writes the data of imported disks into volumes on any node.
+type VolumeWriter interface {
+	// WriteVolume returns when a stream of frames is durable in the volume.
+	WriteVolume(ctx context.Context, v *cluster.Volume, stream io.Reader) error
+
+	// SealVolume returns when the volume's node refuses all further writes.
+	SealVolume(ctx context.Context, v *cluster.Volume) error
+}
+
+// VolumeImport is the progress of writing a disk into a volume, below the key "import".
+type VolumeImport struct {
+	Source  string `json:"source"`  // identifies the content; a later request must give the same
+	Written int64  `json:"written"` // all data below this offset has been sent and acknowledged
+	Done    bool   `json:"done"`
+
+	// Beside is a volume whose host the volume should share. Only the first request uses it.
+	Beside string `json:"beside,omitempty"`
+}
+
+func (s *server) volumeImportRoutes(r chi.Router) {
+	r.Put("/volumes/{volume}/import", s.forBackups(http.StatusOK, (*backupCall).updateImport))
+	r.Put("/volumes/{volume}/import/data", func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.
+		s.forBackups(http.StatusOK, (*backupCall).writeImport)(w, r)
+	})
+}
+
+func (c *backupCall) importedVolume() (*cluster.Volume, error) {
+	if !c.view.AllKnow(cluster.VolumeImportCommands) {
+		return nil, cluster.Errorf(cluster.Conflict, "Disks cannot be imported until all nodes are upgraded.")
+	}
+	return c.findVolume(rest.Param(c.r, "volume"))
+}
+
+// updateImport begins an import or records its progress, and returns the progress so far.
+func (c *backupCall) updateImport() (any, error) {
+	v, err := c.importedVolume()
+	if err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Import VolumeImport `json:"import"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req := body.Import
+	op := &cluster.ImportVolume{ID: v.ID, Import: cluster.VolumeImport{Source: req.Source, Written: req.Written, Done: req.Done}}
+	switch {
+	case v.Import == nil:
+		op.Node = c.importNode(v, req.Beside)
+	case v.Importing() && req.Done && req.Source == v.Import.Source:
+		if err := c.Volumes.SealVolume(c.r.Context(), v); err != nil {
+			return nil, err
+		}
+	case !req.Done:
+		rest.SkipAudit(c.r)
+	}
+	if _, err := c.change(op); err != nil {
+		return nil, err
+	}
+	v, ok := c.view.Volume(v.ID)
+	if !ok || v.Import == nil {
+		return nil, notFound("Volume", string(op.ID))
+	}
+	return map[string]VolumeImport{"import": {Source: v.Import.Source, Written: v.Import.Written, Done: v.Import.Done}}, nil
+}
+
+// importNode returns the host of the volume beside if it has room, or else the one with the most.
+func (c *backupCall) importNode(v *cluster.Volume, beside string) (best cluster.NodeID) {
+	neighbour, ok := c.view.Volume(cluster.VolumeID(beside))
+	members, most := c.Members.Members(), int64(-1)
+	for n := range c.view.Hypervisors() {
+		left := n.Capacity.Limit().DiskGiB - c.view.Allocated(n.ID).DiskGiB - v.SizeGiB
+		switch {
+		case left < 0 || !n.Host.Ready || !members[n.ID].Up || n.Service.Disabled || n.Service.Draining || v.Traits.Zone != "" && c.view.ZoneOf(n) != v.Traits.Zone:
+		case ok && neighbour.Project == v.Project && neighbour.File.Node == n.ID:
+			return n.ID
+		case left > most:
+			best, most = n.ID, left
+		}
+	}
+	return best
+}
+
+func (c *backupCall) writeImport() (any, error) {
+	v, err := c.importedVolume()
+	switch {
+	case err != nil:
+		return nil, err
+	case v.Status != cluster.VolumeImporting:
+		return nil, cluster.Errorf(cluster.Conflict, "Volume %s is not being imported: its status is %s.", v.ID, v.Status)
+	case c.r.ContentLength < 0 || c.r.ContentLength > MaxImportBytes:
+		return nil, cluster.Errorf(cluster.TooLarge, "The request needs a Content-Length of at most %d bytes.", MaxImportBytes)
+	}
+	rest.SkipAudit(c.r)
+	ctx, cancel := context.WithTimeout(c.r.Context(), importTimeout)
+	defer cancel()
+	return nil, c.Volumes.WriteVolume(ctx, v, c.r.Body)
+}

@@ -1,0 +1,65 @@
+package clusterapi_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+const importedVolume = "/volumes/0b000000-0000-4000-8000-000000000001/import"
+
+// WriteVolume implements clusterapi.VolumeWriter.
+func (a *api) WriteVolume(context.Context, *cluster.Volume, io.Reader) error { return nil }
+
+// SealVolume implements clusterapi.VolumeWriter.
+func (a *api) SealVolume(context.Context, *cluster.Volume) error { return nil }
+
+func (a *api) newImportedVolume() (created func()) {
+	const id = "0b000000-0000-4000-8000-000000000001"
+	in, _ := a.Local().Instance(webID)
+	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: id, Project: in.Project, User: in.User, SizeGiB: 1, Type: cluster.DefaultVolumeType}})
+	return func() {
+		v, _ := a.Local().Volume(id)
+		a.Must(&cluster.ReportVolumes{Node: a.Node.ID, Volumes: []cluster.VolumeReport{{ID: id, Generation: v.Generation, SizeGiB: 1}}})
+	}
+}
+
+func (e *exchanges) exchangeImports() {
+	created := e.newImportedVolume()
+	e.do("PUT "+importedVolume, `{"import":{"source":"s","written":0,"done":false}}`)
+	created()
+	e.do("PUT "+importedVolume+"/data", "data")
+	const id = "0c000000-0000-4000-8000-000000000001"
+	in, _ := e.Local().Instance("i2")
+	spec := in.Spec
+	spec.Boot.Layout, _ = cluster.NewDiskLayout(nil)
+	e.Must(&cluster.CreateInstances{Request: "req-1", Project: in.Project, User: in.User, Spec: spec,
+		Items: []cluster.NewInstance{{ID: id, Name: "imported", Hostname: "imported", Node: e.Node.ID, Explanation: &cluster.Explanation{Node: e.Node.ID}}}})
+	e.reportRunning(id)
+	e.do("GET /instances/"+id+"/devices", "")
+	e.Must(&cluster.SetPower{ID: id, Wanted: cluster.WantOff})
+	in, _ = e.Local().Instance(id)
+	e.Must(&cluster.ReportInstances{Node: in.Node, Reports: []cluster.InstanceReport{{ID: id, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerShutdown}}})
+	e.do("PUT /instances/"+id+"/devices", `{"devices":{"nic_model":"e1000"}}`)
+	e.Must(&cluster.DeleteVolume{ID: "0b000000-0000-4000-8000-000000000001"})
+}
+
+// A member of another project can neither write to a volume nor change a server's devices.
+func TestImports_AreHiddenFromOtherProjects(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	created := a.newImportedVolume()
+	const begin = `{"import":{"source":"s"}}`
+	if status, _, text := a.ask("PUT", importedVolume, "demo", begin); status != http.StatusOK {
+		t.Fatalf("its owner gets %d: %s", status, text)
+	}
+	created()
+	for path, body := range map[string]string{importedVolume: begin, importedVolume + "/data": "x", "/instances/" + webID + "/devices": `{"devices":{}}`} {
+		if status, _, text := a.ask("PUT", path, "other", body); status != http.StatusNotFound {
+			t.Errorf("%s: %d %s", path, status, text)
+		}
+	}
+}

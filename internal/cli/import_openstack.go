@@ -1,0 +1,250 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
+
+	"github.com/kilonova/kilonova/internal/vmimport"
+)
+
+// sourceServer reads a server of another OpenStack cloud. That gives out a disk only as an image, so
+// one is made there for each disk, and deleted again.
+type sourceServer struct {
+	*cloud
+	server     servers.Server
+	tempDir    string
+	machine    *vmimport.Machine
+	properties map[string]string // of its image or boot volume
+}
+
+// describeServers describes the servers of the login's project.
+func (c *cloud) describeServers(ctx context.Context, tempDir string) (all []*vmimport.Machine, err error) {
+	const embeddedFlavors = "2.47"
+	list := serverResource
+	list.service = func(c *cloud) (*gophercloud.ServiceClient, error) { return atVersion(c.compute, embeddedFlavors)() }
+	found, err := list.list(ctx, c, url.Values{})
+	if err != nil {
+		return nil, err
+	}
+	for _, server := range found {
+		s := &sourceServer{cloud: c, server: server, tempDir: tempDir, properties: map[string]string{}}
+		s.machine = &vmimport.Machine{
+			ID: "openstack " + server.ID, Name: server.Name, VCPUs: s.size("vcpus"), MemoryMiB: s.size("ram"), Running: server.Status != "SHUTOFF",
+		}
+		if err := errors.Join(s.describeDisks(ctx), s.describeNICs(ctx)); err != nil {
+			s.machine.Refuse("It cannot be read: %v.", explain(err))
+		}
+		all = append(all, s.machine)
+	}
+	return all, nil
+}
+
+func (s *sourceServer) size(field string) int64 {
+	n, _ := s.server.Flavor[field].(float64)
+	return int64(n)
+}
+
+// lastStart identifies the newest action that may have let the guest write.
+func (s *sourceServer) lastStart(ctx context.Context) (string, error) {
+	var actions []struct {
+		Action  string
+		Request string `json:"request_id"`
+	}
+	err := service(s.compute).call(ctx, http.MethodGet, "servers/"+s.server.ID+"/os-instance-actions", nil, "instanceActions", &actions)
+	for _, a := range actions { // The newest comes first.
+		if a.Action != "createImage" {
+			return a.Request, err
+		}
+	}
+	return "", err
+}
+
+func (s *sourceServer) describeDisks(ctx context.Context) error {
+	m := s.machine
+	version, err := s.lastStart(ctx)
+	if err != nil {
+		return err
+	}
+	m.Unchanged = func(ctx context.Context) error {
+		now, err := s.lastStart(ctx)
+		if err == nil && now != version {
+			err = fmt.Errorf("%s was started or changed at its source during the import", oneLine(m.Name))
+		}
+		return err
+	}
+	if s.size("ephemeral") > 0 {
+		m.Refuse("It has an ephemeral disk, which OpenStack does not give out.")
+	}
+	if s.size("swap") > 0 {
+		m.Warn("Its swap disk is left out.")
+	}
+	if image, _ := s.server.Image["id"].(string); image != "" {
+		if err := s.describeRoot(ctx, image, version); err != nil {
+			return err
+		}
+	}
+	if err := s.describeVolumes(ctx, version); err != nil {
+		return err
+	}
+	p := s.properties
+	m.UEFI, m.SecureBoot, m.TPM, m.Windows = p["hw_firmware_type"] == "uefi", p["os_secure_boot"] == "required", p["hw_tpm_version"] != "", p["os_type"] == "windows"
+	controller := vmimport.Controller(cmp.Or(p["hw_disk_bus"], "virtio"))
+	if controller == "scsi" {
+		controller = vmimport.Controller(cmp.Or(p["hw_scsi_model"], "virtio-scsi"))
+	}
+	for i := range m.Disks {
+		m.Disks[i].Controller = controller
+	}
+	m.Warn("Each disk is saved to a temporary image in the source cloud, which is deleted afterwards.")
+	return nil
+}
+
+func (s *sourceServer) describeRoot(ctx context.Context, image, version string) error {
+	var fields map[string]any
+	if err := service(s.image).call(ctx, http.MethodGet, "images/"+image, nil, "", &fields); err != nil {
+		s.machine.Warn("Its image cannot be read, so it gets BIOS and virtio.")
+	}
+	for key, value := range fields {
+		s.properties[key], _ = value.(string)
+	}
+	if s.size("disk") == 0 {
+		s.machine.Refuse("Its flavor does not give the size of its root disk.")
+	}
+	s.addDisk("root", s.size("disk")<<30, version, func(ctx context.Context, name string) (string, error) {
+		var made struct {
+			ID string `json:"image_id"`
+		}
+		body := attributes{"createImage": attributes{"name": name}}
+		err := atVersion(s.compute, "2.47").call(ctx, http.MethodPost, "servers/"+s.server.ID+"/action", body, "", &made)
+		return made.ID, err
+	})
+	return nil
+}
+
+func (s *sourceServer) describeVolumes(ctx context.Context, version string) error {
+	var attachments []struct{ Device, VolumeID string }
+	if err := service(s.compute).call(ctx, http.MethodGet, "servers/"+s.server.ID+"/os-volume_attachments", nil, "volumeAttachments", &attachments); err != nil {
+		return err
+	}
+	slices.SortFunc(attachments, func(a, b struct{ Device, VolumeID string }) int {
+		return cmp.Or(cmp.Compare(len(a.Device), len(b.Device)), strings.Compare(a.Device, b.Device))
+	})
+	for _, a := range attachments {
+		var v volumes.Volume
+		if err := service(s.volume).call(ctx, http.MethodGet, "volumes/"+a.VolumeID, nil, "volume", &v); err != nil {
+			return err
+		}
+		if len(s.machine.Disks) == 0 && v.VolumeImageMetadata != nil {
+			s.properties = v.VolumeImageMetadata
+		}
+		if v.Encrypted || len(v.Attachments) > 1 {
+			s.machine.Refuse("Volume %s is encrypted or shared with other servers.", cmp.Or(v.Name, v.ID))
+		}
+		s.addDisk(cmp.Or(v.Name, v.ID), int64(v.Size)<<30, version+v.ID, func(ctx context.Context, name string) (string, error) {
+			var made struct {
+				ID string `json:"image_id"`
+			}
+			body := attributes{"os-volume_upload_image": attributes{"image_name": name, "force": true, "disk_format": "qcow2"}}
+			err := service(s.volume).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "os-volume_upload_image", &made)
+			return made.ID, err
+		})
+	}
+	return nil
+}
+
+func (s *sourceServer) describeNICs(ctx context.Context) error {
+	var ports []importPort
+	if err := service(s.cloud.network).call(ctx, http.MethodGet, "ports?device_id="+s.server.ID, nil, "ports", &ports); err != nil {
+		return err
+	}
+	for _, port := range ports {
+		var n struct{ Name string }
+		if err := service(s.cloud.network).call(ctx, http.MethodGet, "networks/"+port.Network, nil, "network", &n); err != nil {
+			return err
+		}
+		s.machine.NICs = append(s.machine.NICs, vmimport.NIC{MAC: port.MAC, Model: cmp.Or(s.properties["hw_vif_model"], "virtio"), Network: n.Name})
+	}
+	return nil
+}
+
+// addDisk adds a disk. save begins to save it to an image with a name, and returns the image's ID.
+func (s *sourceServer) addDisk(name string, bytes int64, version string, save func(ctx context.Context, image string) (string, error)) {
+	imageName := "kilonova-import-" + shortHash(s.server.ID, name)
+	open := func(ctx context.Context) (_ *vmimport.Content, err error) {
+		left, err := imageResource.list(ctx, s.cloud, url.Values{"name": {imageName}}) // An interrupted run may have left one.
+		for _, image := range left {
+			err = errors.Join(err, imageResource.delete(ctx, s.cloud, image.ID))
+		}
+		if err != nil {
+			return nil, err
+		}
+		id, err := save(ctx, imageName)
+		if err != nil {
+			return nil, doing("save it to an image at the source", err)
+		}
+		defer func() {
+			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+			defer cancel()
+			if err := imageResource.delete(bounded, s.cloud, id); err != nil {
+				s.note("Warning: the temporary image %s is left in the source cloud: %v", imageName, err)
+			}
+		}()
+		return s.download(ctx, id, name, bytes)
+	}
+	s.machine.Disks = append(s.machine.Disks, vmimport.Disk{Name: name, Bytes: bytes, Version: version, Open: open})
+}
+
+// download waits for an image and opens a temporary copy of it.
+func (s *sourceServer) download(ctx context.Context, id, name string, bytes int64) (*vmimport.Content, error) {
+	var image struct {
+		Status string
+		Size   int64
+		Format string `json:"disk_format"`
+	}
+	err := s.wait(ctx, "image of "+name, importWait, func(ctx context.Context) (string, bool, error) {
+		err := explain(service(s.image).call(ctx, http.MethodGet, "images/"+id, nil, "", &image))
+		if image.Status == "killed" {
+			err = errors.New("the source could not save the disk to an image")
+		}
+		return image.Status, image.Status == "active", err
+	})
+	images, serviceErr := s.image()
+	if err = errors.Join(err, serviceErr); err != nil {
+		return nil, err
+	}
+	body, err := imagedata.Download(ctx, images, id).Extract()
+	if err != nil {
+		return nil, doing("download its image", err)
+	}
+	defer body.Close()
+	f, err := os.CreateTemp(s.tempDir, "kilonova-import-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(f.Name()) // Its reader keeps it open.
+	bar := newProgress(s.notes, "downloading "+name, image.Size)
+	n, err := io.Copy(io.MultiWriter(f, bar), body)
+	bar.close()
+	if err = errors.Join(err, f.Close()); err != nil || n != image.Size {
+		return nil, errors.Join(err, fmt.Errorf("%d of the image's %d bytes were downloaded", n, image.Size))
+	}
+	d, err := vmimport.OpenImage(f.Name(), image.Format)
+	if err != nil || d.Bytes > bytes {
+		return nil, errors.Join(err, fmt.Errorf("the image is not a disk of at most %d bytes", bytes))
+	}
+	return d.Open(ctx)
+}

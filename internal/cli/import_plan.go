@@ -1,0 +1,348 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/vmimport"
+)
+
+// importKey is the metadata key by which a second run finds the server and the volumes of the first.
+const importKey = "imported_from"
+
+// importBatch is the machines of one command, with what the cloud already has of them.
+type importBatch struct {
+	*cloud
+	flags    *importFlags
+	plans    []*importPlan
+	groups   []string
+	metadata map[string]string
+}
+
+// importPlan is what becomes of one machine.
+type importPlan struct {
+	*vmimport.Machine
+	vmimport.Hardware
+	key, name, flavor string
+
+	server  *servers.Server  // that an earlier run has created
+	volumes []volumes.Volume // that earlier runs have left
+	ports   []importPort     // the same
+	nics    []importNIC
+}
+
+type importNIC struct{ networkID, networkName, address string }
+
+type importPort struct {
+	ID, Description string
+	MAC             string `json:"mac_address"`
+	Network         string `json:"network_id"`
+	Device          string `json:"device_id"`
+	Addresses       []struct {
+		Address string `json:"ip_address"`
+	} `json:"fixed_ips"`
+}
+
+// tag identifies the volume or the port with an index.
+func (p *importPlan) tag(i int) string { return fmt.Sprintf("%s/%d", p.key, i) }
+
+func (p *importPlan) portDescription(i int) string { return importKey + "=" + p.tag(i) }
+
+func shortHash(parts ...string) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(strings.Join(parts, "\x00"))))
+}
+
+// planImport decides everything about a batch without changing anything.
+func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmimport.Machine) (*importBatch, error) {
+	if q.name != "" && len(machines) > 1 {
+		return nil, usagef("--name is for one machine, and %d are selected", len(machines))
+	}
+	b := &importBatch{cloud: c, flags: q}
+	for _, m := range machines {
+		name := cmp.Or(q.name, m.Name)
+		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: vmimport.Translate(m), name: name, key: shortHash(m.ID, name)})
+	}
+	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.chooseFlavors, b.chooseNetworks, b.checkQuotas} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+func (b *importBatch) readOptions(ctx context.Context) (err error) {
+	for _, name := range b.flags.groups {
+		g, err := securityGroupResource.find(ctx, b.cloud, name)
+		if err != nil {
+			return err
+		}
+		b.groups = append(b.groups, g.ID)
+	}
+	if name := b.flags.volumeType; name != "" {
+		var types []struct{ ID, Name string }
+		if err := service(b.volume).call(ctx, http.MethodGet, "types", nil, "volume_types", &types); err != nil {
+			return doing("list the volume types", err)
+		}
+		if !slices.ContainsFunc(types, func(t struct{ ID, Name string }) bool { return t.Name == name }) {
+			return fmt.Errorf("there is no volume type named %q", name)
+		}
+	}
+	b.metadata, err = b.properties("server", b.flags.properties)
+	return err
+}
+
+func (b *importBatch) findEarlierRuns(ctx context.Context) error {
+	allServers, err := serverResource.list(ctx, b.cloud, url.Values{})
+	if err != nil {
+		return err
+	}
+	allVolumes, err := volumeResource.list(ctx, b.cloud, url.Values{})
+	if err != nil {
+		return err
+	}
+	for _, p := range b.plans {
+		for _, s := range allServers {
+			if s.Metadata[importKey] == p.key && s.TaskState != "deleting" {
+				p.server = &s
+			}
+		}
+		for _, v := range allVolumes {
+			if strings.HasPrefix(v.Metadata[importKey], p.key+"/") && v.Status != "deleting" {
+				p.volumes = append(p.volumes, v)
+			}
+		}
+		for i := range p.NICs {
+			ports, err := b.listPorts(ctx, "description", p.portDescription(i))
+			if err != nil {
+				return err
+			}
+			p.ports = append(p.ports, ports...)
+		}
+	}
+	return nil
+}
+
+func (b *importBatch) listPorts(ctx context.Context, field, value string) (ports []importPort, err error) {
+	err = service(b.cloud.network).call(ctx, http.MethodGet, "ports?"+url.Values{field: {value}}.Encode(), nil, "ports", &ports)
+	return ports, doing("list the ports", err)
+}
+
+// pending returns the plans that have no server yet and nothing against them.
+func (b *importBatch) pending() []*importPlan {
+	return slices.DeleteFunc(slices.Clone(b.plans), func(p *importPlan) bool { return p.server != nil || len(p.Refusals) > 0 })
+}
+
+func (b *importBatch) chooseFlavors(ctx context.Context) error {
+	for _, p := range b.pending() {
+		if b.flags.flavor != "" {
+			f, err := flavorResource.find(ctx, b.cloud, b.flags.flavor)
+			if err != nil {
+				return err
+			}
+			p.flavor, p.VCPUs, p.MemoryMiB = f.ID, int64(f.VCPUs), int64(f.RAM)
+			delete(p.Properties, "hw_cpu_cores")
+			continue
+		}
+		p.flavor = string(cluster.CustomSize{VCPUs: p.VCPUs, MemoryMiB: p.MemoryMiB}.ID())
+		if err := service(b.compute).call(ctx, http.MethodGet, "flavors/"+p.flavor, nil, "", nil); err != nil {
+			p.Refuse("Its size is not available (%v). Give --flavor.", explain(err))
+		}
+	}
+	return nil
+}
+
+// flagPairs reads the values of a flag such as "VM Network=lan".
+func flagPairs(flag string, values []string) (map[string]string, error) {
+	all := map[string]string{}
+	for _, value := range values {
+		i := strings.LastIndexByte(value, '=')
+		if i < 0 || i == len(value)-1 {
+			return nil, usagef("--%s %q needs two values with = between them", flag, value)
+		}
+		all[strings.TrimSpace(value[:i])] = strings.TrimSpace(value[i+1:])
+	}
+	return all, nil
+}
+
+// fixedAddresses returns the addresses of --ip by MAC address.
+func (b *importBatch) fixedAddresses() (map[string]string, error) {
+	given, err := flagPairs("ip", b.flags.addresses)
+	all := map[string]string{}
+	for key, value := range given {
+		mac, macErr := net.ParseMAC(key)
+		address, addressErr := netip.ParseAddr(value)
+		if macErr != nil || addressErr != nil || !slices.ContainsFunc(b.plans, func(p *importPlan) bool { return slices.Contains(p.MACs, mac.String()) }) {
+			return nil, usagef("--ip %s=%s needs the MAC address of a selected machine, and an IP address", key, value)
+		}
+		all[mac.String()] = address.String()
+	}
+	return all, err
+}
+
+func (b *importBatch) chooseNetworks(ctx context.Context) error {
+	mapped, err := flagPairs("network-map", b.flags.networkMap)
+	if err != nil {
+		return err
+	}
+	addresses, err := b.fixedAddresses()
+	if err != nil {
+		return err
+	}
+	all, err := networkResource.list(ctx, b.cloud, url.Values{})
+	if err != nil {
+		return err
+	}
+	owners := map[string]string{} // of the MAC addresses on each network
+	for _, p := range b.pending() {
+		for i, nic := range p.NICs {
+			given := cmp.Or(mapped[nic.Network], b.flags.network)
+			n, err := networkResource.find(ctx, b.cloud, cmp.Or(given, nic.Network))
+			switch {
+			case err != nil && given != "":
+				return err
+			case (err != nil || n.Name != nic.Network) && given == "" && len(all) == 1:
+				n = all[0]
+			case (err != nil || n.Name != nic.Network) && given == "":
+				p.Refuse("NIC %d is on the network %q. Choose one for it with --network-map or --network.", i+1, nic.Network)
+				continue
+			}
+			mac := p.MACs[i]
+			p.nics = append(p.nics, importNIC{n.ID, n.Name, addresses[mac]})
+			if addresses[mac] == "" && !b.flags.noPortSecurity {
+				p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", i+1)
+			}
+			if mac == "" {
+				continue
+			}
+			ports, err := b.listPorts(ctx, "mac_address", mac)
+			if err != nil {
+				return err
+			}
+			for _, port := range ports {
+				if port.Network == n.ID && (port.Description != p.portDescription(i) || port.Device != "") {
+					owners[n.ID+mac] = "port " + port.ID
+				}
+			}
+			if owner := owners[n.ID+mac]; owner != "" {
+				p.Refuse("The MAC address %s of NIC %d is in use by %s.", mac, i+1, owner)
+			}
+			owners[n.ID+mac] = "machine " + p.name
+		}
+	}
+	return nil
+}
+
+// checkQuotas refuses the machines for which the project's quotas have no room after those before them.
+func (b *importBatch) checkQuotas(ctx context.Context) error {
+	limits := map[string]int64{}
+	for _, of := range []service{b.compute, b.volume} {
+		var got struct{ Absolute map[string]int64 }
+		if err := of.call(ctx, http.MethodGet, "limits", nil, "limits", &got); err != nil {
+			return doing("read the quotas", err)
+		}
+		maps.Copy(limits, got.Absolute)
+	}
+	for _, p := range b.pending() {
+		count, gib := int64(len(p.Disks)-len(p.volumes)), machineGiB(p.Machine)
+		for _, v := range p.volumes {
+			gib -= int64(v.Size)
+		}
+		needs := []struct {
+			what, limit, used string
+			amount            int64
+		}{
+			{"servers", "maxTotalInstances", "totalInstancesUsed", 1}, {"vCPUs", "maxTotalCores", "totalCoresUsed", p.VCPUs},
+			{"MiB of memory", "maxTotalRAMSize", "totalRAMUsed", p.MemoryMiB}, {"volumes", "maxTotalVolumes", "totalVolumesUsed", count},
+			{"GiB of volumes", "maxTotalVolumeGigabytes", "totalGigabytesUsed", gib},
+		}
+		for _, n := range needs {
+			if left := limits[n.limit] - limits[n.used]; limits[n.limit] >= 0 && n.amount > max(0, left) {
+				p.Refuse("The project's quota has room for %d more %s, and it needs %d.", max(0, left), n.what, n.amount)
+			}
+		}
+		for _, n := range needs {
+			if len(p.Refusals) == 0 {
+				limits[n.used] += n.amount
+			}
+		}
+	}
+	return nil
+}
+
+// decisions describes the plan in sentences.
+func (p *importPlan) decisions() (lines []string) {
+	firmware := map[bool]string{false: "BIOS", true: "UEFI"}[p.UEFI]
+	if p.UEFI && p.SecureBoot {
+		firmware += " with Secure Boot"
+	}
+	lines = append(lines, fmt.Sprintf("Server %s gets %d vCPUs, %d MiB of memory and %s.", p.name, p.VCPUs, p.MemoryMiB, firmware))
+	for i, d := range p.Disks {
+		bus := p.Buses[i]
+		if bus == cluster.BusSCSI {
+			bus = p.Properties["hw_scsi_model"]
+		}
+		lines = append(lines, fmt.Sprintf("Disk %s becomes volume %s, of %d GiB, on %s.", d.Name, p.volumeName(i), diskGiB(d), bus))
+	}
+	for i, n := range p.nics {
+		if len(p.nics) == len(p.NICs) {
+			lines = append(lines, fmt.Sprintf("NIC %d (%s) moves from %q to the network %s, as %s.",
+				i+1, strings.TrimSpace(cmp.Or(p.MACs[i], "new MAC")+" "+n.address), p.NICs[i].Network, n.networkName, p.Properties["hw_vif_model"]))
+		}
+	}
+	if len(p.volumes) > 0 {
+		lines = append(lines, fmt.Sprintf("An earlier run has left %d volumes. Those whose source has not changed are continued.", len(p.volumes)))
+	}
+	return lines
+}
+
+func (p *importPlan) volumeName(i int) string { return fmt.Sprintf("%.240s-disk%d", p.name, i+1) }
+
+// describe prints the plans for people, and returns them for a script.
+func (b *importBatch) describe() (result []attributes, refused int) {
+	to := b.out.to
+	if b.out.json {
+		to = b.notes
+	}
+	for _, p := range b.plans {
+		printLine(to, "%s:", p.Machine.Name)
+		if p.server != nil {
+			printLine(to, "  It was already imported as server %s.", p.server.Name)
+			result = append(result, attributes{"name": p.name, "server_id": p.server.ID})
+			continue
+		}
+		for _, kind := range []struct {
+			prefix string
+			lines  []string
+		}{{"", p.decisions()}, {"Note: ", p.Warnings}, {"Refused: ", p.Refusals}} {
+			for _, line := range kind.lines {
+				printLine(to, "  %s%s", kind.prefix, line)
+			}
+		}
+		refused += min(1, len(p.Refusals))
+		result = append(result, attributes{
+			"name": p.name, "decisions": p.decisions(), "warnings": append([]string{}, p.Warnings...), "refusals": append([]string{}, p.Refusals...),
+		})
+	}
+	return result, refused
+}
+
+func (b *importBatch) printPlan(context.Context) error {
+	result, refused := b.describe()
+	if err := b.out.result(result); err != nil || refused == 0 {
+		return err
+	}
+	return fmt.Errorf("%d of %d machines cannot be imported", refused, len(b.plans))
+}

@@ -1,0 +1,293 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/vmimport"
+)
+
+const (
+	// importWait is the longest wait for a volume or a server, which may include a copy between hosts.
+	importWait = 24 * time.Hour
+
+	// importVersionKey is the metadata key that identifies the content of a volume's source.
+	importVersionKey = "imported_version"
+)
+
+// run imports the machines that nothing is against, one after the other. A failure does not stop the batch.
+func (b *importBatch) run(ctx context.Context) error {
+	result, refused := b.describe()
+	var errs []error
+	if refused > 0 {
+		errs = append(errs, fmt.Errorf("%d of %d machines cannot be imported", refused, len(b.plans)))
+	}
+	for i, p := range b.plans {
+		if p.server == nil && len(p.Refusals) > 0 || ctx.Err() != nil {
+			continue
+		}
+		if err := b.importMachine(ctx, p); err != nil {
+			errs = append(errs, fmt.Errorf("import %s: %w; run the command again to continue, or `kilonova import discard` to give up", oneLine(p.name), err))
+			continue
+		}
+		result[i]["server_id"] = p.server.ID
+	}
+	return errors.Join(append(errs, ctx.Err(), b.out.result(result))...)
+}
+
+func (b *importBatch) importMachine(ctx context.Context, p *importPlan) error {
+	if p.server == nil {
+		if err := b.createImported(ctx, p); err != nil {
+			return err
+		}
+	} else if len(p.volumes) == 0 {
+		return nil
+	}
+	compute, err := b.compute()
+	if err == nil && (p.server.Status == "BUILD" || p.server.Status == "ERROR") {
+		_, err = b.settle(ctx, compute, *p.server, "ACTIVE", importWait)
+	}
+	if err != nil {
+		return fmt.Errorf("%w (if you delete that server, its volumes stay for the next run)", err)
+	}
+	for _, v := range p.volumes { // From now on they hold the guest's data, and no longer the source's.
+		for _, key := range []string{importKey, importVersionKey} {
+			if err := service(b.volume).call(ctx, http.MethodDelete, "volumes/"+v.ID+"/metadata/"+key, nil, "", nil); err != nil {
+				return doing("release volume "+v.Name, err)
+			}
+		}
+	}
+	b.note("Imported server %s.", p.name)
+	return nil
+}
+
+func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
+	var nics any = "none"
+	if ports, err := b.createPorts(ctx, p); err != nil {
+		return err
+	} else if len(ports) > 0 {
+		nics = ports
+	}
+	var filled []volumes.Volume
+	var devices []attributes
+	for i, d := range p.Disks {
+		v, err := b.importVolume(ctx, p, i)
+		if err == nil {
+			err = b.fillVolume(ctx, v, d, filled)
+		}
+		if err != nil {
+			return fmt.Errorf("disk %s: %w", oneLine(d.Name), err)
+		}
+		filled = append(filled, v)
+		devices = append(devices, attributes{"source_type": "volume", "destination_type": "volume", "uuid": v.ID, "disk_bus": p.Buses[i], "boot_index": -min(i, 1)})
+	}
+	p.volumes = filled
+	if p.Unchanged != nil {
+		if err := p.Unchanged(ctx); err != nil {
+			return errors.Join(err, b.deleteLeftovers(ctx, p))
+		}
+	}
+	if err := b.prepareVolumes(ctx, p); err != nil {
+		return err
+	}
+	metadata := map[string]string{importKey: p.key}
+	maps.Copy(metadata, b.metadata)
+	p.server = &servers.Server{Name: p.name, Status: "BUILD"}
+	body := attributes{"name": p.name, "flavorRef": p.flavor, "imageRef": "", "networks": nics, "block_device_mapping_v2": devices, "metadata": metadata}
+	if b.flags.keyName != "" {
+		body["key_name"] = b.flags.keyName
+	}
+	var made struct{ ID string }
+	err := service(b.compute).call(ctx, http.MethodPost, "servers", attributes{"server": body}, "server", &made)
+	p.server.ID = made.ID
+	return doing("create the server", err)
+}
+
+// createPorts comes before the copy, so that an address in use is found at once. It replaces the
+// ports of an earlier run, whose options may have been different.
+func (b *importBatch) createPorts(ctx context.Context, p *importPlan) (nics []attributes, err error) {
+	if err := b.deletePorts(ctx, p); err != nil {
+		return nil, err
+	}
+	for i, n := range p.nics {
+		port := attributes{"network_id": n.networkID, "name": fmt.Sprintf("%.240s-nic%d", p.name, i+1), "description": p.portDescription(i)}
+		if p.MACs[i] != "" {
+			port["mac_address"] = p.MACs[i]
+		}
+		if n.address != "" {
+			port["fixed_ips"] = []attributes{{"ip_address": n.address}}
+		}
+		if b.flags.noPortSecurity {
+			port["port_security_enabled"], port["security_groups"] = false, []string{}
+		} else if len(b.groups) > 0 {
+			port["security_groups"] = b.groups
+		}
+		var made importPort
+		if err := service(b.cloud.network).call(ctx, http.MethodPost, "ports", attributes{"port": port}, "port", &made); err != nil {
+			return nil, doing(fmt.Sprintf("create the port of NIC %d", i+1), err)
+		}
+		p.ports, nics = append(p.ports, made), append(nics, attributes{"port": made.ID})
+	}
+	return nics, nil
+}
+
+// importVolume returns the volume of a disk. It replaces one that has failed or holds another version.
+func (b *importBatch) importVolume(ctx context.Context, p *importPlan, i int) (v volumes.Volume, err error) {
+	d := p.Disks[i]
+	version := shortHash(d.Version, fmt.Sprint(d.Bytes))
+	for _, v := range p.volumes {
+		if v.Metadata[importKey] != p.tag(i) {
+			continue
+		}
+		if v.Metadata[importVersionKey] == version && v.Status != "error" {
+			return v, nil
+		}
+		b.note("Replacing volume %s, because it has failed or its source has changed.", v.Name)
+		if err := b.deleteImportVolume(ctx, v); err != nil {
+			return v, err
+		}
+	}
+	body := attributes{"name": p.volumeName(i), "size": diskGiB(d), "volume_type": cluster.DefaultVolumeType,
+		"metadata": map[string]string{importKey: p.tag(i), importVersionKey: version}}
+	err = service(b.volume).call(ctx, http.MethodPost, "volumes", attributes{"volume": body}, "volume", &v)
+	return v, doing("create its volume", err)
+}
+
+// fillVolume sends what a volume still lacks of a disk. earlier are the machine's other volumes.
+func (b *importBatch) fillVolume(ctx context.Context, v volumes.Volume, d vmimport.Disk, earlier []volumes.Volume) error {
+	l, err := b.cluster()
+	if err != nil || d.Open == nil {
+		return err
+	}
+	path := "/volumes/" + v.ID + "/import"
+	state := struct {
+		Import clusterapi.VolumeImport `json:"import"`
+	}{clusterapi.VolumeImport{Source: v.Metadata[importVersionKey]}}
+	if len(earlier) > 0 {
+		state.Import.Beside = earlier[0].ID
+	}
+	if err := l.call(ctx, http.MethodPut, path, state, &state); err != nil || state.Import.Done {
+		return err
+	}
+	if err := b.awaitImportFile(ctx, v); err != nil {
+		return err
+	}
+	content, err := d.Open(ctx)
+	if err != nil {
+		return err
+	}
+	bar := newProgress(b.notes, v.Name, content.Remaining(state.Import.Written))
+	err = content.Send(ctx, state.Import.Written, vmimport.Target{
+		Write: func(ctx context.Context, stream []byte) error {
+			return l.call(ctx, http.MethodPut, path+"/data", rawBody(stream), nil)
+		},
+		Checkpoint: func(ctx context.Context, offset int64) error {
+			state.Import.Written = offset
+			return l.call(ctx, http.MethodPut, path, state, nil)
+		},
+		Progress: bar.add,
+	})
+	bar.close()
+	if err = errors.Join(err, content.Close()); err != nil {
+		return err
+	}
+	state.Import.Written, state.Import.Done = d.Bytes, true
+	return l.call(ctx, http.MethodPut, path, state, nil)
+}
+
+// awaitImportFile waits until the volume's host has created its file.
+func (b *importBatch) awaitImportFile(ctx context.Context, v volumes.Volume) error {
+	return b.wait(ctx, "volume "+v.Name, 10*time.Minute, func(ctx context.Context) (string, bool, error) {
+		err := service(b.volume).call(ctx, http.MethodGet, "volumes/"+v.ID, nil, "volume", &v)
+		if v.Status == "error" {
+			err = fmt.Errorf("volume %s has failed%s", oneLine(v.Name), b.volumeMessage(ctx, v.ID))
+		}
+		return "", v.Status != "creating", explain(err)
+	})
+}
+
+// prepareVolumes gives the volumes their type, and the first one the machine's hardware.
+func (b *importBatch) prepareVolumes(ctx context.Context, p *importPlan) error {
+	act := func(v volumes.Volume, action string, body attributes) error {
+		return doing("prepare volume "+v.Name, service(b.volume).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", attributes{action: body}, "", nil))
+	}
+	for _, v := range p.volumes {
+		want := b.flags.volumeType
+		if want == "" {
+			continue
+		}
+		v, err := b.awaitVolume(ctx, v, importWait, nil) // An earlier run may have begun the change.
+		if err == nil && v.VolumeType != want {
+			if err = act(v, "os-retype", attributes{"new_type": want, "migration_policy": "on-demand"}); err == nil {
+				v, err = b.awaitVolume(ctx, v, importWait, nil)
+			}
+		}
+		if err == nil && v.VolumeType != want {
+			err = fmt.Errorf("volume %s did not get the type %s%s", oneLine(v.Name), want, b.volumeMessage(ctx, v.ID))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return errors.Join(act(p.volumes[0], "os-set_image_metadata", attributes{"metadata": p.Properties}), act(p.volumes[0], "os-set_bootable", attributes{"bootable": true}))
+}
+
+// discard deletes what unfinished imports have left. It never touches a machine that has a server.
+func (b *importBatch) discard(ctx context.Context) error {
+	var errs []error
+	var result []attributes
+	for _, p := range b.plans {
+		if p.server != nil {
+			b.note("%s was imported as server %s, which stays.", p.Machine.Name, p.server.Name)
+			continue
+		}
+		volumes, ports := len(p.volumes), len(p.ports)
+		if err := b.deleteLeftovers(ctx, p); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		b.note("Deleted %d volumes and %d ports of %s.", volumes, ports, p.name)
+		result = append(result, attributes{"name": p.name, "volumes": volumes, "ports": ports})
+	}
+	return errors.Join(append(errs, b.out.result(result))...)
+}
+
+func (b *importBatch) deleteLeftovers(ctx context.Context, p *importPlan) error {
+	err := b.deletePorts(ctx, p)
+	for _, v := range p.volumes {
+		err = errors.Join(err, b.deleteImportVolume(ctx, v))
+	}
+	return err
+}
+
+func (b *importBatch) deletePorts(ctx context.Context, p *importPlan) (err error) {
+	for _, port := range slices.DeleteFunc(p.ports, func(port importPort) bool { return port.Device != "" }) {
+		err = errors.Join(err, portResource.delete(ctx, b.cloud, port.ID))
+	}
+	p.ports = nil
+	return err
+}
+
+// deleteImportVolume waits until the volume is gone, so that its quota is free.
+func (b *importBatch) deleteImportVolume(ctx context.Context, v volumes.Volume) error {
+	if err := volumeResource.delete(ctx, b.cloud, v.ID); err != nil {
+		return err
+	}
+	return b.wait(ctx, "volume "+v.Name, 10*time.Minute, func(ctx context.Context) (string, bool, error) {
+		err := explain(service(b.volume).call(ctx, http.MethodGet, "volumes/"+v.ID, nil, "", nil))
+		if no := new(apiError); errors.As(err, &no) && no.status == http.StatusNotFound {
+			return "", true, nil
+		}
+		return "", false, err
+	})
+}

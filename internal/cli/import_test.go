@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+// newOVA packs a machine with two disks and a blank one, and returns its path.
+func newOVA(t *testing.T) string {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd", "tar")
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `cp ../vmimport/testdata/vmware.ovf "$0"; cd "$0"
+		for disk in shop-disk1 "shop data"; do
+			truncate -s 40M raw; printf %s "$disk" | dd of=raw bs=1M seek=39 conv=notrunc
+			qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw "$disk.vmdk"; rm raw
+		done
+		tar cf shop.ova vmware.ovf *.vmdk`, dir)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(dir, "shop.ova")
+}
+
+// holds fails unless a volume's file has a text in the last of its first 40 MiB.
+func (c *cli) holds(volume, text string) {
+	c.t.Helper()
+	files, _ := filepath.Glob(filepath.Join(c.dir, "volumes", c.one("volume show %s", volume)["id"].(string)+"*", "disk*"))
+	if len(files) != 1 {
+		c.t.Fatalf("volume %s has the files %q", volume, files)
+	}
+	f, err := os.Open(files[0])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer f.Close()
+	got := make([]byte, 64)
+	if _, err := f.ReadAt(got, 39<<20); err != nil || string(bytes.Trim(got, "\x00")) != text {
+		c.t.Errorf("volume %s holds %q: %v", volume, got, err)
+	}
+}
+
+// An OVA is refused for a quota, fails once at its last step, is discarded, and is then imported. A
+// second run adds nothing, and a second copy is refused for its MAC address.
+func TestCLI_ImportsAnOVA(t *testing.T) {
+	ova, c := newOVA(t), startNode(t)
+	c.furnish()
+	c.must("quota set admin --gigabytes 5")
+	out, _, err := c.run("import", "plan", ova)
+	if err == nil || !strings.Contains(out, "room for 5 more GiB of volumes, and it needs 6") || !strings.Contains(out, "on vmpvscsi") {
+		t.Errorf("the plan ends with %v:\n%s", err, out)
+	}
+	c.must("quota set admin --gigabytes 100")
+	c.fails("create the server", "import run %s --property kilonova:replicas=7 --property %s=x", ova, strings.Repeat("k", 300))
+	c.must("import discard %s", ova)
+	if left := c.names("volume list") + c.names("port list"); left != "" {
+		t.Errorf("the discarded import has left %s", left)
+	}
+	for range 2 {
+		c.must("import run %s --ip 00:50:56:aa:00:01=192.0.2.50", ova)
+	}
+	if got := c.names("server list") + " " + c.names("port list"); got != "shop shop-nic1" || len(c.list("volume list")) != 3 {
+		t.Errorf("there are %s, and %s", got, c.names("volume list"))
+	}
+	c.holds("shop-disk1", "shop-disk1")
+	c.holds("shop-disk2", "shop data")
+	if out, _, err := c.run("import", "run", ova, "--name", "twin"); err == nil || !strings.Contains(out, "00:50:56:aa:00:01 of NIC 1 is in use") {
+		t.Errorf("the second copy ends with %v:\n%s", err, out)
+	}
+
+	c.fails("vm_state active", "server devices shop --virtio")
+	c.must("server stop shop --wait")
+	c.has(c.one("server devices shop"), "scsi_model", "vmpvscsi")
+	c.has(c.one("server devices shop --virtio"), "disk_bus", "virtio", "nic_model", "virtio")
+	c.must("server start shop --wait")
+}
+
+// A stopped server is imported from an OpenStack cloud, which keeps none of the temporary images.
+func TestCLI_ImportsFromOpenStack(t *testing.T) {
+	ova, c := newOVA(t), startNode(t)
+	c.furnish()
+	c.must("network create other --physical lan --vlan 8")
+	c.must("subnet create other --network other --range 198.51.100.0/24 --no-dhcp")
+	c.must("import run %s --network lan", ova)
+	t.Setenv("OS_CLIENT_CONFIG_FILE", filepath.Join(c.dir, "clouds.yaml"))
+	const run = "import run openstack://kilonova shop --name copy --network other --temp-dir %s"
+	c.fails("cannot be imported", run, t.TempDir())
+	c.must("server stop shop --wait")
+	c.must(run, t.TempDir())
+	c.holds("copy-disk2", "shop data")
+	if got := c.names("image list"); got != "debian" {
+		t.Errorf("the images are %s", got)
+	}
+}

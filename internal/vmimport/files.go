@@ -1,0 +1,296 @@
+package vmimport
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt/image"
+)
+
+// maxDescriptor is the largest descriptor or configuration file, in bytes.
+const maxDescriptor = 4 << 20
+
+// ReadFile describes the machines of an OVA, an OVF descriptor, a Proxmox configuration file or a
+// libvirt domain's XML. Their disks may lie beside the file, or below one of diskDirs.
+func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	whole := file{path: path}
+	head, err := whole.head(512)
+	if err != nil {
+		return nil, err
+	}
+	if len(head) > 262 && string(head[257:262]) == "ustar" {
+		return readOVA(path)
+	}
+	text, err := whole.text()
+	if err != nil {
+		return nil, fmt.Errorf("%s is not an OVA, and cannot be a descriptor: %w", path, err)
+	}
+	dirs := folders(append([]string{filepath.Dir(path)}, diskDirs...))
+	switch {
+	case !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")):
+		m, err := parseProxmox(text, path, func(volume string) (Disk, error) { return dirs.proxmoxDisk(ctx, volume) })
+		return []*Machine{m}, err
+	case bytes.Contains(text, []byte("Envelope")) && bytes.Contains(text, []byte("VirtualSystem")):
+		return parseOVF(text, func(name string) (Disk, error) { return probeDisk(dirs.find, name) })
+	}
+	m, err := parseLibvirt(text, func(name, format string) (Disk, error) { return openDisk(dirs.find, name, format) })
+	return []*Machine{m}, err
+}
+
+func readOVA(path string) ([]*Machine, error) {
+	f, size, err := file{path: path}.open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	members, err := image.ListOVA(io.NewSectionReader(f, 0, size))
+	if err != nil {
+		return nil, err
+	}
+	var descriptors []string
+	for name := range members {
+		if strings.EqualFold(filepath.Ext(name), ".ovf") {
+			descriptors = append(descriptors, name)
+		}
+	}
+	if len(descriptors) != 1 {
+		return nil, fmt.Errorf("%s has %d OVF descriptors instead of one", path, len(descriptors))
+	}
+	find := func(name string) (file, error) {
+		member, ok := members[filepath.Join(filepath.Dir(descriptors[0]), name)]
+		if !ok || !filepath.IsLocal(name) || member.Size() == 0 {
+			return file{}, fmt.Errorf("the OVA has no data for the file %q: %w", name, fs.ErrNotExist)
+		}
+		_, offset, length := member.Outer()
+		return file{path, offset, length}, nil
+	}
+	descriptor, err := find(filepath.Base(descriptors[0]))
+	if err != nil {
+		return nil, err
+	}
+	text, err := descriptor.text()
+	if err != nil {
+		return nil, err
+	}
+	return parseOVF(text, func(name string) (Disk, error) { return probeDisk(find, name) })
+}
+
+// folders are where a descriptor's files may be. The first is the descriptor's own.
+type folders []string
+
+// find returns the file that a descriptor names. A file that was copied here from another machine
+// is found by the last part of its path.
+func (dirs folders) find(name string) (file, error) {
+	candidates := []string{name}
+	if !filepath.IsAbs(name) {
+		candidates[0] = filepath.Join(dirs[0], name)
+	}
+	for _, dir := range dirs {
+		if filepath.IsAbs(name) || filepath.IsLocal(name) {
+			candidates = append(candidates, filepath.Join(dir, filepath.Base(name)))
+		}
+	}
+	err := fmt.Errorf("%q is not beside the descriptor or in a folder given with --disk-dir: %w", name, fs.ErrNotExist)
+	for _, path := range candidates {
+		if path, found := resolved(path); found && dirs.contain(path) {
+			return file{path: path}, nil
+		} else if found { // A namesake elsewhere could be another disk.
+			return file{}, fmt.Errorf("%s is outside the descriptor's folder; allow its folder with --disk-dir", path)
+		}
+	}
+	return file{}, err
+}
+
+func (dirs folders) contain(path string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		dir, found := resolved(dir)
+		relative, err := filepath.Rel(dir, path)
+		return found && err == nil && filepath.IsLocal(relative)
+	})
+}
+
+// resolved returns the absolute path of a file, without symbolic links.
+func resolved(path string) (_ string, found bool) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	return path, err == nil
+}
+
+// file is a file or a block device, or a part of one if length is not 0.
+type file struct {
+	path           string
+	offset, length int64
+}
+
+func (p file) open() (*os.File, int64, error) {
+	f, err := os.OpenFile(p.path, os.O_RDONLY|unix.O_NONBLOCK, 0) // A pipe must not block.
+	if err != nil {
+		return nil, 0, err
+	}
+	size := p.length
+	if size == 0 {
+		if size, err = f.Seek(0, io.SeekEnd); err != nil {
+			f.Close()
+		}
+	}
+	return f, size, err
+}
+
+func (p file) head(limit int64) ([]byte, error) {
+	f, size, err := p.open()
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.NewSectionReader(f, p.offset, min(size, limit)))
+}
+
+// text reads a descriptor as UTF-8, whichever byte order mark it has.
+func (p file) text() ([]byte, error) {
+	text, err := p.head(maxDescriptor + 1)
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxDescriptor {
+		return nil, fmt.Errorf("it is larger than %d MiB", maxDescriptor>>20)
+	}
+	text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text)
+	return text, err
+}
+
+// qemuFormats has QEMU's name for each format of disk images.
+var qemuFormats = map[image.Format]string{image.QCOW2: "qcow2", image.VMDK: "vmdk", image.VDI: "vdi", image.VHD: "vpc", image.VHDX: "vhdx"}
+
+func probeDisk(find func(string) (file, error), name string) (Disk, error) {
+	return openDisk(find, name, "")
+}
+
+// openDisk describes a disk image. Its format is detected unless it is given as "raw", because a
+// guest can write anything at the start of a raw disk.
+func openDisk(find func(string) (file, error), name, format string) (Disk, error) {
+	p, err := find(name)
+	if err != nil {
+		return Disk{}, err
+	}
+	if head, err := p.head(512); err == nil && format != "raw" && isVMDKDescriptor(head) {
+		return flatVMDK(find, p, name)
+	}
+	return p.disk(format)
+}
+
+// OpenImage describes a disk image in a file. format is "raw", or anything else to detect it.
+func OpenImage(path, format string) (Disk, error) { return file{path: path}.disk(format) }
+
+func (p file) disk(format string) (Disk, error) {
+	f, size, err := p.open()
+	if err != nil {
+		return Disk{}, err
+	}
+	defer f.Close()
+	version, err := p.version(f)
+	if err != nil {
+		return Disk{}, err
+	}
+	source := nbd.Source{Path: p.path, Format: "raw", Offset: p.offset, Length: p.length}
+	if format != "raw" {
+		if source.Format, size, err = inspect(io.NewSectionReader(f, p.offset, size)); err != nil {
+			return Disk{}, err
+		}
+		if format != "" && source.Format == "raw" {
+			return Disk{}, fmt.Errorf("%s is not in the format %s", p.path, format)
+		}
+	}
+	return Disk{Bytes: size, Version: version, Open: func(ctx context.Context) (*Content, error) {
+		if now, err := p.disk(format); err != nil || now.Version != version {
+			return nil, errors.Join(err, fmt.Errorf("%s has changed since the import began", p.path))
+		}
+		d, err := nbd.Open(ctx, source)
+		if err != nil {
+			return nil, err
+		}
+		if d.Size > size+511 { // QEMU rounds up to sectors.
+			return nil, errors.Join(d.Close(), fmt.Errorf("%s holds %d bytes, but its header says %d", p.path, d.Size, size))
+		}
+		return &Content{ReaderAt: d, Data: d.Data, Close: d.Close}, nil
+	}}, nil
+}
+
+// version fails if a QEMU process has the file open for writing, which it marks by locking a byte.
+func (p file) version(f *os.File) (string, error) {
+	const writeLockByte = 101
+	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: writeLockByte, Len: 1}
+	if unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK {
+		return "", fmt.Errorf("%s is in use by a running virtual machine; shut that down first", p.path)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return "", err
+	}
+	if !info.Mode().IsRegular() {
+		return deviceVersion(f)
+	}
+	return fmt.Sprint(info.Size(), info.ModTime().UnixNano(), p.offset), nil
+}
+
+// deviceVersion identifies a block device's content by the kernel's count of the sectors that were
+// written to it or discarded since it appeared.
+func deviceVersion(f *os.File) (string, error) {
+	var s unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFBLK {
+		return "", errors.Join(err, fmt.Errorf("%s is neither a file nor a block device", f.Name()))
+	}
+	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	dir := fmt.Sprintf("/sys/dev/block/%d:%d/", unix.Major(s.Rdev), unix.Minor(s.Rdev))
+	sequence, _ := os.ReadFile(dir + "diskseq") // Partitions and older kernels have none.
+	counters, err := os.ReadFile(dir + "stat")
+	const written, discarded = 6, 13
+	fields := strings.Fields(string(counters))
+	if err := errors.Join(err, bootErr); err != nil || len(fields) <= discarded {
+		return "", errors.Join(err, fmt.Errorf("the kernel does not count the writes to %s", f.Name()))
+	}
+	return fmt.Sprint(string(boot), dir, string(sequence), fields[written], " ", fields[discarded]), nil
+}
+
+func inspect(r *io.SectionReader) (format string, virtualSize int64, err error) {
+	info, err := image.Inspect(r, r.Size())
+	switch {
+	case err != nil:
+		return "", 0, err
+	case info.Kind != "":
+		return "", 0, fmt.Errorf("it is %s instead of a disk image; unpack it first", info.Kind)
+	case info.Encrypted:
+		return "", 0, errors.New("it is encrypted")
+	case len(info.Problems) > 0:
+		return "", 0, errors.New(strings.Join(info.Problems, ", "))
+	}
+	for _, f := range info.Formats {
+		if name := qemuFormats[f]; name != "" {
+			return name, info.VirtualSize, nil
+		}
+	}
+	return "raw", r.Size(), nil
+}

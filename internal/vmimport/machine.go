@@ -1,0 +1,95 @@
+package vmimport
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/kilonova/kilonova/virt"
+)
+
+// Machine describes a virtual machine at its source.
+type Machine struct {
+	ID   string // the same each time that this machine is read
+	Name string
+
+	VCPUs, CoresPerSocket, MemoryMiB int64
+
+	UEFI, SecureBoot, TPM bool
+	Windows               bool
+	Running               bool // or suspended
+
+	Disks []Disk // the boot disk is the first
+	NICs  []NIC
+
+	Refusals []string // why it cannot be imported
+	Warnings []string // what it loses
+
+	// Unchanged returns an error if the machine has run or changed since it was described. It is nil
+	// if the disks' readers notice that.
+	Unchanged func(context.Context) error
+}
+
+// Disk is a disk of a Machine.
+type Disk struct {
+	Name       string
+	Controller Controller
+	Bytes      int64
+	Version    string // changes when the content does
+
+	// Open is nil for a disk without data.
+	Open func(context.Context) (*Content, error)
+}
+
+// Controller is the kind of device that a disk is connected to.
+type Controller string
+
+// The controllers that sources use. The names of those that QEMU has are values of hw_disk_bus or
+// hw_scsi_model.
+const (
+	VirtioBlock Controller = "virtio"
+	SATA        Controller = "sata"
+	IDE         Controller = "ide"
+	USB         Controller = "usb"
+	VirtioSCSI  Controller = "virtio-scsi"
+	PVSCSI      Controller = "vmpvscsi"
+	LSISAS      Controller = "lsisas1068"
+	MegaRAID    Controller = "lsisas1078"
+	LSI895      Controller = "lsilogic"
+	LSIParallel Controller = "LSI Logic Parallel" // VMware's, which is another chip than LSI895
+	BusLogic    Controller = "BusLogic"
+	NVMe        Controller = "NVMe"
+)
+
+// NIC is a network interface of a Machine.
+type NIC struct {
+	MAC     string // empty if the source does not say
+	Model   string // as the source names it
+	Network string
+}
+
+// Content is the data of a disk as its guest sees it. Its reader is safe for concurrent use.
+type Content struct {
+	io.ReaderAt
+	Data  []virt.Extent // the ranges that may hold data, ascending
+	Close func() error
+}
+
+// Refuse adds a reason why the machine cannot be imported.
+func (m *Machine) Refuse(format string, args ...any) {
+	m.Refusals = append(m.Refusals, fmt.Sprintf(format, args...))
+}
+
+// Warn notes something that the machine loses.
+func (m *Machine) Warn(format string, args ...any) {
+	m.Warnings = append(m.Warnings, fmt.Sprintf(format, args...))
+}
+
+// addDisk adds a disk, or refuses the machine if it could not be found.
+func (m *Machine) addDisk(name string, controller Controller, d Disk, err error) {
+	if err != nil {
+		m.Refuse("Disk %s cannot be read: %v.", name, err)
+	}
+	d.Name, d.Controller = name, controller
+	m.Disks = append(m.Disks, d)
+}

@@ -1,0 +1,172 @@
+package vmimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	proxmoxDrive = regexp.MustCompile(`^(ide|sata|scsi|virtio)\d{1,2}$`)
+	proxmoxNIC   = regexp.MustCompile(`^net\d{1,2}$`)
+	proxmoxHost  = regexp.MustCompile(`^(hostpci|usb|virtiofs)\d{1,2}$`)
+	proxmoxLine  = regexp.MustCompile(`^([a-z][a-z0-9_-]*):\s*(.*)$`)
+
+	proxmoxSCSI = map[string]Controller{"virtio-scsi-pci": VirtioSCSI, "virtio-scsi-single": VirtioSCSI, "pvscsi": PVSCSI, "megasas": MegaRAID}
+)
+
+// proxmoxOptions splits a value such as "local:vm-1-disk-0,size=8G". The part without a key gets first.
+func proxmoxOptions(value, first string) map[string]string {
+	all := map[string]string{}
+	for part := range strings.SplitSeq(value, ",") {
+		key, value, named := strings.Cut(strings.TrimSpace(part), "=")
+		if !named {
+			key, value = first, key
+		}
+		all[key] = value
+	}
+	return all
+}
+
+// proxmoxSettings returns the current settings, which come before the first section.
+func proxmoxSettings(text []byte) (settings map[string]string, snapshots bool, err error) {
+	settings = map[string]string{}
+	n, current := 0, true
+	for line := range strings.Lines(string(text)) {
+		n++
+		line = strings.TrimSpace(line)
+		switch setting := proxmoxLine.FindStringSubmatch(line); {
+		case strings.HasPrefix(line, "["):
+			current, snapshots = false, snapshots || line != "[PENDING]" && !strings.HasPrefix(line, "[special:")
+		case !current, line == "", line[0] == '#':
+		case setting == nil:
+			return nil, false, fmt.Errorf("the file is not an OVA, an OVF descriptor or a libvirt domain, and line %d is not a setting of Proxmox", n)
+		default:
+			settings[setting[1]] = setting[2]
+		}
+	}
+	if len(settings) == 0 {
+		return nil, false, errors.New("the file describes no virtual machine")
+	}
+	return settings, snapshots, nil
+}
+
+// parseProxmox reads a file from /etc/pve/qemu-server. Absent settings have Proxmox's defaults.
+func parseProxmox(text []byte, path string, open func(volume string) (Disk, error)) (*Machine, error) {
+	s, snapshots, err := proxmoxSettings(text)
+	if err != nil {
+		return nil, err
+	}
+	vmid, cores := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), cmp.Or(number(s["cores"]), 1)
+	m := &Machine{
+		ID: "proxmox " + cmp.Or(proxmoxOptions(s["smbios1"], "")["uuid"], path), Name: cmp.Or(s["name"], "vm-"+vmid),
+		VCPUs: cmp.Or(number(s["vcpus"]), scaled(cores, cmp.Or(number(s["sockets"]), 1))), CoresPerSocket: cores,
+		MemoryMiB: number(cmp.Or(proxmoxOptions(s["memory"], "current")["current"], "512")),
+		UEFI:      s["bios"] == "ovmf", TPM: s["tpmstate0"] != "", Windows: strings.HasPrefix(s["ostype"], "w"),
+		Running: s["vmstate"] != "" || s["lock"] == "suspended" || proxmoxRuns(path, vmid),
+	}
+	m.SecureBoot = m.UEFI && proxmoxOptions(s["efidisk0"], "file")["pre-enrolled-keys"] == "1"
+	if s["rootfs"] != "" {
+		m.Refuse("It is a container.")
+	}
+	if arch := cmp.Or(s["arch"], "x86_64"); arch != "x86_64" && s["rootfs"] == "" {
+		m.Refuse("Its architecture is %s.", arch)
+	}
+	if snapshots {
+		m.Warn("Its snapshots are left behind. Only its current state is imported.")
+	}
+	// The natural order, in which scsi2 comes before scsi10.
+	keys := slices.SortedFunc(maps.Keys(s), func(a, b string) int {
+		return cmp.Or(cmp.Compare(strings.TrimRight(a, "0123456789"), strings.TrimRight(b, "0123456789")), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
+	})
+	for _, key := range keys {
+		if proxmoxNIC.MatchString(key) {
+			m.NICs = append(m.NICs, proxmoxInterface(s[key]))
+		} else if proxmoxHost.MatchString(key) {
+			m.Warn("%s, which it has from its host, is left out.", key)
+		}
+	}
+	readProxmoxDisks(m, s, keys, open)
+	return m, nil
+}
+
+func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(volume string) (Disk, error)) {
+	done := map[string]bool{}
+	for _, key := range slices.Concat(strings.Split(proxmoxOptions(s["boot"], "legacy")["order"], ";"), []string{s["bootdisk"]}, keys) {
+		bus, options := proxmoxDrive.FindStringSubmatch(key), proxmoxOptions(s[key], "file")
+		volume := cmp.Or(options["file"], options["volume"])
+		if bus == nil || done[key] || volume == "" || options["media"] == "cdrom" {
+			continue
+		}
+		done[key] = true
+		controller := Controller(bus[1])
+		if bus[1] == "scsi" {
+			controller = cmp.Or(proxmoxSCSI[s["scsihw"]], LSI895)
+		}
+		d, err := Disk{}, errors.New("it is a device of the host that is passed through")
+		if !filepath.IsAbs(volume) {
+			d, err = open(volume)
+		}
+		m.addDisk(key, controller, d, err)
+	}
+}
+
+// proxmoxInterface reads a value such as "virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=20".
+func proxmoxInterface(value string) NIC {
+	options := proxmoxOptions(value, "model")
+	n := NIC{Model: options["model"], MAC: options["macaddr"], Network: options["bridge"]}
+	for key, value := range options {
+		if key != "macaddr" && strings.Count(value, ":") == 5 {
+			n.Model, n.MAC = key, value
+		}
+	}
+	if options["tag"] != "" {
+		n.Network += "." + options["tag"]
+	}
+	return n
+}
+
+// proxmoxRuns reports whether the file is that of a machine that runs on this Proxmox host.
+func proxmoxRuns(path, vmid string) bool {
+	pid, err := os.ReadFile("/run/qemu-server/" + vmid + ".pid")
+	if err != nil || !strings.HasPrefix(path, "/etc/pve/") {
+		return false
+	}
+	_, err = os.Stat(fmt.Sprint("/proc/", number(string(pid))))
+	return err == nil
+}
+
+// proxmoxDisk finds a volume such as "local:100/vm-100-disk-0.qcow2". On a Proxmox host it asks the
+// storage manager. Elsewhere the disk is a file with the volume's name.
+func (dirs folders) proxmoxDisk(ctx context.Context, volume string) (Disk, error) {
+	_, name, _ := strings.Cut(volume, ":")
+	name = filepath.Base(name)
+	format := func(name string) string { // Proxmox never detects a format either.
+		return cmp.Or(map[string]string{".qcow2": "qcow2", ".vmdk": "vmdk"}[filepath.Ext(name)], "raw")
+	}
+	if strings.HasPrefix(dirs[0], "/etc/pve/") {
+		out, err := exec.CommandContext(ctx, "pvesm", "path", "--", volume).Output()
+		path := strings.TrimSpace(string(out))
+		if err != nil || !filepath.IsAbs(path) {
+			return Disk{}, errors.Join(err, fmt.Errorf("%s is not a file or a block device here; copy it to a file with qemu-img", volume))
+		}
+		return OpenImage(path, format(name))
+	}
+	var err error
+	for _, suffix := range []string{".qcow2", ".raw", ".img", ""} {
+		var d Disk
+		if d, err = openDisk(dirs.find, name+suffix, format(name+suffix)); !errors.Is(err, fs.ErrNotExist) {
+			return d, err
+		}
+	}
+	return Disk{}, err
+}
