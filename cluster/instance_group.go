@@ -190,7 +190,7 @@ func (t *tables) strays(in *Instance) string {
 // leftByCopies tells whether replicas go away from a node, or cannot be there.
 func (t *tables) leftByCopies(id NodeID) bool {
 	n, ok := t.nodes.Get(id)
-	return !ok || n.Service.Draining || t.isDead(id)
+	return !ok || n.Emptied() || t.isDead(id)
 }
 
 // Admit reports whether the group's policy allows another member on a node. Soft policies always

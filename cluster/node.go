@@ -28,6 +28,7 @@ type Node struct {
 	Lost     *Loss             `json:"lost,omitempty"`    // taken for dead, and not back yet
 	Witness  bool              `json:"witness,omitempty"` // votes, serves the API, and has no hypervisor; for good
 	Open     []string          `json:"open,omitempty"`    // the provider networks among Bridges that members may make networks on
+	Roll     *NodeRoll         `json:"roll,omitempty"`    // shared between copies: replace it, never write into it
 }
 
 // VoterPreference lets an operator pin whether a node may vote.

@@ -98,7 +98,7 @@ func (s nodeState) enrolNode(o *EnrolNode) ([]string, *Error) {
 	s.putJoinToken(&used)
 
 	n := o.Node
-	n.Lost = nil
+	n.Lost, n.Roll = nil, nil
 	s.t.meta.NodeCount++
 	n.Number = s.t.meta.NodeCount
 	n.Token, n.Revision = o.Token, s.t.meta.Index
@@ -149,7 +149,7 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 		return nil, err
 	}
 	n.Number, n.Zone, n.Voter, n.Witness, n.Service = old.Number, old.Zone, old.Voter, old.Witness, old.Service
-	n.Token, n.Key, n.Enrolled, n.Lost = old.Token, old.Key, old.Enrolled, old.Lost
+	n.Token, n.Key, n.Enrolled, n.Lost, n.Roll = old.Token, old.Key, old.Enrolled, old.Lost, old.Roll
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(&n)
 	s.instance().heardOf(n.ID)

@@ -48,6 +48,8 @@ func (nodeTables) commands() []commandDef {
 		op(KindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken),
 		op(KindEnrolNode, "EnrolNode", nodeState.enrolNode),
 		op(KindUpdateNode, "UpdateNode", nodeState.updateNode),
+		op(KindControlRoll, "ControlRoll", nodeState.controlRoll),
+		op(KindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll),
 		op(KindSetNodeService, "SetNodeService", nodeState.setNodeService),
 		op(KindRemoveNode, "RemoveNode", nodeState.removeNode),
 		op(KindBeginTerm, "BeginTerm", nodeState.beginTerm),

@@ -47,6 +47,7 @@ type Op interface {
 //	170-179  replicas
 //	180-189  restore and quorum recovery
 //	190-199  key rotation and node addresses
+//	200-209  rolling upgrades and reboots
 //	210-229  replicas that leave their nodes
 //	230-239  metadata definitions
 //	240-249  domains and user groups

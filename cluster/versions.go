@@ -260,6 +260,9 @@ const (
 	// outdated copy.
 	ReplicaSwapCommands uint32 = 15
 
+	// RollCommands gates rolling upgrades and reboots.
+	RollCommands uint32 = 15
+
 	// VolumeImportCommands gates imports of disks into volumes, and changes of a server's device models.
 	VolumeImportCommands uint32 = 15
 

@@ -108,6 +108,7 @@ type Hypervisor struct {
 	VirtType      string // "auto", "kvm" or "qemu"
 	LibvirtSocket string
 	Shutdown      time.Duration // that a guest has to shut down before its power is cut, unless its image says how long; Nova's shutdown_timeout
+	HooksDir      string        // see DefaultHooksDir
 	KeepReplicas  bool          // the second copy of a guest's disks goes on when the guest is started anew
 	Sim           SimHost
 	Traits        []string // that operators give this host, beside what is found out about it
@@ -148,6 +149,7 @@ func DefaultConfig() Config {
 		Hypervisor: Hypervisor{
 			Driver:        "libvirt",
 			KeepReplicas:  true,
+			HooksDir:      DefaultHooksDir,
 			VirtType:      "auto",
 			CPUMode:       autoCPUMode,
 			LibvirtSocket: DefaultLibvirtSocket,

@@ -329,7 +329,7 @@ func (n *node) lead(ctx context.Context) {
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{
 		Cluster: &leaderState{Cluster: raft, answers: n.state.answers}, Chooser: n.state.chooser, Hints: n.members.hints, Lifecycle: n.cfg.Lifecycle,
-		Duties: []lead.Duty{members.attend, n.state.loseSilent}, Log: n.cfg.Log,
+		Duties: []lead.Duty{members.attend, n.state.loseSilent, n.newRollDirector().Attend}, Log: n.cfg.Log,
 	}).Run(ctx)
 }
 
@@ -369,6 +369,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })
+	wg.Go(func() { n.runRollHooks(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
 	wg.Go(func() { n.customCert.Run(ctx) })
 	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })

@@ -1077,6 +1077,42 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List or stream events
       x-access: reader
+  /import-plans:
+    post:
+      externalDocs:
+        url: cluster-api.md#imports
+      operationId: postImportPlans
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                import_plan:
+                  $ref: '#/components/schemas/NewImportPlan'
+              required:
+                - import_plan
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  import_plans:
+                    items:
+                      $ref: '#/components/schemas/ImportPlan'
+                    type: array
+                required:
+                  - import_plans
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Translate the machines of an OVF descriptor
+      x-access: member
   /incidents:
     get:
       externalDocs:
@@ -1699,6 +1735,121 @@ paths:
       security: []
       summary: Perform a recovery
       x-access: local socket
+  /roll:
+    get:
+      operationId: getRoll
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the latest upgrade or reboot of all nodes
+      x-access: administrator
+    post:
+      operationId: postRoll
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                roll:
+                  $ref: '#/components/schemas/NewRoll'
+              required:
+                - roll
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Upgrade or reboot all nodes, one at a time
+      x-access: administrator
+  /roll/cancel:
+    post:
+      operationId: postRollCancel
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Cancel the roll
+      x-access: administrator
+  /roll/pause:
+    post:
+      operationId: postRollPause
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Pause the roll
+      x-access: administrator
+  /roll/resume:
+    post:
+      operationId: postRollResume
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Resume a paused or failed roll
+      x-access: administrator
   /search:
     get:
       externalDocs:
@@ -3178,6 +3329,76 @@ components:
         - id
         - name
       type: object
+    ImportDisk:
+      properties:
+        bus:
+          type: string
+        bytes:
+          format: int64
+          type: integer
+        file:
+          type: string
+      required:
+        - file
+        - bytes
+        - bus
+      type: object
+    ImportNIC:
+      properties:
+        mac:
+          type: string
+        network:
+          type: string
+      required:
+        - mac
+        - network
+      type: object
+    ImportPlan:
+      properties:
+        disks:
+          items:
+            $ref: '#/components/schemas/ImportDisk'
+          type: array
+        flavor:
+          type: string
+        id:
+          type: string
+        memory_mib:
+          format: int64
+          type: integer
+        name:
+          type: string
+        nics:
+          items:
+            $ref: '#/components/schemas/ImportNIC'
+          type: array
+        properties:
+          additionalProperties:
+            type: string
+          type: object
+        refusals:
+          items:
+            type: string
+          type: array
+        vcpus:
+          format: int64
+          type: integer
+        warnings:
+          items:
+            type: string
+          type: array
+      required:
+        - id
+        - name
+        - flavor
+        - vcpus
+        - memory_mib
+        - properties
+        - disks
+        - nics
+        - warnings
+        - refusals
+      type: object
     Incident:
       properties:
         down:
@@ -3407,6 +3628,13 @@ components:
       required:
         - name
       type: object
+    NewImportPlan:
+      properties:
+        descriptor:
+          type: string
+      required:
+        - descriptor
+      type: object
     NewRestore:
       properties:
         flavor:
@@ -3434,6 +3662,18 @@ components:
           type: array
         volume_type:
           type: string
+      type: object
+    NewRoll:
+      properties:
+        cold:
+          type: boolean
+        kind:
+          type: string
+        timeout_seconds:
+          format: int64
+          type: integer
+      required:
+        - kind
       type: object
     NewServerSnapshot:
       properties:
@@ -3936,6 +4176,41 @@ components:
           type: string
         volume_id:
           type: string
+      type: object
+    Roll:
+      properties:
+        fault:
+          type: string
+        kind:
+          type: string
+        nodes:
+          items:
+            $ref: '#/components/schemas/RollNode'
+          type: array
+        status:
+          type: string
+      required:
+        - kind
+        - status
+        - fault
+        - nodes
+      type: object
+    RollNode:
+      properties:
+        name:
+          type: string
+        since:
+          format: date-time
+          type: string
+        step:
+          type: string
+        version:
+          type: string
+      required:
+        - name
+        - step
+        - since
+        - version
       type: object
     RotateRequest:
       properties:

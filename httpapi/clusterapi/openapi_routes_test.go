@@ -132,6 +132,14 @@ var operations = []operation{
 	{"DELETE /backup-schedules/{schedule}", member, 204, nil, nil, "Delete a backup schedule", ""},
 	{"POST /backup-schedules/{schedule}/run", member, 202, nil, scheduleBody, "Run a backup schedule at once", ""},
 
+	{"GET /roll", admin, 200, nil, rollBody, "Show the latest upgrade or reboot of all nodes", ""},
+	{"POST /roll", admin, 202, object{"roll": clusterapi.NewRoll{}}, rollBody, "Upgrade or reboot all nodes, one at a time", ""},
+	{"POST /roll/pause", admin, 200, nil, rollBody, "Pause the roll", ""},
+	{"POST /roll/resume", admin, 200, nil, rollBody, "Resume a paused or failed roll", ""},
+	{"POST /roll/cancel", admin, 200, nil, rollBody, "Cancel the roll", ""},
+
+	{"POST /import-plans", member, 200, object{"import_plan": clusterapi.NewImportPlan{}}, object{"import_plans": []clusterapi.ImportPlan{}},
+		"Translate the machines of an OVF descriptor", "#imports"},
 	{"PUT /volumes/{volume}/import", member, 200, object{"import": clusterapi.VolumeImport{}}, object{"import": clusterapi.VolumeImport{}},
 		"Begin, continue or end the import of a disk into a volume", "#imports"},
 	{"PUT /volumes/{volume}/import/data", member, 204, mediaType("application/octet-stream"), nil, "Write data of an imported disk", "#imports"},
@@ -205,3 +213,5 @@ var nullLists = []string{"CephNode.addresses", "RecoveryPlan.others"}
 
 // allOptional are the requests whose fields may be left out although they lack "omitempty".
 var allOptional = []string{"DrainRequest", "TokenRequest", "RotateRequest"}
+
+var rollBody = object{"roll": clusterapi.Roll{}}

@@ -231,6 +231,10 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
 	e.exchangeImports()
+	e.do("POST /roll", `{"roll":{"kind":"upgrade"}}`)
+	for _, request := range []string{"GET /roll", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
+		e.do(request, "")
+	}
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("GET /server-options", "")
 	e.do("POST /webhooks", `{"webhook":{"name":"chat","url":"https://example.org/x","headers":{"X-A":"b"}}}`)

@@ -199,6 +199,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.cephRoutes(r)
 		r.Get("/ceph-pools/{pool}/space", handle(s.cephPoolSpace))
 		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
+		s.rollRoutes(r)
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))

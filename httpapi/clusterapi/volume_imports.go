@@ -16,6 +16,8 @@ const (
 	// MaxImportBytes is the largest body of a request that sends data to a volume.
 	MaxImportBytes = 32 << 20
 
+	maxDescriptorBytes = 512 << 10
+
 	importTimeout = 5 * time.Minute // for one such request
 )
 
@@ -39,6 +41,7 @@ type VolumeImport struct {
 }
 
 func (s *server) volumeImportRoutes(r chi.Router) {
+	r.With(rest.WithBodyLimit(maxDescriptorBytes)).Post("/import-plans", s.forBackups(http.StatusOK, (*backupCall).planImport))
 	r.Put("/volumes/{volume}/import", s.forBackups(http.StatusOK, (*backupCall).updateImport))
 	r.Put("/volumes/{volume}/import/data", func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.

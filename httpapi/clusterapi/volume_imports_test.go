@@ -28,6 +28,7 @@ func (a *api) newImportedVolume() (created func()) {
 }
 
 func (e *exchanges) exchangeImports() {
+	e.do("POST /import-plans", `{"import_plan":{"descriptor":"<Envelope><VirtualSystem/></Envelope>"}}`)
 	created := e.newImportedVolume()
 	e.do("PUT "+importedVolume, `{"import":{"source":"s","written":0,"done":false}}`)
 	created()

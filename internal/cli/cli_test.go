@@ -38,6 +38,7 @@ func startNode(t *testing.T) *cli {
 	cfg := node.DefaultConfig()
 	cfg.Bind, cfg.DataDir, cfg.Name = testenv.Loopback(t).Address(1), dir, "n1"
 	cfg.Hypervisor.Driver, cfg.Hypervisor.Sim.BootDelay = "sim", 10*time.Millisecond
+	cfg.Hypervisor.HooksDir = filepath.Join(dir, "hooks")
 	cfg.Bridges = map[string]string{"lan": "br0"}
 	cfg.Log = slog.New(slog.DiscardHandler)
 	if _, err := node.Init(cfg); err != nil {

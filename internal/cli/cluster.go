@@ -18,7 +18,7 @@ import (
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster", Long: "Manage the cluster.\n\n" + clusterAccessHelp}
 	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newRotateGossipCommand(), newRotateCACommand(),
-		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand())
+		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand(), newRollCommand())
 	return cmd
 }
 

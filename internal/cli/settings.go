@@ -75,6 +75,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringVar(&h.CPUModel, "cpu-model", "", "named CPU model of guests, e.g. Haswell-noTSX; \"kilonova cluster cpu-model\" prints the best one that all hosts have")
 	f.BoolVar(&h.AssumeMirrorFix, "assume-qemu-mirror-fix", false, "copy the disks of running guests although this QEMU version is known to lose writes; only for builds with the fix backported")
 	f.StringVar(&h.LibvirtSocket, "libvirt-socket", h.LibvirtSocket, "UNIX socket of the local libvirtd")
+	f.StringVar(&h.HooksDir, "hooks-dir", h.HooksDir, "folder with the programs upgrade and reboot, which a roll runs on this host")
 	f.BoolVar(&h.KeepReplicas, "keep-replicas", h.KeepReplicas, "keep a server's replica current through a reboot or a stop and start, instead of comparing it again")
 	f.DurationVar(&h.Shutdown, "shutdown-timeout", h.Shutdown, "how long a guest may take to shut down before it is powered off; an image property can override this")
 	f.IntVar(&h.Sim.VCPUs, "sim-vcpus", h.Sim.VCPUs, "number of CPUs of a simulated host")

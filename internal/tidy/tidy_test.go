@@ -96,7 +96,7 @@ var layers = map[string][]string{
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "internal/vmimport", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore"},

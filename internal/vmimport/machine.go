@@ -41,6 +41,9 @@ type Disk struct {
 	Open func(context.Context) (*Content, error)
 }
 
+// Blank is the Version of a disk for which its source has no data.
+const Blank = "blank"
+
 // Controller is the kind of device that a disk is connected to.
 type Controller string
 

@@ -33,6 +33,11 @@ type ovfReader struct {
 	open         func(name string) (Disk, error)
 }
 
+// DescribeOVF reads a descriptor without its files. Its disks have the sizes that it gives, and no Open.
+func DescribeOVF(text []byte) ([]*Machine, error) {
+	return parseOVF(text, func(string) (Disk, error) { return Disk{}, nil })
+}
+
 func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, error) {
 	root, err := parseXML(text)
 	if err != nil {
@@ -143,7 +148,7 @@ func (r *ovfReader) disk(reference string) (name string, _ Disk, _ error) {
 	case entry.attr("parentRef") != "":
 		return name, Disk{}, errors.New("it holds only the changes to another disk, as a snapshot does")
 	case entry != nil && entry.attr("fileRef") == "" && capacity > 0:
-		return name, Disk{Bytes: capacity, Version: "blank"}, nil
+		return name, Disk{Bytes: capacity, Version: Blank}, nil
 	case f == nil:
 		return name, Disk{}, errors.New("the descriptor has neither a file nor a size for it")
 	case f.attr("chunkSize") != "", f.attr("compression") != "" && f.attr("compression") != "identity":

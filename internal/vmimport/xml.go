@@ -51,9 +51,11 @@ func parseXML(text []byte) (*element, error) {
 }
 
 // all returns the descendants that have one of the names, in the document's order.
-func (e *element) all(names ...string) (found []*element) {
+func (e *element) all(names ...string) []*element { return e.collect(nil, names) }
+
+func (e *element) collect(found []*element, names []string) []*element {
 	if e == nil {
-		return nil
+		return found
 	}
 	for _, child := range e.children {
 		for _, name := range names {
@@ -61,7 +63,7 @@ func (e *element) all(names ...string) (found []*element) {
 				found = append(found, child)
 			}
 		}
-		found = append(found, child.all(names...)...)
+		found = child.collect(found, names)
 	}
 	return found
 }

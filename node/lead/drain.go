@@ -42,8 +42,10 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 		if n.Service.Draining && !l.Hints()[n.ID].Silent {
 			latest, _ := l.Cluster.Latest() // with what has begun to leave other nodes
 			l.drainNode(ctx, latest, n.ID)
-			l.drainVolumes(ctx, view, n.ID)
-			l.drainSnapshots(ctx, view, n.ID)
+			if n.Emptied() {
+				l.drainVolumes(ctx, view, n.ID)
+				l.drainSnapshots(ctx, view, n.ID)
+			}
 		}
 	}
 	for id, try := range l.drains {
@@ -121,7 +123,7 @@ func (l *Leader) send(ctx context.Context, view *cluster.View, in *cluster.Insta
 func (l *Leader) nextMove(view *cluster.View, in *cluster.Instance) cluster.OperationKind {
 	kind, _ := in.WayOut()
 	n, ok := view.Node(in.Node)
-	if kind == "" || !ok {
+	if kind == "" || !ok || !n.Emptied() && !in.KeepsHostUp() {
 		return ""
 	}
 	if l.drains[in.ID].mayCold != n.Service.DrainCold {

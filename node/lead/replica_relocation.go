@@ -32,7 +32,7 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 	}
 	drained := map[cluster.NodeID]bool{}
 	for n := range view.Nodes() {
-		if n.Service.Draining {
+		if n.Emptied() {
 			drained[n.ID] = true
 		}
 	}

@@ -85,6 +85,9 @@ func (c *replicaLink) reach(ctx context.Context) error {
 // patience is how long the replica's node is waited for. Where no other node could take a replica, there is nothing better to do.
 func (c *replicaLink) resyncTimeout() time.Duration {
 	view, _ := c.sender.Cluster.Latest()
+	if n, ok := view.Node(c.in.Replica.Node); ok && n.Roll.Active() && n.Roll.Fault == "" {
+		return math.MaxInt64 // It is being rebooted, and the roll stops if it does not return in time.
+	}
 	for n := range view.Hypervisors() {
 		if n.ID != c.in.Node && n.ID != c.in.Replica.Node && n.Host.Ready && !n.Service.Draining {
 			return min(max(time.Duration(c.in.Replica.RoomGiB())*copyPace, leastWaited), mostWaited)

@@ -65,7 +65,8 @@ export async function send(method: string, path: string, options: RequestOptions
   const headers: Record<string, string> = { Accept: "application/json" };
   const version = microversions.find(([root]) => path.startsWith(root));
   if (version) headers["OpenStack-API-Version"] = version[1];
-  if (options.body !== undefined) headers["Content-Type"] = "application/json";
+  const body = options.body instanceof Blob ? options.body : JSON.stringify(options.body);
+  if (typeof body === "string") headers["Content-Type"] = "application/json";
 
   const signals = options.signal ? [options.signal] : [];
   if (!options.stream) signals.push(AbortSignal.timeout(method === "GET" ? readTimeoutMs : writeTimeoutMs));
@@ -75,7 +76,7 @@ export async function send(method: string, path: string, options: RequestOptions
     response = await fetch(path, {
       method,
       headers: { ...headers, ...options.headers },
-      body: options.body === undefined ? undefined : JSON.stringify(options.body),
+      body,
       signal: AbortSignal.any(signals),
       cache: "no-store",
     });

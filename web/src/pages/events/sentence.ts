@@ -33,6 +33,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.up": ["answers again"],
   "node.declared_dead": ["was declared dead"],
   "node.returned": ["is back"],
+  "node.rolled": ["had its turn in the roll"],
+  "node.roll_failed": ["stopped the roll"],
   "node.fenced": ["was fenced"],
   "node.unfenced": ["is no longer fenced"],
   "node.fence_lost": ["has lost its fence"],

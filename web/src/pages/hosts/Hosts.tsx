@@ -7,6 +7,7 @@ import { AddHostDialog, JoinTokens } from "./JoinTokens";
 import { describeLoss, LossBadge } from "./loss";
 import { useCheck, useHosts, useHostUsage, warningsOf, type Host, type Resources } from "./nodes";
 import { HostBadge, HostLink } from "./parts";
+import { RollDialog, RollProgress } from "./Roll";
 
 export default function Hosts() {
   return (
@@ -26,12 +27,14 @@ function HostList() {
       description="The machines of the cluster. Any of them can serve this page and the API."
       actions={
         hosts && (
+          <><Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
           <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>
             Add a host
-          </Button>
+          </Button></>
         )
       }
     >
+      <RollProgress />
       <Loaded query={query}>{(rows) => <HostTable hosts={rows} />}</Loaded>
       <JoinTokens />
     </Page>

@@ -5,7 +5,7 @@ import { api, withQuery } from "../../api/client";
 import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { Button, LinkButton, Loaded, Notice, Page, perform, Table } from "../../components";
+import { Button, LinkButton, Loaded, Notice, openDialog, Page, perform, Table } from "../../components";
 import { count } from "../../format";
 import { BulkActions, confirmProtection } from "./BulkActions";
 import { serverColumns } from "./columns";
@@ -14,14 +14,22 @@ import { filtersOf, listUrl, loadAll, type ListFilters } from "./listed";
 
 const pageSize = 50;
 
+function openImport(): void {
+  perform(async () => {
+    const { default: ImportDialog } = await import("./import/ImportDialog");
+    openDialog(<ImportDialog />);
+  });
+}
+
 export function ServerList() {
   const { isAdmin, canWrite } = useSession();
   const [params] = useSearchParams();
   const filters = filtersOf(params, isAdmin);
   const create = canWrite && (
+    <><Button onClick={openImport}>Import OVA</Button>
     <LinkButton variant="primary" to="/servers/new">
       Create server
-    </LinkButton>
+    </LinkButton></>
   );
   return (
     <Page title="Servers" actions={create}>

@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+)
+
+// The kinds of the commands of a roll.
+const (
+	KindControlRoll Kind = 200
+	KindAdvanceRoll Kind = 201
+)
+
+// NodeRoll is a node's part in a roll, which upgrades or reboots all nodes one at a time. Each node
+// that was a member at its start has one, until the next roll.
+type NodeRoll struct {
+	RollOptions
+	Step    RollStep `json:"step"`
+	Since   Time     `json:"since"`             // when the step began, or was resumed
+	Attempt int      `json:"attempt,omitempty"` // counts the failures of the node's hook
+	Drains  bool     `json:"drains,omitempty"`  // the roll has set ServiceState.Draining, and will clear it
+	Paused  bool     `json:"paused,omitempty"`
+	Fault   string   `json:"fault,omitempty"` // why the roll has stopped at this node
+}
+
+// RollOptions are the same for all nodes of a roll.
+type RollOptions struct {
+	ID      string        `json:"id"`
+	Reboot  bool          `json:"reboot,omitempty"` // otherwise it is an upgrade, for which no server moves
+	Cold    bool          `json:"cold,omitempty"`   // see ServiceState.DrainCold
+	Timeout time.Duration `json:"timeout"`          // for a node's hook and its return
+}
+
+// RollStep is how far a node is in a roll.
+type RollStep string
+
+// The steps, in their order. At most one node is between RollWaiting and RollDone.
+const (
+	RollWaiting    RollStep = "waiting"
+	RollDraining   RollStep = "draining"   // its running servers leave; skipped in an upgrade
+	RollRunning    RollStep = "running"    // the node runs its hook
+	RollReturning  RollStep = "returning"  // the node is not ready for servers yet
+	RollRecovering RollStep = "recovering" // replicas catch up
+	RollDone       RollStep = "done"
+)
+
+var rollSteps = []RollStep{RollWaiting, RollDraining, RollRunning, RollReturning, RollRecovering, RollDone}
+
+// Unfinished reports whether the node still has its turn, or a part of it, before it. r may be nil.
+func (r *NodeRoll) Unfinished() bool { return r != nil && r.Step != RollDone }
+
+// Active reports whether it is the node's turn. r may be nil.
+func (r *NodeRoll) Active() bool { return r.Unfinished() && r.Step != RollWaiting }
+
+// Emptied reports whether the node is drained of everything. A roll's drain moves only what runs, and
+// leaves stopped servers, volumes and replicas where they are.
+func (n *Node) Emptied() bool { return n.Service.Draining && (n.Roll == nil || !n.Roll.Drains) }
+
+// KeepsHostUp reports whether a reboot of the instance's host would interrupt it.
+func (i *Instance) KeepsHostUp() bool {
+	return i.Op != nil && i.Op.Step != StepWaiting || i.Status.Task != TaskNone || i.Status.Power == PowerRunning || i.Status.Power == PowerPaused
+}
+
+// The actions of ControlRoll.
+const (
+	RollStart  = "start"
+	RollPause  = "pause"
+	RollResume = "resume"
+	RollCancel = "cancel"
+)
+
+// ControlRoll is an operator's order. A pause lets a drain or a hook that has begun continue. Resuming
+// also clears a fault. Cancelling ends the roll's drain, but cannot stop a hook.
+type ControlRoll struct {
+	Action  string      `json:"action"`
+	Options RollOptions `json:"options,omitzero"` // for RollStart
+}
+
+// AdvanceRoll takes a node from a step to the next one, or stops the roll there if Fault is set. It
+// is refused with Stale unless the node is at that step and attempt.
+type AdvanceRoll struct {
+	Node    NodeID   `json:"node"`
+	ID      string   `json:"id"`
+	From    RollStep `json:"from"`
+	Attempt int      `json:"attempt,omitempty"`
+	Fault   string   `json:"fault,omitempty"`
+	Retry   bool     `json:"retry,omitempty"` // the hook has failed, so resuming runs it again
+}
+
+// Kind implements Op.
+func (*ControlRoll) Kind() Kind { return KindControlRoll }
+
+// Kind implements Op.
+func (*AdvanceRoll) Kind() Kind { return KindAdvanceRoll }
+
+const maxRollTimeout = 24 * time.Hour
+
+func (s nodeState) controlRoll(o *ControlRoll) ([]string, *Error) {
+	if !s.t.allKnow(RollCommands) {
+		return nil, Errorf(Conflict, "A roll cannot be used until all nodes are upgraded.")
+	}
+	nodes := slices.Collect(values(&s.t.nodes))
+	unfinished := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Roll.Unfinished() })
+	switch err := oneOf("The action", o.Action, RollStart, RollPause, RollResume, RollCancel); {
+	case err != nil:
+		return nil, err
+	case o.Action == RollStart && unfinished:
+		return nil, Errorf(Conflict, "Another roll has not ended. Resume it or cancel it.")
+	case o.Action != RollStart && !unfinished:
+		return nil, Errorf(Conflict, "No roll is in progress.")
+	case o.Action == RollStart && (o.Options.Timeout < time.Second || o.Options.Timeout > maxRollTimeout):
+		return nil, Errorf(Invalid, "The timeout must be between one second and one day.")
+	case o.Action == RollStart:
+		if err := checkID("Roll", o.Options.ID); err != nil {
+			return nil, err
+		}
+	}
+	for _, n := range nodes {
+		switch {
+		case o.Action == RollStart:
+			s.saveRoll(n, &NodeRoll{RollOptions: o.Options, Step: RollWaiting, Since: s.t.meta.Time})
+		case o.Action == RollCancel:
+			s.saveRoll(n, nil)
+		case n.Roll.Unfinished():
+			r := *n.Roll
+			if r.Paused = o.Action == RollPause; !r.Paused {
+				r.Fault, r.Since = "", s.t.meta.Time
+			}
+			s.saveRoll(n, &r)
+		}
+	}
+	return []string{o.Options.ID}, nil
+}
+
+func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
+	if !s.t.allKnow(RollCommands) {
+		return nil, Errorf(Conflict, "A roll cannot be used until all nodes are upgraded.")
+	}
+	n, ok := s.t.nodes.Get(o.Node)
+	if !ok || !n.Roll.Unfinished() || n.Roll.ID != o.ID || n.Roll.Step != o.From || n.Roll.Attempt != o.Attempt || n.Roll.Fault != "" {
+		return nil, Errorf(Stale, "The roll was changed in the meantime.")
+	}
+	r := *n.Roll
+	busy := slices.ContainsFunc(slices.Collect(values(&s.t.nodes)), func(other *Node) bool { return other != n && other.Roll.Active() })
+	switch {
+	case busy, r.Paused && (r.Step == RollWaiting || r.Step == RollDraining):
+		return nil, Errorf(Stale, "The roll is paused, or is at another node.")
+	case o.Fault != "":
+		if r.Fault = clip(o.Fault, maxText); o.Retry {
+			r.Attempt++
+		}
+		s.event().announceNode("node.roll_failed", n.ID, true, r.Fault)
+	default:
+		r.Step, r.Since = rollSteps[slices.Index(rollSteps, r.Step)+1], s.t.meta.Time
+		if r.Step == RollDraining && !r.Reboot {
+			r.Step = RollRunning
+		}
+		r.Drains = r.Drains && r.Step != RollRecovering || r.Step == RollDraining && !n.Service.Draining
+		if r.Step == RollDone {
+			s.event().announceNode("node.rolled", n.ID, false, "")
+		}
+	}
+	s.saveRoll(n, &r)
+	return []string{string(n.ID)}, nil
+}
+
+// saveRoll stores a node's roll, and begins or ends the drain that belongs to it.
+func (s nodeState) saveRoll(old *Node, r *NodeRoll) {
+	n := old.Clone()
+	n.Roll, n.Revision = r, s.t.meta.Index
+	drains := r != nil && r.Drains
+	changes := drains != (old.Roll != nil && old.Roll.Drains)
+	if changes {
+		n.Service.Draining, n.Service.DrainCold = drains, drains && r.Cold
+	}
+	s.putNode(n)
+	if changes {
+		s.notifyNodeChange(nodeChange{kind: nodeServiceSet, node: n})
+	}
+}

@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+// A roll drains one node at a time, waits while it is paused, and ends only the drain that it began.
+func TestRoll_TakesOneNodeAtATime(t *testing.T) {
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	node := func(id NodeID) *Node { n, _ := w.s.View().Node(id); return n }
+	advance := func(id NodeID) *AdvanceRoll { return &AdvanceRoll{Node: id, ID: "r", From: node(id).Roll.Step} }
+	w.do(&SetNodeService{ID: "n2", Service: ServiceState{Draining: true}})
+	w.do(&ControlRoll{Action: RollStart, Options: RollOptions{ID: "r", Reboot: true, Timeout: time.Minute}})
+	w.do(advance(first))
+	if n := node(first); !n.Service.Draining || n.Emptied() {
+		t.Errorf("the first node is %+v with %+v", n.Service, n.Roll)
+	}
+	w.refuse(advance("n2"), Stale, "another node")
+	w.do(&ControlRoll{Action: RollPause})
+	w.refuse(advance(first), Stale, "paused")
+	w.do(&ControlRoll{Action: RollResume})
+	for node(first).Roll.Unfinished() {
+		w.do(advance(first))
+	}
+	w.do(advance("n2"))
+	w.do(&ControlRoll{Action: RollCancel})
+	if node(first).Service.Draining || !node("n2").Emptied() || node("n2").Roll != nil {
+		t.Errorf("the nodes are %+v and %+v", node(first), node("n2"))
+	}
+}

@@ -1,0 +1,74 @@
+package clusterapi
+
+import (
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/vmimport"
+)
+
+// NewImportPlan is the body of a request to read an OVF descriptor, below the key "import_plan".
+type NewImportPlan struct {
+	Descriptor string `json:"descriptor"`
+}
+
+// ImportPlan is what becomes of one machine of an OVF descriptor.
+type ImportPlan struct {
+	ID         string            `json:"id"` // the same each time that the descriptor is read
+	Name       string            `json:"name"`
+	Flavor     string            `json:"flavor"` // the ID of its custom size
+	VCPUs      int64             `json:"vcpus"`
+	MemoryMiB  int64             `json:"memory_mib"`
+	Properties map[string]string `json:"properties"` // image properties for the boot volume
+	Disks      []ImportDisk      `json:"disks"`      // the boot disk is the first
+	NICs       []ImportNIC       `json:"nics"`
+	Warnings   []string          `json:"warnings"`
+	Refusals   []string          `json:"refusals"`
+}
+
+// ImportDisk is a disk of an ImportPlan.
+type ImportDisk struct {
+	File  string `json:"file"` // as the descriptor names it; empty for a blank disk
+	Bytes int64  `json:"bytes"`
+	Bus   string `json:"bus"`
+}
+
+// ImportNIC is a network interface of an ImportPlan.
+type ImportNIC struct {
+	MAC     string `json:"mac"` // may be empty
+	Network string `json:"network"`
+}
+
+// planImport translates a descriptor for clients that have no parser of their own. It changes nothing.
+func (c *backupCall) planImport() (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Plan NewImportPlan `json:"import_plan"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	rest.SkipAudit(c.r)
+	machines, err := vmimport.DescribeOVF([]byte(body.Plan.Descriptor))
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "The descriptor cannot be read: %.200v.", err)
+	}
+	var plans []ImportPlan
+	for _, m := range machines {
+		h := vmimport.Translate(m)
+		p := ImportPlan{
+			ID: m.ID, Name: m.Name, Flavor: string(cluster.CustomSize{VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB}.ID()), VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB,
+			Properties: h.Properties, Disks: []ImportDisk{}, NICs: []ImportNIC{},
+			Warnings: append([]string{}, m.Warnings...), Refusals: append([]string{}, m.Refusals...),
+		}
+		for i, d := range m.Disks {
+			if d.Version == vmimport.Blank {
+				d.Name = ""
+			}
+			p.Disks = append(p.Disks, ImportDisk{d.Name, d.Bytes, h.Buses[i]})
+		}
+		for i, n := range m.NICs {
+			p.NICs = append(p.NICs, ImportNIC{h.MACs[i], n.Network})
+		}
+		plans = append(plans, p)
+	}
+	return map[string][]ImportPlan{"import_plans": plans}, nil
+}

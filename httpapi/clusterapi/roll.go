@@ -1,0 +1,137 @@
+package clusterapi
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// defaultRollTimeout is how long a node may take for its hook and its return.
+const defaultRollTimeout = 30 * time.Minute
+
+// Roll is the latest upgrade or reboot of all nodes, below the key "roll".
+type Roll struct {
+	Kind   string     `json:"kind"`   // upgrade or reboot; empty with the status none
+	Status string     `json:"status"` // none, running, paused, failed or done
+	Fault  string     `json:"fault"`
+	Nodes  []RollNode `json:"nodes"`
+}
+
+// RollNode is a node's progress in a roll.
+type RollNode struct {
+	Name    string    `json:"name"`
+	Step    string    `json:"step"` // waiting, draining, running, returning, recovering or done
+	Since   time.Time `json:"since"`
+	Version string    `json:"version"`
+}
+
+// NewRoll is the body of a request to start a roll, below the key "roll".
+type NewRoll struct {
+	Kind           string `json:"kind"`                      // upgrade or reboot
+	Cold           bool   `json:"cold,omitempty"`            // see Drain.Cold
+	TimeoutSeconds int    `json:"timeout_seconds,omitempty"` // for each node; 1800 by default
+}
+
+// KeepsQuorumWithout reports whether a majority of the voters is up without a node.
+func KeepsQuorumWithout(members map[cluster.NodeID]Member, node cluster.NodeID) bool {
+	return quorumWithout(members)(node)
+}
+
+func (s *server) rollRoutes(r chi.Router) {
+	r.Get("/roll", handle(func(r *http.Request) (any, error) {
+		view, err := rest.View(r, s.Backend)
+		if err != nil {
+			return nil, err
+		}
+		return renderRoll(view), nil
+	}))
+	r.Post("/roll", reply(http.StatusAccepted, s.controlRoll(cluster.RollStart)))
+	r.Post("/roll/pause", handle(s.controlRoll(cluster.RollPause)))
+	r.Post("/roll/resume", handle(s.controlRoll(cluster.RollResume)))
+	r.Post("/roll/cancel", handle(s.controlRoll(cluster.RollCancel)))
+}
+
+func renderRoll(view *cluster.View) map[string]Roll {
+	out := Roll{Status: "none", Nodes: []RollNode{}}
+	rank := []string{"none", "done", "running", "paused", "failed"}
+	for n := range view.Nodes() {
+		r, status := n.Roll, "running"
+		switch {
+		case r == nil:
+			continue
+		case r.Fault != "":
+			status, out.Fault = "failed", n.Name+": "+r.Fault
+		case !r.Unfinished():
+			status = "done"
+		case r.Paused:
+			status = "paused"
+		}
+		if slices.Index(rank, status) > slices.Index(rank, out.Status) {
+			out.Status = status
+		}
+		if out.Kind = "upgrade"; r.Reboot {
+			out.Kind = "reboot"
+		}
+		out.Nodes = append(out.Nodes, RollNode{Name: n.Name, Step: string(r.Step), Since: r.Since.Std(), Version: n.Version})
+	}
+	slices.SortFunc(out.Nodes, func(a, b RollNode) int { return cmp.Compare(a.Name, b.Name) })
+	return map[string]Roll{"roll": out}
+}
+
+func (s *server) controlRoll(action string) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		view, err := rest.View(r, s.Backend)
+		if err != nil {
+			return nil, err
+		}
+		if !view.AllKnow(cluster.RollCommands) {
+			return nil, cluster.Errorf(cluster.Conflict, "A roll cannot be used until all nodes are upgraded.")
+		}
+		op := &cluster.ControlRoll{Action: action}
+		if action == cluster.RollStart {
+			if op.Options, err = s.rollOptions(r, view); err != nil {
+				return nil, err
+			}
+		}
+		if _, err := rest.Change(r, s.Backend, op); err != nil {
+			return nil, err
+		}
+		return renderRoll(s.Backend.Local()), nil
+	}
+}
+
+func (s *server) rollOptions(r *http.Request, view *cluster.View) (o cluster.RollOptions, _ error) {
+	body, err := rest.DecodeStrict[struct {
+		Roll NewRoll `json:"roll"`
+	}](r)
+	if err != nil {
+		return o, err
+	}
+	req := body.Roll
+	if req.Kind != "upgrade" && req.Kind != "reboot" {
+		return o, cluster.Errorf(cluster.Invalid, "The kind of a roll is upgrade or reboot.")
+	}
+	o = cluster.RollOptions{ID: rest.NewUUID(), Reboot: req.Kind == "reboot", Cold: req.Cold, Timeout: cmp.Or(time.Duration(min(req.TimeoutSeconds, math.MaxInt32))*time.Second, defaultRollTimeout)}
+	members := s.Members.Members()
+	for n := range view.Nodes() {
+		switch {
+		case !members[n.ID].Up:
+			return o, cluster.Errorf(cluster.Conflict, "The node %s is down. Repair it or remove it first.", n.Name)
+		case o.Reboot && !KeepsQuorumWithout(members, n.ID):
+			return o, cluster.Errorf(cluster.Conflict, "The cluster would lose its quorum while the node %s reboots.", n.Name)
+		}
+		for in := range view.InstancesOn(n.ID) {
+			if kind, why := in.WayOut(); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {
+				return o, cluster.Errorf(cluster.Conflict, "The server %s cannot leave the node %s: %s.", in.Spec.Name, n.Name, why)
+			}
+		}
+	}
+	return o, nil
+}

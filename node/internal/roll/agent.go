@@ -1,0 +1,159 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/loop"
+)
+
+const (
+	pollEvery = 500 * time.Millisecond
+
+	// shutdownGrace is how long a failure of the reboot hook waits. A shutdown may be what ended it.
+	shutdownGrace = 15 * time.Second
+)
+
+// defaultHooks run on a host that has no hook of its own.
+var defaultHooks = map[string]string{
+	"reboot":  "systemctl reboot",
+	"upgrade": "apt-get update && apt-get install -y --only-upgrade -o Dpkg::Options::=--force-confold kilonova",
+}
+
+// Agent runs this node's hook when its turn comes.
+type Agent struct {
+	Node      cluster.NodeID
+	Cluster   loop.Cluster
+	Hooks     string // the folder with the hooks "upgrade" and "reboot"
+	Dir       string // for the record of the last attempt
+	Boot      string // identifies this boot of the host
+	Simulated bool   // the host is not the node's to change, so there are no default hooks
+	Log       *slog.Logger
+}
+
+// Run returns when ctx ends. A hook continues.
+func (a *Agent) Run(ctx context.Context) {
+	for {
+		view, changed := a.Cluster.Latest()
+		wait := time.Hour
+		if a.due(view) != nil {
+			if err := a.attend(ctx); err != nil && !loop.Superseded(err) && ctx.Err() == nil {
+				a.Log.Warn("failed to report the progress of the roll, will retry", "err", err)
+			}
+			wait, changed = pollEvery, nil
+		}
+		if !backoff.SleepOrWake(ctx, wait, changed) {
+			return
+		}
+	}
+}
+
+func (a *Agent) due(view *cluster.View) *cluster.NodeRoll {
+	if n, ok := view.Node(a.Node); ok && n.Roll.Active() && n.Roll.Step == cluster.RollRunning && n.Roll.Fault == "" {
+		return n.Roll
+	}
+	return nil
+}
+
+func (a *Agent) attend(ctx context.Context) error {
+	view, err := a.Cluster.Read(ctx) // A node that has just started may see a turn that is long over.
+	if err != nil {
+		return err
+	}
+	r := a.due(view)
+	if r == nil {
+		return nil
+	}
+	op := &cluster.AdvanceRoll{Node: a.Node, ID: r.ID, From: r.Step, Attempt: r.Attempt}
+	if done, err := a.follow(r); err != nil {
+		op.Fault, op.Retry = cluster.OneLine(err.Error()), true
+	} else if !done {
+		return nil
+	}
+	return loop.Propose(ctx, a.Cluster, op)
+}
+
+func hookName(r *cluster.NodeRoll) string {
+	if r.Reboot {
+		return "reboot"
+	}
+	return "upgrade"
+}
+
+// follow starts the hook unless this attempt already has, and reports whether it has succeeded.
+func (a *Agent) follow(r *cluster.NodeRoll) (done bool, _ error) {
+	attempt := filepath.Join(a.Dir, fmt.Sprintf("%s-%d", filepath.Base(r.ID), r.Attempt))
+	boot, err := os.ReadFile(attempt + ".boot")
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, a.start(hookName(r), attempt)
+	} else if err != nil {
+		return false, err
+	}
+	rebooted := string(boot) != a.Boot
+	text, _ := os.ReadFile(attempt + ".status") // It is absent or empty while the hook runs.
+	ended, err := os.Stat(attempt + ".status")
+	switch status := strings.TrimSpace(string(text)); {
+	case r.Reboot && rebooted, !r.Reboot && status == "0":
+		return true, nil
+	case status == "" && rebooted:
+		return false, errors.New("the host was rebooted while its upgrade hook ran")
+	case status == "", status == "0", r.Reboot && err == nil && time.Since(ended.ModTime()) < shutdownGrace:
+		return false, nil
+	default:
+		return false, fmt.Errorf("the %s hook exited with status %s; its output is in %s.log", hookName(r), status, attempt)
+	}
+}
+
+func (a *Agent) start(name, attempt string) error {
+	command, err := a.command(name)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.RemoveAll(a.Dir), os.Mkdir(a.Dir, 0o700), durable.SyncDir(filepath.Dir(a.Dir))); err != nil {
+		return err
+	}
+	if err := durable.Replace(attempt+".boot", []byte(a.Boot)); err != nil {
+		return err
+	}
+	// The service's umask would make the files that a hook creates private.
+	const script = `umask 022; "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
+	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
+	cmd.Dir, cmd.Env = "/", []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	a.Log.Info("started the hook of the roll", "hook", strings.Join(command, " "))
+	go func() { _ = cmd.Wait() }() // The status is in the file.
+	return nil
+}
+
+// command returns the host's own hook, if only this user can change it, or else the default.
+func (a *Agent) command(name string) ([]string, error) {
+	path := filepath.Join(a.Hooks, name)
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && !a.Simulated {
+		return []string{"/bin/sh", "-c", defaultHooks[name]}, nil
+	}
+	for _, p := range []string{a.Hooks, path} {
+		info, err := os.Stat(p)
+		if err != nil {
+			return nil, fmt.Errorf("the %s hook cannot be run: %w", name, err)
+		}
+		if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != 0 && owner != os.Geteuid() || info.Mode()&0o022 != 0 {
+			return nil, fmt.Errorf("the %s hook was not run, because other users can change %s", name, p)
+		}
+	}
+	return []string{path}, nil
+}

@@ -1,0 +1,155 @@
+package roll
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/loop"
+)
+
+const (
+	decideEvery = time.Second
+
+	// settleTime is how long a state may last before it counts: a server that cannot leave, a replica
+	// that is not being built, or a node that does not answer.
+	settleTime = time.Minute
+)
+
+// Director takes a roll from step to step. It serves one term of leadership.
+type Director struct {
+	Self    cluster.NodeID
+	Cluster loop.Replica
+	Silent  func(cluster.NodeID) bool
+	Spare   func(cluster.NodeID) bool // reports whether the cluster keeps its quorum without a node
+
+	decided  time.Time
+	obstacle string
+	since    time.Time // when the obstacle was first seen
+}
+
+// Attend is a lead.Duty.
+func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(what string, do func() error)) {
+	if time.Since(d.decided) < decideEvery {
+		return
+	}
+	d.decided = time.Now()
+	n := d.current(view)
+	if n == nil || n.Roll.Fault != "" || n.Roll.Paused && !n.Roll.Active() || n.Roll.Paused && n.Roll.Step == cluster.RollDraining {
+		d.obstacle = ""
+		return
+	}
+	ready, obstacle := d.check(view, n)
+	if obstacle != d.obstacle {
+		d.obstacle, d.since = obstacle, time.Now()
+	}
+	op := &cluster.AdvanceRoll{Node: n.ID, ID: n.Roll.ID, From: n.Roll.Step, Attempt: n.Roll.Attempt}
+	away := n.Roll.Step == cluster.RollRunning || n.Roll.Step == cluster.RollReturning
+	switch {
+	case ready:
+	case obstacle != "" && time.Since(d.since) > settleTime:
+		op.Fault = obstacle
+	case away && time.Since(n.Roll.Since.Std()) > n.Roll.Timeout:
+		op.Fault = fmt.Sprintf("The node is not back after %v.", n.Roll.Timeout)
+	default:
+		return
+	}
+	attempt("advance the roll", func() error { return loop.Propose(ctx, d.Cluster, op) })
+}
+
+// current returns the node whose turn it is or comes next, or nil. The leader comes last, which
+// saves elections.
+func (d *Director) current(view *cluster.View) (next *cluster.Node) {
+	for n := range view.Nodes() {
+		switch {
+		case n.Roll.Active(), n.Roll.Unfinished() && n.Roll.Fault != "":
+			return n
+		case n.Roll.Unfinished() && (next == nil || next.ID == d.Self):
+			next = n
+		}
+	}
+	return next
+}
+
+// check reports whether a node's step is complete. An obstacle is a reason why it may never be.
+func (d *Director) check(view *cluster.View, n *cluster.Node) (ready bool, obstacle string) {
+	switch n.Roll.Step {
+	case cluster.RollWaiting:
+		obstacle = d.othersAway(view, n)
+		return obstacle == "" && replicasRest(view, n.Roll), obstacle
+	case cluster.RollDraining:
+		empty, obstacle := drained(view, n)
+		if obstacle == "" {
+			obstacle = d.othersAway(view, n)
+		}
+		return empty && obstacle == "", obstacle
+	case cluster.RollReturning:
+		return d.isUp(n), ""
+	case cluster.RollRecovering:
+		obstacle = d.othersAway(view, n)
+		return obstacle == "" && replicasRest(view, n.Roll), obstacle
+	}
+	return false, "" // The node reports the end of its hook.
+}
+
+func (d *Director) isUp(n *cluster.Node) bool {
+	return !d.Silent(n.ID) && n.Lost == nil && (n.Witness || n.Host.Ready)
+}
+
+// othersAway says why the cluster cannot do without a node now.
+func (d *Director) othersAway(view *cluster.View, next *cluster.Node) string {
+	for n := range view.Nodes() {
+		if !d.isUp(n) {
+			return fmt.Sprintf("The node %s is down or not ready.", n.Name)
+		}
+	}
+	if next.Roll.Reboot && !d.Spare(next.ID) {
+		return fmt.Sprintf("The cluster would lose its quorum without the node %s.", next.Name)
+	}
+	return ""
+}
+
+// replicasRest reports whether no running server is about to get a current replica.
+func replicasRest(view *cluster.View, r *cluster.NodeRoll) bool {
+	for in := range view.InstancesLackingReplica() {
+		building := in.Replica != nil && in.Replica.State == cluster.ReplicaBuilding && in.Status.Power == cluster.PowerRunning
+		since := r.Since
+		if in.Replica != nil {
+			since = max(since, in.Replica.Since)
+		}
+		if building || view.MayPlaceReplica(in) && time.Since(since.Std()) < settleTime {
+			return false
+		}
+	}
+	return true
+}
+
+// drained reports whether a reboot of a node would interrupt no server.
+func drained(view *cluster.View, n *cluster.Node) (empty bool, obstacle string) {
+	if !n.Service.Draining {
+		return false, "An operator has ended the node's drain. Drain it again, and resume."
+	}
+	empty = true
+	for in := range view.InstancesOn(n.ID) {
+		if !in.KeepsHostUp() {
+			continue
+		}
+		empty = false
+		kind, why := in.WayOut()
+		if kind != "" {
+			if why = view.CameBack(in.ID); view.MayDrainCold(in) {
+				why = ""
+			}
+		}
+		if why != "" && !in.OnItsWay() && !in.Busy() {
+			return false, fmt.Sprintf("The server %s cannot leave: %s.", in.Spec.Name, why)
+		}
+	}
+	for in := range view.UnderWay() {
+		if m := in.Op.Move; m != nil && in.Op.Step != cluster.StepWaiting && (m.From == n.ID || m.To == n.ID) {
+			empty = false
+		}
+	}
+	return empty, ""
+}

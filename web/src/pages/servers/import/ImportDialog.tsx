@@ -1,0 +1,146 @@
+import { useRef, useState } from "react";
+import { useNavigate } from "react-router";
+import { api, cluster } from "../../../api/client";
+import { useList } from "../../../api/query";
+import { CheckField, FormDialog, Notice, SelectField, TextField, type FormValues } from "../../../components";
+import { count, messageOf, nameOf, printable } from "../../../format";
+import { networksUrl, type Network } from "../../networks/model";
+import { serverPath } from "../server";
+import { readOva, readVmdkHeader, type Ova } from "./ova";
+import { runImport, type Plan } from "./run";
+
+interface Chosen {
+  ova: Ova;
+  plans: Plan[];
+  version: string;
+}
+
+async function inspect(file: File): Promise<Chosen> {
+  const ova = await readOva(file);
+  const { import_plans: plans } = await api.post<{ import_plans: Plan[] }>(`${cluster}/import-plans`, {
+    import_plan: { descriptor: ova.descriptor },
+  });
+  for (const disk of plans.filter((p) => p.refusals.length === 0).flatMap((p) => p.disks)) {
+    if (disk.file) await readVmdkHeader(ova.file(disk.file));
+  }
+  return { ova, plans, version: `${file.size} ${file.lastModified}` };
+}
+
+export default function ImportDialog() {
+  const navigate = useNavigate();
+  const latest = useRef<File>(undefined);
+  const [chosen, setChosen] = useState<Chosen>();
+  const [index, setIndex] = useState(0);
+  const [problem, setProblem] = useState<string>();
+  const [progress, setProgress] = useState<{ step: string; share: number }>();
+  const plan = chosen?.plans[index];
+
+  const choose = async (file?: File) => {
+    latest.current = file;
+    setChosen(undefined);
+    setProblem(undefined);
+    setIndex(0);
+    try {
+      const found = file && (await inspect(file));
+      if (latest.current === file) setChosen(found);
+    } catch (error) {
+      if (latest.current === file) setProblem(messageOf(error));
+    }
+  };
+  const submit = async (values: FormValues, isOpen: () => boolean) => {
+    if (!chosen || !plan) return;
+    try {
+      const id = await runImport({
+        ...chosen,
+        plan,
+        name: values.text("name"),
+        flavor: plan.flavor,
+        networks: plan.nics.map((_, i) => values.text(`network${i}`)),
+        portSecurity: !values.checked("anyAddress"),
+        report(step, share) {
+          if (!isOpen()) throw new Error("The import was stopped. Choose the same file and name to continue it.");
+          setProgress({ step, share });
+        },
+      });
+      await navigate(serverPath(id));
+    } finally {
+      setProgress(undefined);
+    }
+  };
+
+  return (
+    <FormDialog
+      title="Import an OVA"
+      submitLabel="Import"
+      disabled={!plan || plan.refusals.length > 0}
+      onSubmit={submit}
+    >
+      <TextField
+        label="File"
+        type="file"
+        accept=".ova"
+        disabled={!!progress}
+        hint="An export from VMware or VirtualBox. Keep this page open while its disks are copied."
+        onChange={({ target }) => void choose(target.files?.[0])}
+      />
+      {problem && <Notice tone="bad">{problem}</Notice>}
+      {chosen && chosen.plans.length > 1 && (
+        <SelectField
+          label="Machine"
+          options={chosen.plans.map((p, i) => ({ value: String(i), label: nameOf(p) }))}
+          onChange={({ target }) => setIndex(Number(target.value))}
+        />
+      )}
+      {plan && <PlanFields key={plan.id} plan={plan} />}
+      {progress && (
+        <label className="stack">
+          {progress.step}
+          <progress value={progress.share} />
+        </label>
+      )}
+    </FormDialog>
+  );
+}
+
+function PlanFields({ plan }: { plan: Plan }) {
+  const networks = useList<Network>(networksUrl, "networks").data;
+  const gib = plan.disks.reduce((sum, disk) => sum + Math.ceil(disk.bytes / 2 ** 30), 0);
+  return (
+    <>
+      <p>
+        The server gets {count(plan.vcpus, "vCPU")}, {plan.memory_mib} MiB of memory and{" "}
+        {count(plan.disks.length, "volume")} with {gib} GiB.
+      </p>
+      {plan.refusals.map((text, i) => (
+        <Notice key={i} tone="bad">
+          {text}
+        </Notice>
+      ))}
+      {plan.warnings.map((text, i) => (
+        <Notice key={i} tone="warn">
+          {text}
+        </Notice>
+      ))}
+      <TextField label="Name" name="name" required maxLength={240} defaultValue={plan.name} />
+      {networks &&
+        plan.nics.map((nic, i) => (
+          <SelectField
+            key={i}
+            label={`Network of NIC ${i + 1}`}
+            name={`network${i}`}
+            required
+            hint={`It was on ${printable(nic.network) || "no network"}${nic.mac && `, and keeps ${nic.mac}`}.`}
+            defaultValue={networks.find((n) => n.name === nic.network)?.id}
+            options={networks.map((n) => ({ value: n.id, label: nameOf(n) }))}
+          />
+        ))}
+      {plan.nics.length > 0 && (
+        <CheckField
+          name="anyAddress"
+          label="The guest has a static IP address"
+          hint="This turns off port security and security groups, so that it can keep the address."
+        />
+      )}
+    </>
+  );
+}

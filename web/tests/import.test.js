@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { checkScreen, login, navigate, suite } from "./support/index.js";
+import { click, findByName } from "./support/resources.js";
+
+const descriptor = path.join(import.meta.url.replace("file://", ""), "../../../internal/vmimport/testdata");
+
+suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
+  const dir = await mkdtemp(path.join(tmpdir(), "kilonova-import-"));
+  const sh = (script, ...args) => execFileSync("sh", ["-ec", script, ...args], { cwd: dir }).toString();
+  try {
+    sh(
+      `cp "$0/vmware.ovf" .; truncate -s 60M raw
+      head -c 20M /dev/urandom | dd of=raw bs=1M seek=30 conv=notrunc status=none
+      for disk in shop-disk1 "shop data"; do
+        qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw "$disk.vmdk"
+      done
+      tar cf shop.ova vmware.ovf *.vmdk; head -c 9M shop.ova >cut.ova`,
+      descriptor,
+    );
+
+    await it("a member imports an OVA, after an incomplete one and a lost connection", async (t) => {
+      const page = await login(t, browser, cluster.url, data.member);
+      await navigate(page, "Servers");
+      await click(page, "Import OVA");
+      await page.getByLabel("File").setInputFiles(path.join(dir, "cut.ova"));
+      await page.getByText("The OVA is incomplete.").waitFor();
+      await page.getByLabel("File").setInputFiles(path.join(dir, "shop.ova"));
+      await page.getByText("3 volumes with 6 GiB").waitFor();
+      await checkScreen(page, "import-ova");
+      let requests = 0;
+      await page.route("**/import/data", (route) => (++requests === 2 ? route.abort() : route.continue()));
+      const start = () => page.getByRole("button", { name: "Import", exact: true }).click();
+      await start();
+      await page.getByText("is unreachable").waitFor();
+      await start();
+      await page.getByRole("heading", { name: "shop" }).first().waitFor();
+      for (const name of ["shop-disk1", "shop-disk2"]) {
+        const { id } = await findByName(data.memberApi, "/volume/v3/volumes/detail", name);
+        assert.equal(sh(`cmp -n 60M raw "$0"/volumes/${id}*/disk*; echo equal`, cluster.nodes[0].dir), "equal\n");
+      }
+    });
+
+    await it("an upgrade of all hosts stops at a missing hook, and is cancelled", async (t) => {
+      const page = await login(t, browser, cluster.url, cluster.admin);
+      await navigate(page, "Hosts");
+      await click(page, "Upgrade or reboot");
+      await click(page, "Start");
+      await page.getByText("hook cannot be run").waitFor();
+      await checkScreen(page, "roll");
+      await click(page, "Cancel");
+      await page.getByText("of all hosts has stopped").waitFor({ state: "detached" });
+    });
+  } finally {
+    await rm(dir, { recursive: true });
+  }
+});
