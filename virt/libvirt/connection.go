@@ -231,8 +231,7 @@ func (k *link) retire(s *session) {
 
 // open dials libvirtd and opens the URI, by the context's deadline.
 func (k *link) open(ctx context.Context) (*session, error) {
-	var dialer net.Dialer
-	raw, err := dialer.DialContext(ctx, "unix", k.socket)
+	raw, err := dialLibvirt(ctx, k.socket)
 	if err != nil {
 		return nil, err
 	}

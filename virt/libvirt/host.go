@@ -65,7 +65,8 @@ func (d *Driver) host(ctx context.Context) (virt.Host, error) {
 		if h.Platform, h.Traits, err = d.describePlatform(ctx, p); err != nil {
 			return virt.Host{}, err
 		}
-		if h.Revives = revives(guestsScript, guestsSettings); h.Revives {
+		guestsSettings := revivingSettings("/")
+		if h.Revives = guestsSettings != ""; h.Revives {
 			d.caps.revived.Do(func() {
 				d.log.Warn("libvirt-guests restarts guests at boot, even those that failed over to another host: a server may run twice and corrupt its disks",
 					"file", guestsSettings, "set", "ON_BOOT=ignore")

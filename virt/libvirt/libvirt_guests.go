@@ -2,15 +2,26 @@ package libvirt
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 )
 
 // What libvirt-guests does at boot stands in its script, and in a file that it reads after that. Debian's script says "ignore", libvirt's own "start", which starts all guests
 // that ran when the host was shut down: also those that run elsewhere by now.
-const (
-	guestsScript   = "/usr/lib/libvirt/libvirt-guests.sh"
-	guestsSettings = "/etc/default/libvirt-guests"
-)
+var guestsFiles = []struct{ script, settings string }{
+	{"/usr/lib/libvirt/libvirt-guests.sh", "/etc/default/libvirt-guests"},
+	{"/usr/libexec/libvirt-guests.sh", "/etc/sysconfig/libvirt-guests"},
+}
+
+// revivingSettings returns the settings file that has to keep libvirt-guests from starting guests, or "".
+func revivingSettings(root string) string {
+	for _, f := range guestsFiles {
+		if revives(filepath.Join(root, f.script), filepath.Join(root, f.settings)) {
+			return f.settings
+		}
+	}
+	return ""
+}
 
 // revives tells whether libvirt-guests starts guests at boot, by its script and its settings. Without a script there is no libvirt-guests.
 func revives(script, settings string) bool {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 )
 
 // A host is booted whose guests were started elsewhere meanwhile. Whether libvirt-guests starts them here again, too, is what its script says unless the settings say otherwise.
@@ -35,5 +36,16 @@ func TestRevives_AsTheLastWordSays(t *testing.T) {
 		if got := revives(script, settings); got != c.want {
 			t.Errorf("script %q, settings %q: %t", c.script, c.settings, got)
 		}
+	}
+}
+
+// libvirt's own script is found where upstream installs it, and so is the file that has to override it.
+func TestRevivingSettings_KnowsUpstreamsPaths(t *testing.T) {
+	root := t.TempDir()
+	if err := os.CopyFS(root, fstest.MapFS{"usr/libexec/libvirt-guests.sh": {Data: []byte("ON_BOOT=\"start\"\n")}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := revivingSettings(root); got != "/etc/sysconfig/libvirt-guests" {
+		t.Errorf("the settings are %q", got)
 	}
 }

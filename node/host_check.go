@@ -1,0 +1,112 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/virt/libvirt"
+)
+
+// Finding is the result of one check of a host.
+type Finding struct {
+	Check    string
+	Problem  string // empty if the check has passed
+	Required bool   // the node cannot work with this problem
+}
+
+// hostPrograms are the programs that a node runs, with their Debian packages.
+var hostPrograms = []struct {
+	name, pkg, use string
+}{
+	{"qemu-img", "qemu-utils", ""}, {"qemu-nbd", "qemu-utils", ""}, {"nft", "nftables", ""}, {"ebtables", "ebtables", ""},
+	{"mkfs.ext4", "e2fsprogs", "ephemeral disks"}, {"swtpm", "swtpm", "servers with a TPM"},
+}
+
+// CheckHost finds what this host lacks to be a node with these settings. member is the address of a
+// node of the cluster that it is to join, or empty. It changes nothing.
+func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
+	var all []Finding
+	add := func(check string, required bool, problem error) {
+		f := Finding{Check: check, Required: required}
+		if problem != nil {
+			f.Problem = problem.Error()
+		}
+		all = append(all, f)
+	}
+	if cfg.Bind != "" {
+		add("address and ports", true, checkBeforeEnrolment(&cfg))
+	}
+	if member != "" {
+		add("connection to the cluster", true, checkMemberPorts(ctx, member))
+	}
+	add("clock", false, checkClock())
+	if cfg.Witness || cfg.Hypervisor.Driver == "sim" {
+		return all
+	}
+	for _, p := range hostPrograms {
+		_, err := exec.LookPath(p.name)
+		add(p.name, p.use == "", unless(err == nil, "it is needed for %s: install the package %s", cmp.Or(p.use, "every node"), p.pkg))
+	}
+	for _, label := range slices.Sorted(maps.Keys(cfg.Bridges)) {
+		_, err := os.Stat(filepath.Join("/sys/class/net", cfg.Bridges[label], "bridge"))
+		add("network "+label, true, unless(err == nil, "there is no bridge named %s", cfg.Bridges[label]))
+	}
+	ready, err := libvirt.CheckReadiness(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check"))
+	if add("libvirt", true, err); err == nil {
+		add("KVM", cfg.Hypervisor.VirtType == string(libvirt.KVM), ready.KVM)
+		add("replicas and live migration", false, ready.Mirrors)
+		add("libvirt-guests", true, unless(ready.Revives == "", "it starts guests at boot that may have failed over: set ON_BOOT=ignore in %s", ready.Revives))
+	}
+	firmware, _ := filepath.Glob("/usr/share/qemu/firmware/*.json") // The pattern is valid.
+	add("UEFI", false, unless(len(firmware) > 0, "servers cannot boot with UEFI: install the package ovmf"))
+	_, err = os.Stat(watchdogDevice)
+	add("hardware watchdog", false, unless(err == nil, "there is no %s, so nothing resets this host if its kernel hangs", watchdogDevice))
+	add("file system", false, checkReflinks(absolute(cfg.DataDir)))
+	return all
+}
+
+func unless(fine bool, format string, args ...any) error {
+	if fine {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+// checkMemberPorts connects to the TCP ports of a node. The UDP ports cannot be tried without joining.
+func checkMemberPorts(ctx context.Context, member string) (err error) {
+	if host, _, splitErr := net.SplitHostPort(member); splitErr == nil {
+		member = host
+	}
+	for _, port := range []int{PeerPort, GossipPort} {
+		conn, dialErr := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", hostPort(member, port))
+		if err = errors.Join(err, dialErr); dialErr == nil {
+			conn.Close()
+		}
+	}
+	return err
+}
+
+func checkClock() error {
+	state, err := unix.Adjtimex(&unix.Timex{})
+	return unless(err == nil && state != unix.TIME_ERROR, "it is not synchronized: run chrony or systemd-timesyncd")
+}
+
+// checkReflinks looks at the file system on which a directory is, or would be created.
+func checkReflinks(dir string) error {
+	var fs unix.Statfs_t
+	for unix.Statfs(dir, &fs) != nil && dir != "/" {
+		dir = filepath.Dir(dir)
+	}
+	return unless(fs.Type == unix.XFS_SUPER_MAGIC || fs.Type == unix.BTRFS_SUPER_MAGIC, "%s is not on XFS or btrfs, so snapshots and rollbacks copy whole disks", dir)
+}
