@@ -7,6 +7,8 @@ import (
 
 // Node is an enrolled host. Whether it is alive right now is not in this record; gossip and leases
 // track that.
+//
+// tidy: its fields are released names, which cannot move into parts.
 type Node struct {
 	ID       NodeID            `json:"id"`
 	Revision uint64            `json:"revision"` // index of the last change

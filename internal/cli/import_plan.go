@@ -270,7 +270,7 @@ func (b *importBatch) checkQuotas(ctx context.Context) error {
 		}
 		for _, n := range needs {
 			if left := limits[n.limit] - limits[n.used]; limits[n.limit] >= 0 && n.amount > max(0, left) {
-				p.Refuse("The project's quota has room for %d more %s, and it needs %d.", max(0, left), n.what, n.amount)
+				p.Refuse("The project's quota allows %d more %s, and it needs %d.", max(0, left), n.what, n.amount)
 			}
 		}
 		for _, n := range needs {

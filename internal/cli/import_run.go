@@ -37,7 +37,7 @@ func (b *importBatch) run(ctx context.Context) error {
 			continue
 		}
 		if err := b.importMachine(ctx, p); err != nil {
-			errs = append(errs, fmt.Errorf("import %s: %w; run the command again to continue, or `kilonova import discard` to give up", oneLine(p.name), err))
+			errs = append(errs, fmt.Errorf("import %s: %w; run the command again to continue, or `kilonova import discard` to abandon it", oneLine(p.name), err))
 			continue
 		}
 		result[i]["server_id"] = p.server.ID

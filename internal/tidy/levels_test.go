@@ -22,7 +22,7 @@ func TestImports_InternalHasTwoLevels(t *testing.T) {
 				if s.folder != "." {
 					t.Errorf("%s: only main may import the command line", s.at(imp.Pos()))
 				}
-			case s.folder == "internal/nbd" && below(target, "virt"):
+			case (s.folder == "internal/nbd" || below(s.folder, "internal/vmimport")) && below(target, "virt"):
 			case library && !below(target, "internal") && target != "durable":
 				t.Errorf("%s: a library in internal may not import %s: let the caller pass in what it needs", s.at(imp.Pos()), target)
 			}

@@ -29,7 +29,7 @@ suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.getByLabel("File").setInputFiles(path.join(dir, "cut.ova"));
       await page.getByText("The OVA is incomplete.").waitFor();
       await page.getByLabel("File").setInputFiles(path.join(dir, "shop.ova"));
-      await page.getByText("3 volumes with 6 GiB").waitFor();
+      await page.getByText("3 disks with 6 GiB").waitFor();
       await checkScreen(page, "import-ova");
       let requests = 0;
       await page.route("**/import/data", (route) => (++requests === 2 ? route.abort() : route.continue()));
@@ -40,7 +40,10 @@ suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.getByRole("heading", { name: "shop" }).first().waitFor();
       for (const name of ["shop-disk1", "shop-disk2"]) {
         const { id } = await findByName(data.memberApi, "/volume/v3/volumes/detail", name);
-        assert.equal(sh(`cmp -n 60M raw "$0"/volumes/${id}*/disk*; echo equal`, cluster.nodes[0].dir), "equal\n");
+        assert.equal(
+          sh(`cmp -n 60M raw "$0"/volumes/${id}*/disk*; echo equal`, cluster.nodes[0].dir),
+          "equal\n",
+        );
       }
     });
 
@@ -50,7 +53,7 @@ suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
       await click(page, "Upgrade or reboot");
       await click(page, "Start");
       await page.getByText("hook cannot be run").waitFor();
-      await checkScreen(page, "roll");
+      await checkScreen(page, "roll", { expectError: true });
       await click(page, "Cancel");
       await page.getByText("of all hosts has stopped").waitFor({ state: "detached" });
     });

@@ -27,10 +27,12 @@ function HostList() {
       description="The machines of the cluster. Any of them can serve this page and the API."
       actions={
         hosts && (
-          <><Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
-          <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>
-            Add a host
-          </Button></>
+          <>
+            <Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
+            <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>
+              Add a host
+            </Button>
+          </>
         )
       }
     >

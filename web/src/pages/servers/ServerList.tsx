@@ -26,10 +26,12 @@ export function ServerList() {
   const [params] = useSearchParams();
   const filters = filtersOf(params, isAdmin);
   const create = canWrite && (
-    <><Button onClick={openImport}>Import OVA</Button>
-    <LinkButton variant="primary" to="/servers/new">
-      Create server
-    </LinkButton></>
+    <>
+      <Button onClick={openImport}>Import OVA</Button>
+      <LinkButton variant="primary" to="/servers/new">
+        Create server
+      </LinkButton>
+    </>
   );
   return (
     <Page title="Servers" actions={create}>

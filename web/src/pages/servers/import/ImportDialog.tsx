@@ -1,11 +1,11 @@
 import { useRef, useState } from "react";
 import { useNavigate } from "react-router";
 import { api, cluster } from "../../../api/client";
-import { useList } from "../../../api/query";
+import { useSession } from "../../../auth/session";
 import { CheckField, FormDialog, Notice, SelectField, TextField, type FormValues } from "../../../components";
 import { count, messageOf, nameOf, printable } from "../../../format";
-import { networksUrl, type Network } from "../../networks/model";
-import { serverPath } from "../server";
+import { connectable, flavorOptions, loadFlavors, loadNetworks, optionsOf, useLoad } from "../choices";
+import { useServerOptions } from "../../volumes/volume";
 import { readOva, readVmdkHeader, type Ova } from "./ova";
 import { runImport, type Plan } from "./run";
 
@@ -54,15 +54,16 @@ export default function ImportDialog() {
         ...chosen,
         plan,
         name: values.text("name"),
-        flavor: plan.flavor,
+        flavor: values.text("flavor"),
         networks: plan.nics.map((_, i) => values.text(`network${i}`)),
         portSecurity: !values.checked("anyAddress"),
         report(step, share) {
-          if (!isOpen()) throw new Error("The import was stopped. Choose the same file and name to continue it.");
+          if (!isOpen())
+            throw new Error("The import was stopped. Choose the same file and name to continue it.");
           setProgress({ step, share });
         },
       });
-      await navigate(serverPath(id));
+      await navigate(`/servers/${id}`);
     } finally {
       setProgress(undefined);
     }
@@ -103,13 +104,18 @@ export default function ImportDialog() {
 }
 
 function PlanFields({ plan }: { plan: Plan }) {
-  const networks = useList<Network>(networksUrl, "networks").data;
+  const project = useSession().project.id;
+  const all = useLoad(["networks"], loadNetworks).data;
+  const networks = all && connectable(all, project);
+  const flavors = useLoad(["flavors"], loadFlavors).data;
+  const custom = useServerOptions().data?.custom_sizes;
+  const fitting = flavors?.find((f) => f.vcpus >= plan.vcpus && f.ram >= plan.memory_mib);
   const gib = plan.disks.reduce((sum, disk) => sum + Math.ceil(disk.bytes / 2 ** 30), 0);
   return (
     <>
       <p>
-        The server gets {count(plan.vcpus, "vCPU")}, {plan.memory_mib} MiB of memory and{" "}
-        {count(plan.disks.length, "volume")} with {gib} GiB.
+        It has {count(plan.vcpus, "vCPU")}, {plan.memory_mib} MiB of memory and{" "}
+        {count(plan.disks.length, "disk")} with {gib} GiB.
       </p>
       {plan.refusals.map((text, i) => (
         <Notice key={i} tone="bad">
@@ -122,6 +128,18 @@ function PlanFields({ plan }: { plan: Plan }) {
         </Notice>
       ))}
       <TextField label="Name" name="name" required maxLength={240} defaultValue={plan.name} />
+      {flavors && custom !== undefined && (
+        <SelectField
+          label="Flavor"
+          name="flavor"
+          required
+          defaultValue={custom ? plan.flavor : fitting?.id}
+          options={[
+            custom ? { value: plan.flavor, label: "None: keep its size" } : { value: "", label: "Choose…" },
+            ...flavorOptions(flavors),
+          ]}
+        />
+      )}
       {networks &&
         plan.nics.map((nic, i) => (
           <SelectField
@@ -131,7 +149,7 @@ function PlanFields({ plan }: { plan: Plan }) {
             required
             hint={`It was on ${printable(nic.network) || "no network"}${nic.mac && `, and keeps ${nic.mac}`}.`}
             defaultValue={networks.find((n) => n.name === nic.network)?.id}
-            options={networks.map((n) => ({ value: n.id, label: nameOf(n) }))}
+            options={optionsOf(networks)}
           />
         ))}
       {plan.nics.length > 0 && (

@@ -44,7 +44,8 @@ export async function readOva(archive: Blob): Promise<Ova> {
   const descriptors = [...files].filter(([name]) => /\.ovf$/i.test(name) && !name.startsWith("._"));
   const descriptor = descriptors.length === 1 ? descriptors[0]?.[1] : undefined;
   if (!descriptor) throw new Error("The file is not an OVA with one OVF descriptor.");
-  if (descriptor.size > maxDescriptorBytes) throw new Error(`The OVA's descriptor is too large. ${useCommand}`);
+  if (descriptor.size > maxDescriptorBytes)
+    throw new Error(`The OVA's descriptor is too large. ${useCommand}`);
   const text = await bytesOf(descriptor);
   return {
     descriptor: new TextDecoder(text[0] === 0xff ? "utf-16le" : "utf-8").decode(text),
@@ -89,7 +90,7 @@ export async function* grainsOf(file: Blob, from: number): AsyncGenerator<Grain>
   let chunk = new Uint8Array();
   let chunkAt = 0;
   let previous = -1;
-  for (let at = start; at + sector <= file.size; ) {
+  for (let at = start; at + sector <= file.size;) {
     if (chunkAt + chunk.length < Math.min(file.size, at + 2 * maxGrainBytes)) {
       [chunk, chunkAt] = [await bytesOf(file.slice(at, at + windowBytes)), at];
     }

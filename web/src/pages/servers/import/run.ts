@@ -53,7 +53,9 @@ export async function runImport(order: ImportOrder): Promise<string> {
     const file = disk.file ? order.ova.file(disk.file) : undefined;
     const bytes = Math.max(disk.bytes, file ? (await readVmdkHeader(file)).bytes : 0);
     const metadata = { [sourceKey]: `${key}/${i}`, [versionKey]: await shortHash(order.version) };
-    let volume = existing.find((v) => v.metadata[sourceKey] === metadata[sourceKey] && v.status !== "deleting");
+    let volume = existing.find(
+      (v) => v.metadata[sourceKey] === metadata[sourceKey] && v.status !== "deleting",
+    );
     if (volume && (volume.metadata[versionKey] !== metadata[versionKey] || volume.status === "error")) {
       await api.delete(`${volumesUrl}/${volume.id}`);
       volume = undefined;
@@ -67,7 +69,9 @@ export async function runImport(order: ImportOrder): Promise<string> {
   }
 
   order.report("Creating the server", 1);
-  await api.post(`${volumesUrl}/${volumes[0]}/action`, { "os-set_image_metadata": { metadata: plan.properties } });
+  await api.post(`${volumesUrl}/${volumes[0]}/action`, {
+    "os-set_image_metadata": { metadata: plan.properties },
+  });
   await api.post(`${volumesUrl}/${volumes[0]}/action`, { "os-set_bootable": { bootable: true } });
   const { server } = await api.post<{ server: { id: string } }>(`${compute}/servers`, {
     server: {
@@ -96,7 +100,10 @@ async function createPorts({ plan, name, networks, portSecurity }: ImportOrder, 
   const ids: string[] = [];
   for (const [i, nic] of plan.nics.entries()) {
     const description = `${sourceKey}=${key}/${i}`;
-    const left = await getAll<{ id: string; device_id: string }>(withQuery(portsUrl, { description }), "ports");
+    const left = await getAll<{ id: string; device_id: string }>(
+      withQuery(portsUrl, { description }),
+      "ports",
+    );
     for (const port of left.filter((p) => !p.device_id)) await api.delete(`${portsUrl}/${port.id}`);
     const { port } = await api.post<{ port: { id: string } }>(portsUrl, {
       port: {
