@@ -52,6 +52,11 @@ func (r *NodeRoll) Unfinished() bool { return r != nil && r.Step != RollDone }
 // Active reports whether it is the node's turn. r may be nil.
 func (r *NodeRoll) Active() bool { return r.Unfinished() && r.Step != RollWaiting }
 
+// rebooting reports whether the host may go down at any moment. r may be nil.
+func (r *NodeRoll) rebooting() bool {
+	return r != nil && r.Reboot && r.Step == RollRunning && r.Fault == ""
+}
+
 // Emptied reports whether the node is drained of everything. A roll's drain moves only what runs, and
 // leaves stopped servers, volumes and replicas where they are.
 func (n *Node) Emptied() bool { return n.Service.Draining && (n.Roll == nil || !n.Roll.Drains) }
@@ -70,7 +75,8 @@ const (
 )
 
 // ControlRoll is an operator's order. A pause lets a drain or a hook that has begun continue. Resuming
-// also clears a fault. Cancelling ends the roll's drain, but cannot stop a hook.
+// also clears a fault. Cancelling ends the roll's drain. It cannot stop a hook, so it is refused while
+// a reboot hook runs.
 type ControlRoll struct {
 	Action  string      `json:"action"`
 	Options RollOptions `json:"options,omitzero"` // for RollStart
@@ -108,6 +114,8 @@ func (s nodeState) controlRoll(o *ControlRoll) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Another roll has not ended. Resume it or cancel it.")
 	case o.Action != RollStart && !unfinished:
 		return nil, Errorf(Conflict, "No roll is in progress.")
+	case o.Action == RollCancel && slices.ContainsFunc(nodes, func(n *Node) bool { return n.Roll.rebooting() }):
+		return nil, Errorf(Conflict, "A host is running its reboot hook. Pause the roll, and cancel it when that host is back or has failed.")
 	case o.Action == RollStart && (o.Options.Timeout < time.Second || o.Options.Timeout > maxRollTimeout):
 		return nil, Errorf(Invalid, "The timeout must be between one second and one day.")
 	case o.Action == RollStart:
@@ -148,6 +156,9 @@ func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
 	case o.Fault != "":
 		if r.Fault = clip(o.Fault, maxText); o.Retry {
 			r.Attempt++
+		}
+		if o.Retry && r.Reboot { // Until it is resumed, other nodes may fail and servers may start here.
+			r.Step = RollDraining
 		}
 		s.event().announceNode("node.roll_failed", n.ID, true, r.Fault)
 	default:

@@ -30,3 +30,21 @@ func TestRoll_TakesOneNodeAtATime(t *testing.T) {
 		t.Errorf("the nodes are %+v and %+v", node(first), node("n2"))
 	}
 }
+
+// A host that is about to reboot stays drained. If its hook fails, the roll checks the drain and the
+// other nodes again before it repeats the hook.
+func TestRoll_GuardsAHostThatReboots(t *testing.T) {
+	w := newTestCluster(t)
+	w.do(&ControlRoll{Action: RollStart, Options: RollOptions{ID: "r", Reboot: true, Timeout: time.Minute}})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollDraining})
+	w.refuse(&ControlRoll{Action: RollCancel}, Conflict, "reboot hook")
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollRunning, Fault: "status 1", Retry: true})
+	w.do(&ControlRoll{Action: RollResume})
+	if n, _ := w.s.View().Node(first); n.Roll.Step != RollDraining || n.Roll.Attempt != 1 || !n.Service.Draining {
+		t.Fatalf("the node is %+v with %+v", n.Service, n.Roll)
+	}
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollDraining, Attempt: 1})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollRunning, Attempt: 1, Fault: "not back"})
+	w.do(&ControlRoll{Action: RollCancel})
+}
