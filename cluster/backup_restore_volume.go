@@ -73,7 +73,7 @@ func (s backupState) restoreDestination(o *RestoreVolumeBackup) (*Volume, *Error
 	if len(v.Attachments) > 0 || !slices.Contains([]VolumeStatus{VolumeAvailable, VolumeErrorRestoring, VolumeError}, v.Status) {
 		return nil, invalidVolume("Volume to be restored to must be available")
 	}
-	return v.Clone(), s.t.checkOverwritable(v)
+	return v.Clone(), firstOf(v.checkNotImporting(), s.t.checkOverwritable(v))
 }
 
 // checkOverwritable refuses to replace data that something has yet to read.

@@ -14,6 +14,14 @@ type VolumeImport struct {
 // Importing reports whether a client may write to the volume. Nothing else uses or moves it meanwhile.
 func (v *Volume) Importing() bool { return v.Import != nil && !v.Import.Done }
 
+// checkNotImporting refuses other content for a volume whose import could continue on top of it.
+func (v *Volume) checkNotImporting() *Error {
+	if v.Importing() {
+		return invalidVolume("The import into volume %s has not ended. Delete the volume, and use a new one.", v.ID)
+	}
+	return nil
+}
+
 // ImportVolume begins the import into a new, empty volume on Node, or records its progress. It is
 // refused with Conflict if the volume's import has another source. Before the proposer sets Done,
 // the volume's node has to refuse further writes.

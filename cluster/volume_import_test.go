@@ -23,3 +23,13 @@ func TestImportVolume_KeepsAPartialVolumeFromUse(t *testing.T) {
 	w.do(&ImportVolume{ID: "new", Import: VolumeImport{Source: "s", Done: true}})
 	w.do(attach)
 }
+
+// A failed import keeps its offset, so it would continue on top of an image or a restored backup.
+func TestImportVolume_FailedVolumeGetsNoOtherContent(t *testing.T) {
+	w := backedUpServer(t)
+	w.do(someVolume("new"))
+	w.do(&ImportVolume{ID: "new", Node: first, Import: VolumeImport{Source: "s"}})
+	w.do(&UpdateVolume{ID: "new", Status: VolumeError})
+	w.refuse(&RestoreVolumeBackup{Restore: restoreOf("b"), Volume: "new"}, Invalid, "has not ended")
+	w.refuse(&ReimageVolume{ID: "new", Image: "img"}, Invalid, "has not ended")
+}

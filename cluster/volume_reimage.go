@@ -56,6 +56,9 @@ func (s volumeState) reimaged(old *Volume, image ImageID) (*Volume, *Error) {
 	if s.t.isCopied(old.ID, "") || old.File.Remove || old.File.Next.Node != "" {
 		return nil, invalidVolume("Volume %s is being copied.", old.ID)
 	}
+	if err := old.checkNotImporting(); err != nil {
+		return nil, err
+	}
 	v := old.Clone()
 	v.Source = s.t.reimageSource(image)
 	if err := s.t.resolveSource(v); err != nil {
