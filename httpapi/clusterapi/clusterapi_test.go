@@ -33,6 +33,7 @@ type api struct {
 	crowded  string // why no node can take a copy
 	mintedAs string // "uses life zone" of the last token
 	stored   repositories
+	sealErr  error
 }
 
 func newAPI(t testing.TB) *api {

@@ -19,6 +19,7 @@ const (
 	maxDescriptorBytes = 512 << 10
 
 	importTimeout = 5 * time.Minute // for one such request
+	sealTimeout   = 30 * time.Second
 )
 
 // VolumeWriter writes the data of imported disks into volumes on any node.
@@ -74,7 +75,7 @@ func (c *backupCall) updateImport() (any, error) {
 	case v.Import == nil:
 		op.Node = c.importNode(v, req.Beside)
 	case v.Importing() && req.Done && req.Source == v.Import.Source:
-		if err := c.Volumes.SealVolume(c.r.Context(), v); err != nil {
+		if err := c.sealImport(v); err != nil {
 			return nil, err
 		}
 	case !req.Done:
@@ -88,6 +89,22 @@ func (c *backupCall) updateImport() (any, error) {
 		return nil, notFound("Volume", string(op.ID))
 	}
 	return map[string]VolumeImport{"import": {Source: v.Import.Source, Written: v.Import.Written, Done: v.Import.Done}}, nil
+}
+
+// sealImport first records that all data has been written. If the request fails after the seal, the
+// client's next attempt then sends no data, which the volume's node would refuse.
+func (c *backupCall) sealImport(v *cluster.Volume) error {
+	ctx, cancel := context.WithTimeout(c.r.Context(), sealTimeout)
+	defer cancel()
+	op := &cluster.ImportVolume{ID: v.ID, Import: cluster.VolumeImport{Source: v.Import.Source, Written: v.SizeGiB << 30}}
+	res, err := c.Backend.Propose(ctx, cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: op})
+	switch {
+	case err != nil:
+		return err
+	case res.Err != nil:
+		return res.Err
+	}
+	return c.Volumes.SealVolume(ctx, v)
 }
 
 // importNode returns the host of the volume beside if it has room, or else the one with the most.

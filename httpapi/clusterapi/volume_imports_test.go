@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -15,7 +16,7 @@ const importedVolume = "/volumes/0b000000-0000-4000-8000-000000000001/import"
 func (a *api) WriteVolume(context.Context, *cluster.Volume, io.Reader) error { return nil }
 
 // SealVolume implements clusterapi.VolumeWriter.
-func (a *api) SealVolume(context.Context, *cluster.Volume) error { return nil }
+func (a *api) SealVolume(context.Context, *cluster.Volume) error { return a.sealErr }
 
 func (a *api) newImportedVolume() (created func()) {
 	const id = "0b000000-0000-4000-8000-000000000001"
@@ -62,5 +63,25 @@ func TestImports_AreHiddenFromOtherProjects(t *testing.T) {
 		if status, _, text := a.ask("PUT", path, "other", body); status != http.StatusNotFound {
 			t.Errorf("%s: %d %s", path, status, text)
 		}
+	}
+}
+
+// The answer to a seal is lost. The volume's node takes no more data, so the client must be told
+// that none is missing.
+func TestImports_CanEndAfterAnInterruptedSeal(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	created := a.newImportedVolume()
+	const begin, end = `{"import":{"source":"s"}}`, `{"import":{"source":"s","done":true}}`
+	a.ask("PUT", importedVolume, "demo", begin)
+	created()
+	a.sealErr = cluster.Errorf(cluster.Unavailable, "The host did not answer.")
+	a.ask("PUT", importedVolume, "demo", end)
+	if _, _, text := a.ask("PUT", importedVolume, "demo", begin); !strings.Contains(text, `"written":1073741824,"done":false`) {
+		t.Errorf("the next attempt is told %s", text)
+	}
+	a.sealErr = nil
+	if _, _, text := a.ask("PUT", importedVolume, "demo", end); !strings.Contains(text, `"done":true`) {
+		t.Errorf("the import ends with %s", text)
 	}
 }
