@@ -224,7 +224,7 @@ func (p file) disk(format string) (Disk, error) {
 			return Disk{}, fmt.Errorf("%s is not in the format %s", p.path, format)
 		}
 	}
-	return Disk{Bytes: size, Version: version, Open: func(ctx context.Context) (*Content, error) {
+	return Disk{Bytes: size, Version: version, file: p, Open: func(ctx context.Context) (*Content, error) {
 		if now, err := p.disk(format); err != nil || now.Version != version {
 			return nil, errors.Join(err, fmt.Errorf("%s has changed since the import began", p.path))
 		}

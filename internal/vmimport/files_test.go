@@ -106,6 +106,8 @@ func TestReadFile_Refuses(t *testing.T) {
 		{"100.conf", `qemu-img rebase -u -F raw -b "$PWD/a" vm-100-disk-0.qcow2`, "backing file"},
 		{"100.conf", `sed -i '2i virtio0: /dev/disk/by-id/x' 100.conf`, "passed through"},
 		{"100.conf", `sed -i '2i lock: suspended' 100.conf`, "running or suspended"},
+		{"100.conf", `sed -i '2i scsi3: ceph:vm-100-disk-1' 100.conf`, "both found in"},
+		{"domain.xml", `sed -i 's|/nowhere/vm-100-disk-1|/other/vm-100-disk-0.qcow2|' domain.xml`, "both found in"},
 		{"100.conf", `rm vm-100-disk-1`, "--disk-dir"},
 		{"domain.xml", `sed -i "s|type='kvm'|& id='4'|" domain.xml`, "running"},
 		{"domain.xml", `sed -i "s|<boot order='1'/>|<encryption format='luks'/>|" domain.xml`, "encrypted"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -39,6 +40,8 @@ type Disk struct {
 
 	// Open is nil for a disk without data.
 	Open func(context.Context) (*Content, error)
+
+	file file // that holds the data, if the source is a local one
 }
 
 // Blank is the Version of a disk for which its source has no data.
@@ -92,6 +95,10 @@ func (m *Machine) Warn(format string, args ...any) {
 func (m *Machine) addDisk(name string, controller Controller, d Disk, err error) {
 	if err != nil {
 		m.Refuse("Disk %s cannot be read: %v.", name, err)
+	}
+	// Disks from different folders or storages can have the same name, by which their copies are found.
+	if i := slices.IndexFunc(m.Disks, func(other Disk) bool { return other.file == d.file }); i >= 0 && d.file.path != "" {
+		m.Refuse("Disks %s and %s are both found in %s. Give each a file of its own, and name that in the descriptor.", m.Disks[i].Name, name, d.file.path)
 	}
 	d.Name, d.Controller = name, controller
 	m.Disks = append(m.Disks, d)
