@@ -235,8 +235,25 @@ func (p file) disk(format string) (Disk, error) {
 		if d.Size > size+511 { // QEMU rounds up to sectors.
 			return nil, errors.Join(d.Close(), fmt.Errorf("%s holds %d bytes, but its header says %d", p.path, d.Size, size))
 		}
-		return &Content{ReaderAt: d, Data: d.Data, Close: d.Close}, nil
+		return &Content{ReaderAt: d, Data: d.Data, Close: func() error { return errors.Join(d.Close(), p.checkVersion(version)) }}, nil
 	}}, nil
+}
+
+// checkVersion fails if the disk was written to. Its reader does not notice that of a block device,
+// whose modification time stays the same. A temporary file may be gone.
+func (p file) checkVersion(version string) error {
+	f, _, err := p.open()
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	now, err := p.version(f)
+	if err == nil && now != version {
+		err = fmt.Errorf("%s has changed since the import began", p.path)
+	}
+	return err
 }
 
 // version fails if a QEMU process has the file open for writing, which it marks by locking a byte.

@@ -154,3 +154,22 @@ func FuzzDescriptors(f *testing.F) {
 		}
 	})
 }
+
+// A disk changes without a read that notices it, as a block device does. Closing it reports that.
+func TestContent_CloseReportsAChangedDisk(t *testing.T) {
+	path := filepath.Join(newSource(t, ""), "a")
+	d, err := OpenImage(path, "raw")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := d.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(path, 512); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Close(); err == nil {
+		t.Error("the change is not reported")
+	}
+}
