@@ -82,7 +82,7 @@ func (s *sourceServer) describeDisks(ctx context.Context) error {
 	m.Unchanged = func(ctx context.Context) error {
 		now, err := s.lastStart(ctx)
 		if err == nil && now != version {
-			err = fmt.Errorf("%s was started or changed at its source during the import", oneLine(m.Name))
+			err = fmt.Errorf("%s was %w", oneLine(m.Name), vmimport.ErrChanged)
 		}
 		return err
 	}

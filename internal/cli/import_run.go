@@ -93,8 +93,10 @@ func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
 	}
 	p.volumes = filled
 	if p.Unchanged != nil {
-		if err := p.Unchanged(ctx); err != nil {
+		if err := p.Unchanged(ctx); errors.Is(err, vmimport.ErrChanged) {
 			return errors.Join(err, b.deleteLeftovers(ctx, p))
+		} else if err != nil {
+			return err
 		}
 	}
 	if err := b.prepareVolumes(ctx, p); err != nil {

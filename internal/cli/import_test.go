@@ -2,6 +2,9 @@ package cli
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
+	"github.com/kilonova/kilonova/internal/vmimport"
 )
 
 // newOVA packs a machine with two disks and a blank one, and returns its path.
@@ -95,5 +99,28 @@ func TestCLI_ImportsFromOpenStack(t *testing.T) {
 	c.holds("copy-disk2", "shop data")
 	if got := c.names("image list"); got != "debian" {
 		t.Errorf("the images are %s", got)
+	}
+}
+
+// The copied disks stay if their source does not answer at the end. They are deleted if it has changed.
+func TestCLI_ImportKeepsItsCopiesUnlessTheSourceChanged(t *testing.T) {
+	ova, c := newOVA(t), startNode(t)
+	c.furnish()
+	for _, tc := range []struct {
+		cause   error
+		volumes int
+	}{{os.ErrDeadlineExceeded, 3}, {vmimport.ErrChanged, 0}} {
+		f := &cloudFlags{}
+		cmd := newImportAction(f, "run", "", func(b *importBatch, ctx context.Context) error {
+			b.plans[0].Unchanged = func(context.Context) error { return tc.cause }
+			return b.run(ctx)
+		})
+		f.add(cmd)
+		cmd.SetArgs([]string{ova})
+		cmd.SetOut(io.Discard)
+		cmd.SetErr(io.Discard)
+		if err := cmd.ExecuteContext(t.Context()); !errors.Is(err, tc.cause) || len(c.list("volume list")) != tc.volumes {
+			t.Errorf("after %v the import ends with %v, and leaves %q", tc.cause, err, c.names("volume list"))
+		}
 	}
 }

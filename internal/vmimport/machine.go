@@ -2,12 +2,16 @@ package vmimport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/kilonova/kilonova/virt"
 )
+
+// ErrChanged means that the data which was read from a machine may be inconsistent.
+var ErrChanged = errors.New("started or changed at its source during the import")
 
 // Machine describes a virtual machine at its source.
 type Machine struct {
@@ -26,7 +30,7 @@ type Machine struct {
 	Refusals []string // why it cannot be imported
 	Warnings []string // what it loses
 
-	// Unchanged returns an error if the machine has run or changed since it was described. It is nil
+	// Unchanged returns ErrChanged if the machine has run or changed since it was described. It is nil
 	// if the disks' readers notice that.
 	Unchanged func(context.Context) error
 }

@@ -140,7 +140,7 @@ func (s *Source) checkUnchanged(ctx context.Context, before mo.VirtualMachine) e
 		return fmt.Errorf("check that %s is still off: %w", before.Name, err)
 	}
 	if version(now) != version(before) {
-		return fmt.Errorf("%s was started or changed at its source during the import", before.Name)
+		return fmt.Errorf("%s was %w", before.Name, vmimport.ErrChanged)
 	}
 	return nil
 }
