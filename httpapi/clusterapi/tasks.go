@@ -122,6 +122,9 @@ func (l *taskList) addRecent(objects int) {
 		case "server_snapshot":
 			if n, ok := l.view.ServerSnapshot(e.Object); ok {
 				l.addServer(n.Server)
+				if verb == "completed" || verb == "failed" {
+					l.addServerSnapshot(n, e.Time, e.Failed)
+				}
 			}
 		case "backup":
 			if b, ok := l.view.Backup(cluster.BackupID(e.Object)); ok {
@@ -145,6 +148,13 @@ func (l *taskList) addBusy() {
 	}
 	for in := range l.view.InstancesLackingReplica() {
 		l.addServer(in.ID)
+	}
+	for node := range l.view.Nodes() {
+		for n := range l.view.ServerSnapshotWork(node.ID) {
+			if n.Status == cluster.ServerSnapshotCreating {
+				l.addServerSnapshot(n, 0, false)
+			}
+		}
 	}
 	for b := range l.view.BackupsCreating() {
 		l.addBackup(b)

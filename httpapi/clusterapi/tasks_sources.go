@@ -41,6 +41,14 @@ func (l *taskList) addServer(id cluster.InstanceID) {
 	}
 }
 
+// addServerSnapshot adds the taking of a snapshot, as a task of its server.
+func (l *taskList) addServerSnapshot(n *cluster.ServerSnapshot, finished cluster.Time, failed bool) {
+	if in, ok := l.view.Instance(n.Server); ok && l.first(n.ID, n.Project) {
+		server := l.object("server", string(in.ID), in.Spec.Name, n.Project)
+		l.add(Task{ID: n.ID, Action: "snapshot", Object: server, Message: n.Fault, Started: n.Created.Std()}, "", finished, failed)
+	}
+}
+
 // addBackup adds the creation of a backup, as a task of what it saves.
 func (l *taskList) addBackup(b *cluster.Backup) {
 	finished := b.Times.Finished

@@ -33,6 +33,31 @@ func TestTasks_FollowAServerToItsOutcome(t *testing.T) {
 	}
 }
 
+func TestTasks_FollowASnapshot(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning(webID)
+	a.ask("POST", "/server-snapshots", "demo", newSnapshot)
+	expect := func(state string) {
+		t.Helper()
+		var got []string
+		for _, task := range read[clusterapi.Tasks](a, "viewer", "/tasks").Tasks {
+			if task.Action == "snapshot" {
+				got = append(got, task.Object.Name+" "+task.State)
+			}
+		}
+		if len(got) != 1 || got[0] != "web "+state {
+			t.Errorf("the tasks of snapshots are %q, want one of web that is %s", got, state)
+		}
+		if foreign := read[clusterapi.Tasks](a, "other", "/tasks").Tasks; len(foreign) != 0 {
+			t.Errorf("another project gets %+v", foreign)
+		}
+	}
+	expect("running")
+	a.completeSnapshot()
+	expect("succeeded")
+}
+
 type silentNodes map[cluster.NodeID]time.Time
 
 func (s silentNodes) Silent(context.Context) map[cluster.NodeID]time.Time { return s }
