@@ -70,6 +70,25 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     await awaitStatus(data.memberApi, web2.id, "SHUTOFF");
   });
 
+  await it("Ctrl+K runs no action that was neither typed in full nor seen", async (t) => {
+    await data.memberApi("POST", `${serversPath}/${web1.id}/action`, { lock: null });
+    t.after(() => data.memberApi("POST", `${serversPath}/${web1.id}/action`, { unlock: null }));
+    const page = await login(t, browser, cluster.url, data.admin);
+    await search(page, "lock web-1");
+    await page.getByText("Nothing matches.").waitFor();
+    await page.keyboard.press("Escape");
+
+    let resolve;
+    const entered = new Promise((done) => (resolve = done));
+    await page.route("**/cluster/v1/search?*", (route) => entered.then(() => route.continue()));
+    await search(page, "stop web-fo");
+    await page.keyboard.press("Enter");
+    resolve();
+    await option(page, "Stop: web-foreign in admin").waitFor();
+    await page.keyboard.press("Enter");
+    await page.getByRole("dialog", { name: "Stop: web-foreign" }).waitFor();
+  });
+
   await it("a member finds nothing of another project", async (t) => {
     const page = await login(t, browser, cluster.url, data.member);
     await search(page, "web");

@@ -17,6 +17,8 @@ interface Item {
   kind: string;
   label: string;
   detail?: string;
+  /** Whether it is an action that the text does not spell out, so that the user must see it first. */
+  guessed?: boolean;
   run: () => void;
 }
 
@@ -25,8 +27,11 @@ interface Answer {
   results: Found[];
   /** The best result, if it is a server and no other is as good. */
   server?: Server;
+  owner?: Found["project"];
   /** The words before the server's name in a text such as "reboot web-1". */
   verb?: string;
+  /** Whether the text has the server's whole name or address. */
+  named?: boolean;
 }
 
 const mostResults = 12;
@@ -47,10 +52,20 @@ async function search(text: string, signal: AbortSignal): Promise<Answer> {
   const ambiguous = best && next?.type === "server" && (!named(best) || named(next));
   if (best?.type !== "server" || ambiguous) return { text, results };
   const { server } = await api.get<{ server: Server }>(serverPath(best.id), { signal });
-  return { text, results, server, verb: asAction ? verb : undefined };
+  return {
+    text,
+    results,
+    server,
+    owner: best.project,
+    verb: asAction ? verb : undefined,
+    named: named(best),
+  };
 }
 
 const contains = (label: string, text = "") => label.toLowerCase().includes(text.toLowerCase());
+
+/** Matches from the start of a word, because "lock" must not find "Unlock". */
+const hasWord = (label: string, text = "") => contains(` ${label}`, ` ${text}`);
 
 /** Returns what can be chosen: the objects, then the pages, then the actions on the best server. */
 function useItems(answer: Answer | undefined): Item[] {
@@ -61,7 +76,7 @@ function useItems(answer: Answer | undefined): Item[] {
     (to = "/") =>
     () =>
       void navigate(to);
-  const { text, results = [], server, verb } = answer ?? {};
+  const { text, results = [], server, owner, verb, named } = answer ?? {};
   const busiest = withQuery("/servers", {
     sort: "cpu",
     descending: true,
@@ -87,12 +102,20 @@ function useItems(answer: Answer | undefined): Item[] {
     .filter(({ label }) => contains(label, text))
     .map(({ label, to }) => ({ key: to, kind: "page", label, run: open(to) }));
   if (!server) return [...objects, ...links];
+  const foreign = server.tenant_id !== project.id;
   const actions = [
     ...(canWrite ? [{ label: "Console", run: open(`/servers/${server.id}/console`) }] : []),
     ...actionsFor(server).filter((action) => !action.disabled),
   ]
-    .filter(({ label }) => contains(label, verb))
-    .map(({ label, run }) => ({ key: label, kind: "action", label: `${label}: ${nameOf(server)}`, run }));
+    .filter(({ label }) => hasWord(label, verb))
+    .map(({ label, run }) => ({
+      key: label,
+      kind: "action",
+      label: `${label}: ${nameOf(server)}`,
+      detail: foreign ? `in ${owner ? nameOf(owner) : "another project"}` : undefined,
+      guessed: !named || foreign || label.toLowerCase() !== verb?.toLowerCase(),
+      run,
+    }));
   return [...objects, ...links, ...actions];
 }
 
@@ -101,7 +124,7 @@ export default function SearchDialog() {
   const id = useId();
   const [typed, setTyped] = useState("");
   const [position, setPosition] = useState(0);
-  const [entered, setEntered] = useState(false);
+  const [entered, setEntered] = useState<"before the results" | "on a result">();
   const text = typed.trim();
   const query = useQuery({
     queryKey: ["search", text],
@@ -112,6 +135,10 @@ export default function SearchDialog() {
   const items = useItems(query.data);
   const active = Math.min(position, items.length - 1);
   const current = query.data?.text === text;
+  const select = (index: number) => {
+    setPosition(index);
+    setEntered(undefined);
+  };
   const choose = (item?: Item) => {
     if (!item) return;
     close();
@@ -119,15 +146,17 @@ export default function SearchDialog() {
   };
   // Enter applies to the results of all that was typed, so it waits for them.
   useEffect(() => {
-    if (entered && current) choose(items[active]);
+    const unseenGuess = entered === "before the results" && items[active]?.guessed;
+    if (entered && current && !unseenGuess) choose(items[active]);
   });
   useEffect(() => {
     document.getElementById(`${id}-${active}`)?.scrollIntoView({ block: "nearest" });
   }, [id, active]);
   const onKeyDown = (event: KeyboardEvent) => {
     const step = { ArrowDown: 1, ArrowUp: items.length - 1 }[event.key];
-    if (event.key === "Enter" && !event.nativeEvent.isComposing) setEntered(true);
-    else if (step && items.length > 0) setPosition((active + step) % items.length);
+    if (event.key === "Enter" && !event.nativeEvent.isComposing)
+      setEntered(current ? "on a result" : "before the results");
+    else if (step && items.length > 0) select((active + step) % items.length);
     else return;
     event.preventDefault();
   };
@@ -148,8 +177,7 @@ export default function SearchDialog() {
         onKeyDown={onKeyDown}
         onChange={({ target }) => {
           setTyped(target.value);
-          setPosition(0);
-          setEntered(false);
+          select(0);
         }}
       />
       {query.error && <Notice tone="bad">{messageOf(query.error)}</Notice>}
@@ -160,7 +188,7 @@ export default function SearchDialog() {
             id={`${id}-${i}`}
             role="option"
             aria-selected={i === active}
-            onPointerMove={() => setPosition(i)}
+            onPointerMove={() => current && select(i)}
             onClick={() => choose(item)}
           >
             <span className="eyebrow">{item.kind}</span> <span>{item.label}</span>{" "}
