@@ -18,14 +18,26 @@ export async function readUntil<T>(read: () => Promise<T>, test: (value: T) => b
   }
 }
 
-/** Runs steps while the user does other things. Until they end, the browser asks before it closes the tab. */
-export function followUp(steps: () => Promise<unknown>, failure: string): void {
+const running = new Map<AbortController, string>();
+
+/** Returns what this tab has yet to do. It needs the present login and project for that. */
+export function unfinishedSteps(): string[] {
+  return [...running.values()];
+}
+
+/**
+ * Runs steps while the user does other things. Until they end, the browser asks before it closes the tab.
+ * The purpose completes the sentence "Could not …".
+ */
+export function followUp(purpose: string, steps: () => Promise<unknown>): void {
   const finished = new AbortController();
+  running.set(finished, purpose);
   addEventListener("beforeunload", (event) => event.preventDefault(), { signal: finished.signal });
   steps()
-    .catch((error: unknown) => toast(`${failure} ${messageOf(error)}`, "bad"))
+    .catch((error: unknown) => toast(`Could not ${purpose}. ${messageOf(error)}`, "bad"))
     .finally(() => {
       finished.abort();
+      running.delete(finished);
       refresh();
     });
 }

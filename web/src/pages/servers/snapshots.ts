@@ -3,6 +3,7 @@
 import { api, cluster, withQuery } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
+import { toast } from "../../components";
 import { printable } from "../../format";
 import { followUp, readUntil } from "./followUp";
 
@@ -43,15 +44,17 @@ export async function cloneServer(server: string, name: string, wanted: () => bo
   const cloning = (async () => {
     const taken = await readUntil(read, ({ status }) => status !== "creating" || !wanted());
     if (taken.status === "error") throw new Error(`The snapshot for the clone failed: ${taken.fault}`);
-    return wanted() ? cloneSnapshot(snapshot.id, name) : undefined;
+    if (wanted()) return cloneSnapshot(snapshot.id, name);
+    toast(
+      `The clone ${printable(name)} was cancelled, because you left before its snapshot was taken.`,
+      "bad",
+    );
+    return undefined;
   })();
-  followUp(
-    async () => {
-      await Promise.allSettled([cloning]);
-      await readUntil(read, ({ status }) => status !== "restoring");
-      await api.delete(url);
-    },
-    `The temporary snapshot ${printable(snapshot.name)} was not deleted.`,
-  );
+  followUp(`delete the temporary snapshot ${printable(snapshot.name)}`, async () => {
+    await Promise.allSettled([cloning]);
+    await readUntil(read, ({ status }) => status !== "restoring");
+    await api.delete(url);
+  });
   return cloning;
 }

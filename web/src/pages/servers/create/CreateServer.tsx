@@ -67,7 +67,8 @@ async function insertWhenBuilt(serverId: string, image: string) {
     () => api.get<{ server: Server }>(serverPath(serverId)),
     ({ server }) => server.status !== "BUILD" && !server["OS-EXT-STS:task_state"],
   );
-  if (server.status !== "ERROR") await act(server, { insertMedium: { imageRef: image } });
+  if (server.status === "ERROR") throw new Error("The server was not built.");
+  await act(server, { insertMedium: { imageRef: image } });
 }
 
 /** Carries out the order, and returns the ID of the first server unless the user has abandoned a clone. */
@@ -82,7 +83,8 @@ async function place(order: Order, catalog: Catalog, wanted: () => boolean): Pro
   );
   // The server exists from here on, so a failure must not leave the form open to be submitted again.
   const drivers = driversOf(order);
-  if (drivers) followUp(() => insertWhenBuilt(server.id, drivers), `${printable(name)} got no drivers CD.`);
+  if (drivers)
+    followUp(`insert the drivers CD of ${printable(name)}`, () => insertWhenBuilt(server.id, drivers));
   const external = order.floating && gatewayOf(order, catalog);
   if (external) {
     await addFloatingIp(server.id, order, external).catch((error: unknown) =>
