@@ -65,7 +65,7 @@ suite(
       await choose(page, "Actions for vault", "I/O limits");
       await page.getByLabel("Total IOPS").fill("500");
       await page.getByLabel("Read IOPS").fill("100");
-      await refused(page, /cannot be combined/);
+      await refused(page, /^Limit either the total/);
       await checkScreen(page, "volume-type-limits", { expectError: true });
       await submitDialog(page, { "Read IOPS": "", "Write MiB/s": 20 });
       await row(page, "vault").getByText("Write MiB/s: 20").waitFor();
@@ -197,7 +197,7 @@ suite(
       await page.getByLabel("Name").fill(hostileName);
       await page.getByRole("dialog").getByLabel("Availability zone").fill("b");
       await page.getByLabel(free).check();
-      await refused(page, /^Cannot add node.\. .*zone/);
+      await refused(page, /^Cannot add node.\. It is already in the zone “a”\.$/);
       await checkScreen(page, "aggregate-dialog", { expectError: true });
       await submitDialog(page, { [free]: false });
       await checkScreen(page, "aggregates");
@@ -206,6 +206,21 @@ suite(
       assert.deepEqual(
         (await list()).map((a) => a.metadata),
         [{ availability_zone: "a", gpu: "a2" }, { availability_zone: "b" }],
+      );
+
+      const member = await login(t, browser, cluster.url, data.member);
+      await member.goto("/ui/servers/new");
+      await member.getByLabel("Name", { exact: true }).fill("zoned");
+      await member.getByLabel("Availability zone").selectOption("a");
+      await member.getByText("--availability-zone a").waitFor();
+      await click(member, "Create server");
+      await member.waitForURL(/servers\/[\da-f-]{36}$/);
+      const zoned = `/compute/v2.1/servers/${member.url().slice(-36)}`;
+      await eventually("the zone's host", async () => hostOf((await api("GET", zoned)).server) === free);
+      await api("DELETE", zoned);
+      await eventually(
+        "the host to be empty again",
+        async () => (await api("GET", `/cluster/v1/nodes/${free}`)).node.instances === 0,
       );
       await act(page, "rack-a", "Delete");
       assert.equal((await list()).length, 1);

@@ -49,11 +49,20 @@ const quotaErrors: [RegExp, (...groups: string[]) => string][] = [
   ],
 ];
 
+const otherErrors: [RegExp, string][] = [
+  [/Hosts already in availability zone\(s\): \['([^']*)'\]\.?/, "It is already in the zone “$1”."],
+  [
+    /A total_\* limit cannot be combined with read_\* or write_\* limits/,
+    "Limit either the total, or reads and writes.",
+  ],
+];
+
 /** Returns a message with names in place of IDs, and whether it is about a quota. */
 export function plainWords(message: string, mentioned: Found[]): { text: string; overQuota: boolean } {
   const quota = quotaErrors.find(([pattern]) => pattern.test(message));
   let text = message;
   if (quota) text = text.replace(quota[0], (_, ...groups: string[]) => quota[1](...groups.slice(0, -2)));
+  for (const [pattern, plain] of otherErrors) text = text.replace(pattern, plain);
   // Nova calls a server an instance. Names go in last, so that they are not rewritten themselves.
   text = text
     .replace(/\b([Ii])nstance(?= [\da-f]{8}-)/g, (_, first) => (first === "I" ? "Server" : "server"))

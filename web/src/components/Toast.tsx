@@ -32,7 +32,8 @@ function dismiss(id: number) {
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
   if (!currentSession()) return;
   const id = ++lastId;
-  toasts.set([...toasts.get(), { id, text, tone, at: Date.now() }].slice(-mostShown));
+  const others = toasts.get().filter((t) => t.text !== text);
+  toasts.set([...others, { id, text, tone, at: Date.now() }].slice(-mostShown));
   if (tone === "good") setTimeout(() => dismiss(id), shownForMs);
 }
 

@@ -91,7 +91,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
           label="In place"
           checked={replace}
           onChange={() => setReplace(true)}
-          hint={`Replaces the data of ${source}. Everything that was written since the backup is lost.`}
+          hint={`Replaces the data of ${source}. Everything that was written since the backup is lost${backup.kind === "server" ? ", and a running guest is restarted" : ""}.`}
         />
       </FieldGroup>
       {!replace && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}

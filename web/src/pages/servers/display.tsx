@@ -8,9 +8,11 @@ import { useHostIsDown, words, type Server } from "./server";
 export function ServerStatus({ server }: { server: Server }) {
   const task = server["OS-EXT-STS:task_state"];
   const down = useHostIsDown(server);
+  // A status such as REBOOT says no more than the task that causes it.
+  const implied = task && /^(REBUILD|REBOOT|MIGRATING)$/.test(server.status);
   return (
     <span className="row server-status">
-      {down ? <Badge>{words(server.status)}</Badge> : <Status value={server.status} />}
+      {!implied && (down ? <Badge>{words(server.status)}</Badge> : <Status value={server.status} />)}
       {down && <Badge tone="bad">host down</Badge>}
       {task && (
         <Badge tone="busy">

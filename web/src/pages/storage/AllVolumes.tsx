@@ -51,7 +51,11 @@ export function AllVolumes() {
                   { title: "Status", optional: true, cell: (v) => <Status value={v.status} /> },
                   { title: "Size", numeric: true, cell: (v) => `${v.size} GiB` },
                   { title: "Type", optional: true, cell: (v) => printable(v.volume_type) },
-                  { title: "Host", optional: true, cell: hostOf },
+                  {
+                    title: "Host",
+                    optional: true,
+                    cell: (v) => hostOf(v) || <span className="muted">–</span>,
+                  },
                   {
                     title: "Attached to",
                     optional: true,

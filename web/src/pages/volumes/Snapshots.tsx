@@ -82,7 +82,7 @@ export function SnapshotTable({
       ...confirmAction(
         "Revert volume",
         "Revert the volume",
-        `The volume returns to the snapshot ${nameOf(s)}, which must be its latest. Everything that was written since then is lost.`,
+        `The volume ${nameOf(lookUp(all, s.volume_id))} returns to the snapshot ${nameOf(s)}, which must be its latest. Everything that was written since then is lost.`,
         () => api.post(`${volumesUrl}/${s.volume_id}/action`, { revert: { snapshot_id: s.id } }),
       ),
       disabled:

@@ -103,6 +103,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
     ...networkFlags(order, catalog, openstack),
     order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
     ...Object.entries(orders.metadataOf(order)).map((pair) => flag("property", pair.join("="))),
+    order.zone && flag("availability-zone", orPlaceholder(order.zone, "ZONE")),
     order.host && flag("host", order.host),
     openstack && order.serverGroup && flag("hint", `group=${order.serverGroup}`),
     ...(openstack ? tags.map((tag) => flag("tag", tag)) : []),

@@ -47,6 +47,7 @@ export interface Order extends Source, Hardware {
   userData: string;
   ha: boolean;
   serverGroup: string;
+  zone: string;
   host: string;
   tags: string;
 }
@@ -175,6 +176,7 @@ export function requestOf(order: Order, catalog: Catalog) {
       user_data: base64(userData) || undefined,
       metadata: metadataOf(order),
       tags: tagsOf(order),
+      availability_zone: order.zone || undefined,
       host: order.host || undefined,
       min_count: countOf(order),
       max_count: countOf(order),

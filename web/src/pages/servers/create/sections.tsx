@@ -1,7 +1,7 @@
 // The sections of the create form that describe a new server.
 
-import { cluster } from "../../../api/client";
-import { useList } from "../../../api/query";
+import { cluster, compute } from "../../../api/client";
+import { poll, useList } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
 import {
@@ -221,6 +221,10 @@ export function Placement(props: Props) {
   const { order, offer, set } = props;
   const { isAdmin } = useSession();
   const hosts = useList<Schemas["Node"]>(isAdmin && `${cluster}/nodes`, "nodes").data ?? [];
+  const zones = useList<{ zoneName: string }>(`${compute}/os-availability-zone`, "availabilityZoneInfo", {
+    every: poll.slow,
+  }).data?.map(({ zoneName }) => zoneName);
+  const zoneNames = [...new Set([...(zones ?? []), order.zone])].filter(Boolean);
   const byFlavor = isTrue(baseOf(order, offer).extra_specs?.[haKey]);
   const hostOptions = hosts
     .filter((host) => takesServers(host) || host.name === order.host)
@@ -240,6 +244,16 @@ export function Placement(props: Props) {
         }
       />
       <div className="field-row">
+        {(zoneNames.length > 1 || order.zone) && (
+          <SelectField
+            label="Availability zone"
+            {...bind(props, "zone")}
+            options={withEmpty(
+              "Any",
+              zoneNames.map((name) => ({ value: name, label: printable(name) })),
+            )}
+          />
+        )}
         {isAdmin && (
           <SelectField
             label="Host"

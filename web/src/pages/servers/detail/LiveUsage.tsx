@@ -14,6 +14,8 @@ function Figures({ server, usage }: { server: Server; usage: Schemas["Usage"] })
   const latest = (key: string) =>
     usage.series[key]?.slice(-liveSteps).findLast((v) => v !== null) ?? undefined;
   const rate = (key: string) => (latest(key) === undefined ? "–" : `${bytes(latest(key) ?? 0)}/s`);
+  const noSample = <span className="muted">No sample</span>;
+  const sampled = (key: string, text: string) => (latest(key) === undefined ? noSample : text);
   const [cpu, memory] = [latest("cpu"), latest("memory")];
   const vcpus = count(server.flavor.vcpus, "vCPU");
   const total = server.flavor.ram * MiB;
@@ -34,8 +36,8 @@ function Figures({ server, usage }: { server: Server; usage: Schemas["Usage"] })
       />
       <Properties
         items={[
-          ["Disk", `${rate("disk_read")} read, ${rate("disk_write")} written`],
-          ["Network", `${rate("network_in")} in, ${rate("network_out")} out`],
+          ["Disk", sampled("disk_read", `${rate("disk_read")} read, ${rate("disk_write")} written`)],
+          ["Network", sampled("network_in", `${rate("network_in")} in, ${rate("network_out")} out`)],
         ]}
       />
     </>
