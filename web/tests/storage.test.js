@@ -95,6 +95,8 @@ suite(
 
       await upload(page, file("abandoned.raw", large));
       await settled(image, "abandoned", "saving");
+      // While Playwright intercepts requests, as for KILONOVA_UI_DIST, it can lose those of a closing page.
+      await page.context().unrouteAll({ behavior: "wait" });
       const [warning] = await Promise.all([page.waitForEvent("dialog"), page.reload()]);
       assert.equal(warning.type(), "beforeunload");
       await eventually("the image to be deleted", async () => !(await image("abandoned")));
