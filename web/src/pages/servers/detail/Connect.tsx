@@ -1,6 +1,7 @@
 import { Link } from "react-router";
 import { image } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
+import { useSession } from "../../../auth/session";
 import { Badge, Properties, Section } from "../../../components";
 import { printable } from "../../../format";
 import type { Image } from "../../images/image";
@@ -18,6 +19,7 @@ function useOrigin(server: Server) {
 }
 
 export function Connect({ server }: { server: Server }) {
+  const { canWrite } = useSession();
   const origin = useOrigin(server);
   const networks = Object.entries(server.addresses);
   const all = networks.flatMap(([, addresses]) => addresses);
@@ -27,7 +29,7 @@ export function Connect({ server }: { server: Server }) {
     <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Attach a port"}</Link>
   );
   return (
-    <Section title="Connect" boxed actions={!floating && ports}>
+    <Section title="Connect" boxed actions={canWrite && !floating && ports}>
       {best ? (
         <>
           <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />

@@ -6,7 +6,7 @@ import type { Schemas } from "../../../api/schemas";
 import { Loaded, Properties, Section, Status, Time } from "../../../components";
 import { count, printable } from "../../../format";
 import { HostLink } from "../display";
-import { replicasKey, words, type Server } from "../server";
+import { words, type Server } from "../server";
 
 type Decision = Schemas["Decision"];
 
@@ -162,8 +162,8 @@ function Replica({ asked, why, replica }: Replication) {
   if (asked) return <p>The server asks for a replica, but has none{why ? `: ${printable(why)}` : " yet"}.</p>;
   return (
     <p className="muted">
-      The server has no replica. To keep a copy of its disks on a second host, add the metadata{" "}
-      <code>{replicasKey}</code> with the value <code>2</code>.
+      The server has no replica. To keep a copy of its disks on a second host, add one under Protection on the
+      summary.
     </p>
   );
 }
