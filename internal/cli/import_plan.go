@@ -125,7 +125,7 @@ func (b *importBatch) findEarlierRuns(ctx context.Context) error {
 			}
 		}
 		for i := range p.NICs {
-			ports, err := b.listPorts(ctx, "description", p.portDescription(i))
+			ports, err := b.listPorts(ctx, url.Values{"description": {p.portDescription(i)}, "project_id": {b.projectID()}})
 			if err != nil {
 				return err
 			}
@@ -135,8 +135,8 @@ func (b *importBatch) findEarlierRuns(ctx context.Context) error {
 	return nil
 }
 
-func (b *importBatch) listPorts(ctx context.Context, field, value string) (ports []importPort, err error) {
-	err = service(b.cloud.network).call(ctx, http.MethodGet, "ports?"+url.Values{field: {value}}.Encode(), nil, "ports", &ports)
+func (b *importBatch) listPorts(ctx context.Context, filter url.Values) (ports []importPort, err error) {
+	err = service(b.cloud.network).call(ctx, http.MethodGet, "ports?"+filter.Encode(), nil, "ports", &ports)
 	return ports, doing("list the ports", err)
 }
 
@@ -227,7 +227,7 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 			if mac == "" {
 				continue
 			}
-			ports, err := b.listPorts(ctx, "mac_address", mac)
+			ports, err := b.listPorts(ctx, url.Values{"mac_address": {mac}})
 			if err != nil {
 				return err
 			}

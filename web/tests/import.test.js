@@ -18,7 +18,8 @@ suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
       for disk in shop-disk1 "shop data"; do
         qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw "$disk.vmdk"
       done
-      tar cf shop.ova vmware.ovf *.vmdk; head -c 9M shop.ova >cut.ova`,
+      tar cf shop.ova vmware.ovf *.vmdk; head -c 9M shop.ova >cut.ova
+      truncate -s 9M shop-disk1.vmdk; tar cf short.ova vmware.ovf *.vmdk`,
       descriptor,
     );
 
@@ -28,6 +29,8 @@ suite("import", { size: 1 }, async (it, { cluster, browser, data }) => {
       await click(page, "Import OVA");
       await page.getByLabel("File").setInputFiles(path.join(dir, "cut.ova"));
       await page.getByText("The OVA is incomplete.").waitFor();
+      await page.getByLabel("File").setInputFiles(path.join(dir, "short.ova"));
+      await page.getByText("A disk of the OVA is incomplete.").waitFor();
       await page.getByLabel("File").setInputFiles(path.join(dir, "shop.ova"));
       await page.getByText("3 disks with 6 GiB").waitFor();
       await checkScreen(page, "import-ova");

@@ -28,6 +28,7 @@ async function inspect(file: File): Promise<Chosen> {
 
 export default function ImportDialog() {
   const navigate = useNavigate();
+  const project = useSession().project.id;
   const latest = useRef<File>(undefined);
   const [chosen, setChosen] = useState<Chosen>();
   const [index, setIndex] = useState(0);
@@ -53,6 +54,7 @@ export default function ImportDialog() {
       const id = await runImport({
         ...chosen,
         plan,
+        project,
         name: values.text("name"),
         flavor: values.text("flavor"),
         networks: plan.nics.map((_, i) => values.text(`network${i}`)),

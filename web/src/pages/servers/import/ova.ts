@@ -1,6 +1,7 @@
 // Reads an OVA in the browser: a tar archive with an OVF descriptor and stream-optimized VMDK disks.
 
 const sector = 512;
+const vmdkMagic = 0x564d444b;
 const maxFiles = 256;
 const maxDescriptorBytes = 256 << 10;
 const windowBytes = 8 << 20;
@@ -71,7 +72,7 @@ export async function readVmdkHeader(file: Blob) {
   const compressedWithMarkers = 3 << 16;
   if (
     header.byteLength < sector ||
-    header.getUint32(0, true) !== 0x564d444b ||
+    header.getUint32(0, true) !== vmdkMagic ||
     (header.getUint32(8, true) & compressedWithMarkers) !== compressedWithMarkers
   ) {
     throw new Error(`A disk of the OVA is not a stream-optimized VMDK. ${useCommand}`);
@@ -81,7 +82,28 @@ export async function readVmdkHeader(file: Blob) {
   if (/^\s*parentFileNameHint\s*=\s*"[^"]/im.test(descriptor) || bytesAt(20) > maxGrainBytes) {
     throw new Error("A disk of the OVA holds only the changes to another disk, or is damaged.");
   }
+  if (!(await isComplete(file, header))) {
+    throw new Error("A disk of the OVA is incomplete. Download or export it again.");
+  }
   return { bytes: bytesAt(12), grainBytes: bytesAt(20), start: bytesAt(64) };
+}
+
+/** VMware ends a VMDK with a copy of its header. QEMU lists the places of all blocks at the start instead. */
+async function isComplete(file: Blob, header: DataView): Promise<boolean> {
+  const wordsAt = async (at: number, count: number) => {
+    const { buffer, length } = await bytesOf(file.slice(at, at + 4 * Math.min(count, windowBytes)));
+    return new Uint32Array(buffer, 0, length >> 2);
+  };
+  const directory = header.getBigInt64(56, true);
+  if (directory === -1n) return (await wordsAt(file.size - 2 * sector, 1))[0] === vmdkMagic;
+  const perTable = header.getUint32(44, true);
+  const grains = Number(header.getBigUint64(12, true)) / Number(header.getBigUint64(20, true));
+  const tables = await wordsAt(Number(directory) * sector, Math.ceil(grains / perTable));
+  for (const table of tables.filter(Boolean).reverse()) {
+    const last = (await wordsAt(table * sector, perTable)).reduce((a, b) => Math.max(a, b), 0);
+    if (last > 1) return (last + 1) * sector <= file.size; // 1 stands for a block of zeros.
+  }
+  return Number(header.getBigUint64(64, true)) * sector <= file.size;
 }
 
 /** Yields the blocks of a VMDK that end after an offset, in ascending order. */

@@ -15,6 +15,7 @@ export interface ImportOrder {
   version: string;
   name: string;
   flavor: string;
+  project: string;
   networks: string[];
   portSecurity: boolean;
   /** Is told what happens and how much of it is done, from 0 to 1. It throws to stop the import. */
@@ -96,12 +97,12 @@ export async function runImport(order: ImportOrder): Promise<string> {
 }
 
 /** The ports come first, so that a MAC address in use is found before the copy. */
-async function createPorts({ plan, name, networks, portSecurity }: ImportOrder, key: string) {
+async function createPorts({ plan, name, project, networks, portSecurity }: ImportOrder, key: string) {
   const ids: string[] = [];
   for (const [i, nic] of plan.nics.entries()) {
     const description = `${sourceKey}=${key}/${i}`;
     const left = await getAll<{ id: string; device_id: string }>(
-      withQuery(portsUrl, { description }),
+      withQuery(portsUrl, { description, project_id: project }),
       "ports",
     );
     for (const port of left.filter((p) => !p.device_id)) await api.delete(`${portsUrl}/${port.id}`);
