@@ -69,6 +69,10 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     await submitDialog(page, { Flat: true });
     const { lease_stop, placement, restarts, network_defaults } = await settings();
     assert.deepEqual([lease_stop, placement, restarts, network_defaults], ["20s", "pack", 7, "flat"]);
+    await click(page, "Edit Custom sizes");
+    await submitDialog(page, { "Allow them for members": true, "Largest root disk (GiB)": 500 });
+    const { custom_sizes, custom_max_disk_gib } = await settings();
+    assert.deepEqual([custom_sizes, custom_max_disk_gib], [true, 500]);
   });
 
   await it("a host's own address is refused as the API address", async (t) => {

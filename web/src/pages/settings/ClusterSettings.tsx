@@ -69,9 +69,11 @@ function Radios({
 
 /** Returns the fields that differ from the settings, so that a form never undoes another's change. */
 function changes(values: FormValues, settings: Settings, keys: (keyof Settings)[]) {
-  const entries = keys.map(
-    (key) => [key, typeof settings[key] === "number" ? values.number(key) : values.text(key)] as const,
-  );
+  const read = (key: keyof Settings) => {
+    if (typeof settings[key] === "boolean") return values.checked(key);
+    return typeof settings[key] === "number" ? values.number(key) : values.text(key);
+  };
+  const entries = keys.map((key) => [key, read(key)] as const);
   return Object.fromEntries(entries.filter(([key, value]) => value !== settings[key]));
 }
 
@@ -191,6 +193,37 @@ function Placement({ settings }: { settings: Settings }) {
   );
 }
 
+function CustomSizes({ settings }: { settings: Settings }) {
+  return (
+    <Group
+      title="Custom sizes"
+      description="Who may type a server's size in place of a flavor."
+      settings={settings}
+      keys={["custom_sizes", "custom_max_disk_gib"]}
+      shown={[
+        ["Allowed for", settings.custom_sizes ? "Members and administrators" : "Administrators"],
+        ["Largest root disk", `${settings.custom_max_disk_gib} GiB`],
+      ]}
+    >
+      <CheckField
+        name="custom_sizes"
+        label="Allow them for members"
+        defaultChecked={settings.custom_sizes}
+        hint="They can then change the size of any flavor that they may use, within the project's quota."
+      />
+      <TextField
+        name="custom_max_disk_gib"
+        label="Largest root disk (GiB)"
+        type="number"
+        min={1}
+        required
+        defaultValue={settings.custom_max_disk_gib}
+        hint="No quota counts root disks, so this limits each of them."
+      />
+    </Group>
+  );
+}
+
 function NetworkDefaults({ settings }: { settings: Settings }) {
   const chosen = networkDefaults[settings.network_defaults];
   return (
@@ -246,6 +279,7 @@ export function ClusterSettings() {
           <Placement settings={settings} />
           <NetworkDefaults settings={settings} />
           <ApiAddress settings={settings} />
+          <CustomSizes settings={settings} />
         </div>
       )}
     </Loaded>
