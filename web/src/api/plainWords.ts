@@ -50,6 +50,10 @@ const quotaErrors: [RegExp, (...groups: string[]) => string][] = [
 ];
 
 const otherErrors: [RegExp, string][] = [
+  [
+    /Unable to complete operation on network (\S+)\. There are .* id for these ports is: /,
+    "The network $1 still has these ports: ",
+  ],
   [/Hosts already in availability zone\(s\): \['([^']*)'\]\.?/, "It is already in the zone “$1”."],
   [
     /A total_\* limit cannot be combined with read_\* or write_\* limits/,

@@ -98,7 +98,12 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
               scope.column<Backup>((b) => b.project_id),
               { title: "Size", numeric: true, optional: true, cell: (b) => bytes(b.size_bytes) },
               { title: "Uploaded", numeric: true, optional: true, cell: (b) => bytes(b.uploaded_bytes) },
-              { title: "Verified", optional: true, cell: (b) => b.verified && <Time value={b.verified} /> },
+              {
+                title: "Verified",
+                optional: true,
+                cell: (b) =>
+                  b.verified ? <Time value={b.verified} /> : <span className="muted">Never</span>,
+              },
               canWrite && { title: "Restore", sort: false, cell: restore },
             ]}
           />

@@ -159,16 +159,18 @@ function ScheduleDialog({ schedule }: { schedule?: Schedule }) {
       />
       <TargetField defaultValue={schedule?.target_id} />
       <FieldGroup label="Backups to keep of each source">
-        {keepRules.map((rule) => (
-          <TextField
-            key={rule}
-            label={`Keep ${rule}`}
-            name={rule}
-            type="number"
-            min={0}
-            defaultValue={(schedule?.keep ?? usualKeep)[rule]}
-          />
-        ))}
+        <div className="field-row">
+          {keepRules.map((rule) => (
+            <TextField
+              key={rule}
+              label={`Keep ${rule}`}
+              name={rule}
+              type="number"
+              min={0}
+              defaultValue={(schedule?.keep ?? usualKeep)[rule]}
+            />
+          ))}
+        </div>
       </FieldGroup>
     </FormDialog>
   );

@@ -107,7 +107,8 @@ export function Targets() {
               {
                 title: "Verified",
                 optional: true,
-                cell: (t) => t.last_verified && <Time value={t.last_verified} />,
+                cell: (t) =>
+                  t.last_verified ? <Time value={t.last_verified} /> : <span className="muted">Never</span>,
               },
             ]}
           />
