@@ -33,12 +33,15 @@ func (t *WriteLog) Hear(host, text string) {
 		t.boots, t.alarms = map[string]*heard{}, map[string]bool{}
 	}
 	c := ReadConsole(text)
-	for _, a := range c.Alarms {
-		t.alarms[host+": "+a] = true
-	}
 	for _, b := range c.Boots {
 		one := t.boot(b.ID, host)
 		one.Boot = b
+		if t.rolledBack && b.Found >= t.floor {
+			c.Alarms = slices.DeleteFunc(c.Alarms, func(a string) bool { return strings.HasPrefix(a, "boot "+b.ID+" finds ") })
+		}
+	}
+	for _, a := range c.Alarms {
+		t.alarms[host+": "+a] = true
 	}
 	for line := range strings.Lines(text) {
 		if m := countLine.FindStringSubmatch(strings.Trim(line, "\r\n\x00")); m != nil {
