@@ -59,7 +59,8 @@ func TestClusterResource_ListReadsEveryPage(t *testing.T) {
 // What can be listed can be shown, and the shell completes its name.
 func TestCommands_EveryListHasAShowWithCompletion(t *testing.T) {
 	eachCommand(newRootCommand(), func(list *cobra.Command) {
-		if list.Name() != "list" || slices.Contains([]string{"token", "events"}, list.Parent().Name()) { // Their lists show everything.
+		// The lists of tokens and events show everything. The machines of an import are shown by its plan.
+		if list.Name() != "list" || slices.Contains([]string{"token", "events", "import"}, list.Parent().Name()) {
 			return
 		}
 		show, _, _ := list.Parent().Find([]string{"show"})
