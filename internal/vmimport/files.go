@@ -228,14 +228,15 @@ func (p file) disk(format string) (Disk, error) {
 		if now, err := p.disk(format); err != nil || now.Version != version {
 			return nil, errors.Join(err, fmt.Errorf("%s has changed since the import began", p.path))
 		}
-		d, err := nbd.Open(ctx, source)
+		r, err := openReaders(ctx, source)
 		if err != nil {
 			return nil, err
 		}
+		d := r.disks[0]
 		if d.Size > size+511 { // QEMU rounds up to sectors.
-			return nil, errors.Join(d.Close(), fmt.Errorf("%s holds %d bytes, but its header says %d", p.path, d.Size, size))
+			return nil, errors.Join(r.Close(), fmt.Errorf("%s holds %d bytes, but its header says %d", p.path, d.Size, size))
 		}
-		return &Content{ReaderAt: d, Data: d.Data, Close: func() error { return errors.Join(d.Close(), p.checkVersion(version)) }}, nil
+		return &Content{ReaderAt: r, Data: d.Data, Close: func() error { return errors.Join(r.Close(), p.checkVersion(version)) }}, nil
 	}}, nil
 }
 
