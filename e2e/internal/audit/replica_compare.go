@@ -133,6 +133,9 @@ func overlay(ctx context.Context, host Host, path string) (map[string]any, error
 	if err := json.Unmarshal(out, &info); err != nil {
 		return nil, fmt.Errorf("find out what %s lies over: %w", path, err)
 	}
+	if info.Backing == "" { // A disk that was restored or rolled back may have no base image.
+		return map[string]any{"driver": "qcow2"}, nil
+	}
 	base, err := host.Path(info.Backing)
 	if err != nil {
 		return nil, err

@@ -72,8 +72,8 @@ export async function newPage(t, browser, url) {
 }
 
 // Chromium aborts new connections when it replaces its certificate verifier, which it does soon after
-// its start, and when an address of the machine changes.
-const abortedByChromium = /ERR_CERT_VERIFIER_CHANGED|ERR_NETWORK_CHANGED/;
+// its start, and when an address of the machine changes. Its error page can then interrupt the next attempt.
+const abortedByChromium = /ERR_CERT_VERIFIER_CHANGED|ERR_NETWORK_CHANGED|navigation to "chrome-error:/;
 
 /** Submits the login form. It starts again only if Chromium itself has aborted a request. */
 async function submitLogin(page, name, password) {
@@ -97,6 +97,7 @@ async function submitLogin(page, name, password) {
       return;
     } catch (error) {
       if (attempt === 3 || !abortedByChromium.test(`${failure} ${error.message}`)) throw error;
+      await page.goto("about:blank").catch(() => {});
     } finally {
       page.off("requestfailed", record);
     }
