@@ -173,6 +173,14 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
   await it("when its node is killed the page says so, shows no empty list, and recovers", async (t) => {
     const page = await login(t, browser, cluster.url, data.admin);
     await page.getByText("3 of 3 voters").waitFor();
+    // The code of the other pages is fetched a moment after the login.
+    for (const area of ["Hosts", "Users", "Events"]) {
+      const url = await page.waitForFunction(
+        (part) => performance.getEntriesByType("resource").find((r) => r.name.includes(part))?.name,
+        `/${area}-`,
+      );
+      await page.evaluate((url) => import(url).then(() => true), url);
+    }
     await cluster.nodes[0].kill();
     try {
       await page
