@@ -59,6 +59,7 @@ type node struct {
 	apiCert   certCache
 	ready     chan struct{} // closed when every part is there
 	fatal     chan error    // holds one
+	failed    func(error)   // see limitCleanup
 }
 
 // transport is the peer port and the clients that use it.
@@ -90,9 +91,10 @@ type host struct {
 
 // Run runs the node of an enrolled data directory until ctx ends, or until it cannot go on. Instances go on running.
 // ErrNotEnrolled when the directory belongs to no cluster, ErrRemoved when its node is no longer part of one.
+// If the replicated state has failed, Run may return before all cleanups have ended, and the process should exit.
 func Run(ctx context.Context, cfg Config) error {
 	for {
-		err := runOnce(ctx, cfg)
+		err := limitCleanup(func(failed func(error)) error { return runOnce(ctx, cfg, failed) })
 		if !errors.Is(err, errRecovering) {
 			return err
 		}
@@ -100,7 +102,7 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 // runOnce runs the node until it ends; with errRecovering, to begin anew.
-func runOnce(ctx context.Context, cfg Config) error {
+func runOnce(ctx context.Context, cfg Config, failed func(error)) error {
 	dir, err := openEnrolled(cfg.DataDir)
 	if err != nil {
 		return err
@@ -134,7 +136,7 @@ func runOnce(ctx context.Context, cfg Config) error {
 	}
 	n := &node{
 		cfg: &cfg, dir: dir, id: id, logNames: names, metrics: prometheus.NewRegistry(), clocks: gossip.NewClocks(),
-		ready: make(chan struct{}), fatal: make(chan error, 1),
+		ready: make(chan struct{}), fatal: make(chan error, 1), failed: failed,
 	}
 	n.instruments = newInstruments(n.metrics)
 	defer n.close()
@@ -190,7 +192,7 @@ func (n *node) openState() error {
 		Upstream: upstream{n.transport.directory, n.transport.client},
 		Seats:    n.cfg.raftSeats(),
 		OnLead:   n.lead,
-		OnFatal:  func(err error) { n.fail(fmt.Errorf("the replicated state has failed: %w", err)) },
+		OnFatal:  n.stateFailed,
 	})
 	if err != nil {
 		return fmt.Errorf("open the replicated state: %w", err)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -11,6 +12,28 @@ const leaveTimeout = time.Second
 
 // transferTimeout is how long a leader that stops waits for another to take over.
 const transferTimeout = 2 * time.Second
+
+// failedCleanupTimeout limits the cleanups of a node whose state has failed. Some of them wait for half
+// a minute if a QEMU does not answer. The next daemon does the rest, as it does after a crash.
+const failedCleanupTimeout = 10 * time.Second
+
+// limitCleanup returns the result of run, but waits only failedCleanupTimeout once run has called failed.
+func limitCleanup(run func(failed func(error)) error) error {
+	result := make(chan error, 2)
+	var once sync.Once
+	failed := func(err error) {
+		once.Do(func() { time.AfterFunc(failedCleanupTimeout, func() { result <- err }) })
+	}
+	go func() { result <- run(failed) }()
+	return <-result
+}
+
+// stateFailed stops a node whose log or state can no longer be trusted.
+func (n *node) stateFailed(err error) {
+	err = fmt.Errorf("the replicated state has failed: %w", err)
+	n.fail(err)
+	n.failed(err)
+}
 
 // holdLease holds this node's lease until the result is called, which is when all else has ended: requests may take seconds to finish, and guests that are guarded run on meanwhile.
 func (n *node) holdLease() (handOver func()) {
