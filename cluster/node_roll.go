@@ -159,6 +159,8 @@ func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
 		}
 		if o.Retry && r.Reboot { // Until it is resumed, other nodes may fail and servers may start here.
 			r.Step = RollDraining
+		} else if o.Retry {
+			r.Step = RollWaiting
 		}
 		s.event().announceNode("node.roll_failed", n.ID, true, r.Fault)
 	default:

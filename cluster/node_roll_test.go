@@ -48,3 +48,14 @@ func TestRoll_GuardsAHostThatReboots(t *testing.T) {
 	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollRunning, Attempt: 1, Fault: "not back"})
 	w.do(&ControlRoll{Action: RollCancel})
 }
+
+// A failed upgrade hook is repeated only after the other nodes were checked again.
+func TestRoll_WaitsAgainAfterAFailedUpgrade(t *testing.T) {
+	w := newTestCluster(t)
+	w.do(&ControlRoll{Action: RollStart, Options: RollOptions{ID: "r", Timeout: time.Minute}})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollRunning, Fault: "status 1", Retry: true})
+	w.refuse(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting, Attempt: 1}, Stale, "changed")
+	w.do(&ControlRoll{Action: RollResume})
+	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting, Attempt: 1})
+}

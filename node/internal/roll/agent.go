@@ -127,8 +127,9 @@ func (a *Agent) start(name, attempt string) error {
 	if err := durable.Replace(attempt+".boot", []byte(a.Boot)); err != nil {
 		return err
 	}
-	// The service's umask would make the files that a hook creates private.
-	const script = `umask 022; "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
+	// The service's umask would make the files that a hook creates private. The lock makes the hook
+	// wait for that of a cancelled roll.
+	const script = `umask 022; flock --close "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
 	cmd.Dir, cmd.Env = "/", []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
