@@ -81,9 +81,6 @@ const (
 )
 
 func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[virt.DiskID]string, sync string) error {
-	if err := d.mayCopy(ctx, dom); err != nil {
-		return err
-	}
 	have, err := d.mirrorStates(ctx, dom)
 	if err != nil {
 		return err
@@ -144,10 +141,10 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 	if err != nil {
 		return err
 	}
-	err = d.qmp(ctx, dom, "blockdev-mirror", object{
+	err = d.startMirrorJob(ctx, dom, object{
 		"job-id": jobOfDisk(m.disk), "device": m.device.node, "target": target, "filter-node-name": nodeOf(mirrorFilter, m.disk),
 		"sync": m.sync, "copy-mode": "write-blocking", "on-source-error": "report", "on-target-error": "stop", // which is for Refuse
-	}, nil)
+	})
 	if err != nil {
 		return errors.Join(err, d.dropTarget(ctx, dom, m.disk))
 	}

@@ -42,8 +42,14 @@ const replicaEpoch = 9
 var paired = []virt.ReplicaDisk{{ID: virt.DiskRoot, Epoch: replicaEpoch}, {ID: virt.DiskEphemeral, Epoch: replicaEpoch, Make: virt.MadeDisk{SizeMiB: 32, Use: "ephemeral"}}}
 
 func newPair(t *testing.T) *pair {
+	p := newStoppedPair(t, 1)
+	p.start()
+	return p
+}
+
+func newStoppedPair(t *testing.T, rootGiB int64) *pair {
 	here := newBench(t, func(g *virt.Guest) {
-		g.Root.SizeGiB, g.Disks = 1, []virt.Disk{{ID: virt.DiskEphemeral, Make: paired[1].Make}}
+		g.Root.SizeGiB, g.Disks = rootGiB, []virt.Disk{{ID: virt.DiskEphemeral, Make: paired[1].Make}}
 	})
 	there := &bench{T: t, rig: newRig(t, second.get(t), DefaultURI), ctx: here.ctx, id: here.id}
 	there.driver = there.rig.Driver.(*Driver)
@@ -73,7 +79,6 @@ func newPair(t *testing.T) *pair {
 			}
 		})
 	}
-	p.start()
 	return p
 }
 

@@ -85,6 +85,9 @@ func (d *Driver) endBriefPause(ctx context.Context, dom rpc.Domain) error {
 	if err != nil {
 		return err
 	}
+	if err := d.awaitMirrorScans(ctx, dom, at); err != nil {
+		return err
+	}
 	if marked, err := exists(at.paused()); err != nil || !marked {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 // Readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
 type Readiness struct {
 	KVM     error  // why guests would be emulated
-	Mirrors error  // why disks of running guests cannot be copied
+	Mirrors error  // why a live migration cannot copy disks
 	Revives string // the settings file with which libvirt-guests starts guests at boot
 }
 

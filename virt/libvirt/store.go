@@ -33,6 +33,7 @@ const (
 	pluggingFile  = "plugging"  // see Driver.plugIn
 	backupFile    = "backup"    // QEMU may have the block nodes of a backup
 	pausedFile    = "paused"    // see Driver.pauseBriefly
+	scanningFile  = "scanning"  // see Driver.startMirrorJob
 	capturePrefix = "capture."  // and a number: the copies that QEMU is making of disks
 	removedPrefix = ".removed-" // a directory whose deletion has begun
 )
@@ -95,6 +96,7 @@ func (p place) torn() string      { return filepath.Join(p.dir, tornFile) }
 func (p place) frozen() string    { return filepath.Join(p.dir, frozenFile) }
 func (p place) plugging() string  { return filepath.Join(p.dir, pluggingFile) }
 func (p place) backup() string    { return filepath.Join(p.dir, backupFile) }
+func (p place) scanning() string  { return filepath.Join(p.dir, scanningFile) }
 func (p place) paused() string    { return filepath.Join(p.dir, pausedFile) }
 
 func (p place) capture(n int) string { return filepath.Join(p.dir, capturePrefix+strconv.Itoa(n)) }

@@ -42,7 +42,8 @@ func (v qemuVersion) copiesWhole() bool {
 	return !before(10, 2, 2)
 }
 
-// mayCopy refuses to copy the disks of a running guest whose QEMU would lose some of it.
+// mayCopy refuses a migration that copies disks if QEMU could lose writes. libvirt starts those
+// mirrors itself, so startMirrorJob cannot protect them.
 func (d *Driver) mayCopy(ctx context.Context, dom rpc.Domain) error {
 	v, err := d.versionOf(ctx, dom)
 	if err != nil {
@@ -55,7 +56,8 @@ func (v qemuVersion) checkCopy(assumeFix bool) error {
 	if assumeFix || v.copiesWhole() {
 		return nil
 	}
-	return fmt.Errorf("%w: QEMU %d.%d.%d may lose writes while disks are copied: use 10.0.9, 10.1.5, 10.2.2 or later, or --assume-qemu-mirror-fix with a backport",
+	return fmt.Errorf("%w: QEMU %d.%d.%d may lose writes when a live migration copies disks: migrate the server onto a replica, "+
+		"or use 10.0.9, 10.1.5, 10.2.2 or later, or --assume-qemu-mirror-fix with a backport",
 		virt.ErrUnsupported, v[0], v[1], v[2])
 }
 
