@@ -188,7 +188,7 @@ func (s *Spec) onQ35() bool {
 	if machine := p["hw_machine_type"]; machine != "" {
 		return machine == "q35" || strings.HasPrefix(machine, "pc-q35")
 	}
-	return p["hw_disk_bus"] != "ide" && p["hw_cdrom_bus"] != "ide"
+	return p["hw_disk_bus"] != "ide" && p["hw_cdrom_bus"] != "ide" && ImageArchitecture(p) != ArchArm64
 }
 
 // ChooseFirmware returns the firmware for an instance with new disks, or "" until every node knows
@@ -208,7 +208,7 @@ func (v *View) ChooseFirmware(s *Spec) Firmware {
 
 func (v *View) secureBootEverywhere() bool {
 	for n := range v.Hypervisors() {
-		if n.Host.Type != "" && needUEFI.MetBy(n) && !needSecureBoot.MetBy(n) {
+		if n.Host.Type != "" && n.Host.Arch != ArchArm64 && needUEFI.MetBy(n) && !needSecureBoot.MetBy(n) {
 			return false
 		}
 	}
@@ -232,6 +232,8 @@ func (s *Spec) checkSecureBoot() *Error {
 		return conflict
 	case policy == "required" && !s.UEFI():
 		return Errorf(Invalid, "%s needs the image property hw_firmware_type=uefi", what)
+	case policy == "required" && ImageArchitecture(s.Boot.Properties) == ArchArm64:
+		return Errorf(Invalid, "%s is not available on %s", what, ArchArm64)
 	case policy == "required" && !s.onQ35():
 		return Errorf(Invalid, "%s needs a q35 machine, which the image's hw_machine_type or IDE bus rules out", what)
 	case policy == "required" && s.Boot.Firmware == FirmwareUEFI, policy == "disabled" && s.Boot.Firmware == FirmwareSecureBoot:

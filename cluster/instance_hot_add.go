@@ -39,6 +39,9 @@ func (s *Spec) hotAddLimit() GuestSize {
 		return GuestSize{}
 	}
 	var limit GuestSize
+	if ImageArchitecture(s.Boot.Properties) == ArchArm64 { // The driver gives maximums only to PCs.
+		return limit
+	}
 	if size.VCPUs < hotAddMostVCPUs && !s.hasTopology() {
 		limit.VCPUs = min(max(4*size.VCPUs, 8), hotAddMostVCPUs)
 	}

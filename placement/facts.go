@@ -85,8 +85,8 @@ func has(sorted []string, s string) bool {
 
 // runsArch tells whether the host's hypervisor runs guests of an architecture (canonical names).
 func (f *facts) runsArch(arch string) bool {
-	own := canonicalArch(f.host.Arch)
-	return arch == own || own == "x86_64" && arch == "i686"
+	own := cluster.CanonicalArchitecture(f.host.Arch)
+	return arch == own || own == "x86_64" && arch == "i686" || arch == unnamedArch && own != cluster.ArchArm64
 }
 
 // runsType tells whether the host offers a hypervisor type, in lower case, as an image may ask for it. A libvirt host
@@ -99,19 +99,6 @@ func (f *facts) runsType(kind string) bool {
 	default:
 		return kind == own
 	}
-}
-
-// canonicalArch gives the name that Nova uses for an architecture.
-func canonicalArch(s string) string {
-	switch s = strings.ToLower(s); s {
-	case "amd64":
-		return "x86_64"
-	case "i386", "i486", "i586", "x86", "x86_32":
-		return "i686"
-	case "arm64":
-		return "aarch64"
-	}
-	return s
 }
 
 // capability finds what a key of ComputeCapabilitiesFilter names; false when nodes have no such thing.

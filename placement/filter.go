@@ -167,6 +167,9 @@ func whyCapabilities(r *Request, s subject) string {
 
 func whyImage(r *Request, s subject) string {
 	if a := r.needs.arch; a != "" && !s.facts.runsArch(a) {
+		if a == unnamedArch {
+			return fmt.Sprintf("runs %s, and the image has no hw_architecture", s.facts.host.Arch)
+		}
 		return fmt.Sprintf("runs %s, not %s", s.facts.host.Arch, a)
 	}
 	if h := r.needs.hypervisor; h != "" && !s.facts.runsType(h) {

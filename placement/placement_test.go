@@ -367,3 +367,22 @@ func TestChoose_AllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations per decision", n)
 	}
 }
+
+// An arm64 node takes only images that name its architecture, but any volume.
+func TestChoose_AnArm64NodeNeedsAnImageForIt(t *testing.T) {
+	node, x := plainNode("n1"), New(Options{})
+	node.Host.Arch = cluster.ArchArm64
+	x.SetNode(node, cluster.Resources{})
+	for arch, want := range map[string]bool{"arm64": true, "aarch64": true, "x86_64": false, "": false} {
+		spec := specOf(small)
+		spec.Boot.Properties = map[string]string{"architecture": arch}
+		r := NewRequest(&spec, nil, nil)
+		if _, ok := x.Choose(&r); ok != want {
+			t.Errorf("an image for %q is placed: %t", arch, ok)
+		}
+	}
+	r := ForVolume(&cluster.Volume{SizeGiB: 1})
+	if _, ok := x.Choose(&r); !ok {
+		t.Errorf("a volume is not placed: %+v", x.Explain(&r))
+	}
+}

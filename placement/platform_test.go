@@ -88,7 +88,7 @@ func TestForMove_LiveNeedsANodeThatCanRunTheGuest(t *testing.T) {
 		{"to an older CPU", &hostModel, same, olderCPU, "n2 lacks the guest's CPU features avx2"},
 		{"to another vendor", &hostModel, same, func(h *cluster.HostFacts) { h.Platform.CPU.Vendor = "AMD" }, "n2 has CPU vendor AMD, not Intel"},
 		{"to emulation", &hostModel, same, func(h *cluster.HostFacts) { h.Platform.Accelerator = "qemu" }, "n2 uses emulation, and the guest runs with KVM"},
-		{"to another architecture", &hostModel, same, func(h *cluster.HostFacts) { h.Arch = "aarch64" }, "n2 runs aarch64, not x86_64"},
+		{"to another architecture", &hostModel, same, func(h *cluster.HostFacts) { h.Arch = "riscv64" }, "n2 runs riscv64, not x86_64"},
 		{"to an older QEMU", &hostModel, same, olderQEMU, "n2 has QEMU 7.2.22, older than the 8.2.2 that started the guest"},
 		{"without its machine type", &visitor, same, func(h *cluster.HostFacts) { h.Platform.Machines = "pc-q35-8.2" }, "n2 has no machine type pc-q35-7.2"},
 		{"back to its older host", &visitor, same, both(olderCPU, olderQEMU), ""},

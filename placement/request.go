@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +43,7 @@ type needs struct {
 	resources  []string // resource classes beyond vCPU, memory and disk
 	capable    []capability
 	aggregate  []capability // of the metadata of aggregates
-	arch       string       // canonical; "": any
+	arch       string       // canonical, or unnamedArch; "": any
 	hypervisor string       // lower case; "": any
 	version    string       // of the hypervisor, e.g. ">=6.0,<9"; "": any
 	mode       string       // lower case; "": any
@@ -50,6 +51,10 @@ type needs struct {
 	machine    string     // machine type or alias; "": any
 	live       *liveNeeds // nil: the guest does not migrate live
 }
+
+// unnamedArch is the architecture of an image that names none. It runs on any host but an arm64 one;
+// see cluster.View.WithArchitecture.
+const unnamedArch = "unnamed"
 
 // capability is one requirement of ComputeCapabilitiesFilter or AggregateInstanceExtraSpecsFilter.
 type capability struct{ path, want string }
@@ -93,6 +98,10 @@ func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 		}
 	}
 	r := NewRequest(&in.Spec, labelsOf(v, networks), holdersOf(v, in.Spec.Image))
+	if n, ok := v.Node(in.Node); ok && r.needs.arch == unnamedArch && n.Host.Arch == cluster.ArchArm64 {
+		// Earlier releases recorded no architecture for such an instance.
+		r = r.demanding(nil, func(n *needs) { n.arch = cluster.ArchArm64 })
+	}
 	r.Instance, r.wishes = in.ID, wishesOf(v, in)
 	if in.Refused() {
 		for _, one := range in.Mode.Refusals {
@@ -207,7 +216,7 @@ func isOwnResource(class string) bool {
 
 // readImage takes from an image's properties what ImagePropertiesFilter and the image's traits ask.
 func (n *needs) readImage(properties map[string]string) {
-	n.arch = canonicalArch(firstOf(properties, "hw_architecture", "architecture"))
+	n.arch = cmp.Or(cluster.ImageArchitecture(properties), unnamedArch)
 	n.hypervisor = strings.ToLower(firstOf(properties, "img_hv_type", "hypervisor_type"))
 	for k, want := range properties {
 		if trait, ok := strings.CutPrefix(k, "trait:"); ok && cluster.ParseWord(want) == "required" {

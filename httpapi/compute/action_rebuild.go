@@ -115,6 +115,9 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 	if err == nil {
 		err = c.suitsHost(in, image)
 	}
+	if err == nil {
+		boot.Properties, err = c.rebuildArchitecture(in, image.ID, boot.Properties)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +155,11 @@ func (c *call) suitsHost(in *cluster.Instance, image *cluster.Image) error {
 	if !ok || !n.Host.Ready || c.Unsuited == nil || image.ID == in.Spec.Image || !c.first() {
 		return nil
 	}
-	if why := c.Unsuited(n, image.Properties); why != "" {
+	properties, err := c.View.WithArchitecture(image.Properties)
+	if err != nil {
+		return err
+	}
+	if why := c.Unsuited(n, properties); why != "" {
 		return bad("Image %s is unacceptable: the host of the server %s.", image.ID, why)
 	}
 	return nil

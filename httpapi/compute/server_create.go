@@ -55,7 +55,7 @@ func (c *call) createServer() error {
 		return err
 	}
 	o := &order{call: c, body: &body, want: &body.Server}
-	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.overrideImageProperties,
+	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.overrideImageProperties, o.chooseArchitecture,
 		o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule, o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err

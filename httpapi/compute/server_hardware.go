@@ -1,6 +1,26 @@
 package compute
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"maps"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+func (o *order) chooseArchitecture() (err error) {
+	o.spec.Boot.Properties, err = o.View.WithArchitecture(o.spec.Boot.Properties)
+	return err
+}
+
+// rebuildArchitecture is chooseArchitecture for a rebuild. The server's own image keeps the
+// architecture that it was taken to have, even if hosts of another one have joined since.
+func (c *call) rebuildArchitecture(in *cluster.Instance, image cluster.ImageID, properties map[string]string) (map[string]string, error) {
+	if image == in.Spec.Image && cluster.ImageArchitecture(in.Spec.Boot.Properties) == cluster.ArchArm64 {
+		named := map[string]string{"architecture": cluster.ArchArm64}
+		maps.Copy(named, properties)
+		properties = named
+	}
+	return c.View.WithArchitecture(properties)
+}
 
 // chooseHardware chooses the firmware of new servers, and refuses hardware that they could not get.
 func (o *order) chooseHardware() error {

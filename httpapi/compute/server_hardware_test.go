@@ -93,3 +93,34 @@ func TestServers_NewHardwareWaitsForTheUpgrade(t *testing.T) {
 		l.do("demo", "2.90", "POST", "/servers", l.request("x", l.withOptions(options))).fails(409, "upgrade it first")
 	}
 }
+
+// An arm64 server gets UEFI and a SCSI CD-ROM drive without asking. An image that names no
+// architecture is for arm64 only where all hosts are.
+func TestServers_Arm64HasItsOwnDefaults(t *testing.T) {
+	l := newLab(t)
+	isArm64 := func(id cluster.InstanceID) {
+		t.Helper()
+		l.hasFirmware(id, cluster.FirmwareUEFI)
+		if in, _ := l.Local().Instance(id); in.Spec.Boot.Properties["hw_architecture"] != "aarch64" || in.Spec.Boot.Layout.CDROMBus != "scsi" {
+			t.Errorf("the server has %v and %+v", in.Spec.Boot.Properties, in.Spec.Boot.Layout)
+		}
+	}
+	l.setHost(cluster.CommandVersion, cluster.TraitSecureBoot)
+	isArm64(l.create("demo", "s", l.withOptions("architecture=ARM64 os_secure_boot=optional")))
+
+	n, _ := l.Local().Node(l.Node.ID)
+	n = n.Clone()
+	n.Host.Arch = cluster.ArchArm64
+	l.Must(&cluster.UpdateNode{Node: *n})
+	l.hasFirmware(l.create("demo", "s", l.withOptions("architecture=x86_64")), cluster.FirmwareBIOS)
+	id := l.server("demo", "s", l.withOptions(""))
+	isArm64(id)
+	rebuild := func(options string) object {
+		return object{"rebuild": object{"imageRef": l.withOptions(options)["imageRef"]}}
+	}
+	for _, options := range []string{"hw_firmware_type=bios", "hw_disk_bus=ide", "os_secure_boot=required"} {
+		l.act("demo", "", id, rebuild(options)).fails(400, "not available on aarch64")
+	}
+	l.act("demo", "", id, rebuild("")).want(202)
+	isArm64(id)
+}

@@ -7,15 +7,16 @@ import (
 	"encoding/json"
 )
 
-// Image is a cloud image for x86-64 that its distribution publishes.
+// Image is a cloud image that its distribution publishes.
 type Image struct {
-	ID         string `json:"id"` // also the default name of the image in a cluster
-	Name       string `json:"name"`
-	URL        string `json:"url"`
-	DiskFormat string `json:"disk_format"`
-	MinDiskGiB int    `json:"min_disk"`
-	LoginUser  string `json:"login_user"`
-	OSDistro   string `json:"os_distro"`
+	ID           string `json:"id"` // also the default name of the image in a cluster
+	Name         string `json:"name"`
+	URL          string `json:"url"`
+	Architecture string `json:"architecture"` // as Nova names it
+	DiskFormat   string `json:"disk_format"`
+	MinDiskGiB   int    `json:"min_disk"`
+	LoginUser    string `json:"login_user"`
+	OSDistro     string `json:"os_distro"`
 }
 
 // Flavor is a default server size.

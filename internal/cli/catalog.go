@@ -68,7 +68,7 @@ func addCatalogDefaults(opts *images.CreateOpts, entry catalog.Image) {
 	if opts.Properties == nil {
 		opts.Properties = map[string]string{}
 	}
-	for key, value := range map[string]string{"os_distro": entry.OSDistro, "os_admin_user": entry.LoginUser} {
+	for key, value := range map[string]string{"os_distro": entry.OSDistro, "os_admin_user": entry.LoginUser, "architecture": entry.Architecture} {
 		if _, set := opts.Properties[key]; !set {
 			opts.Properties[key] = value
 		}

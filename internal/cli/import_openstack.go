@@ -18,6 +18,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/vmimport"
 )
 
@@ -101,6 +102,9 @@ func (s *sourceServer) describeDisks(ctx context.Context) error {
 		return err
 	}
 	p := s.properties
+	if arch := cluster.ImageArchitecture(p); arch != "" && arch != "x86_64" && arch != "i686" {
+		m.Refuse("Its architecture is %s.", arch)
+	}
 	m.UEFI, m.SecureBoot, m.TPM, m.Windows = p["hw_firmware_type"] == "uefi", p["os_secure_boot"] == "required", p["hw_tpm_version"] != "", p["os_type"] == "windows"
 	controller := vmimport.Controller(cmp.Or(p["hw_disk_bus"], "virtio"))
 	if controller == "scsi" {

@@ -68,12 +68,12 @@ func summary(t *testing.T, path string, diskDirs ...string) (text string, m *Mac
 // it does after an editor on Windows has saved it.
 func TestReadFile_KeepsTheHardwareAndTheOrderOfDisks(t *testing.T) {
 	dir := newSource(t, "")
-	const shop = "shop 2 640 [scsi scsi scsi] [00:50:56:aa:00:01] map[hw_cpu_cores:2 hw_disk_bus:scsi hw_scsi_model:vmpvscsi hw_vif_model:vmxnet3] A2048B1024-3072"
+	const shop = "shop 2 640 [scsi scsi scsi] [00:50:56:aa:00:01] map[architecture:x86_64 hw_cpu_cores:2 hw_disk_bus:scsi hw_scsi_model:vmpvscsi hw_vif_model:vmxnet3] A2048B1024-3072"
 	for name, want := range map[string]string{
 		"shop.ova": shop, "vmware.ovf": shop,
-		"100.conf": "db 4 4096 [scsi scsi] [bc:24:11:00:00:01] map[hw_cpu_cores:2 hw_disk_bus:scsi hw_firmware_type:uefi " +
+		"100.conf": "db 4 4096 [scsi scsi] [bc:24:11:00:00:01] map[architecture:x86_64 hw_cpu_cores:2 hw_disk_bus:scsi hw_firmware_type:uefi " +
 			"hw_scsi_model:virtio-scsi hw_vif_model:virtio os_secure_boot:required os_type:windows] A1B1",
-		"domain.xml": "mail 3 2048 [virtio ide] [52:54:00:00:00:01] map[hw_disk_bus:virtio hw_machine_type:pc hw_vif_model:e1000e] A1B1",
+		"domain.xml": "mail 3 2048 [virtio ide] [52:54:00:00:00:01] map[architecture:x86_64 hw_disk_bus:virtio hw_machine_type:pc hw_vif_model:e1000e] A1B1",
 	} {
 		path := filepath.Join(dir, name)
 		if got, m := summary(t, path); got != want || len(m.Refusals) > 0 {

@@ -17,7 +17,7 @@ type Hardware struct {
 // Translate chooses the hardware that is closest to a machine's own, so that its guest has the
 // drivers. It adds what differs to the machine's warnings, and what cannot work to its refusals.
 func Translate(m *Machine) Hardware {
-	h := Hardware{Properties: map[string]string{}}
+	h := Hardware{Properties: map[string]string{"architecture": "x86_64"}}
 	if m.Running {
 		m.Refuse("It is running or suspended. Shut it down first.")
 	}

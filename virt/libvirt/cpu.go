@@ -43,6 +43,8 @@ func CheckCPU(ctx context.Context, cfg Config) error {
 // model. libvirt itself would start a guest without the features that the host lacks.
 func (o *offers) chooseCPU(mode, model string) (string, string, error) {
 	switch {
+	case mode == "" && o.caps.Arch == cluster.ArchArm64: // KVM has no named models there.
+		return wholeHostCPU(o.accelerator), "", nil
 	case mode == "" && o.accelerator == string(KVM) && cpuMode(&o.caps, cluster.CPUHostModel) != nil:
 		return cluster.CPUHostModel, "", nil
 	case mode == "":

@@ -67,6 +67,8 @@ func controllers(g virt.Guest, h hardware, p platform) []libvirtxml.DomainContro
 	}
 	if h.tablet != "usb" && !uses("usb") {
 		l = append(l, libvirtxml.DomainController{Type: "usb", Index: &zero, Model: "none"})
+	} else if p.arch == cluster.ArchArm64 { // libvirt adds a controller by itself only to a PC.
+		l = append(l, libvirtxml.DomainController{Type: "usb", Index: &zero, Model: "qemu-xhci"})
 	}
 	if uses("scsi") {
 		l = append(l, libvirtxml.DomainController{Type: "scsi", Index: &zero, Model: "virtio-scsi"})

@@ -7,6 +7,7 @@ import (
 
 	"libvirt.org/go/libvirtxml"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -68,6 +69,10 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 		dom.Features = &libvirtxml.DomainFeatureList{ACPI: &libvirtxml.DomainFeature{}}
 		if isX86(p.arch) {
 			dom.Features.APIC = &libvirtxml.DomainFeatureAPIC{}
+		} else if p.arch == cluster.ArchArm64 && p.domainType == string(QEMU) {
+			dom.Features.GIC = &libvirtxml.DomainFeatureGIC{Version: "3"} // Version 2 serves only 8 vCPUs.
+		}
+		if hasSMBIOS(p.arch) {
 			dom.SysInfo = sysInfo(g)
 		}
 	}
@@ -94,6 +99,8 @@ const mockDomain = "test"
 
 func isX86(arch string) bool { return arch == "x86_64" || arch == "i686" }
 
+func hasSMBIOS(arch string) bool { return isX86(arch) || arch == cluster.ArchArm64 }
+
 func osSection(g virt.Guest, h hardware, p platform, at place) *libvirtxml.DomainOS {
 	o := &libvirtxml.DomainOS{
 		Type: &libvirtxml.DomainOSType{Arch: p.arch, Machine: machine(h, p), Type: "hvm"},
@@ -105,9 +112,9 @@ func osSection(g virt.Guest, h hardware, p platform, at place) *libvirtxml.Domai
 		}
 	}
 	if g.Kernel.Path != "" {
-		o.Kernel, o.Initrd, o.Cmdline = g.Kernel.Path, g.Kernel.Ramdisk, cmp.Or(g.Kernel.Cmdline, plainCmdline(h))
+		o.Kernel, o.Initrd, o.Cmdline = g.Kernel.Path, g.Kernel.Ramdisk, cmp.Or(g.Kernel.Cmdline, plainCmdline(h, p))
 	}
-	if p.domainType != mockDomain && isX86(p.arch) {
+	if p.domainType != mockDomain && hasSMBIOS(p.arch) {
 		o.SMBios = &libvirtxml.DomainSMBios{Mode: "sysinfo"}
 	}
 	return o
@@ -129,8 +136,12 @@ func withoutIDE(g virt.Guest) virt.Guest {
 }
 
 // plainCmdline is for kernels whose image says nothing: as with Nova they find the first disk, and write to the screen and the console's log.
-func plainCmdline(h hardware) string {
-	return "root=/dev/" + devicePrefix(h.diskBus) + "a console=tty0 console=ttyS0"
+func plainCmdline(h hardware, p platform) string {
+	serial := "ttyS0"
+	if p.arch == cluster.ArchArm64 {
+		serial = "ttyAMA0"
+	}
+	return "root=/dev/" + devicePrefix(h.diskBus) + "a console=tty0 console=" + serial
 }
 
 // sysInfo tells the guest's firmware tables where it runs. Images look for OpenStack's product name there, to

@@ -117,7 +117,7 @@ func chooseUEFI(images []uefiImage, kind cluster.Firmware, pinned string, variab
 		return uefiImage{}, errors.New("this host has no UEFI firmware with Secure Boot keys for the machine type: install ovmf")
 	}
 	if len(images) == 0 {
-		return uefiImage{}, errors.New("this host has no UEFI firmware for the machine type: install ovmf")
+		return uefiImage{}, errors.New("this host has no UEFI firmware for the machine type: install ovmf, or qemu-efi-aarch64 on arm64")
 	}
 	if variableBytes > 0 {
 		images = slices.DeleteFunc(images, func(u uefiImage) bool { return fileSize(u.template) != variableBytes })

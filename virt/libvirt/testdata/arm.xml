@@ -5,8 +5,18 @@
   <memory unit="MiB">2048</memory>
   <currentMemory unit="MiB">2048</currentMemory>
   <vcpu placement="static">4</vcpu>
+  <sysinfo type="smbios">
+    <system>
+      <entry name="manufacturer">Kilonova</entry>
+      <entry name="product">OpenStack Compute</entry>
+      <entry name="serial">5f1d3a52-6b8a-4c6e-9a3a-2f0c7a1e9b10</entry>
+      <entry name="uuid">5f1d3a52-6b8a-4c6e-9a3a-2f0c7a1e9b10</entry>
+      <entry name="family">Virtual Machine</entry>
+    </system>
+  </sysinfo>
   <os>
     <type arch="aarch64" machine="virt">hvm</type>
+    <smbios mode="sysinfo"></smbios>
   </os>
   <features>
     <acpi></acpi>

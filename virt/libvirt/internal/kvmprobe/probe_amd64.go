@@ -1,46 +1,28 @@
 package kvmprobe
 
 import (
-	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"runtime"
-	"sync/atomic"
-	"time"
 	"unsafe"
-
-	"golang.org/x/sys/unix"
 )
 
 // The parts of the KVM interface that the probe uses, from Linux' Documentation/virt/kvm/api.rst.
 const (
-	kvmGetAPIVersion       = 0xae00
-	kvmCreateVM            = 0xae01
-	kvmGetVCPUMmapSize     = 0xae04
-	kvmCreateVCPU          = 0xae41
-	kvmSetTSSAddr          = 0xae47
-	kvmSetUserMemoryRegion = 0x4020ae46
-	kvmRun                 = 0xae80
-	kvmSetRegs             = 0x4090ae82
-	kvmGetSregs            = 0x8138ae83
-	kvmSetSregs            = 0x4138ae84
-	kvmGetSupportedCPUID   = 0xc008ae05
-	kvmSetCPUID2           = 0x4008ae90
+	kvmSetTSSAddr        = 0xae47
+	kvmSetRegs           = 0x4090ae82
+	kvmGetSregs          = 0x8138ae83
+	kvmSetSregs          = 0x4138ae84
+	kvmGetSupportedCPUID = 0xc008ae05
+	kvmSetCPUID2         = 0x4008ae90
 
-	kvmAPIVersion = 12
-	kvmExitIO     = 2
-	kvmExitHLT    = 5
+	resultExit = 2 // KVM_EXIT_IO
 
-	immediateExitAt = 1 // in the shared page: makes the next KVM_RUN return at once
-	exitReasonAt    = 8
-	exitIOPortAt    = 32 + 2 // struct { u8 direction, size; u16 port; u32 count; u64 data_offset }
-	exitIODataAt    = 32 + 8
+	exitIOPortAt = 32 + 2 // struct { u8 direction, size; u16 port; u32 count; u64 data_offset }
+	exitIODataAt = 32 + 8
 )
 
 // Where the probe's guest has its things, in guest-physical bytes.
 const (
-	guestMemory  = 0x10000
 	guestPML4    = 0x1000
 	guestPDPT    = 0x2000
 	guestPD      = 0x3000
@@ -48,7 +30,6 @@ const (
 	guestCode    = 0x5000
 	tssAddress   = 0xfffbd000 // three pages that Intel processors need, out of the guest's way
 	resultPort   = 0x3f8
-	resultGood   = 'K'
 	maxCPUIDs    = 256
 	codeSelector = 0x08
 	dataSelector = 0x10
@@ -127,142 +108,6 @@ type kvmRegs struct {
 	RIP, RFLAGS                            uint64
 }
 
-// kvmMemory is struct kvm_userspace_memory_region.
-type kvmMemory struct {
-	Slot, Flags                   uint32
-	GuestAddress, Size, UserSpace uint64
-}
-
-// Run creates a VM with one vCPU and runs longModeProgram on it until it ends or ctx is done.
-//
-// The vCPU runs on its own thread, which is interrupted when ctx is done. If it still does not
-// return from the kernel, the thread and its memory are leaked.
-func Run(ctx context.Context) error {
-	done := make(chan error, 1)
-	var v vcpu
-	go func() {
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine, and with it any odd state
-		v.thread.Store(int64(unix.Gettid()))
-		done <- v.probe(ctx)
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-	}
-	for range kickTries {
-		v.kick()
-		select {
-		case <-done:
-			return fmt.Errorf("the test guest did not finish: %w", ctx.Err())
-		case <-time.After(kickEvery):
-		}
-	}
-	return fmt.Errorf("the test guest is stuck in the kernel: %w", ctx.Err())
-}
-
-const (
-	kickTries = 20
-	kickEvery = 10 * time.Millisecond
-)
-
-// vcpu is the probe's processor, as seen by the one who may have to stop it.
-type vcpu struct {
-	thread  atomic.Int64
-	shared  atomic.Pointer[byte] // the page shared with the kernel, once mapped
-	running atomic.Bool
-}
-
-// kick makes KVM_RUN return: the flag for the next run, the signal for the present one. SIGURG is the signal
-// by which Go's own scheduler preempts threads, so it is always handled and harmless.
-func (v *vcpu) kick() {
-	if p := v.shared.Load(); p != nil {
-		*(*byte)(unsafe.Add(unsafe.Pointer(p), immediateExitAt)) = 1
-	}
-	if v.running.Load() {
-		unix.Tgkill(unix.Getpid(), int(v.thread.Load()), unix.SIGURG)
-	}
-}
-
-// probe sets the VM up and runs it.
-func (v *vcpu) probe(ctx context.Context) error {
-	dev, err := unix.Open("/dev/kvm", unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return fmt.Errorf("open /dev/kvm: %w", err)
-	}
-	defer unix.Close(dev)
-	if version, err := ioctl(dev, kvmGetAPIVersion, 0); err != nil || version != kvmAPIVersion {
-		return fmt.Errorf("KVM API version %d: %w", version, err)
-	}
-	vm, err := ioctl(dev, kvmCreateVM, 0)
-	if err != nil {
-		return fmt.Errorf("create VM: %w", err)
-	}
-	defer unix.Close(vm)
-	memory, err := unix.Mmap(-1, 0, guestMemory, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED|unix.MAP_ANON)
-	if err != nil {
-		return fmt.Errorf("map guest memory: %w", err)
-	}
-	defer unix.Munmap(memory)
-	layOut(memory)
-	region := kvmMemory{Size: guestMemory, UserSpace: uint64(uintptr(unsafe.Pointer(&memory[0])))}
-	if _, err := ioctlPointer(vm, kvmSetUserMemoryRegion, unsafe.Pointer(&region)); err != nil {
-		return fmt.Errorf("set VM memory region: %w", err)
-	}
-	if _, err := ioctl(vm, kvmSetTSSAddr, tssAddress); err != nil {
-		return fmt.Errorf("set the TSS address: %w", err)
-	}
-	cpu, err := ioctl(vm, kvmCreateVCPU, 0)
-	if err != nil {
-		return fmt.Errorf("create VCPU: %w", err)
-	}
-	defer unix.Close(cpu)
-	if err := setUpCPU(dev, cpu); err != nil {
-		return err
-	}
-	size, err := ioctl(dev, kvmGetVCPUMmapSize, 0)
-	if err != nil {
-		return fmt.Errorf("get the size of the shared page: %w", err)
-	}
-	shared, err := unix.Mmap(cpu, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
-	if err != nil {
-		return fmt.Errorf("map the shared page: %w", err)
-	}
-	v.shared.Store(&shared[0]) // stays mapped: kick may still write to it
-	return v.run(ctx, cpu, shared)
-}
-
-// run lets the guest run to its result and its halt.
-func (v *vcpu) run(ctx context.Context, cpu int, shared []byte) error {
-	v.running.Store(true)
-	defer v.running.Store(false)
-	good := false
-	for ctx.Err() == nil {
-		if _, err := ioctl(cpu, kvmRun, 0); errors.Is(err, unix.EINTR) {
-			continue
-		} else if err != nil {
-			return fmt.Errorf("run the VCPU: %w", err)
-		}
-		switch reason := binary.NativeEndian.Uint32(shared[exitReasonAt:]); reason {
-		case kvmExitIO:
-			port := binary.NativeEndian.Uint16(shared[exitIOPortAt:])
-			at := binary.NativeEndian.Uint64(shared[exitIODataAt:])
-			if port != resultPort || at >= uint64(len(shared)) || shared[at] != resultGood {
-				return fmt.Errorf("the test guest returned a wrong result (port %#x)", port)
-			}
-			good = true
-		case kvmExitHLT:
-			if !good {
-				return errors.New("the test guest halted without a result")
-			}
-			return nil
-		default:
-			return fmt.Errorf("the test guest exited with reason %d", reason)
-		}
-	}
-	return ctx.Err()
-}
-
 // layOut writes page tables, segment table and program into the guest's memory.
 func layOut(memory []byte) {
 	const present, writable, large = 1, 2, 0x80
@@ -277,7 +122,10 @@ func layOut(memory []byte) {
 }
 
 // setUpCPU puts the processor where a boot loader leaves it, with every feature that KVM offers.
-func setUpCPU(dev, cpu int) error {
+func setUpCPU(dev, vm, cpu int) error {
+	if _, err := ioctl(vm, kvmSetTSSAddr, tssAddress); err != nil {
+		return fmt.Errorf("set the TSS address: %w", err)
+	}
 	var ids struct {
 		n, _    uint32
 		entries [maxCPUIDs][10]uint32
@@ -308,18 +156,9 @@ func setUpCPU(dev, cpu int) error {
 	return nil
 }
 
-func ioctl(fd int, request, arg uintptr) (int, error) {
-	n, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, arg)
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
-}
+func machineType(int) uintptr { return 0 }
 
-func ioctlPointer(fd int, request uintptr, arg unsafe.Pointer) (int, error) {
-	n, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(arg))
-	if errno != 0 {
-		return 0, errno
-	}
-	return int(n), nil
+func hasGoodResult(shared []byte) bool {
+	port, at := binary.NativeEndian.Uint16(shared[exitIOPortAt:]), binary.NativeEndian.Uint64(shared[exitIODataAt:])
+	return port == resultPort && at < uint64(len(shared)) && shared[at] == resultGood
 }

@@ -1,4 +1,4 @@
-//go:build !amd64
+//go:build !amd64 && !arm64
 
 package kvmprobe
 
@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-// Run always fails, because the test guest exists only for x86-64. On other architectures the
+// Run always fails, because the test guest exists only for x86-64 and arm64. On other architectures the
 // driver uses KVM only if the operator asks for it.
 func Run(context.Context) error {
 	return errors.New("the KVM probe does not support this architecture; use --virt-type kvm to use KVM without it")

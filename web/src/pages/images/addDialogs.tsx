@@ -147,10 +147,10 @@ export function CatalogDialog() {
   const submit = async (v: FormValues) => {
     const entry = catalog.images.find(({ id }) => id === v.text("entry"));
     if (!entry) throw new Error("Choose an image.");
-    const { name, disk_format, min_disk, os_distro, login_user: os_admin_user, url } = entry;
-    const visibility = v.text("visibility");
+    const { name, architecture, disk_format, min_disk, os_distro, login_user: os_admin_user, url } = entry;
+    const properties = { architecture, os_distro, os_admin_user };
     await startImport(
-      { name, disk_format, container_format: "bare", min_disk, os_distro, os_admin_user, visibility },
+      { name, disk_format, container_format: "bare", min_disk, visibility: v.text("visibility"), ...properties },
       url,
     );
   };
