@@ -22,10 +22,16 @@ FUZZTIME ?= 20s
 STORIES  ?= 2
 # CLUSTERS is how many clusters share the work of "make crash". They mostly wait.
 CLUSTERS ?= 3
+# HOSTS is the release of Debian in which the targets run, such as debian13. The default is this machine's own system.
+HOSTS    ?=
 # TIMEOUT bounds the tests of one package, in the notation of go test.
 TIMEOUT  ?= 45m
 VERSION  ?= $(shell packaging/describe)
-DEB      := bin/kilonova_$(shell packaging/version "$(VERSION)")_amd64.deb
+# ARCH is the architecture of the package that "make deb" builds: amd64 or arm64.
+OWN_ARCH := $(if $(filter aarch64,$(shell uname -m)),arm64,amd64)
+ARCH     := $(OWN_ARCH)
+DEB      := bin/kilonova_$(shell packaging/version "$(VERSION)")_$(ARCH).deb
+ISO      := $(DEB:.deb=.iso)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 # One way to compile for all but the race detector: what one target compiled, the next finds in Go's cache.
 PLAIN     = CGO_ENABLED=0 $(GO)
@@ -136,8 +142,18 @@ test-ceph: build ## install Ceph, and test RBD volumes, fencing, S3 backups and 
 	@$(LONG) -parallel 1 ./e2e/ceph -run '$(STORY)'
 
 .PHONY: test-machine
-test-machine: deps deb ## install the package on two emulated Debian 12 hosts, and run KVM guests and NFS there: up to an hour (root)
-	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine
+test-machine: deps deb ## install the package on an emulated Debian 12 and 13, and run KVM guests and NFS there: up to an hour (root)
+	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine -run '$(STORY)' -skip 'TestInstaller|TestArm64'
+
+.PHONY: test-installer
+test-installer: installer ## install two emulated hosts from the installer's image, and boot a guest on their cluster (root)
+	@KILONOVA_ISO=$(CURDIR)/$(ISO) $(LONG) ./e2e/machine -run 'TestInstaller.*$(STORY)'
+
+.PHONY: test-arm64
+test-arm64: ## install the package on an emulated arm64 host, and boot Debian with cloud-init under its KVM (root)
+	@GO='$(GO)' scripts/deps arm64
+	@$(MAKE) --no-print-directory deb ARCH=arm64 VERSION=$(VERSION)
+	@KILONOVA_DEB=$(CURDIR)/$(DEB:_$(ARCH).deb=_arm64.deb) $(LONG) ./e2e/machine -run TestArm64
 
 .PHONY: test-unit
 test-unit: ## run the tests that need neither root nor libvirt
@@ -193,8 +209,18 @@ bench-parts: ## run the benchmarks of the packages
 	@$(PLAIN) test -trimpath -run '^$$' -bench . -benchmem -timeout $(TIMEOUT) $(PARTS) | grep -v -e '^ok' -e 'no test files'
 
 .PHONY: deb
-deb: build ## build the Debian package in bin/
+deb: build ## build the Debian package in bin/ (for other hosts than this one: ARCH=arm64 or ARCH=amd64)
+ifeq ($(ARCH),$(OWN_ARCH))
 	@packaging/build-deb bin/kilonova "$(DEB)" "$(VERSION)"
+else
+	@GOARCH=$(ARCH) $(BUILD) -ldflags '$(LDFLAGS)' -o bin/kilonova-$(ARCH) .
+	@packaging/build-deb bin/kilonova-$(ARCH) "$(DEB)" "$(VERSION)" bin/kilonova
+endif
+
+.PHONY: installer
+installer: deps deb ## build a bootable image in bin/ that installs Debian 13 with Kilonova on amd64 (root)
+	@$(BUILD) -ldflags '-s -w' -o bin/installer ./packaging/internal/installer
+	@packaging/installer/build "$(DEB)" bin/installer "$(ISO)"
 
 .PHONY: release
 release: ## build the reproducible binary and package, their checksums and dependencies, in dist/
@@ -208,3 +234,8 @@ lint: ## check format, vet, staticcheck, the web UI, Go API compatibility and kn
 clean: ## remove what was built, and what a killed lab left (guest images in /var/cache/kilonova-lab, too, as root)
 	@rm -rf bin dist web/node_modules web/.cache
 	@if [ "$$(id -u)" = 0 ]; then $(PLAIN) run -trimpath ./e2e/run --sweep && rm -rf /var/cache/kilonova-lab; fi
+
+ifneq ($(HOSTS),)
+SHELL := scripts/hosts
+.SHELLFLAGS := $(HOSTS) /bin/bash $(.SHELLFLAGS)
+endif

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/guest"
@@ -95,13 +94,6 @@ func recipe(t *testing.T, heading string) string {
 // to each other. LACP needs NICs that know their speed.
 func bootCabledHost(t *testing.T, image, files, monitor string) *host {
 	t.Helper()
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	near, far := os.NewFile(uintptr(pair[0]), "cable"), os.NewFile(uintptr(pair[1]), "cable")
-	defer near.Close()
-	t.Cleanup(func() { _ = far.Close() })
 	nics := []string{"-qmp", "unix:" + monitor + ",server=on,wait=off"}
 	for cable := 1; cable <= 2; cable++ {
 		for end := 1; end <= 2; end++ {
@@ -111,7 +103,7 @@ func bootCabledHost(t *testing.T, image, files, monitor string) *host {
 		}
 	}
 	h := newHost(1, t.TempDir())
-	h.boot(t, image, files, "52:54:00:00:00:01", near, nics...)
+	h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0], nics...)
 	return h
 }
 

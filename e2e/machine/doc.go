@@ -1,7 +1,7 @@
 // Package machine boots whole machines in QEMU to test what lab hosts cannot show, because those
 // share this machine's kernel and have neither systemd nor security labels. It has only tests.
 //
-// The first test installs Kilonova's Debian package on two stock Debian 12 hosts with systemd and
+// The first test installs Kilonova's Debian package on a stock Debian 12 and 13 with systemd and
 // AppArmor. QEMU emulates a CPU with AMD's virtualization extensions for them, so their guests run
 // under the real KVM module. The test covers migration, VLANs, NFS faults and operations on
 // servers, also with UEFI and a TPM. The first host is also the NFS server, and both mount its
@@ -20,7 +20,10 @@
 // runs those that depend on the kernel's version or change its global limits. It runs in
 // "make test-machine", takes a few minutes and needs no package.
 //
-// The fourth test runs the shell blocks of the install guide on one Debian 12 host with its three
+// The fourth test runs the shell blocks of the install guide on one Debian 13 host with its three
 // network managers. Its NICs are cabled to two others, which stand for the switch. It runs in
 // "make test-machine".
+//
+// The tests of the installer boot the image that KILONOVA_ISO names, in "make test-installer". The test
+// of arm64 emulates a host of that architecture with KVM, in "make test-arm64".
 package machine

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,22 +23,25 @@ const (
 	commandLimit = 30 * time.Minute
 	// prelude precedes every command. The files of the test are mounted at /mnt.
 	prelude = `set -euo pipefail
-[ -e /mnt/functions.sh ] || mount -t 9p -o trans=virtio,ro,msize=512000 files /mnt
+[ -e /mnt/functions.sh ] || udevadm wait /dev/disk/by-id/virtio-files
+[ -e /mnt/functions.sh ] || mount -t iso9660 -o ro /dev/disk/by-id/virtio-files /mnt
 . /mnt/functions.sh
 `
 )
 
-// host is a whole Debian 12 in QEMU.
+// host is a whole Debian in QEMU.
 type host struct {
 	name, address string
 	dir           string // holds its disk, its console's log and its agent's socket
 	agent         *agent
+	machine       []string // QEMU's program, and its arguments for the board and the CPU
 }
 
 func newHost(number int, dir string) *host {
 	return &host{
 		name: fmt.Sprint("host", number), address: fmt.Sprint("192.0.2.1", number),
 		dir: dir, agent: &agent{socket: filepath.Join(dir, "agent")},
+		machine: strings.Fields("qemu-system-x86_64 -machine q35,accel=tcg -cpu max"),
 	}
 }
 
@@ -50,22 +54,38 @@ func accelerator(t *testing.T) string {
 	return "kvm"
 }
 
-// bootHosts starts two hosts from copies of an image. Their only network is a socket pair between
+// bootHosts starts two hosts from copies of their images. Their only network is a socket pair between
 // them. They can read the directory files.
-func bootHosts(t *testing.T, image, files string) (host1, host2 *host) {
+func bootHosts(t *testing.T, images [2]string, files string) (host1, host2 *host) {
 	t.Helper()
-	cable, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	var hosts [2]*host
+	for i, end := range newCable(t) {
+		hosts[i] = newHost(i+1, t.TempDir())
+		hosts[i].boot(t, images[i], files, fmt.Sprintf("52:54:00:00:00:%02x", i+1), end)
+	}
+	return hosts[0], hosts[1]
+}
+
+// newCable returns the two ends of a network between two hosts.
+func newCable(t *testing.T) (ends [2]*os.File) {
+	t.Helper()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var hosts [2]*host
-	for i := range hosts {
-		end := os.NewFile(uintptr(cable[i]), "cable")
-		defer end.Close()
-		hosts[i] = newHost(i+1, t.TempDir())
-		hosts[i].boot(t, image, files, fmt.Sprintf("52:54:00:00:00:%02x", i+1), end)
+	for i, fd := range pair {
+		ends[i] = os.NewFile(uintptr(fd), "cable")
+		t.Cleanup(func() { ends[i].Close() })
 	}
-	return hosts[0], hosts[1]
+	return ends
+}
+
+// tool runs a program on this machine.
+func tool(t *testing.T, name string, args ...string) {
+	t.Helper()
+	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s %v: %v: %s", name, args, err, out)
+	}
 }
 
 // boot starts a QEMU that ends with the test. It always emulates, because the emulated CPU "max" has
@@ -73,20 +93,19 @@ func bootHosts(t *testing.T, image, files string) (host1, host2 *host) {
 // further arguments for QEMU.
 func (h *host) boot(t *testing.T, image, files, mac string, cable *os.File, more ...string) {
 	t.Helper()
-	disk := filepath.Join(h.dir, "disk.qcow2")
-	if out, err := exec.Command("qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, disk).CombinedOutput(); err != nil {
-		t.Fatalf("create the disk of %s: %v: %s", h.name, err, out)
-	}
-	cmd := exec.Command("qemu-system-x86_64", "-name", h.name, "-nodefaults", "-display", "none",
-		"-machine", "q35,accel=tcg", "-cpu", "max", "-smp", "1", "-m", "2560",
+	disk, shared := filepath.Join(h.dir, "disk.qcow2"), filepath.Join(h.dir, "files.iso")
+	tool(t, "qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, disk)
+	tool(t, "genisoimage", "-quiet", "-rock", "-follow-links", "-o", shared, files)
+	cmd := exec.Command(h.machine[0], "-name", h.name, "-nodefaults", "-display", "none", "-smp", "1", "-m", "2560",
 		"-uuid", uuid.NewString(), // libvirt does not migrate between hosts with the same UUID
-		"-drive", "file="+disk+",format=qcow2,if=virtio,cache=unsafe", "-device", "virtio-rng-pci",
-		"-serial", "file:"+filepath.Join(h.dir, "console"),
+		"-drive", "file="+disk+",format=qcow2,if=none,id=system,cache=unsafe", "-device", "virtio-blk-pci,drive=system,serial=system,bootindex=1",
+		"-chardev", "socket,id=serial,server=on,wait=off,path="+filepath.Join(h.dir, "serial")+",logfile="+filepath.Join(h.dir, "console"),
+		"-serial", "chardev:serial", "-device", "virtio-rng-pci",
 		"-netdev", "socket,id=lan,fd=3", "-device", "virtio-net-pci,netdev=lan,romfile=,mac="+mac,
-		"-virtfs", "local,path="+files+",mount_tag=files,security_model=none,readonly=on",
+		"-drive", "file="+shared+",format=raw,if=none,id=files,readonly=on", "-device", "virtio-blk-pci,drive=files,serial=files",
 		"-chardev", "socket,id=agent,path="+h.agent.socket+",server=on,wait=off",
 		"-device", "virtio-serial-pci", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
-	cmd.Args = append(cmd.Args, more...)
+	cmd.Args = slices.Concat(cmd.Args, h.machine[1:], more)
 	cmd.ExtraFiles, cmd.Stderr = []*os.File{cable}, os.Stderr
 	// Linux shares processors by session. The signal ends QEMU if the test is killed.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}

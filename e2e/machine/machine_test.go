@@ -18,10 +18,10 @@ import (
 
 const (
 	packageEnv = "KILONOVA_DEB" // names the Debian package under test
-	buildLimit = 30 * time.Minute
+	buildLimit = time.Hour
 )
 
-// The package is installed on two stock Debian 12 hosts, which form a cluster and share a directory
+// The package is installed on a stock Debian 12 and a stock Debian 13, which form a cluster and share a directory
 // over the kernel's NFS. Guests run under KVM, confined by AppArmor, which denies nothing that they
 // or the nodes do.
 func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
@@ -33,17 +33,20 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), buildLimit)
 	defer cancel()
 	progress := func(step string) { t.Log(step) }
-	image, err := guest.BuildHost(ctx, lab.CacheDir(), dependencies(t, deb), progress)
-	if err != nil {
-		t.Fatal(err)
+	var images [2]string
+	for i, release := range []guest.Release{guest.Debian12, guest.Debian13} {
+		var err error
+		if images[i], err = guest.BuildHost(ctx, lab.CacheDir(), release, dependencies(t, deb), progress); err != nil {
+			t.Fatal(err)
+		}
 	}
 	small, err := guest.BuildSmall(ctx, lab.CacheDir(), progress)
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := hostFiles(t, deb, small)
+	files := hostFiles(t, map[string]string{"kilonova.deb": deb, "small.qcow2": small.DiskQcow2})
 	buildSwitchTests(t, files)
-	host1, host2 := bootHosts(t, image, files)
+	host1, host2 := bootHosts(t, images, files)
 	formCluster(t, host1, host2)
 	runScenarios(t, host1, host2)
 }
@@ -51,9 +54,10 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 // runScenarios runs the subtests. Each creates and deletes its own servers, so -run can select one.
 func runScenarios(t *testing.T, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
+	t.Run("Replica", func(t *testing.T) { keepReplica(t, host1, host2) })
 	t.Run("VLANs", func(t *testing.T) { carryVLANs(t, host2) })
 	t.Run("NFSFaults", func(t *testing.T) { breakNFS(t, host1, host2) })
-	t.Run("Operations", func(t *testing.T) { operateServers(t, host1) })
+	t.Run("Operations", func(t *testing.T) { operateServers(t, host2) })
 	t.Run("UEFIAndTPM", func(t *testing.T) { startUEFIWithTPM(t, host2) })
 	for _, h := range []*host{host1, host2} {
 		h.try(t, "AppArmor has denied nothing", `empty denials`)
@@ -73,11 +77,12 @@ func dependencies(t *testing.T, deb string) []string {
 	return regexp.MustCompile(`[a-z0-9][a-z0-9.+-]+`).FindAllString(string(out), -1)
 }
 
-// hostFiles returns a directory with the files that the hosts need.
-func hostFiles(t *testing.T, deb string, small guest.Small) string {
+// hostFiles returns a directory with the files that all hosts need, and copies of more by their names.
+func hostFiles(t *testing.T, more map[string]string) string {
 	t.Helper()
 	files := map[string][]byte{"tiny.raw": quietBootSector(t)}
-	for name, path := range map[string]string{"functions.sh": "testdata/functions.sh", "kilonova.deb": deb, "small.qcow2": small.DiskQcow2} {
+	more["functions.sh"] = "testdata/functions.sh"
+	for name, path := range more {
 		var err error
 		if files[name], err = os.ReadFile(path); err != nil {
 			t.Fatal(err)
@@ -119,6 +124,7 @@ func formCluster(t *testing.T, host1, host2 *host) {
 		systemctl start kilonova`
 	host1.step(t, "a cluster is created", `kilonova node init --bind `+host1.address+settings)
 	join := host1.step(t, "there is a join token", `await 300 kilonova node token create | grep -o 'kn1[^ ]*'`)
+	t.Log(host2.step(t, "it lacks nothing to join", `kilonova node check `+host1.address+` --bind `+host2.address+` --bridge lan=br0`))
 	host2.step(t, "it has joined", `kilonova node join `+host1.address+` --token `+join+` --bind `+host2.address+settings)
 	stepOnAll(t, both, "the node has KVM and shared volumes", `
 		await 600 shows $name '"status": "enabled"'

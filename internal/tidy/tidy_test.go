@@ -112,6 +112,7 @@ var layers = map[string][]string{
 	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest"},
 	"packaging":              {},
+	"packaging/internal":     {"node/pki"},
 	"scripts":                {},
 	"internal/abandon":       {},
 	"internal/backoff":       {},

@@ -6,14 +6,23 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // MirrorEnv names another Debian mirror than deb.debian.org for BuildDebian.
 const MirrorEnv = "KILONOVA_DEBIAN_MIRROR"
 
+// Release is a release of Debian, by its code name.
+type Release string
+
+// The releases that hosts are tested with.
 const (
-	debianSuite   = "bookworm"
+	Debian12 Release = "bookworm"
+	Debian13 Release = "trixie"
+)
+
+const (
 	debianMirror  = "http://deb.debian.org/debian"
 	debianLabel   = "debian"
 	debianBootMiB = 96
@@ -46,9 +55,11 @@ const debianCommandLine = "root=LABEL=" + debianLabel + " ro console=tty0 consol
 // ErrNotRoot says that a Debian image was asked for without the right to unpack one.
 var ErrNotRoot = errors.New("build Debian image: it needs root, to unpack packages with their owners")
 
-// system is a Debian 12 that boots by itself from a qcow2 image.
+// system is a Debian that boots by itself from a qcow2 image.
 type system struct {
 	kind     string // names it in the cache
+	release  Release
+	arm64    bool
 	packages []string
 	setup    string // a script that finishes the tree in $1
 	rootMiB  int
@@ -58,7 +69,7 @@ type system struct {
 // the cache directory, and builds it first when it is not there: that takes minutes and a Debian mirror. It says
 // what it does through progress, which may be nil.
 func BuildDebian(ctx context.Context, cacheDir string, progress func(string)) (string, error) {
-	return system{kind: "debian", packages: debianPackages, setup: guestSetup, rootMiB: debianRootMiB}.image(ctx, cacheDir, progress)
+	return system{kind: "debian", release: Debian12, packages: debianPackages, setup: guestSetup, rootMiB: debianRootMiB}.image(ctx, cacheDir, progress)
 }
 
 func (s system) image(ctx context.Context, cacheDir string, progress func(string)) (string, error) {
@@ -73,7 +84,7 @@ func (s system) image(ctx context.Context, cacheDir string, progress func(string
 		mirror = debianMirror
 	}
 	inputs := [][]byte{
-		[]byte(debianSuite), []byte(mirror), []byte(strings.Join(s.packages, " ")), []byte(s.setup), []byte(debianCommandLine),
+		[]byte(s.release), []byte(mirror), []byte(strings.Join(s.packages, " ")), []byte(s.setup), []byte(debianCommandLine),
 		fmt.Append(nil, debianBootMiB, s.rootMiB),
 	}
 	dir, err := cached(ctx, cacheDir, s.kind, inputs, func(ctx context.Context, dir string) error {
@@ -89,8 +100,8 @@ func (s system) file() string { return s.kind + ".qcow2" }
 
 func (s system) build(ctx context.Context, dir, mirror string, progress func(string)) error {
 	root := filepath.Join(dir, "root")
-	progress("unpacking Debian 12 from " + mirror + " (minutes)")
-	if err := bootstrapDebian(ctx, root, mirror, s.packages); err != nil {
+	progress("unpacking Debian " + string(s.release) + " from " + mirror + " (minutes)")
+	if err := s.bootstrap(ctx, root, mirror); err != nil {
 		return err
 	}
 	if err := run(ctx, "", "sh", "-c", s.setup, "setup", root); err != nil {
@@ -106,29 +117,37 @@ func (s system) build(ctx context.Context, dir, mirror string, progress func(str
 	}
 	progress("writing the Debian disk")
 	raw := filepath.Join(dir, s.kind+".raw")
-	err = writeDisk(ctx, bootDisk{
+	disk := bootDisk{
 		file: raw, kernel: kernel, ramdisk: ramdisk, bootMiB: debianBootMiB,
 		commandLine: debianCommandLine,
 		root:        ext4{sizeMiB: s.rootMiB, label: debianLabel, content: root},
-	})
-	if err != nil {
+	}
+	if s.arm64 {
+		disk.arm64Loader = filepath.Join(root, "usr/lib/systemd/boot/efi/systemd-bootaa64.efi")
+		disk.commandLine = arm64CommandLine
+	}
+	if err := writeDisk(ctx, disk); err != nil {
 		return err
 	}
 	err = run(ctx, "", "qemu-img", "convert", "-f", "raw", "-O", "qcow2", raw, filepath.Join(dir, s.file()))
 	return errors.Join(err, os.Remove(raw), os.RemoveAll(root))
 }
 
-// bootstrapDebian unpacks and configures the packages below root, without documentation.
-func bootstrapDebian(ctx context.Context, root, mirror string, packages []string) error {
-	return run(ctx, "", "mmdebstrap", "--mode=root", "--variant=minbase", "--quiet",
-		"--include="+strings.Join(packages, ","),
+// bootstrap unpacks and configures the packages below root, without documentation.
+func (s system) bootstrap(ctx context.Context, root, mirror string) error {
+	command := []string{"mmdebstrap"}
+	if s.arm64 {
+		command = arm64Bootstrap
+	}
+	return run(ctx, "", command[0], slices.Concat(command[1:], []string{"--mode=root", "--variant=minbase", "--quiet",
+		"--include=" + strings.Join(s.packages, ","),
 		"--dpkgopt=force-unsafe-io",
 		"--dpkgopt=path-exclude=/usr/share/man/*",
 		"--dpkgopt=path-exclude=/usr/share/doc/*",
 		"--dpkgopt=path-exclude=/usr/share/locale/*",
 		"--aptopt=Acquire::Languages \"none\"",
 		"--aptopt=Acquire::Retries \"3\"",
-		debianSuite, root, mirror)
+		string(s.release), root, mirror})...)
 }
 
 // onlyMatch returns the one file that a pattern matches.

@@ -46,6 +46,7 @@ type bootDisk struct {
 	kernel      string
 	ramdisk     string
 	commandLine string
+	arm64Loader string // systemd-boot, which an arm64 machine starts in place of syslinux
 	bootMiB     int
 	root        ext4 // file and offset are set by writeDisk
 }
@@ -92,10 +93,12 @@ func (d bootDisk) fillBoot(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := run(ctx, "", "syslinux", "--install", "--offset", fmt.Sprint(start), d.file); err != nil {
-		return err
+	if d.arm64Loader != "" {
+		err = d.installArm64Loader(ctx, partition)
+	} else {
+		err = run(ctx, "", "syslinux", "--install", "--offset", fmt.Sprint(start), d.file)
 	}
-	return os.Remove(menu)
+	return errors.Join(err, os.Remove(menu))
 }
 
 func writeBootCode(disk string) (err error) {

@@ -24,14 +24,17 @@ for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub
 	logrotate.timer getty.target nfs-blkmap.service; do
 	ln -sf /dev/null "$1/etc/systemd/system/$unit"
 done
-rm "$1/etc/systemd/system/multi-user.target.wants/nfs-server.service"
+rm -f "$1/etc/systemd/system/multi-user.target.wants/nfs-server.service"
+# Debian 13 has a hundred profiles that only name desktop programs. Compiling them would take minutes.
+grep -ls 'flags=(unconfined' "$1"/etc/apparmor.d/* | xargs -r rm
 `
 
-// BuildHost returns the path of a qcow2 image of a stock Debian 12 with systemd, AppArmor and these
+// BuildHost returns the path of a qcow2 image of a stock Debian with systemd, AppArmor and these
 // packages, for a whole machine. It has no host name and no network, and its NFS server is not
 // started: the caller sets those up through the guest agent. Otherwise it is as BuildDebian.
-func BuildHost(ctx context.Context, cacheDir string, packages []string, progress func(string)) (string, error) {
-	return system{kind: "host", packages: slices.Concat(hostPackages, packages), setup: hostSetup, rootMiB: hostRootMiB}.image(ctx, cacheDir, progress)
+func BuildHost(ctx context.Context, cacheDir string, release Release, packages []string, progress func(string)) (string, error) {
+	s := system{kind: "host", release: release, packages: slices.Concat(hostPackages, packages), setup: hostSetup, rootMiB: hostRootMiB}
+	return s.image(ctx, cacheDir, progress)
 }
 
 // networkHostPackages make a server with Debian's three network managers, and with what ifupdown
@@ -51,8 +54,8 @@ done
 rm -f "$1"/etc/systemd/system/*.wants/NetworkManager* "$1"/etc/systemd/system/*.wants/networking.service
 `
 
-// BuildNetworkHost returns the path of a qcow2 image of a stock Debian 12 that has ifupdown,
+// BuildNetworkHost returns the path of a qcow2 image of a stock Debian 13 that has ifupdown,
 // systemd-networkd and NetworkManager, none of them enabled. Otherwise it is as BuildHost.
 func BuildNetworkHost(ctx context.Context, cacheDir string, progress func(string)) (string, error) {
-	return system{kind: "network", packages: networkHostPackages, setup: networkHostSetup, rootMiB: 2048}.image(ctx, cacheDir, progress)
+	return system{kind: "network", release: Debian13, packages: networkHostPackages, setup: networkHostSetup, rootMiB: 2048}.image(ctx, cacheDir, progress)
 }

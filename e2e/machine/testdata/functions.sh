@@ -32,7 +32,7 @@ configure() {
 	ip link set br0 up
 	# libvirt compiles a guest's profile several times at each start. Without these two passes the
 	# rules are the same, and compiling takes a quarter of the time.
-	printf 'Optimize=no-expr-simplify\nOptimize=no-minimize\n' >>/etc/apparmor/parser.conf
+	[ ! -d /etc/apparmor ] || printf 'Optimize=no-expr-simplify\nOptimize=no-minimize\n' >>/etc/apparmor/parser.conf
 }
 
 # export_directory OPTION exports the directory over NFS, with root_squash or no_root_squash.
@@ -56,6 +56,7 @@ mount_directory() {
 
 id_of() { kilonova "$1" show "$2" | sed -n 's/^ID *//p'; }
 is() { kilonova "$1" show "$2" | grep -x "Status *$3"; }
+replicated() { kilonova server show "$1" | grep -E '^Replica +current'; }
 shows() { kilonova node show "$1" | grep -E "$2"; }
 process() { cat "/run/libvirt/qemu/instance-$1.pid"; }
 enforced() { grep -x "$1 (enforce)" /sys/kernel/security/apparmor/profiles; }
@@ -139,7 +140,7 @@ tpm_confined() {
 # has a state that swtpm owns.
 has_firmware_state() {
 	ls -l "/proc/$(process "$1")/fd" | grep "^lrw.* $data/instances/$1/nvram.fd"
-	find "/var/lib/libvirt/swtpm/$1" -name tpm2-00.permall -size +0 -user tss | grep .
+	find "/var/lib/libvirt/swtpm/$1" -name tpm2-00.permall -size +0 ! -user root | grep .
 }
 
 has_shared_file() { ls -l "/proc/$(process "$1")/fd" | grep " $shared/"; }

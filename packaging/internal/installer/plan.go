@@ -1,0 +1,233 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/kilonova/kilonova/internal/usertext"
+	"github.com/kilonova/kilonova/node/pki"
+)
+
+const minPasswordLength = 8
+
+// plan holds the checked answers. Its texts are safe to write into configuration files.
+type plan struct {
+	machine       machine
+	disk          disk
+	hostname      string
+	nic, guestNIC nic // Without a guestNIC, the host's address is on the guests' bridge.
+	address       netip.Prefix
+	gateway       netip.Addr
+	dns, ntp      []string
+	join, token   string // Without a node to join, the host creates a cluster.
+	passwordHash  string
+	sshKeys       []string
+}
+
+// question is one key of the answer file, and one prompt of the dialog.
+type question struct {
+	key      string
+	prompt   string // "": only the file can answer it
+	standard string // stands for an empty answer
+	required bool
+	set      func(answer string) error
+}
+
+// questions returns the questions in the order in which they must be answered.
+func (p *plan) questions() []question {
+	return []question{
+		{key: "disk", prompt: "Disk to erase and install on", required: true, set: p.setDisk},
+		{key: "hostname", prompt: "Host name", required: true, set: p.setHostname},
+		{key: "interface", prompt: "NIC of the host", standard: p.machine.defaultNIC(), required: true, set: p.setNIC},
+		{key: "guest-interface", prompt: "Separate NIC for guests (optional)", set: p.setGuestNIC},
+		{key: "address", prompt: "Address with prefix length, such as 192.0.2.11/24", required: true, set: p.setAddress},
+		{key: "gateway", prompt: "Gateway (optional)", set: p.setGateway},
+		{key: "dns", prompt: "DNS servers (optional)", set: p.setDNS},
+		{key: "ntp", prompt: "Time servers (optional; otherwise Debian's pool)", set: p.setNTP},
+		{key: "cluster", prompt: `Type "new" for a new cluster, or the address of a node to join`, required: true, set: p.setCluster},
+		{key: "token", prompt: "Join token (leave it empty to paste it later over SSH)", set: p.setToken},
+		{key: "root-password", prompt: "Password for root", set: p.setPassword},
+		{key: "root-password-hash", set: p.setPasswordHash},
+		{key: "ssh-keys", set: p.setSSHKeys},
+	}
+}
+
+func (q question) secret() bool { return q.key == "root-password" }
+
+// answer checks and records an answer. A password is taken exactly as typed.
+func (q question) answer(text string) error {
+	if !q.secret() {
+		text = usertext.Trim(text)
+	}
+	switch {
+	case text != "":
+		return q.set(text)
+	case q.standard != "":
+		return q.set(q.standard)
+	case q.required:
+		return errors.New("an answer is required")
+	}
+	return nil
+}
+
+func (p *plan) setDisk(text string) (err error) {
+	p.disk, err = p.machine.findDisk(text)
+	return err
+}
+
+var domainName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
+
+func (p *plan) setHostname(text string) error {
+	name := strings.ToLower(text)
+	if len(name) > 63 || !domainName.MatchString(name) || strings.HasPrefix(name, "localhost") {
+		return fmt.Errorf("%q is not a host name: use up to 63 letters, digits, hyphens and dots, and not localhost", text)
+	}
+	p.hostname = name
+	return nil
+}
+
+func (p *plan) setNIC(text string) (err error) {
+	p.nic, err = p.machine.findNIC(text)
+	return err
+}
+
+func (p *plan) setGuestNIC(text string) error {
+	n, err := p.machine.findNIC(text)
+	if n != p.nic {
+		p.guestNIC = n
+	}
+	return err
+}
+
+func (p *plan) setAddress(text string) error {
+	address, err := usertext.CIDR(text)
+	if err != nil {
+		return err
+	}
+	ip := address.Addr()
+	reserved := ip.Is4() && address.Bits() < 31 && (address == address.Masked() || !address.Contains(ip.Next()))
+	if reserved || !ip.IsGlobalUnicast() {
+		return fmt.Errorf("%s cannot be the address of a host", address)
+	}
+	p.address = address
+	return nil
+}
+
+func (p *plan) setGateway(text string) error {
+	gateway, err := usertext.Addr(text)
+	if err != nil {
+		return err
+	}
+	onLink := p.address.Contains(gateway) || p.address.Addr().Is6() && gateway.Is6() && gateway.IsLinkLocalUnicast()
+	if !onLink || gateway == p.address.Addr() {
+		return fmt.Errorf("%s is not another address in %s", gateway, p.address.Masked())
+	}
+	p.gateway = gateway
+	return nil
+}
+
+// list splits an answer at commas and white space, and checks each item.
+func list(text string, check func(string) (string, error)) (items []string, err error) {
+	items = strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	for i := range items {
+		if items[i], err = check(items[i]); err != nil {
+			return nil, err
+		}
+	}
+	return items, nil
+}
+
+func address(text string) (string, error) {
+	a, err := usertext.Addr(text)
+	return a.String(), err
+}
+
+func addressOrName(text string) (string, error) {
+	if name := strings.ToLower(text); domainName.MatchString(name) && strings.ContainsFunc(name, unicode.IsLetter) {
+		return name, nil
+	}
+	return address(text)
+}
+
+func (p *plan) setDNS(text string) (err error) {
+	p.dns, err = list(text, address)
+	return err
+}
+
+func (p *plan) setNTP(text string) (err error) {
+	p.ntp, err = list(text, addressOrName)
+	return err
+}
+
+func (p *plan) setCluster(text string) error {
+	if strings.EqualFold(text, "new") {
+		return nil
+	}
+	node, err := usertext.Addr(text)
+	if err != nil || node == p.address.Addr() {
+		return fmt.Errorf(`%q is neither "new" nor the IP address of another node`, text)
+	}
+	p.join = node.String()
+	return nil
+}
+
+func (p *plan) setToken(text string) error {
+	if p.join == "" {
+		return errors.New("a new cluster needs no token")
+	}
+	token, err := pki.ParseJoinToken(text)
+	if err == nil {
+		p.token = token.String()
+	}
+	return err
+}
+
+func (p *plan) setPassword(text string) error {
+	if len(text) < minPasswordLength || len(text) > 72 || strings.ContainsFunc(text, unicode.IsControl) {
+		return fmt.Errorf("the password must be one line of %d to 72 bytes", minPasswordLength)
+	}
+	hash, err := bcrypt.GenerateFromPassword([]byte(text), bcrypt.DefaultCost)
+	p.passwordHash = string(hash)
+	return err
+}
+
+var cryptHash = regexp.MustCompile(`^\$(y|2[aby]|5|6)\$[./A-Za-z0-9$=]{40,}$`)
+
+func (p *plan) setPasswordHash(text string) error {
+	switch {
+	case p.passwordHash != "":
+		return errors.New("root-password is given, too")
+	case !cryptHash.MatchString(text):
+		return errors.New(`it is not a hash such as "openssl passwd -6" prints`)
+	}
+	p.passwordHash = text
+	return nil
+}
+
+func (p *plan) setSSHKeys(text string) error {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err != nil {
+			return fmt.Errorf("key %d is not a public key in OpenSSH's format", len(p.sshKeys)+1)
+		}
+		p.sshKeys = append(p.sshKeys, line)
+	}
+	return nil
+}
+
+func (p *plan) summary() string {
+	cluster := "create a new one"
+	if p.join != "" {
+		cluster = "join through " + p.join
+	}
+	return fmt.Sprintf("\nDisk:     %s\nHost:     %s, %s on %s\nCluster:  %s\n\n", p.disk, p.hostname, p.address, p.nic.name, cluster)
+}
