@@ -126,8 +126,7 @@ func staleIsNotStarted(l *harness.Guest) {
 	for _, n := range l.Nodes {
 		l.SetEnabled(home, n, false)
 	}
-	l.ServerCommand("SUSPENDED", "suspend", l.ID)
-	l.ServerCommand("ACTIVE", "resume", l.ID) // from then on the copy lacks something
+	losesQEMU(l) // The copies may now differ.
 	l.Eventually("its copy is stale", harness.ActLimit, func() error {
 		r, err := l.ShowReplica()
 		if err == nil && r.State != "stale" {
