@@ -24,6 +24,9 @@ const (
 
 	// shutdownGrace is how long a failure of the reboot hook waits. A shutdown may be what ended it.
 	shutdownGrace = 15 * time.Second
+
+	// lockedStatus is the exit status of a hook that was not started, because another one runs.
+	lockedStatus = "213"
 )
 
 // defaultHooks run on a host that has no hook of its own.
@@ -107,6 +110,8 @@ func (a *Agent) follow(r *cluster.NodeRoll) (done bool, _ error) {
 	switch status := strings.TrimSpace(string(text)); {
 	case r.Reboot && rebooted, !r.Reboot && status == "0":
 		return true, nil
+	case status == lockedStatus:
+		return false, errors.New("the hook of a cancelled roll is still running")
 	case status == "" && rebooted:
 		return false, errors.New("the host was rebooted while its upgrade hook ran")
 	case status == "", status == "0", r.Reboot && err == nil && time.Since(ended.ModTime()) < shutdownGrace:
@@ -127,9 +132,9 @@ func (a *Agent) start(name, attempt string) error {
 	if err := durable.Replace(attempt+".boot", []byte(a.Boot)); err != nil {
 		return err
 	}
-	// The service's umask would make the files that a hook creates private. The lock makes the hook
-	// wait for that of a cancelled roll.
-	const script = `umask 022; flock --close "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
+	// The service's umask would make the files that a hook creates private. The hook of a cancelled roll
+	// may still hold the lock. Waiting for it could run this one after its own roll was cancelled.
+	const script = `umask 022; flock --close --nonblock --conflict-exit-code ` + lockedStatus + ` "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
 	cmd.Dir, cmd.Env = "/", []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

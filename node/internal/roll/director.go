@@ -63,7 +63,7 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 func (d *Director) current(view *cluster.View) (next *cluster.Node) {
 	for n := range view.Nodes() {
 		switch {
-		case n.Roll.Active(), n.Roll.Unfinished() && n.Roll.Fault != "":
+		case n.Roll.Active(), n.Roll.Unfinished() && (n.Roll.Fault != "" || n.Roll.Attempt > 0):
 			return n
 		case n.Roll.Unfinished() && (next == nil || next.ID == d.Self):
 			next = n
@@ -100,7 +100,9 @@ func (d *Director) isUp(n *cluster.Node) bool {
 // othersAway says why the cluster cannot do without a node now.
 func (d *Director) othersAway(view *cluster.View, next *cluster.Node) string {
 	for n := range view.Nodes() {
-		if !d.isUp(n) {
+		// A failed upgrade may have left a node in a state that only its repetition repairs.
+		repeats := n.ID == next.ID && n.Roll.Step == cluster.RollWaiting && n.Roll.Attempt > 0
+		if !d.isUp(n) && !repeats {
 			return fmt.Sprintf("The node %s is down or not ready.", n.Name)
 		}
 	}
