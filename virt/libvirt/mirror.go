@@ -81,6 +81,10 @@ const (
 )
 
 func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[virt.DiskID]string, sync string) error {
+	pause, err := d.mirrorNeedsPause(ctx, dom)
+	if err != nil {
+		return err
+	}
 	have, err := d.mirrorStates(ctx, dom)
 	if err != nil {
 		return err
@@ -106,7 +110,7 @@ func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[v
 		if devices[disk].node == "" {
 			return fmt.Errorf("%w: QEMU has no disk %s", virt.ErrUnsupported, disk)
 		}
-		if err := d.beginMirror(ctx, dom, mirroring{disk, devices[disk], sockets[disk], sync}); err != nil {
+		if err := d.beginMirror(ctx, dom, mirroring{disk, devices[disk], sockets[disk], sync, pause}); err != nil {
 			return fmt.Errorf("disk %s: %w", disk, err)
 		}
 	}
@@ -119,6 +123,7 @@ type mirroring struct {
 	device blockDevice
 	socket string
 	sync   string // what is copied at first
+	pause  bool   // see mirrorNeedsPause
 }
 
 func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) error {
@@ -141,7 +146,7 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 	if err != nil {
 		return err
 	}
-	err = d.startMirrorJob(ctx, dom, object{
+	err = d.startMirrorJob(ctx, dom, m.pause, object{
 		"job-id": jobOfDisk(m.disk), "device": m.device.node, "target": target, "filter-node-name": nodeOf(mirrorFilter, m.disk),
 		"sync": m.sync, "copy-mode": "write-blocking", "on-source-error": "report", "on-target-error": "stop", // which is for Refuse
 	})

@@ -22,13 +22,22 @@ const (
 	scanTimeout = 30 * time.Second
 )
 
-// startMirrorJob runs blockdev-mirror so that the job misses no write.
-func (d *Driver) startMirrorJob(ctx context.Context, dom rpc.Domain, arguments map[string]any) error {
-	v, err := d.versionOf(ctx, dom)
-	if err != nil {
-		return err
+// mirrorNeedsPause reports whether a guest must be paused while a mirror starts. From 10.1 on, a mirror
+// may zero its target before the scan. The pause would then depend on the replica's host, so that is refused.
+func (d *Driver) mirrorNeedsPause(ctx context.Context, dom rpc.Domain) (bool, error) {
+	switch v, err := d.versionOf(ctx, dom); {
+	case err != nil || v.copiesWhole() || d.cfg.AssumeMirrorFix:
+		return false, err
+	case v.number() >= qemuVersion{10, 1, 0}.number():
+		return false, fmt.Errorf("%w: QEMU %d.%d.%d may lose writes when a mirror starts: use 10.1.5, 10.2.2 or later",
+			virt.ErrUnsupported, v[0], v[1], v[2])
 	}
-	if v.copiesWhole() || d.cfg.AssumeMirrorFix {
+	return true, nil
+}
+
+// startMirrorJob runs blockdev-mirror. A job that exists after an error may have missed writes.
+func (d *Driver) startMirrorJob(ctx context.Context, dom rpc.Domain, pause bool, arguments map[string]any) error {
+	if !pause {
 		return d.qmp(ctx, dom, "blockdev-mirror", arguments, nil)
 	}
 	id := instanceID(dom.UUID)
