@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	relayStartTimeout = 3 * time.Second
+	relayStartTimeout = 8 * time.Second
 	relayLifetime     = 10 * time.Minute // if no daemon replaces it
 )
 
