@@ -60,7 +60,7 @@ func textOf(value any) (string, error) {
 
 // checkUnattended refuses to erase what nobody may have meant to. name is how the file names the disk.
 func (p *plan) checkUnattended(name string, erase bool) error {
-	stable := name == p.disk.Serial || strings.HasPrefix(name, "/dev/disk/")
+	stable := name == p.disk.Serial || strings.HasPrefix(name, "/dev/disk/by-id/") || strings.HasPrefix(name, "/dev/disk/by-path/")
 	others := slices.ContainsFunc(p.machine.disks, func(d disk) bool { return d.Path != p.disk.Path && d.unusable() == "" })
 	switch {
 	case p.disk.hasKilonova(): // The media may have been left in the host.
@@ -68,7 +68,7 @@ func (p *plan) checkUnattended(name string, erase bool) error {
 	case p.disk.hasData() && !erase:
 		return fmt.Errorf(`%s has data, and is erased only with "erase: yes"`, p.disk.Path)
 	case others && !stable:
-		return fmt.Errorf("%q may be another disk at each boot: name the disk by its serial number or by a link in /dev/disk", name)
+		return fmt.Errorf("%q may be another disk at each boot: name the disk by its serial number or by a link in /dev/disk/by-id", name)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -78,7 +79,7 @@ func unattended(out io.Writer) error {
 	}
 	// A file system with a journal may be written to even by a read-only mount.
 	dir := filepath.Join(workDir, "answers")
-	if said, err := exec.Command("mount", "--mkdir", "-o", "ro", "-t", "vfat,iso9660", volumes[0], dir).CombinedOutput(); err != nil {
+	if said, err := exec.Command("mount", "--mkdir", "-o", "ro", "-t", "iso9660,vfat", volumes[0], dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("mount %s as FAT or ISO 9660: %w: %s", volumes[0], err, said)
 	}
 	p, err := readPlan(filepath.Join(dir, answersFile), m)
@@ -109,6 +110,7 @@ func interactive() error {
 
 // install writes the system to the plan's disk and reboots.
 func install(p *plan, out io.Writer) (err error) {
+	signal.Ignore(syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTSTP, syscall.SIGHUP) // The script inherits that.
 	// The directory is also the lock. It stays after a success, so that no other console begins again.
 	config := filepath.Join(workDir, "config")
 	if err := errors.Join(os.MkdirAll(workDir, 0o700), os.Mkdir(config, 0o755)); errors.Is(err, os.ErrExist) {
