@@ -116,7 +116,7 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 		err = c.suitsHost(in, image)
 	}
 	if err == nil {
-		boot.Properties, err = c.rebuildArchitecture(in, image.ID, boot.Properties)
+		boot.Properties, err = c.rebuildArchitecture(in, boot.Properties)
 	}
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (c *call) suitsHost(in *cluster.Instance, image *cluster.Image) error {
 	if !ok || !n.Host.Ready || c.Unsuited == nil || image.ID == in.Spec.Image || !c.first() {
 		return nil
 	}
-	properties, err := c.View.WithArchitecture(image.Properties)
+	properties, err := c.rebuildArchitecture(in, image.Properties)
 	if err != nil {
 		return err
 	}

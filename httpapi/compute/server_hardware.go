@@ -11,10 +11,10 @@ func (o *order) chooseArchitecture() (err error) {
 	return err
 }
 
-// rebuildArchitecture is chooseArchitecture for a rebuild. The server's own image keeps the
-// architecture that it was taken to have, even if hosts of another one have joined since.
-func (c *call) rebuildArchitecture(in *cluster.Instance, image cluster.ImageID, properties map[string]string) (map[string]string, error) {
-	if image == in.Spec.Image && cluster.ImageArchitecture(in.Spec.Boot.Properties) == cluster.ArchArm64 {
+// rebuildArchitecture is chooseArchitecture for a rebuild. An image that names no architecture is
+// taken to have the server's, even if hosts of another one have joined since it was created.
+func (c *call) rebuildArchitecture(in *cluster.Instance, properties map[string]string) (map[string]string, error) {
+	if cluster.ImageArchitecture(in.Spec.Boot.Properties) == cluster.ArchArm64 {
 		named := map[string]string{"architecture": cluster.ArchArm64}
 		maps.Copy(named, properties)
 		properties = named

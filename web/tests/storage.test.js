@@ -121,7 +121,7 @@ suite(
 
       // The test only looks at the catalog, because its entries are on the internet.
       await click(page, "Add cloud image");
-      await page.getByLabel("Debian 13").waitFor();
+      await page.getByLabel("Debian 13").first().waitFor();
       await checkScreen(page, "image-catalog");
     });
 

@@ -18,9 +18,9 @@ if [ ! -e $formats/qemu-aarch64 ]; then
 	trap 'echo -1 >$formats/qemu-aarch64' EXIT
 fi
 QEMU_CPU=cortex-a72 mmdebstrap --arch=arm64 --skip=check/qemu "$@"`, "bootstrap",
-	// A ramdisk with all drivers would take minutes to make.
+	// A ramdisk with all drivers would take minutes to make. cloud-init looks for the config drive before udev runs.
 	`--essential-hook=d=$1/etc/initramfs-tools && mkdir -p $d/conf.d && printf 'MODULES=list\nCOMPRESSLEVEL=1\n' >$d/conf.d/small &&
-		printf '%s\n' virtio_pci virtio_blk ext4 >$d/modules`,
+		printf '%s\n' virtio_pci virtio_blk virtio_scsi sr_mod isofs ext4 >$d/modules`,
 }
 
 var arm64Packages = []string{"linux-image-cloud-arm64", "systemd-boot-efi", "zstd", "systemd-sysv", "udev", "dbus", "iproute2", "e2fsprogs"}

@@ -87,6 +87,9 @@ func (s system) image(ctx context.Context, cacheDir string, progress func(string
 		[]byte(s.release), []byte(mirror), []byte(strings.Join(s.packages, " ")), []byte(s.setup), []byte(debianCommandLine),
 		fmt.Append(nil, debianBootMiB, s.rootMiB),
 	}
+	if s.arm64 {
+		inputs = append(inputs, fmt.Append(nil, arm64Bootstrap, arm64CommandLine))
+	}
 	dir, err := cached(ctx, cacheDir, s.kind, inputs, func(ctx context.Context, dir string) error {
 		return s.build(ctx, dir, mirror, progress)
 	})
