@@ -25,8 +25,9 @@ for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub
 	ln -sf /dev/null "$1/etc/systemd/system/$unit"
 done
 rm -f "$1/etc/systemd/system/multi-user.target.wants/nfs-server.service"
-# Debian 13 has a hundred profiles that only name desktop programs. Compiling them would take minutes.
+# Debian 13 has a hundred profiles for programs that are not installed. Compiling them would take minutes.
 grep -ls 'flags=(unconfined' "$1"/etc/apparmor.d/* | xargs -r rm
+(cd "$1/etc" && rm -f apparmor.d/sbuild* apparmor.d/Xorg apparmor.d/plasmashell apparmor.d/transmission)
 `
 
 // BuildHost returns the path of a qcow2 image of a stock Debian with systemd, AppArmor and these
