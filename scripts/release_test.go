@@ -75,7 +75,7 @@ func TestRelease_ContinuesAfterAFailureAndResumes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	notSuites := []string{"test-operations", "help", "run", "build", "ui", "deps", "deb", "release", "lint", "clean", "bench", "bench-parts", "fuzz",
+	notSuites := []string{"test-operations", "help", "run", "build", "ui", "deps", "deb", "installer", "release", "lint", "clean", "bench", "bench-parts", "fuzz",
 		"test-all", "test-release", "test-unit"}
 	for _, target := range regexp.MustCompile(`(?m)^([a-z0-9-]+):.*## `).FindAllStringSubmatch(string(makefile), -1) {
 		if slices.Contains(ran, target[1]) == slices.Contains(notSuites, target[1]) {

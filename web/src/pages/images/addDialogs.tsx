@@ -150,7 +150,14 @@ export function CatalogDialog() {
     const { name, architecture, disk_format, min_disk, os_distro, login_user: os_admin_user, url } = entry;
     const properties = { architecture, os_distro, os_admin_user };
     await startImport(
-      { name, disk_format, container_format: "bare", min_disk, visibility: v.text("visibility"), ...properties },
+      {
+        name,
+        disk_format,
+        container_format: "bare",
+        min_disk,
+        visibility: v.text("visibility"),
+        ...properties,
+      },
       url,
     );
   };
