@@ -142,7 +142,10 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.reload();
     await page.getByRole("button", { name: /^Tasks.*1 failed/ }).click();
     const tasks = page.getByRole("region", { name: "Tasks" }).getByRole("listitem");
-    assert.match(await tasks.filter({ hasText: "Create huge" }).textContent(), /failed.*No valid host/);
+    assert.match(
+      await tasks.filter({ hasText: "Create huge" }).textContent(),
+      /failed.*No host can take the server/,
+    );
     assert.match(
       await tasks.filter({ hasText: `Create ${hostileName}` }).textContent(),
       /done.*by shop-member/,

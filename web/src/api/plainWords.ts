@@ -59,7 +59,13 @@ const otherErrors: [RegExp, string][] = [
     /A total_\* limit cannot be combined with read_\* or write_\* limits/,
     "Limit either the total, or reads and writes.",
   ],
+  [/No valid host was found\.(?: There are not enough hosts available\.)?/, "No host can take the server."],
 ];
+
+/** The events of backups and their targets give sizes in bytes. */
+const backupSizes = /: read \d+ bytes and uploaded \d+\.$|^Freed \d+ bytes;.*/;
+
+const withUnits = (text: string) => text.replace(/(\d+)(?: bytes)?/g, (_, n: string) => bytes(Number(n)));
 
 /** Returns a message with names in place of IDs, and whether it is about a quota. */
 export function plainWords(message: string, mentioned: Found[]): { text: string; overQuota: boolean } {
@@ -69,6 +75,7 @@ export function plainWords(message: string, mentioned: Found[]): { text: string;
   for (const [pattern, plain] of otherErrors) text = text.replace(pattern, plain);
   // Nova calls a server an instance. Names go in last, so that they are not rewritten themselves.
   text = text
+    .replace(backupSizes, withUnits)
     .replace(/\b([Ii])nstance(?= [\da-f]{8}-)/g, (_, first) => (first === "I" ? "Server" : "server"))
     .replace(anyId, (id) => {
       const object = mentioned.find((found) => found.id === id);

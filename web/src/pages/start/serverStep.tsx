@@ -6,6 +6,7 @@ import { api, compute } from "../../api/client";
 import {
   FormDialog,
   Loaded,
+  Message,
   Notice,
   SelectField,
   Status,
@@ -162,7 +163,11 @@ export function serverStep(facts: Facts): Step {
       done: false,
       buttons,
       text,
-      details: <Notice tone="bad">{server.fault?.message ?? "The server has failed."}</Notice>,
+      details: (
+        <Notice tone="bad">
+          <Message text={server.fault?.message ?? "The server has failed."} />
+        </Notice>
+      ),
     };
   }
   const busy = server.status === "BUILD";

@@ -7,6 +7,7 @@ import {
   Button,
   InfoDialog,
   Loaded,
+  Message,
   Notice,
   openDialog,
   Section,
@@ -143,7 +144,7 @@ export function LastFailure({ server }: { server: Server }) {
   return (
     <Notice tone="warn" action={<Link to={`/servers/${server.id}/history`}>Details</Link>}>
       The last action, {words(failed.action)}, failed <Time value={failed.start_time} />.{" "}
-      {printable(steps?.find((step) => step.details)?.details ?? "")}
+      <Message text={printable(steps?.find((step) => step.details)?.details ?? "")} />
     </Notice>
   );
 }
