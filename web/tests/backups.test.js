@@ -64,9 +64,9 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await submitDialog(page, { Name: name });
       await row(page, name).getByText("available").waitFor();
       await checkScreen(page, "backups");
-      await navigate(page, "Events");
-      await page.getByText(/: read [\d.]+ \w*B and uploaded [\d.]+ \w*B\.$/).waitFor();
-      await navigate(page, "Backups");
+      const adminPage = await login(t, browser, cluster.url, data.admin);
+      await navigate(adminPage, "Events");
+      await adminPage.getByText(/: read [\d.]+ \w*B and uploaded [\d.]+ \w*B\.$/).waitFor();
 
       await click(row(page, name), "Restore");
       await submitDialog(page, { Name: "again" });
