@@ -61,9 +61,7 @@ func rollBackAndClone(t *testing.T, options cloud.Options, volumeType string) {
 		t.Errorf("only a reflink of the root disk should be an overlay, but it is: %s", info)
 	}
 
-	out := s.Kilonova(via, "server", "clone", "linux", "copy", "--from-snapshot", "second")
-	_, rest, _ := strings.Cut(out, "Server ")
-	clone := s.AwaitBooted(strings.Fields(rest)[0])
+	clone := s.AwaitBooted(s.CloneServer(via, "linux", "copy", "--from-snapshot", "second"))
 	if checkMarks(clone, "second"); clone.IP() == l.IP() {
 		t.Errorf("the clone has the address %s of its source", l.IP())
 	}
@@ -85,8 +83,7 @@ func rollBackAndClone(t *testing.T, options cloud.Options, volumeType string) {
 	rollBack("second")
 
 	writeMarks(l, "now")
-	_, rest, _ = strings.Cut(s.Kilonova(via, "server", "clone", "linux", "twin"), "Server ")
-	checkMarks(s.AwaitBooted(strings.Fields(rest)[0]), "now")
+	checkMarks(s.AwaitBooted(s.CloneServer(via, "linux", "twin")), "now")
 	if list := s.Kilonova(via, "snapshot", "list"); strings.Contains(list, "temporary") {
 		t.Errorf("the temporary snapshot is left: %s", list)
 	}

@@ -33,7 +33,7 @@ func TestRBD_ServerSnapshots(t *testing.T) {
 	}, before)
 	c.expect(c.diskOf(l, data.volume, 0), "first")
 
-	_, rest, _ := strings.Cut(c.Kilonova(via, "server", "clone", l.ID, "copy", "--from-snapshot", "second"), "Server ")
+	cloneID := c.CloneServer(via, l.ID, "copy", "--from-snapshot", "second")
 	for _, mark := range []string{"first", "second"} {
 		c.Kilonova(via, "snapshot", "delete", l.ID, mark)
 	}
@@ -43,6 +43,6 @@ func TestRBD_ServerSnapshots(t *testing.T) {
 		}
 		return nil
 	})
-	clone := c.awaitBooted(strings.Fields(rest)[0])
+	clone := c.awaitBooted(cloneID)
 	c.expect(c.diskOf(clone, c.volumesOf(clone)[1], 0), "second")
 }

@@ -93,8 +93,8 @@ func TestHardware_DefaultsOfANewServer(t *testing.T) {
 	s.Kilonova(l.Via, "snapshot", "create", l.ID, "saved")
 	s.Kilonova(l.Via, "snapshot", "rollback", l.ID, "saved")
 	renewed(l, "rollback")
-	_, rest, _ := strings.Cut(s.Kilonova(l.Via, "server", "clone", l.ID, "copy", "--from-snapshot", "saved"), "Server ")
-	clone := &harness.Guest{Cluster: s, Server: harness.Server{ID: strings.Fields(rest)[0]}, Via: l.Via}
+	id := s.CloneServer(l.Via, l.ID, "copy", "--from-snapshot", "saved")
+	clone := &harness.Guest{Cluster: s, Server: harness.Server{ID: id}, Via: l.Via}
 	renewed(clone, "clone")
 	s.Remove(l.Via, clone.ID)
 	boot = awaitBoot(l, boot)

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"path/filepath"
 	"time"
@@ -61,6 +62,17 @@ func (s *Cluster) Kilonova(on *cloud.Node, args ...string) string {
 	out, err := on.Kilonova(s.Ctx, args...)
 	s.Must(err)
 	return out
+}
+
+// CloneServer runs "kilonova server clone" with these arguments, and returns the new server's ID.
+func (s *Cluster) CloneServer(on *cloud.Node, args ...string) string {
+	s.T.Helper()
+	var clone struct {
+		ID string `json:"server_id"`
+	}
+	out := s.Kilonova(on, append([]string{"server", "clone", "-o", "json"}, args...)...)
+	s.Must(json.Unmarshal([]byte(out), &clone))
+	return clone.ID
 }
 
 // SetEnabled enables or disables a node's compute service.
