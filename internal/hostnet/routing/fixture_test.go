@@ -297,9 +297,11 @@ func (c *cloud) call(from *netns.Namespace, to netip.Addr, port uint16, seenAs n
 // arrives reports whether a UDP datagram, sent from a given address, reaches a namespace.
 func (c *cloud) arrives(from *netns.Namespace, source, destination netip.Addr, at *netns.Namespace) bool {
 	c.t.Helper()
-	receiver, sender := c.udp(at, ":7000"), c.udp(from, netip.AddrPortFrom(source, 0).String())
+	// A fixed port can still be in use: a child of a parallel test holds closed sockets until its exec.
+	receiver, sender := c.udp(at, ":0"), c.udp(from, netip.AddrPortFrom(source, 0).String())
 	defer receiver.Close()
-	_, err := sender.WriteToUDPAddrPort([]byte("x"), netip.AddrPortFrom(destination, 7000))
+	port := receiver.LocalAddr().(*net.UDPAddr).AddrPort().Port()
+	_, err := sender.WriteToUDPAddrPort([]byte("x"), netip.AddrPortFrom(destination, port))
 	must(c.t, err)
 	receiver.SetReadDeadline(time.Now().Add(ht.Silence))
 	_, err = receiver.Read(make([]byte, 1))
