@@ -145,7 +145,7 @@ func TestImport_DebianFromVSphere(t *testing.T) {
 		t.Helper()
 		var out string
 		s.Eventually("Debian takes a login", 2*harness.BootLimit, func() (err error) {
-			out, err = s.SSH("debian", floating, s.key, "sudo head -c 20M /dev/"+disk+" | sha256sum; ip link; ls -l /sys/class/net/*/device/driver; lsmod; sync")
+			out, err = s.SSH("debian", floating, s.key, "sudo head -c 20M "+disk+" | sha256sum; ip link; ls -l /sys/class/net/*/device/driver; lsmod; sync")
 			return err
 		})
 		for _, want := range append(strings.Fields(drivers), importedMAC, fmt.Sprintf("%x", sha256.Sum256(content))) {
@@ -154,9 +154,10 @@ func TestImport_DebianFromVSphere(t *testing.T) {
 			}
 		}
 	}
-	logsIn("sdb", "vmw_pvscsi drivers/vmxnet3")
+	// Debian 12 can swap the names of SCSI disks at a boot, so the data disk is found by its size.
+	logsIn(`$(lsblk -dnpo NAME,SIZE | awk '$2 == "1G" { print $1 }')`, "vmw_pvscsi drivers/vmxnet3")
 	for _, command := range []string{"stop shop --wait", "devices shop --virtio", "start shop --wait"} {
 		s.Kilonova(s.Nodes[0], strings.Fields("server "+command)...)
 	}
-	logsIn("vdb", "virtio_blk drivers/virtio_net")
+	logsIn("/dev/vdb", "virtio_blk drivers/virtio_net")
 }
