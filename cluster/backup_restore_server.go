@@ -213,6 +213,9 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 	}
 	after := in.Clone()
 	r.Server.applyTo(after)
+	if err := in.Spec.checkSameHardware(&after.Spec.Boot); err != nil {
+		return nil, err
+	}
 	if in.Node != "" {
 		if r.RoomGiB, err = s.replacementRoom(b, after, volumes); err != nil {
 			return nil, err

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // PropertyRequireQuiesce is the image property that allows a running server to be captured only if
@@ -55,12 +54,16 @@ var hardwareOptions = []hardwareOption{
 	{"hw_cpu_max_threads", "hw:cpu_max_threads", numberIn(0, maxAmount)},
 	{PropertyRequireQuiesce, "", anyBool},
 	{"os_shutdown_timeout", "", numberIn(0, 1<<32-1)},
+	{"hw_cpu_policy", "hw:cpu_policy", wordIn("shared", "dedicated")},
+	{"hw_cpu_thread_policy", "hw:cpu_thread_policy", wordIn(PolicyPrefer, PolicyIsolate, PolicyRequire)},
+	{"", "hw:emulator_threads_policy", wordIn(PolicyShare, PolicyIsolate)},
+	{"hw_numa_nodes", "hw:numa_nodes", numberIn(1, MaxHostCells)},
+	{"hw_mem_page_size", "hw:mem_page_size", pageSize},
+	{"", "hw:pci_numa_affinity_policy", devicePolicies},
+	{"", specDevices, deviceList},
 
 	// These may only ask for what every guest has.
-	{"hw_cpu_policy", "hw:cpu_policy", wordIn("shared")},
 	{"", "hw:cpu_realtime", onlyFalse},
-	{"", "hw:emulator_threads_policy", wordIn("share")},
-	{"hw_mem_page_size", "hw:mem_page_size", wordIn("small", "any")},
 	{"hw_mem_encryption", "hw:mem_encryption", onlyFalse},
 	{"hw_locked_memory", "hw:locked_memory", onlyFalse},
 	{"hw_ephemeral_encryption", "hw:ephemeral_encryption", onlyFalse},
@@ -70,10 +73,8 @@ var hardwareOptions = []hardwareOption{
 	{"hw_redirected_usb_ports", "hw:redirected_usb_ports", numberIn(0, 0)},
 	{"hw_rng_model", "", wordIn("virtio")},
 
-	// These are refused with any value, as are hw_numa_cpus.N and hw_numa_mem.N.
-	{"hw_cpu_thread_policy", "", noValue},
+	// These are refused with any value.
 	{"hw_cpu_realtime_mask", "", noValue},
-	{"hw_numa_nodes", "", noValue},
 	{"hw_maxphysaddr_mode", "", noValue},
 	{"hw_maxphysaddr_bits", "", noValue},
 	{"hw_viommu_model", "", noValue},
@@ -139,9 +140,6 @@ func canonicalValue(property, value string) string {
 func CheckImageProperties(properties map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
 		rule, value := propertyRules[name], canonicalValue(name, properties[name])
-		if strings.HasPrefix(name, "hw_numa_cpus.") || strings.HasPrefix(name, "hw_numa_mem.") {
-			rule = noValue
-		}
 		if rule == nil || value == "" {
 			continue
 		}

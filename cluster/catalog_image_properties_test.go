@@ -9,8 +9,8 @@ import (
 // one faster, and what is for others to read, may stand there.
 func TestCheckImageProperties_RefusesWhatWouldNotHold(t *testing.T) {
 	for property, refused := range map[string]bool{
-		"os_secure_boot=always": true, "hw_mem_encryption=True": true, "hw_tpm_version=1.2": true, "hw_cpu_policy=dedicated": true, "hw_numa_nodes=2": true,
-		"hw_numa_cpus.0=0,1": true, "hw_numa_mem.1=512": true, "hw_mem_page_size=large": true, "hw_ephemeral_encryption=true": true,
+		"os_secure_boot=always": true, "hw_mem_encryption=True": true, "hw_tpm_version=1.2": true, "hw_cpu_policy=mixed": true, "hw_numa_nodes=0": true,
+		"hw_numa_cpus.0=0,1": false, "hw_numa_mem.1=512": false, "hw_mem_page_size=3MB": true, "hw_ephemeral_encryption=true": true,
 		"hw_vif_model=igb": true, "hw_video_model=gop": true, "hw_disk_bus=fdc": true, "hw_cpu_cores=many": true, "hw_time_hpet=maybe": true,
 		"hw_firmware_type=efi": true, "hw_machine_type=q35,accel=tcg": true, "hw_sound_model=ich9": true, "hw_serial_port_count=2": true,
 		"os_secure_boot=Required": false, "hw_tpm_version=2.0": false, "hw_vif_model=VirtualE1000": false, "hw_cpu_cores= 08": false, "hw_disk_bus=": false,

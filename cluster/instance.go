@@ -34,6 +34,7 @@ type Instance struct {
 	Replica     *Replica      `json:"replica,omitempty"` // the copy of its disks on another node; nil: none
 
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
+	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
 
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
@@ -81,6 +82,8 @@ type Mode struct {
 	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
 	// earlier guest writes is kept, so it is powered off without a shutdown.
 	SkipShutdown uint64 `json:"skip_shutdown,omitempty"`
+
+	Rebalanced Time `json:"rebalanced,omitempty"` // see RebalanceCooldown
 }
 
 // away tells whether an instance is put away, and can be brought back.
@@ -286,34 +289,6 @@ type InstanceTimes struct {
 	Launched   Time `json:"launched,omitempty"`
 	Terminated Time `json:"terminated,omitempty"`
 }
-
-// Resources returns what an instance of this spec uses on its node: the flavor's resources, without
-// the root disk if it boots from a volume. If the flavor has no root disk size, the image's minimum
-// disk size counts instead.
-func (s *Spec) Resources() Resources { return s.resourcesAs(&s.Flavor) }
-
-// resourcesAs is Resources with another flavor.
-func (s *Spec) resourcesAs(f *Flavor) Resources {
-	r := f.Resources()
-	switch {
-	case s.Boot.Volume:
-		r.DiskGiB -= f.DiskGiB
-	case f.DiskGiB == 0:
-		r.DiskGiB += s.Boot.MinDiskGiB
-	}
-	return r
-}
-
-// rootGiB is how large the root disk is with a flavor, when it is no volume.
-func (s *Spec) rootGiB(f *Flavor) int64 {
-	if f.DiskGiB == 0 {
-		return s.Boot.MinDiskGiB
-	}
-	return f.DiskGiB
-}
-
-// Resources returns the resources that the instance uses on its node.
-func (i *Instance) Resources() Resources { return i.Spec.Resources() }
 
 // WaitsForNode reports whether the leader has to place the instance.
 func (i *Instance) WaitsForNode() bool {

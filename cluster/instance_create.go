@@ -99,7 +99,8 @@ func (s instanceState) build(in *Instance, o *CreateInstances, item *NewInstance
 
 // admits tells why an instance that has no node may not have this one; nil: it may. What its leader chose by may have changed since.
 func (s instanceState) admits(in *Instance, node NodeID) *Error {
-	return firstOf(s.accepts(node, in.Resources()), s.zoneAdmits(in, node), s.groupAdmits(in, node), s.volume().volumesAccept(in, node, nil))
+	return firstOf(s.accepts(node, in.Resources()), s.zoneAdmits(in, node), s.groupAdmits(in, node), s.volume().volumesAccept(in, node, nil),
+		s.hardwareAdmits(in, &in.Spec.Flavor, node))
 }
 
 func (s instanceState) zoneAdmits(in *Instance, node NodeID) *Error {
@@ -120,6 +121,8 @@ func (s instanceState) settle(in *Instance, id NodeID) {
 		in.Epoch = in.newEpoch()
 	}
 	s.requireClaim(in)
+	s.claimHardware(in, &in.Spec.Flavor, id, in.Epoch)
+	s.holdHardware(in)
 	in.Mode.Host = ""
 	in.Status.Task = TaskSpawning
 	s.pinMachineType(in)

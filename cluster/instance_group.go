@@ -125,7 +125,7 @@ func (t *tables) holds(in, asks *Instance) (binds, follows bool) {
 	case asks.displaced() && (in.Node == asks.Node || t.isDead(in.Node)):
 		return false, t.restartable(in)
 	case asks.Drained() && t.isDrained(in.Node) && t.allKnow(GroupDrainCommands):
-		way, _ := in.WayOut()
+		way, _ := t.wayOut(in)
 		stays := way == "" || t.volumeNeeds(in.ID, nil).Bound
 		return stays, !stays
 	}

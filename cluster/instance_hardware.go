@@ -141,13 +141,11 @@ func (r *hardwareReader) read() Hardware {
 
 // hardware also returns what is wrong with the combination of properties and extra specs.
 func (s *Spec) hardware() (Hardware, *Error) {
-	r := hardwareReader{specs: s.Flavor.ExtraSpecs}
-	if s.Boot.Firmware == "" { // Its image's properties were ignored, but a resize may give it any flavor.
-		h := r.read()
+	r := s.hardwareReader(&s.Flavor)
+	h := r.read()
+	if s.Boot.Firmware == "" {
 		return h, r.refusal
 	}
-	r.properties = s.Boot.Properties
-	h := r.read()
 	h.Firmware, h.Defaults = s.Boot.Firmware, r.defaults(s.Boot.Hardware)
 	h.HotAdd = s.hotAddLimit()
 	if bus := ParseWord(r.properties["hw_input_bus"]); bus != "" {
@@ -219,7 +217,7 @@ func (v *View) secureBootEverywhere() bool {
 // contradict each other. CheckImageProperties and ReadTuning check the single values.
 func (s *Spec) CheckHardware() error {
 	h, refusal := s.hardware()
-	if err := firstOf(refusal, s.checkSecureBoot(), h.checkTopology(s.Flavor.VCPUs)); err != nil {
+	if err := firstOf(refusal, s.checkSecureBoot(), h.checkTopology(s.Flavor.VCPUs), s.checkHardwareNeeds()); err != nil {
 		return err
 	}
 	return nil

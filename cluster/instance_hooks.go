@@ -3,12 +3,14 @@ package cluster
 func (instanceState) verify(c *verifier) {
 	c.instances()
 	c.groups()
+	c.hardwareClaims()
 }
 
 func (instanceState) settleSteps() []settleStep {
 	return []settleStep{
 		settleAt(stageExpire, instanceState.forgetDeleted),
 		settleAt(stageConverge, instanceState.ageTouched),
+		settleAt(stageConverge, instanceState.releaseHardware).evenIfRefused(),
 	}
 }
 

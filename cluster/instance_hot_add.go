@@ -35,7 +35,7 @@ func (f *Flavor) OriginalSize() GuestSize {
 func (s *Spec) hotAddLimit() GuestSize {
 	size := s.Flavor.OriginalSize()
 	on, given := ParseBool(s.asks(KeyHotAdd))
-	if s.Boot.Hardware < HardwareV1 || given && !on || !given && size.MemoryMiB < HotAddMemoryMiB {
+	if s.Boot.Hardware < HardwareV1 || given && !on || !given && size.MemoryMiB < HotAddMemoryMiB || s.HardwareNeeds() != nil {
 		return GuestSize{}
 	}
 	var limit GuestSize

@@ -62,7 +62,7 @@ func (s instanceState) beginLiveResize(o *BeginLiveResize) ([]string, *Error) {
 	if err := firstOf(checkFlavor(&o.Flavor), old.Spec.checkGrowth(&o.Flavor), old.Spec.checkHotAdd(&o.Flavor)); err != nil {
 		return nil, err
 	}
-	more := old.Spec.resourcesAs(&o.Flavor).Sub(old.Resources())
+	more := old.Spec.sizeAs(&o.Flavor).Sub(old.Spec.Size())
 	if err := firstOf(s.quota().checkComputeQuota(old.Project, 0, more), s.quota().checkUserQuota(old.Project, old.User, 0, more),
 		s.checkRootExtension(old, &o.Flavor, old.Node)); err != nil {
 		return nil, err
@@ -105,6 +105,8 @@ func (s *Spec) checkHotAdd(f *Flavor) *Error {
 	switch {
 	case !vcpus && !memory:
 		return nil
+	case s.HardwareNeeds() != nil:
+		return Errorf(Invalid, "The server has NUMA cells or devices of its host, and cannot get vCPUs or memory while it runs. %s", restart)
 	case s.Boot.Hardware < HardwareV1:
 		return Errorf(Invalid, "The server was created by an earlier release, and cannot get vCPUs or memory while it runs. %s", restart)
 	case limit == GuestSize{} && now.VCPUs < hotAddMostVCPUs && now.MemoryMiB < hotAddMostMemoryMiB:

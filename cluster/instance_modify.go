@@ -31,6 +31,7 @@ func (s instanceState) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 		checkName("The instance's name", in.Spec.Name),
 		checkText("The host name", in.Spec.Hostname),
 		checkSpec(&in.Spec),
+		old.Spec.checkSameHardware(&o.Boot),
 		s.checkMetadataQuota(in.Project, in.Spec.Metadata),
 	); err != nil {
 		return nil, err
@@ -232,8 +233,13 @@ func (s instanceState) attachPort(o *AttachPort) ([]string, *Error) {
 		undo.run(s.state)
 		return nil, err
 	}
-	in.Generation++
 	port := in.Ports[len(in.Ports)-1]
+	attached, _ := s.t.ports.Get(port)
+	if err := s.changeDirectPort(in, attached); err != nil {
+		undo.run(s.state)
+		return nil, err
+	}
+	in.Generation++
 	s.beginNICAction(in, s.macOf(port), &attachPortTransition, o.By)
 	s.saveInstance(in)
 	return []string{string(port)}, nil
@@ -251,7 +257,13 @@ func (s instanceState) detachPort(o *DetachPort) ([]string, *Error) {
 		return nil, Errorf(NotFound, "Port %s is not attached to instance %s", o.Port, o.ID)
 	}
 	mac := s.macOf(o.Port)
-	in := s.withoutPort(old, o.Port)
+	port, _ := lookup(&s.t.ports, o.Port)
+	rest := old.Clone()
+	rest.Ports = slices.DeleteFunc(rest.Ports, func(id PortID) bool { return id == o.Port })
+	if err := s.changeDirectPort(rest, port); err != nil {
+		return nil, err
+	}
+	in := s.withoutPort(rest, o.Port)
 	s.beginNICAction(in, mac, &detachPortTransition, o.By)
 	s.saveInstance(in)
 	return []string{string(o.Port)}, nil

@@ -46,7 +46,7 @@ func (s instanceState) beginTo(in *Instance, t *transition, o *BeginMove) {
 		m.Flavor = *o.Flavor
 	}
 	in.Op = s.newOperation(o.Operation, o.What, StepPlacing)
-	in.Op.Move = m
+	in.Op.Move, in.Op.WasHeld = m, in.Held
 	in.Status.Task, in.Status.Note, in.Status.Progress = t.task, "", 0
 	s.began(in, t, o.By)
 	s.recordMove(in, in.Op, "", o.By.User, o.By.Project)
@@ -55,6 +55,9 @@ func (s instanceState) beginTo(in *Instance, t *transition, o *BeginMove) {
 func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if in.Op != nil && (o.What != OpEvacuate || in.givenUp()) {
 		return Errorf(Conflict, "Instance %s is in another operation", o.ID)
+	}
+	if o.What == OpLive && in.Held.Devices {
+		return Errorf(Conflict, "Instance %s has devices of its host, so it cannot migrate live. Migrate it cold instead.", o.ID)
 	}
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
 		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
@@ -76,7 +79,7 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if o.Flavor == nil {
 		return nil
 	}
-	now, next := in.Spec.Resources(), in.Spec.resourcesAs(o.Flavor)
+	now, next := in.Spec.Size(), in.Spec.sizeAs(o.Flavor)
 	shrinks := next.DiskGiB < now.DiskGiB || o.Flavor.DiskGiB < in.Spec.Flavor.DiskGiB
 	if s.t.allKnow(Version8Commands) { // earlier builds counted swap space, and a root disk that is a volume
 		shrinks = !in.Spec.Boot.Volume && (o.Flavor.DiskGiB < in.Spec.Flavor.DiskGiB || in.Spec.rootGiB(o.Flavor) < in.Spec.rootGiB(&in.Spec.Flavor))
@@ -91,7 +94,7 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	more := next.Sub(now)
 	more.VCPUs, more.MemoryMiB = max(more.VCPUs, 0), max(more.MemoryMiB, 0)
 	return firstOf(checkFlavor(o.Flavor), s.quota().checkComputeQuota(in.Project, 0, more), s.quota().checkUserQuota(in.Project, in.User, 0, more),
-		s.checkRootExtension(in, o.Flavor, ""))
+		s.quota().checkDeviceQuota(in.Project, 1, o.Flavor, &in.Spec.Flavor), s.checkRootExtension(in, o.Flavor, ""))
 }
 
 // newOperation makes the record of an operation that begins now.
@@ -159,6 +162,7 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		return nil, err
 	}
 	m.To, m.Epoch = o.Node, in.newEpoch()
+	s.claimHardware(in, &m.Flavor, m.To, m.Epoch)
 	in.Placement = &o.Explanation
 	switch {
 	case in.Op.Kind == OpEvacuate:
@@ -224,6 +228,7 @@ func (s instanceState) arrive(in *Instance) {
 		in.Mode.Guard = m.Guard
 	}
 	in.Spec.Flavor = m.Flavor
+	s.holdHardware(in)
 	s.network().setPortOwner(in, s.portOwner(in))
 	s.volume().bringVolumes(in)
 }

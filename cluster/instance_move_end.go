@@ -47,7 +47,7 @@ func (s instanceState) revert(in *Instance) {
 	}
 	there, was := in.Resources(), *in
 	in.Node, in.Epoch, in.Epochs.Disk = m.From, in.newEpoch(), m.WasDisk
-	in.Spec.Flavor = m.Was
+	in.Spec.Flavor, in.Held = m.Was, in.Op.WasHeld
 	in.Generation++
 	in.Status.Task = TaskResizeRevert
 	s.network().setPortOwner(in, s.portOwner(in))

@@ -22,6 +22,9 @@ func (s instanceState) removeInstancesFrom(c nodeChange) {
 			s.lose(now, n, c.copies)
 		}
 	}
+	for _, claim := range s.t.hardwareClaimsOn(n.ID) {
+		s.dropHardwareClaim(claim)
+	}
 }
 
 // lose takes an instance off a node that is removed: one that was being deleted is gone, any other is in error, and

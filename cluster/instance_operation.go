@@ -13,6 +13,7 @@ type Operation struct {
 	Failure string        `json:"failure,omitempty"`
 	Move    *Move         `json:"move,omitempty"`    // of the kinds that move
 	Capture *Capture      `json:"capture,omitempty"` // of the kinds that save a disk to an image
+	WasHeld HeldHardware  `json:"was_held,omitzero"` // on Move.From
 }
 
 // OperationKind is the type of an operation.

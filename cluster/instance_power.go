@@ -92,6 +92,14 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 		return nil, err
 	}
 	in := old.Clone()
+	if t.wanted == WantSaved && in.Held.Devices {
+		return nil, Errorf(Conflict, "Instance %s has devices of its host, whose state cannot be saved, so it cannot be suspended.", o.ID)
+	}
+	if t.wanted == WantOn {
+		if err := s.renewHardware(in, old); err != nil {
+			return nil, err
+		}
+	}
 	in.Wanted = t.wanted
 	in.Generation++ // reports about what was wanted before say nothing about what is wanted now
 	if o.Reboot != "" {

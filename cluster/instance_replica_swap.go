@@ -55,7 +55,7 @@ func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica)
 		defer s.allocate(node, in.Replica.room())
 	}
 	return firstOf(accepts(node, room), s.groupAdmits(in, node), s.volume().volumesAccept(in, node, failover),
-		s.volume().checkTaken(in, node, failover))
+		s.volume().checkTaken(in, node, failover), s.hardwareAdmits(in, &in.Op.Move.Flavor, node))
 }
 
 // beginCopying follows the stop of a guest that moves. If the replica missed the guest's last

@@ -48,6 +48,8 @@ type instanceTables struct {
 	protected  btree.Map[string, InstanceID] // node, instance; see View.ProtectedOn
 	migrations btree.Map[string, *Migration] // number; bounded
 	firmware   btree.Map[InstanceID, *firmwareRecord]
+
+	hardwareClaims btree.Map[string, *HardwareClaim] // node, instance, epoch
 }
 
 func (instanceTables) commands() []commandDef {
@@ -99,6 +101,7 @@ func (instanceTables) tables() []tableDef {
 		storedIndex(22, func(t *tables) *index[Action] { return &t.actions }, actionOrder(), instanceState.putAction),
 		stored(24, func(t *tables) *btree.Map[string, *Migration] { return &t.migrations }, instanceState.putMigration),
 		stored(93, func(t *tables) *btree.Map[InstanceID, *firmwareRecord] { return &t.firmware }, instanceState.putFirmware),
+		stored(190, func(t *tables) *btree.Map[string, *HardwareClaim] { return &t.hardwareClaims }, instanceState.putHardwareClaim),
 		ordered("instances of nodes", func(t *tables) *index[Instance] { return &t.byNode }, nodeOrder()),
 		derived("deleted instances by ID", func(t *tables) *btree.Map[InstanceID, string] { return &t.deletedID }),
 		derived("deleted instances of projects", func(t *tables) *btree.Map[string, InstanceID] { return &t.deletedOf }),

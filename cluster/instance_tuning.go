@@ -109,6 +109,9 @@ func (t *Tuning) read(numbers map[string]bounded, key, value string) *Error {
 		*n.into = v
 		return nil
 	}
+	if name, ok := strings.CutPrefix(key, "hw:"); ok && cellOption(name) {
+		return nil // Spec.CheckHardware checks these together.
+	}
 	rule, known := specRules[key]
 	if !known {
 		rule = noValue

@@ -31,8 +31,8 @@ func TestReadTuning_TakesEveryKeyThatItNames(t *testing.T) {
 // What has no effect here is refused by its name, and the rest is read all the same.
 func TestReadTuning_RefusesWhatHasNoEffect(t *testing.T) {
 	for specs, words := range map[string]string{
-		"hw:numa_nodes=2": "hw:numa_nodes=2 is not supported", "hw:mem_page_size=large": "hw:mem_page_size=large", "hw:cpu_policy=dedicated": "hw:cpu_policy",
-		"pci_passthrough:alias=gpu:1": "pci_passthrough:alias=gpu:1", "quota:cpu_shares=many": "quota:cpu_shares", "quota:cpu_period=1": "from 1000 to 1000000",
+		"hw:sound_model=ich9": "hw:sound_model=ich9 is not supported", "hw:mem_page_size=3MB": "2MB or 1GB", "hw:cpu_policy=mixed": "hw:cpu_policy",
+		"pci_passthrough:alias=gpu": "ALIAS:COUNT", "pci_passthrough:alias=gpu:99999999999": "at most 32 devices", "quota:cpu_shares=many": "quota:cpu_shares", "quota:cpu_period=1": "from 1000 to 1000000",
 		"hw:watchdog_action=explode": "want one of", "quota:disk_total_bytes_sec=1 quota:disk_read_bytes_sec=1": "cannot be combined",
 		"quota:disk_total_iops_sec=1 quota:disk_write_iops_sec=1": "cannot be combined", "quota:vif_inbound_peak=5": "quota:vif_inbound_average",
 		"quota:vif_outbound_burst=5": "quota:vif_outbound_average", "quota:memory_limit=5": "quota:memory_limit",

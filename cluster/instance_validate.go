@@ -28,11 +28,12 @@ func (s instanceState) checkCreate(o *CreateInstances) *Error {
 		}
 		seen[item.ID] = true
 	}
-	n, each := int64(len(o.Items)), o.Spec.Resources()
+	n, each := int64(len(o.Items)), o.Spec.Size()
 	return firstOf(
 		s.checkGroup(o),
 		s.quota().checkComputeQuota(o.Project, n, each),
 		s.quota().checkUserQuota(o.Project, o.User, n, each),
+		s.quota().checkDeviceQuota(o.Project, n, &o.Spec.Flavor, nil),
 	)
 }
 

@@ -84,15 +84,18 @@ func (i *Instance) claims() (c [3]claim) {
 
 // charged is what an instance takes of quotas. Between two flavors that is the larger of both: it may end with either.
 func (i *Instance) charged() Resources {
-	r := i.Resources()
+	r := i.Spec.Size()
 	if i.Op != nil && i.Op.Move != nil {
-		r = r.most(i.Spec.resourcesAs(&i.Op.Move.Was)).most(i.Spec.resourcesAs(&i.Op.Move.Flavor))
+		r = r.most(i.Spec.sizeAs(&i.Op.Move.Was)).most(i.Spec.sizeAs(&i.Op.Move.Flavor))
 	}
 	return r
 }
 
 // account moves what an instance takes from how it was to how it is; nil: not there.
 func (s instanceState) account(old, in *Instance) {
+	s.mayReleaseHardware(old)
+	s.quota().chargeDevices(old, -1)
+	s.quota().chargeDevices(in, 1)
 	var before, after [3]claim
 	if old != nil {
 		before = old.claims()
@@ -145,6 +148,7 @@ func (s instanceState) putTombstone(t *Tombstone) {
 func (s instanceState) dropTombstone(t *Tombstone) {
 	s.t.feed.note(s.t.meta.Index, t.Instance)
 	s.t.tombstones.Delete(nodeKey(t.Node, t.Instance))
+	s.unsettledClaims = append(s.unsettledClaims, nodeKey(t.Node, t.Instance))
 	s.allocate(t.Node, Resources{}.Sub(t.Resources))
 	if in, ok := s.t.instances.Get(t.Instance); ok && in.Mode.Await == t.Node {
 		c := in.Clone()

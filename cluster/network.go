@@ -128,6 +128,9 @@ type Port struct {
 type PortBinding struct {
 	Host    string `json:"host,omitempty"`    // empty while an instance has the port, which is then bound to its node
 	Profile string `json:"profile,omitempty"` // a JSON object, which is only stored
+
+	// Direct makes the port a virtual function of a NIC (SR-IOV). It needs DedicatedHardwareCommands.
+	Direct bool `json:"direct,omitempty"`
 }
 
 // Clone returns a copy that may be changed.

@@ -69,3 +69,22 @@ func checkAddressPairs(p *Port, hostBits bool) *Error {
 	}
 	return nil
 }
+
+// checkDirectPort refuses what a virtual function cannot do, because its traffic bypasses the host.
+func (t *tables) checkDirectPort(old, p *Port) *Error {
+	_, attached := t.instances.Get(InstanceID(old.Device))
+	network, _ := lookup(&t.networks, p.Network)
+	switch {
+	case p.Binding.Direct != old.Binding.Direct && (attached || t.isServicePort(old)):
+		return Errorf(Conflict, "The binding:vnic_type of port %s cannot be changed while the port is in use.", p.ID).WithReason("PortInUse")
+	case !p.Binding.Direct:
+		return nil
+	case !t.allKnow(DedicatedHardwareCommands):
+		return Errorf(Conflict, "A port cannot have the vnic_type direct until all nodes are upgraded.")
+	case network.Type == NetworkVXLAN:
+		return Errorf(Invalid, "A port with the vnic_type direct needs a flat or VLAN network.")
+	case p.PortSecurity || p.Down:
+		return Errorf(Invalid, "A port with the vnic_type direct bypasses its host, so it cannot have port security or be disabled.")
+	}
+	return nil
+}

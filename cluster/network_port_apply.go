@@ -19,7 +19,7 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Port %s can be attached to instance %s only through the compute service", p.ID, p.Device)
 	}
-	if err := s.checkBalancerPort(old, &p); err != nil {
+	if err := firstOf(s.checkBalancerPort(old, &p), s.t.checkDirectPort(old, &p)); err != nil {
 		return nil, err
 	}
 	var err *Error
@@ -124,12 +124,18 @@ func (s networkState) deletePort(o *DeletePort) ([]string, *Error) {
 	if err := firstOf(s.checkNotServicePort(p), s.checkBalancerPort(p, nil)); err != nil {
 		return nil, err
 	}
+	in, bound := s.t.instances.Get(InstanceID(p.Device))
+	if bound {
+		in = in.Clone()
+		in.Ports = slices.DeleteFunc(in.Ports, func(id PortID) bool { return id == o.ID })
+		if err := s.instance().changeDirectPort(in, p); err != nil {
+			return nil, err
+		}
+	}
 	s.dropPort(p)
-	if in, bound := s.t.instances.Get(InstanceID(p.Device)); bound {
-		c := in.Clone()
-		c.Ports = slices.DeleteFunc(c.Ports, func(id PortID) bool { return id == o.ID })
-		c.Generation++
-		s.instance().saveInstance(c)
+	if bound {
+		in.Generation++
+		s.instance().saveInstance(in)
 	}
 	return []string{string(o.ID)}, nil
 }

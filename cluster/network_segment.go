@@ -58,7 +58,7 @@ func (n *Node) Reaches(network *Network) bool {
 // Switches reports whether a guest on this node is attached to the network's own switch through the
 // port, and not directly to a provider bridge.
 func (n *Node) Switches(p *Port, network *Network) bool {
-	return network.Type != NetworkFlat || p.Switched && n.Host.Network.Ready
+	return !p.Binding.Direct && (network.Type != NetworkFlat || p.Switched && n.Host.Network.Ready)
 }
 
 // The VXLAN network identifiers that Apply assigns.

@@ -31,6 +31,7 @@ type Node struct {
 	Witness  bool              `json:"witness,omitempty"` // votes, serves the API, and has no hypervisor; for good
 	Open     []string          `json:"open,omitempty"`    // the provider networks among Bridges that members may make networks on
 	Roll     *NodeRoll         `json:"roll,omitempty"`    // shared between copies: replace it, never write into it
+	Offers   []DeviceOffer     `json:"offers,omitempty"`  // sorted by address
 }
 
 // VoterPreference lets an operator pin whether a node may vote.
@@ -121,6 +122,8 @@ type HostFacts struct {
 
 	Platform HostPlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Network  HostNetwork  `json:"network,omitzero"`  // see NetworkingCommands
+
+	Inventory HostInventory `json:"inventory,omitzero"`
 }
 
 // Traits of nodes whose hypervisor gives its guests' processes more rights than they need, or starts them unasked.
@@ -148,6 +151,7 @@ type ServiceState struct {
 func (n *Node) Clone() *Node {
 	c := *n
 	c.Bridges, c.Open = maps.Clone(n.Bridges), slices.Clone(n.Open)
+	c.Offers = slices.Clone(n.Offers)
 	c.Host.Traits = append([]string(nil), n.Host.Traits...)
 	c.Host.Quarantine = append([]string(nil), n.Host.Quarantine...)
 	c.Host.Network.DeadUplinks = slices.Clone(n.Host.Network.DeadUplinks)

@@ -10,7 +10,18 @@ func (t *tables) isDrained(id NodeID) bool {
 
 // WayOut returns the kind of move with which a drain can take the instance off its node without its
 // user. If there is none now, kind is empty and why has the reason.
-func (i *Instance) WayOut() (kind OperationKind, why string) {
+func (i *Instance) WayOut() (kind OperationKind, why string) { return i.WayOutIf(false) }
+
+// WayOut is Instance.WayOutIf with what the drain of the instance's node allows.
+func (v *View) WayOut(in *Instance) (kind OperationKind, why string) { return tablesOf(v).wayOut(in) }
+
+func (t *tables) wayOut(in *Instance) (kind OperationKind, why string) {
+	n, ok := t.nodes.Get(in.Node)
+	return in.WayOutIf(ok && n.Service.DrainCold)
+}
+
+// WayOutIf is WayOut for a drain that, with cold, may stop a guest that cannot migrate live.
+func (i *Instance) WayOutIf(cold bool) (kind OperationKind, why string) {
 	switch {
 	case i.Wanted == WantDeleted:
 		return "", "it is being deleted"
@@ -20,6 +31,10 @@ func (i *Instance) WayOut() (kind OperationKind, why string) {
 		return "", "it is already being moved"
 	case i.Op != nil, i.Status.Task != TaskNone:
 		return "", "another operation is in progress"
+	case i.Held.Devices && i.Status.VM == VMActive && cold:
+		return OpMigrate, ""
+	case i.Held.Devices && (i.Status.VM == VMActive || i.Status.VM == VMPaused):
+		return "", noLiveMigration + ": stop it, or drain with --cold"
 	}
 	switch i.Status.VM {
 	case VMActive, VMPaused:

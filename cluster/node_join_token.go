@@ -86,5 +86,6 @@ func (w wording) checkNode(n *Node) *Error {
 		checkText("The CPU vendor", n.Host.CPUVendor),
 		n.Host.Platform.check(),
 		n.Host.Network.check(),
+		n.Host.Inventory.check(),
 	)
 }

@@ -98,6 +98,9 @@ type Settings struct {
 
 	CustomSizes CustomSizeSettings `json:"custom_sizes,omitzero"`
 
+	// Rebalance is RebalanceSuggest, RebalanceAuto, or "" for off. It needs RebalanceCommands.
+	Rebalance string `json:"rebalance,omitempty"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }

@@ -126,6 +126,9 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 		if err == nil && o.Settings.APIAddress != present.APIAddress {
 			err = s.t.checkAPIAddress(o.Settings.APIAddress)
 		}
+		if err == nil && o.Settings.Rebalance != present.Rebalance {
+			err = firstOf(s.t.checkRebalancing(), oneOf("Rebalancing", o.Settings.Rebalance, "", RebalanceSuggest, RebalanceAuto))
+		}
 		if err != nil {
 			return nil, err
 		}

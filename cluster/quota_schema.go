@@ -18,6 +18,7 @@ type quotaTables struct {
 	usage         btree.Map[ProjectID, Usage]
 	storage       btree.Map[string, Usage]          // project, type of volumes and snapshots: what the project has of it
 	archivedUsage btree.Map[string, *ArchivedUsage] // day, project; bounded
+	deviceUsage   btree.Map[string, int64]          // project, alias
 }
 
 func (quotaTables) commands() []commandDef {
@@ -36,6 +37,7 @@ func (quotaTables) tables() []tableDef {
 		stored(80, func(t *tables) *btree.Map[string, *ArchivedUsage] { return &t.archivedUsage }, quotaState.putArchivedUsage),
 		derived("usage of users", func(t *tables) *btree.Map[string, Usage] { return &t.userUsage }),
 		derived("usage of volume types", func(t *tables) *btree.Map[string, Usage] { return &t.storage }),
+		derived("usage of devices", func(t *tables) *btree.Map[string, int64] { return &t.deviceUsage }),
 		derived("usage", func(t *tables) *btree.Map[ProjectID, Usage] { return &t.usage }),
 	}
 }

@@ -23,6 +23,9 @@ type state struct {
 	// unsettledServers are instances whose snapshots the present command may affect; see settleServerSnapshots.
 	unsettledServers []InstanceID
 
+	// unsettledClaims are the nodes and instances whose claims may be unnecessary now; see releaseHardware.
+	unsettledClaims []string
+
 	// announced are the events that the present command has caused so far; see announce.
 	announced []*LogEvent
 

@@ -64,6 +64,7 @@ type Op interface {
 //	440-449  Ceph pools
 //	450-459  fencing in Ceph
 //	520-539  snapshots of servers
+//	540-549  host devices and rebalancing
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

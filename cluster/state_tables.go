@@ -88,6 +88,8 @@ type meta struct {
 
 	SharedDir string `json:"shared_dir,omitempty"` // see RecordSharedDir
 	VNI       uint32 `json:"vni,omitempty"`        // the last one that nextVNI returned
+
+	Rebalancing bool `json:"rebalancing,omitempty"` // see View.Rebalancing
 }
 
 const sep = "\x00"

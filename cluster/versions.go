@@ -269,6 +269,12 @@ const (
 	// ReplicaChangeCommands gates keeping a replica in sync through suspends, images and changes of
 	// volumes.
 	ReplicaChangeCommands uint32 = 15
+
+	// DedicatedHardwareCommands gates host devices, NUMA cells, dedicated CPUs and huge pages.
+	DedicatedHardwareCommands uint32 = 15
+
+	// RebalanceCommands gates rebalancing.
+	RebalanceCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

@@ -20,6 +20,7 @@ type Config struct {
 	Console  http.Handler // websockets and their page, under /console
 
 	LoadBalancer http.Handler // Octavia v2, under /load-balancer
+	Placement    http.Handler // Placement, under /placement
 
 	Metrics http.Handler // /metrics
 	Health  http.Handler // /readyz and /healthz: can the cluster be used through this node? nil: always
@@ -49,6 +50,7 @@ func (c Config) mounts() []mount {
 		{"/network", c.Network, service("network", rest.NeutronErrors), "/v2.0"},
 		{"/volume", c.Volume, service("volume", rest.NovaErrors), "/v3"},
 		{"/load-balancer", c.LoadBalancer, service("load-balancer", rest.OctaviaErrors), "/v2"},
+		{"/placement", c.Placement, service("placement", rest.PlacementErrors), ""},
 		{"/cluster", c.Cluster, service("cluster", rest.KeystoneErrors), "/v1"},
 	}
 	served := all[:0]

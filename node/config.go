@@ -116,6 +116,8 @@ type Hypervisor struct {
 	CPUMode         string // "auto" or "", "host-model", "host-passthrough", "custom" or "maximum"
 	CPUModel        string // implies CPUMode "custom"
 	AssumeMirrorFix bool   // QEMU has the fix for lost writes in disk mirrors, whatever its version
+
+	DedicatedCPUs string // the CPUs that only instances with dedicated CPUs get, as cluster.ParseCPUSet reads them
 }
 
 // SimHost is the size of a simulated host.
@@ -127,6 +129,10 @@ type SimHost struct {
 
 	CPU         string // the model of its CPU; "": sim's default
 	QEMUVersion string // e.g. 7.2.0; "": sim's default
+
+	Cells     int   // NUMA cells, among which everything is divided; 0: one
+	GPUs      int   // PCI devices that can be passed through
+	HugePages int64 // of 2 MiB, in each cell
 
 	// Networks has the node build its networks in the kernel, with a veth in place of each guest.
 	Networks bool
@@ -264,6 +270,12 @@ func (h *Hypervisor) validate() error {
 	}
 	if s := h.Sim; h.Driver == "sim" && (s.VCPUs < 1 || s.MemoryMiB < 1 || s.DiskGiB < 1 || s.BootDelay < 0) {
 		return errors.New("--sim-vcpus, --sim-memory-mib and --sim-disk-gib must be above 0, and --sim-boot-delay must not be negative")
+	}
+	if s := h.Sim; s.Cells < 0 || s.Cells > cluster.MaxHostCells || s.GPUs < 0 || s.GPUs > 128 || s.HugePages < 0 || s.HugePages > s.MemoryMiB/2/int64(max(1, s.Cells)) {
+		return errors.New("--sim-cells must be at most 64, --sim-gpus at most 128, and --sim-huge-pages must fit into a cell's memory")
+	}
+	if _, err := cluster.ParseCPUSet(h.DedicatedCPUs); err != nil {
+		return fmt.Errorf("--cpu-dedicated-set: %w", err)
 	}
 	if h.Shutdown <= 0 {
 		return errors.New("--shutdown-timeout must be above 0")

@@ -36,6 +36,7 @@ func openDriver(cfg *Config, dir *dataDir, clusterID, boot string) (virt.Driver,
 			CPU:       virt.CPU{Arch: "x86_64", Count: h.Sim.VCPUs, Sockets: 1, Cores: h.Sim.VCPUs, Threads: 1},
 			MemoryMiB: h.Sim.MemoryMiB, DiskGiB: h.Sim.DiskGiB, DiskFreeGiB: h.Sim.DiskGiB, Bridges: bridges,
 		}
+		host.Inventory = sim.Inventory(&host, max(1, h.Sim.Cells), h.Sim.GPUs, h.Sim.HugePages)
 		if err := h.simPlatform().Describe(&host); err != nil {
 			return nil, err
 		}

@@ -122,6 +122,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 		n.Host.Platform = host.Platform
 	}
 	n.Host.Network = i.networkFacts(view)
+	unpinned := i.addHardware(ctx, view, n, have, host.Inventory)
 	n.Host.Reflinks = i.reflinks && view.AllKnow(cluster.SnapshotCommands)
 	n.Host.Watchdog = hasWatchdog(watchdogs) && !i.unfed()
 	shares, unshared := i.sharedDirFacts(ctx, have)
@@ -133,7 +134,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string
 	n.Bridges, bridgeless = bridges(i.cfg.Bridges, host)
-	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, unreached, wrongClock(i.skew()), badCert, i.imageWarning()), maxTrouble) // the worst first
+	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, unreached, unpinned, wrongClock(i.skew()), badCert, i.imageWarning()), maxTrouble) // the worst first
 	n.Open = orNil(i.cfg.Open)
 	return n
 }

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -27,6 +28,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/lognames"
 	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
+	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/node/lease"
@@ -57,9 +59,10 @@ type node struct {
 	members   *members
 	host      *host
 	apiCert   certCache
-	ready     chan struct{} // closed when every part is there
-	fatal     chan error    // holds one
-	failed    func(error)   // see limitCleanup
+	usage     atomic.Pointer[usage.Reader] // nil until the node serves
+	ready     chan struct{}                // closed when every part is there
+	fatal     chan error                   // holds one
+	failed    func(error)                  // see limitCleanup
 }
 
 // transport is the peer port and the clients that use it.
@@ -332,6 +335,7 @@ func (n *node) lead(ctx context.Context) {
 	lead.New(lead.Config{
 		Cluster: &leaderState{Cluster: raft, answers: n.state.answers}, Chooser: n.state.chooser, Hints: n.members.hints, Lifecycle: n.cfg.Lifecycle,
 		Duties: []lead.Duty{members.attend, n.state.loseSilent, n.newRollDirector().Attend}, Log: n.cfg.Log,
+		Measure: n.measure,
 	}).Run(ctx)
 }
 

@@ -89,6 +89,8 @@ func (n *node) serve() (*servers, error) {
 	reader, loads := usage.NewReader(s.usage, n.members), usage.NewGuestSurvey(s.usage, n.members)
 	s.after.begin(loads.Run)
 	clusterCfg.Usage, clusterCfg.Prober, clusterCfg.Loads = reader, reader, loads
+	n.usage.Store(reader)
+	clusterCfg.Planner = movePlanner{n}
 	n.serveAPI(s, n.apiHandler(tokens, clusterCfg, s), api)
 	streams := newStreams(n.state.raft)
 	peers := &http.Server{Handler: peer.Router(peer.Services{
@@ -170,6 +172,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
 		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens),
+		Placement:    httpapi.PlacementRouter(n.state, tokens),
 	})
 }
 

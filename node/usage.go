@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/usage"
+	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -32,6 +33,21 @@ func (n *node) newUsageRecorder() *usage.Recorder {
 		cfg.Host, cfg.Interval = host, simUsageInterval
 	}
 	return usage.NewRecorder(cfg)
+}
+
+// measure returns the latest usage of all hosts and guests.
+func (n *node) measure(ctx context.Context) lead.Sample {
+	if reader := n.usage.Load(); reader != nil {
+		return reader.Sample(ctx)
+	}
+	return nil
+}
+
+// movePlanner implements clusterapi.MovePlanner.
+type movePlanner struct{ *node }
+
+func (p movePlanner) SuggestMoves(ctx context.Context) []cluster.RebalanceMove {
+	return p.state.chooser.SuggestMoves(p.measure(ctx))
 }
 
 // noGuests is the virt.UsageReporter of a node without a hypervisor.

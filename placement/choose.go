@@ -2,6 +2,7 @@ package placement
 
 import (
 	"math/bits"
+	"reflect"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -149,6 +150,9 @@ func (s *search) reach(from corner, first int32) uint64 {
 	if !from.exists() {
 		return 0
 	}
+	if s.r.hardware != nil && first > mixedClass {
+		return 0 // No cell says for sure that a node has the hardware.
+	}
 	cell, union := from.cell(), uint64(0)
 	for _, n := range s.match.classes {
 		if n >= first {
@@ -217,6 +221,9 @@ func (s *search) admits(slot int32) bool {
 			return false
 		}
 	}
+	if s.r.hardware != nil && !(*h)[slot].hardware.freeFor(s.r).Fits(s.r.hardware) {
+		return false
+	}
 	return len(s.x.classes) < maxClasses || (*h)[slot].class != mixedClass ||
 		removedBy(s.r, subject{facts: (*h)[slot].facts}, onFacts) == 0
 }
@@ -276,7 +283,7 @@ func (x *Index) ChooseMany(rs []Request) []Decision {
 		}
 		f := failure{r.key, r.Host, r.Forced, r.Resources, r.wishes}
 		e, known := failed[f]
-		if !known || len(r.Avoid) > 0 {
+		if !known || len(r.Avoid) > 0 || r.hardware != nil && !reflect.DeepEqual(r.hardware, rs[i-1].hardware) {
 			e = x.Explain(r)
 			failed[f] = e
 		}

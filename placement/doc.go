@@ -41,6 +41,10 @@
 // nodes that are examined. Avoid is one, as are server groups and scheduler hints, which most
 // requests do not have. If those name the only acceptable nodes, only these are examined.
 //
+// Dedicated hardware has a filter of each kind. The kinds of hardware of which a node has any left are
+// facts, so a decision never looks at the many nodes without a device. Whether a guest's cells and
+// devices fit is asked of single nodes; see hardware.go.
+//
 // Concurrency: an Index is not safe for concurrent use. Requests are values, and what they point to
 // is not modified.
 //

@@ -22,6 +22,7 @@ type facts struct {
 	host   cluster.HostFacts // Ready, Trouble and Quarantine are not looked at
 	traits []string          // sorted
 	labels []string          // provider networks that have a bridge, and switchLabel; sorted
+	free   []string          // see cluster.FreeHardware.Labels
 
 	aggregated aggregated
 }
@@ -62,7 +63,7 @@ func (f *facts) key() string {
 	for _, l := range []cluster.NameList{p.CPU.Features, p.ModelFeatures, p.Machines, p.MachineAliases} {
 		writePart(&b, string(l))
 	}
-	for _, list := range [][]string{f.traits, f.labels} {
+	for _, list := range [][]string{f.traits, f.labels, f.free} {
 		writePart(&b, strconv.Itoa(len(list)))
 		for _, s := range list {
 			writePart(&b, s)

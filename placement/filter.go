@@ -28,6 +28,7 @@ const (
 	FilterMachineType  = "machine_type"
 	FilterLive         = "live_migration"
 	FilterCapacity     = "capacity"
+	FilterHardware     = "dedicated_hardware"
 )
 
 // scope is what a filter looks at, and so when it has to run.
@@ -47,7 +48,8 @@ type subject struct {
 	facts *facts
 	free  cluster.Resources
 
-	claims *groupClaims
+	claims   *groupClaims
+	hardware *hostHardware
 }
 
 // filter removes nodes. Its why gives the reason in words that follow the node's name ("short of 2 vCPU"), or "" when the
@@ -75,13 +77,16 @@ var filters = []filter{
 	{FilterDifferent, onNode, whyDifferentHost},
 	{FilterNear, onNode, whyNear},
 	{FilterGroup, onNode, whyGroup},
+	{FilterHardware, onNode, whyHardware}, // It comes first, because its reasons say more.
+	{FilterHardware, onFacts, whyNoneFree},
 	{FilterCapacity, onRoom, whyCapacity},
 }
 
 // applies tells whether a filter is asked for a request at all: a forced host only needs the room, and to keep the policy
 // of a server group, because applying the command looks at nothing else. It must also be able to run the guest at all.
 func (f *filter) applies(r *Request) bool {
-	return !r.Forced || f.scope == onRoom || f.name == FilterHost || f.name == FilterGroup || f.name == FilterLive || f.name == FilterMachineType
+	return !r.Forced || f.scope == onRoom || f.name == FilterHost || f.name == FilterGroup || f.name == FilterLive || f.name == FilterMachineType ||
+		f.name == FilterHardware
 }
 
 func whyHost(r *Request, s subject) string {

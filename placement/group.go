@@ -186,12 +186,14 @@ func (x *Index) claimFor(slot int32, r *Request) {
 	if w := r.wishes; w != nil && w.group != nil && r.Instance != "" {
 		x.groups.join(r.Instance, w.group.of.ID, x.hosts[slot].node.ID)
 	}
+	x.claimHardware(slot, r)
 	x.claim(slot, r.Resources)
 }
 
 // ReleaseRequest gives back what ChooseMany claimed for a request. False: no such node, so its claims are gone with it.
 func (x *Index) ReleaseRequest(id cluster.NodeID, r *Request) bool {
 	x.groups.leave(r.Instance)
+	x.releaseHardware(id, r)
 	return x.Release(id, r.Resources)
 }
 

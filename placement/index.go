@@ -74,13 +74,14 @@ type host struct {
 	class     int32
 	open      bool // takes instances
 	pass      uint64
+	hardware  hostHardware
 }
 
 func (h *host) free() cluster.Resources { return h.limit.Sub(h.allocated).Sub(h.claimed) }
 
 func (x *Index) subject(slot int32) subject {
 	h := &x.hosts[slot]
-	return subject{node: h.node, hint: h.hint, facts: h.facts, free: h.free(), claims: &x.groups}
+	return subject{node: h.node, hint: h.hint, facts: h.facts, free: h.free(), claims: &x.groups, hardware: &h.hardware}
 }
 
 // room is what is free on a node, at most maxSize of each, and its score.
@@ -142,6 +143,7 @@ func (x *Index) Update(v *cluster.View) {
 	}
 	for _, n := range nodes {
 		x.hosts[x.set(n, v.Allocated(n.ID))].pass = x.pass
+		x.SetClaims(n.ID, v.HardwareClaimsOn(n.ID))
 	}
 	for slot := len(x.hosts) - 1; slot >= 0; slot-- { // from the end: a removal moves the last one into the gap
 		if h := &x.hosts[slot]; h.pass != x.pass {
@@ -156,6 +158,7 @@ func (x *Index) Refresh(v *cluster.View, nodes ...cluster.NodeID) {
 	for _, id := range nodes {
 		if n, ok := v.Node(id); ok {
 			x.SetNode(n, v.Allocated(id))
+			x.SetClaims(id, v.HardwareClaimsOn(id))
 		} else {
 			x.RemoveNode(id)
 		}
@@ -236,6 +239,10 @@ func (x *Index) setFacts(slot int32, n *cluster.Node) {
 	}
 	h.node, h.limit = n, n.Capacity.Limit()
 	f := factsOf(n, x.aggregates[n.ID])
+	if h.hardware.node != n {
+		h.hardware.update(n)
+	}
+	f.free = h.hardware.labels
 	key := f.key()
 	if h.class == none || x.classes[h.class].key != key || h.class == mixedClass {
 		x.leaveClass(slot)

@@ -28,6 +28,7 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 		needs = v.VolumeNeedsBeside(in.ID, p)
 	}
 	r := withoutVolumes(v, &moved)
+	r.needHardware(r.hardware, !slices.Contains(exclude, in.Node))
 	if r.GoesOn = goesOn; goesOn && r.wishes != nil && r.wishes.group != nil {
 		r.wishes.group.members.Copies = nil // wherever the others' are, it can go nowhere else
 	}
@@ -86,6 +87,10 @@ func ForReplica(v *cluster.View, in *cluster.Instance) Request {
 	disks := r
 	disks.Resources.VCPUs, disks.Resources.MemoryMiB = 0, 0
 	r.Otherwise = &disks
+	if r.hardware != nil { // A node where it could run once others have left is better than any.
+		capable := disks
+		capable.ifEmpty, capable.Otherwise, r.Otherwise, disks.hardware = true, &disks, &capable, nil
+	}
 	old, gib := v.OldCopies(in)
 	if n, ok := v.Node(old); ok {
 		instead := disks

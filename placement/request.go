@@ -33,6 +33,9 @@ type Request struct {
 	needs  needs
 	key    string  // equal for two requests whose needs are
 	wishes *wishes // nil: none
+
+	hardware *cluster.HardwareNeeds // nil: none
+	ifEmpty  bool                   // a node will do that could provide the hardware without its other instances
 }
 
 // needs is what a request demands of a node's facts.
@@ -48,6 +51,7 @@ type needs struct {
 	version    string       // of the hypervisor, e.g. ">=6.0,<9"; "": any
 	mode       string       // lower case; "": any
 	labels     []string
+	free       []string   // see cluster.FreeHardware.Labels
 	machine    string     // machine type or alias; "": any
 	live       *liveNeeds // nil: the guest does not migrate live
 }
@@ -74,6 +78,9 @@ func NewRequest(spec *cluster.Spec, labels []string, holders []cluster.NodeID) R
 	n.readExtraSpecs(spec.Flavor.ExtraSpecs)
 	n.readImage(spec.Boot.Properties)
 	n.readHardware(spec)
+	if r.hardware = spec.HardwareNeeds(); r.hardware != nil {
+		n.free = r.hardware.Labels()
+	}
 	n.sort()
 	r.key = n.encode()
 	return r
@@ -93,7 +100,7 @@ func ForInstance(v *cluster.View, in *cluster.Instance) Request {
 func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 	var networks []cluster.NetworkID
 	for _, id := range in.Ports {
-		if p, ok := v.Port(id); ok {
+		if p, ok := v.Port(id); ok && !p.Binding.Direct {
 			networks = append(networks, p.Network)
 		}
 	}
@@ -103,6 +110,7 @@ func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 		r = r.demanding(nil, func(n *needs) { n.arch = cluster.ArchArm64 })
 	}
 	r.Instance, r.wishes = in.ID, wishesOf(v, in)
+	r.needHardware(v.MoveNeeds(in, &in.Spec.Flavor), in.Node != "")
 	if in.Refused() {
 		for _, one := range in.Mode.Refusals {
 			r.Avoid = append(r.Avoid, one.Node)
@@ -132,19 +140,25 @@ func ForCreate(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 // forItem is ForCreate without the wishes.
 func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 	var networks []cluster.NetworkID
+	var direct []cluster.PortID
 	for _, p := range c.Items[item].Ports {
 		switch {
 		case p.New != nil:
 			networks = append(networks, p.New.Network)
 		case p.Existing != "":
-			if port, ok := v.Port(p.Existing); ok {
+			if port, ok := v.Port(p.Existing); ok && port.Binding.Direct {
+				direct = append(direct, port.ID)
+			} else if ok {
 				networks = append(networks, port.Network)
 			}
 		}
 	}
-	r := NewRequest(&c.Spec, labelsOf(v, networks), holdersOf(v, c.Spec.Image)).withVolumes(v, v.NewVolumeNeeds(c.Items[item].Volumes))
+	r := NewRequest(&c.Spec, labelsOf(v, networks), holdersOf(v, c.Spec.Image))
 	r.Instance = c.Items[item].ID
-	return r
+	if r.hardware != nil || len(direct) > 0 {
+		r.needHardware(v.HardwareNeeds(&c.Spec, direct), false)
+	}
+	return r.withVolumes(v, v.NewVolumeNeeds(c.Items[item].Volumes))
 }
 
 // Avoiding returns the request with nodes left out. Only the first 32 count.
@@ -183,6 +197,7 @@ func (n *needs) readExtraSpecs(specs map[string]string) {
 		scope, name, scoped := strings.Cut(k, ":")
 		switch {
 		case k == "hide_hypervisor_id", k == "group_policy": // Nova's own keys without a scope
+		case k == "resources:"+cluster.AliasVGPU: // It is among the hardware needs.
 		case !scoped:
 			n.capable = append(n.capable, capability{k, want})
 		case scope == "capabilities":
@@ -266,7 +281,7 @@ func (n *needs) encode() string {
 	for _, s := range []string{n.zone, n.arch, n.hypervisor, n.version, n.mode, n.machine, n.live.encode()} {
 		writePart(&b, s)
 	}
-	for _, list := range [][]string{n.traits, n.forbidden, n.resources, n.labels} {
+	for _, list := range [][]string{n.traits, n.forbidden, n.resources, n.labels, n.free} {
 		writePart(&b, strconv.Itoa(len(list)))
 		for _, s := range list {
 			writePart(&b, s)

@@ -101,6 +101,9 @@ type Host struct {
 	EmulatorNames []string        // machine emulators found, e.g. "x86_64"
 
 	Platform cluster.HostPlatform // zero: the driver is no PlatformReporter
+
+	// Inventory has every CPU among the Cores of its cell, and none among the shared ones.
+	Inventory cluster.HostInventory
 }
 
 // CPU describes the host's processors.

@@ -18,6 +18,8 @@ type Stamp struct {
 
 // Guest is everything that a driver needs to build a domain. The caller has made every choice, and
 // has fetched the images that it names.
+//
+// tidy: its fields are released names, which cannot move into parts.
 type Guest struct {
 	Stamp       Stamp
 	Name        string // display name; free text, may hold anything that a user can type
@@ -39,6 +41,9 @@ type Guest struct {
 	Owner       Owner
 	Platform    Platform
 	Layout      *Layout // nil: the driver chooses the buses and the names of the disks
+
+	Claim   *cluster.HardwareClaim // its NUMA cells, huge pages and devices; nil: none
+	Pinning Pinning
 }
 
 // RootDisk is a qcow2 overlay on a base image that is already on this node.
@@ -132,6 +137,11 @@ type NIC struct {
 	// The device has several queues exactly if the NIC has. If Bridge is set too, a guest that was
 	// started on that bridge stays there, with its filter, until its domain is built again.
 	Tap string
+
+	// Function is the PCI address of a virtual function in Guest.Claim. The guest gets that in place of
+	// an emulated NIC, with the MAC and the VLAN. Such a NIC cannot be attached to a running guest.
+	Function string
+	VLAN     int // 0: untagged
 
 	Model      string // "": as the guest's properties say, or that of its other NICs
 	Queues     int    // pairs of queues of a virtio NIC; 0: one

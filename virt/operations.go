@@ -199,6 +199,9 @@ type Landing struct {
 	// the pool's current monitors and user, and no key.
 	Sources map[DiskID]string `json:"sources,omitempty"`
 
+	// Pinning is where the guest's threads and memory are there.
+	Pinning Pinning `json:"pinning,omitzero"`
+
 	// OnReplica means that the disks there are the guest's replica, so that they must not be copied.
 	OnReplica bool `json:"on_replica,omitempty"`
 

@@ -996,6 +996,97 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List the CPU models that all nodes have
       x-access: administrator
+  /devices:
+    get:
+      operationId: getDevices
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    items:
+                      $ref: '#/components/schemas/HostDevice'
+                    type: array
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the offered devices of all nodes
+      x-access: administrator
+  /devices/offer:
+    post:
+      operationId: postDevicesOffer
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                devices:
+                  $ref: '#/components/schemas/DeviceSelection'
+              required:
+                - devices
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    items:
+                      $ref: '#/components/schemas/HostDevice'
+                    type: array
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Offer devices to servers
+      x-access: administrator
+  /devices/withdraw:
+    post:
+      operationId: postDevicesWithdraw
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                devices:
+                  $ref: '#/components/schemas/DeviceSelection'
+              required:
+                - devices
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    items:
+                      $ref: '#/components/schemas/HostDevice'
+                    type: array
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: End the offer of devices
+      x-access: administrator
   /events:
     get:
       externalDocs:
@@ -1616,6 +1707,32 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Start a drain
       x-access: administrator
+  /nodes/{node}/hardware:
+    get:
+      operationId: getNodesByNodeHardware
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  hardware:
+                    $ref: '#/components/schemas/HostHardware'
+                required:
+                  - hardware
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a node's NUMA cells and devices
+      x-access: administrator
   /nodes/{node}/removal:
     get:
       externalDocs:
@@ -1697,6 +1814,73 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show a host's usage history
+      x-access: administrator
+  /rebalance:
+    get:
+      operationId: getRebalance
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: moves
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  rebalance:
+                    $ref: '#/components/schemas/Rebalancing'
+                required:
+                  - rebalance
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the moves that would even out the load
+      x-access: administrator
+    post:
+      operationId: postRebalance
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  rebalance:
+                    $ref: '#/components/schemas/Rebalancing'
+                required:
+                  - rebalance
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Start a run of rebalancing
+      x-access: administrator
+  /rebalance/stop:
+    post:
+      operationId: postRebalanceStop
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  rebalance:
+                    $ref: '#/components/schemas/Rebalancing'
+                required:
+                  - rebalance
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: End that run
       x-access: administrator
   /recovery:
     get:
@@ -2905,6 +3089,32 @@ components:
         - models
         - warnings
       type: object
+    Cell:
+      properties:
+        dedicated_cpus:
+          type: string
+        free_cpus:
+          type: string
+        huge_pages:
+          items:
+            $ref: '#/components/schemas/HugePages'
+          type: array
+        id:
+          format: int64
+          type: integer
+        memory_mib:
+          format: int64
+          type: integer
+        shared_cpus:
+          type: string
+      required:
+        - id
+        - memory_mib
+        - shared_cpus
+        - dedicated_cpus
+        - free_cpus
+        - huge_pages
+      type: object
     CephNode:
       properties:
         addresses:
@@ -3073,6 +3283,23 @@ components:
       required:
         - at
         - considered
+      type: object
+    DeviceSelection:
+      properties:
+        addresses:
+          items:
+            type: string
+          type: array
+        alias:
+          type: string
+        id:
+          type: string
+        mediated_type:
+          type: string
+        node:
+          type: string
+        physical_network:
+          type: string
       type: object
     Devices:
       properties:
@@ -3328,6 +3555,95 @@ components:
         - type
         - id
         - name
+      type: object
+    HostDevice:
+      properties:
+        address:
+          type: string
+        alias:
+          type: string
+        cell:
+          format: int64
+          nullable: true
+          type: integer
+        companions:
+          items:
+            type: string
+          type: array
+        id:
+          type: string
+        iommu_group:
+          format: int64
+          nullable: true
+          type: integer
+        mediated_type:
+          type: string
+        mediated_types:
+          items:
+            $ref: '#/components/schemas/MediatedType'
+          type: array
+        name:
+          type: string
+        node:
+          type: string
+        parent:
+          type: string
+        physical_network:
+          type: string
+        problem:
+          type: string
+        servers:
+          items:
+            type: string
+          type: array
+        status:
+          type: string
+      required:
+        - node
+        - address
+        - id
+        - name
+        - cell
+        - iommu_group
+        - parent
+        - companions
+        - mediated_types
+        - alias
+        - mediated_type
+        - physical_network
+        - status
+        - problem
+        - servers
+      type: object
+    HostHardware:
+      properties:
+        cells:
+          items:
+            $ref: '#/components/schemas/Cell'
+          type: array
+        devices:
+          items:
+            $ref: '#/components/schemas/HostDevice'
+          type: array
+      required:
+        - cells
+        - devices
+      type: object
+    HugePages:
+      properties:
+        free:
+          format: int64
+          type: integer
+        size_kib:
+          format: int64
+          type: integer
+        total:
+          format: int64
+          type: integer
+      required:
+        - size_kib
+        - total
+        - free
       type: object
     ImportDisk:
       properties:
@@ -3607,6 +3923,17 @@ components:
       required:
         - at
         - confirmed
+      type: object
+    MediatedType:
+      properties:
+        count:
+          format: int64
+          type: integer
+        name:
+          type: string
+      required:
+        - name
+        - count
       type: object
     NewBackup:
       properties:
@@ -3934,6 +4261,10 @@ components:
                 - null
               nullable: true
               type: object
+        dedicated:
+          items:
+            type: string
+          type: array
         instance:
           type: string
         now:
@@ -3993,6 +4324,21 @@ components:
         - ha
         - replica
         - needs_replica
+      type: object
+    Rebalancing:
+      properties:
+        mode:
+          type: string
+        moves:
+          items:
+            $ref: '#/components/schemas/SuggestedMove'
+          type: array
+        running:
+          type: boolean
+      required:
+        - mode
+        - running
+        - moves
       type: object
     RecoveryOther:
       properties:
@@ -4367,6 +4713,8 @@ components:
           type: string
         placement:
           type: string
+        rebalance:
+          type: string
         reserve_nodes:
           format: int64
           type: integer
@@ -4411,6 +4759,31 @@ components:
         - hash
         - broken
         - violations
+      type: object
+    SuggestedMove:
+      properties:
+        copies_disk:
+          type: boolean
+        from:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        name:
+          type: string
+        reason:
+          type: string
+        to:
+          type: string
+      required:
+        - kind
+        - id
+        - name
+        - from
+        - to
+        - copies_disk
+        - reason
       type: object
     Task:
       properties:

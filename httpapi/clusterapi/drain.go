@@ -76,7 +76,7 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 	}
 	for in := range view.InstancesOn(node) {
 		d.Left++
-		kind, why := in.WayOut()
+		kind, why := view.WayOut(in)
 		switch {
 		case in.OnItsWay():
 			d.Moving++

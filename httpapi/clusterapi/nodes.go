@@ -178,17 +178,21 @@ func (s *server) find(r *http.Request) (*cluster.View, *cluster.Node, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	name := chi.URLParam(r, "node")
+	n, err := findNode(view, chi.URLParam(r, "node"))
+	return view, n, err
+}
+
+func findNode(view *cluster.View, name string) (*cluster.Node, error) {
 	if n, ok := view.Node(cluster.NodeID(name)); ok {
-		return view, n, nil
+		return n, nil
 	}
 	if n, ok := view.NodeNamed(name); ok {
-		return view, n, nil
+		return n, nil
 	}
 	if found := withShortID(name, view.Nodes(), func(n *cluster.Node) string { return string(n.ID) }); len(found) == 1 {
-		return view, found[0], nil
+		return found[0], nil
 	}
-	return nil, nil, cluster.Errorf(cluster.NotFound, "Node %s could not be found.", name)
+	return nil, cluster.Errorf(cluster.NotFound, "Node %s could not be found.", name)
 }
 
 func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {

@@ -132,6 +132,13 @@ var operations = []operation{
 	{"DELETE /backup-schedules/{schedule}", member, 204, nil, nil, "Delete a backup schedule", ""},
 	{"POST /backup-schedules/{schedule}/run", member, 202, nil, scheduleBody, "Run a backup schedule at once", ""},
 
+	{"GET /nodes/{node}/hardware", admin, 200, nil, object{"hardware": clusterapi.HostHardware{}}, "Show a node's NUMA cells and devices", ""},
+	{"GET /devices", admin, 200, nil, devicesBody, "List the offered devices of all nodes", ""},
+	{"POST /devices/offer", admin, 200, object{"devices": clusterapi.DeviceSelection{}}, devicesBody, "Offer devices to servers", ""},
+	{"POST /devices/withdraw", admin, 200, object{"devices": clusterapi.DeviceSelection{}}, devicesBody, "End the offer of devices", ""},
+	{"GET /rebalance?moves", admin, 200, nil, rebalanceBody, "Show the moves that would even out the load", ""},
+	{"POST /rebalance", admin, 202, nil, rebalanceBody, "Start a run of rebalancing", ""},
+	{"POST /rebalance/stop", admin, 200, nil, rebalanceBody, "End that run", ""},
 	{"GET /roll", admin, 200, nil, rollBody, "Show the latest upgrade or reboot of all nodes", ""},
 	{"POST /roll", admin, 202, object{"roll": clusterapi.NewRoll{}}, rollBody, "Upgrade or reboot all nodes, one at a time", ""},
 	{"POST /roll/pause", admin, 200, nil, rollBody, "Pause the roll", ""},
@@ -215,3 +222,8 @@ var nullLists = []string{"CephNode.addresses", "RecoveryPlan.others"}
 var allOptional = []string{"DrainRequest", "TokenRequest", "RotateRequest"}
 
 var rollBody = object{"roll": clusterapi.Roll{}}
+
+var (
+	devicesBody   = object{"devices": []clusterapi.HostDevice{}}
+	rebalanceBody = object{"rebalance": clusterapi.Rebalancing{}}
+)

@@ -222,7 +222,16 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.handler, e.local = r, clusterapi.LocalRouter(config)
 	node := e.Node
 	node.Host.Platform = cluster.HostPlatform{Accelerator: "kvm", Models: "Nehalem"}
+	node.Host.Inventory = cluster.HostInventory{
+		Cells:   []cluster.HostCell{{Shared: cluster.CPUSet{0}, Pages: []cluster.PagePool{{SizeKiB: 2048, Count: 8}}}},
+		Devices: []cluster.HostDevice{{Address: "0000:41:00.0", ID: "10de:2236", Cell: -1, Group: 3}},
+	}
 	e.Must(&cluster.UpdateNode{Node: node})
+	e.do("POST /devices/offer", `{"devices":{"id":"10DE:2236","alias":"gpu"}}`)
+	for _, request := range []string{"GET /devices", "GET /nodes/" + node.Name + "/hardware", "GET /rebalance", "POST /rebalance", "POST /rebalance/stop"} {
+		e.do(request, "")
+	}
+	e.do("POST /devices/withdraw", `{"devices":{"alias":"gpu"}}`)
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 
 	e.exchangeBackups()

@@ -1,7 +1,9 @@
 package clusterapi
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -16,6 +18,8 @@ type Placement struct {
 	Chosen   *Decision          `json:"chosen"` // null: not decided yet
 	Now      Decision           `json:"now"`
 	Waiting  string             `json:"waiting,omitempty"` // why its node may not start it yet
+
+	Dedicated []string `json:"dedicated,omitempty"` // a sentence for each NUMA cell and device that it has on its node
 }
 
 // Decision is an explanation whose time is in the form of RFC 3339, as all times of this API are.
@@ -40,9 +44,40 @@ func (s *server) placement(r *http.Request) (any, error) {
 	if err := view.CephWait(id, in.Node); err != nil && in.Node != "" {
 		out.Waiting = err.Error()
 	}
+	out.Dedicated = describeClaim(view.HardwareClaim(in, in.Node))
 	if in.Placement != nil {
 		chosen := decision(*in.Placement)
 		out.Chosen = &chosen
 	}
 	return out, nil
+}
+
+func describeClaim(c *cluster.HardwareClaim) (lines []string) {
+	if c == nil {
+		return nil
+	}
+	for _, cell := range c.Cells {
+		cpus, pages := "the shared CPUs", ""
+		if len(cell.Pins) > 0 {
+			cpus = "the dedicated CPUs " + cluster.CPUSetOf(cell.Pins).String()
+		}
+		if c.PageKiB > 0 {
+			pages = fmt.Sprintf(" in pages of %d KiB", c.PageKiB)
+		}
+		lines = append(lines, fmt.Sprintf("The vCPUs %s run on %s of NUMA cell %d, with %d MiB%s.", cell.VCPUs, cpus, cell.Host, cell.MemoryMiB, pages))
+	}
+	if len(c.Emulator) > 0 {
+		lines = append(lines, fmt.Sprintf("The emulator runs on the dedicated CPU %s.", c.Emulator))
+	}
+	for _, d := range c.Devices {
+		what := "The device " + d.Alias
+		switch {
+		case d.Port != "":
+			what = "The port " + string(d.Port)
+		case d.Type != "":
+			what += " (" + d.Type + ")"
+		}
+		lines = append(lines, fmt.Sprintf("%s is at %s.", what, strings.Join(d.Addresses(), " and ")))
+	}
+	return lines
 }

@@ -128,7 +128,7 @@ func (s *server) rollOptions(r *http.Request, view *cluster.View) (o cluster.Rol
 			return o, cluster.Errorf(cluster.Conflict, "The cluster would lose its quorum while the node %s reboots.", n.Name)
 		}
 		for in := range view.InstancesOn(n.ID) {
-			if kind, why := in.WayOut(); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {
+			if kind, why := in.WayOutIf(o.Cold); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {
 				return o, cluster.Errorf(cluster.Conflict, "The server %s cannot leave the node %s: %s.", in.Spec.Name, n.Name, why)
 			}
 		}

@@ -46,6 +46,8 @@ type Config struct {
 	Loads  LoadReader    // nil: the list of instances has no usage
 	Prober Prober        // nil: an incident begins when gossip reports a node as down
 	Guests GuestExecutor // nil: commands cannot be run in guests
+
+	Planner MovePlanner // nil: no moves are suggested
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -200,6 +202,8 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/ceph-pools/{pool}/space", handle(s.cephPoolSpace))
 		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
 		s.rollRoutes(r)
+		s.rebalanceRoutes(r)
+		s.deviceRoutes(r)
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))

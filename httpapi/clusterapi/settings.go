@@ -22,6 +22,7 @@ type Settings struct {
 	Reserve  *int   `json:"reserve_nodes,omitempty"` // for whose loss room is kept
 
 	Placement string `json:"placement,omitempty"` // Spread or Pack
+	Rebalance string `json:"rebalance,omitempty"` // off, suggest or auto
 
 	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
 
@@ -65,7 +66,7 @@ func (s *server) showSettings(r *http.Request) (any, error) {
 func renderSettings(s cluster.Settings) Settings {
 	out := Settings{
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
-		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress,
+		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress, Rebalance: rebalanceMode(s),
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	diskLimit := s.CustomSizes.DiskLimitGiB()
@@ -109,6 +110,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil {
 			next.CustomSizes, err = body.Settings.changeCustomSizes(v)
+		}
+		if err == nil {
+			next.Rebalance, err = body.Settings.changeRebalance(v)
 		}
 		changed = next
 		return &cluster.PutSettings{Settings: next}, err

@@ -162,11 +162,11 @@ func TestFlavors_WhatHasNoEffectIsRefusedInUse(t *testing.T) {
 	tune := func(specs object) {
 		l.do("admin", "", "POST", "/flavors/"+micro+"/os-extra_specs", object{"extra_specs": specs}).want(200)
 	}
-	tune(object{"quota:cpu_shares": "512", "hw:numa_nodes": "2"})
-	const refusal = "Flavor m1.micro cannot be used: The extra spec hw:numa_nodes=2 is not supported."
+	tune(object{"quota:cpu_shares": "512", "hw:sound_model": "ich9"})
+	const refusal = "Flavor m1.micro cannot be used: The extra spec hw:sound_model=ich9 is not supported."
 	l.do("demo", "2.79", "POST", "/servers", l.request("x", object{"flavorRef": micro})).fails(400, refusal)
 	l.act("demo", "", id, object{"resize": object{"flavorRef": micro}}).fails(400, refusal)
-	l.do("admin", "", "DELETE", "/flavors/"+micro+"/os-extra_specs/hw:numa_nodes", nil).want(200)
+	l.do("admin", "", "DELETE", "/flavors/"+micro+"/os-extra_specs/hw:sound_model", nil).want(200)
 	l.do("demo", "2.79", "POST", "/servers", l.request("x", object{"flavorRef": micro})).want(202)
 }
 

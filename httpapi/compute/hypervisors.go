@@ -236,6 +236,9 @@ func (c *call) capacity(n *cluster.Node) capacity {
 	}
 	k.used.MemoryMiB += n.Capacity.ReservedMemoryMiB
 	k.used.DiskGiB += n.Capacity.ReservedDiskGiB
+	for _, claim := range c.View.HardwareClaimsOn(n.ID) {
+		k.used.VCPUs += int64(len(claim.CPUs()))
+	}
 	counts, _ := c.View.CountInstancesOn(n.ID)
 	k.vms, k.tasks = int64(counts.All), int64(counts.WithTask)
 	return k

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"math"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
@@ -33,6 +35,24 @@ var quotas = []quota{
 	{name: cluster.QuotaSecurityGroups, until: 35},
 	{name: cluster.QuotaServerGroupMembers},
 	{name: cluster.QuotaServerGroups},
+}
+
+// quotasOf adds a member for each device alias that is offered or has a limit. Users have no limits
+// of their own on devices.
+func quotasOf(v *cluster.View, user cluster.UserID, limits map[cluster.QuotaName]int64) []quota {
+	if user != "" {
+		return quotas
+	}
+	all := slices.Clip(quotas)
+	for _, alias := range v.DeviceAliases() {
+		all = append(all, quota{name: cluster.QuotaDevicePrefix + cluster.QuotaName(alias)})
+	}
+	for name := range limits {
+		if q := (quota{name: name}); strings.HasPrefix(string(name), string(cluster.QuotaDevicePrefix)) && !slices.Contains(all, q) {
+			all = append(all, q)
+		}
+	}
+	return all
 }
 
 // quotaOwner is whose quota a request is about: a project's, or a user's in it.
@@ -69,6 +89,9 @@ func (o quotaOwner) used(v *cluster.View, name cluster.QuotaName) int64 {
 		}
 		return all
 	}
+	if alias, ok := strings.CutPrefix(string(name), string(cluster.QuotaDevicePrefix)); ok {
+		return v.DeviceUsage(o.project, alias)
+	}
 	return 0
 }
 
@@ -89,7 +112,7 @@ func (o quotaOwner) set(v *cluster.View) cluster.Quota {
 // quotaOwner is the project that the path names, and the user that the query names. Whoever is no administrator sees only
 // its own project, and of its users only itself.
 func (c *call) quotaOwner(rule string) (quotaOwner, error) {
-	o := quotaOwner{cluster.ProjectID(c.Param("project")), cluster.UserID(c.R.URL.Query().Get("user_id"))}
+	o := quotaOwner{cluster.ProjectID(c.Param("project")), c.quotaUser()}
 	if o.project != c.Caller.ProjectID() || o.user != "" && o.user != c.Caller.User.ID {
 		if err := c.allow(rule, admin); err != nil {
 			return o, err
@@ -101,6 +124,8 @@ func (c *call) quotaOwner(rule string) (quotaOwner, error) {
 	return o, nil
 }
 
+func (c *call) quotaUser() cluster.UserID { return cluster.UserID(c.R.URL.Query().Get("user_id")) }
+
 // sendQuotas replies with a quota set; of writes the value of a member.
 func (c *call) sendQuotas(name, id string, of func(*writer, cluster.QuotaName)) error {
 	var j writer
@@ -108,8 +133,8 @@ func (c *call) sendQuotas(name, id string, of func(*writer, cluster.QuotaName)) 
 	if id != "" {
 		j.field("id", id)
 	}
-	for i := range quotas {
-		if q := &quotas[i]; c.served(0, q.until) {
+	for _, q := range quotasOf(c.View, c.quotaUser(), nil) {
+		if c.served(0, q.until) {
 			j.key(string(q.name))
 			of(&j, q.name)
 		}
@@ -150,7 +175,7 @@ func (c *call) quotaSchema(name string) *schema.Schema {
 	if name == "quota_set" {
 		known["force"] = schema.Boolean()
 	}
-	for _, q := range quotas {
+	for _, q := range quotasOf(c.View, c.quotaUser(), nil) {
 		if c.served(0, q.until) {
 			known[string(q.name)] = schema.Int(-1, math.MaxInt32)
 		}
@@ -189,8 +214,8 @@ func (c *call) updateQuotas() error {
 // user's above the project's.
 func (o quotaOwner) newLimits(v *cluster.View, limits map[cluster.QuotaName]int64, asked map[string]flexAny) error {
 	force := asked["force"].truth()
-	for i := range quotas {
-		name := quotas[i].name
+	for _, q := range quotasOf(v, o.user, nil) {
+		name := q.name
 		want, ok := asked[string(name)]
 		if !ok {
 			continue
@@ -224,8 +249,8 @@ func (c *call) deleteQuotas() error {
 		if q.Revision == 0 {
 			return nil, nil
 		}
-		for i := range quotas { // the limits of other services are in the same record, and stay
-			delete(q.Limits, quotas[i].name)
+		for _, own := range quotasOf(v, "", q.Limits) { // the limits of other services are in the same record, and stay
+			delete(q.Limits, own.name)
 		}
 		return &cluster.PutQuota{Quota: q}, nil
 	})
@@ -250,7 +275,10 @@ func classLimit(v *cluster.View, class string, name cluster.QuotaName) int64 {
 			return n
 		}
 	}
-	return cluster.DefaultQuota[name]
+	if n, ok := cluster.DefaultQuota[name]; ok {
+		return n
+	}
+	return cluster.Unlimited
 }
 
 func (c *call) showQuotaClass() error { return c.sendQuotaClass(c.Param("class")) }
@@ -273,9 +301,9 @@ func (c *call) updateQuotaClass() error {
 			q.Revision = old.Revision
 			maps.Copy(q.Limits, old.Limits)
 		}
-		for i := range quotas {
-			if want, ok := body.Set[string(quotas[i].name)]; ok {
-				q.Limits[quotas[i].name] = want.number()
+		for _, own := range quotasOf(v, "", nil) {
+			if want, ok := body.Set[string(own.name)]; ok {
+				q.Limits[own.name] = want.number()
 			}
 		}
 		return &cluster.PutQuotaClass{Class: q}, nil

@@ -56,6 +56,9 @@ func (c *call) refuseBadHardware(spec *cluster.Spec, host *cluster.Node) error {
 	if err := spec.CheckHardware(); err != nil {
 		return err
 	}
+	if err := c.refuseUnknownHardware(spec); err != nil {
+		return err
+	}
 	for _, need := range spec.HostNeeds() {
 		switch {
 		case host != nil && host.Host.Type != "" && !need.MetBy(host):

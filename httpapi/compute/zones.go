@@ -119,8 +119,8 @@ func (c *call) showHost() error {
 	var sum cluster.Resources
 	projects := map[cluster.ProjectID]cluster.Resources{}
 	for in := range c.View.InstancesOn(n.ID) {
-		sum = sum.Add(in.Resources())
-		projects[in.Project] = projects[in.Project].Add(in.Resources())
+		sum = sum.Add(in.Spec.Size())
+		projects[in.Project] = projects[in.Project].Add(in.Spec.Size())
 	}
 	var j writer
 	j.open('{').key("host").open('[')

@@ -33,20 +33,23 @@ func DefaultCatalog() []Service {
 		{Type: "volumev3", Name: "cinderv3", Path: "/volume/v3", PerProject: true},
 		{Type: "block-storage", Name: "cinder", Path: "/volume/v3", PerProject: true},
 		{Type: loadBalancerType, Name: "octavia", Path: "/load-balancer"},
+		{Type: placementType, Name: "placement", Path: "/placement"},
 	}
 }
 
-const loadBalancerType = "load-balancer"
+const loadBalancerType, placementType = "load-balancer", "placement"
 
-// builtIn returns the built-in services. An administrator may have registered a load balancer
-// service before there was a built-in one, and clients would take the first, so that one replaces it.
+// builtIn returns the built-in services. An administrator may have registered a load balancer or
+// placement service before there was a built-in one, and clients would take the first, so that one
+// replaces it.
 func (s *server) builtIn(view *cluster.View) []Service {
+	all := s.catalog
 	for registered := range view.Services() {
-		if registered.Type == loadBalancerType && !registered.Disabled {
-			return slices.DeleteFunc(slices.Clone(s.catalog), func(svc Service) bool { return svc.Type == loadBalancerType })
+		if (registered.Type == loadBalancerType || registered.Type == placementType) && !registered.Disabled {
+			all = slices.DeleteFunc(slices.Clone(all), func(svc Service) bool { return svc.Type == registered.Type })
 		}
 	}
-	return s.catalog
+	return all
 }
 
 // interfaces are the ways to reach a service; here they are all the same.

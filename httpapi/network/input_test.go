@@ -104,7 +104,7 @@ func TestPort_BadInput(t *testing.T) {
 	a := newAPI(t)
 	n := a.network("demo", `"name":"lan"`)
 	for _, x := range []struct{ kind, attributes string }{
-		{"HTTPBadRequest", `"extra_dhcp_opts":[{}]`}, {"InvalidInput", `"binding:vnic_type":"direct"`}, {"HTTPBadRequest", `"security_groups":"x"`},
+		{"HTTPBadRequest", `"extra_dhcp_opts":[{}]`}, {"InvalidInput", `"binding:vnic_type":"macvtap"`}, {"HTTPBadRequest", `"security_groups":"x"`},
 		{"HTTPBadRequest", `"device_id":7`}, {"HTTPBadRequest", `"port_security_enabled":"maybe"`}, {"HTTPBadRequest", `"zzz":7`},
 		{"HTTPBadRequest", `"device_owner":"` + strings.Repeat("x", 256) + `"`}, {"HTTPBadRequest", `"tags":"x"`},
 	} {

@@ -19,6 +19,16 @@ type vifDetails struct {
 	PortFilter *bool `json:"port_filter,omitempty"`
 }
 
+// The values of binding:vnic_type.
+const vnicNormal, vnicDirect = "normal", "direct"
+
+func vnicType(p *cluster.Port) string {
+	if p.Binding.Direct {
+		return vnicDirect
+	}
+	return vnicNormal
+}
+
 var noProfile = json.RawMessage("{}")
 
 // bindingOf shows where a port is bound: on the host of its server, or where an administrator has
@@ -39,6 +49,9 @@ func bindingOf(v *cluster.View, p *cluster.Port, host string) *bindingBody {
 		return b
 	}
 	b.Type, b.Details = "bridge", vifDetails{PortFilter: &p.PortSecurity}
+	if p.Binding.Direct {
+		b.Type = "hw_veb"
+	}
 	return b
 }
 
@@ -50,7 +63,7 @@ func hasNetwork(v *cluster.View, host string, id cluster.NetworkID) bool {
 
 // applyBinding reads the binding attributes of a request into a port.
 func applyBinding(v *cluster.View, a attributes, p *cluster.Port) error {
-	before, vnic := p.Binding, "normal"
+	before, vnic := p.Binding, vnicType(p)
 	var profile map[string]json.RawMessage
 	for _, err := range []error{
 		a.text("binding:host_id", &p.Binding.Host, maxName), read(a, "binding:profile", &profile),
@@ -60,8 +73,14 @@ func applyBinding(v *cluster.View, a attributes, p *cluster.Port) error {
 			return err
 		}
 	}
-	if vnic != "normal" && !a.null("binding:vnic_type") {
+	if vnic != vnicNormal && vnic != vnicDirect && !a.null("binding:vnic_type") {
 		return invalid("binding:vnic_type '%s' is not supported", vnic)
+	}
+	if p.Binding.Direct = vnic == vnicDirect; p.Binding.Direct && !before.Direct {
+		if err := requireCommands(v, cluster.DedicatedHardwareCommands, "binding:vnic_type direct"); err != nil {
+			return err
+		}
+		p.PortSecurity = false // Nothing can filter it. A request for port security is refused.
 	}
 	if a.has("binding:profile") {
 		p.Binding.Profile = ""

@@ -72,7 +72,7 @@ func (r *portRenderer) item(p *cluster.Port) item {
 	b := &portBody{
 		ID: p.ID, Name: p.Name, NetworkID: p.Network, TenantID: p.Project, MAC: p.MAC, AdminStateUp: !p.Down, Status: "DOWN",
 		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: dhcpOptionBodies(p),
-		SecurityGroups: r.securityGroups(p), Description: p.Description, VNICType: "normal", PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
+		SecurityGroups: r.securityGroups(p), Description: p.Description, VNICType: vnicType(p), PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
 		portDNSBody: portDNS(r.view, p),
 	}

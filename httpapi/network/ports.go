@@ -105,13 +105,19 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 	if err := a.adminOnly(c, rule, "binding:host_id", "binding:profile"); err != nil {
 		return err
 	}
-	if n, ok := v.Network(p.Network); !ok || !c.Sees(n.Project) {
+	n, known := v.Network(p.Network)
+	own, wasDirect := known && c.Sees(n.Project), p.Binding.Direct
+	if !own {
 		if err := onForeignNetwork(a, c, rule); err != nil {
 			return err
 		}
 	}
 	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p)); err != nil {
 		return err
+	}
+	// A direct port is unfiltered. On a flat network its guest could also choose any VLAN.
+	if p.Binding.Direct && !wasDirect && !c.Admin() && (!own || n.Type == cluster.NetworkFlat) {
+		return deniedAttribute(rule, "binding:vnic_type")
 	}
 	before := *p
 	up, mac := !p.Down, p.MAC

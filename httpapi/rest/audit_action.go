@@ -62,6 +62,10 @@ var pathRewrites = [][2]string{
 	{"roll/resume", "clusters/resume_roll"},
 	{"roll/cancel", "clusters/cancel_roll"},
 	{"roll", "clusters/roll"},
+	{"rebalance/stop", "clusters/stop_rebalance"},
+	{"rebalance", "clusters/rebalance"},
+	{"devices/offer", "clusters/offer_devices"},
+	{"devices/withdraw", "clusters/withdraw_devices"},
 	{"recovery", "clusters/recover"},
 	{"backup", "clusters/backup"},
 	{"keys/{keys}/rotate", "clusters/rotate_keys/{keys}"},
@@ -206,7 +210,7 @@ var singularNouns = []string{
 // names one item of the part.
 func partVerb(method, noun string, item bool) string {
 	first, _, _ := strings.Cut(noun, "_")
-	isVerb := slices.Contains([]string{"add", "remove", "delete", "rotate", "onboard"}, first)
+	isVerb := slices.Contains([]string{"add", "remove", "delete", "rotate", "onboard", "offer", "withdraw"}, first)
 	switch {
 	case isVerb, !strings.HasSuffix(noun, "s") && !slices.Contains(singularNouns, noun):
 		return noun

@@ -9,7 +9,7 @@
 //	rest.Reply(w, http.StatusOK, render(view, res))
 //
 // Every error is sent by the Fail method of the service's error format (NovaErrors, KeystoneErrors,
-// GlanceErrors, NeutronErrors or OctaviaErrors). The table in status.go maps its code to an HTTP
+// GlanceErrors, NeutronErrors and so on). The table in status.go maps its code to an HTTP
 // status. An error without a code is an internal error: it is logged with the request ID, and the
 // client sees only that ID.
 //

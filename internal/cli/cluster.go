@@ -18,7 +18,7 @@ import (
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster", Long: "Manage the cluster.\n\n" + clusterAccessHelp}
 	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newRotateGossipCommand(), newRotateCACommand(),
-		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand(), newRollCommand())
+		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand(), newRollCommand(), newRebalanceCommand())
 	return cmd
 }
 
@@ -42,12 +42,12 @@ func neutronDefaults(value, backup string) (bool, error) {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement, networks, apiAddress, vniRange string
+	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance string
 	var restarts, reserve, tunnelPort int
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
-		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange}
+		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -95,6 +95,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&kill, "lease-kill", "", "maximum time that a node takes to stop its HA-protected servers")
 	cmd.Flags().StringVar(&dead, "lease-dead", "", "time without a lease renewal after which a node is declared dead")
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
+	cmd.Flags().StringVar(&rebalance, "rebalance", "", rebalanceUsage)
 	cmd.Flags().StringVar(&networks, "network-defaults", "", networkDefaultsUsage)
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
 	cmd.Flags().IntVar(&tunnelPort, "tunnel-port", 0, tunnelPortUsage)
@@ -117,6 +118,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 		fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
 	}
 	fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
+	if s.Rebalance != "" {
+		fmt.Fprintf(w, "rebalance\t%s\t%s\n", s.Rebalance, rebalanceUsage)
+	}
 	if s.NetworkDefaults != "" {
 		fmt.Fprintf(w, "network-defaults\t%s\t%s\n", s.NetworkDefaults, networkDefaultsUsage)
 	}

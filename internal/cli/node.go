@@ -18,7 +18,8 @@ func newNodeCommand() *cobra.Command {
 	}
 	cmd.AddCommand(
 		markLocalOnly(newInitCommand()), markLocalOnly(newJoinCommand()), markLocalOnly(newRunCommand()), newLeaveCommand(), newTokenCommand(),
-		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newConfirmDeadCommand(), newWatchdogCommand(), newRelayCommand(), newNodeCheckCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
+		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newNodeDevicesCommand(), newNodeCellsCommand(),
+		newConfirmDeadCommand(), newWatchdogCommand(), newRelayCommand(), newNodeCheckCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
 	)
 	return cmd
 }

@@ -127,7 +127,7 @@ func unlessNone(values []string) []string {
 
 func newPortCreateCommand(f *cloudFlags) *cobra.Command {
 	var q portFlags
-	var network string
+	var network, vnicType string
 	cmd := f.command("create NAME --network NETWORK", "Create a port", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		found, err := networkResource.find(cmd.Context(), c, network)
 		if err != nil {
@@ -138,11 +138,15 @@ func newPortCreateCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		a["name"], a["network_id"] = args[0], found.ID
+		if vnicType != "" {
+			a["binding:vnic_type"] = vnicType
+		}
 		return portResource.create(cmd.Context(), c, a)
 	})
 	cmd.Example = `  kilonova port create web-lan --network lan --ip 10.0.0.50
   kilonova port attach web-lan web-1`
 	cmd.Flags().StringVar(&network, "network", "", "network, by name or ID")
+	cmd.Flags().StringVar(&vnicType, "vnic-type", "", "normal, or direct for a virtual function of a NIC (SR-IOV), which no security group filters (default normal)")
 	q.add(f, cmd)
 	required(cmd, "network")
 	f.completeFlags(cmd, map[string]string{"network": "NETWORK"})

@@ -5,10 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // quotaService is a service that has quotas.
@@ -109,7 +114,13 @@ func (c *cloud) showQuotas(ctx context.Context, project string) error {
 		if err := s.client(c).call(ctx, http.MethodGet, s.path+project+s.detail, nil, s.key, &set); err != nil {
 			return doing("show the "+s.name+" quotas", err)
 		}
-		for _, limit := range s.limits {
+		limits := slices.Clone(s.limits)
+		for _, key := range slices.Sorted(maps.Keys(set)) {
+			if alias, ok := strings.CutPrefix(key, string(cluster.QuotaDevicePrefix)); ok {
+				limits = append(limits, quotaLimit{flag: "device " + alias, key: key})
+			}
+		}
+		for _, limit := range limits {
 			row := quotaUse{name: limit.flag}
 			if err := json.Unmarshal(set[limit.key], &row); err != nil {
 				return fmt.Errorf("read the quota %s: %w", limit.key, err)
@@ -122,6 +133,7 @@ func (c *cloud) showQuotas(ctx context.Context, project string) error {
 
 func newQuotaSetCommand(f *cloudFlags) *cobra.Command {
 	values := map[string]*int{}
+	var devices map[string]int
 	cmd := f.command("set PROJECT", "Change the quotas of a project (administrators only)", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		changes := map[string]attributes{}
 		for _, s := range quotaServices {
@@ -137,6 +149,12 @@ func newQuotaSetCommand(f *cloudFlags) *cobra.Command {
 				}
 				changes[s.name][limit.key] = *values[limit.flag]
 			}
+		}
+		for alias, n := range devices {
+			if changes["compute"] == nil {
+				changes["compute"] = attributes{}
+			}
+			changes["compute"][string(cluster.QuotaDevicePrefix)+alias] = n
 		}
 		if len(changes) == 0 {
 			return nothingToChange(cmd)
@@ -156,6 +174,7 @@ func newQuotaSetCommand(f *cloudFlags) *cobra.Command {
 	})
 	cmd.Long = `Changes the quotas that are given as flags, and shows all of them. The value -1 means no limit.`
 	cmd.Example = `  kilonova quota set shop --instances 50 --cores 200 --ram 409600 --gigabytes -1`
+	cmd.Flags().StringToIntVar(&devices, "device", nil, "limit on the devices with an alias, e.g. gpu=2; may be given more than once")
 	for _, s := range quotaServices {
 		for _, limit := range s.limits {
 			values[limit.flag] = cmd.Flags().Int(limit.flag, 0, "limit on "+limit.counts+" (default: unchanged)")

@@ -30,6 +30,7 @@ var filterTexts = map[string]string{
 	"machine_type":                   "without the server's machine type",
 	"live_migration":                 "incompatible for a live migration",
 	"capacity":                       "not enough free vCPUs, memory or disk",
+	"dedicated_hardware":             "without the NUMA cells, dedicated CPUs, huge pages or devices",
 }
 
 // weigherTexts say what each weigher of package placement scores.
@@ -83,6 +84,9 @@ func (c *cloud) nodeLeft(ctx context.Context, server string, d *clusterapi.Decis
 
 func printPlacement(to io.Writer, name, host, left string, p *clusterapi.Placement) {
 	printLine(to, "Server %s is on %s.", name, cmp.Or(host, "no node"))
+	for _, line := range p.Dedicated {
+		printLine(to, "  %s", line)
+	}
 	if p.Waiting != "" {
 		printLine(to, "It cannot start there yet, because %s.", p.Waiting)
 	}

@@ -73,6 +73,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringVar(&h.VirtType, "virt-type", h.VirtType, "virtualization type: auto, kvm or qemu; auto uses KVM if a test shows that it works")
 	f.StringVar(&h.CPUMode, "cpu-mode", h.CPUMode, "CPU of guests: auto, host-model, host-passthrough, custom or maximum; auto is custom with --cpu-model, else host-model with KVM and maximum without")
 	f.StringVar(&h.CPUModel, "cpu-model", "", "named CPU model of guests, e.g. Haswell-noTSX; \"kilonova cluster cpu-model\" prints the best one that all hosts have")
+	f.StringVar(&h.DedicatedCPUs, "cpu-dedicated-set", "", "CPUs that only servers with hw:cpu_policy=dedicated get, e.g. 4-15,20-31; other servers share the rest")
 	f.BoolVar(&h.AssumeMirrorFix, "assume-qemu-mirror-fix", false, "copy the disks of running guests although this QEMU version is known to lose writes; only for builds with the fix backported")
 	f.StringVar(&h.LibvirtSocket, "libvirt-socket", h.LibvirtSocket, "UNIX socket of the local libvirtd")
 	f.StringVar(&h.HooksDir, "hooks-dir", h.HooksDir, "folder with the programs upgrade and reboot, which a roll runs on this host")
@@ -84,6 +85,9 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&h.Sim.BootDelay, "sim-boot-delay", h.Sim.BootDelay, "boot time of a simulated guest")
 	f.StringVar(&h.Sim.CPU, "sim-cpu", "", "CPU of a simulated host: Nehalem, Westmere, SandyBridge, Haswell, Skylake-Server, Opteron_G3, EPYC or EPYC-Rome (default Haswell)")
 	f.StringVar(&h.Sim.QEMUVersion, "sim-qemu-version", "", "QEMU version of a simulated host, which also decides its machine types (default 9.0.0)")
+	f.IntVar(&h.Sim.Cells, "sim-cells", 1, "number of NUMA cells of a simulated host")
+	f.IntVar(&h.Sim.GPUs, "sim-gpus", 0, "number of GPUs of a simulated host")
+	f.Int64Var(&h.Sim.HugePages, "sim-huge-pages", 0, "number of huge pages of 2 MiB in each cell of a simulated host")
 	f.BoolVar(&h.Sim.Networks, "sim-networks", false, "build networks and routers in this host's kernel although guests are simulated, with a veth for each port; needs root")
 	live := &s.cfg.Live
 	f.BoolVar(&live.AutoConverge, "live-migration-auto-converge", live.AutoConverge, "throttle a guest that changes its memory faster than a live migration copies it (KVM only)")

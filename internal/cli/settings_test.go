@@ -114,7 +114,7 @@ log-level:
 		cfg.Hypervisor.Driver != "sim" || cfg.Hypervisor.Shutdown != 5*time.Minute || cfg.Capacity.CPU != 1.5 || cfg.Capacity.ReservedMemoryMiB != 9 {
 		t.Errorf("config %+v", cfg)
 	}
-	if want := (node.SimHost{VCPUs: 8, MemoryMiB: 1024, DiskGiB: 7, BootDelay: 3 * time.Second}); cfg.Hypervisor.Sim != want {
+	if want := (node.SimHost{VCPUs: 8, MemoryMiB: 1024, DiskGiB: 7, BootDelay: 3 * time.Second, Cells: 1}); cfg.Hypervisor.Sim != want {
 		t.Errorf("simulated host %+v", cfg.Hypervisor.Sim)
 	}
 	if want := map[string]string{"lan": "br0", "wan": "br1"}; !reflect.DeepEqual(cfg.Bridges, want) {

@@ -23,6 +23,9 @@ var decoders = map[string]string{
 	"internal/backup/repository.ref.UnmarshalText": "FuzzDecodeRecords",
 	"internal/backup/repository.sealer.unseal":     "FuzzUnsealObject",
 
+	"cluster.ParseCPUSet": "FuzzParseCPUSet", "cluster.parsePageSize": "FuzzHardwareNeeds", "cluster.parseDeviceList": "FuzzHardwareNeeds",
+	"httpapi/internal/placementapi.call.parseResources": "strconv.ParseInt alone, for administrators",
+
 	"internal/vmimport.parseOVF":     "FuzzDescriptors",
 	"internal/vmimport.parseProxmox": "FuzzDescriptors",
 	"internal/vmimport.parseLibvirt": "FuzzDescriptors",

@@ -198,6 +198,7 @@ func (c *Chooser) bring(view *cluster.View, id cluster.NodeID) {
 		delete(c.allocated, id)
 		c.index.RemoveNode(id)
 	}
+	c.index.SetClaims(id, view.HardwareClaimsOn(id))
 }
 
 // ExpireHints makes the next choice read the hints again, however recently they were read.

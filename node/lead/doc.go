@@ -6,7 +6,8 @@
 // what nobody else would: moves to a lost node, moves that nobody confirms, deletions on a silent
 // node, and expired soft deletions. It transfers a silent node's work on shared volumes to another
 // node, chooses the nodes of replicas and load balancers, restarts HA-protected instances of dead
-// nodes, and moves routers whose gateway node is unsuitable, draining or cut off from its uplink.
+// nodes, and moves routers whose gateway node is unsuitable, draining or cut off from its uplink. If
+// an operator asks for it, it also rebalances the cluster by the measured load.
 //
 // Every decision is only a proposal. The state checks capacity, step and generation again, so a
 // deposed leader that has not noticed causes no damage. Refused proposals are retried with

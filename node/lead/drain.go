@@ -121,7 +121,7 @@ func (l *Leader) send(ctx context.Context, view *cluster.View, in *cluster.Insta
 
 // nextMove returns the kind of move that is due for an instance, or "", and counts it as begun.
 func (l *Leader) nextMove(view *cluster.View, in *cluster.Instance) cluster.OperationKind {
-	kind, _ := in.WayOut()
+	kind, _ := view.WayOut(in)
 	n, ok := view.Node(in.Node)
 	if kind == "" || !ok || !n.Emptied() && !in.KeepsHostUp() {
 		return ""

@@ -3,6 +3,7 @@ package lead
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -48,6 +49,9 @@ type Config struct {
 	Lifecycle Lifecycle
 	Duties    []Duty // are attended to before all others in each pass
 	Log       *slog.Logger
+
+	// Measure returns the latest usage of the hosts and their guests. Without it, nothing is rebalanced.
+	Measure func(context.Context) Sample
 }
 
 // Leader is what the leader does on its own account, for as long as its term lasts. Make it with New, then call Run.
@@ -81,6 +85,11 @@ func New(c Config) *Leader { return &Leader{Config: c} }
 // Run is one term. It returns when ctx ends, and all that it began has ended.
 func (l *Leader) Run(ctx context.Context) {
 	l.Log.Info("started leader duties")
+	var background sync.WaitGroup
+	defer background.Wait()
+	if l.Measure != nil {
+		background.Go(func() { (&rebalancer{Config: &l.Config}).run(ctx) })
+	}
 	for {
 		view, changed := l.Cluster.Latest()
 		l.Chooser.hint()

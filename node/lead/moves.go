@@ -181,7 +181,7 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 	if e := &decisions[0].Explanation; decisions[0].Node == "" && in.Drained() && requests[0].Resources.MemoryMiB > in.Resources().MemoryMiB && len(e.Reasons) > 0 {
 		e.Reasons[0] = "For its whole affinity group: " + e.Reasons[0]
 	}
-	if in.Op.Kind == cluster.OpResize && !requests[0].Resources.Fits(in.Spec.Resources()) {
+	if in.Op.Kind == cluster.OpResize && (!requests[0].Resources.Fits(in.Spec.Resources()) || requests[0].NeedsHardware()) {
 		c.withinReserve(view, requests, decisions, in.HA()) // what only changes its place may use the reserve
 	}
 	return &cluster.PlaceMove{ID: in.ID, Operation: in.Op.ID, Node: decisions[0].Node, Explanation: decisions[0].Explanation},

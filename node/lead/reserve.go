@@ -313,7 +313,7 @@ func (c *Chooser) withinReserve(view *cluster.View, requests []placement.Request
 	}
 	for i := len(decisions) - 1; i >= 0; i-- {
 		d := &decisions[i]
-		if d.Node == "" || r.enough() && !r.crowded(d.Node) {
+		if d.Node == "" || r.enough() && !r.crowded(d.Node) && c.sparesHardware(view, requests[:i+1], decisions[:i+1], asks) {
 			continue
 		}
 		c.index.ReleaseRequest(d.Node, &requests[i])
@@ -328,6 +328,7 @@ func (c *Chooser) Reserve() (nodes int, kept bool) {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reserve.follow(c.refresh())
-	return c.reserve.nodes, c.reserve.kept()
+	view := c.refresh()
+	c.reserve.follow(view)
+	return c.reserve.nodes, c.reserve.kept() && c.withoutHardware(c.hardwareLosses(view)) == 0
 }

@@ -36,9 +36,14 @@ func keepRoom(t testing.TB, s *cluster.State, nodes int) {
 // boots creates an instance through the chooser as the leader does, and gives where it went and what was said.
 func boots(t testing.TB, s *cluster.State, c *Chooser, id string, vcpus int64, ha bool) (cluster.NodeID, string) {
 	t.Helper()
+	return bootsAs(t, s, c, id, cluster.Flavor{ID: "1", Name: "f", VCPUs: vcpus, MemoryMiB: 64}, ha)
+}
+
+func bootsAs(t testing.TB, s *cluster.State, c *Chooser, id string, flavor cluster.Flavor, ha bool) (cluster.NodeID, string) {
+	t.Helper()
 	boot := cluster.Volume{ID: cluster.VolumeID("v-" + id), Project: "p", User: "u", Name: "boot", SizeGiB: 1, Type: "shared"}
 	op := &cluster.CreateInstances{Request: "r", Project: "p", User: "u",
-		Spec: cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: vcpus, MemoryMiB: 64}, Boot: cluster.BootSource{Volume: true}},
+		Spec: cluster.Spec{Flavor: flavor, Boot: cluster.BootSource{Volume: true}},
 		Items: []cluster.NewInstance{{ID: cluster.InstanceID(id), Name: "x", Hostname: "x",
 			Volumes: []cluster.NewVolume{{New: &boot, Attachment: cluster.Attachment{ID: cluster.AttachmentID("a-" + id), Boot: true}}}}}}
 	if ha {

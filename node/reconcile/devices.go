@@ -173,7 +173,9 @@ func (j *job) cards(ctx context.Context, g virt.Guest, had map[string]struct{}) 
 	driver, id := j.loop.Driver, g.Stamp.Instance
 	for _, n := range g.NICs {
 		_, there := had[n.MAC]
-		delete(had, n.MAC)
+		if delete(had, n.MAC); n.Function != "" {
+			continue // It changes only while the guest is off.
+		}
 		var err error
 		if !there && n.Tap != "" {
 			err = j.awaitNetwork(ctx)

@@ -42,6 +42,8 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 	if !ok {
 		return g, cluster.Errorf(cluster.NotFound, "node %s is not a member of the cluster", self)
 	}
+	g.Claim = view.HardwareClaim(in, self)
+	g.Pinning = virt.PinningOf(g.Claim, node)
 	var cards []configdrive.NIC
 	var err error
 	if g.NICs, cards, err = networkCards(in, view, node); err != nil {
@@ -145,6 +147,11 @@ func networkCards(in *cluster.Instance, view *cluster.View, node *cluster.Node) 
 		}
 		nic.In, nic.Out = tuning.In, tuning.Out
 		shapeNIC(&nic, &in.Spec)
+		if port, _ := view.Port(id); port.Binding.Direct {
+			if nic, err = directNIC(port, in, view, node); err != nil {
+				return nil, nil, err
+			}
+		}
 		cards, told = append(cards, nic), append(told, card)
 	}
 	return cards, told, nil

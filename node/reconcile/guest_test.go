@@ -56,7 +56,7 @@ func TestGuest_IsTunedAsItsFlavorSays(t *testing.T) {
 	c.create(one, here)
 	in := c.instance(one).Clone()
 	in.Ports = []cluster.PortID{"port"}
-	in.Spec.Flavor.ExtraSpecs = map[string]string{"quota:vif_inbound_average": "100", "quota:cpu_shares": "512", "hw:numa_nodes": "2"}
+	in.Spec.Flavor.ExtraSpecs = map[string]string{"quota:vif_inbound_average": "100", "quota:cpu_shares": "512", "hw:sound_model": "ich9"}
 	view, _ := c.Latest()
 	g, err := Guest(in, view, here, named{})
 	if err != nil {

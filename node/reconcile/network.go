@@ -36,7 +36,7 @@ func UsesSwitch(in *cluster.Instance, view *cluster.View, on cluster.NodeID) boo
 // because its guest may have started on the bridge before the node had a switch.
 func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *cluster.View, node *cluster.Node) error {
 	bridge, ok := node.Bridges[network.Physical]
-	if !ok && network.Type != cluster.NetworkVXLAN {
+	if !ok && network.Type != cluster.NetworkVXLAN && !port.Binding.Direct {
 		return cluster.Errorf(cluster.NoRoom,
 			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", node.Name, network.Physical, network.Physical)
 	}
@@ -49,6 +49,17 @@ func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *
 	return nil
 }
 
+// directNIC describes a port that is a virtual function of one of the host's NICs.
+func directNIC(port *cluster.Port, in *cluster.Instance, view *cluster.View, node *cluster.Node) (virt.NIC, error) {
+	network, _ := view.Network(port.Network)
+	if claim := view.HardwareClaim(in, node.ID); claim != nil {
+		if i := slices.IndexFunc(claim.Devices, func(d cluster.ClaimedDevice) bool { return d.Port == port.ID }); i >= 0 {
+			return virt.NIC{Port: port.ID, MAC: port.MAC, Spoofing: true, Function: claim.Devices[i].Address, VLAN: int(network.Segment)}, nil
+		}
+	}
+	return virt.NIC{}, cluster.Errorf(cluster.NoRoom, "port %s has no virtual function on node %s", port.ID, node.Name)
+}
+
 // switchReported returns an error while this node has a switch that its record does not show yet. A
 // domain that was built now would be on the provider bridge, and the switch would expect it on a tap.
 func (j *job) switchReported() error {
@@ -57,7 +68,7 @@ func (j *job) switchReported() error {
 		return nil
 	}
 	for _, id := range j.in.Ports {
-		if port, ok := j.view.Port(id); ok && port.Switched {
+		if port, ok := j.view.Port(id); ok && port.Switched && !port.Binding.Direct {
 			return cluster.Errorf(cluster.Unavailable, "node %s has not reported its networking yet", node.Name)
 		}
 	}
@@ -78,7 +89,7 @@ func (j *job) awaitNetwork(ctx context.Context) error {
 // addressMethod returns the configdrive.Address.Method of a port's address, given those before it.
 func addressMethod(port *cluster.Port, ip cluster.FixedIP, network *cluster.Network, view *cluster.View, before []configdrive.Address) string {
 	subnet, ok := view.Subnet(ip.Subnet)
-	if !ok || !subnet.DHCP {
+	if !ok || !subnet.DHCP || port.Binding.Direct {
 		return ""
 	}
 	ipv6 := strings.Contains(subnet.CIDR, ":")

@@ -143,9 +143,11 @@ func (l *Loop) failed(o outcome, m *memory) {
 		return
 	}
 	m.attempts, m.refusals = 0, 0
+	why := fmt.Sprintf("Build of instance %s aborted: the hypervisor could not %s it.", o.id, o.failed)
+	if lost := new(virt.HardwareError); errors.As(o.err, &lost) {
+		why = "The server cannot start, because " + lost.Reason + ". Stop and start it to claim other hardware."
+	}
 	l.outbox.put(cluster.InstanceReport{
-		ID: o.id, Generation: o.in.Generation, Epoch: o.in.Epoch, Power: cluster.PowerNoState,
-		Error:  fmt.Sprintf("Build of instance %s aborted: the hypervisor could not %s it.", o.id, o.failed),
-		Detail: o.err.Error(),
+		ID: o.id, Generation: o.in.Generation, Epoch: o.in.Epoch, Power: cluster.PowerNoState, Error: why, Detail: o.err.Error(),
 	})
 }

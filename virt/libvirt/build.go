@@ -70,7 +70,10 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err != nil {
 		return err
 	}
-	p.uefi, p.baseBytes = firmware.image, subclusterBase(g.Root)
+	p.uefi, p.baseBytes, p.addresses = firmware.image, subclusterBase(g.Root), d.addressSpaceFor(g)
+	if err := d.removeMediated(g.Stamp.Instance); err != nil { // The start creates those of the new claim.
+		return err
+	}
 	definition, err := domainXML(g, p, at) // before anything is made: a guest that has no definition leaves no files
 	if err != nil {
 		return err

@@ -137,7 +137,7 @@ func checkNIC(n virt.NIC) error {
 	if n.Tap != "" && !bridgePattern.MatchString(n.Tap) {
 		return fmt.Errorf("tap device %q is not a valid interface name", n.Tap)
 	}
-	if (n.Tap == "" || n.Bridge != "") && !bridgePattern.MatchString(n.Bridge) {
+	if (bridged(n) || n.Bridge != "") && !bridgePattern.MatchString(n.Bridge) {
 		return fmt.Errorf("bridge %q is not a valid interface name", n.Bridge)
 	}
 	if n.MTU != 0 && (n.MTU < minMTU || n.MTU > maxMTU) {

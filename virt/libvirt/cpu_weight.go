@@ -23,10 +23,12 @@ func cpuWeight(vcpus int, cgroupV1 bool) uint64 {
 	return uint64(min(100*vcpus, 10000))
 }
 
-// applyCPUWeight gives a running guest its weight, if it is to have one and the host supports that.
+// applyCPUWeight gives a running guest its weight, if it is to have one and the host supports that. It
+// also moves the guest off CPUs that were dedicated after its domain was defined.
 func (d *Driver) applyCPUWeight(ctx context.Context, dom rpc.Domain) {
 	live, err := d.readDomain(ctx, dom, 0)
 	if err == nil {
+		d.confineStarted(ctx, dom, live)
 		err = d.setCPUWeight(ctx, dom, live)
 	}
 	switch {

@@ -80,7 +80,7 @@ func controllers(g virt.Guest, h hardware, p platform) []libvirtxml.DomainContro
 		if g.Layout != nil { // placeDisks adds the ports and bridges that its disks need.
 			disks = 0
 		}
-		for range disks + len(g.NICs) + others + inputPorts(g.Hardware) + sparePorts {
+		for range disks + len(g.NICs) + others + inputPorts(g.Hardware) + hostDevicePorts(g.Claim) + sparePorts {
 			l = append(l, libvirtxml.DomainController{Type: "pci", Model: "pcie-root-port"})
 		}
 	}
@@ -111,6 +111,9 @@ func card(n virt.NIC, h hardware, p platform) (libvirtxml.DomainInterface, error
 	device, err := portDevice(n.Port)
 	if err != nil {
 		return libvirtxml.DomainInterface{}, err
+	}
+	if n.Function != "" {
+		return virtualFunction(n)
 	}
 	i := libvirtxml.DomainInterface{
 		MAC:    &libvirtxml.DomainInterfaceMAC{Address: n.MAC},

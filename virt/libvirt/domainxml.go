@@ -22,6 +22,7 @@ type platform struct {
 	uefi       uefiImage                // the guest's firmware; zero: libvirt chooses
 	filtered   bool                     // network cards get their filters
 	baseBytes  int64                    // see subclusterBase
+	addresses  addressSpace             // of a guest with PCI devices
 
 	confinement string // what keeps guests' QEMUs from the rest of the host: apparmor, selinux or none
 }
@@ -79,6 +80,9 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 	addHardware(&dom, g.Hardware, p)
 	addHotAdd(&dom, g, p)
 	addGenerationID(&dom, g.Platform.GenerationID, p)
+	if err := addDedicated(&dom, g, p); err != nil {
+		return "", err
+	}
 	text, err := dom.Marshal()
 	if err != nil {
 		return "", fmt.Errorf("render domain: %w", err)

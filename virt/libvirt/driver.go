@@ -15,6 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
+	"github.com/kilonova/kilonova/virt/libvirt/internal/sysfs"
 )
 
 // ErrForeign says that a domain exists under the instance's ID but does not carry this cluster's stamp. The
@@ -87,13 +88,18 @@ type Driver struct {
 	backups       backupState
 	pauses        briefPauses
 	clocks        guestClocks
-	chroot        string // prefix of the paths of sockets that libvirtd names; for tests
-
-	followsAll bool // for tests: emulated guests migrate as KVM's do
+	hardware      hostHardware
 
 	events chan virt.Event
 	background
 	domainLocks
+	testSettings
+}
+
+// testSettings are set only by tests.
+type testSettings struct {
+	chroot     string // prefix of the paths of sockets that libvirtd names
+	followsAll bool   // emulated guests migrate as KVM's do
 }
 
 // domainLocks order the changes of one domain.
@@ -139,6 +145,7 @@ func New(cfg Config) (*Driver, error) {
 		clocks:    make(guestClocks, eventBuffer),
 	}
 	d.lifetime, d.cancel = ctx, cancel
+	d.hardware.Host = sysfs.Host{Root: "/"}
 	d.agentCalls = make(chan struct{}, maxAgentCalls)
 	d.wg.Go(func() { d.watch(ctx) })
 	d.wg.Go(func() { d.housekeep(ctx) })

@@ -99,7 +99,7 @@ func packed(t *testing.T, content []byte) []byte {
 // A node's own files are newer than the committed state while the epoch lasts, and older afterwards.
 func TestPlanFirmware_TakesTheNewerState(t *testing.T) {
 	dir := t.TempDir()
-	d := &Driver{cfg: Config{DataDir: dir}, store: store{root: dir}, chroot: t.TempDir()}
+	d := &Driver{cfg: Config{DataDir: dir}, store: store{root: dir}, testSettings: testSettings{chroot: t.TempDir()}}
 	if err := os.Mkdir(filepath.Join(dir, string(testID)), 0o700); err != nil {
 		t.Fatal(err)
 	}

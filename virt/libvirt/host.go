@@ -65,6 +65,7 @@ func (d *Driver) host(ctx context.Context) (virt.Host, error) {
 		if h.Platform, h.Traits, err = d.describePlatform(ctx, p); err != nil {
 			return virt.Host{}, err
 		}
+		h.Inventory = d.hardware.Inventory()
 		guestsSettings := revivingSettings("/")
 		if h.Revives = guestsSettings != ""; h.Revives {
 			d.caps.revived.Do(func() {

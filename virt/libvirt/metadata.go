@@ -22,6 +22,7 @@ type metadata struct {
 	Project   *metadataWho  `xml:"kilonova:project"`
 	User      *metadataWho  `xml:"kilonova:user"`
 	Weighted  bool          `xml:"kilonova:weighted,omitempty"` // see hasDefaultWeight
+	Pinned    string        `xml:"kilonova:pinned,omitempty"`   // see pinnedThreads
 }
 
 type metadataStamp struct {
@@ -46,6 +47,7 @@ func encodeMetadata(g virt.Guest) (string, error) {
 		},
 		Name: g.Name, Flavor: g.Owner.FlavorName,
 		Weighted: g.Hardware.Defaults.CPUWeight && g.Tuning.CPU.Shares == 0,
+		Pinned:   pinnedThreads(g.Claim),
 	}
 	if o := g.Owner; o.ProjectID != "" {
 		m.Project = &metadataWho{ID: o.ProjectID, Name: o.ProjectName}
@@ -88,7 +90,8 @@ func restamp(element string, s virt.Stamp) (string, error) {
 		Project *metadataWho  `xml:"project"`
 		User    *metadataWho  `xml:"user"`
 
-		Weighted bool `xml:"weighted,omitempty"`
+		Weighted bool   `xml:"weighted,omitempty"`
+		Pinned   string `xml:"pinned,omitempty"`
 	}
 	if err := xml.Unmarshal([]byte(element), &m); err != nil {
 		return "", fmt.Errorf("read metadata: %w", err)

@@ -80,7 +80,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 		return virt.Landing{}, err
 	}
 	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Bridges: map[string]string{}, Filters: map[string]string{}, Console: at.console(),
-		Kernel: g.Kernel.Path, Ramdisk: g.Kernel.Ramdisk}
+		Kernel: g.Kernel.Path, Ramdisk: g.Kernel.Ramdisk, Pinning: g.Pinning}
 	if h.uefi && p.uefiVars {
 		l.NVRAM = at.nvram()
 	}
@@ -192,6 +192,10 @@ func landingXML(text string, l virt.Landing) (string, error) {
 			dom.OS.NVRam.NVRam = l.NVRAM
 		}
 	}
+	if dom.CPU != nil && dom.CPU.Numa != nil && dom.NUMATune != nil && len(dom.CPU.Numa.Cell) != len(l.Pinning.Cells) {
+		return "", errors.New("the destination has not claimed the guest's NUMA cells")
+	}
+	setPinning(&dom, l.Pinning)
 	if err := landDevices(dom.Devices, l); err != nil {
 		return "", err
 	}

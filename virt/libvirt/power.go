@@ -44,6 +44,9 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if err := d.ownSharedDisks(ctx, dom); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
+	if err := d.prepareHardware(ctx, dom); err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
 	restores, err := d.restores(ctx, dom)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
@@ -182,7 +185,7 @@ func (d *Driver) unless(ctx context.Context, err error, dom rpc.Domain, active b
 func (d *Driver) Remove(ctx context.Context, id cluster.InstanceID) error {
 	dom, stamp, err := d.findStamped(ctx, id)
 	if errors.Is(err, virt.ErrNotFound) {
-		return nil
+		return d.removeMediated(id)
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", id, err)
@@ -195,6 +198,9 @@ func (d *Driver) Remove(ctx context.Context, id cluster.InstanceID) error {
 	d.forgetSecrets(ctx, dom)
 	err = d.destroy(ctx, dom)
 	d.views.forget(id)
+	if err == nil { // While the definition exists, a failure is retried.
+		err = d.removeMediated(id)
+	}
 	if err == nil {
 		err = d.undefine(ctx, dom)
 	}

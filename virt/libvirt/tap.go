@@ -22,7 +22,7 @@ const tapInterface = "ethernet"
 var errDisconnectedNIC = errors.New("the guest's NIC is not connected to the tap device of its port")
 
 // bridged reports whether libvirt attaches a NIC to a bridge and filters it.
-func bridged(n virt.NIC) bool { return n.Tap == "" }
+func bridged(n virt.NIC) bool { return n.Tap == "" && n.Function == "" }
 
 // useTap puts an interface on an existing tap device, which libvirt only opens. The interface gets
 // no bandwidth limits, because libvirt would replace the device's queueing disciplines for them.

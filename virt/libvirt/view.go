@@ -26,6 +26,7 @@ type domainView struct {
 		Ours []struct {
 			Stamp metadataStamp `xml:"stamp"`
 		} `xml:"https://github.com/kilonova/kilonova/domain/1 instance"`
+		Claim claimRecord
 	} `xml:"metadata"`
 	Disks       []diskView `xml:"devices>disk"`
 	NICs        []nicView  `xml:"devices>interface"`

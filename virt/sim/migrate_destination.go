@@ -51,7 +51,7 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 		if err != nil {
 			return virt.Landing{}, fmt.Errorf("receive %s: %w", id, err)
 		}
-		r.Format, r.Arriving = recordFormat, &g.Stamp
+		r.Format, r.Arriving, r.Machine.Dedicated = recordFormat, &g.Stamp, dedicated(g.Claim)
 		l := d.landing(g, r.Storage)
 		r.Storage.Volumes = nil
 		return l, d.put(id, r)
@@ -336,7 +336,9 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 			return struct{}{}, errors.New("the guest was not received completely")
 		}
 		now := d.cfg.Now()
+		here := r.Machine.Dedicated
 		r.Arriving, r.Defined, r.Stamp, r.Domain, r.Machine = nil, true, l.Stamp, from.Domain, from.Machine
+		r.Machine.Dedicated = here
 		r.NICs, r.Platform = slices.Clone(from.NICs), from.Platform
 		for i := range r.NICs {
 			n := &r.NICs[i]

@@ -48,6 +48,9 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 		if b := d.missingBridge(r.NICs); b != "" {
 			return false, fmt.Errorf("this host has no bridge %q", b)
 		}
+		if err := d.checkDevices(r); err != nil {
+			return false, err
+		}
 		if r.Saved {
 			r.Power, r.Reason, r.Saved = virt.PowerRunning, "restored", false
 			r.goOn(now)

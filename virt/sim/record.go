@@ -68,6 +68,8 @@ type machine struct {
 	MemoryMiB int64  `json:"memory_mib"`
 	Agent     bool   `json:"agent,omitempty"`    // the guest runs an agent
 	SizeGiB   int64  `json:"size_gib,omitempty"` // format 0: of the root disk
+
+	Dedicated []string `json:"dedicated,omitempty"` // see Driver.Dedicated
 }
 
 // mirroring is where a disk of a guest is mirrored to.
@@ -146,6 +148,7 @@ func (r *record) define(g virt.Guest) error {
 	r.Defined, r.Stamp = true, g.Stamp
 	r.Domain = string(g.Stamp.Instance)
 	r.Machine = machine{Name: g.Name, VCPUs: g.VCPUs, MemoryMiB: g.MemoryMiB, Agent: g.Properties[agentProperty] == "yes"}
+	r.Machine.Dedicated = dedicated(g.Claim)
 	r.Platform.Defined = definedPlatform{Platform: g.Platform, Requested: cluster.ExplicitMachineType(g.Properties)}
 	old := r.NICs
 	r.NICs = nil

@@ -138,7 +138,7 @@ func drained(view *cluster.View, n *cluster.Node) (empty bool, obstacle string) 
 			continue
 		}
 		empty = false
-		kind, why := in.WayOut()
+		kind, why := view.WayOut(in)
 		if kind != "" {
 			if why = view.CameBack(in.ID); view.MayDrainCold(in) {
 				why = ""

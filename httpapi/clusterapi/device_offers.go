@@ -1,0 +1,132 @@
+package clusterapi
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// DeviceSelection is the body of a request to offer or withdraw devices, below the key "devices".
+type DeviceSelection struct {
+	Node      string   `json:"node,omitempty"`      // a name or an ID; needed with addresses
+	Addresses []string `json:"addresses,omitempty"` // as lspci prints them, or usb-PORT
+	ID        string   `json:"id,omitempty"`        // all devices with this vendor and product, such as 10de:2236
+
+	// An offer needs an alias or a physical network. A withdrawal may select by either.
+	Alias           string `json:"alias,omitempty"`
+	PhysicalNetwork string `json:"physical_network,omitempty"`
+	MediatedType    string `json:"mediated_type,omitempty"`
+}
+
+func (s *server) deviceRoutes(r chi.Router) {
+	r.Get("/nodes/{node}/hardware", handle(s.nodeHardware))
+	r.Get("/devices", handle(s.listOffers))
+	r.Post("/devices/offer", handle(s.changeOffers(true)))
+	r.Post("/devices/withdraw", handle(s.changeOffers(false)))
+}
+
+// changeOffers replies with the devices that it has offered or withdrawn.
+func (s *server) changeOffers(offer bool) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		body, err := rest.DecodeStrict[struct {
+			Devices DeviceSelection `json:"devices"`
+		}](r)
+		if err != nil {
+			return nil, err
+		}
+		req := &body.Devices
+		var chosen []cluster.NodeDevice
+		_, err = rest.Update(r, s.Backend, func(v *cluster.View) (_ cluster.Op, err error) {
+			if !v.AllKnow(cluster.DedicatedHardwareCommands) {
+				return nil, cluster.Errorf(cluster.Conflict, "Devices cannot be offered until all nodes are upgraded.")
+			}
+			if chosen, err = req.choose(v, offer); !offer {
+				return &cluster.WithdrawDevices{Devices: chosen}, err
+			}
+			return &cluster.OfferDevices{Devices: chosen, Alias: req.Alias, Type: req.MediatedType, Physical: req.PhysicalNetwork}, err
+		})
+		if err != nil {
+			return nil, err
+		}
+		view, changed := s.Backend.Local(), []HostDevice{}
+		for n := range view.Nodes() {
+			if slices.ContainsFunc(chosen, func(d cluster.NodeDevice) bool { return d.Node == n.ID }) {
+				changed = append(changed, slices.DeleteFunc(hostDevices(view, n), func(d HostDevice) bool {
+					return !slices.Contains(chosen, cluster.NodeDevice{Node: n.ID, Address: d.Address})
+				})...)
+			}
+		}
+		return map[string]any{"devices": changed}, nil
+	}
+}
+
+var (
+	shortPCIAddress = regexp.MustCompile(`^[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)
+	deviceIDSyntax  = regexp.MustCompile(`^[0-9a-f]{4}:[0-9a-f]{4}$`)
+)
+
+// choose returns the selected devices.
+func (req *DeviceSelection) choose(v *cluster.View, offer bool) (chosen []cluster.NodeDevice, _ error) {
+	nodes := slices.Collect(v.Nodes())
+	if req.Node != "" {
+		n, err := findNode(v, req.Node)
+		if err != nil {
+			return nil, err
+		}
+		nodes = []*cluster.Node{n}
+	}
+	id := strings.ToLower(strings.Trim(req.ID, " []"))
+	switch {
+	case len(req.Addresses) > 0 && (req.Node == "" || id != ""):
+		return nil, cluster.Errorf(cluster.Invalid, "Addresses need a node, and cannot be combined with an ID.")
+	case id != "" && !deviceIDSyntax.MatchString(id):
+		return nil, cluster.Errorf(cluster.Invalid, "The ID %.40q is not a vendor and a product such as 10de:2236.", req.ID)
+	case len(req.Addresses) == 0 && id == "" && (offer || req.Alias+req.PhysicalNetwork == ""):
+		return nil, cluster.Errorf(cluster.Invalid, "Select the devices by a node and their addresses, or by their ID.")
+	}
+	for _, address := range req.Addresses {
+		if address = strings.ToLower(strings.TrimSpace(address)); shortPCIAddress.MatchString(address) {
+			address = "0000:" + address
+		}
+		if d := (cluster.NodeDevice{Node: nodes[0].ID, Address: address}); !slices.Contains(chosen, d) {
+			chosen = append(chosen, d)
+		}
+	}
+	if len(chosen) > 0 {
+		return chosen, nil
+	}
+	for _, n := range nodes {
+		chosen = append(chosen, req.matches(n, id, offer)...)
+	}
+	if len(chosen) == 0 && offer {
+		return nil, cluster.Errorf(cluster.NotFound, "No device with the ID %s can be offered. `kilonova node devices NODE` says why.", id)
+	} else if len(chosen) == 0 {
+		return nil, cluster.Errorf(cluster.NotFound, "No such device is offered.")
+	}
+	return chosen, nil
+}
+
+// matches selects a node's devices without addresses. An offer by ID skips those that cannot be used,
+// such as the one of two equal disks that the host boots from, and those that have another offer.
+func (req *DeviceSelection) matches(n *cluster.Node, id string, offer bool) (chosen []cluster.NodeDevice) {
+	for _, o := range n.Offers {
+		like := func(want, have string) bool { return want == "" || want == have }
+		if !offer && like(id, o.ID) && like(req.Alias, o.Alias) && like(req.PhysicalNetwork, o.Physical) {
+			chosen = append(chosen, cluster.NodeDevice{Node: n.ID, Address: o.Address})
+		}
+	}
+	for _, d := range n.Host.Inventory.Devices {
+		wanted := cluster.DeviceOffer{Address: d.Address, ID: id, Alias: req.Alias, Type: req.MediatedType, Physical: req.PhysicalNetwork}
+		other := slices.ContainsFunc(n.Offers, func(o cluster.DeviceOffer) bool { return o.Address == d.Address && o.ID == id && o != wanted })
+		if offer && d.ID == id && !other && n.OfferProblem(&wanted) == "" {
+			chosen = append(chosen, cluster.NodeDevice{Node: n.ID, Address: d.Address})
+		}
+	}
+	return chosen
+}

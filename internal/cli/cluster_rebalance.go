@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+const rebalanceUsage = "even out the load of the hosts by itself (auto), only suggest moves (suggest), or neither (off)"
+
+var moveColumns = []column[clusterapi.SuggestedMove]{
+	{"Name", "name", func(m clusterapi.SuggestedMove) any { return m.Name }},
+	{"Kind", "kind", func(m clusterapi.SuggestedMove) any { return strings.ReplaceAll(m.Kind, "_", " ") }},
+	{"From", "from", func(m clusterapi.SuggestedMove) any { return m.From }},
+	{"To", "to", func(m clusterapi.SuggestedMove) any { return m.To }},
+	{"Copies disks", "copies_disk", func(m clusterapi.SuggestedMove) any { return m.CopiesDisk }},
+	{"Reason", "reason", func(m clusterapi.SuggestedMove) any { return m.Reason }},
+}
+
+func newRebalanceCommand() *cobra.Command {
+	var dryRun, stop, wait bool
+	cmd := clusterCommand("rebalance", "Even out the load of the hosts", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		method, path := http.MethodPost, "/rebalance"
+		if dryRun {
+			method = http.MethodGet
+		} else if stop {
+			path += "/stop?moves=false"
+		}
+		var got struct{ Rebalance clusterapi.Rebalancing }
+		if err := l.call(cmd.Context(), method, path, nil, &got); err != nil {
+			return err
+		}
+		moves := got.Rebalance.Moves
+		err := l.out.result(got.Rebalance)
+		if len(moves) > 0 && !l.out.json {
+			err = printList(l.out, moveColumns, moves)
+		}
+		switch {
+		case err != nil:
+		case stop:
+			printLine(l.text, "Stopped rebalancing. A migration that has begun continues.")
+		case len(moves) == 0:
+			printLine(l.text, "No move would even out the load.")
+		case dryRun:
+		case wait:
+			err = l.awaitRebalancing(cmd.Context())
+		default:
+			printLine(l.text, "Started rebalancing. `kilonova events` shows each move.")
+		}
+		return err
+	})
+	cmd.Long = `Migrates servers live, one at a time, from hosts that use more of their CPUs or memory to hosts of
+the same zone that use less. It then spreads replicas, routers and load balancers. The cluster does
+the work, and plans again after each move.
+
+A router or load balancer that moves loses its open connections. A server with the property
+kilonova:rebalance=false is left alone. "kilonova cluster settings --rebalance auto" rebalances
+whenever the load has been uneven for 5 minutes.`
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the moves")
+	cmd.Flags().BoolVar(&wait, "wait", false, "return when the last move has ended")
+	cmd.Flags().BoolVar(&stop, "stop", false, "end a run that this command has started")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "stop", "wait")
+	return cmd
+}
+
+func (l *clusterClient) awaitRebalancing(ctx context.Context) error {
+	for answered := time.Now(); ; {
+		if err := sleep(ctx, time.Second); err != nil {
+			return fmt.Errorf("interrupted; rebalancing continues: %w", err)
+		}
+		var got struct{ Rebalance clusterapi.Rebalancing }
+		switch err := l.call(ctx, http.MethodGet, "/rebalance?moves=false", nil, &got); {
+		case err == nil && !got.Rebalance.Running:
+			printLine(l.text, "Rebalancing has ended. `kilonova events` shows how each move went.")
+			return nil
+		case err == nil:
+			answered = time.Now()
+		case time.Since(answered) > time.Minute:
+			return fmt.Errorf("follow the rebalancing, which may continue: %w", err)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+type hostDevice = clusterapi.HostDevice
+
+func numberOrNone(n *int) any {
+	if n == nil {
+		return nil
+	}
+	return *n
+}
+
+var hostDeviceColumns = []column[hostDevice]{
+	{"Address", "address", func(d hostDevice) any { return d.Address }},
+	{"Device", "device", func(d hostDevice) any { return d.Name }},
+	{"Product", "product", func(d hostDevice) any { return d.ID }},
+	{"Cell", "cell", func(d hostDevice) any { return numberOrNone(d.Cell) }},
+	{"Group", "iommu_group", func(d hostDevice) any { return numberOrNone(d.Group) }},
+	{"Status", "status", func(d hostDevice) any { return d.Status }},
+	{"Offered as", "offered_as", func(d hostDevice) any { return offeredAs(d) }},
+	{"Servers", "servers", func(d hostDevice) any {
+		return namesOf(d.Servers, func(id cluster.InstanceID) string { return string(id) })
+	}},
+	{"Note", "note", func(d hostDevice) any { return deviceNote(d) }},
+}
+
+var offerColumns = append([]column[hostDevice]{{"Node", "node", func(d hostDevice) any { return d.Node }}}, hostDeviceColumns...)
+
+func offeredAs(d hostDevice) string {
+	switch {
+	case d.PhysicalNetwork != "":
+		return "ports on " + d.PhysicalNetwork
+	case d.MediatedType != "":
+		return d.Alias + " (" + d.MediatedType + ")"
+	}
+	return d.Alias
+}
+
+func deviceNote(d hostDevice) string {
+	var notes []string
+	if d.Problem == "" && len(d.Companions) > 0 {
+		notes = append(notes, "goes with "+strings.Join(d.Companions, ", "))
+	}
+	for _, t := range d.MediatedTypes {
+		notes = append(notes, fmt.Sprintf("%d of type %s", t.Count, t.Name))
+	}
+	return cmp.Or(d.Problem, strings.Join(notes, "; "))
+}
+
+var cellColumns = []column[clusterapi.Cell]{
+	{"Cell", "cell", func(c clusterapi.Cell) any { return c.ID }},
+	{"Memory MiB", "memory_mib", func(c clusterapi.Cell) any { return c.MemoryMiB }},
+	{"Shared CPUs", "shared_cpus", func(c clusterapi.Cell) any { return c.SharedCPUs }},
+	{"Dedicated CPUs", "dedicated_cpus", func(c clusterapi.Cell) any { return c.DedicatedCPUs }},
+	{"Free CPUs", "free_cpus", func(c clusterapi.Cell) any { return c.FreeCPUs }},
+	{"Huge pages", "huge_pages", func(c clusterapi.Cell) any {
+		return namesOf(c.HugePages, func(p clusterapi.HugePages) string {
+			return fmt.Sprintf("%d of %d free (%d KiB)", p.Free, p.Total, p.SizeKiB)
+		})
+	}},
+}
+
+// hardwareCommand makes a command that prints a part of a node's hardware.
+func hardwareCommand(use, short string, show func(printer, *clusterapi.HostHardware) error) *cobra.Command {
+	return clusterCommand(use, short, cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		var got struct{ Hardware clusterapi.HostHardware }
+		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes/"+url.PathEscape(args[0])+"/hardware", &got); err != nil {
+			return err
+		}
+		return show(l.out, &got.Hardware)
+	})
+}
+
+func newNodeDevicesCommand() *cobra.Command {
+	cmd := hardwareCommand("devices NODE", "List the PCI and USB devices of a node", func(out printer, h *clusterapi.HostHardware) error {
+		return listing[hostDevice]{columns: hostDeviceColumns, whole: true}.print(out, h.Devices)
+	})
+	cmd.Long = `Lists a node's PCI and USB devices with their NUMA cells and IOMMU groups, and says why a device
+cannot be given to a server. "kilonova device offer" makes one available.`
+	return cmd
+}
+
+func newNodeCellsCommand() *cobra.Command {
+	return hardwareCommand("cells NODE", "List the NUMA cells of a node, with their CPUs and huge pages", func(out printer, h *clusterapi.HostHardware) error {
+		return listing[clusterapi.Cell]{columns: cellColumns, whole: true}.print(out, h.Cells)
+	})
+}
+
+func newDeviceCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "device", Short: "Offer GPUs and other devices of the hosts to servers", GroupID: "node",
+		Long: "Offer GPUs and other devices of the hosts to servers.\n\n" + clusterAccessHelp,
+	}
+	list := clusterCommand("list", "List the offered devices of all nodes", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		var got struct{ Devices []hostDevice }
+		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/devices", &got); err != nil {
+			return err
+		}
+		return listing[hostDevice]{columns: offerColumns, whole: true}.print(l.out, got.Devices)
+	})
+	var req clusterapi.DeviceSelection
+	offer := selectionCommand(&req, "offer", "Offer devices under an alias, or for SR-IOV ports", "Offered")
+	offer.Long = `Offers devices, given by a node and their addresses or by --id. A flavor asks for them with the extra
+spec pci_passthrough:alias=ALIAS:COUNT, and resources:VGPU=COUNT asks for the alias VGPU. A device's
+whole IOMMU group goes to its server, and so do a GPU's other functions.
+
+With --physical-network, the virtual functions of a NIC become ports with the vnic_type direct.`
+	offer.Example = `  kilonova device offer node1 41:00.0 --alias gpu
+  kilonova device offer --id 10de:2236 --alias gpu
+  kilonova device offer node1 18:00.0 --physical-network lan
+  kilonova device offer node1 3b:00.0 --alias VGPU --mediated-type nvidia-222`
+	offer.Flags().StringVar(&req.MediatedType, "mediated-type", "", "give servers mediated devices of this type, such as virtual GPUs")
+	offer.MarkFlagsOneRequired("alias", "physical-network")
+	withdraw := selectionCommand(&req, "withdraw", "End the offer of devices that no server has", "Withdrew")
+	withdraw.Example = `  kilonova device withdraw node1 41:00.0
+  kilonova device withdraw --alias gpu`
+	cmd.AddCommand(list, offer, withdraw)
+	return cmd
+}
+
+// selectionCommand makes a command that sends a selection of devices, and prints those that changed.
+func selectionCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
+	cmd := clusterCommand(verb+" [NODE [ADDRESS...]]", short, cobra.ArbitraryArgs, func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		if len(args) > 0 {
+			req.Node, req.Addresses = args[0], args[1:]
+		}
+		var got struct{ Devices []hostDevice }
+		if err := l.call(cmd.Context(), http.MethodPost, "/devices/"+verb, attributes{"devices": req}, &got); err != nil {
+			return err
+		}
+		for _, d := range got.Devices {
+			with := ""
+			if len(d.Companions) > 0 && d.MediatedType+d.PhysicalNetwork == "" {
+				with = ", together with " + strings.Join(d.Companions, ", ")
+			}
+			printLine(l.text, "%s %s of %s (%s)%s.", past, d.Address, d.Node, d.Name, with)
+		}
+		if len(got.Devices) == 0 {
+			printLine(l.text, "%s devices that are no longer in their host.", past)
+		}
+		return l.out.result(got.Devices)
+	})
+	cmd.Flags().StringVar(&req.ID, "id", "", "select all devices with this vendor and product, e.g. 10de:2236")
+	cmd.Flags().StringVar(&req.Alias, "alias", "", "name under which flavors ask for the devices")
+	cmd.Flags().StringVar(&req.PhysicalNetwork, "physical-network", "", "physical network that the NICs are connected to")
+	cmd.MarkFlagsMutuallyExclusive("alias", "physical-network")
+	return cmd
+}
