@@ -33,6 +33,11 @@ const quotaErrors: [RegExp, (...groups: string[]) => string][] = [
     computeQuotas,
   ],
   [
+    /Quota exceeded for devices_([\w-]+): Requested (\d+), but already used (\d+) of (\d+) devices_\1\.?/,
+    (alias, asked, used, limit) =>
+      `This needs ${count(Number(asked), "device")} with the alias ${alias}, but the project's quota has ${Math.max(0, Number(limit) - Number(used))} left.`,
+  ],
+  [
     /Quota exceeded for resources: \['(\w+)'\]\.?/,
     (name = "") => usedUp(neutronNames[name] ?? `${name.replaceAll("_", " ")}s`),
   ],

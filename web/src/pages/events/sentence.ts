@@ -18,6 +18,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "server.error": ["has failed"],
   "server.fenced": ["is restarted, because its host was fenced"],
   "server.medium_failed": ["could not change its CD"],
+  "server.hardware_replaced": ["got other dedicated hardware"],
   "server.migration_ended": ["was migrated", "could not be migrated"],
   "server.resize_ended": ["was resized", "could not be resized"],
   "server.evacuation_ended": ["was evacuated", "could not be evacuated"],
@@ -35,6 +36,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.returned": ["is back"],
   "node.rolled": ["had its turn in the roll"],
   "node.roll_failed": ["stopped the roll"],
+  "node.rebalanced": ["is giving some of its load to another host"],
+  "node.rebalance_suggested": ["could give some of its load to another host"],
   "node.fenced": ["was fenced"],
   "node.unfenced": ["is no longer fenced"],
   "node.fence_lost": ["has lost its fence"],
@@ -81,6 +84,9 @@ const verbs: Record<string, string | undefined> = {
   rollback: "roll back to",
   live_migrate: "live migrate",
   live_resize: "resize",
+  offer_devices: "offer devices to",
+  withdraw_devices: "withdraw devices from",
+  stop_rebalance: "stop rebalancing",
   force_delete: "permanently delete",
 };
 

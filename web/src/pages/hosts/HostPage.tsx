@@ -20,6 +20,7 @@ import { ServerTable } from "../servers/ServerList";
 import { UsageGraphs } from "../usage/UsageGraphs";
 import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
 import { DrainProgress } from "./DrainProgress";
+import { Hardware } from "./Hardware";
 import { describeLoss, LossBadge, StrandedLink } from "./loss";
 import { hostPath, nodeRoute, useCheck, useHosts, useHostUsage, warningsOf, type Host } from "./nodes";
 import { HostBadge, Reasons } from "./parts";
@@ -67,6 +68,7 @@ export function HostPage() {
               tabs={[
                 { label: "Summary", to: path },
                 { label: `Servers (${node.instances})`, to: `${path}/servers` },
+                node.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
                 { label: "Events", to: `${path}/events` },
               ]}
             />
@@ -81,6 +83,7 @@ export function HostPage() {
                   />
                 }
               />
+              <Route path="hardware" element={<Hardware host={node} />} />
               <Route path="events" element={<EventList filter={{ object: node.id }} />} />
             </Routes>
           </>

@@ -7,6 +7,7 @@ import { AddHostDialog, JoinTokens } from "./JoinTokens";
 import { describeLoss, LossBadge } from "./loss";
 import { useCheck, useHosts, useHostUsage, warningsOf, type Host, type Resources } from "./nodes";
 import { HostBadge, HostLink } from "./parts";
+import { Rebalancing } from "./Rebalance";
 import { RollDialog, RollProgress } from "./Roll";
 
 export default function Hosts() {
@@ -38,6 +39,7 @@ function HostList() {
     >
       <RollProgress />
       <Loaded query={query}>{(rows) => <HostTable hosts={rows} />}</Loaded>
+      {hosts && hosts.length > 1 && <Rebalancing />}
       <JoinTokens />
     </Page>
   );

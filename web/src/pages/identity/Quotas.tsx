@@ -61,6 +61,17 @@ const services: Service[] = [
 
 const units = { MiB, GiB };
 
+const devicePrefix = "devices_";
+
+/** Adds the quotas that exist only in some clusters: one for each alias of offered devices. */
+function quotasOf(service: Service, set: QuotaSet = {}): Service["quotas"] {
+  const devices = Object.keys(set).filter((name) => name.startsWith(devicePrefix));
+  return [
+    ...service.quotas,
+    ...devices.map((name) => ({ name, label: `Devices (${name.slice(devicePrefix.length)})` })),
+  ];
+}
+
 function QuotaDialog({ service, path, set }: { service: Service; path: string; set: QuotaSet }) {
   return (
     <FormDialog
@@ -69,7 +80,7 @@ function QuotaDialog({ service, path, set }: { service: Service; path: string; s
       success="Saved the quotas."
       onSubmit={async (values) => {
         // A limit that is not sent keeps following the cluster's default.
-        const changed = service.quotas
+        const changed = quotasOf(service, set)
           .map(({ name }) => [name, values.number(name) ?? -1] as const)
           .filter(([name, limit]) => limit !== set[name]?.limit);
         if (changed.length > 0) await api.put(path, { [service.key]: Object.fromEntries(changed) });
@@ -77,7 +88,7 @@ function QuotaDialog({ service, path, set }: { service: Service; path: string; s
     >
       <p className="muted">An empty field means no limit.</p>
       <div className="columns" style={{ ["--column" as string]: "150px" }}>
-        {service.quotas.map(({ name, label, unit }) => (
+        {quotasOf(service, set).map(({ name, label, unit }) => (
           <TextField
             key={name}
             name={name}
@@ -111,7 +122,7 @@ function ServiceQuotas({ service, projectId }: { service: Service; projectId: st
     <Section boxed title={`${service.title} quotas`} actions={edit}>
       <Loaded query={query}>
         {() =>
-          service.quotas.map(({ name, label, unit }) => {
+          quotasOf(service, set).map(({ name, label, unit }) => {
             const quota = set?.[name];
             const format = unit && ((n: number) => bytes(n * units[unit]));
             return (

@@ -29,6 +29,18 @@ const placements: Choices = {
   pack: { label: "Pack", hint: "A new server goes to the fullest host that has the capacity." },
 };
 
+const rebalancing: Choices = {
+  off: { label: "Off", hint: "The cluster is rebalanced only when an administrator asks for it." },
+  suggest: {
+    label: "Suggest",
+    hint: "The Hosts page and an event suggest moves, and an administrator starts them.",
+  },
+  auto: {
+    label: "Automatic",
+    hint: "When the load has been uneven for 5 minutes, the cluster moves servers, replicas, routers and load balancers.",
+  },
+};
+
 const networkDefaults: Choices = {
   neutron: {
     label: "Neutron",
@@ -193,6 +205,24 @@ function Placement({ settings }: { settings: Settings }) {
   );
 }
 
+function Rebalancing({ settings }: { settings: Settings }) {
+  const chosen = rebalancing[settings.rebalance];
+  return (
+    <Group
+      title="Rebalancing"
+      description="Whether the cluster evens out the load of its hosts."
+      settings={settings}
+      keys={["rebalance"]}
+      shown={[
+        ["Mode", chosen?.label],
+        ["Effect", chosen?.hint],
+      ]}
+    >
+      <Radios name="rebalance" label="Mode" choices={rebalancing} value={settings.rebalance} />
+    </Group>
+  );
+}
+
 function CustomSizes({ settings }: { settings: Settings }) {
   return (
     <Group
@@ -277,6 +307,7 @@ export function ClusterSettings() {
         <div className="columns" style={{ ["--column" as string]: "420px" }}>
           <Leases settings={settings} />
           <Placement settings={settings} />
+          <Rebalancing settings={settings} />
           <NetworkDefaults settings={settings} />
           <ApiAddress settings={settings} />
           <CustomSizes settings={settings} />

@@ -29,6 +29,8 @@ const exclusions: Record<string, string> = {
   networks: "not connected to the server's networks",
   machine_type: "without the server's machine type",
   live_migration: "not compatible for live migration",
+  dedicated_hardware:
+    "without the free devices, dedicated CPUs, huge pages or NUMA cells that the server needs",
   capacity: "not enough free capacity",
 };
 
@@ -45,6 +47,7 @@ export function Placement({ server }: { server: Server }) {
   const path = `${cluster}/instances/${server.id}`;
   const placement = useGet<Schemas["Placement"]>(`${path}/placement`);
   const replication = useGet<Replication>(`${path}/replica`);
+  const dedicated = placement.data?.dedicated;
   const host = server["OS-EXT-SRV-ATTR:host"];
   return (
     <>
@@ -79,6 +82,15 @@ export function Placement({ server }: { server: Server }) {
           </div>
         )}
       </Loaded>
+      {dedicated && (
+        <Section title="Dedicated hardware" boxed>
+          <ul className="server-reasons">
+            {dedicated.map((line, i) => (
+              <li key={i}>{printable(line)}</li>
+            ))}
+          </ul>
+        </Section>
+      )}
       <Section title="Disk replica" boxed>
         <Loaded query={replication}>{(state) => <Replica {...state} />}</Loaded>
       </Section>
