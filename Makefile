@@ -161,7 +161,7 @@ test-unit: ## run the tests that need neither root nor libvirt
 
 .PHONY: sim
 sim: ## simulate SEEDS=100 clusters in virtual time, from FIRST=1 on; a failure prints how to run its seed again
-	@$(PLAIN) test -trimpath ./e2e/sim -run 'TestSim$$' -count=1 -timeout 0 -v -args -seeds $(SEEDS) -first-seed $(FIRST) -jobs $(JOBS) -calm $(CALM) | grep -v '^ *\(=== RUN\|--- PASS\)'
+	@$(PLAIN) test -trimpath ./e2e/sim -run 'TestSim$$|TestRebalance' -count=1 -timeout 0 -v -args -seeds $(SEEDS) -first-seed $(FIRST) -jobs $(JOBS) -calm $(CALM) | grep -v '^ *\(=== RUN\|--- PASS\)'
 
 .PHONY: fuzz
 fuzz: ## let every fuzz test search for inputs that break it, FUZZTIME=20s each, an hour or less (a part of them: FUZZ=regex)

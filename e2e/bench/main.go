@@ -151,6 +151,7 @@ type measurement struct {
 func measurements() []measurement {
 	return []measurement{
 		{"placement", "placement, with 1,000 and 100,000 nodes", measurePlacement},
+		{"rebalance", "rebalancing, in the simulation", measureRebalance},
 		{"idle", "three idle nodes", measureIdle},
 		{"latency", "one create at a time", measureLatency},
 		{"creates", "creates by 64 concurrent clients", measureCreates},

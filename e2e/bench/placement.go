@@ -12,6 +12,8 @@ import (
 const (
 	maxDecisionMicros = 5
 	maxDecisionGrowth = 2 // from 1,000 to 100,000 nodes
+
+	maxHardwareDecisionMicros = 200 // with NUMA cells and a device
 )
 
 // measurePlacement runs the benchmark of package placement, which is where a decision can be timed alone.
@@ -20,7 +22,7 @@ func measurePlacement(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	out, err := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^BenchmarkDecide$/^(spread|pack)$/nodes=(1000|100000)$",
+	out, err := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", "^BenchmarkDecide$/^(spread|pack)$/nodes=(1000|100000)$|^BenchmarkDecide_Hardware$",
 		"-count", strconv.Itoa(b.runs), "-benchtime", "200000x", "github.com/kilonova/kilonova/placement").CombinedOutput()
 	during := w.stop()
 	if err != nil {
@@ -43,6 +45,14 @@ func measurePlacement(ctx context.Context, b *bench) error {
 				Limit: maxDecisionGrowth, During: during},
 			figure{Name: name("allocations"), Unit: "", Values: large["allocs/op"], During: during},
 		)
+	}
+	for _, nodes := range []string{"10000", "10"} {
+		p99 := results["BenchmarkDecide_Hardware/gpu-nodes="+nodes]["p99-ns"]
+		if len(p99) == 0 {
+			return fmt.Errorf("read the results of the benchmark: %s", out)
+		}
+		b.add(figure{Name: "placement with NUMA and a device that " + nodes + " of 10000 nodes have, p99", Unit: "us", Values: scaled(p99, 1e-3),
+			Limit: maxHardwareDecisionMicros, During: during})
 	}
 	return nil
 }

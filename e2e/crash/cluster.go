@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"time"
 
@@ -43,6 +44,7 @@ func newTestCluster(ctx context.Context, binary, dir, loopback string) (_ *testC
 	t.local, err = localcluster.New(localcluster.Options{Binary: binary, Dir: dir, Name: "crash", Loopback: loopback, Flags: []string{
 		"--bridge", "lan=br0", "--sim-vcpus", "1000", "--sim-memory-mib", "1000000", "--sim-disk-gib", "100000",
 		"--sim-boot-delay", "100ms", "--deferred-delete", "1h", "--token-life", "72h", "--shared-dir", t.shared(),
+		"--sim-cells", "2", "--sim-gpus", strconv.Itoa(hostGPUs), "--sim-huge-pages", strconv.Itoa(cellHugeMiB / 2), "--cpu-dedicated-set", dedicatedCPUs,
 	}})
 	if err != nil {
 		return nil, err
@@ -90,7 +92,10 @@ func (t *testCluster) follow(ctx context.Context, p *peer) {
 func (t *testCluster) catchUp(peers ...*peer) {
 	for _, p := range peers {
 		p.reading.Lock()
-		err := p.records.Read(func(e audit.Entry) { t.runHistory.Take(p.Name, e) })
+		err := p.records.Read(func(e audit.Entry) {
+			t.runHistory.Take(p.Name, e)
+			t.checkOverlap(p.Name, e)
+		})
 		p.reading.Unlock()
 		if err != nil {
 			t.violation("%v", err)

@@ -24,6 +24,7 @@ import (
 var (
 	whole    = flag.Bool("whole", false, "run all cases instead of a representative subset")
 	only     = flag.String("only", "", "run only the cases whose printed names match this regular expression")
+	subset   = flag.String("operations", "", "run only the operations whose names match this regular expression, also in the dry run")
 	loopback = flag.String("loopback", "", "first three octets of the nodes' addresses, for one cluster (default: free subnets)")
 	seed     = flag.Uint64("seed", 1, "seed that selects the subset and groups the cases into waves")
 	clusters = flag.Int("clusters", 1, "how many clusters share the waves")
@@ -204,7 +205,9 @@ func dryRun(ctx context.Context, t *testing.T, r *runner, score *tally) []crashp
 	t.Helper()
 	var heard, cases []crashpoint.Case
 	for _, d := range operations() {
-		cases = append(cases, crashpoint.Case{Operation: d.name})
+		if regexp.MustCompile(*subset).MatchString(d.name) {
+			cases = append(cases, crashpoint.Case{Operation: d.name})
+		}
 	}
 	met := map[string]bool{}
 	for _, some := range waves(cases, waveSize, 0, r.waveKey) {
@@ -219,7 +222,7 @@ func dryRun(ctx context.Context, t *testing.T, r *runner, score *tally) []crashp
 		}
 	}
 	for _, point := range slices.Concat(operate.Points(), reconcile.Points(), node.Points()) {
-		if met[point] != (unmet[point] == "") {
+		if *subset == "" && met[point] != (unmet[point] == "") {
 			score.fail(t, r, violation{fmt.Sprintf("%s: come by is %t, and the list of places that nothing comes by says otherwise", point, met[point]), ""})
 		}
 	}

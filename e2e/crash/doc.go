@@ -22,7 +22,8 @@
 // After each wave, nodes, servers, volumes, migrations and images must match the records of the
 // simulated hosts, with nothing left behind, and nothing at all once everything is deleted. The
 // records show to the microsecond when a guest's CPUs ran, so even a brief run on two hosts is
-// found. The checks are those of package audit.
+// found. The checks are those of package audit. No two guests of a host may ever have the same
+// dedicated CPU or GPU, and no hardware claim may outlast its server (hardware.go).
 //
 // A crash point that no operation reaches fails the test, unless the list "unmet" gives a reason.
 //

@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ type operation struct {
 	also func(ctx context.Context, p *trial) error // what else has to come about before it is over; nil: nothing
 
 	done, undone []string // the statuses in which it may leave the server; "": the server is gone
+
+	flavor string // a key of hardwareFlavors; "": the server has no dedicated hardware
 
 	volume bool // the server boots from a volume
 	shared bool // that is in the directory that all nodes share
@@ -56,7 +59,8 @@ var (
 // operations are all operations that take more than one step.
 func operations() []operation {
 	var all []operation
-	for _, some := range [][]operation{powerOperations(), moveOperations(), awayOperations(), imageOperations(), volumeOperations(), lifeOperations(), swapOperations()} {
+	for _, some := range [][]operation{powerOperations(), moveOperations(), awayOperations(), imageOperations(), volumeOperations(), lifeOperations(), swapOperations(),
+		hardwareOperations()} {
 		all = append(all, some...)
 	}
 	return all
@@ -340,7 +344,7 @@ func destroyServer(ctx context.Context, p *trial) error { return act("forceDelet
 // createServer makes the trial's server.
 func createServer(ctx context.Context, p *trial) error {
 	s := p.runner.resources
-	spec := map[string]any{"name": p.name, "flavorRef": s.small, "networks": []map[string]any{{"uuid": s.network}}}
+	spec := map[string]any{"name": p.name, "flavorRef": cmp.Or(p.operation.flavor, s.small), "networks": []map[string]any{{"uuid": s.network}}}
 	if p.operation.volume {
 		device := map[string]any{"boot_index": 0, "uuid": s.image, "source_type": "image", "destination_type": "volume", "volume_size": 1,
 			"delete_on_termination": true}

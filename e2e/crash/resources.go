@@ -12,7 +12,7 @@ type resources struct {
 
 const imageBytes = 1024
 
-// createResources creates an image, two flavors and a network, and lifts the quotas.
+// createResources creates an image, flavors and a network, lifts the quotas and offers the GPUs.
 func createResources(ctx context.Context, c *client) (*resources, error) {
 	var s resources
 	var flavor struct{ Flavor struct{ ID string } }
@@ -53,5 +53,5 @@ func createResources(ctx context.Context, c *client) (*resources, error) {
 			return nil, err
 		}
 	}
-	return &s, nil
+	return &s, offerHardware(ctx, c)
 }

@@ -250,7 +250,8 @@ func (w *wave) audit(ctx context.Context) {
 		if err != nil {
 			violations = []string{err.Error()}
 		} else {
-			violations = a.Violations()
+			w.countOnlyShared(a)
+			violations = append(a.Violations(), w.cluster.wrongClaims(ctx, a)...)
 		}
 		if len(violations) == 0 {
 			return

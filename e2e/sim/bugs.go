@@ -37,6 +37,16 @@ func (d *driver) skipsEpoch(id cluster.InstanceID) bool {
 	return ok && in.Node == d.machine.id && in.Wanted != cluster.WantDeleted && h.Defined && h.Domain.Stamp.Epoch < in.Epoch
 }
 
+// claimTwice is a planted bug: every guest that has a claim gets the first one of its node.
+func (d *driver) claimTwice(own *cluster.HardwareClaim) *cluster.HardwareClaim {
+	if own != nil && d.w.cfg.Bug == BugDoubleClaim {
+		if all := d.w.ledger.latest().HardwareClaimsOn(d.machine.id); len(all) > 0 {
+			return all[0]
+		}
+	}
+	return own
+}
+
 // evacuateHastily is a planted bug: what gossip calls silent is started on the next machine.
 func (w *World) evacuateHastily(ctx context.Context, view *cluster.View) {
 	if w.cfg.Bug != BugHastyEvacuation {

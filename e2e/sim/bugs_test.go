@@ -23,6 +23,7 @@ func TestBugs_EachIsFoundByItsCheck(t *testing.T) {
 		{BugRetryWithNewID, CheckCreates, 40},
 		{BugAckDeleteFirst, CheckDeletes, 10},
 		{BugInflatedCapacity, CheckCapacity, 10},
+		{BugDoubleClaim, CheckHardware, 5},
 		{BugDeleteOnAbsence, CheckDisks, 10},
 		{BugNoWatchdog, CheckOne, 10},
 		{BugYoungLeader, CheckLease, 10},
@@ -39,6 +40,7 @@ func TestBugs_EachIsFoundByItsCheck(t *testing.T) {
 		t.Run(string(c.bug), func(t *testing.T) {
 			for seed := uint64(1); seed <= c.seeds; seed++ {
 				cfg := Config{Seed: seed, Rounds: 1, Bug: c.bug, NoLeases: c.bug == BugSkipConfirm} // without its lease such a node would start nothing, either
+				cfg.Hardware = c.check == CheckHardware
 				if c.check == CheckIdle {
 					cfg.Calm = shortCalm
 				}

@@ -48,6 +48,7 @@ type records struct {
 	leaseExpiries    map[cluster.NodeID]leaseExpiry
 	writers          map[string]writer // who wrote to each volume last
 	starts           int
+	dedicated        int // starts with dedicated hardware
 	handovers        int
 }
 
@@ -218,6 +219,9 @@ func (w *World) started(m *machine, h sim.Held, asked time.Time, goesOn bool) {
 		}
 	}
 	w.records.starts++
+	if len(m.driver.Dedicated(s.Instance)) > 0 {
+		w.records.dedicated++
+	}
 	defer w.examine(m, h) // last: a start at the wrong place finds the wrong disk, too
 	all := w.recent(s.Instance, asked)
 	if len(all) > 0 {

@@ -49,6 +49,8 @@ func (c *client) run(ctx, all context.Context) {
 			c.halt(all, own[c.dice.IntN(len(own))])
 		case what < 54:
 			c.borrow(all, own[c.dice.IntN(len(own))])
+		case what < 75 && c.w.cfg.Hardware:
+			c.moveClaim(all)
 		default:
 			c.act(all, own[c.dice.IntN(len(own))])
 		}
@@ -65,6 +67,7 @@ func (c *client) create(ctx context.Context) {
 	if c.dice.IntN(4) == 0 {
 		n += c.dice.IntN(4)
 	}
+	flavors := c.w.flavors()
 	key, size := c.key(), 1+c.dice.IntN(len(flavors))
 	guarded := c.w.leased() && c.dice.IntN(3) == 0
 	names := make([]string, n)

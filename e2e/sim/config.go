@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/lead"
 )
 
 // settleTime is how long after the last fault everything may take to come to rest.
@@ -22,9 +23,11 @@ type Config struct {
 	Calm     time.Duration // of virtual time after the rounds, in which next to nothing happens
 	Bug      Bug           // planted, to see that it is found
 	NoLeases bool          // nodes do without, as those of large clusters do
+	Hardware bool          // most hosts have dedicated CPUs, huge pages and GPUs, and hosts are drained
 	Trace    io.Writer     // gets a line for each thing that happens; nil: nobody asks
 
 	scenario func(context.Context, *World) // what happens instead of the rounds; nil: those
+	measure  func(*World) lead.Sample      // the load of the hosts; nil: nothing is rebalanced
 }
 
 func (c *Config) fill(d dice) {
@@ -51,6 +54,7 @@ type Report struct {
 	Entries      uint64        // of the log
 	Acknowledged int           // requests of clients
 	Starts       int           // of domains
+	Dedicated    int           // of those starts, with dedicated hardware
 	Handovers    int           // of volumes from one writer to another
 	Judged       int           // operations of clients that were put into an order
 	Faults       int           // begun
@@ -72,6 +76,7 @@ const (
 	CheckDeletes  Check = "an acknowledged delete never comes back"                  // at every index and acknowledgement
 	CheckOrder    Check = "what clients are told is linearizable"                    // after each round
 	CheckCapacity Check = "no node is promised more than it has"                     // at every index
+	CheckHardware Check = "no two guests have the same dedicated hardware"           // at every change of a hypervisor
 	CheckDisks    Check = "a disk goes only with a tombstone"                        // at every removal
 	CheckContent  Check = "a disk holds what was written to it"                      // at every start, soon after every change, at rest
 	CheckMemory   Check = "a guest's memory goes on, once, until it may go"          // at every start and stop, soon after every change
@@ -123,5 +128,6 @@ const (
 	BugRestless         Bug = "a node says again and again what is known"
 	BugLeakedDisks      Bug = "a node says that the disks are gone before it has removed them"
 	BugHastyDetach      Bug = "a volume counts as detached when its guest was asked to let go of it"
+	BugDoubleClaim      Bug = "a node builds a guest with the hardware claim of another"
 	BugStaleRead        Bug = "a node answers reads from its own copy, without a barrier"
 )

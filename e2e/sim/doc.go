@@ -35,6 +35,9 @@
 // (history.go). Guests write to their disks, and disk_history.go knows what each disk and each
 // memory must hold.
 //
+// With Config.Hardware, which the tests set for even seeds, most hosts have dedicated CPUs, huge pages
+// and GPUs, and half of the flavors ask for them (hardware.go). The nemesis then drains hosts, too.
+//
 // Then all faults end, and the cluster has settleTime to settle. After that, the machine with the
 // most HA-protected guests loses its power, daemon or network (loss.go), and those guests must run
 // elsewhere in time.

@@ -46,7 +46,7 @@ type driver struct {
 func newDriver(w *World, m *machine) (*driver, error) {
 	network, changed := sim.NewNet(), make(chan struct{}, 1)
 	inner, err := sim.New(sim.Config{Boot: time.Second, Shutdown: 1500 * time.Millisecond, Seed: uint64(w.dice) + uint64(m.number),
-		Sockets: "/sockets", Net: network, Changed: func() { fill(changed); fill(w.stirred) }})
+		Host: m.host(), Sockets: "/sockets", Net: network, Changed: func() { fill(changed); fill(w.stirred) }})
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +169,7 @@ func (d *driver) Build(ctx context.Context, g virt.Guest) error {
 	if d.skipsEpoch(g.Stamp.Instance) {
 		return nil
 	}
+	g.Claim = d.claimTwice(g.Claim)
 	return d.call(ctx, sim.OpBuild, g.Stamp.Instance, func(ctx context.Context) error { return d.Driver.Build(ctx, g) })
 }
 

@@ -108,15 +108,7 @@ func (w *World) slander(ctx context.Context, m *machine) {
 
 // say lets an operator say whether a machine is down, through any node, and tells whether that was committed.
 func (w *World) say(ctx context.Context, m *machine, down bool) bool {
-	for _, through := range w.machines {
-		if d := through.running(); d != nil {
-			a := access{w: w, d: d}
-			op := &cluster.SetNodeService{ID: m.id, Service: cluster.ServiceState{ForcedDown: down}}
-			_, err := a.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: op})
-			return err == nil
-		}
-	}
-	return false
+	return w.setService(ctx, m, cluster.ServiceState{ForcedDown: down})
 }
 
 // undecided tells whether a node's instances are evacuated and have no other node yet.

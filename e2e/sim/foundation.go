@@ -37,11 +37,13 @@ func (w *World) nodeRecord(m *machine) cluster.Node {
 	if w.cfg.Bug == BugInflatedCapacity {
 		c.VCPURatio, c.MemoryRatio, c.DiskRatio = 40000, 10000, 10000
 	}
-	return cluster.Node{
+	n := cluster.Node{
 		ID: m.id, Name: fmt.Sprintf("n%d", m.number), Address: fmt.Sprintf("10.9.%d.%d", m.number/250, 1+m.number%250),
 		Zone: "nova", Voter: cluster.VoterAuto, Commands: cluster.CommandVersion, Capacity: c,
 		Host: cluster.HostFacts{Type: "fake", Arch: "x86_64", Ready: true, Traits: []string{cluster.TraitSharedVolumes}}, Bridges: map[string]string{"lan": "br0"},
 	}
+	m.addHardware(&n)
+	return n
 }
 
 // found makes the cluster: nodes, an image, a network. It is the beginning of the log.
@@ -75,8 +77,9 @@ func (w *World) found() {
 		&cluster.PutSettings{Settings: cluster.Settings{Lease: quickLease}},
 	)
 	ops = append(ops, createSpares()...)
-	for i := range flavors {
-		ops = append(ops, &cluster.PutFlavor{Flavor: flavors[i]})
+	ops = append(ops, w.offerGPUs()...)
+	for _, f := range w.flavors() {
+		ops = append(ops, &cluster.PutFlavor{Flavor: f})
 	}
 	for _, op := range append(ops, nil) {
 		if op == nil { // no lease was ever granted by the settings before these

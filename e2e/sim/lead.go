@@ -20,8 +20,12 @@ func (w *World) lead(ctx context.Context, d *daemon) {
 	if w.leased() {
 		granting.Go(func() { w.grantLeases(ctx, d) })
 	}
+	var measure func(context.Context) lead.Sample
+	if w.cfg.measure != nil {
+		measure = func(context.Context) lead.Sample { return w.cfg.measure(w) }
+	}
 	lead.New(lead.Config{
-		Cluster: &leaderAccess{w: w, d: d}, Chooser: d.chooser, Hints: w.gossip.hints, Lifecycle: lifecycle,
+		Cluster: &leaderAccess{w: w, d: d}, Chooser: d.chooser, Hints: w.gossip.hints, Lifecycle: lifecycle, Measure: measure,
 		Duties: []lead.Duty{func(ctx context.Context, view *cluster.View, _ func(string, func() error)) {
 			w.evacuateHastily(ctx, view)
 		}, func(ctx context.Context, view *cluster.View, patiently func(string, func() error)) {

@@ -136,8 +136,13 @@ func (n *nemesis) inject(ctx context.Context) {
 	}
 }
 
-// disable lets an operator close a machine for a while. It takes its time, as the cluster may not answer.
+// disable lets an operator close or drain a machine for a while. It takes its time, as the cluster may not answer.
 func (n *nemesis) disable(ctx context.Context, m *machine) {
+	if n.w.cfg.Hardware {
+		cold, long := n.dice.IntN(2) == 0, n.span(5*time.Second, 30*time.Second)
+		n.side.Go(func() { n.w.drain(ctx, m, cold, long) })
+		return
+	}
 	n.side.Go(func() { n.w.disable(ctx, m, true) })
 	n.scheduleRepair(5*time.Second, 30*time.Second, func() { n.side.Go(func() { n.w.disable(ctx, m, false) }) })
 }

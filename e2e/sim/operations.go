@@ -123,6 +123,7 @@ func (c *client) moves(in *cluster.Instance) func(uint64) cluster.Op {
 	op := cluster.BeginMove{ID: in.ID, By: by("move"), What: cluster.OpMigrate}
 	switch c.dice.IntN(5) {
 	case 0, 1:
+		flavors := c.w.flavors()
 		bigger := flavors[1+c.dice.IntN(len(flavors)-1)]
 		op.What, op.Flavor = cluster.OpResize, &bigger
 	case 2, 3:

@@ -35,16 +35,27 @@ func (d *daemon) tellReady(ctx context.Context) {
 	}
 }
 
-// disable lets an operator close a machine for new instances, or open it again, through any node that runs.
+// disable lets an operator close a machine for new instances, or open it again. An operator who is not heard gives up.
 func (w *World) disable(ctx context.Context, m *machine, closed bool) {
-	for _, through := range w.machines {
-		d := through.running()
-		if d == nil {
-			continue
-		}
-		a := access{w: w, d: d}
-		op := &cluster.SetNodeService{ID: m.id, Service: cluster.ServiceState{Disabled: closed, Reason: "maintenance"}}
-		_, _ = a.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: op}) // an operator who is not heard gives up
-		return
+	w.setService(ctx, m, cluster.ServiceState{Disabled: closed, Reason: "maintenance"})
+}
+
+// drain drains a machine for a while. It returns when the end of the drain is committed.
+func (w *World) drain(ctx context.Context, m *machine, cold bool, long time.Duration) {
+	w.setService(ctx, m, cluster.ServiceState{Disabled: true, Draining: true, DrainCold: cold})
+	for pause(ctx, long) && !w.setService(ctx, m, cluster.ServiceState{}) {
+		long = time.Second
 	}
+}
+
+// setService sets a machine's service state through any node that runs, and reports whether that was committed.
+func (w *World) setService(ctx context.Context, m *machine, s cluster.ServiceState) bool {
+	for _, through := range w.machines {
+		if d := through.running(); d != nil {
+			a := access{w: w, d: d}
+			_, err := a.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: &cluster.SetNodeService{ID: m.id, Service: s}})
+			return err == nil
+		}
+	}
+	return false
 }

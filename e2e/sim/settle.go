@@ -74,6 +74,7 @@ func (w *World) unsettled() []string {
 		}
 	}
 	left = append(left, unfinished(v)...)
+	left = append(left, w.wrongClaims(v)...)
 	return left
 }
 

@@ -51,8 +51,8 @@ func hold(t *testing.T, r Report) {
 }
 
 func (r Report) String() string {
-	return fmt.Sprintf("seed %d: %d nodes, %v virtual, %d rounds, %d faults, %d entries, %d acknowledgements, %d starts, %d handovers, %d operations judged",
-		r.Seed, r.Nodes, r.Virtual.Round(time.Second), r.Rounds, r.Faults, r.Entries, r.Acknowledged, r.Starts, r.Handovers, r.Judged)
+	return fmt.Sprintf("seed %d: %d nodes, %v virtual, %d rounds, %d faults, %d entries, %d acknowledgements, %d starts (%d with dedicated hardware), %d handovers, %d operations judged",
+		r.Seed, r.Nodes, r.Virtual.Round(time.Second), r.Rounds, r.Faults, r.Entries, r.Acknowledged, r.Starts, r.Dedicated, r.Handovers, r.Judged)
 }
 
 // traceFile is where a run tells what happens; nil: nobody asked.
@@ -97,7 +97,7 @@ const smallGarbage = 1000
 // config is the run of a seed.
 func config(t *testing.T, seed uint64) Config {
 	t.Helper()
-	return Config{Seed: seed, Calm: *calm, NoLeases: *free, Trace: traceFile(t)}
+	return Config{Seed: seed, Calm: *calm, NoLeases: *free, Hardware: seed%2 == 0, Trace: traceFile(t)}
 }
 
 // Whatever happens to a small cluster, it keeps its promises, and comes to rest when it is left alone.

@@ -102,7 +102,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	v := w.ledger.latest()
 	report.Entries, report.Hash = v.Index(), v.Hash()
 	report.Acknowledged, report.Starts, report.Broken = w.promises.acks, w.records.starts, w.violation
-	report.Handovers, report.Judged = w.records.handovers, len(w.history.operations)
+	report.Handovers, report.Judged, report.Dedicated = w.records.handovers, len(w.history.operations), w.records.dedicated
 	return report, nil
 }
 

@@ -38,7 +38,9 @@ func (m *machine) watchWriters(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for _, h := range m.driver.LookAll() {
+		all := m.driver.LookAll()
+		m.checkHardware(all)
+		for _, h := range all {
 			if h.Domain.Power != virt.PowerRunning {
 				continue
 			}

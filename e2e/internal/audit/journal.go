@@ -29,6 +29,9 @@ type Held struct {
 	Power   virt.Power `json:"power"`
 	Saved   bool       `json:"saved"`
 	Boots   []Boot     `json:"boots"`
+	Machine struct {
+		Dedicated []string `json:"dedicated"` // see sim.Driver.Dedicated
+	} `json:"machine"`
 	Storage struct {
 		Epoch   uint64 `json:"epoch"`
 		Files   []File `json:"files"`
