@@ -21,10 +21,9 @@ func addDedicated(dom *libvirtxml.Domain, g virt.Guest, p platform) error {
 		dom.CPU = &libvirtxml.DomainCPU{}
 	}
 	addCells(dom, g.Claim)
-	if g.Claim.PageKiB > 0 {
+	if g.Claim.PageKiB > 0 { // They come from a mounted hugetlbfs, because libvirt's AppArmor profile denies them in a memfd.
 		dom.MemoryBacking = &libvirtxml.DomainMemoryBacking{
 			MemoryHugePages: &libvirtxml.DomainMemoryHugepages{Hugepages: []libvirtxml.DomainMemoryHugepage{{Size: uint(g.Claim.PageKiB), Unit: "KiB"}}},
-			MemorySource:    &libvirtxml.DomainMemorySource{Type: "memfd"}, // It needs no mounted hugetlbfs.
 		}
 	}
 	if g.Claim.PageKiB > 0 || len(g.Claim.Devices) > 0 { // Its memory stays its own.

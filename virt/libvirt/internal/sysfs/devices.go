@@ -98,6 +98,9 @@ func (h Host) function(dir string, users []user) *function {
 	if f.Problem == "" && number(read(dir, "sriov_numvfs"), 0) > 0 {
 		f.Problem = "the function is divided into virtual functions"
 	}
+	if nics, _ := filepath.Glob(filepath.Join(dir, "physfn/net/*")); f.Problem == "" && len(nics) == 1 && !isUp(nics[0]) {
+		f.Problem = "the network interface " + filepath.Base(nics[0]) + " of its physical function is down" // libvirt refuses that.
+	}
 	return f
 }
 

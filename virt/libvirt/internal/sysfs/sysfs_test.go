@@ -48,7 +48,7 @@ func TestInventory_GroupsDevicesAndSaysWhyNot(t *testing.T) {
 		pciFunction("0000:02:00.0", "020000", 3, "net/uplink0/master>sys/class/net/br0"), pciFunction("0000:02:00.1", "020000", 3),
 		pciFunction("0000:03:00.0", "010802", 4, "nvme/nvme0c0n1/size=1"),
 		pciFunction("0000:04:00.0", "120000", -1),
-		pciFunction("0000:05:00.0", "020000", 5, "sriov_numvfs=1"), pciFunction("0000:05:10.0", "020000", 6, "physfn>"+pciDevices+"/0000:05:00.0"),
+		pciFunction("0000:05:00.0", "020000", 5, "sriov_numvfs=1", "net/pf0/flags=0x1002"), pciFunction("0000:05:10.0", "020000", 6, "physfn>"+pciDevices+"/0000:05:00.0"),
 		pciFunction("0000:07:00.0", "020000", 8, "net/routed0/flags=0x1003"),
 		pciFunction("0000:06:00.0", "0c0330", 7), pciFunction("0000:06:00.1", "060100", 7),
 	} {
@@ -69,7 +69,7 @@ func TestInventory_GroupsDevicesAndSaysWhyNot(t *testing.T) {
 0000:03:00.0 Storage controller [] the host may use the disk nvme0n1, which cannot be examined
 0000:04:00.0 Accelerator [] the host has no IOMMU: turn on VT-d or AMD-Vi in its firmware, and boot with intel_iommu=on
 0000:05:00.0 Network controller [] the function is divided into virtual functions
-0000:05:10.0 Network controller []0000:05:00.0
+0000:05:10.0 Network controller []0000:05:00.0 the network interface pf0 of its physical function is down
 0000:06:00.0 Serial bus controller [0000:06:00.1] it cannot be separated from 0000:06:00.1, and that is part of the chipset
 0000:07:00.0 Network controller [] the host may use the network interface routed0, which is up
 usb-1-2 Key [2J board []

@@ -83,8 +83,13 @@ func interfaceInUse(dir string) string {
 	if used {
 		return "the host uses the network interface " + name
 	}
-	if flags, _ := strconv.ParseUint(read(dir, "flags"), 0, 32); flags&unix.IFF_UP != 0 && linked(dir, "device/physfn") == "" {
+	if isUp(dir) && linked(dir, "device/physfn") == "" {
 		return "the host may use the network interface " + name + ", which is up"
 	}
 	return ""
+}
+
+func isUp(interfaceDir string) bool {
+	flags, _ := strconv.ParseUint(read(interfaceDir, "flags"), 0, 32)
+	return flags&unix.IFF_UP != 0
 }
