@@ -273,10 +273,10 @@ func (c *cloud) settle(ctx context.Context, s *gophercloud.ServiceClient, server
 		}
 		server = *now
 		switch {
+		case now.TaskState != "": // A server stays in ERROR during the hard reboot that repairs it.
+			return now.TaskState, false, nil
 		case now.Status == "ERROR":
 			return "", false, fmt.Errorf("server %s is in ERROR: %s", now.Name, fault(now.Fault))
-		case now.TaskState != "":
-			return now.TaskState, false, nil
 		case becomes == "" || now.Status == becomes:
 			return now.Status, true, nil
 		case now.Status == "BUILD":
