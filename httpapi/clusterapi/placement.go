@@ -59,12 +59,12 @@ func describeClaim(c *cluster.HardwareClaim) (lines []string) {
 	for _, cell := range c.Cells {
 		cpus, pages := "the shared CPUs", ""
 		if len(cell.Pins) > 0 {
-			cpus = "the dedicated CPUs " + cluster.CPUSetOf(cell.Pins).String()
+			cpus = "the dedicated " + numbered("CPU", cluster.CPUSetOf(cell.Pins))
 		}
 		if c.PageKiB > 0 {
 			pages = fmt.Sprintf(" in pages of %d KiB", c.PageKiB)
 		}
-		lines = append(lines, fmt.Sprintf("The vCPUs %s run on %s of NUMA cell %d, with %d MiB%s.", cell.VCPUs, cpus, cell.Host, cell.MemoryMiB, pages))
+		lines = append(lines, fmt.Sprintf("It runs %s on %s of NUMA cell %d, with %d MiB%s.", numbered("vCPU", cell.VCPUs), cpus, cell.Host, cell.MemoryMiB, pages))
 	}
 	if len(c.Emulator) > 0 {
 		lines = append(lines, fmt.Sprintf("The emulator runs on the dedicated CPU %s.", c.Emulator))
@@ -80,4 +80,12 @@ func describeClaim(c *cluster.HardwareClaim) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s is at %s.", what, strings.Join(d.Addresses(), " and ")))
 	}
 	return lines
+}
+
+// numbered returns "CPU 3" or "CPUs 3-4".
+func numbered(noun string, set cluster.CPUSet) string {
+	if len(set) > 1 {
+		noun += "s"
+	}
+	return noun + " " + set.String()
 }
