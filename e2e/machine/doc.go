@@ -3,7 +3,7 @@
 //
 // The first test installs Kilonova's Debian package on a stock Debian 12 and 13 with systemd and
 // AppArmor. QEMU emulates a CPU with AMD's virtualization extensions for them, so their guests run
-// under the real KVM module. The test covers migration, VLANs, NFS faults and operations on
+// under the real KVM module. The test covers migration, rebalancing, VLANs, NFS faults and operations on
 // servers, also with UEFI and a TPM. The first host is also the NFS server, and both mount its
 // export with the kernel's client. The hosts are connected only to each other. The test runs shell
 // commands on them through QEMU's guest agent, with the functions in testdata/functions.sh.
@@ -23,6 +23,9 @@
 // The fourth test runs the shell blocks of the install guide on one Debian 13 host with its three
 // network managers. Its NICs are cabled to two others, which stand for the switch. It runs in
 // "make test-machine".
+//
+// The fifth test boots one Debian 13 host with two NUMA cells, an IOMMU and a NIC with SR-IOV, and gives
+// its guests devices, dedicated CPUs and huge pages. It runs in "make test-machine".
 //
 // The tests of the installer boot the image that KILONOVA_ISO names, in "make test-installer". The test
 // of arm64 emulates a host of that architecture with KVM, in "make test-arm64".

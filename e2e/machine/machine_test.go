@@ -26,10 +26,7 @@ const (
 // or the nodes do.
 func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 	testenv.OnlyLong(t)
-	deb := os.Getenv(packageEnv)
-	if deb == "" {
-		testenv.Missing(t, "set %s to the package that \"make deb\" built", packageEnv)
-	}
+	deb := builtPackage(t)
 	ctx, cancel := context.WithTimeout(t.Context(), buildLimit)
 	defer cancel()
 	progress := func(step string) { t.Log(step) }
@@ -51,10 +48,19 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 	runScenarios(t, host1, host2)
 }
 
+func builtPackage(t *testing.T) string {
+	deb := os.Getenv(packageEnv)
+	if deb == "" {
+		testenv.Missing(t, "set %s to the package that \"make deb\" built", packageEnv)
+	}
+	return deb
+}
+
 // runScenarios runs the subtests. Each creates and deletes its own servers, so -run can select one.
 func runScenarios(t *testing.T, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
 	t.Run("Replica", func(t *testing.T) { keepReplica(t, host1, host2) })
+	t.Run("Rebalance", func(t *testing.T) { rebalance(t, host1, host2) })
 	t.Run("VLANs", func(t *testing.T) { carryVLANs(t, host2) })
 	t.Run("NFSFaults", func(t *testing.T) { breakNFS(t, host1, host2) })
 	t.Run("Operations", func(t *testing.T) { operateServers(t, host2) })

@@ -73,11 +73,12 @@ new_token() {
 use_token() { echo "export OS_AUTH_URL=https://$1:8774/identity/v3 OS_TOKEN=$2 OS_CACERT=$data/ca.pem" >/root/openrc; }
 [ ! -e /root/openrc ] || . /root/openrc
 
-# post PATH BODY sends a request to the Compute API, for what the command line does not offer.
-post() {
+# compute PATH [CURL-OPTION...] sends a request to the Compute API, for what the command line does not offer.
+compute() {
 	curl -sS --fail-with-body --cacert "$OS_CACERT" -H "X-Auth-Token: $OS_TOKEN" -H 'OpenStack-API-Version: compute 2.91' \
-		-H 'Content-Type: application/json' "${OS_AUTH_URL%/identity*}/compute/v2.1$1" -d "$2"
+		-H 'Content-Type: application/json' "${OS_AUTH_URL%/identity*}/compute/v2.1$1" "${@:2}"
 }
+post() { compute "$1" -d "$2"; }
 
 # counts SERVER waits until a guest that runs the boot sector has printed another line.
 counts() {
@@ -147,6 +148,30 @@ has_shared_file() { ls -l "/proc/$(process "$1")/fd" | grep " $shared/"; }
 
 # accelerated ID checks that the server's QEMU has a vCPU in KVM.
 accelerated() { ls -l "/proc/$(process "$1")/fd" | grep kvm-vcpu; }
+
+# cpus_of ID THREAD prints the CPUs that the threads of a server's QEMU with that name may run on.
+cpus_of() {
+	grep -lx "$2" "/proc/$(process "$1")"/task/*/comm | sed 's/comm$/status/' | xargs sed -n 's/^Cpus_allowed_list:\s*//p' | sort -u | paste -sd/
+}
+
+# pci_address PATH prints the address of the PCI function that a disk or a NIC in /sys belongs to.
+pci_address() { realpath "$1" | grep -oE '0000:..:..\..' | tail -n 1; }
+
+device_is() { kilonova node devices host1 | grep "^$1 .*$2"; }
+nothing_claimed() { ! kilonova device list | grep 'in.use' && kilonova node cells host1 | grep -E '^1 .* 3 +3 +128 of 128 free'; }
+
+# refused PATTERN COMMAND... succeeds if the command fails with that message.
+refused() {
+	local output
+	if output=$("${@:2}" 2>&1); then
+		echo "not refused: $output"
+		return 1
+	fi
+	echo "$output"
+	[[ $output == *"$1"* ]]
+}
+
+same() { [ "$1" = "${2-}" ] || { echo "got \"${2-}\", want \"$1\"" && return 1; }; }
 
 # empty COMMAND... succeeds if the command prints nothing, whatever its exit status.
 empty() {
