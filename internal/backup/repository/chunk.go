@@ -55,7 +55,8 @@ func refOf(name string) (dir string, c ref, ok bool) {
 // project holds the keys of one project, within which chunks are deduplicated.
 type project struct {
 	store   store.Store
-	dir     string // stands for the project in object names
+	history store.Locker // see Repository
+	dir     string       // stands for the project in object names
 	hashKey []byte
 	sealer  sealer
 }
@@ -63,6 +64,7 @@ type project struct {
 func (r *Repository) project(id string) *project {
 	return &project{
 		store:   r.store,
+		history: r.history,
 		dir:     hex.EncodeToString(r.key.derive("directory " + id)[:16]),
 		hashKey: r.key.derive("hash " + id),
 		sealer:  newSealer(r.key.derive("chunks " + id)),
@@ -79,8 +81,18 @@ func (p *project) refFor(plain []byte) (c ref) {
 
 // read returns the content of a chunk, which lies in b.
 func (p *project) read(ctx context.Context, c ref, b *buffers) ([]byte, error) {
+	if p.history != nil {
+		return p.readAuthentic(ctx, c, b)
+	}
+	return p.readCurrent(ctx, c, b)
+}
+
+func (p *project) readCurrent(ctx context.Context, c ref, b *buffers) ([]byte, error) {
 	name := chunkName(p.dir, c)
 	data, err := p.store.Get(ctx, name, b.sealed, ChunkSize+sealOverhead)
+	if err == nil {
+		err = throttle(ctx, len(data))
+	}
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		err = errors.New("it is missing")

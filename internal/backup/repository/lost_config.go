@@ -27,11 +27,13 @@ func OpenToAdopt(ctx context.Context, st store.Store, key Key, owner Owner, id s
 
 // openWithoutConfig is like Open, but also accepts a manifest that decrypts as proof of the key.
 func openWithoutConfig(ctx context.Context, st store.Store, key Key, owner Owner) (*Repository, error) {
-	r, fault := Open(ctx, st, key, owner)
-	if !errors.Is(fault, ErrNoRepository) && !errors.Is(fault, ErrDamaged) {
-		return r, fault
+	r := newRepository(st, key, owner)
+	fault := r.open(ctx)
+	if fault == nil {
+		return r, nil
+	} else if !errors.Is(fault, ErrNoRepository) && !errors.Is(fault, ErrDamaged) {
+		return nil, fault
 	}
-	r = newRepository(st, key, owner)
 	names, err := r.manifestNames(ctx, "")
 	if err != nil || len(names) == 0 {
 		return nil, fault

@@ -33,6 +33,10 @@ type Manifest struct {
 	ReadBytes     int64 // read from the disks to make it
 	UploadedBytes int64 // of chunks that the store did not have, compressed
 
+	// Stored is when the manifest was written, by the target's clock. It is known only if the repository
+	// is read with its history.
+	Stored time.Time
+
 	object string
 }
 
@@ -141,6 +145,9 @@ func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, er
 	if id != "" {
 		prefix += id + "."
 	}
+	if r.history != nil {
+		return r.keptManifests(ctx, prefix)
+	}
 	objects, err := r.list(ctx, prefix)
 	var names []string
 	for _, o := range objects {
@@ -153,6 +160,9 @@ func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, er
 }
 
 func (r *Repository) readManifest(ctx context.Context, name string) (*Manifest, error) {
+	if r.history != nil {
+		return r.readOldestManifest(ctx, name)
+	}
 	data, err := r.getRecord(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("read manifest: %w", err)

@@ -69,6 +69,8 @@ type Repository struct {
 	owner   Owner
 	id      string
 	records sealer // for all that is not a chunk
+
+	history store.Locker // nil unless the store has Object Lock and the repository is only read; see history.go
 }
 
 func newRepository(st store.Store, key Key, owner Owner) *Repository {
@@ -130,30 +132,48 @@ func (r *Repository) checkEmpty(ctx context.Context) error {
 }
 
 // Open opens a repository. Anybody with the key can read; each operation that writes checks that
-// the repository belongs to owner. With the zero Owner nothing is ever written.
+// the repository belongs to owner. With the zero Owner nothing is ever written, and in a bucket with
+// Object Lock the locked backups are read even if their objects were deleted or overwritten.
 func Open(ctx context.Context, st store.Store, key Key, owner Owner) (*Repository, error) {
 	r := newRepository(st, key, owner)
-	c, err := r.loadConfig(ctx)
-	if err != nil {
+	if err := r.open(ctx); err != nil {
 		return nil, err
 	}
-	r.id = c.ID
 	return r, nil
 }
 
-func (r *Repository) loadConfig(ctx context.Context) (config, error) {
-	data, err := r.store.Get(ctx, store.Marker, nil, maxRecordBytes)
-	if errors.Is(err, store.ErrNotFound) {
-		return config{}, fmt.Errorf("%w in %s: check the location, and that it is mounted", ErrNoRepository, r.store)
-	} else if err != nil {
-		return config{}, err
+func (r *Repository) open(ctx context.Context) (err error) {
+	if r.owner == (Owner{}) {
+		if r.history, err = lockerOf(ctx, r.store); err != nil {
+			return err
+		}
 	}
-	c, err := decodeConfig(data)
-	if err == nil && c.KeyCheck != r.key.check() {
-		err = ErrWrongKey
+	c, err := r.loadConfig(ctx)
+	r.id = c.ID
+	return err
+}
+
+func (r *Repository) loadConfig(ctx context.Context) (c config, err error) {
+	use := func(data []byte) (err error) {
+		if c, err = decodeConfig(data); err == nil && c.KeyCheck != r.key.check() {
+			err = ErrWrongKey
+		}
+		if err != nil {
+			return fmt.Errorf("open %s: %w", r.store, err)
+		}
+		return nil
+	}
+	var data []byte
+	if r.history != nil {
+		_, err = oldestValid(ctx, r.history, store.Marker, nil, maxRecordBytes, use)
+	} else if data, err = r.store.Get(ctx, store.Marker, nil, maxRecordBytes); err == nil {
+		err = use(data)
+	}
+	if errors.Is(err, store.ErrNotFound) {
+		err = fmt.Errorf("%w in %s: check the location, and that it is mounted", ErrNoRepository, r.store)
 	}
 	if err != nil {
-		return config{}, fmt.Errorf("open %s: %w", r.store, err)
+		return config{}, err
 	}
 	return c, nil
 }

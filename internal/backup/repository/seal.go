@@ -82,6 +82,20 @@ func (s sealer) unseal(buf []byte, name string, sealed []byte) ([]byte, error) {
 	return nil, fmt.Errorf("it has the unknown encoding %d", encoding)
 }
 
+// rename checks a stored object and encrypts it for another name, in place and without decompressing it.
+func (s sealer) rename(from, to string, sealed []byte) ([]byte, error) {
+	if len(sealed) < sealOverhead {
+		return nil, errors.New("it is truncated")
+	}
+	encoding, nonce, body := sealed[0], sealed[1:headerBytes], sealed[headerBytes:]
+	body, err := s.aead.Open(body[:0], nonce, body, additionalData(encoding, from))
+	if err != nil {
+		return nil, errors.New("its content was altered")
+	}
+	rand.Read(nonce)
+	return s.aead.Seal(sealed[:headerBytes], nonce, body, additionalData(encoding, to)), nil
+}
+
 // buffers is the memory for one chunk on its way to or from the store.
 type buffers struct{ plain, sealed []byte }
 

@@ -110,6 +110,12 @@ func (u *uploader) put(ctx context.Context, plain []byte, previous ref, buf []by
 	if c.hash() == previous.hash() {
 		c, present = previous, u.usable
 	}
+	return u.ensure(ctx, c, present, func(name string) ([]byte, error) { return u.sealer.seal(buf, name, plain), nil })
+}
+
+// ensure is put for the first generation of c without a tombstone. It calls produce for the stored form
+// of the chunk only if present does not find it.
+func (u *uploader) ensure(ctx context.Context, c ref, present func(context.Context, ref) (bool, error), produce func(name string) ([]byte, error)) (ref, int64, error) {
 	for ; u.tombstones[c.fingerprint()]; c[32]++ {
 		if c[32] == math.MaxUint8 {
 			return c, 0, fmt.Errorf("every generation of %s has a tombstone", chunkName(u.dir, c))
@@ -124,8 +130,14 @@ func (u *uploader) put(ctx context.Context, plain []byte, previous ref, buf []by
 		return c, 0, err
 	}
 	name := chunkName(u.dir, c)
-	sealed := u.sealer.seal(buf, name, plain)
-	if err := u.batch.Put(ctx, name, sealed); err != nil {
+	sealed, err := produce(name)
+	if err == nil {
+		err = throttle(ctx, len(sealed))
+	}
+	if err == nil {
+		err = u.batch.Put(ctx, name, sealed)
+	}
+	if err != nil {
 		return c, 0, err
 	}
 	u.mu.Lock()

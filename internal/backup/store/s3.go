@@ -144,13 +144,20 @@ func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	})
 }
 
-func (s *s3Store) Get(ctx context.Context, name string, buf []byte, limit int) (data []byte, err error) {
+func (s *s3Store) Get(ctx context.Context, name string, buf []byte, limit int) ([]byte, error) {
+	return s.get(ctx, name, "", buf, limit)
+}
+
+// get reads a version of an object, or the current one if version is empty.
+func (s *s3Store) get(ctx context.Context, name, version string, buf []byte, limit int) (data []byte, err error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
 	err = s.run(ctx, "read", name, func(ctx context.Context) error {
-		body, info, _, err := s.client.GetObject(ctx, s.location.bucket, s.key(name), minio.GetObjectOptions{})
-		if err != nil {
+		body, info, _, err := s.client.GetObject(ctx, s.location.bucket, s.key(name), minio.GetObjectOptions{VersionID: version})
+		if minio.ToErrorResponse(err).Code == minio.NoSuchVersion {
+			return ErrNotFound
+		} else if err != nil {
 			return s.confirmMissing(ctx, name, err)
 		}
 		defer body.Close()
