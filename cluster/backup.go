@@ -46,6 +46,8 @@ const (
 
 // Backup is the catalog's entry for one backup. The data is in the target's repository, and outlives
 // the source. Maps, slices and Saved are shared between versions of a record: replace them.
+//
+// tidy: stored fields cannot move into parts.
 type Backup struct {
 	ID          BackupID          `json:"id"`
 	Revision    uint64            `json:"revision,omitempty"`
@@ -69,6 +71,10 @@ type Backup struct {
 
 	// Saved describes the source when the last attempt began. It is set if Stored.Manifest is.
 	Saved *BackupContents `json:"saved,omitempty"`
+
+	// These need BackupProtectionCommands.
+	Protection BackupProtection `json:"protection,omitzero"`
+	Excluded   []string         `json:"excluded,omitempty"` // the IDs of the server's volumes that it leaves out, and SwapDiskID
 }
 
 // BackupSource names what was saved. It may be gone since.
@@ -76,6 +82,9 @@ type BackupSource struct {
 	ID       string     `json:"id,omitempty"` // of the server, the volume or the cluster
 	Name     string     `json:"name,omitempty"`
 	Snapshot SnapshotID `json:"snapshot,omitempty"` // of the volume, if that is what is read
+
+	// Original is the backup on another target of which this is a copy. It needs BackupProtectionCommands.
+	Original BackupID `json:"original,omitempty"`
 }
 
 // CinderBackup holds the attributes that only Cinder's API shows.
@@ -99,6 +108,8 @@ type StoredBackup struct {
 
 	// Unreadable is the time of the last verification if that could not read the backup, and else 0.
 	Unreadable Time `json:"unreadable,omitempty"`
+
+	Test RestoreTestResult `json:"test,omitzero"`
 }
 
 // BackupDisk is one disk of a backup.
@@ -186,6 +197,7 @@ const (
 	failedBackups     = "f" // by schedule; they have no data
 	damagedBackups    = "x"
 	unreadableBackups = "u" // by target
+	unlockedBackups   = "l" // by target; they are protected, and not locked
 
 	workTake   = "n" // by node
 	workSource = "s" // by the server or volume that is being saved
@@ -214,6 +226,9 @@ func (b *Backup) listKeys() []string {
 			keys = append(keys, key(failedBackups, b.Schedule, age))
 		}
 	}
+	if b.Protected() && !b.Protection.Locked {
+		keys = append(keys, key(unlockedBackups, b.Target, age))
+	}
 	if b.Cinder.Parent != "" {
 		keys = append(keys, key(backupsByParent, string(b.Cinder.Parent), age))
 	}
@@ -223,6 +238,8 @@ func (b *Backup) listKeys() []string {
 func (b *Backup) workKeys() []string {
 	oldestFirst := key(sortable(uint64(b.Times.Created)), string(b.ID))
 	switch {
+	case b.Status == BackupCreating && b.IsCopy():
+		return []string{key(workTake, string(b.Run.Node), oldestFirst)}
 	case b.Status == BackupCreating:
 		return []string{key(workTake, string(b.Run.Node), oldestFirst), key(workSource, b.Source.ID, oldestFirst)}
 	case b.Status == BackupDeleting:
@@ -245,6 +262,9 @@ func (s backupState) putBackup(b *Backup) {
 	for _, k := range b.workKeys() {
 		s.t.backupWork.Set(k, b.ID)
 	}
+	if b.Protection.Ends != 0 {
+		s.t.backupDeadlines.Set(b.deadlineKey(), b.ID)
+	}
 }
 
 func (s backupState) dropBackup(b *Backup) {
@@ -254,6 +274,9 @@ func (s backupState) dropBackup(b *Backup) {
 	}
 	for _, k := range b.workKeys() {
 		s.t.backupWork.Delete(k)
+	}
+	if b.Protection.Ends != 0 {
+		s.t.backupDeadlines.Delete(b.deadlineKey())
 	}
 	s.countBackup(b, -1)
 }

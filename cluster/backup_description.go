@@ -91,6 +91,9 @@ func (c *BackupContents) Volume(id VolumeID) (*SavedVolume, bool) {
 
 // describeBackupSource describes the source of a backup whose plan has no failure.
 func (t *tables) describeBackupSource(b *Backup) *BackupContents {
+	if original, ok := t.backups.Get(b.Source.Original); ok {
+		return original.Saved
+	}
 	project, _ := lookup(&t.projects, b.Project)
 	c := &BackupContents{ProjectName: project.Name}
 	if t.authority != nil {
@@ -101,6 +104,9 @@ func (t *tables) describeBackupSource(b *Backup) *BackupContents {
 		in, _ := t.instances.Get(InstanceID(b.Source.ID))
 		c.Server = t.describeSavedServer(in)
 		for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
+			if b.excludes(v) {
+				continue
+			}
 			saved := t.describeSavedVolume(v)
 			saved.Attachment, _ = v.AttachmentTo(in.ID)
 			c.Volumes = append(c.Volumes, saved)
@@ -171,12 +177,7 @@ type backupDescription struct {
 
 // EncodeBackupDescription returns the description that goes into a backup's manifest: its record,
 // without the fields that only this cluster's catalog needs.
-func EncodeBackupDescription(b *Backup) ([]byte, error) {
-	c := *b
-	c.Revision, c.Target, c.Status, c.Fault, c.Run = 0, "", "", "", BackupRun{}
-	c.Times.Updated, c.Times.Verified = 0, 0
-	return json.Marshal(backupDescription{BackupDescriptionVersion, &c})
-}
+func EncodeBackupDescription(b *Backup) ([]byte, error) { return EncodeProjectBackup(b, nil) }
 
 // DecodeBackupDescription returns the record that EncodeBackupDescription was given. It has Saved and
 // Stored, but no target and no status. Errors have the code Invalid.

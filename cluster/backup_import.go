@@ -77,6 +77,12 @@ func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 	if _, exists := s.t.backups.Get(b.ID); exists {
 		return nil, Errorf(Conflict, "Backup %s exists already.", b.ID)
 	}
+	if err := firstOf(
+		s.t.checkNotDeleted(o),
+		s.t.checkProtectionGate(b.Protection != BackupProtection{} || len(b.Excluded) > 0 || b.IsCopy()),
+	); err != nil {
+		return nil, err
+	}
 	_, doomed := s.t.abandonedManifests.Get(key(target.ID, b.Stored.Manifest))
 	var damaged *Backup
 	for other := range s.t.findBackups(BackupQuery{Source: b.Source.ID, Target: target.ID}) {
@@ -99,6 +105,10 @@ func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 	}
 	b.Target, b.Status, b.Fault, b.Run = target.ID, BackupAvailable, "", BackupRun{Progress: BackupProgress{Percent: 100}}
 	b.Stored.Damaged, b.Stored.VerifyRequested, b.Stored.Unreadable, b.Times.Verified = false, false, 0, 0
+	until := b.Protection.Until
+	if b.Protection, b.Stored.Test = (BackupProtection{}), (RestoreTestResult{}); until > s.t.meta.Time {
+		s.setDeadline(&b, min(until.Std().Sub(s.t.meta.Time.Std()), MaxProtection))
+	}
 	if damaged != nil {
 		b.Status, b.Fault, b.Stored.Damaged, b.Times.Verified = BackupError, damaged.Fault, true, damaged.Times.Verified
 	}

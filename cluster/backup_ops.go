@@ -1,6 +1,9 @@
 package cluster
 
-import "maps"
+import (
+	"maps"
+	"time"
+)
 
 // The kinds of the commands for backups. They all need BackupCommands.
 const (
@@ -37,6 +40,10 @@ type CreateBackup struct {
 	Incremental bool   `json:"incremental,omitempty"`
 	Container   string `json:"container,omitempty"`
 	Zone        string `json:"zone,omitempty"`
+
+	// These need BackupProtectionCommands.
+	Protect time.Duration `json:"protect,omitempty"`
+	Exclude []string      `json:"exclude,omitempty"` // see Backup.Excluded; other disks are ignored
 }
 
 // UpdateBackup changes the fields that are set.
@@ -52,11 +59,14 @@ type UpdateBackup struct {
 }
 
 // DeleteBackup deletes a backup that is available or in error, and has no dependent backups. Force
-// lifts both conditions, and cancels a backup that is being created. A backup that a restore reads is
-// never deleted.
+// lifts both conditions, and cancels a backup that is being created. A backup that is protected, or
+// that a restore reads, is never deleted.
 type DeleteBackup struct {
 	ID    BackupID `json:"id"`
 	Force bool     `json:"force,omitempty"`
+
+	// Purge leaves no time to recover the backup, which may be deleted already. It needs BackupProtectionCommands.
+	Purge bool `json:"purge,omitempty"`
 }
 
 func (*CreateBackup) Kind() Kind { return KindCreateBackup }
@@ -80,7 +90,18 @@ func checkBackup(b *Backup) *Error {
 		checkMap("The backup's metadata", b.Metadata, maxListed, maxText),
 		checkText("The backup's container", b.Cinder.Container),
 		checkText("The backup's availability zone", b.Cinder.Zone),
+		checkProtection("The protection", b.Protection.For),
+		checkExcluded(b.Excluded),
+		checkOptionalID("Backup", b.Source.Original),
 	)
+}
+
+func (t *tables) checkNewBackupID(id BackupID) *Error {
+	_, exists := t.backups.Get(id)
+	if _, deleted := t.deletedBackups.Get(id); exists || deleted {
+		return Errorf(Conflict, "Backup %s exists already.", id)
+	}
+	return nil
 }
 
 func (s backupState) createBackup(o *CreateBackup) ([]string, *Error) {
@@ -88,13 +109,16 @@ func (s backupState) createBackup(o *CreateBackup) ([]string, *Error) {
 	b := &Backup{
 		ID: o.ID, User: o.User, Schedule: o.Schedule, Name: o.Name, Description: o.Description, Metadata: maps.Clone(o.Metadata),
 		Cinder: CinderBackup{Container: o.Container, Zone: o.Zone}, Status: BackupCreating,
-		Run: BackupRun{Since: now}, Times: BackupTimes{Created: now, Data: now},
+		Run: BackupRun{Since: now}, Times: BackupTimes{Created: now, Data: now}, Protection: BackupProtection{For: o.Protect},
 	}
-	if err := firstOf(s.t.checkBackupGate(), checkBackup(b), s.t.resolveBackupSource(b, o)); err != nil {
+	if err := firstOf(
+		s.t.checkBackupGate(), s.t.checkProtectionGate(o.Protect != 0 || len(o.Exclude) > 0),
+		checkBackup(b), s.t.resolveBackupSource(b, o), s.t.checkNewBackupID(b.ID),
+	); err != nil {
 		return nil, err
 	}
-	if _, exists := s.t.backups.Get(b.ID); exists {
-		return nil, Errorf(Conflict, "Backup %s exists already.", b.ID)
+	if b.Kind == BackupOfServer {
+		b.Excluded = s.t.excludedDisks(b, o.Exclude)
 	}
 	target, ok := s.t.backupTarget(o.Target)
 	if !ok {
@@ -184,7 +208,7 @@ func (t *tables) resolveBackupVolume(b *Backup, o *CreateBackup) *Error {
 func (t *tables) chooseIncrementalParent(b *Backup) *Error {
 	var parent *Backup
 	for other := range t.findBackups(BackupQuery{Source: b.Source.ID, Project: b.Project, Status: BackupAvailable}) {
-		if other.Times.Data <= b.Times.Data && (parent == nil || other.Times.Data > parent.Times.Data) {
+		if !other.IsCopy() && other.Times.Data <= b.Times.Data && (parent == nil || other.Times.Data > parent.Times.Data) {
 			parent = other
 		}
 	}
@@ -241,11 +265,18 @@ func (s backupState) updateBackup(o *UpdateBackup) ([]string, *Error) {
 }
 
 func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
+	if err := s.t.checkProtectionGate(o.Purge); err != nil {
+		return nil, err
+	}
+	if deleted, ok := s.t.deletedBackups.Get(o.ID); ok && o.Purge {
+		s.purgeBackup(deleted)
+		return []string{string(o.ID)}, nil
+	}
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)
 	}
-	if err := s.t.checkBackupUnused(old); err != nil {
+	if err := firstOf(s.t.checkUnprotected(old), s.t.checkBackupUnused(old)); err != nil {
 		return nil, err
 	}
 	b := *old
@@ -264,8 +295,10 @@ func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 		if err := s.t.checkWritable(b.Target); err != nil {
 			return nil, err
 		}
-		b.Status, b.Fault = BackupDeleting, ""
-		s.saveBackup(&b)
+		if o.Purge || !s.keepDeleted(old) {
+			b.Status, b.Fault = BackupDeleting, ""
+			s.saveBackup(&b)
+		}
 	}
 	return []string{string(b.ID)}, nil
 }

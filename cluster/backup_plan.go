@@ -51,6 +51,8 @@ type backupPlanner struct {
 func (t *tables) planBackup(b *Backup) BackupPlan {
 	p := backupPlanner{t: t}
 	switch {
+	case b.IsCopy():
+		p.planCopy(b)
 	case b.Kind == BackupOfServer:
 		p.planServer(b)
 	case b.Kind == BackupOfVolume:
@@ -150,11 +152,14 @@ func (p *backupPlanner) planServer(b *Backup) {
 		for i, size := range local.EphemeralGiB {
 			p.Disks = append(p.Disks, PlannedDisk{Name: EphemeralDiskID(i), Bytes: size * gib})
 		}
-		if local.SwapMiB > 0 {
+		if local.SwapMiB > 0 && !slices.Contains(b.Excluded, SwapDiskID) {
 			p.Disks = append(p.Disks, PlannedDisk{Name: SwapDiskID, Bytes: local.SwapMiB << 20})
 		}
 	}
 	for v := range resolved(&p.t.volumesOf, &p.t.volumes, string(in.ID)+sep) {
+		if b.excludes(v) {
+			continue
+		}
 		if slices.ContainsFunc(p.writers(v), func(w *Instance) bool { return w.ID != in.ID }) {
 			p.fail("another running server can write to volume %s", v.ID)
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -15,6 +16,7 @@ func drawTargetOp(t *rapid.T, v *View) Op {
 	if !ok {
 		o := someBackupTarget(id)
 		o.Target.AddedThroughAPI, o.Target.ReadOnly = rapid.Bool().Draw(t, "through the API"), rapid.Bool().Draw(t, "read-only")
+		o.Target.RecoveryKey, o.Target.Policy.KeepDeleted = "shared", drawPeriod(t)
 		return o
 	}
 	report := &ReportBackupTarget{ID: id, Node: target.Collector, Checked: true, Collected: v.Time(), Fault: drawError(t)}
@@ -28,8 +30,30 @@ func drawTargetOp(t *rapid.T, v *View) Op {
 		&DeleteBackupTarget{ID: id, Force: id == "u" || rapid.Bool().Draw(t, "force")})
 }
 
+func drawPeriod(t *rapid.T) time.Duration { return pick(t, "period", 0, 0, time.Minute, time.Hour) }
+
+// drawProtectionOp lets time pass, or acts on the protection or the restore test of a backup.
+func drawProtectionOp(t *rapid.T, v *View) Op {
+	clock, _, _ := v.BackupClock()
+	ops := []Op{&AdvanceBackupClock{Number: clock.Number, By: 2 * time.Minute}}
+	if b, ok := pickFrom(t, "deleted backup", v.Backups(BackupQuery{Status: BackupDeleted})); ok {
+		ops = append(ops, &RecoverBackup{ID: b.ID}, &DeleteBackup{ID: b.ID, Purge: true})
+	}
+	if b, ok := pickWhere(t, "backup", v.Backups(BackupQuery{}), (*Backup).Verifiable); ok {
+		target, _ := v.BackupTarget(b.Target)
+		ops = append(ops, &ProtectBackup{ID: b.ID, For: time.Minute + drawPeriod(t)}, &TestBackup{ID: b.ID},
+			&ReportBackupLocked{ID: b.ID, Node: target.Collector, Ends: b.Protection.Ends, Until: v.Time(), Error: drawError(t)})
+	}
+	if test, ok := pickFrom(t, "restore test", v.RestoreTests()); ok {
+		step := pick(t, "step", RestoreTestStart, RestoreTestPass, RestoreTestFail, RestoreTestEnd)
+		ops = append(ops, &AdvanceRestoreTest{Backup: test.Backup, Server: "test", Step: step})
+	}
+	return pick(t, "protection op", ops...)
+}
+
 func drawNewBackup(t *rapid.T, v *View) Op {
-	o := &CreateBackup{ID: BackupID(freshID(v, "b")), Target: pick(t, "target", "", "t", "", "u"), Force: true}
+	o := &CreateBackup{ID: BackupID(freshID(v, "b")), Target: pick(t, "target", "", "t", "", "u"), Force: true, Protect: drawPeriod(t)}
+	o.Exclude = pick(t, "exclude", nil, []string{"v", "v2", SwapDiskID})
 	in, hasServer := pickFrom(t, "server", v.Instances())
 	vol, hasVolume := pickFrom(t, "volume", v.Volumes())
 	n, hasSnapshot := pickFrom(t, "snapshot", v.SnapshotsIn(""))
@@ -81,7 +105,7 @@ func drawCatalogOp(t *rapid.T, v *View) Op {
 		&DeleteBackup{ID: b.ID, Force: rapid.Bool().Draw(t, "force")},
 		&ImportBackup{Target: pick(t, "target", b.Target, "u"), Backup: imported, Requested: true},
 		&UpdateBackup{ID: b.ID, Status: pick(t, "status", BackupAvailable, BackupError)},
-		&VerifyBackup{ID: b.ID}, &ForgetBackup{ID: b.ID})
+		&VerifyBackup{ID: b.ID}, &ForgetBackup{ID: b.ID}, drawProtectionOp(t, v), drawProtectionOp(t, v), drawProtectionOp(t, v))
 }
 
 func drawNewRestore(t *rapid.T, v *View) Op {
@@ -129,11 +153,14 @@ func drawScheduleOp(t *rapid.T, v *View) Op {
 	s, ok := v.BackupSchedule("s")
 	switch op := rapid.IntRange(0, 6).Draw(t, "schedule op"); {
 	case !ok || op == 5:
-		o := someBackupSchedule(pick(t, "of", ScheduledSources{Project: true}, ScheduledSources{Server: "a"}, ScheduledSources{Cluster: true}))
+		o := someBackupSchedule(pick(t, "of", ScheduledSources{Project: true}, ScheduledSources{Server: "a"}, ScheduledSources{Cluster: true},
+			ScheduledSources{Target: "t"}))
 		b := &o.Schedule
 		b.Target, b.Disabled, b.Managed = pick(t, "target", "t", "t", "u"), rapid.Bool().Draw(t, "disabled"), rapid.Bool().Draw(t, "managed")
 		if b.Of.Cluster {
 			b.Project = ""
+		} else if b.Options = (&ScheduleOptions{Protect: drawPeriod(t), TestEvery: drawPeriod(t)}); b.Of.Target != "" {
+			b.Project, b.Managed, b.Target = "", true, "u"
 		}
 		if ok {
 			b.Revision = s.Revision

@@ -39,6 +39,10 @@ func (s backupState) checkBackupQuota(b *Backup) *Error {
 	if more.Backups > 0 && s.quota().exceeds(b.Project, QuotaBackups, used.Backups, more.Backups) {
 		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.quota().limit(b.Project, QuotaBackups))
 	}
+	// Protection keeps more backups than a member's retention may.
+	if b.Charged && s.t.allKnow(BackupProtectionCommands) && len(collect(prefixed(&s.t.backupLists, b.chargeGroup()))) >= MaxBackupsKept {
+		return Errorf(OverQuota, "A member's schedule can have at most %d backups of one server or volume.", MaxBackupsKept)
+	}
 	return s.checkBackupGigabytes(b.Project, more.GiB)
 }
 

@@ -62,6 +62,9 @@ type ReportBackup struct {
 	Disks    []BackupDisk `json:"disks,omitempty"`
 	Quiesced bool         `json:"quiesced,omitempty"`
 
+	// LockedUntil goes with Done if the objects are locked for the whole protection. It needs BackupProtectionCommands.
+	LockedUntil Time `json:"locked_until,omitempty"`
+
 	// Error fails the backup, or with Retry only the attempt.
 	Error string `json:"error,omitempty"`
 	Retry bool   `json:"retry,omitempty"`
@@ -116,8 +119,11 @@ func (s backupState) startBackup(o *StartBackup) ([]string, *Error) {
 	b.SizeGiB, b.Saved = plan.sizeGiB, s.t.describeBackupSource(b)
 	b.Run.Attempts++
 	b.Run.Since, b.Run.Manifest, b.Run.Fingerprint = s.t.meta.Time, o.Manifest, plan.fingerprint
-	if b.Source.Snapshot == "" {
+	if b.Source.Snapshot == "" && !b.IsCopy() {
 		b.Times.Data = s.t.meta.Time
+	}
+	if b.Protection.For != 0 {
+		s.setDeadline(b, b.Protection.For)
 	}
 	s.saveBackup(b)
 	return []string{string(b.ID)}, nil
@@ -154,8 +160,12 @@ func checkBackupDisks(disks []BackupDisk) *Error {
 func (s backupState) completeBackup(b *Backup, o *ReportBackup) {
 	progress := b.Run.Progress
 	progress.Percent = 100
-	s.announceBackup(b, "backup.completed", false,
-		fmt.Sprintf("Saved %s: read %d bytes and uploaded %d.", b.subject(), progress.ReadBytes, progress.UploadedBytes))
+	message := fmt.Sprintf("Saved %s: read %d bytes and uploaded %d.", b.subject(), progress.ReadBytes, progress.UploadedBytes)
+	if b.IsCopy() {
+		message = fmt.Sprintf("Copied a backup of %s: uploaded %d bytes.", b.subject(), progress.UploadedBytes)
+	}
+	s.announceBackup(b, "backup.completed", false, message)
+	b.Protection.Locked, b.Protection.LockedUntil = o.LockedUntil != 0, o.LockedUntil
 	b.Stored = StoredBackup{Manifest: b.Run.Manifest, Project: b.Project, Disks: o.Disks, Quiesced: o.Quiesced}
 	b.Status, b.Times.Finished = BackupAvailable, s.t.meta.Time
 	b.Run = BackupRun{Attempts: b.Run.Attempts, Progress: progress}
@@ -196,8 +206,12 @@ func (s backupState) retryBackup(b *Backup, why string) {
 func (s backupState) failBackup(b *Backup, why string) {
 	s.abandonAttempt(b)
 	b.Fault = s.t.backupFault(b, why)
-	s.announceBackup(b, "backup.failed", true, "Could not save "+b.subject()+". "+b.Fault)
-	b.Status, b.Saved, b.Times.Finished = BackupError, nil, s.t.meta.Time
+	action := "save "
+	if b.IsCopy() {
+		action = "copy a backup of "
+	}
+	s.announceBackup(b, "backup.failed", true, "Could not "+action+b.subject()+". "+b.Fault)
+	b.Status, b.Saved, b.Times.Finished, b.Protection = BackupError, nil, s.t.meta.Time, BackupProtection{}
 	b.Run = BackupRun{Attempts: b.Run.Attempts}
 	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastFailure = s.t.meta.Time })
 	s.endScheduledBackup(b)

@@ -52,6 +52,10 @@ type BackupSchedule struct {
 
 	// Unpruned counts the events since the retention was last applied that may have expired a backup.
 	Unpruned uint64 `json:"unpruned,omitempty"`
+
+	// These need BackupProtectionCommands.
+	Options  *ScheduleOptions `json:"options,omitempty"`   // see Settings
+	LastTest Time             `json:"last_test,omitempty"` // when the last run with restore tests began
 }
 
 // ScheduledSources says what a schedule saves. Exactly one field is set.
@@ -63,6 +67,9 @@ type ScheduledSources struct {
 
 	// AllProjects is like Project for every project, including those that are created later.
 	AllProjects bool `json:"all_projects,omitempty"`
+
+	// Target is the ID of a target whose backups are copied. It needs BackupProtectionCommands.
+	Target string `json:"target,omitempty"`
 }
 
 // BackupRetention is how many backups of each source a schedule keeps. The zero value keeps all.
@@ -71,6 +78,10 @@ type BackupRetention struct {
 	Daily   int `json:"daily,omitempty"`
 	Weekly  int `json:"weekly,omitempty"`
 	Monthly int `json:"monthly,omitempty"`
+
+	// These need BackupProtectionCommands.
+	Hourly int `json:"hourly,omitempty"`
+	Yearly int `json:"yearly,omitempty"`
 }
 
 // PutBackupSchedule creates a schedule, or replaces its settings if Revision is the stored one.
@@ -172,14 +183,17 @@ func (s backupState) dropBackupSchedule(b *BackupSchedule) {
 func missingBackupSchedule(id string) *Error { return missing("Backup schedule", clip(id, maxID)) }
 
 func checkBackupSchedule(b *BackupSchedule) *Error {
-	of, kept := b.Of, b.Keep.Last+b.Keep.Daily+b.Keep.Weekly+b.Keep.Monthly
+	of, kept := b.Of, b.Keep.Last+b.Keep.Daily+b.Keep.Weekly+b.Keep.Monthly+b.Keep.Hourly+b.Keep.Yearly
 	switch {
 	case of == ScheduledSources{}, of != ScheduledSources{Server: of.Server} && of != ScheduledSources{Tag: of.Tag} &&
-		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true} && of != ScheduledSources{AllProjects: true}:
+		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true} && of != ScheduledSources{AllProjects: true} &&
+		of != ScheduledSources{Target: of.Target}:
 		return Errorf(Invalid, "A backup schedule needs exactly one source: a server, a tag, a project or the cluster.")
 	case of.AllProjects && (b.Project != "" || !b.Managed):
 		return Errorf(Invalid, "A backup schedule for all projects belongs to administrators, and to no project.")
-	case !of.AllProjects && of.Cluster != (b.Project == ""):
+	case of.Target != "" && (b.Project != "" || !b.Managed):
+		return Errorf(Invalid, "A backup schedule that copies a target belongs to administrators, and to no project.")
+	case !of.AllProjects && of.Target == "" && of.Cluster != (b.Project == ""):
 		return Errorf(Invalid, "A backup schedule has a project unless it saves the cluster's state.")
 	case strings.Contains(b.Name, "/"):
 		return Errorf(Invalid, "The backup schedule's name must not contain a slash.")
@@ -237,6 +251,7 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 		revised("Backup schedule", b.ID, b.Revision, old.Revision, exists),
 		s.t.checkScheduleReferences(&b, old),
 		s.t.checkWritable(b.Target),
+		s.t.checkScheduleOptions(&b),
 	); err != nil {
 		return nil, err
 	}
@@ -246,7 +261,7 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 		}
 	}
 	b.Revision, b.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
-	b.Run, b.Unpruned = old.Run, old.Unpruned
+	b.Run, b.Unpruned, b.LastTest = old.Run, old.Unpruned, old.LastTest
 	switch {
 	case b.Disabled:
 		b.NextRun, b.Run.RetryAt = 0, 0
@@ -272,7 +287,7 @@ func (s backupState) dropBackupSchedules(all []*BackupSchedule) {
 	}
 }
 
-// schedulesTo returns the schedules that write to a target.
+// schedulesTo returns the schedules that write to a target or copy it.
 func (t *tables) schedulesTo(target string) []*BackupSchedule {
-	return chosen(&t.backupSchedules, func(b *BackupSchedule) bool { return b.Target == target })
+	return chosen(&t.backupSchedules, func(b *BackupSchedule) bool { return b.Target == target || b.Of.Target == target })
 }

@@ -62,7 +62,7 @@ func (s backupState) retryScheduledRun(o *RetryScheduledRun) ([]string, *Error) 
 	if err != nil {
 		return nil, err
 	}
-	b.Run = ScheduledRun{Number: b.Run.Number, Began: b.Run.Began, Open: true, Retries: b.Run.Retries + 1}
+	b.Run = ScheduledRun{Number: b.Run.Number, Began: b.Run.Began, Open: true, Retries: b.Run.Retries + 1, Tests: b.Run.Tests}
 	s.putBackupSchedule(b)
 	return []string{b.ID}, nil
 }

@@ -22,6 +22,8 @@ type ScheduledRun struct {
 
 	Retries int  `json:"retries,omitempty"`  // how often the run was opened again
 	RetryAt Time `json:"retry_at,omitempty"` // when it will be; 0 if no retry is planned
+
+	Tests bool `json:"tests,omitempty"` // its backups of servers get a restore test
 }
 
 // Summary describes the run's failures, or returns "" if it has none.
@@ -59,7 +61,7 @@ type AdvanceScheduledRun struct {
 type ScheduledBackup struct {
 	ID     BackupID   `json:"id,omitempty"`
 	Kind   BackupKind `json:"kind"`
-	Source string     `json:"source"`
+	Source string     `json:"source"` // for a copy, the ID of its original
 }
 
 // PruneScheduledBackups deletes backups that a schedule's retention does not keep. It is Stale unless
@@ -87,6 +89,10 @@ func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
 		}
 	}
 	switch {
+	case b.Of.Target != "":
+		for original := range v.Backups(BackupQuery{Target: b.Of.Target}) {
+			add(original.Kind, string(original.ID))
+		}
 	case b.Of.Cluster:
 		add(BackupOfCluster, v.Authority().ClusterID)
 	case b.Of.Server != "":
@@ -106,8 +112,14 @@ func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
 // schedules reports whether a schedule saves a source. A tag and a project omit the servers and
 // volumes that are deleted or never had data.
 func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
+	if b.Of.Target != "" {
+		return t.needsCopy(b, BackupID(source.Source))
+	}
+	if slices.Contains(b.Settings().Exclude, source.Source) {
+		return false
+	}
 	whole := b.Of.Project || b.Of.AllProjects
-	covers := func(p ProjectID) bool { return p == b.Project || b.Of.AllProjects }
+	covers := func(p ProjectID) bool { return p == b.Project || b.Of.AllProjects && p != RestoreTestProject }
 	switch source.Kind {
 	case BackupOfServer:
 		in, ok := t.instances.Get(InstanceID(source.Source))
@@ -157,7 +169,10 @@ func (s backupState) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) 
 	case o.Due != 0:
 		b.NextRun = o.Next
 	}
-	b.Run = ScheduledRun{Number: b.Run.Number + 1, Began: s.t.meta.Time, Open: true}
+	b.Run = ScheduledRun{Number: b.Run.Number + 1, Began: s.t.meta.Time, Open: true, Tests: b.testsAreDue(s.t.meta.Time)}
+	if b.Run.Tests {
+		b.LastTest = s.t.meta.Time
+	}
 	for _, failed := range collect(resolved(&s.t.backupLists, &s.t.backups, key(failedBackups, b.ID, ""))) {
 		s.dropBackup(failed)
 	}
@@ -202,6 +217,10 @@ func (s backupState) requestScheduledBackup(b *BackupSchedule, next ScheduledBac
 	if !s.t.schedules(b, next) || b.Run.Retries > 0 && s.t.savedByRun(b, next.Source) {
 		return
 	}
+	if b.Of.Target != "" {
+		s.requestCopy(b, next)
+		return
+	}
 	for _, earlier := range collect(s.t.findBackups(BackupQuery{Source: next.Source, Schedule: b.ID})) {
 		switch {
 		case earlier.Status == BackupCreating:
@@ -212,6 +231,7 @@ func (s backupState) requestScheduledBackup(b *BackupSchedule, next ScheduledBac
 		}
 	}
 	o := &CreateBackup{ID: next.ID, User: b.User, Target: b.Target, Schedule: b.ID, Name: clip(name, maxName), Force: true}
+	o.Protect, o.Exclude = b.Settings().Protect, b.Settings().Exclude
 	switch next.Kind {
 	case BackupOfServer:
 		o.Server = InstanceID(next.Source)
@@ -248,9 +268,14 @@ func (s backupState) endScheduledBackup(ended *Backup) {
 		return
 	}
 	b := *old
-	if ended.Status == BackupAvailable {
-		b.Unpruned++
-	} else {
+	switch {
+	case ended.Status == BackupAvailable:
+		if b.Unpruned++; b.Run.Tests && ended.Kind == BackupOfServer {
+			s.testNewest(ended)
+		}
+	case ended.IsCopy():
+		s.failScheduledBackup(&b, "The copy of a backup of "+ended.subject()+" failed. "+ended.Fault)
+	default:
 		s.failScheduledBackup(&b, "The backup of "+ended.subject()+" failed. "+ended.Fault)
 	}
 	s.putBackupSchedule(&b)
@@ -268,7 +293,7 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 		return nil, err
 	}
 	for _, id := range o.Backups {
-		if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && s.t.hasNewerGoodBackup(expired) {
+		if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.hasNewerGoodBackup(expired) {
 			_, _ = s.deleteBackup(&DeleteBackup{ID: id}) // the next pass tries a refused one again
 		}
 	}

@@ -60,6 +60,8 @@ type BackupTarget struct {
 	// restores its backups.
 	ReadOnly   bool `json:"read_only,omitempty"`
 	VerifyDays int  `json:"verify_days,omitempty"` // 0 means the default; see VerifyInterval
+
+	Policy BackupTargetPolicy `json:"policy,omitzero"`
 }
 
 // BackupS3 locates a bucket, or a prefix in one.
@@ -96,6 +98,7 @@ type BackupTargetHealth struct {
 	WaitingBytes int64  `json:"waiting_bytes,omitempty"` // unused, but kept by the last collection
 	Versioned    bool   `json:"versioned,omitempty"`     // the bucket keeps what is deleted
 	VerifyFault  string `json:"verify_fault,omitempty"`  // the newest one; see View.VerifyFault
+	LockFault    string `json:"lock_fault,omitempty"`    // the newest one; see View.LockFault
 }
 
 // String returns the name, which keeps the secrets out of formatted text.
@@ -122,6 +125,8 @@ type UpdateBackupTarget struct {
 
 	VerifyDays int  `json:"verify_days,omitempty"`
 	Writable   bool `json:"writable,omitempty"` // the proposer has adopted a read-only target
+
+	Policy *BackupTargetPolicy `json:"policy,omitempty"` // replaces the whole policy
 }
 
 // DeleteBackupTarget removes a target from the catalog, and never changes its repository. It is
@@ -129,6 +134,10 @@ type UpdateBackupTarget struct {
 type DeleteBackupTarget struct {
 	ID    string `json:"id"`
 	Force bool   `json:"force,omitempty"`
+
+	// ForgetProtected lets Force forget protected backups too. It is for root on a node, and needs
+	// BackupProtectionCommands.
+	ForgetProtected bool `json:"forget_protected,omitempty"`
 }
 
 func (*CreateBackupTarget) Kind() Kind    { return KindCreateBackupTarget }
@@ -220,6 +229,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 		checkText("The owner token", t.OwnerToken),
 		checkRunes("The directory", t.Dir, maxBackupLocation, unicode.IsControl),
 		all.checkTargetOptions(t),
+		all.checkTargetPolicy(t),
 	); err != nil {
 		return err
 	}
@@ -300,55 +310,17 @@ func (s backupState) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error
 	if o.Dir != "" || o.S3 != nil {
 		t.Dir, t.S3 = o.Dir, o.S3
 	}
+	set(&t.Policy, o.Policy)
 	if err := s.t.checkBackupTarget(&t); err != nil {
 		return nil, err
+	}
+	if t.S3 == nil || old.S3 == nil || t.S3.URL != old.S3.URL {
+		s.forgetLocks(t.ID)
 	}
 	if o.Default {
 		s.clearDefaultBackupTarget()
 	}
 	s.saveBackupTarget(t)
-	return []string{t.ID}, nil
-}
-
-func (s backupState) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
-	t, ok := s.t.backupTargets.Get(o.ID)
-	if !ok {
-		return nil, missingBackupTarget(o.ID)
-	}
-	backups := collect(s.t.findBackups(BackupQuery{Target: t.ID}))
-	if len(backups) > 0 && !o.Force && !t.ReadOnly {
-		return nil, Errorf(Conflict, "The backup target %s has %d backups. Delete them first, or force the removal, "+
-			"which forgets them and leaves their data in place.", t.Name, len(backups))
-	}
-	schedules := s.t.schedulesTo(t.ID)
-	if len(schedules) > 0 && !o.Force {
-		return nil, Errorf(Conflict, "The backup schedule %s writes to the target %s. Change or delete the schedule first, "+
-			"or force the removal, which deletes it.", schedules[0].Name, t.Name)
-	}
-	for _, b := range backups {
-		if err := s.t.checkBackupUnused(b); err != nil {
-			return nil, err
-		}
-	}
-	for _, b := range backups {
-		s.dropBackup(b)
-	}
-	for _, m := range collect(prefixed(&s.t.abandonedManifests, t.ID+sep)) {
-		s.t.abandonedManifests.Delete(key(m.Target, m.Manifest))
-	}
-	s.dropBackupSchedules(schedules)
-	s.t.backupTargets.Delete(t.ID)
-	var oldest *BackupTarget
-	for other := range values(&s.t.backupTargets) {
-		if !other.ReadOnly && (oldest == nil || other.Created < oldest.Created) {
-			oldest = other
-		}
-	}
-	if t.Default && oldest != nil {
-		next := *oldest
-		next.Default = true
-		s.saveBackupTarget(next)
-	}
 	return []string{t.ID}, nil
 }
 

@@ -50,6 +50,11 @@ func (w *testCluster) fillBackupTables() {
 	w.do(&CreateBackup{ID: "b", Cluster: true})
 	w.do(&ReportBackup{ID: "b", Manifest: w.startBackup("b").Manifest, Error: "no answer", Retry: true})
 	w.do(w.startBackup("b"))
+	w.do(&UpdateBackupTarget{ID: "t", Policy: &BackupTargetPolicy{KeepDeleted: Day}})
+	w.takeBackup(&CreateBackup{ID: "deleted", Cluster: true})
+	w.do(&DeleteBackup{ID: "deleted"})
+	w.takeBackup(&CreateBackup{ID: "tested", Server: "a", Protect: Day})
+	w.do(&TestBackup{ID: "tested"})
 }
 
 // A running server with a volume is backed up and then deleted. The backup describes it, and the

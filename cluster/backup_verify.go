@@ -58,7 +58,17 @@ func (c *verifier) backups() {
 				c.fail("backup %s needs the manifest %s, which may be removed", b.ID, manifest)
 			}
 		}
+		if b.Status == BackupDeleting && b.Protected() {
+			c.fail("backup %s is protected, but is being deleted", b.ID)
+		}
 		c.backupRun(b)
+	}
+	for b := range values(&t.deletedBackups) {
+		_, live := t.backups.Get(b.ID)
+		_, hasTarget := t.backupTargets.Get(b.Target)
+		if live || !hasTarget || b.Protection.Ends == 0 || deleting[key(b.Target, b.Stored.Manifest)] {
+			c.fail("the deleted backup %s is also in the catalog, or lacks its target, its deadline or its manifest", b.ID)
+		}
 	}
 }
 
@@ -149,7 +159,7 @@ func (c *verifier) backupSchedules() {
 		c.fail("names of backup schedules are not unique: %d records have %d", t.backupSchedules.Len(), t.scheduleNames.Len())
 	}
 	for b := range values(&t.backupSchedules) {
-		global := b.Of.Cluster || b.Of.AllProjects
+		global := b.Of.Cluster || b.Of.AllProjects || b.Of.Target != ""
 		if _, ok := t.projects.Get(b.Project); global && b.Project != "" || !global && !ok {
 			c.fail("backup schedule %s has the project %q, which does not fit its source", b.ID, b.Project)
 		}
@@ -158,6 +168,9 @@ func (c *verifier) backupSchedules() {
 			c.fail("backup schedule %s writes to target %s, which does not exist or is read-only", b.ID, b.Target)
 		case b.Of.Cluster && target.AddedThroughAPI:
 			c.fail("backup schedule %s writes the cluster's keys to target %s, which administrators can read", b.ID, b.Target)
+		}
+		if _, ok := t.backupTargets.Get(b.Of.Target); !ok && b.Of.Target != "" {
+			c.fail("backup schedule %s copies target %s, which does not exist", b.ID, b.Of.Target)
 		}
 		if b.Disabled && b.NextRun != 0 {
 			c.fail("backup schedule %s is disabled, but has a next run", b.ID)

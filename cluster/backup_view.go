@@ -46,6 +46,8 @@ func (v *View) Backups(q BackupQuery) iter.Seq[*Backup] { return tablesOf(v).fin
 func (t *tables) findBackups(q BackupQuery) iter.Seq[*Backup] {
 	prefix := key(backupsByProject, string(q.Project), string(q.Kind), "")
 	switch {
+	case q.Status == BackupDeleted:
+		return t.findDeletedBackups(q)
 	case q.Parent != "":
 		prefix = key(backupsByParent, string(q.Parent), "")
 	case q.Source != "":

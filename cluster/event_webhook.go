@@ -36,9 +36,10 @@ const (
 	WebhookSlack      WebhookFormat = "slack"
 	WebhookMattermost WebhookFormat = "mattermost"
 	WebhookDiscord    WebhookFormat = "discord"
+	WebhookMail       WebhookFormat = "mail" // the URL is an SMTP server's
 )
 
-// Webhook is an HTTP endpoint to which the leader sends events.
+// Webhook is an HTTP endpoint or a mail server to which the leader sends events.
 type Webhook struct {
 	ID      string   `json:"id"`
 	Name    string   `json:"name"`
@@ -57,11 +58,37 @@ type Webhook struct {
 	CA         string            `json:"ca,omitempty"`       // PEM; "": the leader's trust store
 	Skipped    uint64            `json:"skipped,omitempty"`  // the number of events that the receiver refused for good
 	Skipping   bool              `json:"skipping,omitempty"` // no delivery has succeeded since the last of them
+
+	Mail *MailEnvelope `json:"mail,omitempty"` // set exactly for WebhookMail
+}
+
+// MailEnvelope says from and to whom a webhook's mail goes. The password of User is the webhook's Secret.
+type MailEnvelope struct {
+	From string   `json:"from"`
+	To   []string `json:"to"`
+	User string   `json:"user,omitempty"` // empty: the server needs no login
+}
+
+// MaxMailRecipients limits MailEnvelope.To.
+const MaxMailRecipients = 32
+
+func checkMail(w *Webhook) *Error {
+	switch m := w.Mail; {
+	case (m != nil) != (w.Format == WebhookMail):
+		return Errorf(Invalid, "A sender and recipients go with the format mail, which needs them")
+	case m == nil:
+		return nil
+	case len(m.To) == 0 || slices.Contains(m.To, ""):
+		return Errorf(Invalid, "Mail needs at least one recipient")
+	default:
+		return firstOf(checkName("The sender", m.From), checkTexts("The list of recipients", m.To, MaxMailRecipients, maxText),
+			checkText("The mail server's user", m.User))
+	}
 }
 
 // HasOptions reports whether a webhook has a setting that needs WebhookOptionCommands.
 func (w *Webhook) HasOptions() bool {
-	return w.Format != WebhookJSON || w.FailedOnly || len(w.Headers) > 0 || w.CA != ""
+	return w.Format != WebhookJSON || w.FailedOnly || len(w.Headers) > 0 || w.CA != "" || w.Mail != nil
 }
 
 // Wants reports whether the webhook receives an event. It always learns of dropped events, and of
@@ -128,8 +155,8 @@ func checkWebhook(w *Webhook) *Error {
 	if strings.Contains(w.Name, "/") {
 		return Errorf(Invalid, "The webhook's name must not contain a slash")
 	}
-	if !slices.Contains([]WebhookFormat{WebhookJSON, WebhookSlack, WebhookMattermost, WebhookDiscord}, w.Format) {
-		return Errorf(Invalid, "The webhook's format must be json, slack, mattermost or discord")
+	if !slices.Contains([]WebhookFormat{WebhookJSON, WebhookSlack, WebhookMattermost, WebhookDiscord, WebhookMail}, w.Format) {
+		return Errorf(Invalid, "The webhook's format must be json, slack, mattermost, discord or mail")
 	}
 	return firstOf(
 		checkID("Webhook", w.ID),
@@ -139,6 +166,7 @@ func checkWebhook(w *Webhook) *Error {
 		checkTexts("The webhook's list of actions", w.Actions, maxWebhookActions, maxID),
 		checkMap("The webhook's list of headers", w.Headers, maxWebhookHeaders, maxWebhookHeader),
 		checkLines("The CA certificate", w.CA, maxCABundle),
+		checkMail(w),
 	)
 }
 

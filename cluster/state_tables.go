@@ -61,6 +61,8 @@ type tables struct {
 	webhookTables
 	backupTargetTables
 	backupTables
+	backupProtectionTables
+	restoreTestTables
 	backupRestoreTables
 	backupScheduleTables
 	serverSnapshotTables

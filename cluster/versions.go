@@ -275,6 +275,10 @@ const (
 
 	// RebalanceCommands gates rebalancing.
 	RebalanceCommands uint32 = 15
+
+	// BackupProtectionCommands gates protected and recoverable backups, Object Lock, copies, restore
+	// tests, excluded disks, bandwidth limits, and hourly and yearly retention.
+	BackupProtectionCommands uint32 = 15
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

@@ -2,10 +2,15 @@ package node
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/node/internal/backups"
+	"github.com/kilonova/kilonova/node/internal/restorecheck"
 	"github.com/kilonova/kilonova/node/internal/schedules"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -16,11 +21,12 @@ import (
 // Deprecated: nothing needs this list. The failpoints themselves still work.
 func BackupPoints() []string { return backups.Points() }
 
-// leadBackups supervises backups and runs their schedules, for one term of leadership.
+// leadBackups supervises backups and runs their schedules and restore tests, for one term of leadership.
 func (n *node) leadBackups(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
+	wg.Go(func() { restorecheck.Lead(ctx, n.state, httpapi.RestoreForTest, n.cfg.Log) })
 	backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log)
 }
 
@@ -38,4 +44,19 @@ func (n *node) openBackups(h *host) *backups.Loop {
 		Node: n.id.Node, Version: n.cfg.Version, Cluster: n.state, Driver: driver, Firmware: firmware, Volumes: h.volumes,
 		Metrics: metrics, Log: n.cfg.Log,
 	})
+}
+
+// watchRestoreTests reports the guests of restore tests that come up on this node.
+func (n *node) watchRestoreTests(ctx context.Context) {
+	w := &restorecheck.Watcher{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}
+	w.Agents, _ = n.host.driver.(restorecheck.Agents)
+	w.Answers = func(ctx context.Context, port cluster.PortID, address, asker netip.Addr) (bool, error) {
+		dir, err := netns.OpenDir(netns.DefaultDir)
+		if err != nil {
+			return false, err
+		}
+		defer dir.Close()
+		return provider.GuestAnswers(ctx, dir.Host(), string(port), address, asker)
+	}
+	w.Run(ctx)
 }

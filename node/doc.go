@@ -24,7 +24,7 @@
 //   - loop: how every loop proposes commands and retries them
 //   - volumes, images, firmware: volume and image data, UEFI variables and TPM state
 //   - shareddir, cephpools, cephfence: the health of shared storage, and fencing in Ceph
-//   - backups, schedules, restores: backups of servers and volumes
+//   - backups, schedules, restores, restorecheck: backups of servers and volumes
 //   - network, metadata: networks, routers, load balancers and the metadata service
 //   - apiaddr, apicert: the API's virtual address and certificate
 //   - events, usage: the event log, webhooks and usage history

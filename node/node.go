@@ -372,6 +372,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.volumes.Run(ctx) })
 	wg.Go(func() { n.host.backups.Run(ctx) })
 	wg.Go(func() { n.runSnapshots(ctx) })
+	wg.Go(func() { n.watchRestoreTests(ctx) })
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })

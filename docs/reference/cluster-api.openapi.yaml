@@ -81,6 +81,42 @@ paths:
       security: []
       summary: Download the cluster state
       x-access: local socket
+  /backup-coverage:
+    get:
+      operationId: getBackupCoverage
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: days
+          required: false
+          schema:
+            type: integer
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  backup_coverage:
+                    $ref: '#/components/schemas/BackupCoverage'
+                required:
+                  - backup_coverage
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the servers without a recent backup
+      x-access: reader
   /backup-schedules:
     get:
       externalDocs:
@@ -465,6 +501,45 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Return the `recovery_key`, and record an event. Only the local socket shows the key of a target that was added there.
       x-access: administrator
+  /backup-targets/{target}/restore-project:
+    post:
+      externalDocs:
+        url: cluster-api.md#restores
+      operationId: postBackupTargetsByTargetRestoreProject
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: target
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                project_restore:
+                  $ref: '#/components/schemas/NewProjectRestore'
+              required:
+                - project_restore
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  project_restore:
+                    $ref: '#/components/schemas/ProjectRestore'
+                required:
+                  - project_restore
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Restore a whole project
+      x-access: administrator
   /backup-targets/{target}/verify:
     post:
       operationId: postBackupTargetsByTargetVerify
@@ -516,6 +591,7 @@ paths:
               - available
               - restoring
               - deleting
+              - deleted
               - error
             type: string
         - in: query
@@ -629,6 +705,11 @@ paths:
           required: false
           schema:
             type: boolean
+        - in: query
+          name: purge
+          required: false
+          schema:
+            type: boolean
       responses:
         "204":
           description: No Content
@@ -663,6 +744,73 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a backup
       x-access: reader
+  /backups/{backup}/protect:
+    post:
+      externalDocs:
+        url: cluster-api.md#backups
+      operationId: postBackupsByBackupProtect
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                protection:
+                  $ref: '#/components/schemas/BackupProtection'
+              required:
+                - protection
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  backup:
+                    $ref: '#/components/schemas/Backup'
+                required:
+                  - backup
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Protect a backup
+      x-access: member
+  /backups/{backup}/recover:
+    post:
+      externalDocs:
+        url: cluster-api.md#backups
+      operationId: postBackupsByBackupRecover
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  backup:
+                    $ref: '#/components/schemas/Backup'
+                required:
+                  - backup
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Recover a deleted backup
+      x-access: member
   /backups/{backup}/restore:
     post:
       externalDocs:
@@ -702,6 +850,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Restore a backup
       x-access: member
+  /backups/{backup}/test:
+    post:
+      externalDocs:
+        url: cluster-api.md#backups
+      operationId: postBackupsByBackupTest
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  backup:
+                    $ref: '#/components/schemas/Backup'
+                required:
+                  - backup
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Request a restore test
+      x-access: administrator
   /backups/{backup}/verify:
     post:
       operationId: postBackupsByBackupVerify
@@ -2698,6 +2874,8 @@ components:
       type: object
     Backup:
       properties:
+        copy_of:
+          type: string
         created:
           format: date-time
           type: string
@@ -2706,6 +2884,10 @@ components:
         disks:
           items:
             $ref: '#/components/schemas/BackupDisk'
+          type: array
+        excluded:
+          items:
+            type: string
           type: array
         fault:
           type: string
@@ -2721,6 +2903,10 @@ components:
             - volume
             - cluster
           type: string
+        locked_until:
+          format: date-time
+          nullable: true
+          type: string
         name:
           type: string
         progress:
@@ -2728,11 +2914,26 @@ components:
           type: integer
         project_id:
           type: string
+        protected_until:
+          format: date-time
+          nullable: true
+          type: string
         quiesced:
           type: boolean
         read_bytes:
           format: int64
           type: integer
+        recoverable_until:
+          format: date-time
+          nullable: true
+          type: string
+        restore_test:
+          anyOf:
+            - $ref: '#/components/schemas/RestoreTest'
+            - enum:
+                - null
+              nullable: true
+              type: object
         schedule_id:
           type: string
         size_bytes:
@@ -2746,6 +2947,7 @@ components:
             - available
             - restoring
             - deleting
+            - deleted
             - error
           type: string
         target_id:
@@ -2786,6 +2988,33 @@ components:
         - verifying
         - damaged
         - unreadable
+        - protected_until
+        - locked_until
+        - recoverable_until
+        - copy_of
+        - excluded
+        - restore_test
+      type: object
+    BackupCoverage:
+      properties:
+        days:
+          format: int64
+          type: integer
+        missing:
+          format: int64
+          type: integer
+        servers:
+          format: int64
+          type: integer
+        without_backup:
+          items:
+            $ref: '#/components/schemas/ServerWithoutBackup'
+          type: array
+      required:
+        - days
+        - servers
+        - missing
+        - without_backup
       type: object
     BackupDisk:
       properties:
@@ -2803,6 +3032,9 @@ components:
         daily:
           format: int64
           type: integer
+        hourly:
+          format: int64
+          type: integer
         last:
           format: int64
           type: integer
@@ -2812,11 +3044,24 @@ components:
         weekly:
           format: int64
           type: integer
+        yearly:
+          format: int64
+          type: integer
       required:
         - last
         - daily
         - weekly
         - monthly
+        - hourly
+        - yearly
+      type: object
+    BackupProtection:
+      properties:
+        seconds:
+          format: int64
+          type: integer
+      required:
+        - seconds
       type: object
     BackupS3:
       properties:
@@ -2841,11 +3086,17 @@ components:
           type: boolean
         cluster:
           type: boolean
+        copy_from:
+          type: string
         created:
           format: date-time
           type: string
         enabled:
           type: boolean
+        exclude:
+          items:
+            type: string
+          type: array
         id:
           type: string
         keep:
@@ -2872,6 +3123,9 @@ components:
           type: boolean
         project_id:
           type: string
+        protect_seconds:
+          format: int64
+          type: integer
         running:
           type: boolean
         schedule:
@@ -2882,6 +3136,9 @@ components:
           type: string
         target_id:
           type: string
+        test_every_seconds:
+          format: int64
+          type: integer
         time_zone:
           type: string
       required:
@@ -2907,8 +3164,14 @@ components:
           type: boolean
         cluster:
           type: boolean
+        copy_from:
+          type: string
         enabled:
           type: boolean
+        exclude:
+          items:
+            type: string
+          type: array
         keep:
           additionalProperties:
             format: int64
@@ -2920,6 +3183,9 @@ components:
           type: boolean
         project_id:
           type: string
+        protect_seconds:
+          format: int64
+          type: integer
         schedule:
           type: string
         server:
@@ -2930,6 +3196,9 @@ components:
           type: string
         target_id:
           type: string
+        test_every_seconds:
+          format: int64
+          type: integer
         time_zone:
           type: string
       type: object
@@ -2945,6 +3214,9 @@ components:
       type: object
     BackupTarget:
       properties:
+        bandwidth_limit:
+          format: int64
+          type: integer
         collect_fault:
           type: string
         collecting:
@@ -2962,6 +3234,9 @@ components:
           type: string
         id:
           type: string
+        keep_deleted_seconds:
+          format: int64
+          type: integer
         last_collected:
           format: date-time
           nullable: true
@@ -2970,10 +3245,14 @@ components:
           format: date-time
           nullable: true
           type: string
+        lock_fault:
+          type: string
         may_hold_cluster_state:
           type: boolean
         name:
           type: string
+        object_lock:
+          type: boolean
         read_only:
           type: boolean
         recovery_key:
@@ -3021,17 +3300,31 @@ components:
         - verify_fault
         - waiting_bytes
         - warning
+        - lock_fault
+        - keep_deleted_seconds
+        - object_lock
+        - bandwidth_limit
       type: object
     BackupTargetRequest:
       properties:
         adopt:
           type: boolean
+        bandwidth_limit:
+          format: int64
+          type: integer
         default:
           type: boolean
         dir:
           type: string
+        for_copies_of:
+          type: string
+        keep_deleted_seconds:
+          format: int64
+          type: integer
         name:
           type: string
+        object_lock:
+          type: boolean
         read_only:
           type: boolean
         recovery_key:
@@ -3048,6 +3341,9 @@ components:
           type: boolean
         id:
           type: string
+        keep_deleted_seconds:
+          format: int64
+          type: integer
         name:
           type: string
         read_only:
@@ -3060,6 +3356,7 @@ components:
         - default
         - read_only
         - status
+        - keep_deleted_seconds
       type: object
     Backups:
       properties:
@@ -3939,8 +4236,15 @@ components:
       properties:
         cluster:
           type: boolean
+        exclude:
+          items:
+            type: string
+          type: array
         name:
           type: string
+        protect_seconds:
+          format: int64
+          type: integer
         server:
           type: string
         target:
@@ -3961,6 +4265,22 @@ components:
           type: string
       required:
         - descriptor
+      type: object
+    NewProjectRestore:
+      properties:
+        as:
+          type: string
+        before:
+          format: date-time
+          type: string
+        drill:
+          type: boolean
+        external_network:
+          type: string
+        project:
+          type: string
+      required:
+        - project
       type: object
     NewRestore:
       properties:
@@ -4297,6 +4617,26 @@ components:
         - cpu_mode
         - machine_type
       type: object
+    ProjectRestore:
+      properties:
+        items:
+          items:
+            $ref: '#/components/schemas/RestoredItem'
+          type: array
+        notes:
+          items:
+            type: string
+          type: array
+        project_id:
+          type: string
+        project_name:
+          type: string
+      required:
+        - project_id
+        - project_name
+        - items
+        - notes
+      type: object
     Protection:
       properties:
         ha:
@@ -4523,6 +4863,56 @@ components:
         volume_id:
           type: string
       type: object
+    RestoreTest:
+      properties:
+        finished:
+          format: date-time
+          nullable: true
+          type: string
+        message:
+          type: string
+        status:
+          enum:
+            - queued
+            - running
+            - passed
+            - failed
+          type: string
+      required:
+        - status
+        - finished
+        - message
+      type: object
+    RestoredItem:
+      properties:
+        backup_id:
+          type: string
+        fault:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        name:
+          type: string
+        saved:
+          format: date-time
+          type: string
+        status:
+          enum:
+            - restoring
+            - restored
+            - error
+          type: string
+      required:
+        - kind
+        - name
+        - id
+        - backup_id
+        - saved
+        - status
+        - fault
+      type: object
     Roll:
       properties:
         fault:
@@ -4689,6 +5079,24 @@ components:
         - size_gib
         - quiesced
         - created
+      type: object
+    ServerWithoutBackup:
+      properties:
+        id:
+          type: string
+        last_backup:
+          format: date-time
+          nullable: true
+          type: string
+        name:
+          type: string
+        project_id:
+          type: string
+      required:
+        - id
+        - name
+        - project_id
+        - last_backup
       type: object
     Settings:
       properties:

@@ -27,6 +27,7 @@ func (s *server) backupRoutes(r chi.Router) {
 	})
 	r.Post("/backup-targets/{target}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyTarget))
 	r.Post("/backup-targets/{target}/collect", s.forBackups(http.StatusAccepted, (*backupCall).collectTarget))
+	r.Post("/backup-targets/{target}/restore-project", s.forBackups(http.StatusAccepted, (*backupCall).restoreProjectFrom))
 
 	r.Get("/backups", s.forBackups(http.StatusOK, (*backupCall).listBackups))
 	r.Post("/backups", s.forBackups(http.StatusAccepted, (*backupCall).createBackup))
@@ -34,6 +35,10 @@ func (s *server) backupRoutes(r chi.Router) {
 	r.Delete("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).deleteBackup))
 	r.Post("/backups/{backup}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyBackup))
 	r.Post("/backups/{backup}/restore", s.forBackups(http.StatusAccepted, (*backupCall).restoreBackup))
+	r.Post("/backups/{backup}/protect", s.forBackups(http.StatusOK, (*backupCall).protectBackup))
+	r.Post("/backups/{backup}/recover", s.forBackups(http.StatusOK, (*backupCall).recoverBackup))
+	r.Post("/backups/{backup}/test", s.forBackups(http.StatusAccepted, (*backupCall).testBackup))
+	r.Get("/backup-coverage", s.forBackups(http.StatusOK, (*backupCall).showCoverage))
 
 	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))
 	r.Post("/backup-schedules", s.forBackups(http.StatusCreated, (*backupCall).createSchedule))
@@ -181,12 +186,17 @@ func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluste
 
 // findVolume finds a volume by its ID, or by its name in the caller's project.
 func (c *backupCall) findVolume(text string) (*cluster.Volume, error) {
+	return c.findVolumeIn(text, c.project)
+}
+
+// findVolumeIn finds a volume by its ID, or by its name in a project. An empty project means all.
+func (c *backupCall) findVolumeIn(text string, project cluster.ProjectID) (*cluster.Volume, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if v, ok := c.view.Volume(cluster.VolumeID(id)); ok && c.sees(v.Project) {
 		return v, nil
 	}
 	var found []*cluster.Volume
-	for v := range c.view.VolumesIn(c.project) {
+	for v := range c.view.VolumesIn(project) {
 		if v.Name == text {
 			found = append(found, v)
 		}

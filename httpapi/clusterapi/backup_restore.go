@@ -154,10 +154,15 @@ func (c *backupCall) planVolumeRestore(p *restore.Planner, req *NewRestore) (op 
 	if err != nil {
 		return nil, err
 	}
+	op.Silent = c.silentNodes()
+	return op, nil
+}
+
+func (c *backupCall) silentNodes() (ids []cluster.NodeID) {
 	for id, m := range c.Members.Members() {
 		if !m.Up {
-			op.Silent = append(op.Silent, id)
+			ids = append(ids, id)
 		}
 	}
-	return op, nil
+	return ids
 }

@@ -12,7 +12,9 @@ import (
 )
 
 // BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project,
-// AllProjects and Cluster is set.
+// AllProjects, Cluster and CopyFrom is set.
+//
+// tidy: released fields cannot move into parts.
 type BackupSchedule struct {
 	ID        string     `json:"id"`
 	Name      string     `json:"name"`
@@ -35,6 +37,7 @@ type BackupSchedule struct {
 	Created   time.Time  `json:"created"`
 
 	AllProjects bool `json:"all_projects,omitempty"` // also those that are created later
+	BackupScheduleOptions
 }
 
 // BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept, which only
@@ -44,6 +47,8 @@ type BackupKeep struct {
 	Daily   int `json:"daily"`
 	Weekly  int `json:"weekly"`
 	Monthly int `json:"monthly"`
+	Hourly  int `json:"hourly"`
+	Yearly  int `json:"yearly"`
 }
 
 // BackupScheduleRequest is the body of a request to create or change a schedule, below the key
@@ -64,6 +69,7 @@ type BackupScheduleRequest struct {
 	Enabled   *bool          `json:"enabled,omitempty"`
 
 	AllProjects bool `json:"all_projects,omitempty"` // only for administrators
+	BackupScheduleOptions
 }
 
 type backupScheduleBody struct {
@@ -77,6 +83,7 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began), LastFault: s.Run.Summary(),
 		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
+		BackupScheduleOptions: describeScheduleOptions(s),
 	}
 }
 
@@ -119,7 +126,7 @@ func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Of.Cluster:
+	case s.Of.Cluster, s.Of.Target != "":
 		return s, c.requireUnrestrictedAdmin()
 	case s.Managed && !c.admin:
 		return nil, cluster.Errorf(cluster.Forbidden, "An administrator created this schedule, so only administrators can change or run it.")
@@ -215,10 +222,13 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 	if req.Enabled != nil {
 		s.Disabled = !*req.Enabled
 	}
-	rules := map[string]*int{"last": &s.Keep.Last, "daily": &s.Keep.Daily, "weekly": &s.Keep.Weekly, "monthly": &s.Keep.Monthly}
+	rules := map[string]*int{
+		"last": &s.Keep.Last, "hourly": &s.Keep.Hourly, "daily": &s.Keep.Daily, "weekly": &s.Keep.Weekly, "monthly": &s.Keep.Monthly,
+		"yearly": &s.Keep.Yearly,
+	}
 	for name, n := range req.Keep {
 		if rules[name] == nil {
-			return cluster.Errorf(cluster.Invalid, "The keys of keep are last, daily, weekly and monthly, not %.64q.", name)
+			return cluster.Errorf(cluster.Invalid, "The keys of keep are last, hourly, daily, weekly, monthly and yearly, not %.64q.", name)
 		}
 		*rules[name] = n
 	}
@@ -230,7 +240,7 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 		return cluster.Errorf(cluster.Conflict, `The schedule %q cannot be used until all nodes are upgraded. Use plain cron fields such as "30 2 * * *".`, s.Calendar)
 	}
 	s.TimeZone, s.NextRun = calendar.Zone().String(), cluster.At(calendar.Next(time.Now()))
-	return nil
+	return c.editScheduleOptions(s, &req.BackupScheduleOptions)
 }
 
 // editScheduleSources sets what a schedule saves, and its project.
@@ -240,13 +250,13 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 			return err
 		}
 	}
-	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.AllProjects, req.Cluster); {
+	switch n := countTrue(req.Server != "", req.Tag != "", req.Project, req.AllProjects, req.Cluster, req.CopyFrom != ""); {
 	case n == 0 && s.Revision != 0:
 		return nil
 	case strings.ContainsAny(req.Tag, ",/"):
 		return cluster.Errorf(cluster.Invalid, "No server can have a tag with a comma or a slash. A backup schedule takes one tag.")
 	case n != 1:
-		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project, all_projects and cluster.")
+		return cluster.Errorf(cluster.Invalid, "A backup schedule needs exactly one of server, tag, project, all_projects, cluster and copy_from.")
 	}
 	s.Of = cluster.ScheduledSources{Tag: req.Tag, Project: req.Project, Cluster: req.Cluster, AllProjects: req.AllProjects}
 	switch {
@@ -256,6 +266,12 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 		return c.requireAdmin()
 	case req.Cluster:
 		return c.requireUnrestrictedAdmin()
+	case req.CopyFrom != "":
+		from, err := c.findTarget(req.CopyFrom)
+		if err = cmp.Or(c.requireUnrestrictedAdmin(), err); err != nil {
+			return err
+		}
+		s.Of.Target = from.ID
 	case req.Server != "":
 		in, err := c.findServer(req.Server, cmp.Or(s.Project, c.project))
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/s3url"
@@ -84,4 +85,37 @@ func (r *BackupTargetRequest) verifyDays() (int, error) {
 		return 0, cluster.Errorf(cluster.Invalid, "verify_days must be between 1 and %d, or 0 for off.", cluster.MaxVerifyDays)
 	}
 	return cmp.Or(*r.VerifyDays, cluster.VerifyNever), nil
+}
+
+// BackupTargetPolicy is how a target treats its backups.
+type BackupTargetPolicy struct {
+	KeepDeletedSeconds int64 `json:"keep_deleted_seconds"` // for which a deleted backup can be recovered
+	ObjectLock         bool  `json:"object_lock"`          // protected backups are locked in the bucket
+	BandwidthLimit     int64 `json:"bandwidth_limit"`      // bytes per second for each node; 0 is none
+}
+
+func describePolicy(p cluster.BackupTargetPolicy) BackupTargetPolicy {
+	return BackupTargetPolicy{int64(p.KeepDeleted / time.Second), p.ObjectLock, p.Bandwidth}
+}
+
+// policyOver returns the policy that results from changing p.
+func (r *BackupTargetRequest) policyOver(p cluster.BackupTargetPolicy) (_ cluster.BackupTargetPolicy, err error) {
+	p.ObjectLock, p.Bandwidth = *cmp.Or(r.ObjectLock, &p.ObjectLock), *cmp.Or(r.BandwidthLimit, &p.Bandwidth)
+	if r.KeepDeletedSeconds != nil {
+		p.KeepDeleted, err = duration("The time to keep deleted backups", *r.KeepDeletedSeconds)
+	}
+	return p, err
+}
+
+// shareKey gives a new target the recovery key of another. Whoever may read one key may then read both.
+func (c *backupCall) shareKey(t *cluster.BackupTarget, with string) error {
+	other, err := c.findTarget(with)
+	switch {
+	case err != nil:
+		return err
+	case t.RecoveryKey != "":
+		return cluster.Errorf(cluster.Invalid, "A target for copies is new. To use an existing one, adopt it.")
+	}
+	t.RecoveryKey, t.AddedThroughAPI = other.RecoveryKey, other.AddedThroughAPI
+	return nil
 }

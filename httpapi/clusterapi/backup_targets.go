@@ -24,7 +24,7 @@ type BackupRepositories interface {
 }
 
 // BackupTarget is a backup target as administrators see it. Others see only ID, Name, Default,
-// ReadOnly and Status.
+// ReadOnly, Status and KeepDeletedSeconds.
 type BackupTarget struct {
 	ID            string     `json:"id"`
 	Name          string     `json:"name"`
@@ -45,6 +45,7 @@ type BackupTarget struct {
 
 	ReadOnly bool `json:"read_only"` // another cluster writes to it
 	BackupTargetMaintenance
+	BackupTargetPolicy
 
 	RecoveryKey string `json:"recovery_key,omitempty"` // only in the response that creates the target
 }
@@ -55,6 +56,7 @@ type BackupTargetMaintenance struct {
 	VerifyFault  string `json:"verify_fault"`  // why a verification could not read a backup
 	WaitingBytes int64  `json:"waiting_bytes"` // of StoredBytes, unused at the last garbage collection
 	Warning      string `json:"warning"`       // about a setting of the storage
+	LockFault    string `json:"lock_fault"`    // why a protected backup is not locked
 }
 
 // BackupTargetRequest is the body of a request to create or change a target, below the key
@@ -72,6 +74,14 @@ type BackupTargetRequest struct {
 	// ReadOnly adds another cluster's repository without taking it over. It needs RecoveryKey too.
 	ReadOnly   bool `json:"read_only,omitempty"`
 	VerifyDays *int `json:"verify_days,omitempty"` // 0 turns automatic verification off
+
+	// ForCopiesOf names a target whose recovery key a new one gets, so that its backups can be copied there.
+	ForCopiesOf string `json:"for_copies_of,omitempty"`
+
+	// These are as in BackupTargetPolicy.
+	KeepDeletedSeconds *int64 `json:"keep_deleted_seconds,omitempty"`
+	ObjectLock         *bool  `json:"object_lock,omitempty"`
+	BandwidthLimit     *int64 `json:"bandwidth_limit,omitempty"`
 }
 
 type backupTargetBody struct {
@@ -85,15 +95,16 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 		Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
 		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
-		ReadOnly: t.ReadOnly,
+		ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(t.Policy),
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
+	out.LockFault = c.view.LockFault(t)
 	if t.S3 != nil {
 		out.S3 = describeS3(t.S3)
 	}
 	if h.Fault != "" {
 		out.Status = "error"
-	} else if out.CollectFault != "" || out.VerifyFault != "" {
+	} else if out.CollectFault != "" || out.VerifyFault != "" || out.LockFault != "" {
 		out.Status = "degraded"
 	}
 	if h.Versioned && t.S3 != nil {
@@ -108,7 +119,11 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 
 func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
 	if !c.admin {
-		return map[string]any{"id": t.ID, "name": t.Name, "default": t.Default, "read_only": t.ReadOnly, "status": c.describeTarget(t).Status}
+		all := c.describeTarget(t)
+		return map[string]any{
+			"id": t.ID, "name": t.Name, "default": t.Default, "read_only": t.ReadOnly, "status": all.Status,
+			"keep_deleted_seconds": all.KeepDeletedSeconds,
+		}
 	}
 	return c.describeTarget(t)
 }
@@ -171,6 +186,12 @@ func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget
 	}
 	if t.S3, err = req.S3.over(nil); err == nil {
 		t.VerifyDays, err = req.verifyDays()
+	}
+	if err == nil {
+		t.Policy, err = req.policyOver(t.Policy)
+	}
+	if err == nil && req.ForCopiesOf != "" {
+		err = c.shareKey(&t, req.ForCopiesOf)
 	}
 	return t, err
 }
@@ -258,7 +279,7 @@ func (c *backupCall) updateTarget() (any, error) {
 	}
 	req := &body.Target
 	switch {
-	case req.RecoveryKey != "":
+	case req.RecoveryKey != "", req.ForCopiesOf != "":
 		return nil, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
 	case req.Default != nil && !*req.Default && old.Default:
 		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
@@ -278,10 +299,15 @@ func (c *backupCall) updateTarget() (any, error) {
 		next.Dir, next.S3 = op.Dir, op.S3
 	}
 	next.VerifyDays, next.ReadOnly = cmp.Or(op.VerifyDays, old.VerifyDays), old.ReadOnly && !op.Writable
-	if err := c.view.CheckBackupTarget(next); op.VerifyDays != 0 && err != nil {
+	if next.Policy, err = req.policyOver(old.Policy); err != nil {
+		return nil, err
+	} else if next.Policy != old.Policy {
+		op.Policy = &next.Policy
+	}
+	if err := c.view.CheckBackupTarget(next); (op.VerifyDays != 0 || op.Policy != nil) && err != nil {
 		return nil, err // A node of an earlier version would stop at the new field.
 	}
-	if moves || req.Adopt {
+	if moves || req.Adopt || next.Policy.ObjectLock && !old.Policy.ObjectLock {
 		try := func(ctx context.Context) error { return c.Repositories.Try(ctx, c.view, &next, req.Adopt) }
 		if err := c.reachTarget(&next, req.Adopt, try); err != nil {
 			return nil, err
@@ -297,7 +323,8 @@ func (c *backupCall) deleteTarget() (any, error) {
 	}
 	force, err := c.flag("force")
 	if err == nil {
-		_, err = c.change(&cluster.DeleteBackupTarget{ID: t.ID, Force: force})
+		asRoot := force && c.socket && c.view.AllKnow(cluster.BackupProtectionCommands)
+		_, err = c.change(&cluster.DeleteBackupTarget{ID: t.ID, Force: force, ForgetProtected: asRoot})
 	}
 	return nil, err
 }

@@ -29,6 +29,7 @@ type Backup struct {
 	Created       time.Time    `json:"created"`
 	Finished      *time.Time   `json:"finished"`
 	Verified      *time.Time   `json:"verified"`
+	BackupSafety
 }
 
 // BackupState is what is happening to a backup.
@@ -69,6 +70,9 @@ type NewBackup struct {
 	Cluster bool   `json:"cluster,omitempty"`
 	Name    string `json:"name,omitempty"`
 	Target  string `json:"target,omitempty"`
+
+	ProtectSeconds int64     `json:"protect_seconds,omitempty"` // for which nobody can delete it
+	Exclude        *[]string `json:"exclude,omitempty"`         // volumes of the server, and "swap"
 }
 
 func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
@@ -80,7 +84,7 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 			Verifying: b.Stored.VerifyRequested, Damaged: b.Stored.Damaged, Unreadable: b.Stored.Unreadable != 0,
 		},
 		SizeBytes: b.Bytes(), ReadBytes: b.Run.Progress.ReadBytes, UploadedBytes: b.Run.Progress.UploadedBytes,
-		Quiesced: b.Stored.Quiesced, Disks: []BackupDisk{},
+		Quiesced: b.Stored.Quiesced, Disks: []BackupDisk{}, BackupSafety: c.describeSafety(b),
 		Created: b.Times.Created.Std(), Finished: optionalTime(b.Times.Finished), Verified: optionalTime(b.Times.Verified),
 	}
 	if t, ok := c.view.BackupTarget(b.Target); ok && t.Health.Fault != "" && b.Status == cluster.BackupCreating && b.Run.Manifest == "" {
@@ -131,6 +135,7 @@ var (
 	backupKinds    = []cluster.BackupKind{"", cluster.BackupOfServer, cluster.BackupOfVolume, cluster.BackupOfCluster}
 	backupStatuses = []cluster.BackupStatus{
 		"", cluster.BackupCreating, cluster.BackupAvailable, cluster.BackupRestoring, cluster.BackupDeleting, cluster.BackupError,
+		cluster.BackupDeleted,
 	}
 )
 
@@ -142,7 +147,7 @@ func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
 		return f, cluster.Errorf(cluster.Invalid, "The parameter kind must be server, volume or cluster.")
 	}
 	if !slices.Contains(backupStatuses, f.Status) {
-		return f, cluster.Errorf(cluster.Invalid, "The parameter status must be creating, available, restoring, deleting or error.")
+		return f, cluster.Errorf(cluster.Invalid, "The parameter status must be creating, available, restoring, deleting, deleted or error.")
 	}
 	for _, kind := range []cluster.BackupKind{cluster.BackupOfServer, cluster.BackupOfVolume} {
 		text := q.Get(string(kind))
@@ -187,7 +192,11 @@ func (c *backupCall) listBackups() (any, error) {
 		return nil, err
 	}
 	if page.Marker != "" {
-		if f.After, err = c.findBackup(page.Marker); err != nil {
+		find := c.findBackup
+		if f.Status == cluster.BackupDeleted {
+			find = c.findDeletedBackup
+		}
+		if f.After, err = find(page.Marker); err != nil {
 			return nil, cluster.Errorf(cluster.Invalid, "The marker %.64q is not the ID of a backup.", page.Marker)
 		}
 	}
@@ -218,7 +227,13 @@ func (c *backupCall) createBackup() (any, error) {
 		req.Target = t.ID
 	}
 	op := &cluster.CreateBackup{ID: cluster.BackupID(rest.NewUUID()), User: c.user, Target: req.Target, Name: req.Name, Cluster: req.Cluster}
+	if op.Protect, err = c.protection(req.ProtectSeconds); err != nil {
+		return nil, err
+	}
+	exclude := *cmp.Or(req.Exclude, new([]string))
 	switch {
+	case len(exclude) > 0 && req.Server == "":
+		return nil, cluster.Errorf(cluster.Invalid, "Only the backup of a server can exclude disks.")
 	case countTrue(req.Server != "", req.Volume != "", req.Cluster) != 1:
 		return nil, cluster.Errorf(cluster.Invalid, "A backup needs exactly one of server, volume and cluster.")
 	case req.Cluster:
@@ -231,6 +246,9 @@ func (c *backupCall) createBackup() (any, error) {
 			return nil, err
 		}
 		op.Server = in.ID
+		if op.Exclude, err = c.excludedDisks(exclude, in.Project); err != nil {
+			return nil, err
+		}
 	default:
 		v, err := c.findVolume(req.Volume)
 		if err != nil {
@@ -242,20 +260,26 @@ func (c *backupCall) createBackup() (any, error) {
 }
 
 func (c *backupCall) deleteBackup() (any, error) {
+	force, forceErr := c.flag("force")
+	purge, purgeErr := c.flag("purge")
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
+	if deleted, missing := c.findDeletedBackup(rest.Param(c.r, "backup")); missing == nil && purge {
+		b, err = deleted, nil
+	}
 	if err != nil {
 		return nil, c.unlessRepeated(err)
 	}
-	force, err := c.flag("force")
-	switch {
+	switch err = cmp.Or(forceErr, purgeErr, c.requireProtectionCommands(purge)); {
 	case err != nil:
-	case b.Kind == cluster.BackupOfCluster:
+	case b.Kind == cluster.BackupOfCluster, purge:
 		err = c.requireUnrestrictedAdmin()
 	case force:
 		err = c.requireAdmin()
+	case b.IsCopy() && !c.admin:
+		err = cluster.Errorf(cluster.Forbidden, "Only administrators can delete the copy of a backup.")
 	}
 	if err == nil {
-		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force})
+		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force, Purge: purge})
 	}
 	return nil, err
 }

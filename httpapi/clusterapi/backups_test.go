@@ -1,6 +1,7 @@
 package clusterapi_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -32,7 +33,7 @@ func (r repositories) Prepare(ctx context.Context, view *cluster.View, t *cluste
 	if r[at] != "" {
 		return nil, cluster.Errorf(cluster.Conflict, "It exists.")
 	}
-	t.RecoveryKey = "key-of-" + t.Name
+	t.RecoveryKey = cmp.Or(t.RecoveryKey, "key-of-"+t.Name)
 	r[at] = t.RecoveryKey
 	return func(context.Context) { delete(r, at) }, nil
 }
@@ -42,6 +43,11 @@ func (r repositories) Try(_ context.Context, _ *cluster.View, t *cluster.BackupT
 		return cluster.Errorf(cluster.Invalid, "The key is wrong.")
 	}
 	return nil
+}
+
+// SavedProject describes the project as it is now.
+func (repositories) SavedProject(_ context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error) {
+	return view.DescribeProject(b.Project), nil
 }
 
 // as sends a request with a token, checks the status and returns the body.
@@ -211,7 +217,7 @@ func TestBackupSchedules_StayWithinTheCallersProject(t *testing.T) {
 	a.addTargetAsRoot("offsite")
 	for fields, status := range map[string]int{
 		`"server":"` + webID + `"`: 404, `"project":true,"project_id":"demo"`: 404, `"cluster":true`: 403, `"tag":"a","project":true`: 400,
-		`"tag":"a","time_zone":"Mars"`: 400, `"tag":"a","keep":{"yearly":1}`: 400, `"tag":"a","keep":{"last":-1}`: 400,
+		`"tag":"a","time_zone":"Mars"`: 400, `"tag":"a","keep":{"quarterly":1}`: 400, `"tag":"a","keep":{"last":-1}`: 400,
 	} {
 		a.as("other", status, "POST /backup-schedules", body(fields))
 	}

@@ -31,6 +31,8 @@ type BackupTargetSummary struct {
 	Default  bool   `json:"default"`
 	ReadOnly bool   `json:"read_only"`
 	Status   string `json:"status"`
+
+	KeepDeletedSeconds int64 `json:"keep_deleted_seconds"`
 }
 
 var (
@@ -114,15 +116,22 @@ var operations = []operation{
 		"Return the `recovery_key`, and record an event. Only the local socket shows the key of a target that was added there.", ""},
 	{"POST /backup-targets/{target}/verify", admin, 202, nil, targetBody, "Verify all of a target's backups", ""},
 	{"POST /backup-targets/{target}/collect?now", admin, 202, nil, targetBody, "Collect a target's garbage", ""},
+	{"POST /backup-targets/{target}/restore-project", admin, 202, object{"project_restore": clusterapi.NewProjectRestore{}},
+		object{"project_restore": clusterapi.ProjectRestore{}}, "Restore a whole project", "#restores"},
 
 	{"GET /backups?kind&status&name&search&server&volume&target&schedule&project_id&all_projects&limit&marker", reader, 200, nil, clusterapi.Backups{},
 		"List backups", "#backups"},
 	{"POST /backups", member, 202, object{"backup": clusterapi.NewBackup{}}, backupBody, "Create a backup", "#backups"},
 	{"GET /backups/{backup}", reader, 200, nil, backupBody, "Show a backup", "#backups"},
-	{"DELETE /backups/{backup}?force", member, 204, nil, nil, "Delete a backup", "#backups"},
+	{"DELETE /backups/{backup}?force&purge", member, 204, nil, nil, "Delete a backup", "#backups"},
 	{"POST /backups/{backup}/verify", member, 202, nil, backupBody, "Verify a backup", ""},
 	{"POST /backups/{backup}/restore", member, 202, object{"restore": clusterapi.NewRestore{}}, object{"restore": clusterapi.Restore{}},
 		"Restore a backup", "#restores"},
+	{"POST /backups/{backup}/protect", member, 200, object{"protection": clusterapi.BackupProtection{}}, backupBody, "Protect a backup", "#backups"},
+	{"POST /backups/{backup}/recover", member, 200, nil, backupBody, "Recover a deleted backup", "#backups"},
+	{"POST /backups/{backup}/test", admin, 202, nil, backupBody, "Request a restore test", "#backups"},
+	{"GET /backup-coverage?days&project_id&all_projects", reader, 200, nil, object{"backup_coverage": clusterapi.BackupCoverage{}},
+		"List the servers without a recent backup", ""},
 
 	{"GET /backup-schedules?project_id&all_projects", reader, 200, nil, object{"backup_schedules": []clusterapi.BackupSchedule{}},
 		"List the backup schedules", "#backup-schedules"},
@@ -177,6 +186,7 @@ var parameterSchemas = map[string]object{
 	"force": {"type": "boolean"}, "now": {"type": "boolean"}, "follow": {"type": "boolean"}, "all_projects": {"type": "boolean"},
 	"limit": {"type": "integer"}, "before": {"type": "integer"}, "after": {"type": "integer"},
 	"protected": {"type": "boolean"}, "descending": {"type": "boolean"}, "offset": {"type": "integer"},
+	"purge": {"type": "boolean"}, "days": {"type": "integer"},
 	"/instances status": {"type": "string"},
 	"since":             {"type": "string", "format": "date-time"},
 	"range":             {"type": "string", "enum": []string{"hour", "day", "week"}},
@@ -210,7 +220,9 @@ var enums = map[string][]string{
 	"Replica.state":             {"building", "current", "stale"},
 	"Event.result":              {"succeeded", "failed"},
 	"Backup.kind":               {"server", "volume", "cluster"},
-	"Backup.status":             {"creating", "available", "restoring", "deleting", "error"},
+	"Backup.status":             {"creating", "available", "restoring", "deleting", "deleted", "error"},
+	"RestoreTest.status":        {"queued", "running", "passed", "failed"},
+	"RestoredItem.status":       {"restoring", "restored", "error"},
 	"ServerSnapshot.status":     {"creating", "available", "restoring", "moving", "error"},
 	"BackupTarget.status":       {"available", "degraded", "error"},
 }

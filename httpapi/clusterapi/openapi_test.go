@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/getkin/kin-openapi/openapi3filter"
@@ -283,7 +284,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 
 func (e *exchanges) exchangeBackups() {
 	e.do("POST /backup-targets", s3Target)
-	e.do("PATCH /backup-targets/offsite", `{"backup_target":{"verify_days":7}}`)
+	e.do("PATCH /backup-targets/offsite", `{"backup_target":{"verify_days":7,"keep_deleted_seconds":60}}`)
 	e.Must(&cluster.CreateVolume{Volume: cluster.Volume{
 		ID: cluster.VolumeID(rest.NewUUID()), Name: "data", Project: e.Projs["demo"], User: e.Users["demo"], SizeGiB: 1, Type: "local",
 	}})
@@ -313,6 +314,18 @@ func (e *exchanges) exchangeBackups() {
 	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
 		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
 	}
+	e.do("POST /backup-targets/offsite/restore-project", `{"project_restore":{"project":"demo","drill":true}}`)
+	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
+		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
+	}
+	e.do("GET /backup-coverage?days=3", "")
 	e.do("DELETE "+backup, "")
+	e.do("GET /backups?status=deleted", "")
+	e.do("POST "+backup+"/recover", "")
+	e.do("POST "+backup+"/protect", `{"protection":{"seconds":60}}`)
+	e.reportRunning(webID)
+	e.do("POST /backups/"+string(e.saveServer(webID))+"/test", "")
+	clock, _, _ := e.Local().BackupClock()
+	e.Must(&cluster.AdvanceBackupClock{Number: clock.Number, By: 2 * time.Minute})
 	e.do("DELETE /backup-targets/offsite?force=true", "")
 }

@@ -186,6 +186,11 @@ func (c *call) deleteBackup() error {
 	if err != nil {
 		return err
 	}
+	if b.IsCopy() {
+		if err := c.admin("backup:delete"); err != nil {
+			return err
+		}
+	}
 	return c.then(&cluster.DeleteBackup{ID: b.ID}, http.StatusAccepted)
 }
 

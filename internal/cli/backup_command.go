@@ -40,6 +40,11 @@ var backupDetails = []column[clusterapi.Backup]{
 	}},
 	{"Project", "project_id", func(b clusterapi.Backup) any { return b.ProjectID }},
 	{"Target", "target_id", func(b clusterapi.Backup) any { return b.TargetID }},
+	{"Protected until", "protected_until", func(b clusterapi.Backup) any { return timeOrZero(b.ProtectedUntil) }},
+	{"Locked until", "locked_until", func(b clusterapi.Backup) any { return timeOrZero(b.LockedUntil) }},
+	{"Copy of", "copy_of", func(b clusterapi.Backup) any { return b.CopyOf }},
+	{"Excluded", "excluded", func(b clusterapi.Backup) any { return b.Excluded }},
+	{"Restore test", "restore_test", restoreTestText},
 	{"Schedule", "schedule_id", func(b clusterapi.Backup) any { return b.ScheduleID }},
 	{"Waiting", "waiting", func(b clusterapi.Backup) any { return b.Waiting }},
 	{"Fault", "fault", func(b clusterapi.Backup) any { return b.Fault }},
@@ -53,6 +58,7 @@ An administrator first adds a target with "kilonova backup target add". Members 
 of their project, and administrators with those of all projects. On a node, root needs no credentials.`
 	cmd.AddCommand(
 		newBackupTargetCommand(), newBackupScheduleCommand(), newBackupCreateCommand(), newBackupDeleteCommand(),
+		newBackupProtectCommand(), newBackupRecoverCommand(), newBackupTestCommand(), newBackupMissingCommand(), newProjectRestoreCommand(),
 		offlineBackupList().attach(newBackupListCommand()),
 		offlineBackupRestore().attach(newBackupRestoreCommand()),
 		offlineBackupVerify().attach(newBackupVerifyCommand()),
@@ -74,12 +80,24 @@ func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.
 			return b, err
 		}
 	}
-	all, err := backupResource.list(ctx, l.get, url.Values{"name": {arg}})
+	return l.searchBackup(ctx, arg, "")
+}
+
+// searchBackup finds a backup in the list of those with a status, or of all. A name means the original
+// where it also fits its copies.
+func (l *clusterClient) searchBackup(ctx context.Context, arg, status string) (clusterapi.Backup, error) {
+	query := url.Values{"name": {arg}}
+	if status != "" {
+		query.Set("status", status)
+	}
+	all, err := backupResource.list(ctx, l.get, query)
 	if err != nil {
 		return clusterapi.Backup{}, err
 	}
-	if len(all) == 0 && clusterapi.IsShortID(arg) && !isUUID(arg) {
-		if all, err = backupResource.list(ctx, l.get, nil); err != nil {
+	ids := namesOf(all, func(b clusterapi.Backup) string { return b.ID })
+	all = slices.DeleteFunc(all, func(b clusterapi.Backup) bool { return slices.Contains(ids, b.CopyOf) })
+	if query.Del("name"); len(all) == 0 && (isUUID(arg) && status != "" || clusterapi.IsShortID(arg) && !isUUID(arg)) {
+		if all, err = backupResource.list(ctx, l.get, query); err != nil {
 			return clusterapi.Backup{}, err
 		}
 	}
@@ -138,23 +156,27 @@ func newBackupListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return backupResource.printList(l, all)
+		return withSafetyColumns(all).printList(l, all)
 	})
 	for _, name := range []string{"server", "volume", "target", "schedule"} {
 		filters[name] = cmd.Flags().String(name, "", "only the backups of this "+name+", by name or ID")
 	}
 	filters["project_id"] = cmd.Flags().String("project", "", "only the backups of this project, by name or ID")
 	filters["kind"] = cmd.Flags().String("kind", "", "only backups of this kind: server, volume or cluster")
-	filters["status"] = cmd.Flags().String("status", "", "only backups with this status: creating, available, restoring, deleting or error")
+	filters["status"] = cmd.Flags().String("status", "", "only backups with this status: creating, available, restoring, deleting, deleted or error")
 	choices(cmd, "kind", "server", "volume", "cluster")
-	choices(cmd, "status", "creating", "available", "restoring", "deleting", "error")
+	choices(cmd, "status", "creating", "available", "restoring", "deleting", "deleted", "error")
 	return cmd
 }
 
 func newBackupCreateCommand() *cobra.Command {
 	var req clusterapi.NewBackup
 	var w backupWait
+	var exclude []string
 	cmd := clusterCommand("create", "Back up a server, a volume or the cluster state", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		if len(exclude) > 0 {
+			req.Exclude = &exclude
+		}
 		b, err := backupResource.send(cmd.Context(), l, http.MethodPost, "", req)
 		if err != nil {
 			return err
@@ -179,20 +201,29 @@ running. Every backup is complete by itself, but only data that the target lacks
 	f.BoolVar(&req.Cluster, "cluster", false, "back up the cluster state")
 	f.StringVar(&req.Name, "name", "", "name of the backup")
 	f.StringVar(&req.Target, "target", "", "target to write to (default: the default target)")
+	f.Var((*period)(&req.ProtectSeconds), "protect", "let nobody delete the backup for this long, such as 30d")
+	f.StringArrayVar(&exclude, "exclude", nil, "leave out this volume of the server, or swap; may be given more than once")
 	cmd.MarkFlagsOneRequired("server", "volume", "cluster")
 	cmd.MarkFlagsMutuallyExclusive("server", "volume", "cluster")
 	return w.addFlags(cmd)
 }
 
 func newBackupDeleteCommand() *cobra.Command {
-	var force bool
+	var force, purge bool
 	cmd := clusterCommand("delete BACKUP...", "Delete backups", cobra.MinimumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		deleted := []any{}
 		var failures []error
 		for _, arg := range args {
 			b, err := l.findBackup(cmd.Context(), arg)
+			query := fmt.Sprint("?force=", force)
+			if purge {
+				query += "&purge=true"
+			}
+			if err != nil && purge && !errors.As(err, new(ambiguousError)) {
+				b, err = l.searchBackup(cmd.Context(), arg, "deleted")
+			}
 			if err == nil {
-				err = l.call(cmd.Context(), http.MethodDelete, fmt.Sprintf("/backups/%s?force=%t", b.ID, force), nil, nil)
+				err = l.call(cmd.Context(), http.MethodDelete, "/backups/"+b.ID+query, nil, nil)
 			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("delete backup %s: %w", arg, err))
@@ -203,7 +234,10 @@ func newBackupDeleteCommand() *cobra.Command {
 		}
 		return errors.Join(append(failures, l.out.result(deleted))...)
 	})
-	cmd.Long = "Delete backups. The target's next garbage collection frees the data that no other backup uses."
+	cmd.Long = `Delete backups. Nobody can delete one that is protected. If the target keeps deleted backups,
+"kilonova backup recover" undoes the deletion for that time. Afterwards a garbage collection frees the
+data that no other backup uses.`
+	cmd.Flags().BoolVar(&purge, "purge", false, "leave no time to recover the backup, which may be deleted already (administrators only)")
 	cmd.Flags().BoolVar(&force, "force", false, "also cancel a backup that is being created, or delete one that has incremental backups (administrators only)")
 	return cmd
 }
@@ -247,73 +281,4 @@ func damageOf(backups []clusterapi.Backup) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// restoreFlags are the flags of "kilonova backup restore".
-type restoreFlags struct {
-	name, project, flavor, volumeType string
-	networks, groups                  []string
-	replace                           bool
-	wait                              backupWait
-	confirm                           confirmation
-}
-
-func newBackupRestoreCommand() *cobra.Command {
-	r := &restoreFlags{}
-	cmd := clusterCommand("restore BACKUP", "Restore a backup", cobra.ExactArgs(1), r.run)
-	cmd.Long = `Restore a backup as a new server or volume in the backup's project, and wait until the data is written.
-
-With --replace, the saved server or volume gets the backup's data instead, and loses what was written
-to it since. If the restore fails, it keeps its data.`
-	cmd.Example = "  kilonova backup restore before-upgrade --name web-1-copy\n  kilonova backup restore before-upgrade --replace"
-	f := cmd.Flags()
-	f.BoolVar(&r.replace, "replace", false, "overwrite the server or volume that was saved")
-	f.StringVar(&r.name, "name", "", "name of the new server or volume")
-	f.StringVar(&r.flavor, "flavor", "", "flavor of the new server (default: the saved one)")
-	f.StringArrayVar(&r.networks, "network", nil, "network of the new server; may be given more than once (default: the saved ones)")
-	f.StringArrayVar(&r.groups, "security-group", nil, "security group of the new server; may be given more than once (default: the saved ones)")
-	f.StringVar(&r.project, "project", "", "for administrators: project of the new server or volume (default: the backup's)")
-	f.StringVar(&r.volumeType, "volume-type", "", "type of the new volumes (default: the saved ones)")
-	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
-		cmd.MarkFlagsMutuallyExclusive("replace", flag)
-	}
-	r.confirm.add(cmd)
-	return r.wait.addFlags(cmd)
-}
-
-func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
-	b, err := l.findBackup(cmd.Context(), args[0])
-	if err != nil {
-		return err
-	}
-	if r.replace {
-		if err := r.confirm.ask(l.out, "Restore backup %s in place? What was written since %s will be lost.", backupLabel(b), cell(b.Created)); err != nil {
-			return err
-		}
-	}
-	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
-		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
-	for _, network := range r.networks {
-		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
-	}
-	var res struct{ Restore map[string]string }
-	if err := l.call(cmd.Context(), http.MethodPost, "/backups/"+b.ID+"/restore", map[string]any{"restore": req}, &res); err != nil {
-		return err
-	}
-	destination := b.Kind + " " + res.Restore[b.Kind+"_id"]
-	if l.out.forPeople() {
-		destination = l.out.withNames(destination)
-	}
-	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
-	if r.wait.skip {
-		return l.out.result(res.Restore)
-	}
-	if b, err = r.wait.whileStatus(cmd, l, b, "restoring"); err != nil {
-		return err
-	}
-	if b.Fault != "" { // a restore clears the fault when it begins
-		return errors.New(b.Fault)
-	}
-	printLine(l.text, "Restored backup %s to %s.", b.ID, destination)
-	return l.out.result(res.Restore)
 }

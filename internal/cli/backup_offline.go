@@ -231,6 +231,7 @@ func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID
 	}
 	// The manifest of a backup that was retried has another ID than the cluster showed, and that of
 	// the abandoned attempt may still be there. The newest comes first.
+	repository.FirstStoredFirst(all)
 	for _, m := range all {
 		if b, err := cluster.DecodeBackupDescription(m.Description); err == nil && string(b.ID) == nameOrID {
 			return m, nil

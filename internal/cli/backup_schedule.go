@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,6 +43,9 @@ var scheduleDetails = []column[backupSchedule]{
 	{"Next retry", "next_retry", func(s backupSchedule) any { return timeOrZero(s.NextRetry) }},
 	{"Project", "project_id", func(s backupSchedule) any { return s.ProjectID }},
 	{"Target", "target_id", func(s backupSchedule) any { return s.TargetID }},
+	{"Protect", "protect_seconds", func(s backupSchedule) any { return periodOf(s.ProtectSeconds) }},
+	{"Test every", "test_every_seconds", func(s backupSchedule) any { return periodOf(s.TestEverySeconds) }},
+	{"Exclude", "exclude", func(s backupSchedule) any { return *cmp.Or(s.Exclude, new([]string)) }},
 	{"Managed", "managed", func(s backupSchedule) any { return s.Managed }},
 }
 
@@ -54,15 +59,17 @@ func scheduledSources(s backupSchedule) any {
 		return "project " + s.ProjectID
 	case s.AllProjects:
 		return "all projects"
+	case s.CopyFrom != "":
+		return "copies of target " + s.CopyFrom
 	}
 	return "cluster state"
 }
 
-var retentionRules = []string{"last", "daily", "weekly", "monthly"}
+var retentionRules = []string{"last", "hourly", "daily", "weekly", "monthly", "yearly"}
 
 func retentionText(s backupSchedule) any {
 	var parts []string
-	for i, n := range []int{s.Keep.Last, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly} {
+	for i, n := range []int{s.Keep.Last, s.Keep.Hourly, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly, s.Keep.Yearly} {
 		if n > 0 {
 			parts = append(parts, fmt.Sprintf("%s=%d", retentionRules[i], n))
 		}
@@ -87,6 +94,9 @@ func newBackupScheduleCommand() *cobra.Command {
 type scheduleFlags struct {
 	req  clusterapi.BackupScheduleRequest
 	keep map[string]*int
+
+	protect, testEvery period
+	exclude            []string
 }
 
 func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
@@ -97,9 +107,12 @@ func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
 	f.StringVar(&s.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (a new schedule has UTC)")
 	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
 	s.keep = map[string]*int{"last": f.Int("keep-last", 0, "keep this many of the newest backups of each server or volume")}
-	for rule, period := range map[string]string{"daily": "days", "weekly": "weeks", "monthly": "months"} {
+	for rule, period := range map[string]string{"hourly": "hours", "daily": "days", "weekly": "weeks", "monthly": "months", "yearly": "years"} {
 		s.keep[rule] = f.Int("keep-"+rule, 0, "keep the newest backup of each of this many "+period)
 	}
+	f.Var(&s.protect, "protect", "let nobody delete each new backup for this long, such as 30d, or off")
+	f.Var(&s.testEvery, "test-every", "boot the servers' new backups on isolated networks this often, such as 7d, or off (administrators only)")
+	f.StringArrayVar(&s.exclude, "exclude", nil, `leave out this volume, or swap; may be given more than once, and "" clears the list`)
 	f.Bool("disable", false, "do not run at the set times")
 	cmd.MarkFlagsMutuallyExclusive("server", "tag")
 }
@@ -112,6 +125,8 @@ func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path 
 			s.req.Keep[rule] = *n
 		}
 	}
+	s.req.ProtectSeconds, s.req.TestEverySeconds = ifGiven(cmd, "protect", int64(s.protect)), ifGiven(cmd, "test-every", int64(s.testEvery))
+	s.req.Exclude = ifGiven(cmd, "exclude", slices.DeleteFunc(s.exclude, func(name string) bool { return name == "" }))
 	for flag, enables := range map[string]bool{"enable": true, "disable": false} {
 		if given, _ := cmd.Flags().GetBool(flag); given {
 			s.req.Enabled = new(enables)
@@ -128,24 +143,30 @@ func newScheduleCreateCommand() *cobra.Command {
 	})
 	cmd.Long = `Create a schedule that backs up one server, the servers with a tag, a whole project, all projects or
 the cluster state. A project's schedule saves its servers and its detached volumes. --all-projects
-includes the projects that are created later.
+includes the projects that are created later. With --copy-from, the schedule instead copies the backups
+of one target to another, which was added with --for-copies-of.
 
-A backup is kept if any of the --keep flags keeps it. Days, weeks and months without a backup do not
+A backup is kept if any of the --keep flags keeps it. Hours, days and so on without a backup do not
 count. Without a --keep flag, all backups are kept, which only administrators may choose. The --keep
 flags of a member's schedule must add up to between 1 and 100.`
 	cmd.Example = `  kilonova backup schedule create nightly --project shop --schedule "30 2 * * *" --keep-daily 7 --keep-weekly 4
   kilonova backup schedule create databases --tag db --project shop --schedule hourly --keep-last 24
   kilonova backup schedule create everything --all-projects --schedule 02:30 --keep-daily 7
-  kilonova backup schedule create state --cluster --keep-daily 14`
+  kilonova backup schedule create state --cluster --keep-daily 14
+  kilonova backup schedule create second-site --copy-from nas --target offsite --keep-daily 30 --protect 30d`
 	s.add(cmd, "daily")
 	cmd.Flags().StringVar(&s.req.ProjectID, "project", "", "back up this project; with --tag or --server, the project to look in")
 	cmd.Flags().BoolVar(&s.req.Cluster, "cluster", false, "back up the cluster state")
 	cmd.Flags().BoolVar(&s.req.AllProjects, "all-projects", false, "back up every project, including future ones")
-	cmd.MarkFlagsOneRequired("server", "tag", "project", "all-projects", "cluster")
+	cmd.Flags().StringVar(&s.req.CopyFrom, "copy-from", "", "copy the backups of this target, without reading any server")
+	cmd.MarkFlagsOneRequired("server", "tag", "project", "all-projects", "cluster", "copy-from")
 	cmd.MarkFlagsMutuallyExclusive("all-projects", "cluster")
+	cmd.MarkFlagsMutuallyExclusive("copy-from", "all-projects")
+	cmd.MarkFlagsMutuallyExclusive("copy-from", "cluster")
 	for _, flag := range []string{"server", "tag", "project"} {
 		cmd.MarkFlagsMutuallyExclusive("cluster", flag)
 		cmd.MarkFlagsMutuallyExclusive("all-projects", flag)
+		cmd.MarkFlagsMutuallyExclusive("copy-from", flag)
 	}
 	return cmd
 }
@@ -160,7 +181,8 @@ func newScheduleSetCommand() *cobra.Command {
 	cmd.Flags().StringVar(&s.req.Name, "name", "", "new name")
 	cmd.Flags().Bool("enable", false, "run at the set times again")
 	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
-	cmd.MarkFlagsOneRequired("name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly", "enable", "disable")
+	cmd.MarkFlagsOneRequired("name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly",
+		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "enable", "disable")
 	return cmd
 }
 

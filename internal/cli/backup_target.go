@@ -46,11 +46,14 @@ var targetDetails = []column[backupTarget]{
 	{"Read-only", "read_only", func(t backupTarget) any { return t.ReadOnly }},
 	{"Unused", "waiting_bytes", func(t backupTarget) any { return forAdmins(t, bytesSize(t.WaitingBytes)) }},
 	{"Verify every", "verify_days", func(t backupTarget) any { return forAdmins(t, (*verifyInterval)(&t.VerifyDays).String()) }},
+	{"Keep deleted", "keep_deleted_seconds", func(t backupTarget) any { return periodOf(&t.KeepDeletedSeconds) }},
+	{"Object Lock", "object_lock", func(t backupTarget) any { return forAdmins(t, t.ObjectLock) }},
+	{"Bandwidth limit", "bandwidth_limit", func(t backupTarget) any { return forAdmins(t, (*bandwidth)(&t.BandwidthLimit).String()) }},
 	{"Collector", "collector", func(t backupTarget) any { return t.Collector }},
 	{"Last verified", "last_verified", func(t backupTarget) any { return timeOrZero(t.LastVerified) }},
 	{"Last collected", "last_collected", func(t backupTarget) any { return timeOrZero(t.LastCollected) }},
 	{"Created", "created", func(t backupTarget) any { return t.Created }},
-	{"Fault", "fault", func(t backupTarget) any { return cmp.Or(t.Fault, t.CollectFault, t.VerifyFault) }},
+	{"Fault", "fault", func(t backupTarget) any { return cmp.Or(t.Fault, t.LockFault, t.CollectFault, t.VerifyFault) }},
 	{"Warning", "warning", func(t backupTarget) any { return t.Warning }},
 	{"Recovery key", "recovery_key", func(t backupTarget) any { return t.RecoveryKey }},
 }
@@ -83,6 +86,10 @@ type targetFlags struct {
 	offlineTarget
 	adopt, isDefault, readOnly bool
 	verifyEvery                verifyInterval
+	keepDeleted                period
+	bandwidth                  bandwidth
+	objectLock                 bool
+	forCopiesOf                string
 }
 
 // verifyInterval is the value of --verify-every: a number of days, or 0 for off.
@@ -120,6 +127,9 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.BoolVar(&t.isDefault, "default", false, "make this the default target")
 	f.Var(&t.verifyEvery, "verify-every", "read all data once in this many days to verify it, or off (at first 30d, and off for a read-only target)")
 	f.Lookup("verify-every").DefValue = ""
+	f.Var(&t.keepDeleted, "keep-deleted", "let deleted backups be recovered for this long, such as 7d, or off")
+	f.BoolVar(&t.objectLock, "object-lock", false, "lock protected backups with the bucket's Object Lock, which nobody can undo")
+	f.Var(&t.bandwidth, "bandwidth", "limit each node's backups, copies and verifications, such as 50MiB/s or 200Mbit/s, or off")
 	t.addConnectionFlags(f)
 	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert", "virtual-hosted", "proxy"} {
 		cmd.MarkFlagsMutuallyExclusive("dir", flag)
@@ -128,7 +138,9 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 
 // request returns the part of a request that adding and changing share.
 func (t *targetFlags) request(cmd *cobra.Command, l *clusterClient, name string) (req clusterapi.BackupTargetRequest, err error) {
-	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt, ReadOnly: t.readOnly}
+	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt, ReadOnly: t.readOnly, ForCopiesOf: t.forCopiesOf}
+	req.KeepDeletedSeconds, req.ObjectLock = ifGiven(cmd, "keep-deleted", int64(t.keepDeleted)), ifGiven(cmd, "object-lock", t.objectLock)
+	req.BandwidthLimit = ifGiven(cmd, "bandwidth", int64(t.bandwidth))
 	if cmd.Flags().Changed("verify-every") {
 		req.VerifyDays = new(int(t.verifyEvery))
 	}
@@ -163,8 +175,11 @@ stand in for --access-key, --secret-key-file and --recovery-key-file.`
 	cmd.Flags().BoolVar(&t.adopt, "adopt", false, "take over the backups that the target already holds")
 	cmd.Flags().StringVar(&t.recoveryKeyFile, "recovery-key-file", "", "with --adopt or --read-only: file with the recovery key, or - for standard input")
 	cmd.Flags().BoolVar(&t.readOnly, "read-only", false, "restore another cluster's backups without writing to its target")
+	cmd.Flags().StringVar(&t.forCopiesOf, "for-copies-of", "", "give the target the recovery key of this one, so that a schedule can copy its backups")
 	cmd.MarkFlagsOneRequired("dir", "s3")
 	cmd.MarkFlagsMutuallyExclusive("read-only", "adopt")
+	cmd.MarkFlagsMutuallyExclusive("for-copies-of", "adopt")
+	cmd.MarkFlagsMutuallyExclusive("for-copies-of", "read-only")
 	return cmd
 }
 
@@ -200,7 +215,7 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 	if err != nil {
 		return err
 	}
-	if existing {
+	if existing || t.forCopiesOf != "" {
 		added.RecoveryKey = "" // the operator has it
 	} else {
 		defer printLine(cmd.ErrOrStderr(), "Store the recovery key outside this cluster. If the cluster is lost, only the key can read the backups.")
@@ -223,7 +238,7 @@ func newTargetSetCommand() *cobra.Command {
 		}
 		return targetResource.change(cmd.Context(), l, http.MethodPatch, segment(args[0]), req)
 	})
-	cmd.Long = `Change a backup target's name, credentials, verification or location. No data is moved: a new location
+	cmd.Long = `Change a backup target's name, credentials, settings or location. No data is moved: a new location
 must already hold all of the target's backups. The node tries the new settings before they take effect.`
 	t.add(cmd)
 	cmd.Flags().StringVar(&name, "name", "", "new name")

@@ -57,6 +57,7 @@ var decoders = map[string]string{
 	"cluster.rawItem.UnmarshalCBOR": "FuzzDecodeEntry",
 	"cluster.decode":                "FuzzDecodeEntry", "cluster.decodeRecord": "FuzzReadState",
 	"cluster.DecodeBackupDescription":                  "FuzzDecodeBackupDescription",
+	"cluster.DecodeSavedProject":                       "FuzzDecodeSavedProject",
 	"cluster.ParseCustomSize":                          "FuzzParseCustomSize",
 	"internal/rbd.decodeOSDMap":                        "FuzzDecodeOSDMap",
 	"internal/cli.parseCephINI":                        "FuzzParseCephINI",

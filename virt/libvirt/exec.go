@@ -161,3 +161,13 @@ func execThrough(ctx context.Context, req guestexec.Request, agent agentCaller) 
 	}
 	return guestexec.Result{}, ctx.Err()
 }
+
+// AgentConnected reports whether an agent runs in a running guest.
+func (d *Driver) AgentConnected(ctx context.Context, id cluster.InstanceID) (bool, error) {
+	dom, err := d.needRunning(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	v, err := d.look(ctx, dom, 0)
+	return err == nil && v.agent(), err
+}

@@ -29,3 +29,12 @@ func (d *Driver) Exec(ctx context.Context, id cluster.InstanceID, req guestexec.
 		return res, err
 	})
 }
+
+// AgentConnected reports whether a running guest has the simulated agent.
+func (d *Driver) AgentConnected(ctx context.Context, id cluster.InstanceID) (bool, error) {
+	return act(ctx, d, opExec, func() (bool, error) {
+		r, ok := d.records[id]
+		err := onlyUp(opExec, id, r, ok)
+		return err == nil && r.Machine.Agent, err
+	})
+}

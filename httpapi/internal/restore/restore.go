@@ -4,6 +4,8 @@
 // that belong to another cluster. A Planner finds what stands for each of them now, and refuses what
 // its caller could not use for a new server or volume either. It only reads a view. Apply checks
 // quotas, sizes and the backup's project again.
+//
+// Project and ForTest also create the networks that servers need, with one command after another.
 package restore
 
 import (

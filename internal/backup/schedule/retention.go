@@ -10,21 +10,27 @@ type Retention struct {
 
 	// For each of the last so many days, ISO weeks and months that have a backup, its newest one.
 	Daily, Weekly, Monthly int
+
+	Hourly, Yearly int // the same for hours and years
 }
 
 // Expired returns the indexes of the backups that no rule keeps. created must be sorted with the
 // newest first, and days begin at midnight in zone. The newest backup is always kept.
 func (r Retention) Expired(created []time.Time, zone *time.Location) []int {
-	if max(r.Last, r.Daily, r.Weekly, r.Monthly) <= 0 {
+	if max(r.Last, r.Daily, r.Weekly, r.Monthly, r.Hourly, r.Yearly) <= 0 {
 		return nil
 	}
-	left := [...]int{r.Last, r.Daily, r.Weekly, r.Monthly}
+	left := [...]int{r.Last, r.Daily, r.Weekly, r.Monthly, r.Hourly, r.Yearly}
 	previous := [len(left)][2]int{} // the period in which each rule last kept a backup
 	var expired []int
 	for i, t := range created {
 		t = t.In(zone)
 		weekYear, week := t.ISOWeek()
-		periods := [len(left)][2]int{{i, 1}, {t.Year(), t.YearDay()}, {weekYear, week}, {t.Year(), int(t.Month())}}
+		_, offset := t.Zone() // It tells apart the two hours that the end of daylight saving time gives one name.
+		periods := [len(left)][2]int{
+			{i, 1}, {t.Year(), t.YearDay()}, {weekYear, week}, {t.Year(), int(t.Month())},
+			{int(t.Unix()+int64(offset)) / 3600, offset}, {t.Year(), 1},
+		}
 		kept := false
 		for rule, period := range periods {
 			if left[rule] > 0 && period != previous[rule] {

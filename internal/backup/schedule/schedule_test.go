@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -138,5 +139,21 @@ func TestRetention_PruningAfterEachRunLosesNothing(t *testing.T) {
 	}
 	if want := prune(all); !slices.Equal(left, want) || len(left) < 12 {
 		t.Errorf("left %v, want %v", left, want)
+	}
+}
+
+// The night on which daylight saving time ends has the hour from 02:00 twice.
+func TestRetention_KeepsHoursAndYears(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var created []time.Time
+	for _, text := range []string{"2026-10-25 01:40", "2026-10-25 01:10", "2026-10-25 00:40", "2026-10-24 23:40", "2025-12-31 23:30", "2025-12-31 22:30", "2025-01-05 12:00"} {
+		at, _ := time.Parse("2006-01-02 15:04", text)
+		created = append(created, at)
+	}
+	if got := fmt.Sprint(Retention{Hourly: 2, Yearly: 2}.Expired(created, berlin)); got != "[1 3 4 6]" {
+		t.Errorf("the expired backups are %s", got)
 	}
 }

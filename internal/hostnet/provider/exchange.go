@@ -2,6 +2,7 @@ package provider
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -34,6 +35,8 @@ const (
 
 // exchange is one round of probing a gateway through a network's uplink.
 type exchange struct {
+	link    string     // empty: the uplink
+	source  netip.Addr // of an ARP request; invalid: it is a probe without one
 	gateway netip.Addr
 	send    bool             // false: it only listens
 	to      net.HardwareAddr // the gateway's MAC; nil: ask everybody
@@ -46,10 +49,18 @@ type outcome struct {
 	from  net.HardwareAddr // the MAC that answered this host; nil: there was no answer
 }
 
+// GuestAnswers reports whether the guest of a port on this host has an address: it answers for it, or
+// uses it, within a second. An ARP request is sent in the name of another address of the subnet,
+// because a guest that is testing its own address would take a probe for a conflict.
+func GuestAnswers(ctx context.Context, host *netns.Namespace, port string, address, asker netip.Addr) (bool, error) {
+	o, err := exchange{link: spec.TapName(port), source: asker, gateway: address, send: true, wait: time.Second}.run(ctx, host)
+	return o.heard, err
+}
+
 // run opens its own socket, so that it survives a new uplink and costs other packets nothing
 // between rounds.
 func (e exchange) run(ctx context.Context, ns *netns.Namespace) (o outcome, err error) {
-	link, err := ns.LinkByName(spec.UplinkLink)
+	link, err := ns.LinkByName(cmp.Or(e.link, spec.UplinkLink))
 	if err != nil {
 		return o, err
 	}
@@ -134,7 +145,8 @@ func (e exchange) request(own net.HardwareAddr) []byte {
 	to, packet := net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, []byte(nil)
 	if e.gateway.Is4() {
 		header := []byte{8, 6, 0, 1, 8, 0, 6, 4, 0, 1} // ARP, Ethernet, IPv4, their lengths, a request
-		packet = slices.Concat(header, own, make([]byte, net.IPv4len+len(own)), e.gateway.AsSlice())
+		source := cmp.Or(e.source, netip.IPv4Unspecified())
+		packet = slices.Concat(header, own, source.AsSlice(), make([]byte, len(own)), e.gateway.AsSlice())
 	} else {
 		source := spec.MAC(own).LinkLocal()
 		group, _ := ndp.SolicitedNodeMulticast(e.gateway) // it fails only for IPv4

@@ -13,7 +13,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/store"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
@@ -80,9 +79,16 @@ func (a *attempt) run(ctx context.Context) error {
 	a.cfg.Metrics.running.Inc()
 	defer a.cfg.Metrics.running.Dec()
 
-	disks := a.newCapture(view, b)
-	defer disks.prune(ctx)
-	report, err := a.supervise(ctx, b, func(ctx context.Context) (*cluster.ReportBackup, error) { return a.save(ctx, view, disks) })
+	var content content = &backupCopy{attempt: a, view: view, backup: b}
+	if !b.IsCopy() {
+		disks := a.newCapture(view, b)
+		defer disks.prune(ctx)
+		content = &sourceContent{a, disks}
+	}
+	target, _ := view.BackupTarget(b.Target)
+	report, err := a.supervise(a.throttled(ctx, target), timeLimit(b, target), func(ctx context.Context) (*cluster.ReportBackup, error) {
+		return a.save(ctx, view, *b, content)
+	})
 	if ctx.Err() != nil {
 		a.cfg.Metrics.attempts.WithLabelValues(resultInterrupted).Inc()
 		return nil
@@ -125,11 +131,9 @@ func nodeName(view *cluster.View, id cluster.NodeID) string {
 
 // supervise runs work, reports its progress, and ends it if it stalls or is too slow. Work that does
 // not return after that, because a read hangs, is left behind.
-func (a *attempt) supervise(ctx context.Context, b *cluster.Backup, work func(context.Context) (*cluster.ReportBackup, error)) (*cluster.ReportBackup, error) {
-	limit := time.Hour + time.Duration(min(b.Bytes(), repository.MaxDiskSize)/minBytesPerSecond)*time.Second
-	ctx, stop := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it was not complete after %v", limit))
-	defer stop()
+func (a *attempt) supervise(ctx context.Context, limit time.Duration, work func(context.Context) (*cluster.ReportBackup, error)) (*cluster.ReportBackup, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
+	defer time.AfterFunc(limit, func() { cancel(fmt.Errorf("it was not complete after %v", limit)) }).Stop()
 	var reporter sync.WaitGroup
 	defer reporter.Wait()
 	defer cancel(nil)
@@ -194,95 +198,6 @@ func (a *attempt) reportProgress(ctx context.Context) {
 			reported = report.Progress.Percent
 		}
 	}
-}
-
-// save writes the backup, and returns the report that makes it available.
-func (a *attempt) save(ctx context.Context, view *cluster.View, c *capture) (*cluster.ReportBackup, error) {
-	if err := hit(ctx, PointStarted); err != nil {
-		return nil, err
-	}
-	b := *c.backup
-	ctx = store.WithRetryFor(ctx, a.timing.retryFor)
-	r, err := openWithin(ctx, view, c.target, a.timing.open)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	w, err := r.Begin(ctx, repository.Info{
-		ID: a.manifest, Project: string(b.Project), Kind: string(b.Kind), Name: cmp.Or(b.Name, b.Source.Name), Time: b.Times.Data.Std(),
-	})
-	if errors.Is(err, repository.ErrExists) { // The entries about that attempt were lost with a quorum.
-		return nil, retryable{err}
-	} else if err != nil {
-		return nil, err
-	}
-	defer w.Close()
-	if err := a.writeDisks(ctx, w, c); err != nil {
-		return nil, err
-	}
-	b.Stored = cluster.StoredBackup{Manifest: a.manifest, Project: b.Project, Quiesced: c.quiesced}
-	for _, d := range c.disks {
-		if d.Name != cluster.BackupFirmwareDisk {
-			b.Stored.Disks = append(b.Stored.Disks, cluster.BackupDisk{Name: d.Name, Bytes: d.Size})
-		}
-	}
-	b.Times.Finished = cluster.At(time.Now())
-	description, err := cluster.EncodeBackupDescription(&b)
-	if err != nil {
-		return nil, err
-	}
-	w.SetDescription(description)
-	if err := a.confirm(ctx); err != nil {
-		return nil, err
-	}
-	if _, err := w.Commit(ctx); err != nil {
-		return nil, err
-	}
-	return &cluster.ReportBackup{
-		ID: b.ID, Manifest: a.manifest, Done: true, Disks: b.Stored.Disks, Quiesced: c.quiesced,
-		Progress: a.advance(func(*cluster.BackupProgress) {}),
-	}, hit(ctx, PointStored)
-}
-
-// writeDisks opens the disks at one moment, uploads them and closes them.
-func (a *attempt) writeDisks(ctx context.Context, w *repository.Writer, c *capture) error {
-	defer c.close()
-	if err := c.open(ctx); err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, c.close)() // This ends the reads that are under way.
-	if err := hit(ctx, PointOpened); err != nil {
-		return err
-	}
-	var total, done int64
-	for _, d := range c.disks {
-		total += dataBytes(d)
-	}
-	for _, d := range c.disks {
-		before, weight := a.advance(func(*cluster.BackupProgress) {}), dataBytes(d)
-		d.Progress = func(p repository.Progress) {
-			share := float64(done) + float64(weight)*float64(p.Done)/float64(max(p.Total, 1))
-			a.advance(func(sum *cluster.BackupProgress) {
-				sum.Percent = int(100 * share / float64(max(total, 1)))
-				sum.ReadBytes, sum.UploadedBytes = before.ReadBytes+p.Read, before.UploadedBytes+p.Uploaded
-			})
-		}
-		if _, err := w.WriteDisk(ctx, d); err != nil {
-			return err
-		}
-		if err := hit(ctx, PointDisk); err != nil {
-			return err
-		}
-		done += weight
-	}
-	return nil
-}
-
-func dataBytes(d repository.Source) (sum int64) {
-	for _, r := range d.Data {
-		sum += r.Length
-	}
-	return sum
 }
 
 // confirm asks the cluster whether the attempt is still in progress. If it is, nothing has been

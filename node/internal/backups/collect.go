@@ -29,8 +29,11 @@ func catalogOf(view *cluster.View, target string) (c repository.Catalog) {
 		if b.Verifiable() {
 			c.Complete = append(c.Complete, b.Stored.Manifest)
 		} else if b.Run.Manifest != "" {
-			c.Writing = append(c.Writing, string(b.Project))
+			c.Writing = append(c.Writing, string(manifestProject(view, b)))
 		}
+	}
+	for b := range view.Backups(cluster.BackupQuery{Target: target, Status: cluster.BackupDeleted}) {
+		c.Complete = append(c.Complete, b.Stored.Manifest)
 	}
 	return c
 }

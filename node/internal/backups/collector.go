@@ -50,7 +50,7 @@ type dutyFunc func(context.Context, *cluster.View, *cluster.BackupTarget) error
 // outlasting lets the requests of a long duty wait for the end of an outage.
 func (c *collector) outlasting(run dutyFunc) dutyFunc {
 	return func(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
-		return run(store.WithRetryFor(ctx, c.timing.retryFor), view, t)
+		return run(store.WithRetryFor(c.throttled(ctx, t), c.timing.retryFor), view, t)
 	}
 }
 
@@ -60,6 +60,7 @@ func (l *Loop) newCollector() *collector {
 		{name: "check", due: c.probeDue, run: c.probe, maxDelay: t.probe},
 		{name: "delete", due: c.deleteDue, run: c.delete, maxDelay: t.probe},
 		{name: "remove abandoned manifests", due: c.removeDue, run: c.remove, maxDelay: t.recollect},
+		{name: "lock", due: c.lockDue, run: c.outlasting(c.lock), maxDelay: t.probe},
 		{name: "verify", due: c.verifyDue, run: c.outlasting(c.verify), maxDelay: t.recollect},
 		{name: "collect garbage", due: c.collectDue, run: c.outlasting(c.collect), minDelay: t.recollect, maxDelay: t.recollect},
 	}

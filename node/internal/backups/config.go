@@ -33,7 +33,7 @@ type Config struct {
 
 // Limits of the loop.
 const (
-	maxBackups = 2 // that one node takes at the same time
+	maxBackups = 2 // that one node takes at the same time, and as many copies
 
 	// minBytesPerSecond is the least average speed of a backup, after a grace period of one hour.
 	minBytesPerSecond = 1 << 20

@@ -16,6 +16,9 @@ const (
 	PointConfirmed = "backups/take/confirmed" // the cluster has confirmed the attempt; no manifest yet
 	PointStored    = "backups/take/stored"    // the manifest is durable, and not reported
 	PointReported  = "backups/take/reported"  // the backup is available; its checkpoints are not pruned
+	PointCopying   = "backups/copy/chunks"    // a copy has uploaded some of its chunks
+	PointLocking   = "backups/lock/some"      // some of a backup's objects are locked
+	PointLocked    = "backups/lock/after"     // all are, which is not reported
 
 	PointDeleting   = "backups/delete/before"
 	PointDeleted    = "backups/delete/after"
@@ -27,7 +30,7 @@ const (
 // Points lists the failpoints of this package.
 func Points() []string {
 	return []string{
-		PointStarted, PointOpened, PointDisk, PointConfirmed, PointStored, PointReported,
+		PointStarted, PointOpened, PointDisk, PointConfirmed, PointStored, PointReported, PointCopying, PointLocking, PointLocked,
 		PointDeleting, PointDeleted, PointVerified, PointCollecting, PointCollected,
 	}
 }

@@ -43,6 +43,7 @@ type supervisor struct {
 	silentSince map[cluster.NodeID]time.Time
 	faultySince map[string]time.Time // by target, under its present collector
 	turn        int                  // spreads the choice of collectors over the nodes
+	clock       clockKeeper
 }
 
 func newSupervisor() *supervisor {
@@ -54,6 +55,9 @@ func (s *supervisor) decide(view *cluster.View, alive func() map[cluster.NodeID]
 	targets := slices.Collect(view.BackupTargets())
 	if len(targets) == 0 || view.Restored().Held() {
 		return nil
+	}
+	if op := s.clock.advance(view, now); op != nil {
+		ops = append(ops, op)
 	}
 	answers := alive()
 	for id, up := range answers {

@@ -27,6 +27,7 @@ type Loop struct {
 	tasks      sync.WaitGroup
 
 	outages sync.Map // by target: its outage, until a backup finds it working
+	limits  sync.Map // by target: the *rate.Limiter of its bandwidth
 }
 
 // job is a backup that this node is working on.
@@ -51,6 +52,7 @@ func (l *Loop) Run(ctx context.Context) {
 	for {
 		view, changed := l.cfg.Cluster.Latest()
 		var tick <-chan time.Time
+		l.followLimits(view)
 		waiting := l.passBackups(ctx, view)
 		if l.passTargets(ctx, view); waiting || len(l.collectors) > 0 {
 			tick = time.After(l.timing.tick)
@@ -93,10 +95,7 @@ func (l *Loop) passBackups(ctx context.Context, view *cluster.View) (waiting boo
 		}
 	}
 	for b := range view.BackupsOn(l.cfg.Node) {
-		if len(l.jobs) >= maxBackups {
-			break
-		}
-		if l.jobs[b.ID] != nil {
+		if l.jobs[b.ID] != nil || l.running(b.IsCopy()) >= maxBackups {
 			continue
 		}
 		if b.Run.Attempts > 0 && b.Run.Manifest == "" && time.Since(b.Run.Since.Std()) < l.timing.attempts.After(b.Run.Attempts) {
@@ -126,10 +125,22 @@ func (l *Loop) passBackups(ctx context.Context, view *cluster.View) (waiting boo
 	return waiting
 }
 
+// running counts the jobs that are copies, or those that are not. Each kind has its own limit, so that
+// a slow second site holds up no backup.
+func (l *Loop) running(copies bool) (n int) {
+	for _, j := range l.jobs {
+		if j.attempt.queued.IsCopy() == copies {
+			n++
+		}
+	}
+	return n
+}
+
 // reads reports whether another job has the same source, or reads through the same hypervisor process.
 func (l *Loop) reads(j *job) bool {
 	for _, other := range l.jobs {
-		if other.source == j.source || j.instance != "" && other.instance == j.instance {
+		sameKind := other.attempt.queued.IsCopy() == j.attempt.queued.IsCopy()
+		if sameKind && other.source == j.source || j.instance != "" && other.instance == j.instance {
 			return true
 		}
 	}

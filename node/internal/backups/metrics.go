@@ -113,8 +113,10 @@ func (c catalogCollector) Collect(out chan<- prometheus.Metric) {
 		}
 		var success cluster.Time
 		for b := range view.Backups(cluster.BackupQuery{Kind: kind, Status: cluster.BackupAvailable}) {
-			success = b.Times.Finished
-			break
+			if !b.IsCopy() {
+				success = b.Times.Finished
+				break
+			}
 		}
 		gauge(successDesc, unixSeconds(success), string(kind))
 	}

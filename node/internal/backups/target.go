@@ -133,7 +133,10 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 		return nil, unusableTarget(err)
 	}
 	defer r.Close() // undo may still use it: Close only drops idle connections.
-	if err := r.checkListing(ctx); err != nil {
+	if err = r.checkListing(ctx); err == nil && !adopt {
+		err = r.checkLock(ctx, t)
+	}
+	if err != nil {
 		if !adopt && !t.ReadOnly {
 			_ = r.RemoveIfEmpty(ctx) // If this fails, the next request reports the repository.
 		}
@@ -196,10 +199,36 @@ func (Targets) Try(ctx context.Context, view *cluster.View, t *cluster.BackupTar
 	default:
 		err = r.CheckOwner(ctx)
 	}
+	if err == nil {
+		err = r.checkLock(ctx, t)
+	}
 	if err != nil {
 		return unusableTarget(err)
 	}
 	return nil
+}
+
+// checkLock tries Object Lock if the target is to use it.
+func (r *Repository) checkLock(ctx context.Context, t *cluster.BackupTarget) error {
+	if !t.Policy.ObjectLock || t.ReadOnly {
+		return nil
+	}
+	return r.CheckLock(ctx)
+}
+
+// SavedProject returns the project that a backup's manifest describes, or nil if it describes none.
+func (Targets) SavedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error) {
+	t, _ := view.BackupTarget(b.Target)
+	r, err := Open(ctx, view, t)
+	if err != nil {
+		return nil, unusableTarget(err)
+	}
+	defer r.Close()
+	m, err := r.Manifest(ctx, b.Stored.Manifest)
+	if err != nil {
+		return nil, unusableTarget(err)
+	}
+	return cluster.DecodeSavedProject(m.Description)
 }
 
 // checkListing fails unless a listing shows the marker, which was just read. If a host name is wrongly
@@ -210,7 +239,7 @@ func (r *Repository) checkListing(ctx context.Context) error {
 		listed = listed || o.Name == store.Marker
 		return nil
 	})
-	if err == nil && !listed {
+	if err == nil && !listed && !r.HasHistory() {
 		err = fmt.Errorf("%s has the file %s but does not list it; with --virtual-hosted, the host name must begin with the bucket", r.store, store.Marker)
 	}
 	return err

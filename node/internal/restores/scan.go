@@ -91,6 +91,9 @@ func manifestsIn(view *cluster.View, target *cluster.BackupTarget) map[string]bo
 	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
 		known[b.Stored.Manifest], known[b.Run.Manifest] = true, true
 	}
+	for b := range view.Backups(cluster.BackupQuery{Target: target.ID, Status: cluster.BackupDeleted}) {
+		known[b.Stored.Manifest] = true
+	}
 	return known
 }
 
@@ -121,6 +124,7 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 		return err
 	}
 	known = manifestsIn(view, target)
+	repository.FirstStoredFirst(manifests)
 	for _, m := range manifests { // Of several attempts at one backup, the newest comes first and wins.
 		if !known[m.ID] && !view.ManifestAbandoned(target.ID, m.ID) {
 			if err := s.adopt(ctx, repo, target, m.ID); err != nil {
@@ -193,6 +197,12 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	b, err := cluster.DecodeBackupDescription(m.Description)
 	if err != nil {
 		return nil, err
+	}
+	if !view.AllKnow(cluster.BackupProtectionCommands) {
+		if b.Protection.Until > cluster.At(time.Now()) {
+			return nil, errors.New("the backup is protected, which needs an upgrade of all nodes")
+		}
+		b.Protection, b.Excluded, b.Source.Original = cluster.BackupProtection{}, nil, ""
 	}
 	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())

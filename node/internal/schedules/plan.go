@@ -1,6 +1,7 @@
 package schedules
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -68,7 +69,7 @@ func requests(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location
 	const longestPrefix = 200 // characters, which leaves room for the time
 	name := fmt.Sprintf("%.*s-%s", longestPrefix, s.Name, s.Run.Began.Std().In(zone).Format("20060102-150405"))
 	var ops []cluster.Op
-	for pending, after := view.PendingSources(s), s.Run.After; ; {
+	for pending, after := pendingSources(view, s, zone), s.Run.After; ; {
 		batch := pending[:min(len(pending), cluster.MaxScheduledBatch)]
 		pending = pending[len(batch):]
 		for i := range batch {
@@ -82,6 +83,41 @@ func requests(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location
 		}
 		after = batch[len(batch)-1].Source
 	}
+}
+
+// pendingSources returns what an open run has yet to save. A schedule that copies a target leaves out
+// the backups that its retention would delete at once.
+func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location) []cluster.ScheduledBackup {
+	pending := view.PendingSources(s)
+	if s.Of.Target == "" {
+		return pending
+	}
+	bySource := map[string][]*cluster.Backup{}
+	for _, p := range pending {
+		original, _ := view.Backup(cluster.BackupID(p.Source))
+		bySource[original.Source.ID] = append(bySource[original.Source.ID], original)
+	}
+	unwanted := map[string]bool{}
+	for source, backups := range bySource {
+		for b := range view.Backups(cluster.BackupQuery{Source: source, Schedule: s.ID}) {
+			if b.Status != cluster.BackupError && b.Status != cluster.BackupDeleting && !b.Protection.Recovered {
+				backups = append(backups, b)
+			}
+		}
+		slices.SortStableFunc(backups, func(a, b *cluster.Backup) int { return cmp.Compare(b.Times.Created, a.Times.Created) })
+		for _, i := range schedule.Retention(s.Keep).Expired(createdTimes(backups), zone) {
+			unwanted[string(backups[i].ID)] = true
+		}
+	}
+	return slices.DeleteFunc(pending, func(p cluster.ScheduledBackup) bool { return unwanted[p.Source] })
+}
+
+func createdTimes(backups []*cluster.Backup) []time.Time {
+	created := make([]time.Time, len(backups))
+	for i, b := range backups {
+		created[i] = b.Times.Created.Std()
+	}
+	return created
 }
 
 // deletions returns the commands that delete the given backups and end a pass of the retention.
@@ -101,18 +137,14 @@ func deletions(s *cluster.BackupSchedule, backups []cluster.BackupID) []cluster.
 func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.BackupID {
 	bySource := map[string][]*cluster.Backup{}
 	for b := range view.Backups(cluster.BackupQuery{Schedule: s.ID}) {
-		if b.Verifiable() && b.Times.Created <= cluster.At(now.Add(maxClockSkew)) {
+		if b.Verifiable() && !b.Protection.Recovered && b.Times.Created <= cluster.At(now.Add(maxClockSkew)) {
 			bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
 		}
 	}
 	var ids []cluster.BackupID
 	collect := func(backups []*cluster.Backup, status cluster.BackupStatus) {
-		created := make([]time.Time, len(backups))
-		for i, b := range backups {
-			created[i] = b.Times.Created.Std()
-		}
-		for _, i := range schedule.Retention(s.Keep).Expired(created, zone) {
-			if backups[i].Status == status {
+		for _, i := range schedule.Retention(s.Keep).Expired(createdTimes(backups), zone) {
+			if backups[i].Status == status && !backups[i].Protected() {
 				ids = append(ids, backups[i].ID)
 			}
 		}

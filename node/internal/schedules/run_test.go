@@ -208,3 +208,31 @@ func TestCorrect_RecoversFromAClockThatWasAhead(t *testing.T) {
 		t.Error("there is no event")
 	}
 }
+
+// A target has a backup of each of five days when a schedule begins to copy it and to keep two. It copies
+// only those two, and does not copy again what its retention has deleted.
+func TestPass_CopiesOnlyWhatTheRetentionKeeps(t *testing.T) {
+	c := newTestCloud(t, 1, cluster.BackupRetention{})
+	day := func() {
+		c.settle(t)
+		c.finish("")
+		c.settle(t)
+		c.now = c.now.Add(24 * time.Hour)
+	}
+	for range 5 {
+		day()
+	}
+	c.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "u", Name: "u", Dir: "/u", RecoveryKey: "k", Repository: "r2", Home: c.Node.ID}})
+	c.Must(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+		ID: "copy", Name: "copy", Target: "u", Of: cluster.ScheduledSources{Target: "t"}, Calendar: "daily",
+		Keep: cluster.BackupRetention{Daily: 2}, Managed: true, NextRun: cluster.At(c.now),
+	}})
+	for i, want := range []int{2, 3, 4} { // Each day's own backup is copied on the next.
+		day()
+		copies := slices.Collect(c.Local().Backups(cluster.BackupQuery{Target: "u"}))
+		kept := slices.Collect(c.Local().Backups(cluster.BackupQuery{Target: "u", Status: cluster.BackupAvailable}))
+		if len(copies) != want || len(kept) != 2 || kept[0].Times.Created != copies[0].Times.Created {
+			t.Fatalf("after day %d there are %d copies, of which %d are kept", i, len(copies), len(kept))
+		}
+	}
+}

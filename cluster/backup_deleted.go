@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+)
+
+// This file keeps deleted backups recoverable. They have a table of their own, so that no list, quota
+// or retention sees them, and their manifests stay until their deadline.
+
+// BackupDeleted is the status of a backup that can still be recovered. Only View.DeletedBackup and a
+// BackupQuery for this status find it.
+const BackupDeleted BackupStatus = "deleted"
+
+// RecoverBackup undoes the deletion of a backup.
+type RecoverBackup struct {
+	ID BackupID `json:"id"`
+
+	// OverQuota permits a backup that does not fit its project's quotas. It is for administrators.
+	OverQuota bool `json:"over_quota,omitempty"`
+}
+
+// Kind implements Op.
+func (*RecoverBackup) Kind() Kind { return KindRecoverBackup }
+
+// DeletedBackup finds a deleted backup that can still be recovered.
+func (v *View) DeletedBackup(id BackupID) (*Backup, bool) { return tablesOf(v).deletedBackups.Get(id) }
+
+// findDeletedBackups is findBackups for the status deleted, which has no index.
+func (t *tables) findDeletedBackups(q BackupQuery) iter.Seq[*Backup] {
+	found := chosen(&t.deletedBackups, func(b *Backup) bool { return q.selects(b) && (q.After == nil || b.age() > q.After.age()) })
+	slices.SortFunc(found, func(a, b *Backup) int {
+		return cmp.Or(cmp.Compare(b.Times.Created, a.Times.Created), cmp.Compare(b.ID, a.ID))
+	})
+	return slices.Values(found)
+}
+
+func (s backupState) putDeletedBackup(b *Backup) {
+	s.t.deletedBackups.Set(b.ID, b)
+	s.t.backupDeadlines.Set(b.deadlineKey(), b.ID)
+}
+
+func (s backupState) dropDeletedBackup(b *Backup) {
+	s.t.deletedBackups.Delete(b.ID)
+	s.t.backupDeadlines.Delete(b.deadlineKey())
+}
+
+// keepDeleted moves a backup to the deleted ones if its target keeps those, and reports whether it did.
+// A damaged backup is never kept, because it may stop the target's garbage collection.
+func (s backupState) keepDeleted(old *Backup) bool {
+	target, _ := lookup(&s.t.backupTargets, old.Target)
+	if target.Policy.KeepDeleted == 0 || old.Stored.Damaged {
+		return false
+	}
+	s.dropBackup(old)
+	b := *old
+	b.Status, b.Fault, b.Stored.VerifyRequested = BackupDeleted, "", false
+	b.Revision, b.Times.Updated = s.t.meta.Index, s.t.meta.Time
+	s.setDeadline(&b, target.Policy.KeepDeleted)
+	s.putDeletedBackup(&b)
+	return true
+}
+
+// purgeBackup hands a deleted backup to the collector, which removes its manifest.
+func (s backupState) purgeBackup(deleted *Backup) {
+	s.dropDeletedBackup(deleted)
+	b := *deleted
+	b.Status, b.Protection = BackupDeleting, BackupProtection{}
+	s.saveBackup(&b)
+}
+
+func (s backupState) recoverBackup(o *RecoverBackup) ([]string, *Error) {
+	if err := s.t.checkProtectionGate(true); err != nil {
+		return nil, err
+	}
+	deleted, ok := s.t.deletedBackups.Get(o.ID)
+	if !ok {
+		return nil, missingBackup(o.ID)
+	}
+	b := *deleted
+	b.Status, b.Protection = BackupAvailable, BackupProtection{Recovered: true}
+	if err := s.checkBackupQuota(&b); err != nil && !o.OverQuota {
+		return nil, err
+	}
+	s.dropDeletedBackup(deleted)
+	s.saveBackup(&b)
+	return []string{string(b.ID)}, nil
+}
+
+// checkNotDeleted refuses to import what a deleted backup has, whose manifest will be removed.
+func (t *tables) checkNotDeleted(o *ImportBackup) *Error {
+	_, found := t.deletedBackups.Get(o.Backup.ID)
+	if !found && o.Requested { // Only such an import chooses another ID.
+		found = len(chosen(&t.deletedBackups, func(b *Backup) bool {
+			return b.Target == o.Target && b.Stored.Manifest == o.Backup.Stored.Manifest
+		})) > 0
+	}
+	if found {
+		return Errorf(Conflict, "The data of backup %s belongs to a deleted backup. Recover that one instead.", o.Backup.ID)
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package cluster
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// SavedProject describes a project's networking when one of its backups was taken, well enough to create
+// it again in another cluster. It is in the backup's manifest, and not in the catalog.
+type SavedProject struct {
+	ID          ProjectID           `json:"id"`
+	Name        string              `json:"name"`
+	Description string              `json:"description,omitempty"`
+	Limits      map[QuotaName]int64 `json:"limits,omitempty"`
+
+	Servers []SavedReference `json:"servers,omitempty"` // that existed
+	Volumes []SavedReference `json:"volumes,omitempty"`
+
+	// Networks are the project's own, and those that its ports, routers and floating IPs use.
+	Networks      []*Network           `json:"networks,omitempty"`
+	Subnets       []*Subnet            `json:"subnets,omitempty"`
+	Ports         []SavedPort          `json:"ports,omitempty"` // that no device has
+	Routers       []SavedRouter        `json:"routers,omitempty"`
+	FloatingIPs   []*FloatingIP        `json:"floating_ips,omitempty"`
+	Groups        []*SecurityGroup     `json:"security_groups,omitempty"`
+	Rules         []*SecurityGroupRule `json:"security_group_rules,omitempty"`
+	AddressGroups []*AddressGroup      `json:"address_groups,omitempty"`
+	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // only named, not saved
+}
+
+// SavedRouter is a router with the addresses of its interfaces.
+type SavedRouter struct {
+	Router    *Router   `json:"router"`
+	Addresses []FixedIP `json:"addresses,omitempty"`
+}
+
+// DescribeProject returns the description of a project, or nil if there is no such project.
+func (v *View) DescribeProject(id ProjectID) *SavedProject {
+	t := tablesOf(v)
+	project, ok := t.projects.Get(id)
+	if !ok {
+		return nil
+	}
+	p := &SavedProject{ID: id, Name: project.Name, Description: project.Description, Limits: map[QuotaName]int64{}}
+	for name := range DefaultQuota {
+		p.Limits[name] = v.Limit(id, name)
+	}
+	for in := range v.InstancesOf(id, nil) {
+		if in.Wanted != WantDeleted && in.Mode.Reclaim == 0 {
+			p.Servers = append(p.Servers, SavedReference{string(in.ID), in.Spec.Name})
+		}
+	}
+	for vol := range v.VolumesIn(id) {
+		p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
+	}
+	for g := range v.SecurityGroupsOf(id) {
+		p.Groups, p.Rules = append(p.Groups, g), append(p.Rules, v.SecurityGroupRules(g)...)
+	}
+	for b := range v.LoadBalancersOf(id) {
+		p.LoadBalancers = append(p.LoadBalancers, SavedReference{string(b.ID), b.Name})
+	}
+	p.AddressGroups = chosen(&t.addressGroups, func(g *AddressGroup) bool { return g.Project == id })
+	p.describeNetworks(v)
+	return p
+}
+
+func (p *SavedProject) describeNetworks(v *View) {
+	t, used := tablesOf(v), map[NetworkID]bool{}
+	for port := range v.PortsIn(p.ID) {
+		if used[port.Network] = true; port.Device == "" {
+			p.Ports = append(p.Ports, t.describeSavedPort(port))
+		}
+	}
+	for _, r := range chosen(&t.routers, func(r *Router) bool { return r.Project == p.ID }) {
+		saved := SavedRouter{Router: r}
+		for _, i := range r.Interfaces {
+			port, _ := lookup(&t.ports, i.Port)
+			saved.Addresses, used[i.Network] = append(saved.Addresses, port.FixedIPs...), true
+		}
+		p.Routers, used[r.Gateway.Network] = append(p.Routers, saved), true
+	}
+	p.FloatingIPs = chosen(&t.floatingIPs, func(f *FloatingIP) bool { return f.Project == p.ID })
+	for _, f := range p.FloatingIPs {
+		used[f.Network] = true
+	}
+	p.Networks = chosen(&t.networks, func(n *Network) bool { return n.Project == p.ID || used[n.ID] })
+	for _, n := range p.Networks {
+		p.Subnets = slices.AppendSeq(p.Subnets, v.SubnetsOf(n.ID))
+	}
+}
+
+// EncodeProjectBackup is EncodeBackupDescription with a project, which may be nil. It leaves out a
+// project that would make the description too large to read.
+func EncodeProjectBackup(b *Backup, p *SavedProject) ([]byte, error) {
+	c := *b
+	c.Revision, c.Target, c.Status, c.Fault, c.Run = 0, "", "", "", BackupRun{}
+	c.Times.Updated, c.Times.Verified, c.Protection = 0, 0, BackupProtection{Until: c.Protection.Until}
+	data, err := json.Marshal(struct {
+		backupDescription
+		Project *SavedProject `json:"project,omitempty"`
+	}{backupDescription{BackupDescriptionVersion, &c}, p})
+	if len(data) > maxBackupDescription && p != nil {
+		return EncodeProjectBackup(b, nil)
+	}
+	return data, err
+}
+
+// DecodeSavedProject returns the project in a backup's description, or nil if that has none. Errors
+// have the code Invalid.
+func DecodeSavedProject(description []byte) (*SavedProject, error) {
+	var d struct {
+		Project *SavedProject `json:"project"`
+	}
+	if err := json.Unmarshal(description, &d); err != nil {
+		return nil, Errorf(Invalid, "The backup's description is not valid: %v", err)
+	}
+	p := d.Project
+	if p != nil && (slices.Contains(p.Networks, nil) || slices.Contains(p.Subnets, nil) || slices.Contains(p.FloatingIPs, nil) ||
+		slices.Contains(p.Groups, nil) || slices.Contains(p.Rules, nil) || slices.Contains(p.AddressGroups, nil) ||
+		slices.ContainsFunc(p.Routers, func(r SavedRouter) bool { return r.Router == nil })) {
+		return nil, Errorf(Invalid, "The backup's description of its project has an empty entry.")
+	}
+	return p, nil
+}

@@ -1,0 +1,65 @@
+package clusterapi
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// recentBackupDays is the default age of a recent backup. It suits a weekly schedule.
+const recentBackupDays = 8
+
+// BackupCoverage says which servers have no recent backup.
+type BackupCoverage struct {
+	Days    int `json:"days"`    // the age up to which a backup is recent
+	Servers int `json:"servers"` // that were checked
+	Missing int `json:"missing"` // of them have none
+
+	// WithoutBackup has at most 1000 of those: first the ones that have never had a backup, and then the
+	// ones with the oldest.
+	WithoutBackup []ServerWithoutBackup `json:"without_backup"`
+}
+
+// ServerWithoutBackup is a server that has no recent backup.
+type ServerWithoutBackup struct {
+	ID         string     `json:"id"`
+	Name       string     `json:"name"`
+	ProjectID  string     `json:"project_id"`
+	LastBackup *time.Time `json:"last_backup"`
+}
+
+func (c *backupCall) showCoverage() (any, error) {
+	project, err := c.listedProject()
+	if err != nil {
+		return nil, err
+	}
+	days, err := strconv.Atoi(cmp.Or(c.r.URL.Query().Get("days"), strconv.Itoa(recentBackupDays)))
+	if err != nil || days < 1 || days > cluster.MaxVerifyDays {
+		return nil, cluster.Errorf(cluster.Invalid, "The parameter days must be between 1 and %d.", cluster.MaxVerifyDays)
+	}
+	out, since := BackupCoverage{Days: days, WithoutBackup: []ServerWithoutBackup{}}, time.Now().AddDate(0, 0, -days)
+	for in := range c.view.InstancesOf(project, nil) {
+		if in.Wanted == cluster.WantDeleted || in.Mode.Reclaim != 0 || in.Times.Launched == 0 || in.Project == cluster.RestoreTestProject {
+			continue
+		}
+		out.Servers++
+		server := ServerWithoutBackup{ID: string(in.ID), Name: in.Spec.Name, ProjectID: string(in.Project)}
+		if b := newestBackup(c.view, in); b != nil && b.Time.After(since) {
+			continue
+		} else if b != nil {
+			server.LastBackup = &b.Time
+		}
+		out.WithoutBackup = append(out.WithoutBackup, server)
+	}
+	last := func(s ServerWithoutBackup) time.Time { return *cmp.Or(s.LastBackup, &time.Time{}) }
+	slices.SortFunc(out.WithoutBackup, func(a, b ServerWithoutBackup) int {
+		return cmp.Or(last(a).Compare(last(b)), cmp.Compare(a.Name, b.Name))
+	})
+	out.Missing = len(out.WithoutBackup)
+	out.WithoutBackup = out.WithoutBackup[:min(out.Missing, rest.MaxPage)]
+	return map[string]any{"backup_coverage": out}, nil
+}

@@ -1,0 +1,171 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// NewProjectRestore is the body of a request to restore a project from a target, below the key
+// "project_restore". Repeating the request creates only what is missing.
+type NewProjectRestore struct {
+	Project         string     `json:"project"`                    // the name or ID that it had when it was saved
+	As              string     `json:"as,omitempty"`               // the name of a new project to restore into
+	Drill           bool       `json:"drill,omitempty"`            // connects nothing to the outside
+	ExternalNetwork string     `json:"external_network,omitempty"` // a name or ID, for gateways and floating IPs
+	Before          *time.Time `json:"before,omitempty"`           // leaves out later backups
+}
+
+// ProjectRestore is the response to a NewProjectRestore. The disks are still being written.
+type ProjectRestore struct {
+	ProjectID   string         `json:"project_id"`
+	ProjectName string         `json:"project_name"`
+	Items       []RestoredItem `json:"items"`
+	Notes       []string       `json:"notes"` // what differs from the original
+}
+
+// RestoredItem is a server or a volume of a ProjectRestore.
+type RestoredItem struct {
+	Kind     string    `json:"kind"` // "server" or "volume"
+	Name     string    `json:"name"`
+	ID       string    `json:"id"` // empty if it was refused
+	BackupID string    `json:"backup_id"`
+	Saved    time.Time `json:"saved"`
+	Status   string    `json:"status"` // "restoring", "restored" or "error"
+	Fault    string    `json:"fault"`
+}
+
+// savedProjects is a BackupRepositories that reads the description of a project from a backup.
+type savedProjects interface {
+	SavedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error)
+}
+
+// commitTimeout limits one of the many commands of a project's restore.
+const commitTimeout = 15 * time.Second
+
+func (c *backupCall) restoreProjectFrom() (any, error) {
+	target, err := c.pathTarget(c.requireAdmin)
+	if err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Restore NewProjectRestore `json:"project_restore"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req, err := c.planProjectRestore(target, &body.Restore)
+	if err != nil {
+		return nil, err
+	}
+	// These commands take no part in the request's idempotency key, because a repetition plans others.
+	result, err := restore.Project(c.view, func(op cluster.Op) (*cluster.View, error) {
+		ctx, cancel := context.WithTimeout(c.r.Context(), commitTimeout)
+		defer cancel()
+		res, err := c.Backend.Propose(ctx, cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: op})
+		if err == nil && res.Err != nil {
+			err = res.Err
+		}
+		return c.Backend.Local(), err
+	}, req)
+	if refusal := new(cluster.Error); errors.As(err, &refusal) {
+		return nil, cluster.Errorf(refusal.Code, "The restore stopped, and can be run again: %v", err)
+	} else if err != nil {
+		return nil, err
+	}
+	c.view = c.Backend.Local()
+	out := ProjectRestore{ProjectID: string(result.Project), Items: []RestoredItem{}, Notes: append([]string{}, result.Notes...)}
+	if p, ok := c.view.Project(result.Project); ok {
+		out.ProjectName = p.Name
+	}
+	for _, item := range result.Items {
+		out.Items = append(out.Items, c.describeRestored(item))
+	}
+	return map[string]any{"project_restore": out}, nil
+}
+
+func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
+	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
+	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
+		return nil, err
+	}
+	req.By.User = cmp.Or(req.By.User, socketUser)
+	if asked.ExternalNetwork != "" {
+		if req.External, err = c.findExternalNetwork(asked); err != nil {
+			return nil, err
+		}
+	}
+	reader, ok := c.Repositories.(savedProjects)
+	if !ok {
+		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support backup targets.")
+	}
+	err = c.reachTarget(target, false, func(ctx context.Context) (err error) {
+		req.Saved, err = reader.SavedProject(ctx, c.view, req.Backups[0])
+		return err
+	})
+	if err == nil && req.Saved == nil {
+		err = cluster.Errorf(cluster.Conflict, "The project's newest backup does not describe its networks, as those of version 0.2.0 do not. "+
+			"Restore its servers one by one.")
+	}
+	return req, err
+}
+
+// backupsOfProject returns the backups of a project that can be restored, newest first.
+func (c *backupCall) backupsOfProject(target *cluster.BackupTarget, asked *NewProjectRestore) ([]*cluster.Backup, error) {
+	byProject, named := map[cluster.ProjectID][]*cluster.Backup{}, []*cluster.Backup{}
+	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID}) {
+		usable := b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring
+		if !usable || b.Project == "" || b.Project != b.Stored.Project || asked.Before != nil && b.Times.Created.Std().After(*asked.Before) {
+			continue
+		}
+		if len(byProject[b.Project]) == 0 && (string(b.Project) == asked.Project || b.Saved.ProjectName == asked.Project) {
+			named = append(named, b)
+		}
+		byProject[b.Project] = append(byProject[b.Project], b)
+	}
+	if len(named) == 0 {
+		return nil, cluster.Errorf(cluster.NotFound, "The target %s has no available backup of a project %.64q.", target.Name, asked.Project)
+	}
+	newest, err := only("Saved project", asked.Project, named, func(b *cluster.Backup) string { return string(b.Project) })
+	if err != nil {
+		return nil, err
+	}
+	return byProject[newest.Project], nil
+}
+
+func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Network, error) {
+	if asked.Drill {
+		return nil, cluster.Errorf(cluster.Invalid, "A drill has no external network.")
+	}
+	var found []*cluster.Network
+	for n := range c.view.Networks() {
+		if n.External && (n.Name == asked.ExternalNetwork || string(n.ID) == asked.ExternalNetwork) {
+			found = append(found, n)
+		}
+	}
+	return only("External network", asked.ExternalNetwork, found, func(n *cluster.Network) string { return string(n.ID) })
+}
+
+func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
+	b := item.Backup
+	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Saved: b.Times.Data.Std(), Status: "restored"}
+	in, isServer := c.view.Instance(cluster.InstanceID(item.ID))
+	v, isVolume := c.view.Volume(cluster.VolumeID(item.ID))
+	const remedy = " Delete it, and run the restore again."
+	switch {
+	case item.Err != nil:
+		out.Status, out.Fault = "error", item.Err.Error()
+	case isServer && in.Status.Fault != nil:
+		out.Status, out.Fault = "error", in.Status.Fault.Message+remedy
+	case isServer && in.Status.VM == cluster.VMBuilding, isVolume && v.Status == cluster.VolumeRestoring:
+		out.Status = "restoring"
+	case isVolume && v.Unrestored():
+		out.Status, out.Fault = "error", "The volume could not be restored."+remedy
+	}
+	return out
+}

@@ -1,0 +1,219 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// keyRestoredFrom is the metadata by which a repeated restore of a project finds what it has created.
+const keyRestoredFrom = "restored_from"
+
+// ProjectRequest asks for the restore of a whole project.
+type ProjectRequest struct {
+	Backups  []*cluster.Backup     // of the project on one target, newest first; all can be restored
+	Saved    *cluster.SavedProject // from the newest of them
+	As       string                // the name of a new project; empty keeps the saved name and ID
+	Drill    bool                  // connects nothing to the outside
+	External *cluster.Network      // for gateways and floating IPs; may be nil
+	By       cluster.By
+	Silent   []cluster.NodeID // that no volume is restored on
+}
+
+// ProjectResult is what the restore of a project has begun.
+type ProjectResult struct {
+	Project cluster.ProjectID
+	Items   []Item
+	Notes   []string // what differs from the original
+}
+
+// Item is a server or a volume of a project.
+type Item struct {
+	Backup  *cluster.Backup
+	ID      string // empty if Err is set
+	Existed bool
+	Err     error
+}
+
+type projectRestore struct {
+	builder
+	request  *ProjectRequest
+	saved    *cluster.SavedProject
+	external *cluster.Network
+	inPlace  bool // into the original project, in the original cluster
+
+	servers, volumes []*cluster.Backup
+	ports            map[cluster.PortID]cluster.PortID // by the saved one
+}
+
+// Project creates a saved project with its networking, and begins the restores of its servers and
+// volumes. It skips what exists, so it can be repeated after a failure.
+func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectResult, error) {
+	r := &projectRestore{request: req, saved: req.Saved, external: req.External, ports: map[cluster.PortID]cluster.PortID{}}
+	r.view, r.commit, r.isolated = view, commit, req.Drill
+	r.chooseBackups()
+	if err := r.ensureOwnProject(); err != nil {
+		return nil, err
+	}
+	if err := r.ensureGroups(); err != nil {
+		return nil, err
+	}
+	if err := r.ensureNetworks(); err != nil {
+		return nil, err
+	}
+	for _, router := range r.saved.Routers {
+		if err := r.ensureRouter(router); err != nil {
+			return nil, fmt.Errorf("create router %s: %w", router.Router.Name, err)
+		}
+	}
+	for _, p := range r.saved.Ports {
+		if err := r.ensurePort(p); err != nil {
+			r.note("The port %s was not created. %v", cmp.Or(p.Name, string(p.ID)), err)
+		}
+	}
+	result := &ProjectResult{Project: r.project}
+	for _, b := range r.servers {
+		result.Items = append(result.Items, r.ensureServer(b))
+	}
+	for _, b := range r.volumes {
+		result.Items = append(result.Items, r.ensureVolume(b))
+	}
+	for _, f := range r.saved.FloatingIPs {
+		if r.isolated {
+			break
+		} else if err := r.ensureFloatingIP(f); err != nil {
+			r.note("The floating IP %s is not complete. %v", f.Address, err)
+		}
+	}
+	for _, b := range r.saved.LoadBalancers {
+		r.note("The load balancer %s is not part of a backup.", cmp.Or(b.Name, b.ID))
+	}
+	result.Notes = r.notes
+	return result, nil
+}
+
+// chooseBackups takes the newest backup of each server and volume that the project had at the time of
+// the newest of all. A volume that is in the backup of a server is restored with that.
+func (r *projectRestore) chooseBackups() {
+	newest, withServer := map[string]*cluster.Backup{}, map[string]bool{}
+	for _, b := range slices.Backward(r.request.Backups) {
+		if b.Source.Snapshot == "" {
+			newest[b.Source.ID] = b
+		}
+	}
+	for _, s := range r.saved.Servers {
+		b := newest[s.ID]
+		if b == nil || b.Kind != cluster.BackupOfServer {
+			r.note("The server %s has no backup on this target.", cmp.Or(s.Name, s.ID))
+			continue
+		}
+		r.servers = append(r.servers, b)
+		for _, v := range b.Saved.Volumes {
+			withServer[string(v.ID)] = true
+		}
+	}
+	for _, v := range r.saved.Volumes {
+		switch b := newest[v.ID]; {
+		case withServer[v.ID]:
+		case b == nil || b.Kind != cluster.BackupOfVolume:
+			r.note("The volume %s has no backup on this target.", cmp.Or(v.Name, v.ID))
+		default:
+			r.volumes = append(r.volumes, b)
+		}
+	}
+}
+
+// ensureOwnProject creates the project. It never fills one that only has the same name.
+func (r *projectRestore) ensureOwnProject() error {
+	p := cluster.Project{ID: r.saved.ID, Name: r.saved.Name, Description: r.saved.Description}
+	if r.request.As != "" || r.isolated {
+		p.Name = cmp.Or(r.request.As, r.saved.Name+"-drill")
+		p.ID = cluster.ProjectID(strings.ReplaceAll(derivedID(fmt.Sprint(r.saved.ID, r.isolated), p.Name), "-", ""))
+	}
+	_, exists := r.view.Project(p.ID)
+	if _, taken := r.view.ProjectNamed(p.Name); taken && !exists {
+		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name with as (--as).", p.Name)
+	}
+	r.project, r.seed = p.ID, string(p.ID)
+	r.inPlace = exists && p.ID == r.saved.ID && r.request.Backups[0].Saved.Cluster == r.view.Authority().ClusterID
+	if r.inPlace {
+		return nil
+	}
+	return r.ensureProject(p, r.saved.Limits)
+}
+
+func (r *projectRestore) planner(b *cluster.Backup) *Planner {
+	return &Planner{View: r.view, Backup: b, Project: r.project, By: r.request.By, Admin: true}
+}
+
+func marked(metadata map[string]string, source string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, metadata)
+	all[keyRestoredFrom] = source
+	return all
+}
+
+// findServer returns the saved server itself, or the one that was restored from it.
+func (r *projectRestore) findServer(source string) (*cluster.Instance, bool) {
+	for in := range r.view.InstancesOf(r.project, nil) {
+		if in.Wanted != cluster.WantDeleted && (string(in.ID) == source || in.Spec.Metadata[keyRestoredFrom] == source) {
+			return in, true
+		}
+	}
+	return nil, false
+}
+
+func (r *projectRestore) ensureServer(b *cluster.Backup) Item {
+	in, existed := r.findServer(b.Source.ID)
+	if !existed {
+		if err := r.createServer(b); err != nil {
+			return Item{Backup: b, Err: err}
+		}
+		in, _ = r.findServer(b.Source.ID)
+	}
+	for i, saved := range b.Saved.Server.Ports[:min(len(in.Ports), len(b.Saved.Server.Ports))] {
+		r.ports[saved.ID] = in.Ports[i]
+		port, _ := r.view.Port(in.Ports[i])
+		for _, a := range saved.Addresses {
+			if !existed && !slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }) {
+				r.note("The server %s did not get its address %s back.", in.Spec.Name, a.Address)
+			}
+		}
+	}
+	return Item{Backup: b, ID: string(in.ID), Existed: existed}
+}
+
+func (r *projectRestore) createServer(b *cluster.Backup) error {
+	if r.isolated { // The server's backup may be older than the project's description.
+		if err := r.ensureNetworksOf(b.Saved.Server.Ports); err != nil {
+			return err
+		}
+	}
+	op, err := r.planner(withPorts(b, r.remap)).ToNewServer(ServerChanges{})
+	if err != nil {
+		return err
+	}
+	op.Spec.Metadata = marked(op.Spec.Metadata, b.Source.ID)
+	return r.do(op)
+}
+
+func (r *projectRestore) ensureVolume(b *cluster.Backup) Item {
+	for v := range r.view.VolumesIn(r.project) {
+		if string(v.ID) == b.Source.ID || v.Metadata[keyRestoredFrom] == b.Source.ID {
+			return Item{Backup: b, ID: string(v.ID), Existed: true}
+		}
+	}
+	op, err := r.planner(b).ToNewVolume("", "")
+	if err == nil {
+		op.New.Metadata, op.Silent = marked(op.New.Metadata, b.Source.ID), r.request.Silent
+		err = r.do(op)
+	}
+	if err != nil {
+		return Item{Backup: b, Err: err}
+	}
+	return Item{Backup: b, ID: string(op.New.ID)}
+}

@@ -1,0 +1,293 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// This file creates a saved project's security groups, networks and routers.
+
+// groupID is idOf for a security group.
+func (r *projectRestore) groupID(saved cluster.SecurityGroupID) (cluster.SecurityGroupID, bool) {
+	if saved == cluster.DefaultSecurityGroupID(r.saved.ID) {
+		return cluster.DefaultSecurityGroupID(r.project), true
+	}
+	return idOf(&r.builder, saved, r.view.SecurityGroup, func(g *cluster.SecurityGroup) cluster.ProjectID { return g.Project })
+}
+
+func (r *projectRestore) addressGroupID(saved cluster.AddressGroupID) (cluster.AddressGroupID, bool) {
+	return idOf(&r.builder, saved, r.view.AddressGroup, func(g *cluster.AddressGroup) cluster.ProjectID { return g.Project })
+}
+
+func (r *projectRestore) ensureGroups() error {
+	for _, saved := range r.saved.AddressGroups {
+		if id, exists := r.addressGroupID(saved.ID); !exists {
+			g := *saved
+			g.ID, g.Project, g.Revision = id, r.project, 0
+			if err := r.do(&cluster.PutAddressGroup{Group: g}); err != nil {
+				return fmt.Errorf("create address group %s: %w", saved.Name, err)
+			}
+		}
+	}
+	for _, saved := range r.saved.Groups {
+		if id, exists := r.groupID(saved.ID); !exists {
+			g := *saved
+			g.ID, g.Project, g.Revision = id, r.project, 0
+			if err := r.do(&cluster.PutSecurityGroup{Group: g}); err != nil {
+				return fmt.Errorf("create security group %s: %w", saved.Name, err)
+			}
+		}
+	}
+	for _, saved := range r.saved.Groups {
+		if err := r.ensureRules(saved); err != nil {
+			return fmt.Errorf("create the rules of security group %s: %w", saved.Name, err)
+		}
+	}
+	return nil
+}
+
+// ensureRules gives a group exactly its saved rules. It leaves an original group alone, and one that a
+// port uses, whose rules somebody may have changed on purpose.
+func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
+	id, _ := r.groupID(saved.ID)
+	g, ok := r.view.SecurityGroupOf(r.project, id)
+	if !ok || id == saved.ID && r.inPlace {
+		return nil
+	}
+	for range r.view.PortsWithGroup(id) {
+		return nil
+	}
+	var missing []cluster.SecurityGroupRule
+	for _, rule := range r.saved.Rules {
+		if rule.Group != saved.ID {
+			continue
+		}
+		if wanted, ok := r.rule(*rule); ok {
+			missing = append(missing, wanted)
+		} else {
+			r.note("Security group %s lacks a rule that named a group of another project.", saved.Name)
+		}
+	}
+	for _, present := range r.view.SecurityGroupRules(g) {
+		if i := slices.IndexFunc(missing, func(m cluster.SecurityGroupRule) bool { return m.ID == present.ID }); i >= 0 {
+			missing = slices.Delete(missing, i, i+1)
+		} else if err := r.do(&cluster.DeleteSecurityGroupRule{Project: r.project, ID: present.ID}); err != nil {
+			return err
+		}
+	}
+	for _, rule := range missing {
+		if err := r.do(&cluster.CreateSecurityGroupRule{Project: r.project, Rule: rule}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rule returns a saved rule with its new references, or false if one of them does not exist.
+func (r *projectRestore) rule(rule cluster.SecurityGroupRule) (_ cluster.SecurityGroupRule, ok bool) {
+	rule.ID = cluster.SecurityGroupRuleID(derivedID(r.seed, string(rule.ID)))
+	rule.Group, ok = r.groupID(rule.Group)
+	if rule.RemoteGroup != "" {
+		rule.RemoteGroup, ok = r.groupID(rule.RemoteGroup)
+	} else if rule.RemoteAddressGroup != "" {
+		rule.RemoteAddressGroup, ok = r.addressGroupID(rule.RemoteAddressGroup)
+	}
+	return rule, ok
+}
+
+// ensureNetworks creates the project's private networks. A drill also gets private ones in place of the
+// provider networks and shared networks that the project used.
+func (r *projectRestore) ensureNetworks() error {
+	for _, n := range r.saved.Networks {
+		private := n.Project == r.saved.ID && n.Type == cluster.NetworkVXLAN
+		if !private && !(r.isolated && r.hasPortsOn(n.ID)) {
+			continue
+		}
+		if err := r.ensureNetwork(n); err != nil {
+			return fmt.Errorf("create network %s: %w", n.Name, err)
+		}
+		for _, saved := range r.saved.Subnets {
+			if saved.Network != n.ID {
+				continue
+			}
+			s := *saved
+			s.DHCP = s.DHCP || !private // The original may have had a DHCP server outside the cluster.
+			if err := r.ensureSubnet(&s); err != nil {
+				return fmt.Errorf("create subnet %s: %w", s.CIDR, err)
+			}
+		}
+	}
+	return nil
+}
+
+// hasPortsOn reports whether a server or a router of the project had an interface on a network.
+func (r *projectRestore) hasPortsOn(id cluster.NetworkID) bool {
+	on := func(p cluster.SavedPort) bool { return p.Network.ID == string(id) }
+	return slices.ContainsFunc(r.servers, func(b *cluster.Backup) bool { return slices.ContainsFunc(b.Saved.Server.Ports, on) }) ||
+		slices.ContainsFunc(r.saved.Ports, on) || slices.ContainsFunc(r.saved.Routers, func(router cluster.SavedRouter) bool {
+		return slices.ContainsFunc(router.Router.Interfaces, func(i cluster.RouterInterface) bool { return i.Network == id })
+	})
+}
+
+// externalNetwork returns the network that stands for a saved external one: the one that was asked
+// for, or the same one, or the one with its name, or the default.
+func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Network, bool) {
+	if r.external != nil {
+		return r.external, true
+	}
+	if n, ok := r.view.Network(saved); ok && n.External {
+		return n, true
+	}
+	if i := slices.IndexFunc(r.saved.Networks, func(n *cluster.Network) bool { return n.ID == saved }); i >= 0 {
+		for n := range r.view.Networks() {
+			if n.External && !n.ExternalByPolicy && n.Name == r.saved.Networks[i].Name {
+				return n, true
+			}
+		}
+	}
+	return r.view.DefaultExternalNetwork(r.project)
+}
+
+func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
+	was := saved.Router
+	id, exists := idOf(&r.builder, was.ID, r.view.Router, func(x *cluster.Router) cluster.ProjectID { return x.Project })
+	if id == was.ID {
+		return nil
+	}
+	if !exists {
+		router := cluster.Router{ID: id, Project: r.project, Name: was.Name, Description: was.Description, Down: was.Down, Tags: was.Tags}
+		if err := r.do(&cluster.PutRouter{Router: router}); err != nil {
+			return err
+		}
+	}
+	for _, address := range saved.Addresses {
+		if err := r.ensureInterface(id, address); err != nil {
+			return err
+		}
+	}
+	if router, _ := r.view.Router(id); was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated {
+		external, ok := r.externalNetwork(was.Gateway.Network)
+		if !ok {
+			r.note("Router %s has no gateway, because this cluster has no matching external network. Name one, and run the restore again.", was.Name)
+		} else if err := r.do(&cluster.PutRouter{
+			Router: *router, Gateway: &cluster.GatewayChange{Network: external.ID, SNAT: was.Gateway.SNAT, NewPort: newPortIdentity()},
+		}); err != nil {
+			return err
+		}
+	}
+	for _, route := range was.Routes {
+		if router, _ := r.view.Router(id); slices.Contains(router.Routes, route) {
+			continue
+		}
+		err := r.do(&cluster.ChangeRoutes{Router: id, Add: []cluster.Route{route}})
+		if cluster.CodeOf(err) == cluster.Invalid {
+			r.note("Router %s lacks its route to %s, because it does not reach %s.", was.Name, route.Destination, route.NextHop)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluster.FixedIP) error {
+	id, exists := r.subnetID(address.Subnet)
+	if !exists {
+		r.note("No router has the address %s, because its network is not the project's own.", address.Address)
+		return nil
+	}
+	subnet, _ := r.view.Subnet(id)
+	port, taken := r.view.AddressTaken(id, address.Address)
+	if p, ok := r.view.Port(port); taken && ok && p.Device != "" {
+		return nil
+	}
+	if address.Address == subnet.Gateway {
+		return r.do(&cluster.AddRouterInterface{Router: router, Subnet: id, NewPort: newPortIdentity()})
+	}
+	identity := newPortIdentity()
+	if !taken {
+		if err := r.do(&cluster.PutPort{Port: cluster.Port{
+			ID: identity.ID, MAC: identity.MAC, Project: r.project, Network: subnet.Network,
+			FixedIPs: []cluster.FixedIP{{Subnet: id, Address: address.Address}},
+		}}); err != nil {
+			return err
+		}
+	}
+	return r.do(&cluster.AddRouterInterface{Router: router, Port: cmp.Or(port, identity.ID)})
+}
+
+// remap makes a saved port name the networks and groups that stand for its own. The Planner looks the
+// others up by their names.
+func (r *projectRestore) remap(p *cluster.SavedPort) {
+	if id, exists := r.networkID(cluster.NetworkID(p.Network.ID)); exists {
+		p.Network.ID = string(id)
+	}
+	var groups []cluster.SavedReference
+	for _, g := range p.SecurityGroups {
+		if id, exists := r.groupID(cluster.SecurityGroupID(g.ID)); exists {
+			g.ID = string(id)
+		}
+		groups = append(groups, g)
+	}
+	p.SecurityGroups = groups
+}
+
+// ensurePort creates a port that no device had, such as one that holds a virtual address.
+func (r *projectRestore) ensurePort(saved cluster.SavedPort) error {
+	id, exists := idOf(&r.builder, saved.ID, r.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
+	if r.ports[saved.ID] = id; exists {
+		return nil
+	}
+	r.remap(&saved)
+	planner := &Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}
+	port, err := planner.port(NIC{}, &saved, nil)
+	if err != nil {
+		return err
+	}
+	port.New.ID = id
+	return r.do(&cluster.PutPort{Port: *port.New, Bare: len(saved.Addresses) == 0})
+}
+
+// ensureFloatingIP creates a floating IP, with its saved address if that is free, and points it at the
+// ports that stand for its targets.
+func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
+	id, exists := idOf(&r.builder, saved.ID, r.view.FloatingIP, func(f *cluster.FloatingIP) cluster.ProjectID { return f.Project })
+	if !exists {
+		external, ok := r.externalNetwork(saved.Network)
+		if !ok {
+			return bad("This cluster has no matching external network.")
+		}
+		identity := newPortIdentity()
+		op := &cluster.PutFloatingIP{MAC: identity.MAC, FloatingIP: cluster.FloatingIP{
+			ID: id, Project: r.project, Description: saved.Description, Tags: saved.Tags, Network: external.ID, Port: identity.ID,
+		}}
+		if free := (&Planner{View: r.view}).addresses(external, []cluster.SavedAddress{{Address: saved.Address}}, false); len(free) > 0 {
+			op.FloatingIP.Address = free[0].Address
+		}
+		if err := r.do(op); err != nil {
+			return err
+		}
+	}
+	f, _ := r.view.FloatingIP(id)
+	if f.Address != saved.Address {
+		r.note("The floating IP %s is now %s.", saved.Address, f.Address)
+	}
+	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && len(f.Forwardings) == 0 {
+		next := *f
+		next.Target, next.FixedAddress = target, saved.FixedAddress
+		return r.do(&cluster.PutFloatingIP{FloatingIP: next})
+	}
+	for _, x := range saved.Forwardings {
+		target, ok := r.ports[x.Target]
+		if !ok || slices.ContainsFunc(f.Forwardings, func(o cluster.PortForwarding) bool { return o.Protocol == x.Protocol && o.External == x.External }) {
+			continue
+		}
+		x.ID, x.Target = derivedID(r.seed, x.ID), target
+		if err := r.do(&cluster.PutPortForwarding{FloatingIP: id, Forwarding: x}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,14 @@
+package httpapi
+
+import (
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
+)
+
+// RestoreForTest begins to restore the backup of a server for a restore test, as the API would plan it.
+// The new server has the given ID and belongs to cluster.RestoreTestProject. Its networks are isolated,
+// and have that ID as a tag. commit applies a command and returns a view with its result. The call can
+// be repeated until the server exists.
+func RestoreForTest(view *cluster.View, commit func(cluster.Op) (*cluster.View, error), b *cluster.Backup, server cluster.InstanceID) error {
+	return restore.ForTest(view, commit, b, server)
+}

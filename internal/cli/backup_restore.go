@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// restoreFlags are the flags of "kilonova backup restore".
+type restoreFlags struct {
+	name, project, flavor, volumeType string
+	networks, groups                  []string
+	replace                           bool
+	wait                              backupWait
+	confirm                           confirmation
+}
+
+func newBackupRestoreCommand() *cobra.Command {
+	r := &restoreFlags{}
+	cmd := clusterCommand("restore BACKUP", "Restore a backup", cobra.ExactArgs(1), r.run)
+	cmd.Long = `Restore a backup as a new server or volume in the backup's project, and wait until the data is written.
+
+With --replace, the saved server or volume gets the backup's data instead, and loses what was written
+to it since. If the restore fails, it keeps its data.`
+	cmd.Example = "  kilonova backup restore before-upgrade --name web-1-copy\n  kilonova backup restore before-upgrade --replace"
+	f := cmd.Flags()
+	f.BoolVar(&r.replace, "replace", false, "overwrite the server or volume that was saved")
+	f.StringVar(&r.name, "name", "", "name of the new server or volume")
+	f.StringVar(&r.flavor, "flavor", "", "flavor of the new server (default: the saved one)")
+	f.StringArrayVar(&r.networks, "network", nil, "network of the new server; may be given more than once (default: the saved ones)")
+	f.StringArrayVar(&r.groups, "security-group", nil, "security group of the new server; may be given more than once (default: the saved ones)")
+	f.StringVar(&r.project, "project", "", "for administrators: project of the new server or volume (default: the backup's)")
+	f.StringVar(&r.volumeType, "volume-type", "", "type of the new volumes (default: the saved ones)")
+	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
+		cmd.MarkFlagsMutuallyExclusive("replace", flag)
+	}
+	r.confirm.add(cmd)
+	return r.wait.addFlags(cmd)
+}
+
+func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
+	b, err := l.findBackup(cmd.Context(), args[0])
+	if err != nil {
+		return err
+	}
+	if r.replace {
+		if err := r.confirm.ask(l.out, "Restore backup %s in place? What was written since %s will be lost.", backupLabel(b), cell(b.Created)); err != nil {
+			return err
+		}
+	}
+	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
+		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
+	for _, network := range r.networks {
+		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
+	}
+	var res struct{ Restore map[string]string }
+	if err := l.call(cmd.Context(), http.MethodPost, "/backups/"+b.ID+"/restore", map[string]any{"restore": req}, &res); err != nil {
+		return err
+	}
+	destination := b.Kind + " " + res.Restore[b.Kind+"_id"]
+	if l.out.forPeople() {
+		destination = l.out.withNames(destination)
+	}
+	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
+	if r.wait.skip {
+		return l.out.result(res.Restore)
+	}
+	if b, err = r.wait.whileStatus(cmd, l, b, "restoring"); err != nil {
+		return err
+	}
+	if b.Fault != "" { // a restore clears the fault when it begins
+		return errors.New(b.Fault)
+	}
+	printLine(l.text, "Restored backup %s to %s.", b.ID, destination)
+	return l.out.result(res.Restore)
+}

@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+var restoredItemColumns = []column[clusterapi.RestoredItem]{
+	{"Kind", "kind", func(i clusterapi.RestoredItem) any { return i.Kind }},
+	{"Name", "name", func(i clusterapi.RestoredItem) any { return i.Name }},
+	{"ID", "id", func(i clusterapi.RestoredItem) any { return i.ID }},
+	{"Saved", "saved", func(i clusterapi.RestoredItem) any { return i.Saved }},
+	{"Status", "status", func(i clusterapi.RestoredItem) any { return i.Status }},
+}
+
+// projectRestoreFlags are the flags of "kilonova backup restore-project".
+type projectRestoreFlags struct {
+	req            clusterapi.NewProjectRestore
+	target, before string
+	wait           backupWait
+}
+
+func newProjectRestoreCommand() *cobra.Command {
+	r := &projectRestoreFlags{}
+	cmd := clusterCommand("restore-project NAME", "Restore a whole project with its networks", cobra.ExactArgs(1), r.run)
+	cmd.Long = `Restore a project from the newest backups on a target: its quota, security groups, networks, routers and
+floating IPs, and its servers and volumes with their addresses. The project may come from another
+cluster. The command is for administrators. Run it again to create what is still missing.
+
+With --drill, the project is named NAME-drill and is connected to nothing outside itself, so the
+original can keep running.`
+	cmd.Example = "  kilonova backup restore-project shop --target offsite --drill\n  kilonova backup restore-project shop --target offsite"
+	f := cmd.Flags()
+	f.StringVar(&r.target, "target", "", "target that has the backups")
+	f.BoolVar(&r.req.Drill, "drill", false, "restore on isolated networks, without gateways and floating IPs")
+	f.StringVar(&r.req.As, "as", "", "name of a new project to restore into (default: the saved name)")
+	f.StringVar(&r.req.ExternalNetwork, "external-network", "", "network for gateways and floating IPs (default: the one with the saved name, or the default one)")
+	f.StringVar(&r.before, "before", "", "use only backups from before this local time, such as 2026-12-24 or '2026-12-24 18:00'")
+	_ = cmd.MarkFlagRequired("target") // It fails only for a flag that does not exist.
+	cmd.MarkFlagsMutuallyExclusive("drill", "external-network")
+	return r.wait.addFlags(cmd)
+}
+
+func (r *projectRestoreFlags) readBefore() error {
+	if r.before == "" {
+		return nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, r.before, time.Local); err == nil {
+			r.req.Before = &t
+			return nil
+		}
+	}
+	return usagef("--before takes a time such as 2026-12-24 or '2026-12-24 18:00'")
+}
+
+func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
+	r.req.Project = args[0]
+	if err := r.readBefore(); err != nil {
+		return err
+	}
+	var result clusterapi.ProjectRestore
+	request := func(ctx context.Context) (restoring []string, err error) {
+		var res map[string]clusterapi.ProjectRestore
+		if err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res); err != nil {
+			return nil, err
+		}
+		result = res["project_restore"]
+		for _, item := range result.Items {
+			if item.Status == "restoring" {
+				restoring = append(restoring, item.BackupID)
+			}
+		}
+		return restoring, nil
+	}
+	pending, err := request(cmd.Context())
+	if err != nil {
+		return err
+	}
+	for _, note := range result.Notes {
+		printLine(cmd.ErrOrStderr(), "Note: %s", note)
+	}
+	err = r.wait.until(cmd, "project "+result.ProjectName, func(ctx context.Context) (_ workState, err error) {
+		for len(pending) > 0 {
+			if b, err := backupResource.send(ctx, l, http.MethodGet, "/"+pending[0], nil); err != nil || b.Status == "restoring" {
+				return workState{text: fmt.Sprint("servers and volumes to restore: ", len(pending)), percent: -1}, err
+			}
+			pending = pending[1:]
+		}
+		pending, err = request(ctx) // It creates nothing twice, and has the results.
+		return workState{text: "starting the servers", percent: -1, done: len(pending) == 0}, err
+	})
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, item := range result.Items {
+		if item.Status == "error" {
+			failures = append(failures, fmt.Errorf("restore %s %s: %s", item.Kind, item.Name, item.Fault))
+		}
+	}
+	if l.out.json {
+		return errors.Join(append(failures, l.out.result(result))...)
+	}
+	err = clusterResource[clusterapi.RestoredItem]{noun: "server", columns: restoredItemColumns}.printList(l, result.Items)
+	return errors.Join(append(failures, err)...)
+}
