@@ -51,7 +51,7 @@ func (f *fixture) checkChunks() {
 	f.T.Helper()
 	var list struct{ Backups []backup }
 	f.Eventually("the backups are listed", harness.ActLimit, func() error {
-		return f.Get(f.Ctx, f.Via, "/cluster/v1/backups?all_projects=true&status=available", &list)
+		return f.Get(f.Ctx, f.Via, "/cluster/v1/backups?all_projects=true&status=available&target=disk", &list)
 	})
 	var known []string
 	for _, b := range list.Backups {

@@ -183,6 +183,7 @@ func measurements() []measurement {
 		{"import", "imports of disks, compared with qemu-img", measureImport},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
+		{"backup-copy", "copies to a second target and restores in a cluster, compared with rclone and qemu-img", measureBackupCopy},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
