@@ -40,7 +40,7 @@ func (n *node) serveEvents(s *servers, c *clusterapi.Config) {
 	recorder := events.NewRecorder(n.state, n.id.Node, n.instruments.events.suppressed, n.cfg.Log)
 	s.after.begin(recorder.Run)
 	s.stopping = make(chan struct{})
-	c.Auditor, c.Stopping, c.URLs, c.Log = recorder, s.stopping, fetch.New(n.cfg.ImportFrom, n.isOurs), n.cfg.Log
+	c.Auditor, c.Stopping, c.URLs, c.Log = recorder, s.stopping, n.webhookClient(), n.cfg.Log
 }
 
 // leadEvents records which nodes answer and delivers events to webhooks, for one term of leadership.
@@ -48,10 +48,21 @@ func (n *node) leadEvents(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { events.WatchNodes(ctx, n.state, n.members.alive) })
+	client := n.webhookClient()
 	dispatcher := &events.Dispatcher{
-		Cluster: n.state, Poster: fetch.New(n.cfg.ImportFrom, n.isOurs), Failures: n.instruments.events.failedDeliveries, Log: n.cfg.Log,
+		Cluster: n.state, Poster: client, DialMail: client.DialMail, Failures: n.instruments.events.failedDeliveries, Log: n.cfg.Log,
 	}
 	dispatcher.Run(ctx)
+}
+
+// webhookClient knows which addresses webhooks and mail may go to.
+func (n *node) webhookClient() *fetch.Client {
+	return fetch.New(n.cfg.ImportFrom, n.isOurs).WithServicePorts(APIPort, PeerPort, GossipPort)
+}
+
+// watchCertificates records the expiry of this node's certificates as events, until ctx ends.
+func (n *node) watchCertificates(ctx context.Context) {
+	events.WatchCertificates(ctx, n.state, n.cfg.Name, n.certificates())
 }
 
 // alive says which nodes answer gossip. It omits those that may only have not been heard of yet.

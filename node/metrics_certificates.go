@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/kilonova/kilonova/node/internal/events"
 )
 
 // exportCertificateExpiry adds a certificate to the family of expiry times. current is called at
@@ -25,22 +27,42 @@ func (n *node) exportCertificateExpiry(name string, current func() *x509.Certifi
 
 // exportCertificateExpiries exports the certificates that the cluster issues, and the operator's.
 func (n *node) exportCertificateExpiries() {
-	n.exportCertificateExpiry("ca", func() *x509.Certificate {
-		a := n.state.Local().Authority()
-		if a == nil {
-			return nil
-		}
-		c, _ := x509.ParseCertificate(a.CACert) // nil after an error
-		return c
-	})
-	n.exportCertificateExpiry("peer", func() *x509.Certificate { return n.transport.directory.creds.Leaf().Leaf })
+	for _, c := range n.certificates() {
+		n.exportCertificateExpiry(c.Name, c.Current)
+	}
+}
+
+// certificates lists the certificates whose expiry is a metric and makes events.
+func (n *node) certificates() []events.Certificate {
+	const overdue = "Its automatic renewal is overdue: see the node's log."
+	all := []events.Certificate{{
+		Name: "ca", Description: "The cluster's CA certificate", Advice: "Rotate the CA.",
+		Current: func() *x509.Certificate {
+			a := n.state.Local().Authority()
+			if a == nil {
+				return nil
+			}
+			c, _ := x509.ParseCertificate(a.CACert) // nil after an error
+			return c
+		},
+	}, {
+		Name: "peer", Description: "The node's certificate for other nodes", Advice: overdue, SelfRenewed: true,
+		Current: func() *x509.Certificate { return n.transport.directory.creds.Leaf().Leaf },
+	}}
 	if n.cfg.APITLS {
-		n.exportCertificateExpiry("api", func() *x509.Certificate {
-			c, _ := n.apiCert.get(n.dir) // empty after an error
-			return c.Leaf
+		all = append(all, events.Certificate{
+			Name: "api", Description: "The node's API certificate", Advice: overdue, SelfRenewed: true,
+			Current: func() *x509.Certificate {
+				c, _ := n.apiCert.get(n.dir) // empty after an error
+				return c.Leaf
+			},
 		})
 	}
 	if n.customCert != nil {
-		n.exportCertificateExpiry("api-custom", func() *x509.Certificate { return n.customCert.Certificate().Leaf })
+		all = append(all, events.Certificate{
+			Name: "api-custom", Description: "The certificate of the setting api-cert", Advice: "Replace it on every node that has it.",
+			Current: func() *x509.Certificate { return n.customCert.Certificate().Leaf },
+		})
 	}
+	return all
 }

@@ -379,6 +379,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.runRollHooks(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
 	wg.Go(func() { n.customCert.Run(ctx) })
+	wg.Go(func() { n.watchCertificates(ctx) })
 	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })
 	wg.Go(func() { n.maintainClouds(ctx) })
 	wg.Go(func() { n.tuneGC(ctx) })

@@ -4350,6 +4350,8 @@ components:
           additionalProperties:
             type: string
           type: object
+        mail:
+          $ref: '#/components/schemas/WebhookMail'
         name:
           type: string
         secret:
@@ -5326,6 +5328,8 @@ components:
           type: integer
         failed_only:
           type: boolean
+        first_mail_pending:
+          type: boolean
         format:
           type: string
         has_ca_cert:
@@ -5338,6 +5342,8 @@ components:
           type: string
         last_error:
           type: string
+        mail:
+          $ref: '#/components/schemas/WebhookMail'
         name:
           type: string
         signed:
@@ -5361,6 +5367,19 @@ components:
         - headers
         - has_ca_cert
         - skipped
+      type: object
+    WebhookMail:
+      properties:
+        from:
+          type: string
+        to:
+          items:
+            type: string
+          type: array
+        user:
+          type: string
+      required:
+        - to
       type: object
   securitySchemes:
     token:

@@ -20,10 +20,11 @@ type NewWebhook struct {
 	URL        string            `json:"url"` // a user and a password in it become an Authorization header
 	Secret     string            `json:"secret,omitempty"`
 	Actions    []string          `json:"actions,omitempty"`
-	Format     string            `json:"format,omitempty"` // json, slack, mattermost or discord; by default from the URL
+	Format     string            `json:"format,omitempty"` // json, slack, mattermost, discord or mail; by default from the URL
 	FailedOnly bool              `json:"failed_only,omitempty"`
 	Headers    map[string]string `json:"headers,omitempty"`
 	CACert     string            `json:"ca_cert,omitempty"` // replaces the leader's trust store
+	Mail       *WebhookMail      `json:"mail,omitempty"`    // for an smtp or smtps URL
 }
 
 var (
@@ -40,19 +41,7 @@ var reservedHeaders = []string{
 // webhook reads a request. upgraded says whether the cluster has WebhookOptionCommands.
 func (req *NewWebhook) webhook(urls URLChecker, upgraded bool) (cluster.Webhook, error) {
 	w := cluster.Webhook{ID: rest.NewUUID(), Name: req.Name, Secret: req.Secret, FailedOnly: req.FailedOnly}
-	u, err := usertext.URL(req.URL)
-	var user *url.Userinfo
-	if err == nil {
-		user, u.User = u.User, nil
-		w.URL = u.String()
-		err = urls.CheckURL(w.URL)
-	}
-	if err != nil {
-		return w, cluster.Errorf(cluster.Invalid, "The webhook's URL cannot be used: %v.", err)
-	}
-	if w.Headers, err = webhookHeaders(req.Headers, user); err != nil {
-		return w, err
-	}
+	var err error
 	if slices.ContainsFunc(req.Actions, func(text string) bool { return strings.Trim(text, ", \t") == "" }) {
 		return w, cluster.Errorf(cluster.Invalid, "The webhook's actions must not be empty.")
 	}
@@ -63,9 +52,41 @@ func (req *NewWebhook) webhook(urls URLChecker, upgraded bool) (cluster.Webhook,
 		if w.CA, err = usertext.CABundle([]byte(req.CACert)); err != nil {
 			return w, cluster.Errorf(cluster.Invalid, "The CA certificate cannot be used: %v.", err)
 		}
-		if u.Scheme != "https" {
-			return w, cluster.Errorf(cluster.Invalid, "A CA certificate needs an https URL.")
+	}
+	if req.isMail() {
+		if !upgraded {
+			return w, cluster.Errorf(cluster.Conflict, "Mail cannot be used until all nodes are upgraded.")
 		}
+		err = req.readMail(&w, urls)
+	} else {
+		err = req.readHTTP(&w, urls, upgraded)
+	}
+	if err != nil {
+		return w, err
+	}
+	if w.HasOptions() && !upgraded {
+		return w, cluster.Errorf(cluster.Conflict, "A webhook cannot have a format, headers, a password, a CA or a filter for failures until all nodes are upgraded.")
+	}
+	return w, nil
+}
+
+// readHTTP completes a webhook from the request for an HTTP endpoint.
+func (req *NewWebhook) readHTTP(w *cluster.Webhook, urls URLChecker, upgraded bool) error {
+	u, err := usertext.URL(req.URL)
+	var user *url.Userinfo
+	if err == nil {
+		user, u.User = u.User, nil
+		w.URL = u.String()
+		err = urls.CheckURL(w.URL)
+	}
+	if err != nil {
+		return cluster.Errorf(cluster.Invalid, "The webhook's URL cannot be used: %v.", err)
+	}
+	if w.Headers, err = webhookHeaders(req.Headers, user); err != nil {
+		return err
+	}
+	if w.CA != "" && u.Scheme != "https" {
+		return cluster.Errorf(cluster.Invalid, "A CA certificate needs an https URL.")
 	}
 	switch format := strings.ToLower(strings.TrimSpace(req.Format)); {
 	case format == "" && upgraded && req.Secret == "": // no chat service checks a signature
@@ -73,10 +94,7 @@ func (req *NewWebhook) webhook(urls URLChecker, upgraded bool) (cluster.Webhook,
 	case format != "json":
 		w.Format = cluster.WebhookFormat(format)
 	}
-	if w.HasOptions() && !upgraded {
-		return w, cluster.Errorf(cluster.Conflict, "A webhook cannot have a format, headers, a password, a CA or a filter for failures until all nodes are upgraded.")
-	}
-	return w, nil
+	return nil
 }
 
 // formatOf recognizes the URLs of chat services.

@@ -36,16 +36,23 @@ type Webhook struct {
 	Headers    []string `json:"headers"` // their names
 	HasCA      bool     `json:"has_ca_cert"`
 	Skipped    uint64   `json:"skipped"` // the number of events that the receiver refused for good
+
+	// Only the format mail has these. Without actions, it gets the usual alerts instead of all events.
+	Mail             *WebhookMail `json:"mail,omitempty"`
+	FirstMailPending bool         `json:"first_mail_pending,omitempty"` // the mail that follows the creation is neither sent nor skipped
 }
 
-func renderWebhook(w *cluster.Webhook) Webhook {
+func renderWebhook(view *cluster.View, w *cluster.Webhook) Webhook {
 	shown := Webhook{
 		ID: w.ID, Name: w.Name, URL: w.URL, Actions: append([]string{}, w.Actions...), Signed: w.Secret != "",
 		Created: w.Created.Std(), Delivered: w.Cursor, LastError: w.LastError, Skipped: w.Skipped,
 		Format: cmp.Or(string(w.Format), "json"), FailedOnly: w.FailedOnly, HasCA: w.CA != "",
 		Headers: append([]string{}, slices.Sorted(maps.Keys(w.Headers))...),
 	}
-	if u, err := usertext.URL(w.URL); err == nil && w.Format != cluster.WebhookJSON {
+	if m := w.Mail; m != nil {
+		shown.Mail, shown.Signed = &WebhookMail{From: m.From, To: m.To, User: m.User}, false
+		shown.FirstMailPending = firstMailPending(view, w)
+	} else if u, err := usertext.URL(w.URL); err == nil && w.Format != cluster.WebhookJSON {
 		shown.URL = u.Scheme + "://" + u.Host + "/..." // the path is the credential
 	}
 	if _, err := rest.ActionPrefixes(w.Actions...); err != nil && w.LastError == "" { // 0.2.0 stored any filter
@@ -61,7 +68,7 @@ func (s *server) listWebhooks(r *http.Request) (any, error) {
 	}
 	all := []Webhook{}
 	for w := range view.Webhooks() {
-		all = append(all, renderWebhook(w))
+		all = append(all, renderWebhook(view, w))
 	}
 	slices.SortFunc(all, func(a, b Webhook) int { return strings.Compare(a.Name, b.Name) })
 	return map[string]any{"webhooks": all}, nil
@@ -88,11 +95,12 @@ func (s *server) createWebhook(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, ok := s.Backend.Local().Webhook(res.IDs[0])
+	view := s.Backend.Local()
+	w, ok := view.Webhook(res.IDs[0])
 	if !ok {
 		return nil, missingWebhook(req.Name)
 	}
-	return map[string]any{"webhook": renderWebhook(w)}, nil
+	return map[string]any{"webhook": renderWebhook(view, w)}, nil
 }
 
 func (s *server) deleteWebhook(r *http.Request) (any, error) {

@@ -51,6 +51,8 @@ var clusterListers = map[string]clusterLister{
 	"BACKUP":   backupResource.names,
 	"TARGET":   targetResource.names,
 	"SCHEDULE": scheduleResource.names,
+
+	"DESTINATION": mailDestinationNames,
 }
 
 func namesOf[T any](all []T, name func(T) string) []string {

@@ -6,6 +6,8 @@
 // also covers redirects and DNS rebinding. Proxies from the environment are ignored, because a
 // proxy would dial without the check.
 //
+// Webhooks follow the same rules. Mail servers have wider ones: see DialMail.
+//
 // The non-public blocks are those of IANA's special-purpose registries (RFC 6890 and its updates).
 //
 // A Client is safe for concurrent use.
@@ -57,6 +59,8 @@ type Client struct {
 	inside []netip.Prefix
 	ours   func(netip.Addr) bool
 	http   *http.Client
+
+	servicePorts []uint16 // see WithServicePorts
 }
 
 // New makes a client that reaches the public internet but for addresses that are ours, and the blocks of addresses that the operator names, on any port there.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -16,8 +17,15 @@ import (
 )
 
 // CheckURL is Check, and also refuses a literal IP address that the client would not connect to.
-// It resolves no names: those are checked on each connection.
+// It resolves no names: those are checked on each connection. It also takes the URL of a mail
+// server, with the scheme smtp or smtps and a port.
 func (c *Client) CheckURL(address string) error {
+	if u, err := url.Parse(address); err == nil && (u.Scheme == "smtp" || u.Scheme == "smtps") {
+		if _, err := netip.ParseAddr(u.Hostname()); err != nil {
+			return nil
+		}
+		return c.mayDialMail(u.Host)
+	}
 	u, err := checked(address)
 	if err != nil {
 		return err

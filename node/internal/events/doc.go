@@ -2,7 +2,7 @@
 //
 // On every node, a Recorder commits the events of requests that proposed no command. On the leader,
 // WatchNodes records which nodes stop and resume answering, and a Dispatcher delivers events to
-// webhooks.
+// webhooks and by mail. WatchCertificates records the expiry of each node's certificates.
 //
 // Nothing here makes a request wait. The Recorder limits what it accepts and records how many
 // events it suppressed. Each webhook has its own goroutine and reads the log from its own position.

@@ -1,11 +1,13 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"math"
 	"net/http"
 	"time"
 
@@ -54,6 +56,9 @@ type sender struct {
 func newSender(d *Dispatcher, hook *cluster.Webhook) *sender {
 	s := &sender{Dispatcher: d, hook: *hook, stored: *hook, batch: maxDelivery}
 	s.hook.Actions, _ = rest.ActionPrefixes(hook.Actions...) // 0.2.0 stored them as typed; the API shows the error
+	if hook.Mail != nil {
+		s.batch = math.MaxInt // one mail covers all pending events
+	}
 	return s
 }
 
@@ -66,11 +71,15 @@ func (s *sender) run(ctx context.Context) {
 			s.wait(ctx, changed)
 			continue
 		}
+		if s.hook.Mail != nil {
+			s.deliverMail(ctx, events[0])
+			continue
+		}
 		events, err := s.post(ctx, events)
 		switch {
 		case ctx.Err() != nil:
 		case err == nil:
-			s.hook.Cursor, s.hook.LastError, s.delay, s.refusedSince = events[len(events)-1].ID, "", 0, time.Time{}
+			s.delivered(events)
 			if s.store(ctx); s.hook.Format != cluster.WebhookJSON {
 				backoff.Sleep(ctx, chatPause)
 			}
@@ -83,13 +92,18 @@ func (s *sender) run(ctx context.Context) {
 	}
 }
 
+// delivered notes a successful delivery.
+func (s *sender) delivered(events []*cluster.LogEvent) {
+	s.hook.Cursor, s.hook.LastError, s.delay, s.refusedSince = events[len(events)-1].ID, "", 0, time.Time{}
+}
+
 // fail notes a failed delivery, and returns the time until the next one. With maySkip, it skips the
 // events if the receiver has refused requests for too long.
 func (s *sender) fail(events []*cluster.LogEvent, err error, maySkip bool) time.Duration {
 	s.Failures.Inc()
 	s.delay, s.hook.LastError = deliveryBackoff.Next(s.delay), err.Error()
 	status, _ := errors.AsType[fetch.StatusError](err)
-	grace := refusalGrace(status.Code)
+	grace := cmp.Or(refusalGrace(status.Code), mailRefusalGrace(err))
 	switch {
 	case status.Code == http.StatusRequestEntityTooLarge && len(events) > 1:
 		s.batch = len(events) / 2
@@ -138,7 +152,7 @@ func (s *sender) wait(ctx context.Context, changed <-chan struct{}) {
 // pending returns the next events for the webhook.
 func (s *sender) pending(view *cluster.View) (events []*cluster.LogEvent) {
 	for e := range view.Events("", s.hook.Cursor) {
-		if !s.hook.Wants(e) {
+		if !s.wants(e) {
 			continue
 		}
 		if events = append(events, e); len(events) == s.batch {
@@ -146,6 +160,13 @@ func (s *sender) pending(view *cluster.View) (events []*cluster.LogEvent) {
 		}
 	}
 	return events
+}
+
+func (s *sender) wants(e *cluster.LogEvent) bool {
+	if s.hook.Mail != nil {
+		return wantsMail(&s.hook, e)
+	}
+	return s.hook.Wants(e)
 }
 
 // post sends as many of the events as fit into a request, and returns those.

@@ -45,6 +45,10 @@ var predicates = map[string][2]string{
 	"backup_target.collected": {"had its garbage collected", "could not have its garbage collected"},
 	"backup_schedule.failed":  {"did not save everything"}, "backup_schedule.skipped": {"skipped a backup"},
 	"backup_schedule.rescheduled": {"was rescheduled"},
+	"backup.tested":               {"has passed its restore test", "has failed its restore test"},
+	"backup_target.locked":        {"has locked its protected backups", "could not lock a protected backup"},
+
+	"certificate.expiring": {"expires soon"}, "certificate.expired": {"has expired"},
 
 	"webhook.failed": {"is losing events"}, "webhook.recovered": {"receives events again"},
 	"events.suppressed": {"did not record some events"}, cluster.ActionEventsDropped: {"has lost events"},
@@ -55,12 +59,31 @@ var clusterByID = regexp.MustCompile(`\bcluster [0-9a-f-]{36}`)
 
 // sentence describes an event in one line, in the Markdown that Slack, Mattermost and Discord share.
 func sentence(e *cluster.LogEvent, now time.Time) string {
+	text := headline(e, literal)
+	if at := e.Time.Std(); now.Sub(at) > time.Minute { // the chat shows only when the message arrived
+		text += " (" + at.UTC().Format("2 Jan 15:04 UTC") + ")"
+	}
+	if e.Failed {
+		text = "⚠️ " + text
+	}
+	if e.Message == "" {
+		return text + "."
+	}
+	return text + ": " + literal(eventMessage(e), maxSentenceMessage)
+}
+
+func eventMessage(e *cluster.LogEvent) string {
+	return clusterByID.ReplaceAllString(e.Message, "the cluster's state")
+}
+
+// headline says what happened to which object, without a full stop. quote formats each name.
+func headline(e *cluster.LogEvent, quote func(name string, limit int) string) string {
 	object := strings.ReplaceAll(e.ObjectType, "_", " ")
 	if name := cmp.Or(e.ObjectName, e.Object); name != "" {
-		object += " " + literal(name, maxSentenceName)
+		object += " " + quote(name, maxSentenceName)
 	}
 	if project := cmp.Or(e.ProjectName, string(e.Project)); project != "" && e.ObjectType != "project" && object != "" {
-		object += " in project " + literal(project, maxSentenceName)
+		object += " in project " + quote(project, maxSentenceName)
 	}
 	_, verb, _ := strings.Cut(e.Action, ".")
 	verb = strings.ReplaceAll(verb, "_", " ")
@@ -73,20 +96,11 @@ func sentence(e *cluster.LogEvent, now time.Time) string {
 	case known:
 		text = cmp.Or(object, "the event log") + " " + predicate[0]
 	case user != "":
-		text = "user " + literal(user, maxSentenceName) + request(verb, object, e.Failed)
+		text = "user " + quote(user, maxSentenceName) + request(verb, object, e.Failed)
 	default:
 		text = cmp.Or(object, "the cluster") + " reports: " + verb
 	}
-	if at := e.Time.Std(); now.Sub(at) > time.Minute { // the chat shows only when the message arrived
-		text += " (" + at.UTC().Format("2 Jan 15:04 UTC") + ")"
-	}
-	if text = strings.ToUpper(text[:1]) + text[1:]; e.Failed {
-		text = "⚠️ " + text
-	}
-	if e.Message == "" {
-		return text + "."
-	}
-	return text + ": " + literal(clusterByID.ReplaceAllString(e.Message, "the cluster's state"), maxSentenceMessage)
+	return strings.ToUpper(text[:1]) + text[1:]
 }
 
 // request returns the predicate for a user's request.
@@ -112,15 +126,14 @@ var mention = regexp.MustCompile(`\B@|_@`)
 // read <!channel> and <URL|label> even there, so angle brackets are replaced, and a zero-width space
 // breaks up each mention.
 func literal(text string, limit int) string {
+	text = strings.NewReplacer("`", "'", "<", "‹", ">", "›").Replace(plain(text, limit))
+	return "`" + mention.ReplaceAllString(text, "$0\u200b") + "`"
+}
+
+// plain returns users' text as one line of at most limit characters.
+func plain(text string, limit int) string {
 	runes := []rune(strings.Map(func(r rune) rune {
-		switch {
-		case r == '`':
-			return '\''
-		case r == '<':
-			return '‹'
-		case r == '>':
-			return '›'
-		case !unicode.IsGraphic(r): // line ends, and changes of the writing direction
+		if !unicode.IsGraphic(r) { // line ends, and changes of the writing direction
 			return ' '
 		}
 		return r
@@ -128,5 +141,5 @@ func literal(text string, limit int) string {
 	if len(runes) > limit {
 		runes = append(runes[:limit-1], '…')
 	}
-	return "`" + mention.ReplaceAllString(string(runes), "$0\u200b") + "`"
+	return string(runes)
 }

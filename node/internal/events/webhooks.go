@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -23,10 +24,12 @@ type Poster interface {
 	Send(ctx context.Context, m fetch.Message) error
 }
 
-// Dispatcher delivers events to webhooks, in order and at least once, unless a chat service keeps refusing them.
+// Dispatcher delivers events to webhooks, in order and at least once, unless a chat service or a
+// mail server keeps refusing them.
 type Dispatcher struct {
 	Cluster  loop.Replica
 	Poster   Poster
+	DialMail func(ctx context.Context, address string) (net.Conn, error)
 	Failures Counter // of deliveries
 	Log      *slog.Logger
 }
