@@ -159,7 +159,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 	put := &cluster.PutSubnet{Subnet: *subnet}
 	n := &put.Subnet
 	if n.Revision != 0 {
-		return put, applySubnet(a, n)
+		return put, applySubnet(v, a, n)
 	}
 	id, err := a.network()
 	if err != nil {
@@ -173,7 +173,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 		return nil, denied("create_subnet")
 	}
 	n.Network = network.ID
-	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(v, a, n), applySubnet(a, n)); err != nil {
+	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(v, a, n), applySubnet(v, a, n)); err != nil {
 		return nil, err
 	}
 	if n.CIDR == "" {
@@ -192,7 +192,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 }
 
 // applySubnet reads the attributes of a request that may change later, too.
-func applySubnet(a attributes, n *cluster.Subnet) error {
+func applySubnet(v *cluster.View, a attributes, n *cluster.Subnet) error {
 	if a.has("service_types") {
 		var types []string
 		if err := read(a, "service_types", &types); err != nil {
@@ -214,7 +214,7 @@ func applySubnet(a attributes, n *cluster.Subnet) error {
 	}
 	written := slices.Clone(n.DNS)
 	err := canonicalSubnet(n)
-	if a.has("dns_nameservers") {
+	if a.has("dns_nameservers") && v.AllKnow(cluster.NetworkCheckCommands) { // An older node would stop at the field.
 		n.WrittenDNS = spellingsOf(written, n.DNS)
 	}
 	return err
