@@ -83,8 +83,10 @@ type BackupSource struct {
 	Name     string     `json:"name,omitempty"`
 	Snapshot SnapshotID `json:"snapshot,omitempty"` // of the volume, if that is what is read
 
-	// Original is the backup on another target of which this is a copy. It needs BackupProtectionCommands.
+	// Original is the backup on another target of which this is a copy, and Series the ID of the schedule
+	// that read the source, if any. They need BackupProtectionCommands.
 	Original BackupID `json:"original,omitempty"`
+	Series   string   `json:"series,omitempty"`
 }
 
 // CinderBackup holds the attributes that only Cinder's API shows.

@@ -65,7 +65,9 @@ func (s backupState) requestCopy(schedule *BackupSchedule, next ScheduledBackup)
 		Times:      BackupTimes{Created: original.Times.Created, Data: original.Times.Data},
 		Protection: BackupProtection{For: schedule.Settings().Protect},
 	}
-	b.Source.Original = original.ID
+	if b.Source.Original = original.ID; !original.IsCopy() {
+		b.Source.Series = original.Schedule
+	}
 	target, _ := s.t.backupTargets.Get(schedule.Target)
 	err := firstOf(checkBackup(b), s.t.checkNewBackupID(b.ID))
 	if b.Kind == BackupOfCluster {

@@ -79,7 +79,7 @@ func (s backupState) recoverBackup(o *RecoverBackup) ([]string, *Error) {
 		return nil, missingBackup(o.ID)
 	}
 	b := *deleted
-	b.Status, b.Protection = BackupAvailable, BackupProtection{Recovered: true}
+	b.Status, b.Protection = BackupAvailable, BackupProtection{Recovered: o.OverQuota || b.charged()}
 	if err := s.checkBackupQuota(&b); err != nil && !o.OverQuota {
 		return nil, err
 	}

@@ -93,6 +93,7 @@ func checkBackup(b *Backup) *Error {
 		checkProtection("The protection", b.Protection.For),
 		checkExcluded(b.Excluded),
 		checkOptionalID("Backup", b.Source.Original),
+		checkOptionalID("Schedule", b.Source.Series),
 	)
 }
 

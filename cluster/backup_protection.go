@@ -40,7 +40,8 @@ type BackupProtection struct {
 	Locked      bool `json:"locked,omitempty"`
 	LockedUntil Time `json:"locked_until,omitempty"`
 
-	// Recovered says that the backup was deleted and recovered. No retention deletes it again.
+	// Recovered says that the backup was deleted and recovered. No retention deletes it again. A member
+	// gets that only for a backup that counts towards the quotas.
 	Recovered bool `json:"recovered,omitempty"`
 }
 
@@ -215,6 +216,8 @@ func (s backupState) protectBackup(o *ProtectBackup) ([]string, *Error) {
 		return nil, missingBackup(o.ID)
 	case !old.Verifiable():
 		return nil, Errorf(Conflict, "Backup %s has no data to protect: its status is %s.", o.ID, old.Status)
+	case old.Stored.Damaged: // It may stop the garbage collection until it is deleted.
+		return nil, Errorf(Conflict, "Backup %s is damaged, so it cannot be protected.", o.ID)
 	case old.Protected() && s.t.clockNow()+o.For < old.Protection.Ends:
 		return nil, Errorf(Conflict, "Backup %s is protected until %s, and a protection cannot be shortened.",
 			o.ID, s.t.protectionEnd(old).Std().UTC().Format(time.RFC3339))
@@ -239,7 +242,9 @@ func (s backupState) advanceBackupClock(o *AdvanceBackupClock) ([]string, *Error
 		return nil, Errorf(Stale, "The clock of the backups was changed in the meantime.")
 	}
 	c := &BackupClock{Number: old.Number + 1, Elapsed: old.Elapsed + min(max(o.By, 0), 2*BackupClockStep), At: s.t.meta.Time}
-	s.putBackupClock(c)
+	if s.putBackupClock(c); c.At.Std().Sub(old.At.Std()) > c.Elapsed-old.Elapsed+BackupClockStep {
+		s.renewOutlastedLocks()
+	}
 	for {
 		due, ok := s.t.nextDeadline()
 		if !ok || due.Protection.Ends > c.Elapsed {
@@ -256,6 +261,17 @@ func (s backupState) advanceBackupClock(o *AdvanceBackupClock) ([]string, *Error
 			next := *schedule
 			next.Unpruned++
 			s.putBackupSchedule(&next)
+		}
+	}
+}
+
+// renewOutlastedLocks follows an outage, which has moved the ends of protections, but not of their locks.
+func (s backupState) renewOutlastedLocks() {
+	for _, id := range collect(values(&s.t.backupDeadlines)) {
+		if old, ok := s.t.backups.Get(id); ok && old.Protection.Locked && s.t.protectionEnd(old) > old.Protection.LockedUntil {
+			b := *old
+			b.Protection.Locked = false
+			s.saveBackup(&b)
 		}
 	}
 }

@@ -31,6 +31,10 @@ func TestProtectedBackup_StaysUntilItsTime(t *testing.T) {
 	w.do(&DeleteBackup{ID: "b"})
 	w.wantBackup("b", BackupDeleting, "")
 
+	w.takeBackup(&CreateBackup{ID: "damaged", Volume: "v"})
+	w.do(&ReportBackupVerified{ID: "damaged", Node: first, Damage: "Its manifest is gone."})
+	w.refuse(&ProtectBackup{ID: "damaged", For: time.Hour}, Conflict, "is damaged")
+
 	w.knows("n2", BackupProtectionCommands-1)
 	w.refuse(&CreateBackup{ID: "c", Volume: "v", Protect: time.Hour}, Conflict, "upgraded")
 }
@@ -77,6 +81,19 @@ func TestDeletedBackup_CanBeRecoveredForAWhile(t *testing.T) {
 	w.passBackupTime(63 * time.Minute)
 	w.wantBackup("b", BackupDeleting, "")
 	w.refuse(&RecoverBackup{ID: "b"}, NotFound, "")
+}
+
+// A member who recovers what an administrator's retention has deleted does not get it for good.
+func TestDeletedBackup_OfAManagedScheduleStaysUnderItsRetention(t *testing.T) {
+	w := withBackups(t)
+	w.do(&UpdateBackupTarget{ID: "t", Policy: &BackupTargetPolicy{KeepDeleted: time.Hour}})
+	w.takeBackup(&CreateBackup{ID: "b", Volume: "v", Schedule: "managed"})
+	for _, admin := range []bool{false, true} {
+		w.do(&DeleteBackup{ID: "b"})
+		if w.do(&RecoverBackup{ID: "b", OverQuota: admin}); w.backup("b").Protection.Recovered != admin {
+			t.Errorf("recovered by an administrator: %t; exempt from the retention: %t", admin, !admin)
+		}
+	}
 }
 
 // The retention passes over a protected backup, and is applied again when the protection ends.
@@ -126,8 +143,14 @@ func TestProtectedBackup_IsLockedAgainWhenExtended(t *testing.T) {
 	ends := w.backup("b").Protection.Ends
 	w.do(&ReportBackupLocked{ID: "b", Node: first, Ends: ends, Error: "access denied"})
 	want(1, true)
-	w.do(&ReportBackupLocked{ID: "b", Node: first, Ends: ends, Until: 2})
+	w.do(&ReportBackupLocked{ID: "b", Node: first, Ends: ends, Until: w.now.Add(2 * Day)})
+	w.now = w.now.Add(Day / 2) // The lock outlasts this outage, but not the next.
+	w.passBackupTime(time.Minute)
 	want(0, false)
+	w.now = w.now.Add(Day)
+	w.passBackupTime(time.Minute)
+	want(1, false)
+	w.do(&ReportBackupLocked{ID: "b", Node: first, Ends: ends, Until: w.now.Add(2 * Day)})
 	w.do(&UpdateBackupTarget{ID: "t", S3: &BackupS3{URL: "https://s3.example/moved"}})
 	want(1, false)
 }

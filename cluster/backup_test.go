@@ -53,8 +53,6 @@ func (w *testCluster) fillBackupTables() {
 	w.do(&UpdateBackupTarget{ID: "t", Policy: &BackupTargetPolicy{KeepDeleted: Day}})
 	w.takeBackup(&CreateBackup{ID: "deleted", Cluster: true})
 	w.do(&DeleteBackup{ID: "deleted"})
-	w.takeBackup(&CreateBackup{ID: "tested", Server: "a", Protect: Day})
-	w.do(&TestBackup{ID: "tested"})
 }
 
 // A running server with a volume is backed up and then deleted. The backup describes it, and the

@@ -73,6 +73,8 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(someBackupSchedule(ScheduledSources{Project: true}))
 	w.fillRestoreTables()
 	w.active("snapped")
+	w.takeBackup(&CreateBackup{ID: "tested", Server: "snapped", Protect: Day})
+	w.do(&TestBackup{ID: "tested"})
 	w.takeServerSnapshot("snapped", "s")
 	w.equip("n2", 0)
 	w.activeAsking("pinned", "n2", pinned+oneGPU)

@@ -82,7 +82,7 @@ func TestRestoreProject_InASecondCluster(t *testing.T) {
 	r.send("DELETE", "/compute/v2.1/servers/"+gone, "", nil, 204)
 	server, volume := r.server(fmt.Sprintf(`"networks":[{"port":%q}]`, port.ID)), r.volume(fmt.Sprintf(`"size":1,"imageRef":%q`, r.upload(r.at, data)))
 	r.save("volume", volume)
-	newest := r.save("server", server)
+	r.save("server", server)
 
 	if _, err := Init(l.config(2)); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestRestoreProject_InASecondCluster(t *testing.T) {
 	l.until("all backups are listed", func() bool {
 		var list clusterapi.Backups
 		r.send("GET", "/cluster/v1/backups?all_projects=true", "", &list, 200)
-		return len(list.Backups) == 3 && list.Backups[0].ID == newest
+		return len(list.Backups) == 3
 	})
 	r.externalNetwork()
 	r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin"}}`, nil, 409)

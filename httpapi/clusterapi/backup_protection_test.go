@@ -109,13 +109,14 @@ func TestBackups_NewOptionsWaitForAllNodes(t *testing.T) {
 	a.Must(&cluster.UpdateNode{Node: old})
 	before := a.Local().Index()
 	for request, body := range map[string]string{
-		"POST /backups":                    `{"backup":{"server":"` + webID + `","protect_seconds":60}}`,
-		"POST " + backup + "/protect":      `{"protection":{"seconds":60}}`,
-		"POST " + backup + "/test":         "",
-		"DELETE " + backup + "?purge=true": "",
-		"PATCH /backup-targets/offsite":    `{"backup_target":{"bandwidth_limit":1000000}}`,
-		"POST /backup-targets":             `{"backup_target":{"name":"n","dir":"/n","keep_deleted_seconds":1}}`,
-		"POST /backup-schedules":           `{"backup_schedule":{"name":"n","project":true,"schedule":"daily","keep":{"hourly":1}}}`,
+		"POST /backups":                                `{"backup":{"server":"` + webID + `","protect_seconds":60}}`,
+		"POST " + backup + "/protect":                  `{"protection":{"seconds":60}}`,
+		"POST " + backup + "/test":                     "",
+		"DELETE " + backup + "?purge=true":             "",
+		"POST /backup-targets/offsite/restore-project": `{"project_restore":{"project":"demo"}}`,
+		"PATCH /backup-targets/offsite":                `{"backup_target":{"bandwidth_limit":1000000}}`,
+		"POST /backup-targets":                         `{"backup_target":{"name":"n","dir":"/n","keep_deleted_seconds":1}}`,
+		"POST /backup-schedules":                       `{"backup_schedule":{"name":"n","project":true,"schedule":"daily","keep":{"hourly":1}}}`,
 	} {
 		a.wantText(a.as("admin", 409, request, body), "upgraded")
 	}

@@ -50,7 +50,7 @@ const commitTimeout = 15 * time.Second
 
 func (c *backupCall) restoreProjectFrom() (any, error) {
 	target, err := c.pathTarget(c.requireAdmin)
-	if err != nil {
+	if err = cmp.Or(err, c.requireProtectionCommands(true)); err != nil {
 		return nil, err
 	}
 	body, err := rest.DecodeStrict[struct {

@@ -100,6 +100,9 @@ func (o offlineCommand) attach(cmd *cobra.Command) *cobra.Command {
 		if repo.ID() == "" {
 			printLine(cmd.ErrOrStderr(), "Warning: %s is missing or damaged. The backups can be read without it.", store.Marker)
 		}
+		if repo.LockUnknown() {
+			printLine(cmd.ErrOrStderr(), "Warning: the key may not ask whether the bucket has Object Lock, so only current versions are read.")
+		}
 		cmd.SetContext(store.WithRetryFor(cmd.Context(), offlineRetryFor))
 		return o.run(cmd, repo, out, args)
 	}

@@ -84,7 +84,8 @@ func newBackupRecoverCommand() *cobra.Command {
 		return errors.Join(append(failures, l.out.result(recovered))...)
 	})
 	cmd.Long = `Undo the deletion of backups on a target that keeps deleted ones. "kilonova backup list --status deleted"
-shows them. No retention deletes a recovered backup again.`
+shows them. No retention deletes a recovered backup again, except one of a managed schedule that a
+member has recovered.`
 	return cmd
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -99,10 +100,15 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 // chooseBackups takes the newest backup of each server and volume that the project had at the time of
 // the newest of all. A volume that is in the backup of a server is restored with that.
 func (r *projectRestore) chooseBackups() {
-	newest, withServer := map[string]*cluster.Backup{}, map[string]bool{}
+	// newest is by source. holding is the newest backup with a volume's data, and withServer the chosen one.
+	newest, holding, withServer := map[string]*cluster.Backup{}, map[string]*cluster.Backup{}, map[string]*cluster.Backup{}
 	for _, b := range slices.Backward(r.request.Backups) {
-		if b.Source.Snapshot == "" {
-			newest[b.Source.ID] = b
+		if b.Source.Snapshot != "" {
+			continue
+		}
+		newest[b.Source.ID] = b
+		for _, v := range b.Saved.Volumes {
+			holding[string(v.ID)] = b
 		}
 	}
 	for _, s := range r.saved.Servers {
@@ -113,16 +119,21 @@ func (r *projectRestore) chooseBackups() {
 		}
 		r.servers = append(r.servers, b)
 		for _, v := range b.Saved.Volumes {
-			withServer[string(v.ID)] = true
+			withServer[string(v.ID)] = b
 		}
 	}
 	for _, v := range r.saved.Volumes {
-		switch b := newest[v.ID]; {
-		case withServer[v.ID]:
-		case b == nil || b.Kind != cluster.BackupOfVolume:
-			r.note("The volume %s has no backup on this target.", cmp.Or(v.Name, v.ID))
-		default:
-			r.volumes = append(r.volumes, b)
+		name, latest, used := cmp.Or(v.Name, v.ID), holding[v.ID], withServer[v.ID]
+		if own := newest[v.ID]; used == nil && own != nil && own.Kind == cluster.BackupOfVolume {
+			used, r.volumes = own, append(r.volumes, own)
+		}
+		switch {
+		case latest == nil:
+			r.note("The volume %s has no backup on this target.", name)
+		case used == nil:
+			r.note("The volume %s is not restored, because it is only in an older backup of a server: %s.", name, latest.ID)
+		case latest.Times.Data > used.Times.Data:
+			r.note("The volume %s has its data of %s. Backup %s has newer data of it.", name, used.Times.Data.Std().UTC().Format(time.RFC3339), latest.ID)
 		}
 	}
 }
@@ -169,22 +180,34 @@ func (r *projectRestore) findServer(source string) (*cluster.Instance, bool) {
 
 func (r *projectRestore) ensureServer(b *cluster.Backup) Item {
 	in, existed := r.findServer(b.Source.ID)
-	if !existed {
+	if existed && in.Mode.Reclaim != 0 {
+		return Item{Backup: b, Err: cluster.Errorf(cluster.Conflict, "Server %s is deleted, but not yet reclaimed. Restore it, or force its deletion.", in.ID)}
+	} else if !existed {
 		if err := r.createServer(b); err != nil {
 			return Item{Backup: b, Err: err}
 		}
-		in, _ = r.findServer(b.Source.ID)
+		var found bool
+		if in, found = r.findServer(b.Source.ID); !found {
+			return Item{Backup: b, Err: cluster.Errorf(cluster.Conflict, "The new server was deleted at once.")}
+		}
 	}
 	for i, saved := range b.Saved.Server.Ports[:min(len(in.Ports), len(b.Saved.Server.Ports))] {
 		r.ports[saved.ID] = in.Ports[i]
-		port, _ := r.view.Port(in.Ports[i])
-		for _, a := range saved.Addresses {
-			if !existed && !slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }) {
-				r.note("The server %s did not get its address %s back.", in.Spec.Name, a.Address)
-			}
+		if !existed {
+			r.noteAddresses("server "+in.Spec.Name, in.Ports[i], saved)
 		}
 	}
 	return Item{Backup: b, ID: string(in.ID), Existed: existed}
+}
+
+// noteAddresses notes the saved addresses that a new port did not get.
+func (r *projectRestore) noteAddresses(owner string, id cluster.PortID, saved cluster.SavedPort) {
+	port, exists := r.view.Port(id)
+	for _, a := range saved.Addresses {
+		if exists && !slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }) {
+			r.note("The %s did not get its address %s back.", owner, a.Address)
+		}
+	}
 }
 
 func (r *projectRestore) createServer(b *cluster.Backup) error {
@@ -198,6 +221,9 @@ func (r *projectRestore) createServer(b *cluster.Backup) error {
 		return err
 	}
 	op.Spec.Metadata = marked(op.Spec.Metadata, b.Source.ID)
+	for i, v := range op.Server.Volumes {
+		v.New.Metadata = marked(v.New.Metadata, string(b.Saved.Volumes[i].ID))
+	}
 	return r.do(op)
 }
 

@@ -154,9 +154,6 @@ func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Netw
 func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 	was := saved.Router
 	id, exists := idOf(&r.builder, was.ID, r.view.Router, func(x *cluster.Router) cluster.ProjectID { return x.Project })
-	if id == was.ID {
-		return nil
-	}
 	if !exists {
 		router := cluster.Router{ID: id, Project: r.project, Name: was.Name, Description: was.Description, Down: was.Down, Tags: was.Tags}
 		if err := r.do(&cluster.PutRouter{Router: router}); err != nil {
@@ -164,9 +161,14 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 		}
 	}
 	for _, address := range saved.Addresses {
-		if err := r.ensureInterface(id, address); err != nil {
+		if subnet, _ := r.subnetID(address.Subnet); id == was.ID && subnet == address.Subnet {
+			continue
+		} else if err := r.ensureInterface(id, address); err != nil {
 			return err
 		}
+	}
+	if id == was.ID { // The original gets only the subnets that had to be created again.
+		return nil
 	}
 	if router, _ := r.view.Router(id); was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated {
 		external, ok := r.externalNetwork(was.Gateway.Network)
@@ -247,7 +249,9 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) error {
 		return err
 	}
 	port.New.ID = id
-	return r.do(&cluster.PutPort{Port: *port.New, Bare: len(saved.Addresses) == 0})
+	err = r.do(&cluster.PutPort{Port: *port.New, Bare: len(saved.Addresses) == 0})
+	r.noteAddresses("port "+cmp.Or(saved.Name, string(saved.ID)), id, saved)
+	return err
 }
 
 // ensureFloatingIP creates a floating IP, with its saved address if that is free, and points it at the

@@ -56,6 +56,7 @@ func refOf(name string) (dir string, c ref, ok bool) {
 type project struct {
 	store   store.Store
 	history store.Locker // see Repository
+	suspect bool         // a chunk that decrypts may still be forged
 	dir     string       // stands for the project in object names
 	hashKey []byte
 	sealer  sealer
@@ -65,6 +66,7 @@ func (r *Repository) project(id string) *project {
 	return &project{
 		store:   r.store,
 		history: r.history,
+		suspect: r.history != nil || r.lockUnknown,
 		dir:     hex.EncodeToString(r.key.derive("directory " + id)[:16]),
 		hashKey: r.key.derive("hash " + id),
 		sealer:  newSealer(r.key.derive("chunks " + id)),
@@ -98,6 +100,9 @@ func (p *project) readCurrent(ctx context.Context, c ref, b *buffers) ([]byte, e
 		err = errors.New("it is missing")
 	case err == nil:
 		data, err = p.sealer.unseal(b.plain, name, data)
+		if err == nil && p.suspect && p.refFor(data).hash() != c.hash() {
+			err = errors.New("its content was replaced")
+		}
 	case !errors.Is(err, store.ErrCorrupt):
 		return nil, err
 	}

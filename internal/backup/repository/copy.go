@@ -81,7 +81,7 @@ func (c *copier) copySegment(ctx context.Context, s segment, diskSize int64) (se
 
 // readAs returns a chunk in its stored form for another name. The result lies in b.
 func (p *project) readAs(ctx context.Context, c ref, as string, b *buffers) ([]byte, error) {
-	if p.history != nil {
+	if p.suspect {
 		plain, err := p.read(ctx, c, b)
 		if err != nil {
 			return nil, err

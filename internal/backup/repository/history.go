@@ -18,10 +18,19 @@ import (
 // HasHistory reports whether the repository is read in that way.
 func (r *Repository) HasHistory() bool { return r.history != nil }
 
+// LockUnknown reports whether the bucket's key may not ask for Object Lock. Only current versions are read then.
+func (r *Repository) LockUnknown() bool { return r.lockUnknown }
+
 // versionsOf returns the versions of one object, oldest first.
 func versionsOf(ctx context.Context, history store.Locker, name string) ([]store.Version, error) {
 	versions, err := history.Versions(ctx, name)
 	return slices.DeleteFunc(versions, func(v store.Version) bool { return v.Name != name }), err
+}
+
+// mayPass reports whether an error says nothing about the version that was read. Any other refusal may be
+// an attacker's doing, such as a version in an archive storage class or with a key of their own.
+func mayPass(ctx context.Context, err error) bool {
+	return err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrOutage))
 }
 
 // oldestValid passes the versions of an object to use until that accepts one, and returns when that was
@@ -39,10 +48,10 @@ func oldestValid(ctx context.Context, history store.Locker, name string, buf []b
 			if err = use(data); err == nil {
 				return v.Modified, nil
 			}
-		case errors.Is(err, store.ErrCorrupt):
-			err = fmt.Errorf("%s is %w: %v", name, ErrDamaged, err)
-		case !errors.Is(err, store.ErrNotFound):
+		case mayPass(ctx, err):
 			return time.Time{}, err
+		case !errors.Is(err, store.ErrNotFound):
+			err = fmt.Errorf("%s is %w: %v", name, ErrDamaged, err)
 		}
 		if complaint == nil {
 			complaint = err
@@ -57,18 +66,18 @@ func oldestValid(ctx context.Context, history store.Locker, name string, buf []b
 // readAuthentic is read for a repository with a history.
 func (p *project) readAuthentic(ctx context.Context, c ref, b *buffers) ([]byte, error) {
 	plain, err := p.readCurrent(ctx, c, b)
-	if err == nil && p.refFor(plain).hash() == c.hash() || err != nil && !errors.Is(err, ErrDamaged) {
+	if err == nil || mayPass(ctx, err) {
 		return plain, err
 	}
 	name := chunkName(p.dir, c)
 	_, err = oldestValid(ctx, p.history, name, b.sealed, ChunkSize+sealOverhead, func(data []byte) (err error) {
 		if plain, err = p.sealer.unseal(b.plain, name, data); err != nil || p.refFor(plain).hash() != c.hash() {
-			return ErrDamaged
+			return fmt.Errorf("%s is %w: its content was altered", name, ErrDamaged)
 		}
 		return nil
 	})
-	if errors.Is(err, ErrDamaged) || errors.Is(err, store.ErrNotFound) {
-		return nil, fmt.Errorf("%s is %w: the bucket has no intact version of it", name, ErrDamaged)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil, fmt.Errorf("%s is %w: the bucket has no version of it", name, ErrDamaged)
 	}
 	return plain, err
 }

@@ -21,7 +21,7 @@ const (
 )
 
 // ErrNoObjectLock is returned for a target that cannot lock objects.
-var ErrNoObjectLock = errors.New("the bucket has no Object Lock, or the key may not read that setting")
+var ErrNoObjectLock = errors.New("the bucket has no Object Lock")
 
 // LockOptions say how long a backup is locked.
 type LockOptions struct {

@@ -166,6 +166,56 @@ func TestHistory_IgnoresForgedVersions(t *testing.T) {
 	wantError(t, err, ErrDamaged)
 }
 
+// refusingStore refuses to return the current versions, as a server does for those with a client's own key.
+type refusingStore struct{ *lockingStore }
+
+func (refusingStore) Get(context.Context, string, []byte, int) ([]byte, error) {
+	return nil, store.ErrUnavailable
+}
+
+func (s refusingStore) GetVersion(ctx context.Context, v store.Version, buf []byte, limit int) ([]byte, error) {
+	if v.Current {
+		return nil, store.ErrUnavailable
+	}
+	return s.lockingStore.GetVersion(ctx, v, buf, limit)
+}
+
+// Versions that cannot be read hide neither a locked chunk nor the list of backups.
+func TestHistory_PassesOverUnreadableVersions(t *testing.T) {
+	st := &lockingStore{memStore: newMemStore()}
+	r, data := newRepo(t, st), content(100, 1)
+	backup(t, r, "b", source(data))
+	_, err := r.Lock(t.Context(), "b", LockOptions{For: month})
+	check(t, err)
+	for _, name := range append(st.names(""), manifestPrefix+"x."+strings.Repeat("0", 32)) {
+		check(t, st.Put(t.Context(), name, nil))
+	}
+	reader, err := OpenToRead(t.Context(), refusingStore{st}, r.key)
+	check(t, err)
+	if all, problems, err := reader.List(t.Context()); err != nil || len(all) != 1 || len(problems) != 1 {
+		t.Errorf("the list has %d backups and the problems %v: %v", len(all), problems, err)
+	}
+	wantRestore(t, reader, "b", data)
+}
+
+type secretiveStore struct{ *lockingStore }
+
+func (secretiveStore) HasObjectLock(context.Context) (bool, error) { return false, store.ErrDenied }
+
+// A key that may not ask for Object Lock finds no old versions, but takes no forged chunk either.
+func TestHistory_RefusesForgedChunksWithoutTheRightToAsk(t *testing.T) {
+	st := &lockingStore{memStore: newMemStore()}
+	r := newRepo(t, st)
+	backup(t, r, "b", source(content(0, 1)))
+	p := r.project("p")
+	name := chunkName(p.dir, p.refFor(content(0, 1)))
+	check(t, st.Put(t.Context(), name, p.sealer.seal(nil, name, content(0, 9))))
+	reader, err := OpenToRead(t.Context(), secretiveStore{st}, r.key)
+	check(t, err)
+	_, err = tryRestore(t, reader, "b")
+	wantError(t, err, ErrDamaged)
+}
+
 func TestLock_NeedsObjectLock(t *testing.T) {
 	wantError(t, newRepo(t, newMemStore()).CheckLock(t.Context()), ErrNoObjectLock)
 }

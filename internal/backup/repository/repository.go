@@ -70,7 +70,8 @@ type Repository struct {
 	id      string
 	records sealer // for all that is not a chunk
 
-	history store.Locker // nil unless the store has Object Lock and the repository is only read; see history.go
+	history     store.Locker // nil unless the store has Object Lock and the repository is only read; see history.go
+	lockUnknown bool
 }
 
 func newRepository(st store.Store, key Key, owner Owner) *Repository {
@@ -144,7 +145,8 @@ func Open(ctx context.Context, st store.Store, key Key, owner Owner) (*Repositor
 
 func (r *Repository) open(ctx context.Context) (err error) {
 	if r.owner == (Owner{}) {
-		if r.history, err = lockerOf(ctx, r.store); err != nil {
+		r.history, err = lockerOf(ctx, r.store)
+		if r.lockUnknown = errors.Is(err, store.ErrDenied); err != nil && !r.lockUnknown {
 			return err
 		}
 	}

@@ -22,7 +22,7 @@ type Version struct {
 // Locker is a Store that may have S3's Object Lock. Such a store keeps each version of an object, and
 // a deletion only hides them. A locked version cannot be removed by anybody before its time.
 type Locker interface {
-	// HasObjectLock reports whether the bucket has Object Lock. It is false if the key may not ask.
+	// HasObjectLock reports whether the bucket has Object Lock. The error is ErrDenied if the key may not ask.
 	HasObjectLock(ctx context.Context) (bool, error)
 	// Lock locks the current version of an object in compliance mode, at least until the given time.
 	Lock(ctx context.Context, name string, until time.Time) error
@@ -38,9 +38,10 @@ func (s *s3Store) HasObjectLock(ctx context.Context) (has bool, err error) {
 	err = s.run(ctx, "read the Object Lock setting of", "", func(ctx context.Context) error {
 		enabled, _, _, _, err := s.client.GetObjectLockConfig(ctx, s.location.bucket)
 		has = enabled == "Enabled"
-		// Servers without the feature answer in many ways. Only an outage leaves the question open.
+		// Servers without the feature answer in many ways. Only an outage or a denial leaves the question open.
 		status := minio.ToErrorResponse(err).StatusCode
-		if errors.As(err, new(*url.Error)) || status == http.StatusTooManyRequests || status >= 500 && status != http.StatusNotImplemented {
+		if errors.As(err, new(*url.Error)) || status == http.StatusForbidden || status == http.StatusTooManyRequests ||
+			status >= 500 && status != http.StatusNotImplemented {
 			return err
 		}
 		return ctx.Err()

@@ -104,7 +104,7 @@ func (l *leader) run(ctx context.Context, view *cluster.View, t *cluster.Restore
 	b, ok := view.Backup(t.Backup)
 	in, created := view.Instance(t.Server)
 	switch {
-	case !ok || !b.Verifiable():
+	case !ok || !b.Verifiable() || b.Kind != cluster.BackupOfServer: // An import may have given its ID to another.
 		return fail("The backup was deleted.")
 	case created && in.Wanted == cluster.WantDeleted, !created && l.phases[t.Server].name != "":
 		return fail("Its server was deleted.")

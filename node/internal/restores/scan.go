@@ -202,7 +202,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 		if b.Protection.Until > cluster.At(time.Now()) {
 			return nil, errors.New("the backup is protected, which needs an upgrade of all nodes")
 		}
-		b.Protection, b.Excluded, b.Source.Original = cluster.BackupProtection{}, nil, ""
+		b.Protection, b.Excluded, b.Source.Original, b.Source.Series = cluster.BackupProtection{}, nil, "", ""
 	}
 	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())

@@ -85,6 +85,17 @@ func requests(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location
 	}
 }
 
+// series is the set of backups to which a retention applies. Copies are grouped by the schedule of their
+// originals, so that manual backups push no copy of a scheduled one out.
+type series struct{ source, schedule string }
+
+func seriesOf(b *cluster.Backup) series {
+	if b.IsCopy() {
+		return series{b.Source.ID, b.Source.Series}
+	}
+	return series{b.Source.ID, b.Schedule}
+}
+
 // pendingSources returns what an open run has yet to save. A schedule that copies a target leaves out
 // the backups that its retention would delete at once.
 func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location) []cluster.ScheduledBackup {
@@ -92,15 +103,15 @@ func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Lo
 	if s.Of.Target == "" {
 		return pending
 	}
-	bySource := map[string][]*cluster.Backup{}
+	bySeries := map[series][]*cluster.Backup{}
 	for _, p := range pending {
 		original, _ := view.Backup(cluster.BackupID(p.Source))
-		bySource[original.Source.ID] = append(bySource[original.Source.ID], original)
+		bySeries[seriesOf(original)] = append(bySeries[seriesOf(original)], original)
 	}
 	unwanted := map[string]bool{}
-	for source, backups := range bySource {
-		for b := range view.Backups(cluster.BackupQuery{Source: source, Schedule: s.ID}) {
-			if b.Status != cluster.BackupError && b.Status != cluster.BackupDeleting && !b.Protection.Recovered {
+	for of, backups := range bySeries {
+		for b := range view.Backups(cluster.BackupQuery{Source: of.source, Schedule: s.ID}) {
+			if seriesOf(b) == of && b.Status != cluster.BackupError && b.Status != cluster.BackupDeleting && !b.Protection.Recovered {
 				backups = append(backups, b)
 			}
 		}
@@ -135,10 +146,10 @@ func deletions(s *cluster.BackupSchedule, backups []cluster.BackupID) []cluster.
 // Backups that are dated in the future are left out. After a leader's clock was ahead, the cluster's
 // time stands still until that time has come, so their order is not known.
 func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.BackupID {
-	bySource := map[string][]*cluster.Backup{}
+	bySeries := map[series][]*cluster.Backup{}
 	for b := range view.Backups(cluster.BackupQuery{Schedule: s.ID}) {
 		if b.Verifiable() && !b.Protection.Recovered && b.Times.Created <= cluster.At(now.Add(maxClockSkew)) {
-			bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
+			bySeries[seriesOf(b)] = append(bySeries[seriesOf(b)], b)
 		}
 	}
 	var ids []cluster.BackupID
@@ -149,7 +160,7 @@ func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location,
 			}
 		}
 	}
-	for _, backups := range bySource {
+	for _, backups := range bySeries {
 		collect(backups, cluster.BackupError)
 		collect(slices.DeleteFunc(backups, func(b *cluster.Backup) bool { return b.Status == cluster.BackupError }), cluster.BackupAvailable)
 	}

@@ -235,4 +235,19 @@ func TestPass_CopiesOnlyWhatTheRetentionKeeps(t *testing.T) {
 			t.Fatalf("after day %d there are %d copies, of which %d are kept", i, len(copies), len(kept))
 		}
 	}
+
+	// Manual backups have a retention of their own at the second site.
+	c.Must(&cluster.DeleteBackupSchedule{ID: "s"})
+	day()
+	before := slices.Collect(c.Local().Backups(cluster.BackupQuery{Target: "u", Status: cluster.BackupAvailable}))
+	for i := range 3 {
+		c.Must(&cluster.CreateBackup{ID: cluster.BackupID(fmt.Sprint("manual", i)), Volume: "v0"})
+		c.finish("")
+		day()
+	}
+	for _, b := range before {
+		if now, _ := c.Local().Backup(b.ID); now.Status != cluster.BackupAvailable {
+			t.Errorf("the copy of a scheduled backup is %s", now.Status)
+		}
+	}
 }
