@@ -128,6 +128,7 @@ test-ui: deps build ## open every screen of the web UI in Chromium, and a real g
 
 .PHONY: test-backups
 test-backups: deps build ## back up and restore a real guest that writes throughout, with faults at each step (root; STORY=regex)
+	@GO='$(GO)' scripts/deps files
 	@$(LONG) -parallel 1 ./e2e/backups -run '$(STORY)'
 
 .PHONY: test-storage
@@ -201,6 +202,7 @@ chaos: deps build ## inject faults into five hosts while clients use them, for D
 .PHONY: bench
 bench: deps build ## print the promised figures of speed and size, beside this machine's fsync latency (root; flags in BENCH=)
 	@scripts/deps etcd
+	@scripts/deps files
 	@$(BUILD) -o bin/bench ./e2e/bench
 	@CGO_ENABLED=0 GOFLAGS="$${GOFLAGS:-} -trimpath" $(WITH_GO) exec bin/bench --kilonova bin/kilonova $(BENCH)
 

@@ -24,6 +24,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/volume"
+	"github.com/kilonova/kilonova/node/internal/backupfiles"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/guestio"
 	"github.com/kilonova/kilonova/node/internal/imports"
@@ -41,6 +42,7 @@ type servers struct {
 	failed   chan error // holds one
 	guests   *guestio.Service
 	consoles *consoleproxy.Proxy
+	files    *backupfiles.Pool
 	usage    *usage.Recorder
 	serveAPI func(net.Listener) error // returns when the listener is closed
 	wg       sync.WaitGroup
@@ -78,6 +80,8 @@ func (n *node) serve() (*servers, error) {
 	}
 	tokens := identity.NewTokens(n.cfg.TokenLife)
 	clusterCfg := n.clusterConfig(tokens)
+	s.files = backupfiles.NewPool(n.cfg.Log)
+	clusterCfg.Files = s.files
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
 	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.client, Path: func(v *cluster.Volume) (string, error) {
@@ -228,6 +232,7 @@ func (s *servers) close() {
 		s.consoles.Close()
 		s.guests.Close()
 	})
+	wg.Go(s.files.Close)
 	for _, server := range s.all {
 		wg.Go(func() {
 			if server.Shutdown(ctx) != nil {

@@ -185,6 +185,7 @@ func measurements() []measurement {
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-copy", "copies to a second target and restores in a cluster, compared with rclone and qemu-img", measureBackupCopy},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
+		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},
 		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},

@@ -38,6 +38,9 @@ func (s *server) backupRoutes(r chi.Router) {
 	r.Post("/backups/{backup}/protect", s.forBackups(http.StatusOK, (*backupCall).protectBackup))
 	r.Post("/backups/{backup}/recover", s.forBackups(http.StatusOK, (*backupCall).recoverBackup))
 	r.Post("/backups/{backup}/test", s.forBackups(http.StatusAccepted, (*backupCall).testBackup))
+	r.Get("/backups/{backup}/files", s.forBackups(http.StatusOK, (*backupCall).listFiles))
+	r.Get("/backups/{backup}/download", s.downloadFile)
+	r.Post("/backups/{backup}/download-link", s.forBackups(http.StatusCreated, (*backupCall).createDownloadLink))
 	r.Get("/backup-coverage", s.forBackups(http.StatusOK, (*backupCall).showCoverage))
 
 	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))
@@ -60,25 +63,33 @@ type backupCall struct {
 
 // forBackups serves a route for readers if it reads, and for members if it writes.
 func (s *server) forBackups(status int, do func(*backupCall) (any, error)) http.HandlerFunc {
-	return reply(status, func(r *http.Request) (_ any, err error) {
-		c := &backupCall{server: s, r: r, user: s.by(r).User}
-		if c.admin, c.project, err = s.scope(r); err != nil {
+	return reply(status, func(r *http.Request) (any, error) {
+		c, err := s.newBackupCall(r)
+		if err != nil {
 			return nil, err
-		}
-		writes := r.Method != http.MethodGet
-		if writes && !c.admin {
-			if err := rest.CallerFrom(r.Context()).RequireMember(); err != nil {
-				return nil, err
-			}
-		}
-		if c.view, err = rest.View(r, s.Backend); err != nil {
-			return nil, err
-		}
-		if writes && !c.view.AllKnow(cluster.BackupCommands) {
-			return nil, cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
 		}
 		return do(c)
 	})
+}
+
+func (s *server) newBackupCall(r *http.Request) (_ *backupCall, err error) {
+	c := &backupCall{server: s, r: r, user: s.by(r).User}
+	if c.admin, c.project, err = s.scope(r); err != nil {
+		return nil, err
+	}
+	writes := r.Method != http.MethodGet
+	if writes && !c.admin {
+		if err := rest.CallerFrom(r.Context()).RequireMember(); err != nil {
+			return nil, err
+		}
+	}
+	if c.view, err = rest.View(r, s.Backend); err != nil {
+		return nil, err
+	}
+	if writes && !c.view.AllKnow(cluster.BackupCommands) {
+		return nil, cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
+	}
+	return c, nil
 }
 
 // change commits a command and returns the ID of its object. The view then includes the change.

@@ -216,7 +216,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 		e.pending[method+" "+path] = op
 	}
 	config, r := e.config(), chi.NewRouter()
-	config.Space = &fixedSpace{}
+	config.Space, config.Files = &fixedSpace{}, fakeFiles{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))
@@ -310,6 +310,9 @@ func (e *exchanges) exchangeBackups() {
 	} {
 		e.do(request, "")
 	}
+	e.do("GET "+backup+"/files?path=/sda1", "")
+	e.do("GET "+backup+"/download?path=/sda1/a", "")
+	e.do("POST "+backup+"/download-link", `{"download_link":{"path":"/sda1"}}`)
 	e.do("POST "+backup+"/restore", `{"restore":{"name":"copy"}}`)
 	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
 		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})

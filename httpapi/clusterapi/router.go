@@ -10,6 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/rest/recent"
 )
 
 // Path is where the API is.
@@ -39,6 +40,7 @@ type Config struct {
 	Addresses AddressChecker // nil: a virtual API address is not checked against this node's subnet
 
 	Repositories BackupRepositories // nil: backup targets cannot be added
+	Files        BackupBrowser      // nil: files cannot be read from backups
 	Volumes      VolumeWriter       // for the data of imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 	Space        SpaceReader        // nil: shared storage cannot be measured
@@ -96,6 +98,7 @@ type server struct {
 	socket bool                           // it serves the local socket, whose requests have no rest.Caller
 
 	streams streamCounts
+	tickets *recent.Map[string, *ticket] // of download links
 }
 
 // Router serves the API to callers with a token. Most routes are for administrators only. It
@@ -155,6 +158,8 @@ func (s *server) administrators(next http.Handler) http.Handler {
 
 func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler {
 	r := chi.NewRouter()
+	s.tickets = recent.New[string, *ticket](maxTickets)
+	r.Use(s.redeemTickets)
 	r.Use(guards...)
 	notFound := s.administrators(http.HandlerFunc(rest.NotFoundPage)).ServeHTTP
 	r.NotFound(notFound)

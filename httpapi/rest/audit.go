@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -34,6 +35,7 @@ type auditTrail struct {
 	userID   cluster.UserID // whom a request without a token claims to be
 	userName string
 	verb     string // the action that the body names
+	detail   string // see AuditDetail
 	forced   bool   // see AuditRead
 	skipped  bool   // see SkipAudit
 
@@ -57,6 +59,9 @@ func ClaimedUser(r *http.Request) string { return exchangeOf(r).audit.userName }
 
 // AuditRead has a GET request recorded and logged like a write.
 func AuditRead(r *http.Request) { exchangeOf(r).audit.forced = true }
+
+// AuditDetail sets the detail of the request's event, which may be a client's text.
+func AuditDetail(r *http.Request, text string) { exchangeOf(r).audit.detail = cluster.OneLine(text) }
 
 // SkipAudit has a request make an event only if it fails. It is for the many steps of a transfer.
 func SkipAudit(r *http.Request) { exchangeOf(r).audit.skipped = true }
@@ -127,7 +132,7 @@ func (x *exchange) describe() *cluster.Audit {
 		return nil
 	}
 	a := &cluster.Audit{
-		Action: route.action, ObjectType: route.objectType, Create: route.create, Detail: x.detail(route),
+		Action: route.action, ObjectType: route.objectType, Create: route.create, Detail: cmp.Or(t.detail, x.detail(route)),
 		User: t.userID, UserName: t.userName, Node: node, Request: x.requestID,
 	}
 	if route.param != "" {

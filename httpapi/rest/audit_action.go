@@ -97,6 +97,8 @@ var actionRenames = map[string]string{
 	"role.set_imply":                  "role.add_implied_role",
 	"role.remove_imply":               "role.remove_implied_role",
 	"backup_target.recovery_key":      "backup_target.read_recovery_key",
+	"backup.add_file":                 "backup.list_files",
+	"backup.download_link":            "backup.create_download_link",
 	"node.delete":                     "node.remove",
 }
 

@@ -59,6 +59,7 @@ of their project, and administrators with those of all projects. On a node, root
 	cmd.AddCommand(
 		newBackupTargetCommand(), newBackupScheduleCommand(), newBackupCreateCommand(), newBackupDeleteCommand(),
 		newBackupProtectCommand(), newBackupRecoverCommand(), newBackupTestCommand(), newBackupMissingCommand(), newProjectRestoreCommand(),
+		newBackupFilesCommand(),
 		offlineBackupList().attach(newBackupListCommand()),
 		offlineBackupRestore().attach(newBackupRestoreCommand()),
 		offlineBackupVerify().attach(newBackupVerifyCommand()),

@@ -73,6 +73,11 @@ func Serve(disk io.ReaderAt, size int64, data []virt.Extent) (*Server, error) {
 // Socket returns the path of the server's socket.
 func (s *Server) Socket() string { return s.socket }
 
+// GrantTo lets one other user connect.
+func (s *Server) GrantTo(uid int) error {
+	return errors.Join(os.Chmod(s.socket, 0o600), os.Chown(s.socket, uid, -1), os.Chmod(filepath.Dir(s.socket), 0o711))
+}
+
 // URI returns the name under which qemu-img opens the disk. Its format is raw.
 func (s *Server) URI() string {
 	return "nbd+unix:///?socket=" + (&url.URL{Path: s.socket}).EscapedPath()

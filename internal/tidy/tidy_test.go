@@ -129,10 +129,11 @@ var layers = map[string][]string{
 	"internal/rbd":           {},
 	"internal/release":       {},
 	"internal/testenv":       {"internal/loopback"},
+	"internal/unpack":        {},
 	"internal/usertext":      {},
 	"internal/cloudconfig":   {"internal/usertext"},
 	"internal/tidy":          {},
-	"internal/cli":           {"cluster", "durable", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext", "internal/backup", "internal/vmimport", "internal/guestexec"},
+	"internal/cli":           {"cluster", "durable", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext", "internal/backup", "internal/vmimport", "internal/guestexec"},
 	".":                      {"internal/cli"},
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -25,6 +26,7 @@ type DiskReader struct {
 
 	segments *cache[[]entry]
 	chunks   *cache[[]byte] // by position; nil for zeros
+	read     atomic.Int64
 	loads    sync.WaitGroup
 	mu       sync.Mutex // orders the start of a load and Close
 }
@@ -44,6 +46,9 @@ func (r *Repository) OpenDisk(ctx context.Context, m *Manifest, name string) (*D
 
 // Size returns the size of the disk in bytes.
 func (d *DiskReader) Size() int64 { return d.disk.Size }
+
+// ReadBytes returns how much of the disk's data ReadAt has fetched, with its read-ahead.
+func (d *DiskReader) ReadBytes() int64 { return d.read.Load() }
 
 // Close stops the read-ahead and waits for it.
 func (d *DiskReader) Close() error {
@@ -92,6 +97,7 @@ func (d *DiskReader) loadChunk(position int64) (data []byte, err error) {
 		}
 		return nil
 	})
+	d.read.Add(int64(len(data)))
 	return data, err
 }
 
