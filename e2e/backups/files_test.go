@@ -94,14 +94,14 @@ func newFilesFixture(t *testing.T) *filesFixture {
 	}
 	s.CreateGuestResources(small)
 	n := s.Nodes[0]
-	server := s.AwaitBooted(s.CreateServer(n, s.PlainServer("files")))
+	server := s.AwaitGuest(n, s.WaitStatus(n, s.CreateServer(n, s.PlainServer("files")), "ACTIVE", harness.ActLimit))
 	for _, disk := range []string{"a.raw", "b.raw"} {
 		volume := s.MakeVolume(disk, nil)
-		_, err := n.Host.Run(s.Ctx, "sh", "-ec", `dd if="$0" of="$(echo "$1"*/disk)" bs=1M conv=sparse,notrunc`,
+		server.Attach(volume) // This creates the volume's file. The guest does not use it.
+		s.AwaitVolume(volume, "in-use")
+		_, err := n.Host.Run(s.Ctx, "sh", "-ec", `dd if="$0" of="$(echo "$1"*/disk)" bs=1M conv=sparse,notrunc,fsync`,
 			filepath.Join(dir, disk), n.Host.DataDir()+"/volumes/"+volume)
 		s.Must(err)
-		server.Attach(volume)
-		s.AwaitVolume(volume, "in-use")
 	}
 	s.Kilonova(n, "backup", "target", "add", "disk", "--dir", t.TempDir())
 	s.Kilonova(n, "backup", "create", "--server", "files", "--name", "saved")

@@ -21,7 +21,7 @@ const (
 // Its free space holds text, so that all of the volume is data. The text repeats, which keeps the
 // backup cheap; the figure counts the bytes of the disk, however the target stores them.
 const fillVolume = `cd "$0"; disk=$(echo volumes/*/disk)
-yes 0123456789abcde | dd of="$disk" bs=4M iflag=fullblock,count_bytes count="$(stat -c %s "$disk")" conv=notrunc status=none
+yes 0123456789abcde | dd of="$disk" bs=4M iflag=fullblock,count_bytes count="$(stat -c %s "$disk")" conv=notrunc oflag=direct status=none
 for d in $(seq 40); do mkdir -p tree/$d; for f in $(seq 50); do echo "file $d/$f" >tree/$d/$f; done; done
 mke2fs -q -F -t ext4 -E nodiscard,lazy_itable_init=1,lazy_journal_init=1 -d tree "$disk"`
 
@@ -40,11 +40,14 @@ func measureBackupFiles(ctx context.Context, b *bench) error {
 			}
 			return out
 		}
-		run("backup", "target", "add", "disk", "--dir", n.Host.DataDir()+"/target")
-		if run("volume", "create", "data", "--size", fmt.Sprint(filesVolumeGiB), "--wait"); err == nil {
-			_, err = n.Host.Run(ctx, "sh", "-ec", fillVolume, n.Host.DataDir())
+		// A volume gets its file from an import. The server has nothing to boot, and never writes.
+		dir := n.Host.DataDir()
+		_, err = n.Host.Run(ctx, "sh", "-ec", `cd "$0"; mkdir target; truncate -s "$1"G blank.raw; echo 'virtio0: local:1/blank.raw' >blank.conf`, dir, fmt.Sprint(filesVolumeGiB))
+		if run("import", "run", dir+"/blank.conf", "--name", "blank"); err == nil {
+			_, err = n.Host.Run(ctx, "sh", "-ec", fillVolume, dir)
 		}
-		run("backup", "create", "--volume", "data", "--name", "full")
+		run("backup", "target", "add", "disk", "--dir", dir+"/target")
+		run("backup", "create", "--server", "blank", "--name", "full")
 		began := time.Now()
 		first := run("backup", "files", "full", "/sda/20/25", "--to", "-")
 		cold := time.Since(began)

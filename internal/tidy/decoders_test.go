@@ -49,6 +49,8 @@ var decoders = map[string]string{
 	"internal/cli.parseForwarders":                "the operator's own settings",
 	"internal/cli.parseTunnelAddress":             "the operator's own settings",
 	"httpapi/network/internal/trace.parseAddress": "addresses that Apply has checked",
+	"node/internal/backupfiles.parsePath":         "FuzzEscape",
+	"node/internal/backupfiles.parseStats":        "FuzzParseStats",
 	"node/internal/network.parseAddress":          "addresses that Apply has checked",
 	"node/internal/network.parsePrefix":           "addresses that Apply has checked",
 	"node/internal/network.parseMAC":              "addresses that Apply has checked",
