@@ -235,7 +235,7 @@ lint: ## check format, vet, staticcheck, the web UI, Go API compatibility and kn
 .PHONY: clean
 clean: ## remove what was built, and what a killed lab left (guest images in /var/cache/kilonova-lab, too, as root)
 	@rm -rf bin dist web/node_modules web/.cache
-	@if [ "$$(id -u)" = 0 ]; then $(PLAIN) run -trimpath ./e2e/run --sweep && rm -rf /var/cache/kilonova-lab; fi
+	@if [ "$$(id -u)" = 0 ]; then $(PLAIN) run -trimpath ./e2e/run --sweep && rm -rf /var/cache/kilonova-lab /var/cache/kilonova; fi
 
 ifneq ($(HOSTS),)
 SHELL := scripts/hosts

@@ -173,6 +173,8 @@ func (v *vm) explain(path string, err error) error {
 		return err
 	case message.endsWith("No such file or directory", "Not a directory", "File name too long"):
 		return errNoPath(path)
+	case message.endsWith("cancelled by daemon"): // libguestfs gives no reason once a transfer has begun.
+		return cluster.Errorf(cluster.Conflict, "%.200s cannot be read completely. Its file system may be damaged.", escape(path))
 	case message.endsWith("Too many levels of symbolic links"):
 		return cluster.Errorf(cluster.Invalid, "%.200s leads into a loop of symbolic links.", escape(path))
 	}
