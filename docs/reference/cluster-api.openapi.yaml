@@ -744,6 +744,107 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a backup
       x-access: reader
+  /backups/{backup}/download:
+    get:
+      externalDocs:
+        url: ../operations/restore-files.md#api
+      operationId: getBackupsByBackupDownload
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: path
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: ticket
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            '*/*':
+              schema:
+                format: binary
+                type: string
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Download a file or a folder from a backup
+      x-access: member
+  /backups/{backup}/download-link:
+    post:
+      externalDocs:
+        url: ../operations/restore-files.md#api
+      operationId: postBackupsByBackupDownloadLink
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                download_link:
+                  $ref: '#/components/schemas/NewDownloadLink'
+              required:
+                - download_link
+              type: object
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  download_link:
+                    $ref: '#/components/schemas/DownloadLink'
+                required:
+                  - download_link
+                type: object
+          description: Created
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Create a download link for a browser
+      x-access: member
+  /backups/{backup}/files:
+    get:
+      externalDocs:
+        url: ../operations/restore-files.md#api
+      operationId: getBackupsByBackupFiles
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: backup
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: path
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/BackupFiles'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List files in a backup
+      x-access: member
   /backups/{backup}/protect:
     post:
       externalDocs:
@@ -3027,6 +3128,71 @@ components:
         - name
         - size_bytes
       type: object
+    BackupFile:
+      properties:
+        filesystem:
+          $ref: '#/components/schemas/BackupFileSystem'
+        mode:
+          type: string
+        modified:
+          format: date-time
+          nullable: true
+          type: string
+        name:
+          type: string
+        path:
+          type: string
+        size_bytes:
+          format: int64
+          type: integer
+        type:
+          enum:
+            - filesystem
+            - folder
+            - file
+            - link
+            - other
+          type: string
+      required:
+        - name
+        - path
+        - type
+        - size_bytes
+        - mode
+        - modified
+      type: object
+    BackupFileSystem:
+      properties:
+        disk:
+          type: string
+        label:
+          type: string
+        problem:
+          type: string
+        type:
+          type: string
+      required:
+        - type
+        - label
+        - disk
+        - problem
+      type: object
+    BackupFiles:
+      properties:
+        entries:
+          items:
+            $ref: '#/components/schemas/BackupFile'
+          type: array
+        file:
+          $ref: '#/components/schemas/BackupFile'
+        read_bytes:
+          format: int64
+          type: integer
+      required:
+        - file
+        - entries
+        - read_bytes
+      type: object
     BackupKeep:
       properties:
         daily:
@@ -3606,6 +3772,17 @@ components:
           type: string
         scsi_model:
           type: string
+      type: object
+    DownloadLink:
+      properties:
+        expires:
+          format: date-time
+          type: string
+        url:
+          type: string
+      required:
+        - url
+        - expires
       type: object
     Drain:
       properties:
@@ -4258,6 +4435,13 @@ components:
           type: string
       required:
         - name
+      type: object
+    NewDownloadLink:
+      properties:
+        path:
+          type: string
+      required:
+        - path
       type: object
     NewImportPlan:
       properties:
