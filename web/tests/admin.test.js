@@ -16,6 +16,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
+import { startMailServer } from "./support/mail.js";
 
 /** Presses Tab until the element has the focus. */
 async function tabTo(page, element) {
@@ -133,6 +134,49 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     await choose(page, `Actions for ${hostileName}`, "Delete");
     await submitDialog(page);
     assert.deepEqual(await webhooks(), []);
+  });
+
+  await it("a mail destination shows the result of its first mail", async (t) => {
+    const server = await startMailServer(t, receiverAddress);
+    const page = await login(t, browser, cluster.url, data.admin);
+    await navigate(page, "Settings");
+    await page.getByRole("link", { name: "Mail", exact: true }).click();
+    await click(page, "Add a destination");
+    await checkScreen(page, "settings-add-mail");
+    const fields = {
+      Name: hostileName,
+      Recipients: "ops@example.com, boss@example.com",
+      "Mail server": server.address,
+    };
+    await submitDialog(page, fields);
+    await page.getByText("The mail server has accepted a first mail.").waitFor();
+    assert.deepEqual(server.recipients, ["ops@example.com", "boss@example.com"]);
+    await page.keyboard.press("Escape");
+
+    await click(page, "Add a destination");
+    await submitDialog(page, {
+      ...fields,
+      Name: "typo",
+      Recipients: "unknown@example.com",
+      Actions: "node.",
+    });
+    await page
+      .getByRole("dialog")
+      .getByText(/The first mail had an error: .*no such user/)
+      .waitFor();
+    await checkScreen(page, "settings-first-mail", { expectError: true });
+    await page.keyboard.press("Escape");
+    await page.getByRole("cell", { name: "Default alerts" }).waitFor();
+    await checkScreen(page, "settings-mail");
+
+    await page.getByRole("link", { name: "Webhooks" }).click();
+    await page.getByText("There are no webhooks.").waitFor();
+    await page.getByRole("link", { name: "Mail", exact: true }).click();
+    for (const name of [hostileName, "typo"]) {
+      await choose(page, `Actions for ${name}`, "Delete");
+      await submitDialog(page);
+    }
+    await page.getByText("Nobody gets alerts by mail.").waitFor();
   });
 
   await it("a project gets members and quotas, and is disabled and deleted", async (t) => {

@@ -5,56 +5,67 @@ import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import {
   Button,
-  confirmDelete,
+  type Column,
   Loaded,
   perform,
   Section,
   SelectField,
-  Status,
   Table,
   TextField,
   Time,
-  type Actions,
 } from "../../components";
 import { DialogButton, optionsOf } from "../../components/objects";
 import { useProjectScope } from "../../components/projectScope";
-import { bytes, nameOf, printable } from "../../format";
+import { bytes, nameOf } from "../../format";
 import { useServerNames } from "../compute/lists";
-import { backupsUrl, type Backup } from "./backup";
+import { useBackupActions } from "./actions";
+import { backupsUrl, useTargets, type Backup } from "./backup";
+import { BackupStatus, Created, Protection, Source, Until } from "./cells";
 import { BackUpDialog, RestoreDialog } from "./dialogs";
 
 const pageSize = 50;
 
-function actionsOf(backup: Backup): Actions {
-  const url = `${backupsUrl}/${backup.id}`;
-  const name = `${nameOf(backup)} of ${backup.kind === "cluster" ? "the cluster" : nameOf(backup.source)}`;
+function RestoreButton({ backup }: { backup: Backup }) {
+  return (
+    backup.kind !== "cluster" && (
+      <DialogButton small disabled={backup.status !== "available"} dialog={<RestoreDialog backup={backup} />}>
+        Restore
+      </DialogButton>
+    )
+  );
+}
+
+function RecoverButton({ backup }: { backup: Backup }) {
+  const recover = () =>
+    perform(() => api.post(`${backupsUrl}/${backup.id}/recover`), "The backup is recovered.");
+  return (
+    <Button small onClick={recover}>
+      Recover
+    </Button>
+  );
+}
+
+function storedColumns(canWrite: boolean): (Column<Backup> | false)[] {
   return [
-    { label: "Verify", run: () => perform(() => api.post(`${url}/verify`), "The backup is being verified.") },
+    { title: "Status", cell: (b) => <BackupStatus backup={b} /> },
+    { title: "Protection", cell: (b) => <Protection backup={b} />, sort: (b) => b.protected_until ?? "" },
+    { title: "Size", numeric: true, optional: true, cell: (b) => bytes(b.size_bytes) },
+    { title: "Uploaded", numeric: true, optional: true, cell: (b) => bytes(b.uploaded_bytes) },
     {
-      label: "Delete",
-      danger: true,
-      run: () => confirmDelete("backup", name, () => api.delete(url), "Other backups do not depend on it."),
+      title: "Verified",
+      optional: true,
+      cell: (b) => (b.verified ? <Time value={b.verified} /> : <span className="muted">Never</span>),
     },
+    canWrite && { title: "Restore", sort: false, cell: (b) => <RestoreButton backup={b} /> },
   ];
 }
 
-function Source({ backup: { kind, source } }: { backup: Backup }) {
-  if (kind === "cluster") return "The cluster's state";
-  return (
-    <>
-      <strong>{nameOf(source)}</strong> {kind === "volume" && <span className="muted">volume</span>}
-    </>
-  );
-}
-
-function BackupStatus({ backup }: { backup: Backup }) {
-  const busy = ["creating", "restoring"].includes(backup.status);
-  return (
-    <>
-      <Status value={backup.verifying ? "verifying" : backup.status} /> {busy && `${backup.progress} %`}
-      <div className="muted">{printable(backup.fault || backup.waiting)}</div>
-    </>
-  );
+function deletedColumns(canWrite: boolean): (Column<Backup> | false)[] {
+  return [
+    { title: "Size", numeric: true, optional: true, cell: (b) => bytes(b.size_bytes) },
+    { title: "Recoverable", cell: (b) => b.recoverable_until && <Until value={b.recoverable_until} /> },
+    canWrite && { title: "Recover", sort: false, cell: (b) => <RecoverButton backup={b} /> },
+  ];
 }
 
 interface PagedBackupsProps {
@@ -75,12 +86,8 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
     every: poll.fast,
   });
   const next = query.data?.next_marker;
-  const restore = (b: Backup) =>
-    b.kind !== "cluster" && (
-      <DialogButton small disabled={b.status !== "available"} dialog={<RestoreDialog backup={b} />}>
-        Restore
-      </DialogButton>
-    );
+  const targets = useTargets().data;
+  const actionsOf = useBackupActions();
   return (
     <>
       <Loaded query={query}>
@@ -92,19 +99,10 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
             actions={canWrite ? actionsOf : undefined}
             columns={[
               !ofOneServer && { title: "Source", cell: (b) => <Source backup={b} /> },
-              { title: "Created", cell: (b) => <Time value={b.created} /> },
+              { title: "Created", cell: (b) => <Created backup={b} targets={targets} /> },
               { title: "Name", optional: true, cell: nameOf },
-              { title: "Status", cell: (b) => <BackupStatus backup={b} /> },
               scope.column<Backup>((b) => b.project_id),
-              { title: "Size", numeric: true, optional: true, cell: (b) => bytes(b.size_bytes) },
-              { title: "Uploaded", numeric: true, optional: true, cell: (b) => bytes(b.uploaded_bytes) },
-              {
-                title: "Verified",
-                optional: true,
-                cell: (b) =>
-                  b.verified ? <Time value={b.verified} /> : <span className="muted">Never</span>,
-              },
-              canWrite && { title: "Restore", sort: false, cell: restore },
+              ...(filter.status === "deleted" ? deletedColumns : storedColumns)(canWrite),
             ]}
           />
         )}
@@ -119,7 +117,7 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
   );
 }
 
-export function BackupList() {
+export function BackupList({ deleted }: { deleted?: boolean }) {
   const { isAdmin } = useSession();
   const scope = useProjectScope();
   const servers = useServerNames(!scope.projectId).data ?? [];
@@ -131,11 +129,14 @@ export function BackupList() {
   const all = { value: "", label: "All" };
   return (
     <Section
-      title="Stored backups"
+      title={deleted ? "Deleted backups" : "Stored backups"}
+      description={deleted && "A deleted backup can be recovered for as long as its target keeps it."}
       actions={
-        <DialogButton variant="primary" dialog={<BackUpDialog />}>
-          Create backup
-        </DialogButton>
+        !deleted && (
+          <DialogButton variant="primary" dialog={<BackUpDialog />}>
+            Create backup
+          </DialogButton>
+        )
       }
     >
       <div className="server-filters">
@@ -168,11 +169,13 @@ export function BackupList() {
         {scope.toggle}
       </div>
       <PagedBackups
-        filter={{ ...filter, all_projects: !scope.projectId || undefined }}
+        filter={{ ...filter, status: deleted ? "deleted" : "", all_projects: !scope.projectId || undefined }}
         empty={
           Object.values(filter).some(Boolean)
             ? "No backup matches these filters."
-            : "There are no backups. Create one, or add a schedule."
+            : deleted
+              ? "There is no deleted backup to recover."
+              : "There are no backups. Create one, or add a schedule."
         }
       />
     </Section>

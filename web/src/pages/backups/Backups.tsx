@@ -13,11 +13,13 @@ export default function Backups() {
         label="Backups"
         tabs={[
           { label: "Stored", to: "/backups" },
+          { label: "Deleted", to: "/backups/deleted" },
           { label: "Schedules", to: "/backups/schedules" },
           isAdmin && { label: "Targets", to: "/backups/targets" },
         ]}
       />
       <Routes>
+        <Route path="deleted" element={<BackupList key="deleted" deleted />} />
         <Route path="schedules" element={<Schedules />} />
         {isAdmin && <Route path="targets" element={<Targets />} />}
         <Route path="*" element={<BackupList />} />

@@ -1,40 +1,24 @@
-import { useState } from "react";
 import { api } from "../../api/client";
 import { poll } from "../../api/query";
 import type { Reply } from "../../api/schemas";
-import {
-  CheckField,
-  CopyBlock,
-  FormDialog,
-  InfoDialog,
-  Loaded,
-  openDialog,
-  perform,
-  Section,
-  SelectField,
-  Status,
-  Table,
-  TextAreaField,
-  TextField,
-  Time,
-  type Actions,
-  type FormValues,
-} from "../../components";
-import { DialogButton, useDeleteAction } from "../../components/objects";
+import { Loaded, openDialog, perform, Section, Status, Table, Time, type Actions } from "../../components";
+import { DialogButton, Lines, useDeleteAction } from "../../components/objects";
 import { bytes, nameOf, printable } from "../../format";
 import { targetsUrl, useTargets, type Target } from "./backup";
+import { periodText } from "./period";
+import { RestoreProjectDialog } from "./RestoreProject";
+import { AddTargetDialog, EditTargetDialog, showKey, VerificationDialog } from "./targetDialogs";
 
-function showKey(target: Target, key: string): void {
-  openDialog(
-    <InfoDialog title={`Recovery key of ${nameOf(target)}`}>
-      <p>
-        Store this key outside the cluster. If the cluster is lost, nobody can read the backups without it.
-        Anybody who has the key and the target can read them all.
-      </p>
-      <CopyBlock label="Recovery key" text={key} />
-      {target.warning && <p>{target.warning}</p>}
-    </InfoDialog>,
-  );
+function settingsOf({
+  keep_deleted_seconds: kept,
+  object_lock: lock,
+  bandwidth_limit: limit,
+}: Target): string[] {
+  return [
+    kept && `Keeps deleted backups for ${periodText(kept)}`,
+    lock && "Object Lock",
+    limit && `At most ${bytes(limit)}/s`,
+  ].filter((text) => typeof text === "string");
 }
 
 export function Targets() {
@@ -47,6 +31,8 @@ export function Targets() {
         (await api.get<Reply<"getBackupTargetsByTargetRecoveryKey">>(`${url}/recovery-key`)).recovery_key,
       );
     return [
+      { label: "Edit", run: () => openDialog(<EditTargetDialog target={target} />) },
+      { label: "Restore a project", run: () => openDialog(<RestoreProjectDialog target={target} />) },
       {
         label: "Show recovery key",
         disabled: target.may_hold_cluster_state && "Only root on a node can read it.",
@@ -100,9 +86,11 @@ export function Targets() {
                     <div className="muted">
                       {printable(t.fault || t.collect_fault || t.verify_fault || t.warning)}
                     </div>
+                    {t.lock_fault && <div className="muted">Object Lock: {printable(t.lock_fault)}</div>}
                   </>
                 ),
               },
+              { title: "Settings", optional: true, cell: (t) => <Lines items={settingsOf(t)} /> },
               { title: "Stored", numeric: true, optional: true, cell: (t) => bytes(t.stored_bytes) },
               {
                 title: "Verified",
@@ -115,84 +103,5 @@ export function Targets() {
         )}
       </Loaded>
     </Section>
-  );
-}
-
-function VerificationDialog({ target }: { target: Target }) {
-  const save = (v: FormValues) =>
-    api.patch(`${targetsUrl}/${target.id}`, { backup_target: { verify_days: v.number("verify_days") } });
-  return (
-    <FormDialog title={`Verification of ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
-      <TextField
-        label="Interval in days"
-        name="verify_days"
-        type="number"
-        min={0}
-        required
-        defaultValue={target.verify_days}
-        hint="All data is downloaded once in this time. 0 turns automatic verification off."
-      />
-    </FormDialog>
-  );
-}
-
-function AddTargetDialog() {
-  const [s3, setS3] = useState(false);
-  const add = async (v: FormValues) => {
-    const key = v.optional("recovery_key");
-    const readOnly = v.checked("read_only");
-    const existing = { recovery_key: key, adopt: !!key && !readOnly, read_only: readOnly };
-    const location = s3
-      ? {
-          s3: {
-            url: v.text("url"),
-            region: v.optional("region"),
-            access_key: v.text("access_key"),
-            secret_key: v.text("secret_key"),
-            ca_cert: v.optional("ca_cert"),
-            virtual_hosted: v.checked("virtual_hosted"),
-            proxy: v.optional("proxy"),
-          },
-        }
-      : { dir: v.text("dir") };
-    const { backup_target: target } = await api.post<Reply<"postBackupTargets">>(targetsUrl, {
-      backup_target: { name: v.text("name"), ...location, ...existing },
-    });
-    if (!key && target.recovery_key) showKey(target, target.recovery_key);
-  };
-  return (
-    <FormDialog title="Add target" submitLabel="Add" onSubmit={add}>
-      <p>A target for the cluster&apos;s own state must be added by root on a node instead.</p>
-      <TextField label="Name" name="name" required />
-      <SelectField
-        label="Storage"
-        value={s3 ? "s3" : "dir"}
-        onChange={({ target }) => setS3(target.value === "s3")}
-        options={[
-          { value: "dir", label: "Directory" },
-          { value: "s3", label: "S3 bucket" },
-        ]}
-      />
-      {s3 ? (
-        <>
-          <TextField label="URL" name="url" required placeholder="https://s3.example.com/bucket/prefix" />
-          <CheckField label="Virtual-hosted" name="virtual_hosted" hint="The bucket is part of the host." />
-          <TextField label="Region" name="region" />
-          <TextField label="Access key" name="access_key" required />
-          <TextField label="Secret key" name="secret_key" type="password" required />
-          <TextAreaField label="CA certificate" name="ca_cert" hint="In PEM, if the hosts do not trust it." />
-          <TextField label="HTTP proxy" name="proxy" placeholder="http://proxy.example.com:3128" />
-        </>
-      ) : (
-        <TextField label="Directory" name="dir" required hint="Every host must mount it at this path." />
-      )}
-      <TextField
-        label="Recovery key"
-        name="recovery_key"
-        type="password"
-        hint="Only for another cluster's backups. That cluster loses the target, unless you add it read-only."
-      />
-      <CheckField label="Read-only" name="read_only" hint="Restore from the target, and write nothing." />
-    </FormDialog>
   );
 }

@@ -1,15 +1,16 @@
 import { poll, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
+import { nameOf } from "../../format";
 
 export const backupsUrl = "/cluster/v1/backups";
 export const schedulesUrl = "/cluster/v1/backup-schedules";
 export const targetsUrl = "/cluster/v1/backup-targets";
 
 export type Backup = Schemas["Backup"];
-export const keepRules = ["last", "daily", "weekly", "monthly"] as const;
+export const keepRules = ["last", "hourly", "daily", "weekly", "monthly", "yearly"] as const;
 
 export type Schedule = Schemas["BackupSchedule"];
-/** Only administrators see more than the ID, the name, the status and the two flags. */
+/** Only administrators see more than the ID, the name, the status, the two flags and keep_deleted_seconds. */
 export type Target = Schemas["BackupTarget"];
 export function useTargets(every: number | false = poll.slow) {
   return useList<Target>(targetsUrl, "backup_targets", { every });
@@ -22,6 +23,16 @@ export function useHasTarget(): boolean {
 
 export function isRestorable(backup: Backup): boolean {
   return ["available", "restoring"].includes(backup.status) && !backup.damaged;
+}
+
+export function isTesting({ restore_test: test }: Backup): boolean {
+  return test?.status === "queued" || test?.status === "running";
+}
+
+/** Names a backup with its source, because the backups of one run have the same name. */
+export function titleOf(backup: Backup): string {
+  const source = backup.kind === "cluster" ? "the cluster" : nameOf(backup.source);
+  return `${nameOf(backup)} of ${source}${backup.copy_of ? " (copy)" : ""}`;
 }
 
 /** Reads the newest backups of a server. */

@@ -5,15 +5,23 @@ import type { Reply } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import { CheckField, FieldGroup, FormDialog, SelectField, TextField } from "../../components";
 import type { ApiObject } from "../../components/objects";
-import { nameOf, parseTime } from "../../format";
+import { count, nameOf, parseTime } from "../../format";
 import { backupsUrl, useHasTarget, type Backup } from "./backup";
-import { ServerField, TargetField, VolumeField } from "./fields";
+import { ExcludeField, ServerField, TargetField, VolumeField } from "./fields";
+import { ProtectionField, protectionOf } from "./protection";
 
 /** Backs up the given server or volume, or asks what to back up. */
 export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: ApiObject }) {
   const { isAdmin } = useSession();
   const source = server ?? volume;
   const [kind, setKind] = useState(volume ? "volume" : "server");
+  const [serverId, setServerId] = useState(server?.id);
+  const [exclude, setExclude] = useState<string[]>([]);
+  const chooseSource = (of: string, id?: string) => {
+    setKind(of);
+    setServerId(id);
+    setExclude([]);
+  };
   return (
     <FormDialog
       title={source ? `Back up ${nameOf(source)}` : "Create backup"}
@@ -26,6 +34,8 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
             [kind]: kind === "cluster" || (source?.id ?? v.text(kind)),
             name: v.optional("name"),
             target: v.optional("target"),
+            protect_seconds: protectionOf(v),
+            exclude,
           },
         })
       }
@@ -34,7 +44,7 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
         <SelectField
           label="Of"
           value={kind}
-          onChange={({ target }) => setKind(target.value)}
+          onChange={({ target }) => chooseSource(target.value)}
           options={[
             { value: "server", label: "A server with all its disks" },
             { value: "volume", label: "A volume" },
@@ -42,10 +52,12 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
           ]}
         />
       )}
-      {!source && kind === "server" && <ServerField />}
+      {!source && kind === "server" && <ServerField onChange={(id) => chooseSource(kind, id)} />}
       {!source && kind === "volume" && <VolumeField />}
       <TextField label="Name" name="name" />
       <TargetField />
+      <ProtectionField />
+      {serverId && <ExcludeField server={serverId} value={exclude} onChange={setExclude} />}
       {kind === "server" && <p>The guest keeps running. All its disks are saved as of one moment.</p>}
     </FormDialog>
   );
@@ -94,6 +106,12 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
           hint={`Replaces the data of ${source}. Everything that was written since the backup is lost${backup.kind === "server" ? ", and a running guest is restarted" : ""}.`}
         />
       </FieldGroup>
+      {backup.excluded.length > 0 && (
+        <p>
+          The backup excludes {count(backup.excluded.length, "disk")}. A new server lacks excluded volumes,
+          and a restore in place leaves them as they are.
+        </p>
+      )}
       {!replace && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
     </FormDialog>
   );

@@ -32,7 +32,8 @@ function Sentence({ event }: { event: ClusterEvent }) {
   const { isAdmin } = useSession();
   const { object, action, result } = event;
   const [before, after] = sentenceOf(event);
-  const name = object && nameOf(object);
+  // A certificate has no name, but its ID begins with its kind.
+  const name = object?.type === "certificate" ? printable(object.id) : object && nameOf(object);
   const gone = result === "succeeded" && /^\w+\.(deleted?|removed?)$/.test(action);
   const page = object && !gone && object.type !== "user" && pageOf(object, isAdmin);
   return (

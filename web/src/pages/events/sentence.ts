@@ -50,6 +50,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "backup.restored": ["was restored", "could not be restored"],
   "backup.deleted": ["was deleted", "could not be deleted"],
   "backup.verified": ["was verified", "could not be verified"],
+  "backup.tested": ["has passed its restore test", "has failed its restore test"],
+  "backup_target.locked": ["has locked its protected backups", "could not lock a protected backup"],
   "backup_target.failed": ["cannot be used"],
   "backup_target.recovered": ["can be used again"],
   "backup_target.verified": ["was verified", "could not be verified"],
@@ -57,6 +59,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "backup_schedule.failed": ["did not save everything"],
   "backup_schedule.skipped": ["skipped a backup"],
   "backup_schedule.rescheduled": ["was rescheduled"],
+  "certificate.expiring": ["expires soon"],
+  "certificate.expired": ["has expired"],
   "webhook.failed": ["is losing events"],
   "webhook.recovered": ["receives events again"],
   "events.suppressed": ["did not record some events"],
@@ -87,6 +91,8 @@ const verbs: Record<string, string | undefined> = {
   offer_devices: "offer devices to",
   withdraw_devices: "withdraw devices from",
   stop_rebalance: "stop rebalancing",
+  test: "test the restore of",
+  restore_project: "restore a project from",
   force_delete: "permanently delete",
 };
 

@@ -18,6 +18,7 @@ import {
 import { count, messageOf, nameOf } from "../../format";
 import { useHasTarget } from "../backups/backup";
 import { TargetField } from "../backups/fields";
+import { ProtectionField, protectionOf } from "../backups/protection";
 import { useHosts } from "../hosts/nodes";
 import { deletionWarning } from "./dialogs";
 import type { Listed as Server } from "./listed";
@@ -113,9 +114,21 @@ const bulkActions: BulkAction[] = [
   {
     verb: "Back up",
     send: ({ id, name }, values) =>
-      api.post(`${cluster}/backups`, { backup: { server: id, name, target: values.optional("target") } }),
+      api.post(`${cluster}/backups`, {
+        backup: {
+          server: id,
+          name,
+          target: values.optional("target"),
+          protect_seconds: protectionOf(values),
+        },
+      }),
     note: "The guests keep running. Each server gets a backup of all its disks.",
-    fields: <TargetField />,
+    fields: (
+      <>
+        <TargetField />
+        <ProtectionField />
+      </>
+    ),
     dialog: BackUpForm,
   },
   {

@@ -2,6 +2,7 @@ import { Route, Routes } from "react-router";
 import { Page, Tabs } from "../../components";
 import { ClusterSettings } from "./ClusterSettings";
 import { KeyRotation } from "./KeyRotation";
+import { Mail } from "./Mail";
 import { SingleSignOn } from "./SingleSignOn";
 import { Webhooks } from "./Webhooks";
 
@@ -9,6 +10,7 @@ const tabs = [
   { path: "", label: "Cluster", content: <ClusterSettings /> },
   { path: "/keys", label: "Key rotation", content: <KeyRotation /> },
   { path: "/webhooks", label: "Webhooks", content: <Webhooks /> },
+  { path: "/mail", label: "Mail", content: <Mail /> },
   { path: "/sso", label: "Single sign-on", content: <SingleSignOn /> },
 ];
 

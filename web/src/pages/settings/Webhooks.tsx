@@ -116,7 +116,7 @@ export function Webhooks() {
         {(hooks) => (
           <Table
             label="Webhooks"
-            rows={hooks}
+            rows={hooks.filter((hook) => !hook.mail)}
             empty="There are no webhooks. Add one to hear of a failed host without watching this page."
             actions={(hook) => [{ label: "Delete", danger: true, run: () => remove(hook) }]}
             columns={[

@@ -179,7 +179,7 @@ function Backup(props: PartProps) {
         const sources = [...new Map(usable.toReversed().map(({ source }) => [source.id, source])).values()];
         const of = (server: string) => usable.filter(({ source }) => source.id === server);
         const label = (b: Schemas["Backup"]) =>
-          parseTime(b.created).toLocaleString() + (b.name && ` (${nameOf(b)})`);
+          parseTime(b.created).toLocaleString() + (b.name && ` (${nameOf(b)})`) + (b.copy_of && ", copy");
         return (
           <>
             <SelectField

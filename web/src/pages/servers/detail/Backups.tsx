@@ -8,6 +8,7 @@ import { nameOf, printable } from "../../../format";
 import { schedulesUrl, useHasTarget, type Schedule } from "../../backups/backup";
 import { PagedBackups } from "../../backups/BackupList";
 import { TargetField } from "../../backups/fields";
+import { ProtectionField, protectionOf } from "../../backups/protection";
 import { ActionButton } from "../actions";
 import type { Server } from "../server";
 
@@ -26,6 +27,7 @@ function DailyBackupDialog({ server }: Props) {
         schedule: v.text("time"),
         time_zone: timeZone,
         keep: { daily: v.number("days") },
+        protect_seconds: protectionOf(v),
       },
     });
   return (
@@ -49,6 +51,7 @@ function DailyBackupDialog({ server }: Props) {
       </div>
       <TextField label="Name of the schedule" name="name" defaultValue={`${nameOf(server)}-daily`} required />
       <TargetField />
+      <ProtectionField />
     </FormDialog>
   );
 }

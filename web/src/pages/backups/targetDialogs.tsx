@@ -1,0 +1,221 @@
+import { useState } from "react";
+import { api } from "../../api/client";
+import type { Reply, Schemas } from "../../api/schemas";
+import {
+  CheckField,
+  CopyBlock,
+  FormDialog,
+  InfoDialog,
+  Loaded,
+  Notice,
+  openDialog,
+  SelectField,
+  TextAreaField,
+  TextField,
+  type FormValues,
+} from "../../components";
+import { optionsOf } from "../../components/objects";
+import { MiB, nameOf } from "../../format";
+import { targetsUrl, useTargets, type Target } from "./backup";
+import { day, fromUnits, inUnits, suggestedDays } from "./period";
+
+export function showKey(target: Target, key: string): void {
+  openDialog(
+    <InfoDialog title={`Recovery key of ${nameOf(target)}`}>
+      <p>
+        Store this key outside the cluster. If the cluster is lost, nobody can read the backups without it.
+        Anybody who has the key and the target can read them all.
+      </p>
+      <CopyBlock label="Recovery key" text={key} />
+      {target.warning && <p>{target.warning}</p>}
+    </InfoDialog>,
+  );
+}
+
+function ObjectLockField({ initial = false }: { initial?: boolean }) {
+  const [on, setOn] = useState(initial);
+  return (
+    <>
+      <CheckField
+        label="Object Lock"
+        name="object_lock"
+        checked={on}
+        onChange={({ target }) => setOn(target.checked)}
+        hint="The bucket itself refuses to remove protected backups. It must have Object Lock, and no default retention."
+      />
+      {on && (
+        <Notice tone="warn">
+          Nobody can end a lock early, not even the owner of the account. A backup without protection is not
+          locked.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function PolicyFields({ target, s3, readOnly }: { target?: Target; s3: boolean; readOnly: boolean }) {
+  return (
+    <>
+      {!readOnly && (
+        <TextField
+          label="Days to keep deleted backups"
+          name="keep_deleted"
+          type="number"
+          step="any"
+          min={0}
+          required
+          defaultValue={target ? inUnits(target.keep_deleted_seconds, day) : suggestedDays}
+          hint="Until then they can be recovered, and take space. With 0, a deletion is final."
+        />
+      )}
+      <TextField
+        label="Bandwidth limit in MiB/s"
+        name="bandwidth"
+        type="number"
+        step="any"
+        min={0}
+        placeholder="No limit"
+        defaultValue={target?.bandwidth_limit ? inUnits(target.bandwidth_limit, MiB) : ""}
+        hint="For each host's backups, copies and verifications. Restores have no limit."
+      />
+      {s3 && !readOnly && <ObjectLockField initial={target?.object_lock} />}
+    </>
+  );
+}
+
+function policyOf(v: FormValues, old?: Target): Schemas["BackupTargetRequest"] {
+  const bandwidth = { bandwidth_limit: fromUnits(v.number("bandwidth"), MiB, old?.bandwidth_limit) };
+  if (old?.read_only) return bandwidth;
+  return {
+    ...bandwidth,
+    keep_deleted_seconds: fromUnits(v.number("keep_deleted"), day, old?.keep_deleted_seconds),
+    object_lock: v.checked("object_lock"),
+  };
+}
+
+export function EditTargetDialog({ target }: { target: Target }) {
+  const save = (v: FormValues) =>
+    api.patch(`${targetsUrl}/${target.id}`, { backup_target: policyOf(v, target) });
+  return (
+    <FormDialog title={`Edit ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
+      <PolicyFields target={target} s3={!!target.s3} readOnly={target.read_only} />
+    </FormDialog>
+  );
+}
+
+export function VerificationDialog({ target }: { target: Target }) {
+  const save = (v: FormValues) =>
+    api.patch(`${targetsUrl}/${target.id}`, { backup_target: { verify_days: v.number("verify_days") } });
+  return (
+    <FormDialog title={`Verification of ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
+      <TextField
+        label="Interval in days"
+        name="verify_days"
+        type="number"
+        min={0}
+        required
+        defaultValue={target.verify_days}
+        hint="All data is downloaded once in this time. 0 turns automatic verification off."
+      />
+    </FormDialog>
+  );
+}
+
+function LocationFields({ s3 }: { s3: boolean }) {
+  if (!s3)
+    return <TextField label="Directory" name="dir" required hint="Every host must mount it at this path." />;
+  return (
+    <>
+      <TextField label="URL" name="url" required placeholder="https://s3.example.com/bucket/prefix" />
+      <CheckField label="Virtual-hosted" name="virtual_hosted" hint="The bucket is part of the host." />
+      <TextField label="Region" name="region" />
+      <TextField label="Access key" name="access_key" required />
+      <TextField label="Secret key" name="secret_key" type="password" required />
+      <TextAreaField label="CA certificate" name="ca_cert" hint="In PEM, if the hosts do not trust it." />
+      <TextField label="HTTP proxy" name="proxy" placeholder="http://proxy.example.com:3128" />
+    </>
+  );
+}
+
+function locationOf(v: FormValues, s3: boolean): Schemas["BackupTargetRequest"] {
+  if (!s3) return { dir: v.text("dir") };
+  return {
+    s3: {
+      url: v.text("url"),
+      region: v.optional("region"),
+      access_key: v.text("access_key"),
+      secret_key: v.text("secret_key"),
+      ca_cert: v.optional("ca_cert"),
+      virtual_hosted: v.checked("virtual_hosted"),
+      proxy: v.optional("proxy"),
+    },
+  };
+}
+
+function CopiesOfField({ value, onChange }: { value: string; onChange: (id: string) => void }) {
+  return (
+    <Loaded query={useTargets()}>
+      {(targets) =>
+        targets.length > 0 && (
+          <SelectField
+            label="For copies of"
+            value={value}
+            onChange={({ target }) => onChange(target.value)}
+            options={[{ value: "", label: "No other target" }, ...optionsOf(targets)]}
+            hint="The new target gets that one's recovery key, so that a schedule can copy its backups."
+          />
+        )
+      }
+    </Loaded>
+  );
+}
+
+export function AddTargetDialog() {
+  const [s3, setS3] = useState(false);
+  const [copiesOf, setCopiesOf] = useState("");
+  const [readOnly, setReadOnly] = useState(false);
+  const add = async (v: FormValues) => {
+    const key = v.optional("recovery_key");
+    const contents = copiesOf
+      ? { for_copies_of: copiesOf }
+      : { recovery_key: key, adopt: !!key && !readOnly, read_only: readOnly };
+    const { backup_target: target } = await api.post<Reply<"postBackupTargets">>(targetsUrl, {
+      backup_target: { name: v.text("name"), ...locationOf(v, s3), ...contents, ...policyOf(v) },
+    });
+    if (!key && target.recovery_key) showKey(target, target.recovery_key);
+  };
+  return (
+    <FormDialog title="Add target" submitLabel="Add" onSubmit={add}>
+      <p>A target for the cluster&apos;s own state must be added by root on a node instead.</p>
+      <TextField label="Name" name="name" required />
+      <SelectField
+        label="Storage"
+        value={s3 ? "s3" : "dir"}
+        onChange={({ target }) => setS3(target.value === "s3")}
+        options={[
+          { value: "dir", label: "Directory" },
+          { value: "s3", label: "S3 bucket" },
+        ]}
+      />
+      <LocationFields s3={s3} />
+      <PolicyFields s3={s3} readOnly={readOnly} />
+      {!readOnly && <CopiesOfField value={copiesOf} onChange={setCopiesOf} />}
+      {!copiesOf && (
+        <>
+          <TextField
+            label="Recovery key"
+            name="recovery_key"
+            type="password"
+            hint="Only for another cluster's backups. That cluster loses the target, unless you add it read-only."
+          />
+          <CheckField
+            label="Read-only"
+            checked={readOnly}
+            onChange={({ target }) => setReadOnly(target.checked)}
+            hint="Restore from the target, and write nothing."
+          />
+        </>
+      )}
+    </FormDialog>
+  );
+}
