@@ -257,6 +257,9 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
     });
 
     await it("a project is restored from a target, as a drill by default", async (t) => {
+      await createServer(api, { ...data.template, name: "unsaved" });
+      await api("POST", "/cluster/v1/backups", { backup: { server: "web-1", name: "newest" } });
+      await available("/cluster/v1/backups", "newest");
       const page = await open(t, data.admin, "Targets");
       await choose(page, "Actions for vault", "Restore a project");
       await page.getByLabel("Saved project").fill("nowhere");
@@ -267,6 +270,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       const result = page.getByRole("dialog", { name: "Restore of shop-drill" });
       await row(result, "web-2").getByText("restored").waitFor();
       await row(result, "ledger").getByText("restored").waitFor();
+      await result.getByText("The server unsaved has no backup on this target.").waitFor();
       await checkScreen(page, "restore-project-result");
       const drill = await findByName(cluster.api, "/identity/v3/projects", "shop-drill");
       const { routers } = await cluster.api("GET", `/network/v2.0/routers?project_id=${drill.id}`);

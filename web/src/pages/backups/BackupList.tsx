@@ -20,7 +20,7 @@ import { bytes, nameOf } from "../../format";
 import { useServerNames } from "../compute/lists";
 import { useBackupActions } from "./actions";
 import { backupsUrl, useTargets, type Backup } from "./backup";
-import { BackupStatus, Created, Protection, Source, Until } from "./cells";
+import { BackupStatus, Created, Protection, Size, Source, Until } from "./cells";
 import { BackUpDialog, RestoreDialog } from "./dialogs";
 
 const pageSize = 50;
@@ -49,8 +49,7 @@ function storedColumns(canWrite: boolean): (Column<Backup> | false)[] {
   return [
     { title: "Status", cell: (b) => <BackupStatus backup={b} /> },
     { title: "Protection", cell: (b) => <Protection backup={b} />, sort: (b) => b.protected_until ?? "" },
-    { title: "Size", numeric: true, optional: true, cell: (b) => bytes(b.size_bytes) },
-    { title: "Uploaded", numeric: true, optional: true, cell: (b) => bytes(b.uploaded_bytes) },
+    { title: "Size", numeric: true, optional: true, cell: (b) => <Size backup={b} /> },
     {
       title: "Verified",
       optional: true,

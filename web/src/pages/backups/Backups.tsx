@@ -2,10 +2,21 @@ import { Route, Routes } from "react-router";
 import { useSession } from "../../auth/session";
 import { Page, Tabs } from "../../components";
 import { BackupList } from "./BackupList";
+import { Files } from "./Files";
 import { Schedules } from "./Schedules";
 import { Targets } from "./Targets";
+import "./backups.css";
 
 export default function Backups() {
+  return (
+    <Routes>
+      <Route path=":id/files" element={<Files />} />
+      <Route path="*" element={<Lists />} />
+    </Routes>
+  );
+}
+
+function Lists() {
   const { isAdmin } = useSession();
   return (
     <Page title="Backups" description="Encrypted copies of servers and volumes, stored outside the cluster.">

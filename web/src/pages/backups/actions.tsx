@@ -1,3 +1,4 @@
+import { useNavigate } from "react-router";
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
 import { openDialog, perform, type Actions } from "../../components";
@@ -9,6 +10,7 @@ import { DeleteDialog, ProtectDialog } from "./protection";
 /** Returns a function that lists the actions of a backup, for a user who may change it. */
 export function useBackupActions(): (backup: Backup) => Actions {
   const { isAdmin } = useSession();
+  const navigate = useNavigate();
   const targets = useTargets().data;
   return (backup) => {
     const url = `${backupsUrl}/${backup.id}`;
@@ -24,6 +26,11 @@ export function useBackupActions(): (backup: Backup) => Actions {
       targets?.find(({ id }) => id === backup.target_id)?.read_only && "Its target is read-only.";
     const adminsCopy = !!backup.copy_of && !isAdmin;
     return [
+      backup.kind !== "cluster" && {
+        label: "Browse files",
+        disabled: unavailable,
+        run: () => void navigate(`/backups/${backup.id}/files`),
+      },
       {
         label: until ? "Extend protection" : "Protect",
         disabled: readOnly || (adminsCopy && "Only administrators can protect a copy.") || unavailable,

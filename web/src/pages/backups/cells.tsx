@@ -1,7 +1,7 @@
 // What a list shows of a backup.
 
 import { Badge, Message, Status, Time, type Tone } from "../../components";
-import { count, nameOf, parseTime, printable } from "../../format";
+import { bytes, count, nameOf, parseTime, printable } from "../../format";
 import type { Backup, Target } from "./backup";
 
 interface Props {
@@ -27,6 +27,14 @@ export function Created({ backup, targets }: Props & { targets?: Target[] }) {
       {backup.excluded.length > 0 && (
         <div className="muted">{count(backup.excluded.length, "disk")} excluded</div>
       )}
+    </>
+  );
+}
+
+export function Size({ backup }: Props) {
+  return (
+    <>
+      {bytes(backup.size_bytes)} <div className="muted">{bytes(backup.uploaded_bytes)} uploaded</div>
     </>
   );
 }

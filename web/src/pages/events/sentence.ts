@@ -67,7 +67,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "events.dropped": ["has lost events"],
 };
 
-/** The requests whose names do not read as a verb before their object. */
+/** The requests whose names do not read as a verb before their object, with or without its type. */
 const verbs: Record<string, string | undefined> = {
   action: "act on",
   update: "change",
@@ -91,8 +91,11 @@ const verbs: Record<string, string | undefined> = {
   offer_devices: "offer devices to",
   withdraw_devices: "withdraw devices from",
   stop_rebalance: "stop rebalancing",
-  test: "test the restore of",
+  "backup.test": "test the restore of",
   restore_project: "restore a project from",
+  list_files: "list files in",
+  create_download_link: "prepare a download from",
+  "backup.download": "download files from",
   force_delete: "permanently delete",
 };
 
@@ -119,5 +122,8 @@ export function sentenceOf({ action, result, user, object }: Schemas["Event"]): 
   const who = user ? nameOf(user) : "Somebody";
   const article = subject === "cluster" ? "the" : /^([aeio]|SSH)/.test(type) ? "an" : "a";
   const what = named ? `${type} ` : `${article} ${type}`;
-  return [`${who} ${failed ? "failed" : "asked"} to ${printable(verbOf(request))} ${what}`, "."];
+  return [
+    `${who} ${failed ? "failed" : "asked"} to ${printable(verbs[action] ?? verbOf(request))} ${what}`,
+    ".",
+  ];
 }
