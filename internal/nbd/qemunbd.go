@@ -40,7 +40,8 @@ type qemuNBD struct {
 // socketDir creates a private directory whose path is short enough for a socket.
 func socketDir() (string, error) {
 	parent := os.TempDir()
-	if len(parent) > maxTempDir || !filepath.IsAbs(parent) {
+	// A socket may be granted to another user, who must get through the parent.
+	if info, err := os.Stat(parent); err != nil || info.Mode()&0o001 == 0 || len(parent) > maxTempDir || !filepath.IsAbs(parent) {
 		parent = "/tmp"
 	}
 	return os.MkdirTemp(parent, "kilonova-nbd-")

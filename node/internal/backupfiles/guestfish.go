@@ -44,7 +44,11 @@ var messagePrefix = regexp.MustCompile(`\*stdin\*:\d+: (libguestfs: error: )?`)
 type commandError string
 
 func (e commandError) Error() string {
-	return printable.Text(string(e[max(0, len(e)-maxMessageBytes):]), maxMessageBytes)
+	const part = maxMessageBytes/2 - 8
+	if len(e) > maxMessageBytes { // The reason is at the end, unless general advice follows it.
+		e = e[:part] + " ... " + e[len(e)-part:]
+	}
+	return printable.Text(string(e), maxMessageBytes)
 }
 
 // guestfish is a running guestfish. It runs one command at a time.
