@@ -7,6 +7,9 @@ func (identityState) verify(c *verifier) {
 	c.unique("role names", t.roles.Len(), t.roleByName.Len())
 	c.unique("credential names", t.credentials.Len(), t.credentialName.Len())
 	c.identities()
+	if !c.saved {
+		c.secrets()
+	}
 }
 
 func (s identityState) dropProjects(gone deletedProjects) {
@@ -15,6 +18,9 @@ func (s identityState) dropProjects(gone deletedProjects) {
 	s.removeDelegationsInProjects(gone.has)
 	s.dropMappings(func(m RoleMapping) bool { return gone.has[m.Project] })
 	s.dropEndpointFilters(func(f EndpointFilter) bool { return gone.has[f.Project] })
+	for _, p := range gone.all {
+		s.dropSecretsOf(p.ID)
+	}
 }
 
 func (identityState) eventObjects() map[string]eventObjectType {
@@ -31,6 +37,10 @@ func (identityState) eventObjects() map[string]eventObjectType {
 			func(x *Domain) (DomainID, string, ProjectID) { return x.ID, x.Name, "" }),
 		"application_credential": objectType(true, func(t *tables, id CredentialID) (*Credential, bool) { return t.credentials.Get(id) },
 			func(x *Credential) (CredentialID, string, ProjectID) { return x.ID, x.Name, x.Project }).ofUser(),
+		"secret": objectType(true, func(t *tables, id string) (*Secret, bool) { return t.secrets.Get(id) },
+			func(x *Secret) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(SecretCommands),
+		"secret_container": objectType(true, func(t *tables, id string) (*SecretContainer, bool) { return t.secretContainers.Get(id) },
+			func(x *SecretContainer) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(SecretCommands),
 		"credential": {personal: true},
 		"token":      {personal: true},
 		"trust":      {personal: true},

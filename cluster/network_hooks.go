@@ -65,5 +65,10 @@ func (networkState) eventObjects() map[string]eventObjectType {
 		"pool":           {owned: true, find: (*tables).describeBalancerPart},
 		"pool_member":    {owned: true, find: (*tables).describeBalancerPart},
 		"health_monitor": {owned: true, find: (*tables).describeBalancerPart},
+		"l7policy":       {owned: true, find: (*tables).describeBalancerPart, gate: Layer7Commands},
+		"load_balancer_flavor": objectType(false, func(t *tables, id string) (*BalancerFlavor, bool) { return t.balancerFlavors.Get(id) },
+			func(x *BalancerFlavor) (string, string, ProjectID) { return x.ID, x.Name, "" }).since(Layer7Commands),
+		"flavorprofile": objectType(false, func(t *tables, id string) (*BalancerProfile, bool) { return t.balancerProfiles.Get(id) },
+			func(x *BalancerProfile) (string, string, ProjectID) { return x.ID, x.Name, "" }).since(Layer7Commands),
 	}
 }

@@ -19,6 +19,7 @@ type LoadBalancer struct {
 	Project  ProjectID      `json:"project"`
 	BalancerAttributes
 	Provider string `json:"provider,omitempty"` // as the user named it; it has no effect
+	Flavor   string `json:"flavor,omitempty"`   // needs Layer7Commands
 
 	Network  NetworkID `json:"network"`
 	Subnet   SubnetID  `json:"subnet,omitempty"`
@@ -30,6 +31,7 @@ type LoadBalancer struct {
 
 	Node   NodeID   `json:"node,omitempty"`   // empty while no node is suitable
 	Failed []string `json:"failed,omitempty"` // the sorted IDs of the members that fail their health checks
+	Fault  string   `json:"fault,omitempty"`  // why its node cannot apply this revision; see ReportBalancerFault
 }
 
 // BalancerAttributes are the attributes that a load balancer and all its parts have.
@@ -42,13 +44,15 @@ type BalancerAttributes struct {
 	Updated     Time     `json:"updated,omitempty"`
 }
 
-// BalancerParts are the listeners, pools, members and health monitors of a load balancer, each in
-// the order of their creation.
+// BalancerParts are the parts of a load balancer. Policies are in the order of their positions, and
+// the others in the order of their creation.
 type BalancerParts struct {
 	Listeners []BalancerListener `json:"listeners,omitempty"`
 	Pools     []BalancerPool     `json:"pools,omitempty"`
 	Members   []BalancerMember   `json:"members,omitempty"`
 	Monitors  []BalancerMonitor  `json:"monitors,omitempty"`
+	Policies  []BalancerPolicy   `json:"policies,omitempty"`
+	Rules     []BalancerRule     `json:"rules,omitempty"`
 }
 
 // BalancerPart is what every part of a load balancer has. Its ID is unique in the cluster.
@@ -91,6 +95,10 @@ type BalancerListener struct {
 	ClientTimeoutMillis  int `json:"client_timeout"`
 	MemberTimeoutMillis  int `json:"member_timeout"`
 	ConnectTimeoutMillis int `json:"connect_timeout"`
+
+	// These need Layer7Commands. Replace them, never write into them.
+	Headers map[string]string `json:"headers,omitempty"` // "true" or "false" as the user wrote it; see Inserts
+	TLS     *ListenerTLS      `json:"tls,omitempty"`
 }
 
 // BalancerPool is a group of members and the way to choose among them.
@@ -99,6 +107,10 @@ type BalancerPool struct {
 	Protocol   string `json:"protocol"`
 	Algorithm  string `json:"algorithm"`
 	Persistent bool   `json:"persistent,omitempty"` // a client's address always leads to the same member
+
+	// These need Layer7Commands.
+	Cookie     string `json:"cookie,omitempty"`      // PersistHTTPCookie, PersistAppCookie or empty
+	CookieName string `json:"cookie_name,omitempty"` // for PersistAppCookie
 }
 
 // BalancerMember is a destination of a pool's connections.
@@ -143,6 +155,7 @@ func (b *LoadBalancer) Clone() *LoadBalancer {
 	c.Tags, c.Failed = slices.Clone(b.Tags), slices.Clone(b.Failed)
 	c.Listeners, c.Pools = slices.Clone(b.Listeners), slices.Clone(b.Pools)
 	c.Members, c.Monitors = slices.Clone(b.Members), slices.Clone(b.Monitors)
+	c.Policies, c.Rules = slices.Clone(b.Policies), slices.Clone(b.Rules)
 	return &c
 }
 
@@ -192,18 +205,14 @@ func (p *BalancerParts) MonitorOf(pool string) (BalancerMonitor, bool) {
 
 // MembersOf yields the members of a pool.
 func (p *BalancerParts) MembersOf(pool string) iter.Seq[BalancerMember] {
-	return func(yield func(BalancerMember) bool) {
-		for i := range p.Members {
-			if p.Members[i].Pool == pool && !yield(p.Members[i]) {
-				return
-			}
-		}
-	}
+	return partsWhere(p.Members, func(m *BalancerMember) bool { return m.Pool == pool })
 }
 
-// all returns the listeners, the pools, the members and the monitors, in that order.
+// all returns the listeners, the pools, the members, the monitors, the policies and the rules, in
+// that order.
 func (p *BalancerParts) all() []*BalancerPart {
-	return appendParts(appendParts(appendParts(appendParts(nil, p.Listeners), p.Pools), p.Members), p.Monitors)
+	all := appendParts(appendParts(appendParts(nil, p.Listeners), p.Pools), p.Members)
+	return appendParts(appendParts(appendParts(all, p.Monitors), p.Policies), p.Rules)
 }
 
 func appendParts[T any, P balancerPartOf[T]](all []*BalancerPart, parts []T) []*BalancerPart {
@@ -222,6 +231,12 @@ const (
 	KindPlaceLoadBalancers Kind = 344
 )
 
+// The kinds that need Layer7Commands.
+const (
+	KindFailOverLoadBalancer Kind = 560
+	KindReportBalancerFault  Kind = 561
+)
+
 // loadBalancerTables holds load balancers.
 type loadBalancerTables struct {
 	loadBalancers     btree.Map[LoadBalancerID, *LoadBalancer]
@@ -238,6 +253,8 @@ func (loadBalancerTables) commands() []commandDef {
 		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)),
 		op(KindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth),
 		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers),
+		op(KindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer),
+		op(KindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault),
 	}
 }
 
@@ -293,7 +310,7 @@ func (v *View) LoadBalancer(id LoadBalancerID) (*LoadBalancer, bool) {
 	return tablesOf(v).loadBalancers.Get(id)
 }
 
-// LoadBalancerWith finds the load balancer that has a listener, pool, member or health monitor.
+// LoadBalancerWith finds the load balancer that has a part.
 func (v *View) LoadBalancerWith(part string) (*LoadBalancer, bool) {
 	return named(&tablesOf(v).loadBalancersWith, &tablesOf(v).loadBalancers, part)
 }

@@ -18,7 +18,7 @@ type ChangeLoadBalancer struct {
 	Revision   uint64              `json:"revision,omitempty"` // if set, the load balancer must still have it
 	Attributes *BalancerAttributes `json:"attributes,omitempty"`
 	Put        BalancerParts       `json:"put,omitzero"`     // parts with revision 0 are created
-	Remove     []string            `json:"remove,omitempty"` // a pool takes its members and monitor with it
+	Remove     []string            `json:"remove,omitempty"` // a part takes its members, monitor, policies or rules with it
 }
 
 // DeleteLoadBalancer removes a load balancer and the port that was created for it. Without Cascade
@@ -70,6 +70,7 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 		checkText("The provider", b.Provider),
 		revised("Load balancer", string(b.ID), 0, 0, exists),
 		s.identity().checkProjectIs(b.Project),
+		s.t.checkBalancerFlavor(b.Flavor),
 	); err != nil {
 		return nil, err
 	}
@@ -87,7 +88,10 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 	} else {
 		err = s.makeBalancerPort(b, o.MAC)
 	}
-	if err := firstOf(err, checkBalancer(b, subnet), s.checkBalancerQuota(nil, b)); err != nil {
+	if err := firstOf(err, s.t.checkBalancer(b, subnet), s.checkBalancerQuota(nil, b), s.t.checkProxyAvailable(nil, b)); err != nil {
+		return nil, err
+	}
+	if err := s.claimSecondAddress(b); err != nil {
 		return nil, err
 	}
 	b.Node = s.t.balancerNode(b)
@@ -96,7 +100,7 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 }
 
 func (s networkState) saveLoadBalancer(b *LoadBalancer) {
-	b.Revision, b.Updated = s.t.meta.Index, s.t.meta.Time
+	b.Revision, b.Updated, b.Fault = s.t.meta.Index, s.t.meta.Time, ""
 	s.putLoadBalancer(b)
 }
 
@@ -145,6 +149,11 @@ func (s networkState) setBalancerDevice(old *Port, device, owner string) {
 // virtual IP from it.
 func (s networkState) checkBalancerPort(old, next *Port) *Error {
 	b, ok := s.t.loadBalancerOfPort(old)
+	if ok && next != nil && b.NeedsSecondAddress() {
+		if second, has := b.SecondAddress(old); has && !slices.ContainsFunc(next.FixedIPs, func(ip FixedIP) bool { return ip.Address == second.Address }) {
+			return Errorf(Conflict, "Load balancer %s reaches members from the address %s of port %s.", b.ID, second.Address, old.ID)
+		}
+	}
 	if !ok || next != nil && next.Device == old.Device && next.DeviceOwner == old.DeviceOwner && next.MAC == old.MAC &&
 		slices.ContainsFunc(next.FixedIPs, func(ip FixedIP) bool { return ip.Address == b.Address }) {
 		return nil
@@ -169,7 +178,10 @@ func (s networkState) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Erro
 		return nil, err
 	}
 	subnet, _ := lookup(&s.t.subnets, b.Subnet)
-	if err := firstOf(checkBalancer(b, subnet), s.checkBalancerQuota(old, b)); err != nil {
+	if err := firstOf(s.t.checkBalancer(b, subnet), s.checkBalancerQuota(old, b), s.t.checkProxyAvailable(old, b)); err != nil {
+		return nil, err
+	}
+	if err := s.claimSecondAddress(b); err != nil {
 		return nil, err
 	}
 	b.Failed = b.Monitored(b.Failed)
@@ -190,6 +202,10 @@ func (s networkState) removeBalancerParts(b *LoadBalancer, ids []string) *Error 
 		}
 		gone[id] = true
 	}
+	b.removePolicies(gone)
+	if i := slices.IndexFunc(b.Policies, func(p BalancerPolicy) bool { return gone[p.Pool] }); i >= 0 {
+		return Errorf(Conflict, "Pool %s is in use by L7 policy %s", b.Policies[i].Pool, b.Policies[i].ID)
+	}
 	b.Listeners = slices.DeleteFunc(b.Listeners, func(l BalancerListener) bool { return gone[l.ID] })
 	b.Pools = slices.DeleteFunc(b.Pools, func(p BalancerPool) bool { return gone[p.ID] })
 	b.Members = slices.DeleteFunc(b.Members, func(m BalancerMember) bool { return gone[m.ID] || gone[m.Pool] })
@@ -204,6 +220,9 @@ func (s networkState) removeBalancerParts(b *LoadBalancer, ids []string) *Error 
 
 // putBalancerParts adds parts to a load balancer that is not stored yet, or replaces them.
 func (s networkState) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Error {
+	if err := s.t.checkLayer7(); err != nil && put.UsesLayer7() {
+		return err
+	}
 	seen := map[string]bool{}
 	for _, p := range put.all() {
 		if _, taken := s.t.loadBalancersWith.Get(p.ID); seen[p.ID] || taken && p.Revision == 0 {
@@ -216,6 +235,9 @@ func (s networkState) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Err
 		putParts(&s.t.meta, "Pool", &b.Pools, put.Pools),
 		putParts(&s.t.meta, "Member", &b.Members, s.t.withValidSpellings(put.Members)),
 		putParts(&s.t.meta, "Health monitor", &b.Monitors, put.Monitors),
+		putParts(&s.t.meta, "L7 policy", &b.Policies, put.Policies),
+		putParts(&s.t.meta, "L7 rule", &b.Rules, put.Rules),
+		b.movePolicies(put.Policies),
 	)
 }
 
@@ -302,17 +324,19 @@ const (
 	QuotaPools          QuotaName = "pool"
 	QuotaMembers        QuotaName = "member"
 	QuotaHealthMonitors QuotaName = "healthmonitor"
+	QuotaL7Policies     QuotaName = "l7policy"
+	QuotaL7Rules        QuotaName = "l7rule"
 )
 
 // checkBalancerQuota refuses a change that adds something beyond the project's quota. old is nil
 // for a new load balancer.
 func (s networkState) checkBalancerQuota(old, b *LoadBalancer) *Error {
-	names := [...]QuotaName{QuotaLoadBalancers, QuotaListeners, QuotaPools, QuotaMembers, QuotaHealthMonitors}
+	names := [...]QuotaName{QuotaLoadBalancers, QuotaListeners, QuotaPools, QuotaMembers, QuotaHealthMonitors, QuotaL7Policies, QuotaL7Rules}
 	counts := func(b *LoadBalancer) (n [len(names)]int) {
 		if b == nil {
 			return n
 		}
-		return [...]int{1, len(b.Listeners), len(b.Pools), len(b.Members), len(b.Monitors)}
+		return [...]int{1, len(b.Listeners), len(b.Pools), len(b.Members), len(b.Monitors), len(b.Policies), len(b.Rules)}
 	}
 	var used [len(names)]int
 	for other := range resolved(&s.t.loadBalancersOf, &s.t.loadBalancers, string(b.Project)+sep) {

@@ -30,7 +30,7 @@ func invalidBalancer(format string, args ...any) *Error {
 
 // checkBalancer checks a whole load balancer, whose virtual IP is on the given subnet. The messages
 // use the API's names of the attributes.
-func checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
+func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 	if err := firstOf(
 		b.check(),
 		checkAmount("The number of listeners", int64(len(b.Listeners)), 0, MaxBalancerListeners),
@@ -47,15 +47,16 @@ func checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 	}
 	for _, p := range b.Pools {
 		if err := firstOf(
-			oneOf("protocol", p.Protocol, BalanceTCP, BalanceUDP),
-			oneOf("lb_algorithm", p.Algorithm, BalanceRoundRobin, BalanceSourceIP, BalanceSourceIPPort),
+			oneOf("protocol", p.Protocol, BalanceTCP, BalanceUDP, BalanceHTTP, BalanceHTTPS, BalanceProxy, BalanceProxyV2),
+			oneOf("lb_algorithm", p.Algorithm, BalanceRoundRobin, BalanceSourceIP, BalanceSourceIPPort, BalanceLeastConnections),
+			p.checkProxyOptions(),
 		); err != nil {
 			return err
 		}
 	}
 	cidr, _ := netip.ParsePrefix(subnet.CIDR)
-	return firstOf(checkListeners(b, cidr.Addr().Is4()), checkBalancerMembers(b, cidr.Addr().Is4()),
-		checkNoMemberLoops(b), checkMonitors(b))
+	return firstOf(checkListeners(b, cidr.Addr().Is4()), checkBalancerMembers(b, cidr.Addr().Is4(), t.allKnow(Layer7Commands)),
+		checkNoMemberLoops(b), checkMonitors(b), checkPolicies(b), checkCertificateBytes(b))
 }
 
 func (a *BalancerAttributes) check() *Error {
@@ -71,13 +72,14 @@ func missingPool(id string) *Error { return Errorf(NotFound, "Pool %.64s not fou
 func checkListeners(b *LoadBalancer, ipv4 bool) *Error {
 	for i, l := range b.Listeners {
 		if err := firstOf(
-			oneOf("protocol", l.Protocol, BalanceTCP, BalanceUDP),
+			oneOf("protocol", l.Protocol, BalanceTCP, BalanceUDP, BalanceHTTP, BalanceHTTPS, BalanceTerminatedHTTPS),
 			checkAmount("protocol_port", int64(l.Port), 1, 65535),
 			checkAmount("connection_limit", int64(l.ConnectionLimit), -1, maxAmount),
 			checkAmount("timeout_client_data", int64(l.ClientTimeoutMillis), 0, maxTimeoutMillis),
 			checkAmount("timeout_member_data", int64(l.MemberTimeoutMillis), 0, maxTimeoutMillis),
 			checkAmount("timeout_member_connect", int64(l.ConnectTimeoutMillis), 0, maxTimeoutMillis),
 			checkAmount("The number of allowed_cidrs", int64(len(l.Allowed)), 0, maxAllowedPrefixes),
+			l.checkProxyOptions(),
 		); err != nil {
 			return err
 		}
@@ -86,43 +88,45 @@ func checkListeners(b *LoadBalancer, ipv4 bool) *Error {
 				return invalidBalancer("%.64q in allowed_cidrs is not a prefix of the virtual IP's version.", text)
 			}
 		}
-		if slices.ContainsFunc(b.Listeners[:i], func(o BalancerListener) bool { return o.Protocol == l.Protocol && o.Port == l.Port }) {
+		if slices.ContainsFunc(b.Listeners[:i], func(o BalancerListener) bool { return o.Transport() == l.Transport() && o.Port == l.Port }) {
 			return Errorf(Conflict, "Another Listener on this Load Balancer is already using protocol %s and protocol_port %d",
-				l.Protocol, l.Port)
+				l.Transport(), l.Port)
 		}
-		switch pool, ok := b.Pool(l.Pool); {
-		case l.Pool == "":
-		case !ok:
-			return missingPool(l.Pool)
-		case pool.Protocol != l.Protocol:
-			return invalidBalancer("The pool protocol '%s' is invalid while the listener protocol is '%s'.", pool.Protocol, l.Protocol)
+		if err := checkPoolFits(b, l, l.Pool); err != nil && l.Pool != "" {
+			return err
 		}
 	}
 	return nil
 }
 
-func checkBalancerMembers(b *LoadBalancer, ipv4 bool) *Error {
+// checkBalancerMembers checks all members. With mixed, those of pools that do not use UDP may be of
+// either IP version.
+func checkBalancerMembers(b *LoadBalancer, ipv4, mixed bool) *Error {
 	type endpoint struct {
 		pool, address string
 		port          int
 	}
 	seen, count := map[endpoint]bool{}, map[string]int64{}
-	pools := idsOf(b.Pools, func(p BalancerPool) string { return p.ID })
+	anyVersion := map[string]bool{} // by pool
+	for _, p := range b.Pools {
+		anyVersion[p.ID] = mixed && p.Protocol != BalanceUDP
+	}
 	for _, m := range b.Members {
-		if !pools[m.Pool] {
+		either, ok := anyVersion[m.Pool]
+		if !ok {
 			return missingPool(m.Pool)
 		}
 		count[m.Pool]++
 		err := firstOf(
 			checkAmount("The number of members of a pool", count[m.Pool], 0, MaxPoolMembers),
-			checkMemberAddress("address", m.Address, ipv4),
+			checkMemberAddress("address", m.Address, ipv4, either),
 			checkAmount("protocol_port", int64(m.Port), 1, 65535),
 			checkAmount("monitor_port", int64(m.MonitorPort), 0, 65535),
 			checkAmount("weight", int64(m.Weight), 0, maxMemberWeight),
 			checkOptionalID("Subnet", m.Subnet),
 		)
 		if err == nil && m.MonitorAddress != "" {
-			err = checkMemberAddress("monitor_address", m.MonitorAddress, ipv4)
+			err = checkMemberAddress("monitor_address", m.MonitorAddress, ipv4, either)
 		}
 		if err != nil {
 			return err
@@ -138,7 +142,7 @@ func checkBalancerMembers(b *LoadBalancer, ipv4 bool) *Error {
 
 // checkMemberAddress refuses addresses that no server can have. Link-local addresses are among
 // them, so a load balancer cannot reach the metadata service.
-func checkMemberAddress(what, text string, ipv4 bool) *Error {
+func checkMemberAddress(what, text string, ipv4, either bool) *Error {
 	if err := checkAddress(what, text); err != nil {
 		return err
 	}
@@ -146,7 +150,7 @@ func checkMemberAddress(what, text string, ipv4 bool) *Error {
 	if !a.IsGlobalUnicast() {
 		return invalidBalancer("%s %s is a loopback, link-local, multicast or unspecified address.", what, text)
 	}
-	if a.Is4() != ipv4 {
+	if a.Is4() != ipv4 && !either {
 		return invalidBalancer("%s %s is not of the virtual IP's version.", what, text)
 	}
 	return nil

@@ -6,8 +6,24 @@ type PlaceLoadBalancers struct {
 	IDs []LoadBalancerID `json:"ids"`
 }
 
+// FailOverLoadBalancer moves a load balancer to another node. It is refused if there is none.
+type FailOverLoadBalancer struct {
+	ID LoadBalancerID `json:"id"`
+}
+
+// ReportBalancerFault says why a node cannot apply a revision of a load balancer, or with an empty
+// Fault that it has. It changes nothing if the load balancer has changed or moved since.
+type ReportBalancerFault struct {
+	ID       LoadBalancerID `json:"id"`
+	Node     NodeID         `json:"node"`
+	Revision uint64         `json:"revision"`
+	Fault    string         `json:"fault,omitempty"`
+}
+
 // Kind implements Op.
-func (*PlaceLoadBalancers) Kind() Kind { return KindPlaceLoadBalancers }
+func (*PlaceLoadBalancers) Kind() Kind   { return KindPlaceLoadBalancers }
+func (*FailOverLoadBalancer) Kind() Kind { return KindFailOverLoadBalancer }
+func (*ReportBalancerFault) Kind() Kind  { return KindReportBalancerFault }
 
 // BalancerNode returns the node on which a load balancer should run. That is its present one unless
 // it is unsuitable or draining, because a move ends all connections. If there is no better node,
@@ -18,7 +34,7 @@ func (t *tables) balancerNode(b *LoadBalancer) NodeID {
 	networks := []NetworkID{b.Network}
 	present, exists := lookup(&t.nodes, b.Node)
 	var avoid []NodeID
-	if t.suitsNetworkNode(b.Node, networks) {
+	if t.suitsNetworkNode(b.Node, networks) && !t.lacksProxyFor(b.Node, b) {
 		if !present.Service.Draining {
 			return b.Node
 		}
@@ -28,13 +44,41 @@ func (t *tables) balancerNode(b *LoadBalancer) NodeID {
 			}
 		}
 	}
-	if best := t.bestNetworkNode(networks, t.balancerCount, avoid); best != "" {
+	if best := t.bestBalancerNode(b, avoid); best != "" {
 		return best
 	}
 	if _, removed := t.removed.Get(b.Node); removed || !exists {
 		return ""
 	}
 	return b.Node
+}
+
+// bestBalancerNode chooses among the nodes that can run a load balancer and are not in avoid.
+func (t *tables) bestBalancerNode(b *LoadBalancer, avoid []NodeID) NodeID {
+	if b.NeedsProxy() {
+		for n := range values(&t.nodes) {
+			if !n.Host.Network.HAProxy {
+				avoid = append(avoid, n.ID)
+			}
+		}
+	}
+	return t.bestNetworkNode([]NetworkID{b.Network}, t.balancerCount, avoid)
+}
+
+// lacksProxyFor reports whether a load balancer needs HAProxy and a node does not have it.
+func (t *tables) lacksProxyFor(id NodeID, b *LoadBalancer) bool {
+	n, _ := lookup(&t.nodes, id)
+	return !n.Host.Network.HAProxy && b.NeedsProxy()
+}
+
+// checkProxyAvailable refuses a change that makes a load balancer need HAProxy while no node could
+// run it then. old is nil for a new load balancer.
+func (t *tables) checkProxyAvailable(old, b *LoadBalancer) *Error {
+	if !t.lacksProxyFor(b.Node, b) || old != nil && old.NeedsProxy() || t.bestBalancerNode(b, nil) != "" {
+		return nil
+	}
+	return Errorf(Conflict, "This configuration needs HAProxy, and no available node on the load balancer's network has it. "+
+		"An administrator must install the package haproxy on the hosts.")
 }
 
 func (t *tables) balancerCount(id NodeID) (n int) {
@@ -67,6 +111,49 @@ func (s networkState) placeLoadBalancer(old *LoadBalancer) bool {
 	if b.Node = s.t.balancerNode(old); b.Node == old.Node {
 		return false
 	}
+	b.Fault = ""
 	s.putLoadBalancer(&b)
 	return true
+}
+
+func (s networkState) failOverLoadBalancer(o *FailOverLoadBalancer) ([]string, *Error) {
+	if err := s.t.checkLayer7(); err != nil {
+		return nil, err
+	}
+	old, ok := s.t.loadBalancers.Get(o.ID)
+	if !ok {
+		return nil, missingBalancer(o.ID)
+	}
+	avoid := []NodeID{old.Node}
+	for n := range values(&s.t.nodes) {
+		if n.Service.Draining {
+			avoid = append(avoid, n.ID)
+		}
+	}
+	b := *old
+	if b.Node, b.Fault = s.t.bestBalancerNode(old, avoid), ""; b.Node == "" {
+		return nil, Errorf(Conflict, "No other node can run load balancer %s.", b.ID)
+	}
+	s.putLoadBalancer(&b)
+	return []string{string(b.ID)}, nil
+}
+
+func (s networkState) reportBalancerFault(o *ReportBalancerFault) ([]string, *Error) {
+	if err := s.t.checkLayer7(); err != nil {
+		return nil, err
+	}
+	old, ok := s.t.loadBalancers.Get(o.ID)
+	if !ok || old.Node != o.Node || old.Revision != o.Revision || old.Fault == OneLine(o.Fault) {
+		return nil, nil
+	}
+	b := *old
+	b.Fault = OneLine(o.Fault)
+	s.t.loadBalancers.Set(b.ID, &b) // no index and no plan depends on the fault
+	e := &LogEvent{Action: "load_balancer.recovered", Message: b.Fault, ObjectType: "load_balancer", Object: string(b.ID), ObjectName: b.Name}
+	if b.Fault != "" {
+		e.Action, e.Failed = "load_balancer.failed", true
+	}
+	s.event().setEventProject(e, b.Project)
+	s.event().announce(e)
+	return []string{string(b.ID)}, nil
 }

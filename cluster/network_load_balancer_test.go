@@ -102,7 +102,7 @@ func TestCreateLoadBalancer_IsRefusedAsAWhole(t *testing.T) {
 	}{
 		{Invalid, "link-local", func(b *LoadBalancer) { b.Members[0].Address = "169.254.169.254" }},
 		{Invalid, "loopback", func(b *LoadBalancer) { b.Members[0].MonitorAddress = "127.0.0.1" }},
-		{Invalid, "version", func(b *LoadBalancer) { b.Members[0].Address = "fd00::1" }},
+		{Conflict, "HAProxy", func(b *LoadBalancer) { b.Members[0].Address = "fd00::1" }},
 		{Invalid, "own address", func(b *LoadBalancer) { b.Members[0].Address = "10.0.0.3" }},
 		{Conflict, "Another member", func(b *LoadBalancer) { b.Members[0].Address = b.Members[1].Address }},
 		{Conflict, "already in use", func(b *LoadBalancer) { b.Members[0].ID = "old-a" }},

@@ -17,8 +17,16 @@ func (c *verifier) loadBalancers() {
 		case p.Network != b.Network || !slices.Contains(p.FixedIPs, FixedIP{Subnet: b.Subnet, Address: b.Address}):
 			c.fail("load balancer %s has the virtual IP %s, which its port %s does not have", b.ID, b.Address, p.ID)
 		}
+		if _, ok := t.balancerFlavors.Get(b.Flavor); !ok && b.Flavor != "" {
+			c.fail("load balancer %s has flavor %s, which does not exist", b.ID, b.Flavor)
+		}
 		c.balancerParts(b)
 		parts += len(b.all())
+	}
+	for f := range values(&t.balancerFlavors) {
+		if _, ok := t.balancerProfiles.Get(f.Profile); !ok {
+			c.fail("flavor %s of load balancers has profile %s, which does not exist", f.ID, f.Profile)
+		}
 	}
 	if parts != t.loadBalancersWith.Len() {
 		c.fail("IDs of the parts of load balancers are not unique: %d parts have %d", parts, t.loadBalancersWith.Len())
@@ -43,6 +51,9 @@ func (c *verifier) balancerParts(b *LoadBalancer) {
 	}
 	for _, m := range b.Monitors {
 		inPool("health monitor "+m.ID, m.Pool)
+	}
+	if err := checkPolicies(b); err != nil {
+		c.fail("load balancer %s has an invalid L7 policy: %s", b.ID, err.Message)
 	}
 	if !slices.Equal(b.Failed, b.Monitored(b.Failed)) {
 		c.fail("load balancer %s lists the failed members %v, which are not sorted or not all monitored", b.ID, b.Failed)

@@ -39,11 +39,13 @@ type HostNetwork struct {
 
 	Problems []string `json:"problems,omitempty"` // sentences for operators
 
-	// The remaining fields need HostNetworkCommands.
+	// The next three fields need HostNetworkCommands.
 
 	Tunnel      string         `json:"tunnel,omitempty"`      // its address for VXLAN; "": Node.Address
 	BridgeMTUs  map[string]int `json:"bridge_mtus,omitempty"` // by physical network
 	Unreachable []NetworkID    `json:"unreachable,omitempty"` // provider networks whose gateway does not answer it
+
+	HAProxy bool `json:"haproxy,omitempty"` // it has that program; needs Layer7Commands
 }
 
 // Reaches reports whether the node can attach ports to a network.

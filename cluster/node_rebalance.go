@@ -109,11 +109,11 @@ func (s nodeState) rebalance(o *Rebalance) (_ []string, err *Error) {
 		}
 	case MoveLoadBalancer:
 		old, ok := s.t.loadBalancers.Get(LoadBalancerID(m.ID))
-		if !ok || old.Node != m.From || !s.t.suitsNetworkNode(m.To, []NetworkID{old.Network}) {
+		if !ok || old.Node != m.From || !s.t.suitsNetworkNode(m.To, []NetworkID{old.Network}) || s.t.lacksProxyFor(m.To, old) {
 			return nil, stale
 		}
 		b := *old
-		b.Node = m.To
+		b.Node, b.Fault = m.To, ""
 		s.network().putLoadBalancer(&b)
 	default:
 		err = Errorf(Invalid, "Rebalancing cannot move a %.20q", m.Kind)

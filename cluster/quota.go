@@ -84,6 +84,8 @@ var DefaultQuota = map[QuotaName]int64{
 	QuotaBackups:            10,
 	QuotaBackupGigabytes:    1000,
 	QuotaVolumeGroups:       10,
+	QuotaSecrets:            200,
+	QuotaSecretContainers:   200,
 }
 
 // Quota is what an administrator set for a project, or for one user in it; a name that is absent has its default.

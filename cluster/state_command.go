@@ -65,6 +65,7 @@ type Op interface {
 //	450-459  fencing in Ceph
 //	520-539  snapshots of servers
 //	540-549  host devices and rebalancing
+//	560-579  load balancers at layer 7, and secrets
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

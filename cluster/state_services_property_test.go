@@ -51,6 +51,7 @@ func drawBalancerOp(t *rapid.T, v *View) Op {
 	return pick[Op](t, "load balancer op",
 		&ReportMemberHealth{ID: b.ID, Node: b.Node, Failed: []string{id + "-b", id + "-a", "other"}},
 		put, &DeleteLoadBalancer{ID: b.ID, Cascade: true}, remove, &PlaceLoadBalancers{IDs: []LoadBalancerID{b.ID}},
+		&FailOverLoadBalancer{ID: b.ID}, &ReportBalancerFault{ID: b.ID, Node: b.Node, Revision: b.Revision, Fault: pick(t, "fault", "", "refused")},
 		pick[Op](t, "what it needs", &PutPort{Port: *moved}, &DeletePort{ID: b.Port}, &DeleteSubnet{ID: lan4},
 			&DeleteNetwork{ID: lan}, &DeleteProject{ID: abroad}))
 }

@@ -29,6 +29,7 @@ type tables struct {
 	serviceCatalogTables
 	trustTables
 	userCredentialTables
+	secretTables
 	accessRuleTables
 	federationTables
 	catalogTables
@@ -42,6 +43,7 @@ type tables struct {
 	floatingIPTables
 	topologyTables
 	loadBalancerTables
+	balancerFlavorTables
 	instanceTables
 	instanceIndexTables
 	consoleTables

@@ -273,6 +273,13 @@ const (
 	// DedicatedHardwareCommands gates host devices, NUMA cells, dedicated CPUs and huge pages.
 	DedicatedHardwareCommands uint32 = 15
 
+	// Layer7Commands gates what load balancers need HAProxy for, their flavors, their faults and
+	// their failover on request.
+	Layer7Commands uint32 = 15
+
+	// SecretCommands gates secrets and their containers.
+	SecretCommands uint32 = 15
+
 	// RebalanceCommands gates rebalancing.
 	RebalanceCommands uint32 = 15
 
