@@ -10,6 +10,7 @@
 //     provider networks.
 //   - routing builds each router's namespace, with its routes and address translation.
 //   - balancer builds each load balancer's namespace, and checks the health of its members.
+//   - haproxy runs the HAProxy of a load balancer whose listeners need one.
 //   - neighbors and limits keep one project from filling the kernel tables that all namespaces share.
 //
 // Packages netns and nftquery are their access to the kernel. None of them knows the replicated

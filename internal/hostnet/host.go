@@ -52,6 +52,9 @@ type Config struct {
 
 	// ReportHealth receives the failed members of a load balancer. See balancer.Config.Report.
 	ReportHealth func(balancer string, down []string)
+
+	// ReportFault receives the outcome of applying a load balancer. See balancer.Config.Fault.
+	ReportFault func(balancer string, revision uint64, err error)
 }
 
 // Host is the networking of one machine. Create it with New.
@@ -60,6 +63,7 @@ type Host struct {
 	switches  *vswitch.Switches
 	routing   *routing.Routers
 	gateways  *provider.Gateways
+	balancing *balancer.Balancers
 	networks  *resources[spec.Network]
 	routers   *resources[spec.Router]
 	balancers *resources[spec.Balancer]
@@ -92,9 +96,8 @@ func New(c Config) *Host {
 		h.gateways,
 	)
 	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
-	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix,
-		balancer.New(balancer.Config{Dir: c.Dir, Log: c.Log, Report: c.ReportHealth}),
-	)
+	h.balancing = balancer.New(balancer.Config{Dir: c.Dir, Log: c.Log, Report: c.ReportHealth, Fault: c.ReportFault})
+	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix, h.balancing)
 	return h
 }
 
@@ -199,6 +202,11 @@ func (h *Host) ForeignVNIs() []uint32 { return h.switches.ForeignVNIs() }
 
 // DeadUplinks returns the routers whose gateway port is here and whose upstream router is silent.
 func (h *Host) DeadUplinks() []string { return h.routing.DeadUplinks() }
+
+// Traffic returns the counters of a load balancer's listeners, by ID.
+func (h *Host) Traffic(ctx context.Context, balancer string) (map[string]spec.Traffic, error) {
+	return h.balancing.Traffic(ctx, balancer)
+}
 
 // Connections exports the tracked connections of some addresses of a network.
 func (h *Host) Connections(network string, addresses []netip.Addr) ([]byte, error) {

@@ -1,11 +1,13 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/hostnet/haproxy"
 	"github.com/kilonova/kilonova/internal/hostnet/neighbors"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -21,6 +24,9 @@ import (
 // reloadInterval is the least time between two loads of rules that changes of health cause. It is
 // also the delay before a failed load is retried.
 const reloadInterval = 250 * time.Millisecond
+
+// proxyInterval is how often a load balancer checks that its HAProxy runs.
+const proxyInterval = time.Second
 
 // Config is what Balancers needs.
 type Config struct {
@@ -31,6 +37,12 @@ type Config struct {
 	// checks. It is called when they change, and after an Apply whose spec names other ones. Calls
 	// for one load balancer are in order. It must not block. It may be nil.
 	Report func(balancer string, down []string)
+
+	// Fault receives, after each Apply and whenever it changes, why HAProxy does not serve a
+	// revision of a load balancer, or nil. It must not block. It may be nil.
+	Fault func(balancer string, revision uint64, err error)
+
+	ProxyDir string // holds a directory for each HAProxy; empty: haproxy.DefaultDir
 }
 
 // Balancers makes the kernel match the specs of this host's load balancers.
@@ -61,6 +73,10 @@ type balancer struct {
 	checks map[string]*check // by member
 	loaded *ruleset          // nil: what the kernel has is unknown
 	guard  neighbors.Guard
+
+	proxy   *haproxy.Process
+	serving *spec.Balancer // the last spec that HAProxy took, or that needed none; nil: unknown
+	traffic trafficReading
 }
 
 // New returns a Balancers that runs nothing yet.
@@ -68,6 +84,7 @@ func New(cfg Config) *Balancers {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
+	cfg.ProxyDir = cmp.Or(cfg.ProxyDir, haproxy.DefaultDir)
 	return &Balancers{cfg: cfg, probes: make(chan struct{}, maxHostProbes), running: map[string]*balancer{}}
 }
 
@@ -92,7 +109,7 @@ func (h *Balancers) start(id string, ns *netns.Namespace) *balancer {
 	b := &balancer{
 		id: id, host: h, ns: ns, log: h.cfg.Log.With("load_balancer", id),
 		changed: make(chan struct{}, 1), probes: make(chan struct{}, maxBalancerProbes),
-		rate: rate.NewLimiter(probesPerSecond, maxBalancerProbes),
+		rate: rate.NewLimiter(probesPerSecond, maxBalancerProbes), proxy: haproxy.New(h.proxyDir(id), ns),
 	}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.wg.Go(b.followHealth)
@@ -100,6 +117,10 @@ func (h *Balancers) start(id string, ns *netns.Namespace) *balancer {
 	defer h.mu.Unlock()
 	h.running[id] = b
 	return b
+}
+
+func (h *Balancers) proxyDir(id string) string {
+	return filepath.Join(h.cfg.ProxyDir, spec.BalancerPrefix+id)
 }
 
 func (h *Balancers) find(id string) *balancer {
@@ -117,12 +138,18 @@ func (h *Balancers) stop(id string) {
 	if b != nil {
 		b.cancel()
 		b.wg.Wait()
+		b.mu.Lock() // A reading of its traffic may still use the namespace.
+		defer b.mu.Unlock()
+		b.serving = nil
 	}
 }
 
 // Remove deletes a load balancer and its namespace. Removing one that does not exist is no error.
 func (h *Balancers) Remove(_ context.Context, id string) error {
 	h.stop(id)
+	if err := haproxy.Remove(h.proxyDir(id)); err != nil {
+		return fmt.Errorf("remove load balancer %s: %w", id, err)
+	}
 	ns, err := h.cfg.Dir.Get(spec.BalancerPrefix + id)
 	if err == nil {
 		err = deleteLinks(ns)
@@ -146,7 +173,8 @@ func (h *Balancers) Forget(id string) {
 	}
 }
 
-// Close ends all health checks. The kernel continues to forward to the members that were healthy.
+// Close ends all health checks. The kernel and HAProxy continue to forward to the members that were
+// healthy.
 func (h *Balancers) Close() {
 	h.mu.Lock()
 	var ids []string
@@ -185,7 +213,8 @@ func (b *balancer) apply(ctx context.Context, s *spec.Balancer) error {
 // no longer allow. The caller holds b.mu.
 func (b *balancer) load(ctx context.Context) error {
 	failed := b.failed()
-	next, old := render(b.spec, failed), b.loaded
+	s := b.loadProxy(ctx, failed)
+	next, old := render(s, failed), b.loaded
 	if old != nil && old.text == next.text && slices.Equal(old.targets, next.targets) {
 		return nil
 	}
@@ -198,11 +227,44 @@ func (b *balancer) load(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := endConnections(b.ns, b.spec, next.targets); err != nil {
+	if err := endConnections(b.ns, s, next.targets); err != nil {
 		return err
 	}
 	b.loaded = next
 	return nil
+}
+
+// loadProxy makes HAProxy match the spec, and returns the spec that the rules must follow. After a
+// failure that is the previous one. The caller holds b.mu.
+func (b *balancer) loadProxy(ctx context.Context, failed []string) *spec.Balancer {
+	err := b.proxy.Apply(ctx, b.spec, failed)
+	if err == nil || b.serving == nil {
+		b.serving = b.spec
+	}
+	if b.host.cfg.Fault != nil && ctx.Err() == nil {
+		b.host.cfg.Fault(b.id, b.spec.Revision, err)
+	}
+	return b.serving
+}
+
+// awaitWork waits for a change of health, or until HAProxy needs attention. It reports false when
+// the load balancer stops.
+func (b *balancer) awaitWork(tick <-chan time.Time) bool {
+	for {
+		select {
+		case <-b.ctx.Done():
+			return false
+		case <-b.changed:
+			return true
+		case <-tick:
+		}
+		b.mu.Lock()
+		due := b.proxy.NeedsApply()
+		b.mu.Unlock()
+		if due {
+			return true
+		}
+	}
 }
 
 func (b *balancer) wake() {
@@ -212,14 +274,12 @@ func (b *balancer) wake() {
 	}
 }
 
-// followHealth loads new rules and reports whenever the health of a member has changed.
+// followHealth loads new rules and reports whenever the health of a member has changed. It also
+// starts a HAProxy that has ended.
 func (b *balancer) followHealth() {
-	for warned := false; ; {
-		select {
-		case <-b.ctx.Done():
-			return
-		case <-b.changed:
-		}
+	ticker := time.NewTicker(proxyInterval)
+	defer ticker.Stop()
+	for warned := false; b.awaitWork(ticker.C); {
 		b.mu.Lock()
 		failed, began := b.failed(), time.Now()
 		err := b.load(b.ctx)

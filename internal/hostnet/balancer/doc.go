@@ -1,4 +1,4 @@
-// Package balancer runs the layer 4 load balancers of one host.
+// Package balancer runs the load balancers of one host.
 //
 // Each load balancer has a network namespace with one link, which the switch of its network
 // creates. nftables translates the destination of a new connection to a member, and its source to
@@ -9,6 +9,10 @@
 // connections. After each load, the package deletes the entries of those connections that the new
 // rules would not allow. The next packet of such a TCP connection is answered with a reset, and the
 // next one of a UDP flow goes to another member.
+//
+// A listener that the kernel cannot serve is not translated, and reaches the namespace's HAProxy; see
+// package haproxy. The rules still admit and count its clients, and the same health checks decide
+// which members it uses. If HAProxy refuses a spec, the whole load balancer stays as it was.
 //
 // Health checks open their sockets in the load balancer's namespace and resolve no names, so they
 // reach only what the load balancer's port reaches.

@@ -25,6 +25,7 @@ const (
 type check struct {
 	member  string
 	address netip.AddrPort
+	header  int // see spec.Member.ProbeHeader
 	monitor *spec.Monitor
 	cancel  context.CancelFunc // nil until it is started
 	failed  atomic.Bool
@@ -51,11 +52,11 @@ func (b *balancer) planChecks(s *spec.Balancer) {
 		}
 		for _, m := range p.Members {
 			old := b.checks[m.ID]
-			if old != nil && old.address == m.Probe && reflect.DeepEqual(old.monitor, p.Monitor) {
+			if old != nil && old.address == m.Probe && old.header == m.ProbeHeader && reflect.DeepEqual(old.monitor, p.Monitor) {
 				checks[m.ID] = old
 				continue
 			}
-			c := &check{member: m.ID, address: m.Probe, monitor: p.Monitor, unproven: b.spec != nil && !known[m.ID]}
+			c := &check{member: m.ID, address: m.Probe, header: m.ProbeHeader, monitor: p.Monitor, unproven: b.spec != nil && !known[m.ID]}
 			c.failed.Store(old == nil && m.Failed || old != nil && old.failed.Load())
 			checks[m.ID] = c
 		}
@@ -144,5 +145,5 @@ func (b *balancer) probeWithinLimits(ctx context.Context, c *check) error {
 	if err := b.rate.Wait(ctx); err != nil {
 		return err
 	}
-	return probe(ctx, b.ns, c.monitor, c.address)
+	return probe(ctx, b.ns, c.monitor, c.address, c.header)
 }

@@ -134,7 +134,7 @@ func TestProbe_TellsHealthyMembersFromOthers(t *testing.T) {
 		} {
 			c.m.Method, c.m.Codes = "GET", []int{200}
 			to := netip.AddrPortFrom(l.address(c.host), c.port)
-			if err := probe(l.Context(), l.namespace(), &c.m, to); (err == nil) != c.healthy || errors.Is(err, errNoSocket) {
+			if err := probe(l.Context(), l.namespace(), &c.m, to, 0); (err == nil) != c.healthy || errors.Is(err, errNoSocket) {
 				l.Errorf("%s probe of %s%s: %v, want healthy to be %t", c.m.Type, to, c.m.Path, err, c.healthy)
 			}
 		}

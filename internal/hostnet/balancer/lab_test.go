@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/kilonova/kilonova/internal/hostnet/haproxy"
 	"github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -38,11 +39,13 @@ type lab struct {
 	subnet    netip.Prefix
 	host      *hostnettest.Host
 	balancers *Balancers
+	proxyDir  string
 	client    *netns.Namespace
 	members   map[string]*netns.Namespace
 
 	mu       sync.Mutex
 	reported []string
+	fault    error
 }
 
 // inBothVersions runs a test with IPv4 and with IPv6.
@@ -87,8 +90,12 @@ func newLab(t *testing.T, subnet netip.Prefix) *lab {
 		l.members[name] = other.Guest(name, netip.PrefixFrom(l.address(n), subnet.Bits()))
 		l.serve(name)
 	}
+	l.proxyDir = t.TempDir()
 	l.restart()
-	t.Cleanup(func() { l.balancers.Close() })
+	t.Cleanup(func() {
+		l.balancers.Close()
+		hostnettest.Must(t, haproxy.Remove(l.balancers.proxyDir("web")))
+	})
 	return l
 }
 
@@ -139,6 +146,10 @@ func (l *lab) restart() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.reported = down
+	}, ProxyDir: l.proxyDir, Fault: func(_ string, _ uint64, err error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.fault = err
 	}})
 }
 

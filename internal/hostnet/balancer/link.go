@@ -34,9 +34,39 @@ func configureNamespace(ns *netns.Namespace, s *spec.Balancer) error {
 	)
 }
 
-// configureLink gives the link its address and routes.
+// configureLink gives the link its addresses and routes.
 func configureLink(ns *netns.Namespace, s *spec.Balancer) error {
-	name := spec.PeerName(s.Port)
+	for _, a := range s.Attachments() {
+		if err := attach(ns, spec.PeerName(s.Port), a); err != nil {
+			return err
+		}
+	}
+	if s.Second != nil {
+		return nil
+	}
+	link, err := ns.LinkByName(spec.PeerName(s.Port))
+	if err != nil {
+		return fmt.Errorf("find the link: %w", err)
+	}
+	return dropOtherAddresses(ns, link, netlink.FAMILY_ALL, s.Address)
+}
+
+// dropOtherAddresses removes a second address that the port has given up.
+func dropOtherAddresses(ns *netns.Namespace, link netlink.Link, family int, keep netip.Prefix) error {
+	addresses, err := ns.AddrList(link, family)
+	for _, a := range addresses {
+		if a.IP.IsGlobalUnicast() && netns.Prefix(a.IPNet) != keep {
+			err = errors.Join(err, ns.AddrDel(link, &a))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("remove unused addresses: %w", err)
+	}
+	return nil
+}
+
+// attach configures the link for one IP version.
+func attach(ns *netns.Namespace, name string, s spec.Attachment) error {
 	link, err := ns.LinkByName(name)
 	if err != nil {
 		return fmt.Errorf("find link %s: %w", name, err)
@@ -52,7 +82,7 @@ func configureLink(ns *netns.Namespace, s *spec.Balancer) error {
 		return fmt.Errorf("list addresses: %w", err)
 	}
 	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return netns.Prefix(a.IPNet) == s.Address }) {
-		if err := ns.Sysctl(settings...); err != nil {
+		if err := errors.Join(dropOtherAddresses(ns, link, family, s.Address), ns.Sysctl(settings...)); err != nil {
 			return err
 		}
 		if err := ns.AddrReplace(link, &netlink.Addr{IPNet: netns.IPNet(s.Address), Flags: unix.IFA_F_NODAD}); err != nil {
@@ -68,7 +98,7 @@ func configureLink(ns *netns.Namespace, s *spec.Balancer) error {
 }
 
 // wantedRoutes returns the next hop for each destination. Host routes override the gateway.
-func wantedRoutes(s *spec.Balancer) map[netip.Prefix]netip.Addr {
+func wantedRoutes(s spec.Attachment) map[netip.Prefix]netip.Addr {
 	routes, vip := map[netip.Prefix]netip.Addr{}, s.Address.Addr()
 	everything := netip.PrefixFrom(vip, 0).Masked()
 	for _, r := range append([]spec.Route{{Destination: everything, NextHop: s.Gateway}}, s.Routes...) {
@@ -83,7 +113,10 @@ func wantedRoutes(s *spec.Balancer) map[netip.Prefix]netip.Addr {
 
 // knownHops returns the next hops that the load balancer may look up without limit.
 func knownHops(s *spec.Balancer) []netip.Addr {
-	known := slices.Collect(maps.Values(wantedRoutes(s)))
+	var known []netip.Addr
+	for _, a := range s.Attachments() {
+		known = slices.AppendSeq(known, maps.Values(wantedRoutes(a)))
+	}
 	for _, p := range s.Pools {
 		for _, m := range p.Members {
 			known = append(known, m.Address.Addr(), m.Probe.Addr())
@@ -92,7 +125,7 @@ func knownHops(s *spec.Balancer) []netip.Addr {
 	return known
 }
 
-func configureRoutes(ns *netns.Namespace, link netlink.Link, family int, s *spec.Balancer) error {
+func configureRoutes(ns *netns.Namespace, link netlink.Link, family int, s spec.Attachment) error {
 	present, err := ns.RouteList(link, family)
 	if err != nil {
 		return fmt.Errorf("list routes: %w", err)

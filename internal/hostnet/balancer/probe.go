@@ -29,8 +29,9 @@ const maxResponseBytes = 32 << 10
 // errNoSocket is a failure of this host, which says nothing about the member.
 var errNoSocket = errors.New("cannot open a socket")
 
-// probe checks a member once, and returns nil if it is healthy.
-func probe(ctx context.Context, ns *netns.Namespace, m *spec.Monitor, to netip.AddrPort) error {
+// probe checks a member once, and returns nil if it is healthy. header is the version of the PROXY
+// protocol that the member expects, or 0.
+func probe(ctx context.Context, ns *netns.Namespace, m *spec.Monitor, to netip.AddrPort, header int) error {
 	conn, err := connect(ns, m.Type, to)
 	if err != nil {
 		return err
@@ -49,6 +50,9 @@ func probe(ctx context.Context, ns *netns.Namespace, m *spec.Monitor, to netip.A
 	if err := awaitConnection(conn); err != nil {
 		return err
 	}
+	if err := sendProxyHeader(conn, to, header); err != nil {
+		return err
+	}
 	// As in Octavia, certificates are not verified: the check is of liveness, and sends no secret.
 	config := &tls.Config{ServerName: m.Domain, InsecureSkipVerify: true}
 	switch m.Type {
@@ -64,6 +68,22 @@ func probe(ctx context.Context, ns *netns.Namespace, m *spec.Monitor, to netip.A
 		}
 	}
 	return nil
+}
+
+// sendProxyHeader announces a connection that has no client, as HAProxy's own checks do.
+func sendProxyHeader(conn net.Conn, to netip.AddrPort, version int) (err error) {
+	switch version {
+	case 1:
+		from, family := conn.LocalAddr().(*net.TCPAddr), "TCP4"
+		if to.Addr().Is6() {
+			family = "TCP6"
+		}
+		_, err = fmt.Fprintf(conn, "PROXY %s %s %s %d %d\r\n", family, from.IP, to.Addr(), from.Port, to.Port())
+	case 2:
+		const signature, local = "\r\n\r\n\x00\r\nQUIT\n", "\x20\x00\x00\x00"
+		_, err = io.WriteString(conn, signature+local)
+	}
+	return err
 }
 
 // socket is a connection whose descriptor is accessible.

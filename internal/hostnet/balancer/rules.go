@@ -60,31 +60,50 @@ func (w *ruleWriter) declare(kind, name string, lines ...string) {
 func render(s *spec.Balancer, failed []string) *ruleset {
 	w, vip := &ruleWriter{ruleset: ruleset{family: "ip"}}, s.Address.Addr()
 	redirects := "icmp type redirect drop" // forwarding in and out of one link would cause them
-	input := []string{"type filter hook input priority filter; policy drop;", "ct state established,related accept"}
+	input := []string{"type filter hook input priority filter; policy drop;", "ct state established,related accept", `iif "lo" accept`}
 	if vip.Is6() {
 		w.family, redirects = "ip6", "icmpv6 type nd-redirect drop"
 		input = append(input, "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, mld-listener-query } accept")
 	}
 	input = append(input, "meta l4proto tcp ct state invalid reject with tcp reset")
 	prerouting := []string{"type nat hook prerouting priority dstnat;", fmt.Sprintf("%s daddr != %s accept", w.family, vip)}
+	countIn := []string{"type filter hook prerouting priority mangle;", "ct direction reply accept"}
+	countOut := []string{"type filter hook postrouting priority srcnat + 1;", "ct direction original accept"}
 	for _, l := range s.Listeners {
 		protocol, refusal := "tcp", "reject with tcp reset"
 		if l.UDP {
 			protocol, refusal = "udp", "reject"
 		}
 		chain := fmt.Sprintf("%s_%d", protocol, l.Port)
-		w.declare("chain", chain, append(w.admission(chain, l), w.choice(s, l, protocol, failed)...)...)
+		w.declare("chain", chain, slices.Concat(w.admission(chain, l), []string{w.count(countedConnections, l)}, w.choice(s, l, protocol, failed))...)
+		countIn = append(countIn, fmt.Sprintf("%s dport %d %s accept", protocol, l.Port, w.count(countedIn, l)))
+		countOut = append(countOut, fmt.Sprintf("%s sport %d %s accept", protocol, l.Port, w.count(countedOut, l)))
+		if !l.UDP { // HAProxy keeps its connections, also after the kernel has taken the listener over
+			w.targets = append(w.targets, target{service{false, l.Port}, netip.AddrPortFrom(vip, l.Port)})
+		}
+		if l.Proxy != nil {
+			refusal = fmt.Sprintf("%s daddr %s accept", w.family, vip)
+		}
 		prerouting = append(prerouting, fmt.Sprintf("%s dport %d goto %s", protocol, l.Port, chain))
 		// What a listener did not translate arrives at the input hook.
 		input = append(input, fmt.Sprintf("%s dport %d %s", protocol, l.Port, refusal))
 	}
 	w.declare("chain", "prerouting", prerouting...)
 	w.declare("chain", "input", input...)
+	w.declare("chain", "count_in", countIn...)
+	w.declare("chain", "count_out", countOut...)
 	w.declare("chain", "forward", "type filter hook forward priority filter; policy drop;", "ct status dnat accept")
 	w.declare("chain", "output", "type filter hook output priority filter;", redirects)
 	w.declare("chain", "postrouting", "type nat hook postrouting priority srcnat;", fmt.Sprintf("ct status dnat snat to %s", vip))
 	w.text = w.body.String()
 	return &w.ruleset
+}
+
+// count returns the statement that adds a packet to one of a listener's counters.
+func (w *ruleWriter) count(what string, l spec.Listener) string {
+	name := counterName(what, l)
+	w.declare("counter", name, "packets 0 bytes 0")
+	return fmt.Sprintf("counter name %q", name)
 }
 
 // admission returns the rules that apply a listener's limits to a new connection. The objects that
@@ -94,7 +113,7 @@ func (w *ruleWriter) admission(chain string, l spec.Listener) []string {
 	if len(l.Allowed) > 0 {
 		rules = append(rules, fmt.Sprintf("%s saddr != { %s } drop", w.family, strings.Join(outermost(l.Allowed), ", ")))
 	}
-	if l.ConnectionLimit > 0 {
+	if l.ConnectionLimit > 0 && l.Proxy == nil {
 		name := fmt.Sprintf("limit_%s_%d", chain, l.ConnectionLimit)
 		w.declare("set", name, "type inet_proto; size 2; flags dynamic;")
 		rules = append(rules, fmt.Sprintf("add @%s { meta l4proto ct count over %d } accept", name, l.ConnectionLimit))
@@ -104,7 +123,7 @@ func (w *ruleWriter) admission(chain string, l spec.Listener) []string {
 
 // timeouts returns the rules that set the timeouts of a new TCP connection to one of the members.
 func (w *ruleWriter) timeouts(l spec.Listener, members []spec.Member) []string {
-	if l.UDP {
+	if l.UDP || l.Proxy != nil {
 		return nil
 	}
 	idle, connect := seconds(l.IdleTimeout), seconds(l.ConnectTimeout)
@@ -136,7 +155,7 @@ func (w *ruleWriter) choice(s *spec.Balancer, l spec.Listener, protocol string, 
 		}
 	}
 	members := eligible(healthy)
-	if len(members) == 0 {
+	if len(members) == 0 || l.Proxy != nil {
 		return append(w.timeouts(l, nil), "accept") // the objects stay for the connections that exist
 	}
 	chain := fmt.Sprintf("pool_%s_%d", protocol, i)
@@ -186,7 +205,7 @@ func seconds(timeout time.Duration) int64 {
 }
 
 // declaration matches an object in the output of "nft list table".
-var declaration = regexp.MustCompile(`(?m)^\t(chain|set|ct timeout) (\w+) \{`)
+var declaration = regexp.MustCompile(`(?m)^\t(chain|set|counter|ct timeout) (\w+) \{`)
 
 // loadRules replaces the rules in one transaction. It keeps the objects that next also has, and
 // with them the timeouts and the counts of existing connections. old is nil if it is unknown.
