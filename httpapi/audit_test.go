@@ -34,7 +34,7 @@ func newAudited(t *testing.T) *audited {
 	a.routers["/cluster"] = clusterapi.Router(clusterapi.Config{Backend: a.Cloud, Verifier: a.Cloud})
 	a.handler = httpapi.New(httpapi.Config{
 		Identity: a.routers["/identity"], Compute: a.routers["/compute"], Image: a.routers["/image"], Network: a.routers["/network"],
-		Volume: a.routers["/volume"], LoadBalancer: a.routers["/load-balancer"], Cluster: a.routers["/cluster"],
+		Volume: a.routers["/volume"], LoadBalancer: a.routers["/load-balancer"], Cluster: a.routers["/cluster"], KeyManager: a.routers["/key-manager"],
 		Log: slog.New(slog.NewTextHandler(&a.log, nil)), Auditor: a,
 	})
 	a.take()

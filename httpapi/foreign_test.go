@@ -46,11 +46,13 @@ func newEstate(t *testing.T) *estate {
 		"/volume":  volume.Router(volume.Config{Backend: c, Verifier: c, Node: c.Node.ID}),
 
 		"/load-balancer": httpapi.LoadBalancerRouter(c, c),
+		"/key-manager":   httpapi.KeyManagerRouter(c, c),
 	}
 	e.handler = httpapi.New(httpapi.Config{Compute: e.routers["/compute"], Image: e.routers["/image"], Network: e.routers["/network"],
-		Volume: e.routers["/volume"], LoadBalancer: e.routers["/load-balancer"], Log: quiet()})
+		Volume: e.routers["/volume"], LoadBalancer: e.routers["/load-balancer"], KeyManager: e.routers["/key-manager"], Log: quiet()})
 	e.furnish()
 	e.furnishLoadBalancer()
+	e.furnishSecrets()
 	return e
 }
 
@@ -189,6 +191,10 @@ var nobodys = map[string]string{
 	"/compute/extensions/{alias}":                   "the same for all",
 	"/network/extensions/{alias}":                   "the same for all",
 	"/network/agents/{id}":                          "the cloud's, for administrators",
+	"/load-balancer/lbaas/flavors/{id}":             "the cloud's, changed by administrators",
+	"/load-balancer/lbaas/flavorprofiles/{id}":      "the cloud's, for administrators",
+	"/load-balancer/lbaas/providers/{provider}":     "the same for all",
+	"/key-manager/project-quotas/{project}":         "for administrators",
 	"/image/schemas/{name}":                         "the same for all",
 	"/image/schemas/metadefs/{name}":                "the same for all",
 	"/volume/types/{id}":                            "the cloud's; TestTypes_PrivateOnesAreForWhoHasAccess",
@@ -322,6 +328,8 @@ func (p probe) address(id, project string) string {
 		return "/image/v2" + tail
 	case "/load-balancer":
 		return "/load-balancer/v2" + tail
+	case "/key-manager":
+		return "/key-manager/v1" + tail
 	case "/network":
 		return "/network/v2.0" + tail
 	}

@@ -21,6 +21,7 @@ type Config struct {
 
 	LoadBalancer http.Handler // Octavia v2, under /load-balancer
 	Placement    http.Handler // Placement, under /placement
+	KeyManager   http.Handler // Barbican v1, under /key-manager
 
 	Metrics http.Handler // /metrics
 	Health  http.Handler // /readyz and /healthz: can the cluster be used through this node? nil: always
@@ -51,6 +52,7 @@ func (c Config) mounts() []mount {
 		{"/volume", c.Volume, service("volume", rest.NovaErrors), "/v3"},
 		{"/load-balancer", c.LoadBalancer, service("load-balancer", rest.OctaviaErrors), "/v2"},
 		{"/placement", c.Placement, service("placement", rest.PlacementErrors), ""},
+		{"/key-manager", c.KeyManager, service("key-manager", rest.BarbicanErrors), "/v1"},
 		{"/cluster", c.Cluster, service("cluster", rest.KeystoneErrors), "/v1"},
 	}
 	served := all[:0]

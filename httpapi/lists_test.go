@@ -30,6 +30,7 @@ var pagedLists = map[string]struct {
 
 	"/load-balancer/v2/lbaas/loadbalancers": {400, "id"}, "/load-balancer/v2/lbaas/listeners": {400, "id"},
 	"/load-balancer/v2/lbaas/pools": {400, "id"}, "/load-balancer/v2/lbaas/healthmonitors": {400, "id"},
+	"/load-balancer/v2/lbaas/l7policies": {400, "id"},
 }
 
 // versionInPath is what a key of pagedLists has and a key of estate.things lacks.
@@ -45,6 +46,9 @@ var otherLists = []string{
 	// These are Nova's older routes to resources that are in pagedLists.
 	"/compute/os-floating-ips", "/compute/os-networks", "/compute/os-security-group-rules", "/compute/os-security-groups",
 	"/compute/os-snapshots", "/compute/os-tenant-networks", "/compute/os-volumes", "/compute/os-volumes_boot",
+
+	// These are paged by offset.
+	"/key-manager/secrets", "/key-manager/containers",
 
 	// The estate leaves this list empty.
 	"/volume/messages",

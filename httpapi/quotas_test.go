@@ -18,8 +18,8 @@ var uncountedQuotas = []cluster.QuotaName{
 	// These limit nothing.
 	cluster.QuotaFixedIPs, cluster.QuotaFloatingIPs, cluster.QuotaSecurityGroupRules, cluster.QuotaSecurityGroups,
 
-	// Octavia's API has only limits.
-	cluster.QuotaLoadBalancers,
+	// Octavia's and Barbican's APIs have only limits.
+	cluster.QuotaLoadBalancers, cluster.QuotaSecrets, cluster.QuotaSecretContainers,
 }
 
 // shownUsage returns the usage of each quota that any service shows for the project demo.
@@ -31,6 +31,7 @@ func (e *estate) shownUsage() map[cluster.QuotaName]int64 {
 		"/network/v2.0/quotas/" + project + "/details",
 		"/volume/v3/os-quota-sets/" + project + "?usage=true",
 		"/load-balancer/v2/lbaas/quotas/" + project,
+		"/key-manager/v1/quotas",
 	} {
 		status, answer := e.send("demo", http.MethodGet, path, "", "")
 		var body map[string]map[cluster.QuotaName]any

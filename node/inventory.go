@@ -145,6 +145,7 @@ func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
 		return cluster.HostNetwork{}
 	}
 	facts := i.networking.facts()
+	facts.HAProxy = facts.HAProxy && view.AllKnow(cluster.Layer7Commands)
 	if self, ok := view.Node(i.self); ok && !facts.Ready {
 		facts.Tunnel = self.Host.Network.Tunnel // The kernel keeps the tunnels of an earlier daemon.
 	}

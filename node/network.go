@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/hostnet"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/services"
@@ -42,7 +43,7 @@ func (n *node) openNetworking() *networking {
 	w := &networking{changed: make(chan struct{}, 1), latest: n.state.Latest}
 	simulated := n.cfg.Hypervisor.Driver == "sim"
 	if n.cfg.Witness || simulated && !n.cfg.Hypervisor.Sim.Networks {
-		w.without.Ready = !n.cfg.Witness
+		w.without.Ready, w.without.HAProxy = !n.cfg.Witness, !n.cfg.Witness
 		return w
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), inventoryTimeout)
@@ -96,6 +97,27 @@ func (w *networking) facts() cluster.HostNetwork {
 	}
 	facts.Problems = problems
 	return facts
+}
+
+// Traffic implements peer.TrafficStore. Nothing passes a node that builds no networks.
+func (w *networking) Traffic(ctx context.Context, id cluster.LoadBalancerID) (map[string]peer.ListenerTraffic, error) {
+	all := map[string]peer.ListenerTraffic{}
+	if w.loop == nil {
+		return all, nil
+	}
+	counted, err := w.loop.Traffic(ctx, id)
+	for listener, t := range counted {
+		all[listener] = peer.ListenerTraffic(t)
+	}
+	return all, err
+}
+
+// balancerTraffic reads the counters of a load balancer on any node.
+func (n *node) balancerTraffic(ctx context.Context, at cluster.NodeID, id cluster.LoadBalancerID) (map[string]peer.ListenerTraffic, error) {
+	if at == n.id.Node {
+		return n.host.networking.Traffic(ctx, id)
+	}
+	return n.transport.client.Traffic(ctx, at, id)
 }
 
 func (w *networking) run(ctx context.Context) {

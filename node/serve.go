@@ -100,7 +100,7 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Log: n.cfg.Log,
+		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })
@@ -175,7 +175,8 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Health:  health{n.state},
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
-		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens),
+		LoadBalancer: httpapi.MeteredLoadBalancerRouter(n.state, tokens, n.balancerTraffic),
+		KeyManager:   httpapi.KeyManagerRouter(n.state, tokens),
 		Placement:    httpapi.PlacementRouter(n.state, tokens),
 	})
 }

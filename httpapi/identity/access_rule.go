@@ -55,7 +55,7 @@ func serviceTypeOf(text string) string {
 	text = strings.ToLower(strings.TrimSpace(text))
 	for name, serviceType := range map[string]string{
 		"nova": "compute", "neutron": "network", "glance": "image", "cinder": "volume", "cinderv3": "volumev3",
-		"keystone": "identity", "octavia": "load-balancer", "placement": "placement",
+		"keystone": "identity", "octavia": "load-balancer", "placement": "placement", "barbican": "key-manager",
 	} {
 		if text == name || text == serviceType {
 			return serviceType

@@ -34,18 +34,19 @@ func DefaultCatalog() []Service {
 		{Type: "block-storage", Name: "cinder", Path: "/volume/v3", PerProject: true},
 		{Type: loadBalancerType, Name: "octavia", Path: "/load-balancer"},
 		{Type: placementType, Name: "placement", Path: "/placement"},
+		{Type: keyManagerType, Name: "barbican", Path: "/key-manager"},
 	}
 }
 
-const loadBalancerType, placementType = "load-balancer", "placement"
+const loadBalancerType, placementType, keyManagerType = "load-balancer", "placement", "key-manager"
 
-// builtIn returns the built-in services. An administrator may have registered a load balancer or
-// placement service before there was a built-in one, and clients would take the first, so that one
-// replaces it.
+// builtIn returns the built-in services. An administrator may have registered a load balancer,
+// placement or key manager service before there was a built-in one, and clients would take the
+// first, so that one replaces it.
 func (s *server) builtIn(view *cluster.View) []Service {
 	all := s.catalog
 	for registered := range view.Services() {
-		if (registered.Type == loadBalancerType || registered.Type == placementType) && !registered.Disabled {
+		if slices.Contains([]string{loadBalancerType, placementType, keyManagerType}, registered.Type) && !registered.Disabled {
 			all = slices.DeleteFunc(slices.Clone(all), func(svc Service) bool { return svc.Type == registered.Type })
 		}
 	}

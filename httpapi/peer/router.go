@@ -39,6 +39,7 @@ func Router(s Services) http.Handler {
 	h.replicaRoutes(r)
 	h.importRoutes(r)
 	h.usageRoutes(r)
+	h.trafficRoutes(r)
 	return r
 }
 

@@ -26,6 +26,7 @@ type Services struct {
 	Survivor   Survivor
 	Usage      UsageStore
 	GuestLoads GuestLoadStore
+	Traffic    TrafficStore
 	Log        *slog.Logger
 }
 

@@ -44,11 +44,13 @@ var collectionTypes = map[string]string{
 	"messages": "volume_message", "namespaces": "metadata_namespace", "tasks": "image_task", "stores": "image_store",
 	"volume/clusters": "volume_cluster",
 	"cluster/tokens":  "join_token", "cluster/instances": "server", "load-balancer/flavors": "load_balancer_flavor",
+	"key-manager/containers": "secret_container",
 }
 
 // pathRewrites give routes the shape "collection/{id}/part". Each applies to the start of a route.
 var pathRewrites = [][2]string{
 	{"os-quota-sets/{project}", "projects/{project}/quota"},
+	{"project-quotas/{project}", "projects/{project}/quota"},
 	{"quotas/{project}", "projects/{project}/quota"},
 	{"default-types/{project}", "projects/{project}/default_volume_type"},
 	{"auto-allocated-topology/{project}", "projects/{project}/network_topology"},
@@ -99,6 +101,7 @@ var actionRenames = map[string]string{
 	"backup_target.recovery_key":      "backup_target.read_recovery_key",
 	"backup.add_file":                 "backup.list_files",
 	"backup.download_link":            "backup.create_download_link",
+	"secret.payload":                  "secret.read_payload",
 	"node.delete":                     "node.remove",
 }
 

@@ -86,6 +86,28 @@ func readBody(r *http.Request) ([]byte, error) {
 	if n, ok := r.Context().Value(bodyLimitKey{}).(int64); ok {
 		limit = n
 	}
+	body, err := ReadBytes(r, limit)
+	if err != nil {
+		return nil, err
+	}
+	switch trimmed := bytes.TrimSpace(body); {
+	case len(trimmed) == 0, string(trimmed) == "null":
+		return nil, cluster.Errorf(cluster.Invalid, "None is not of type 'object'")
+	case !utf8.Valid(body):
+		return nil, errMalformed
+	case depth(body) > MaxDepth:
+		return nil, cluster.Errorf(cluster.Invalid, "Request body nests deeper than %d levels.", MaxDepth)
+	case !json.Valid(body):
+		return nil, errMalformed
+	}
+	if strings.HasSuffix(r.URL.Path, "/action") {
+		exchangeOf(r).audit.verb = firstMember(body)
+	}
+	return body, nil
+}
+
+// ReadBytes reads a body of any type. It is refused with TooLarge if it has more than limit bytes.
+func ReadBytes(r *http.Request, limit int64) ([]byte, error) {
 	tooLarge := cluster.Errorf(cluster.TooLarge, "Request is too large. Larger than max_request_body_size (%d).", limit)
 	x := exchangeOf(r)
 	x.deadline(time.Now().Add(bodyTime))
@@ -107,19 +129,6 @@ func readBody(r *http.Request) ([]byte, error) {
 		return nil, tooLarge
 	}
 	x.digest = sha256.Sum256(body)
-	switch trimmed := bytes.TrimSpace(body); {
-	case len(trimmed) == 0, string(trimmed) == "null":
-		return nil, cluster.Errorf(cluster.Invalid, "None is not of type 'object'")
-	case !utf8.Valid(body):
-		return nil, errMalformed
-	case depth(body) > MaxDepth:
-		return nil, cluster.Errorf(cluster.Invalid, "Request body nests deeper than %d levels.", MaxDepth)
-	case !json.Valid(body):
-		return nil, errMalformed
-	}
-	if strings.HasSuffix(r.URL.Path, "/action") {
-		x.audit.verb = firstMember(body)
-	}
 	return body, nil
 }
 

@@ -104,13 +104,14 @@ func (p *planner) claimReplica(in *cluster.Instance, to *plannedHost) bool {
 type networkObject struct {
 	id, name string
 	networks []cluster.NetworkID
+	avoid    []cluster.NodeID // the nodes that lack a program for it
 }
 
 func (p *planner) moveRouter() bool {
 	on := map[cluster.NodeID][]networkObject{}
 	for r := range p.view.Routers() {
 		if r.Gateway.Network != "" { // Without a gateway, its node carries none of its traffic.
-			on[r.Node] = append(on[r.Node], networkObject{string(r.ID), r.Name, r.Networks()})
+			on[r.Node] = append(on[r.Node], networkObject{id: string(r.ID), name: r.Name, networks: r.Networks()})
 		}
 	}
 	return p.moveNetworkObject(cluster.MoveRouter, "routers", on)
@@ -118,8 +119,18 @@ func (p *planner) moveRouter() bool {
 
 func (p *planner) moveBalancer() bool {
 	on := map[cluster.NodeID][]networkObject{}
+	var withoutProxy []cluster.NodeID
+	for n := range p.view.Nodes() {
+		if !n.Host.Network.HAProxy {
+			withoutProxy = append(withoutProxy, n.ID)
+		}
+	}
 	for b := range p.view.LoadBalancers() {
-		on[b.Node] = append(on[b.Node], networkObject{string(b.ID), b.Name, []cluster.NetworkID{b.Network}})
+		o := networkObject{id: string(b.ID), name: b.Name, networks: []cluster.NetworkID{b.Network}}
+		if b.NeedsProxy() {
+			o.avoid = withoutProxy
+		}
+		on[b.Node] = append(on[b.Node], o)
 	}
 	return p.moveNetworkObject(cluster.MoveLoadBalancer, "load balancers", on)
 }
@@ -146,7 +157,7 @@ func (p *planner) moveNetworkObject(kind, plural string, on map[cluster.NodeID][
 				continue
 			}
 			p.tries++
-			if to := p.view.LeastLoadedNetworkNode(o.networks, func(id cluster.NodeID) int { return counts[id] }, avoid); to != "" && counts.uneven(from.ID, to) {
+			if to := p.view.LeastLoadedNetworkNode(o.networks, func(id cluster.NodeID) int { return counts[id] }, slices.Concat(avoid, o.avoid)); to != "" && counts.uneven(from.ID, to) {
 				p.addSpread(cluster.RebalanceMove{Kind: kind, ID: o.id, Name: cmp.Or(o.name, o.id), From: from.ID, To: to}, counts, plural)
 				return true
 			}

@@ -34,7 +34,7 @@ func newAPI(t testing.TB) *api {
 	c := resttest.NewCloud(t)
 	a := &api{Cloud: c, t: t, handler: httpapi.New(httpapi.Config{
 		LoadBalancer: httpapi.LoadBalancerRouter(c, c), Network: network.Router(network.Config{Backend: c, Verifier: c}),
-		Log: slog.New(slog.DiscardHandler),
+		KeyManager: httpapi.KeyManagerRouter(c, c), Log: slog.New(slog.DiscardHandler),
 	})}
 	a.network, a.subnet = a.privateNetwork("demo", "10.1.0.0/24")
 	return a
@@ -113,22 +113,22 @@ func TestRequests_AreRefusedByName(t *testing.T) {
 		{400, "not found", "POST /loadbalancers", `{"loadbalancer":{"vip_port_id":"` + theirPort + `"}}`},
 		{403, "Policy", "POST /loadbalancers", `{"loadbalancer":{"vip_subnet_id":"$S","project_id":"` + string(a.Projs["other"]) + `"}}`},
 		{400, "'f5' is not enabled", "POST /loadbalancers", `{"loadbalancer":{"vip_subnet_id":"$S","provider":"f5"}}`},
-		{501, "flavor_id", "POST /loadbalancers", `{"loadbalancer":{"vip_subnet_id":"$S","flavor_id":"x"}}`},
+		{400, "flavor_id", "POST /loadbalancers", `{"loadbalancer":{"vip_subnet_id":"$S","flavor_id":"x"}}`},
 		{400, "vip_address", "PUT /loadbalancers/$B", `{"loadbalancer":{"vip_address":"10.1.0.9"}}`},
 		{400, "with children", "DELETE /loadbalancers/$B", ``},
 		{501, "statistics", "GET /loadbalancers/$B/stats", ``},
 		{404, "Listener", "GET /listeners/$P", ``},
 		{400, "colour", "GET /listeners?colour=red", ``},
 		{400, "loadbalancer_id", "POST /listeners", `{"listener":{"protocol":"TCP","protocol_port":81}}`},
-		{501, "TERMINATED_HTTPS", "POST /listeners", `{"listener":{"loadbalancer_id":"$B","protocol":"TERMINATED_HTTPS","protocol_port":443}}`},
+		{400, "default_tls_container_ref", "POST /listeners", `{"listener":{"loadbalancer_id":"$B","protocol":"TERMINATED_HTTPS","protocol_port":443}}`},
 		{409, "Another Listener", "POST /listeners", `{"listener":{"loadbalancer_id":"$B","protocol":"TCP","protocol_port":80}}`},
 		{400, "protocol_port", "POST /listeners", `{"listener":{"loadbalancer_id":"$B","protocol":"TCP","protocol_port":65536}}`},
-		{501, "insert_headers", "PUT /listeners/$L", `{"listener":{"insert_headers":{"X-Forwarded-For":"true"}}}`},
+		{400, "insert_headers", "PUT /listeners/$L", `{"listener":{"insert_headers":{"X-Forwarded-For":"true"}}}`},
 		{400, "allowed_cidrs", "PUT /listeners/$L", `{"listener":{"allowed_cidrs":["10.0.0.0/8 } accept"]}}`},
 		{409, "already has a default pool", "POST /pools", `{"pool":{"listener_id":"$L","protocol":"TCP","lb_algorithm":"SOURCE_IP"}}`},
-		{501, "PROXY", "POST /pools", `{"pool":{"loadbalancer_id":"$B","protocol":"PROXY","lb_algorithm":"SOURCE_IP"}}`},
-		{501, "LEAST_CONNECTIONS", "PUT /pools/$P", `{"pool":{"lb_algorithm":"LEAST_CONNECTIONS"}}`},
-		{501, "HTTP_COOKIE", "PUT /pools/$P", `{"pool":{"session_persistence":{"type":"HTTP_COOKIE"}}}`},
+		{501, "SCTP", "POST /pools", `{"pool":{"loadbalancer_id":"$B","protocol":"SCTP","lb_algorithm":"SOURCE_IP"}}`},
+		{501, "tls_enabled", "PUT /pools/$P", `{"pool":{"tls_enabled":true}}`},
+		{400, "HTTP_COOKIE", "PUT /pools/$P", `{"pool":{"session_persistence":{"type":"HTTP_COOKIE"}}}`},
 		{400, "address", "POST /pools/$P/members", `{"member":{"address":"example.org","protocol_port":80}}`},
 		{400, "not found", "POST /pools/$P/members", `{"member":{"address":"10.2.0.5","protocol_port":80,"subnet_id":"` + theirSubnet + `"}}`},
 		{409, "No router", "POST /pools/$P/members", `{"member":{"address":"10.3.0.5","protocol_port":80,"subnet_id":"` + unrouted + `"}}`},
@@ -138,7 +138,7 @@ func TestRequests_AreRefusedByName(t *testing.T) {
 		{400, "domain_name", "POST /healthmonitors", monitor + `"type":"HTTP","domain_name":"a\r\nb: c"}}`},
 		{400, "expected_codes", "POST /healthmonitors", monitor + `"type":"HTTP","expected_codes":"204-200"}}`},
 		{400, "UDP", "POST /healthmonitors", monitor + `"type":"UDP-CONNECT"}}`},
-		{501, "l7policies", "POST /l7policies", `{}`},
+		{400, "type HTTP", "POST /l7policies", `{"l7policy":{"listener_id":"$L","action":"REJECT"}}`},
 	} {
 		method, path, _ := strings.Cut(ids.Replace(c.request), " ")
 		a.expect(c.status, c.words, "demo", method, lbaas+path, ids.Replace(c.body))

@@ -18,13 +18,33 @@ var balancers = &kind{
 }
 
 func (t tree) balancer() object {
-	return t.common(string(t.ID), t.BalancerAttributes, t.status(), object{
+	return t.withFault(t.common(string(t.ID), t.BalancerAttributes, t.status(), object{
 		"description": t.Description, "provider": t.Provider,
 		"vip_address": t.Address, "vip_port_id": t.Port, "vip_subnet_id": t.Subnet, "vip_network_id": t.Network,
 		"listeners":         renderAll(t.Listeners, func(l cluster.BalancerListener) object { return object{"id": l.ID} }),
 		"pools":             renderAll(t.Pools, func(p cluster.BalancerPool) object { return object{"id": p.ID} }),
-		"vip_qos_policy_id": nil, "flavor_id": nil, "availability_zone": nil, "additional_vips": []object{},
+		"vip_qos_policy_id": nil, "flavor_id": orNull(t.Flavor), "availability_zone": nil, "additional_vips": []object{},
+	}))
+}
+
+// withFault adds why the node cannot apply the load balancer's last change, if it cannot.
+func (t tree) withFault(o object) object {
+	if t.Fault != "" {
+		o["provisioning_status"], o["fault"] = failed, t.Fault
+	}
+	return o
+}
+
+// failOver moves a load balancer to another node. call.change checks cluster.Layer7Commands.
+func failOver(c *call) (object, error) {
+	if !c.caller.Admin() {
+		return nil, errForbidden
+	}
+	_, err := c.change(func() (cluster.Op, error) {
+		_, err := balancers.find(c, c.param("id"))
+		return &cluster.FailOverLoadBalancer{ID: cluster.LoadBalancerID(c.param("id"))}, err
 	})
+	return nil, err
 }
 
 // populated renders a load balancer with all its parts, as the response to its creation has it.
@@ -78,7 +98,8 @@ func (c *call) newBalancer(in *input) (*cluster.LoadBalancer, error) {
 		return b, errForbidden
 	}
 	readBalancerAttributes(in, &b.BalancerAttributes)
-	in.refuse("flavor_id", "availability_zone", "additional_vips")
+	in.refuse("availability_zone", "additional_vips")
+	read(in, "flavor_id", &b.Flavor)
 	read(in, "provider", &b.Provider)
 	if b.Provider = cmp.Or(b.Provider, ownProvider); !slices.Contains(providers, b.Provider) {
 		in.fail(cluster.Errorf(cluster.Invalid, "Provider '%.64s' is not enabled.", b.Provider))

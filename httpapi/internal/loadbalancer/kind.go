@@ -1,15 +1,18 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// kind is one of the five resources. It serves the calls that are the same for all of them.
+// kind is a load balancer or a kind of its parts. It serves the calls that are the same for all of them.
 type kind struct {
-	title string // in messages
-	name  string // in bodies
+	title  string // in messages
+	name   string // in bodies
+	plural string // empty: name with an "s"
+	parent *kind  // that its paths name, if any
 
 	has    func(c *call, b *cluster.LoadBalancer, id string) bool
 	render func(t tree, id string) object
@@ -40,8 +43,8 @@ func (k *kind) reply(c *call, id string) (object, error) {
 
 func (k *kind) list(c *call) (object, error) {
 	visible := c.view.LoadBalancersOf(c.caller.ProjectID())
-	if pool := c.param("pool"); pool != "" {
-		b, err := pools.find(c, pool)
+	if parent, id := k.parent, cmp.Or(c.param("pool"), c.param("policy")); parent != nil {
+		b, err := parent.find(c, id)
 		if err != nil {
 			return nil, err
 		}
@@ -116,16 +119,6 @@ func (k *kind) delete(c *call) (object, error) {
 		return &cluster.DeleteLoadBalancer{ID: b.ID, Cascade: cascade}, err
 	})
 	return nil, err
-}
-
-// refuse returns the handler of a call that does not exist here.
-func (k *kind) refuse(what string) func(*call) (object, error) {
-	return func(c *call) (object, error) {
-		if _, err := k.find(c, c.param("id")); err != nil {
-			return nil, err
-		}
-		return nil, unsupported(what)
-	}
 }
 
 // renderAll renders a list of parts.

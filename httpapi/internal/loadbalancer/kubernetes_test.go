@@ -71,7 +71,7 @@ func createService(t *testing.T, a *api, c *gophercloud.ServiceClient) *loadbala
 func TestKubernetes_CreatesAService(t *testing.T) {
 	a, ctx := newAPI(t), t.Context()
 	c := a.client()
-	if versions := listed(t, apiversions.List(c), apiversions.ExtractAPIVersions); versions[len(versions)-1].ID != "v2.16" {
+	if versions := listed(t, apiversions.List(c), apiversions.ExtractAPIVersions); versions[len(versions)-1].ID != "v2.22" {
 		t.Errorf("the versions are %v", versions)
 	}
 	created := createService(t, a, c)

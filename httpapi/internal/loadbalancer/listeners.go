@@ -1,7 +1,10 @@
 package loadbalancer
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -13,7 +16,9 @@ const (
 	defaultConnectTimeoutMillis = 5000
 )
 
-var protocols = []string{cluster.BalanceTCP, cluster.BalanceUDP}
+var listenerProtocols = []string{
+	cluster.BalanceTCP, cluster.BalanceUDP, cluster.BalanceHTTP, cluster.BalanceHTTPS, cluster.BalanceTerminatedHTTPS,
+}
 
 var listeners = &kind{
 	title: "Listener", name: "listener",
@@ -25,19 +30,22 @@ var listeners = &kind{
 }
 
 func (t tree) listener(l cluster.BalancerListener) object {
-	return t.common(l.ID, l.BalancerAttributes, t.listenerStatus(l), object{
+	headers := map[string]string{}
+	maps.Copy(headers, l.Headers)
+	return withTLS(l.TLS, t.common(l.ID, l.BalancerAttributes, t.listenerStatus(l), object{
 		"description": l.Description, "loadbalancers": []object{{"id": t.ID}}, "default_pool_id": orNull(l.Pool),
 		"protocol": l.Protocol, "protocol_port": l.Port, "connection_limit": l.ConnectionLimit, "allowed_cidrs": l.Allowed,
 		"timeout_client_data": l.ClientTimeoutMillis, "timeout_member_data": l.MemberTimeoutMillis,
 		"timeout_member_connect": l.ConnectTimeoutMillis, "timeout_tcp_inspect": 0,
-		"l7policies": []object{}, "insert_headers": object{}, "sni_container_refs": []object{},
+		"l7policies":     renderAll(slices.Collect(t.PoliciesOf(l.ID)), func(p cluster.BalancerPolicy) object { return object{"id": p.ID} }),
+		"insert_headers": headers, "sni_container_refs": []object{},
 		"default_tls_container_ref": nil, "client_ca_tls_container_ref": nil, "client_crl_container_ref": nil,
 		"client_authentication": "NONE", "tls_ciphers": nil, "tls_versions": nil, "alpn_protocols": nil,
-	})
+	}))
 }
 
 // readListener reads the attributes that an update can change.
-func readListener(in *input, l *cluster.BalancerListener) {
+func (c *call) readListener(in *input, b *cluster.LoadBalancer, l *cluster.BalancerListener) {
 	in.common(&l.BalancerAttributes)
 	read(in, "description", &l.Description)
 	read(in, "default_pool_id", &l.Pool)
@@ -54,9 +62,16 @@ func readListener(in *input, l *cluster.BalancerListener) {
 			l.Allowed[i] = p.Masked().String()
 		}
 	}
-	in.refuse("timeout_tcp_inspect", "insert_headers", "l7policies", "default_tls_container_ref", "sni_container_refs",
-		"client_ca_tls_container_ref", "client_crl_container_ref", "client_authentication", "tls_ciphers", "tls_versions",
-		"alpn_protocols", "hsts_max_age", "hsts_include_subdomains", "hsts_preload")
+	if read(in, "insert_headers", &l.Headers) {
+		for name := range l.Headers {
+			if strings.HasPrefix(name, "X-SSL-") && l.Inserts(name) {
+				in.fail(unsupported("the X-SSL headers in insert_headers"))
+			}
+		}
+	}
+	c.readTLS(in, b, l)
+	in.refuse("timeout_tcp_inspect", "l7policies", "client_ca_tls_container_ref", "client_crl_container_ref",
+		"client_authentication", "hsts_max_age", "hsts_include_subdomains", "hsts_preload")
 }
 
 // addListener reads a new listener of b, with its default pool if that is nested, into put.
@@ -66,27 +81,33 @@ func (c *call) addListener(in *input, b *cluster.LoadBalancer, put *cluster.Bala
 		ClientTimeoutMillis: defaultDataTimeoutMillis, MemberTimeoutMillis: defaultDataTimeoutMillis,
 	}
 	in.require("protocol", "protocol_port")
-	in.choice("protocol", &l.Protocol, protocols, "HTTP", "HTTPS", "TERMINATED_HTTPS", "SCTP", "PROMETHEUS")
+	in.choice("protocol", &l.Protocol, listenerProtocols, "SCTP", "PROMETHEUS")
 	in.number("protocol_port", &l.Port, 0)
-	readListener(in, &l)
+	var nested string
 	in.child("default_pool", func(in *input) {
-		if l.Pool != "" {
-			in.fail(invalid("A listener has either default_pool or default_pool_id."))
-		}
-		if in.has("protocol") || in.has("lb_algorithm") {
-			l.Pool = c.addPool(in, b, put)
-			return
-		}
-		// A pool that has only a name refers to one that the request defines elsewhere.
-		var name string
-		read(in, "name", &name)
-		if i := slices.IndexFunc(put.Pools, func(p cluster.BalancerPool) bool { return p.Name == name }); i >= 0 {
-			l.Pool = put.Pools[i].ID
-		} else {
-			in.fail(cluster.Errorf(cluster.Invalid, "Missing details for Pool object: %.64s", name))
-		}
+		nested = c.nestedPool(in, b, put)
 	})
+	in.each("l7policies", func(in *input) { c.addPolicy(in, b, l.ID, put) })
+	if c.readListener(in, b, &l); l.Pool != "" && nested != "" {
+		in.fail(invalid("A listener has either default_pool or default_pool_id."))
+	}
+	l.Pool = cmp.Or(l.Pool, nested)
 	put.Listeners = append(put.Listeners, l)
+}
+
+// nestedPool returns the ID of a pool inside a listener or a policy. A pool that has only a name
+// refers to one that the request defines elsewhere.
+func (c *call) nestedPool(in *input, b *cluster.LoadBalancer, put *cluster.BalancerParts) string {
+	if in.has("protocol") || in.has("lb_algorithm") {
+		return c.addPool(in, b, put)
+	}
+	var name string
+	read(in, "name", &name)
+	if i := slices.IndexFunc(put.Pools, func(p cluster.BalancerPool) bool { return p.Name == name }); i >= 0 {
+		return put.Pools[i].ID
+	}
+	in.fail(cluster.Errorf(cluster.Invalid, "Missing details for Pool object: %.64s", name))
+	return ""
 }
 
 func createListener(c *call) (object, error) {
@@ -105,7 +126,7 @@ func createListener(c *call) (object, error) {
 func updateListener(c *call) (object, error) {
 	return listeners.update(c, func(in *input, b *cluster.LoadBalancer, op *cluster.ChangeLoadBalancer) {
 		l, _ := b.Listener(c.param("id"))
-		readListener(in, &l)
+		c.readListener(in, b, &l)
 		op.Put.Listeners = append(op.Put.Listeners, l)
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var members = &kind{
-	title: "Member", name: "member",
+	title: "Member", name: "member", parent: pools,
 	has: func(c *call, b *cluster.LoadBalancer, id string) bool {
 		m, ok := b.Member(id)
 		return ok && m.Pool == c.param("pool")

@@ -20,7 +20,7 @@ var monitors = &kind{
 }
 
 func (t tree) monitor(m cluster.BalancerMonitor) object {
-	return t.common(m.ID, m.BalancerAttributes, t.monitorStatus(m), object{
+	return t.common(m.ID, m.BalancerAttributes, t.plainStatus(m.BalancerPart), object{
 		"pools": []object{{"id": m.Pool}}, "type": m.Type, "delay": m.DelaySeconds, "timeout": m.TimeoutSeconds,
 		"max_retries": m.Rise, "max_retries_down": m.Fall,
 		"http_method": orNull(m.Method), "url_path": orNull(m.Path), "expected_codes": orNull(m.Codes),

@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -18,13 +19,13 @@ var pools = &kind{
 func (t tree) pool(p cluster.BalancerPool) object {
 	users := []object{}
 	for _, l := range t.Listeners {
-		if l.Pool == p.ID {
+		if slices.Contains(t.PoolsOf(l), p.ID) {
 			users = append(users, object{"id": l.ID})
 		}
 	}
 	var persistence any
-	if p.Persistent {
-		persistence = object{"type": "SOURCE_IP", "cookie_name": nil, "persistence_timeout": nil, "persistence_granularity": nil}
+	if p.Persistent || p.Cookie != "" {
+		persistence = object{"type": cmp.Or(p.Cookie, "SOURCE_IP"), "cookie_name": orNull(p.CookieName), "persistence_timeout": nil, "persistence_granularity": nil}
 	}
 	return t.common(p.ID, p.BalancerAttributes, t.poolStatus(p), object{
 		"description": p.Description, "loadbalancers": []object{{"id": t.ID}}, "listeners": users,
@@ -41,15 +42,18 @@ func readPool(in *input, p *cluster.BalancerPool) {
 	in.common(&p.BalancerAttributes)
 	read(in, "description", &p.Description)
 	in.choice("lb_algorithm", &p.Algorithm,
-		[]string{cluster.BalanceRoundRobin, cluster.BalanceSourceIP, cluster.BalanceSourceIPPort}, "LEAST_CONNECTIONS")
+		[]string{cluster.BalanceRoundRobin, cluster.BalanceSourceIP, cluster.BalanceSourceIPPort, cluster.BalanceLeastConnections})
 	if _, given := in.unread["session_persistence"]; given {
-		p.Persistent = false
+		p.Persistent, p.Cookie, p.CookieName = false, "", ""
 	}
 	in.child("session_persistence", func(in *input) {
 		in.require("type")
-		in.choice("type", new(string), []string{"SOURCE_IP"}, "HTTP_COOKIE", "APP_COOKIE")
-		in.refuse("cookie_name", "persistence_timeout", "persistence_granularity")
-		p.Persistent = true
+		in.choice("type", &p.Cookie, []string{"SOURCE_IP", cluster.PersistHTTPCookie, cluster.PersistAppCookie})
+		read(in, "cookie_name", &p.CookieName)
+		in.refuse("persistence_timeout", "persistence_granularity")
+		if p.Cookie == "SOURCE_IP" {
+			p.Persistent, p.Cookie = true, ""
+		}
 	})
 	in.refuse("tls_enabled", "tls_container_ref", "ca_tls_container_ref", "crl_container_ref", "tls_ciphers", "tls_versions",
 		"alpn_protocols")
@@ -59,7 +63,9 @@ func readPool(in *input, p *cluster.BalancerPool) {
 func (c *call) addPool(in *input, b *cluster.LoadBalancer, put *cluster.BalancerParts) string {
 	p := cluster.BalancerPool{BalancerPart: in.newPart()}
 	in.require("protocol", "lb_algorithm")
-	in.choice("protocol", &p.Protocol, protocols, "HTTP", "HTTPS", "PROXY", "PROXYV2", "SCTP")
+	in.choice("protocol", &p.Protocol, []string{
+		cluster.BalanceTCP, cluster.BalanceUDP, cluster.BalanceHTTP, cluster.BalanceHTTPS, cluster.BalanceProxy, cluster.BalanceProxyV2,
+	}, "SCTP")
 	readPool(in, &p)
 	in.each("members", func(in *input) { put.Members = append(put.Members, c.newMember(in, b, p.ID)) })
 	in.child("healthmonitor", func(in *input) { put.Monitors = append(put.Monitors, newMonitor(in, p.ID)) })

@@ -8,12 +8,11 @@ import (
 )
 
 // quotaNames maps the attributes of a quota to limits. Octavia has two spellings of two of them.
-// The limits of layer 7 are stored and limit nothing, because there are no such resources.
 var quotaNames = map[string]cluster.QuotaName{
 	"loadbalancer": cluster.QuotaLoadBalancers, "load_balancer": cluster.QuotaLoadBalancers,
 	"healthmonitor": cluster.QuotaHealthMonitors, "health_monitor": cluster.QuotaHealthMonitors,
 	"listener": cluster.QuotaListeners, "pool": cluster.QuotaPools, "member": cluster.QuotaMembers,
-	"l7policy": "l7policy", "l7rule": "l7rule",
+	"l7policy": cluster.QuotaL7Policies, "l7rule": cluster.QuotaL7Rules,
 }
 
 func quotaRoutes() []route {

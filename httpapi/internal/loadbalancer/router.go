@@ -15,19 +15,22 @@ const (
 	// Path is where the service is mounted.
 	Path = "/load-balancer"
 
-	// newestMinor is the newest version, 2.16, which added HTTP and TCP monitors for UDP pools.
-	// Kubernetes uses tags, timeouts, allowed_cidrs and those monitors only if the list has them.
-	newestMinor = 16
+	// newestMinor is the newest version, 2.22, which added PROXYV2. Kubernetes uses tags, timeouts,
+	// allowed_cidrs, flavors and HTTP monitors for UDP pools only if the list has their versions.
+	newestMinor = 22
 
 	// maxBodyBytes allows a fully populated load balancer with the most members.
 	maxBodyBytes = 1 << 20
 )
 
-type server struct{ backend rest.Backend }
+type server struct {
+	backend rest.Backend
+	meter   Meter
+}
 
-// Router serves everything below Path, where it must be mounted.
-func Router(backend rest.Backend, verifier rest.Verifier) http.Handler {
-	s := &server{backend}
+// Router serves everything below Path, where it must be mounted. meter may be nil.
+func Router(backend rest.Backend, verifier rest.Verifier, meter Meter) http.Handler {
+	s := &server{backend, meter}
 	r := chi.NewRouter()
 	notFound := func(w http.ResponseWriter, r *http.Request) {
 		rest.OctaviaErrors.Fail(w, r, cluster.Errorf(cluster.NotFound, "The resource could not be found."))
@@ -61,9 +64,9 @@ func (s *server) routes() []route {
 	all := []route{
 		{http.MethodGet, "/loadbalancers/{id}/status", http.StatusOK, showStatuses},
 		{http.MethodGet, "/loadbalancers/{id}/statuses", http.StatusOK, showStatuses},
-		{http.MethodGet, "/loadbalancers/{id}/stats", http.StatusOK, balancers.refuse("statistics")},
-		{http.MethodPut, "/loadbalancers/{id}/failover", http.StatusAccepted, balancers.refuse("failover on request")},
-		{http.MethodGet, "/listeners/{id}/stats", http.StatusOK, listeners.refuse("statistics")},
+		{http.MethodGet, "/loadbalancers/{id}/stats", http.StatusOK, s.statistics(balancers)},
+		{http.MethodPut, "/loadbalancers/{id}/failover", http.StatusAccepted, failOver},
+		{http.MethodGet, "/listeners/{id}/stats", http.StatusOK, s.statistics(listeners)},
 		{http.MethodPut, "/pools/{pool}/members", http.StatusAccepted, replaceMembers},
 		{http.MethodGet, "/providers", http.StatusOK, listProviders},
 	}
@@ -77,6 +80,8 @@ func (s *server) routes() []route {
 		{pools, "/pools", createPool, updatePool},
 		{members, "/pools/{pool}/members", createMember, updateMember},
 		{monitors, "/healthmonitors", createMonitor, updateMonitor},
+		{policies, "/l7policies", createPolicy, updatePolicy},
+		{rules, "/l7policies/{policy}/rules", createRule, updateRule},
 	} {
 		all = append(all,
 			route{http.MethodGet, k.path, http.StatusOK, k.list},
@@ -87,7 +92,6 @@ func (s *server) routes() []route {
 		)
 	}
 	for path, name := range map[string]string{
-		"/flavors": "flavors", "/flavorprofiles": "flavorprofiles", "/l7policies": "l7policies",
 		"/availabilityzones": "availability_zones", "/availabilityzoneprofiles": "availability_zone_profiles",
 	} {
 		all = append(all,
@@ -95,7 +99,7 @@ func (s *server) routes() []route {
 			route{http.MethodPost, path, http.StatusCreated, func(*call) (object, error) { return nil, unsupported(name) }},
 		)
 	}
-	return all
+	return append(all, flavorRoutes()...)
 }
 
 // object is a JSON object in a response.
@@ -107,11 +111,13 @@ type call struct {
 	backend rest.Backend
 	caller  *rest.Caller
 	view    *cluster.View // the newest that the request has read
+
+	certificates map[string][]byte // those that it has decoded, by reference
 }
 
 func (s *server) handle(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		c := &call{Request: r, backend: s.backend, caller: rest.CallerFrom(r.Context())}
+		c := &call{Request: r, backend: s.backend, caller: rest.CallerFrom(r.Context()), certificates: map[string][]byte{}}
 		var body object
 		err := c.begin()
 		if err == nil {
@@ -158,7 +164,11 @@ func (c *call) change(decide func() (cluster.Op, error)) (id string, err error) 
 			// what the first request did.
 			return &cluster.ChangeLoadBalancer{}, nil
 		}
-		return decide()
+		op, err := decide()
+		if err == nil && usesLayer7(op) && !v.AllKnow(cluster.Layer7Commands) {
+			err = errNotUpgraded
+		}
+		return op, err
 	})
 	if err != nil {
 		return "", err
@@ -169,6 +179,21 @@ func (c *call) change(decide func() (cluster.Op, error)) (id string, err error) 
 	c.view, err = rest.View(c.Request, c.backend)
 	return id, err
 }
+
+// usesLayer7 reports whether nodes of an earlier release would not understand an op.
+func usesLayer7(op cluster.Op) bool {
+	switch op := op.(type) {
+	case *cluster.CreateLoadBalancer:
+		return op.Balancer.UsesLayer7() || op.Balancer.Flavor != ""
+	case *cluster.ChangeLoadBalancer:
+		return op.Put.UsesLayer7()
+	case *cluster.DeleteLoadBalancer, *cluster.PutQuota:
+		return false
+	}
+	return true
+}
+
+var errNotUpgraded = cluster.Errorf(cluster.Conflict, "This feature of load balancers is not available until all nodes are upgraded.")
 
 var errForbidden = cluster.Errorf(cluster.Forbidden, "Policy does not allow this request to be performed.")
 
@@ -200,7 +225,7 @@ const ownProvider = "kilonova"
 var providers = []string{ownProvider, "amphora", "amphorav2", "haproxy", "octavia", "ovn"}
 
 func listProviders(c *call) (object, error) {
-	list := []object{{"name": ownProvider, "description": "Layer 4 load balancing in the kernel of a node."}}
+	list := []object{{"name": ownProvider, "description": "Load balancing on a node, in its kernel or with HAProxy."}}
 	for _, name := range providers[1:] {
 		description := "Another name for the provider " + ownProvider + "."
 		if name == "ovn" {

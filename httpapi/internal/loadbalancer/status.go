@@ -17,7 +17,7 @@ const (
 	noMonitor = "NO_MONITOR"
 )
 
-// active is the provisioning status of everything.
+// active is the provisioning status of everything but a load balancer with a fault.
 const active = "ACTIVE"
 
 // tree renders a load balancer and its parts.
@@ -60,14 +60,16 @@ func (t tree) listenerStatus(l cluster.BalancerListener) string {
 	if t.Down || l.Down || t.Node == "" {
 		return offline
 	}
-	if p, ok := t.Pool(l.Pool); ok {
-		return combined([]string{t.poolStatus(p)})
+	var statuses []string
+	for _, id := range t.PoolsOf(l) {
+		statuses = append(statuses, t.poolStatus(first(t.Pool(id))))
 	}
-	return online
+	return combined(statuses)
 }
 
 func (t tree) poolStatus(p cluster.BalancerPool) string {
-	used := slices.ContainsFunc(t.Listeners, func(l cluster.BalancerListener) bool { return l.Pool == p.ID })
+	used := slices.ContainsFunc(t.Listeners, func(l cluster.BalancerListener) bool { return l.Pool == p.ID }) ||
+		slices.ContainsFunc(t.Policies, func(x cluster.BalancerPolicy) bool { return x.Pool == p.ID })
 	if t.Down || p.Down || t.Node == "" || !used {
 		return offline
 	}
@@ -105,8 +107,9 @@ func (t tree) memberStatus(m cluster.BalancerMember) string {
 	return online
 }
 
-func (t tree) monitorStatus(m cluster.BalancerMonitor) string {
-	if t.Down || m.Down || t.Node == "" {
+// plainStatus returns the status of a monitor, a policy or a rule.
+func (t tree) plainStatus(p cluster.BalancerPart) string {
+	if t.Down || p.Down || t.Node == "" {
 		return offline
 	}
 	return online
@@ -118,13 +121,11 @@ func showStatuses(c *call) (object, error) {
 		return nil, err
 	}
 	t := tree{b}
-	root := statusNode(string(b.ID), b.Name, t.status())
+	root := t.withFault(statusNode(string(b.ID), b.Name, t.status()))
 	root["listeners"] = renderAll(b.Listeners, func(l cluster.BalancerListener) object {
 		node := statusNode(l.ID, l.Name, t.listenerStatus(l))
-		node["pools"], node["l7policies"] = []object{}, []object{}
-		if p, ok := b.Pool(l.Pool); ok {
-			node["pools"] = []object{t.poolStatuses(p)}
-		}
+		node["pools"] = renderAll(b.PoolsOf(l), func(id string) object { return t.poolStatuses(first(b.Pool(id))) })
+		node["l7policies"] = renderAll(slices.Collect(b.PoliciesOf(l.ID)), t.policyStatuses)
 		return node
 	})
 	return object{"statuses": object{"loadbalancer": root}}, nil
@@ -138,7 +139,7 @@ func (t tree) poolStatuses(p cluster.BalancerPool) object {
 		return member
 	})
 	if m, ok := t.MonitorOf(p.ID); ok {
-		monitor := statusNode(m.ID, m.Name, t.monitorStatus(m))
+		monitor := statusNode(m.ID, m.Name, t.plainStatus(m.BalancerPart))
 		monitor["type"] = m.Type
 		node["health_monitor"], node["healthmonitor"] = monitor, monitor // clients read one or the other
 	}

@@ -39,7 +39,7 @@ func NewCloudWith(t testing.TB, passwordHash string) *Cloud {
 			Capacity: cluster.Capacity{VCPUs: 64, MemoryMiB: 256 << 10, DiskGiB: 4000, VCPURatio: 4000, MemoryRatio: 1000, DiskRatio: 1000},
 			Host: cluster.HostFacts{
 				Type: "QEMU", Version: 7002000, Arch: "x86_64", CPUModel: "Nehalem", CPUVendor: "Intel", Sockets: 1, Cores: 32, Threads: 2, Ready: true,
-				Network: cluster.HostNetwork{Ready: true, MTU: 1500},
+				Network: cluster.HostNetwork{Ready: true, MTU: 1500, HAProxy: true},
 			},
 			Bridges: map[string]string{"lan": "br0"}, Open: []string{"lan"},
 		},

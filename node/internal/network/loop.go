@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/internal/hostnet/haproxy"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -85,6 +86,7 @@ func New(c Config) *Loop {
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel.Bind, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
 		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
+		ReportFault:     l.health.reportFault,
 		PortConnections: hostnet.RaiseLimits(c.Dir, c.PortConnections, c.Log),
 		AnswersOthers:   l.answersOthers,
 	})
@@ -203,6 +205,7 @@ func (l *Loop) Facts() cluster.HostNetwork {
 	view, _ := l.Cluster.Latest()
 	tunnel := l.tunnelState(view)
 	facts := cluster.HostNetwork{Ready: true, MTU: tunnel.mtu, Problems: l.allProblems(), DeadUplinks: l.deadUplinks(view)}
+	facts.HAProxy = haproxy.Installed()
 	if self, ok := view.Node(l.Node); ok && view.AllKnow(cluster.HostNetworkCommands) {
 		facts.BridgeMTUs, facts.Unreachable = l.bridgeMTUs(), l.unreachable(view, self)
 		if tunnel.address != l.Tunnel.Bind {
@@ -210,6 +213,15 @@ func (l *Loop) Facts() cluster.HostNetwork {
 		}
 	}
 	return facts
+}
+
+// Traffic returns the counters of the listeners of one of this node's load balancers, by ID.
+func (l *Loop) Traffic(ctx context.Context, id cluster.LoadBalancerID) (map[string]spec.Traffic, error) {
+	traffic, err := l.host.Traffic(ctx, string(id))
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Unavailable, "%v", err)
+	}
+	return traffic, nil
 }
 
 // deadUplinks returns the external networks whose gateway does not answer the routers here.

@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -20,7 +21,7 @@ const (
 	healthTimeout = 10 * time.Second // of one commit
 )
 
-// memberHealth commits what the health checks of this node's load balancers find.
+// memberHealth commits what the health checks of this node's load balancers find, and their faults.
 type memberHealth struct {
 	node    cluster.NodeID
 	cluster loop.Cluster
@@ -28,10 +29,13 @@ type memberHealth struct {
 
 	mu      sync.Mutex
 	pending map[string][]string // the failed members, by load balancer
+	faults  map[string]cluster.ReportBalancerFault
 }
 
 func newMemberHealth(c Config) *memberHealth {
-	return &memberHealth{node: c.Node, cluster: c.Cluster, log: c.Log, pending: map[string][]string{}}
+	return &memberHealth{
+		node: c.Node, cluster: c.Cluster, log: c.Log, pending: map[string][]string{}, faults: map[string]cluster.ReportBalancerFault{},
+	}
 }
 
 // report records the failed members of a load balancer. It does not block.
@@ -51,9 +55,9 @@ func (h *memberHealth) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := h.commit(ctx)
+		err := cmp.Or(h.commit(ctx), h.commitFaults(ctx))
 		if err != nil && !warned && ctx.Err() == nil {
-			h.log.Warn("failed to record the health of load balancer members, will retry", "err", err)
+			h.log.Warn("failed to record the health of load balancers, will retry", "err", err)
 		}
 		warned = err != nil
 	}
@@ -79,6 +83,42 @@ func (h *memberHealth) commit(ctx context.Context) error {
 		h.mu.Lock()
 		if slices.Equal(h.pending[id], down) {
 			delete(h.pending, id)
+		}
+		h.mu.Unlock()
+	}
+	return nil
+}
+
+// reportFault records why a revision of a load balancer could not be applied, or that it was.
+func (h *memberHealth) reportFault(balancer string, revision uint64, err error) {
+	report := cluster.ReportBalancerFault{ID: cluster.LoadBalancerID(balancer), Node: h.node, Revision: revision}
+	if err != nil {
+		report.Fault = cluster.OneLine(err.Error())
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.faults[balancer] = report
+}
+
+// commitFaults is like commit, for faults.
+func (h *memberHealth) commitFaults(ctx context.Context) error {
+	h.mu.Lock()
+	reports := maps.Clone(h.faults)
+	h.mu.Unlock()
+	for id, report := range reports {
+		view, _ := h.cluster.Latest()
+		b, ok := view.LoadBalancer(report.ID)
+		if ok && b.Node == h.node && b.Revision == report.Revision && b.Fault != report.Fault && view.AllKnow(cluster.Layer7Commands) {
+			limited, cancel := context.WithTimeout(ctx, healthTimeout)
+			err := loop.Propose(limited, h.cluster, &report)
+			cancel()
+			if err != nil {
+				return err
+			}
+		}
+		h.mu.Lock()
+		if h.faults[id] == report {
+			delete(h.faults, id)
 		}
 		h.mu.Unlock()
 	}

@@ -72,11 +72,14 @@ func (t *tracer) balance(b *cluster.LoadBalancer) Result {
 	}
 	protocol := map[int]string{TCP: cluster.BalanceTCP, UDP: cluster.BalanceUDP}[t.Protocol]
 	for _, l := range b.Listeners {
-		if l.Down || l.Protocol != protocol || l.Port != t.Port {
+		if l.Down || l.Transport() != protocol || l.Port != t.Port {
 			continue
 		}
 		if len(l.Allowed) > 0 && !slices.ContainsFunc(l.Allowed, func(prefix string) bool { return contains(prefix, t.source) }) {
 			return end(Dropped, "The allowed_cidrs of listener %s do not contain %s.", label(l.Name, l.ID), t.source)
+		}
+		if l.IsHTTP() {
+			return end(Delivered, "Listener %s accepts the connection. Its policies and its pool decide about each HTTP request.", label(l.Name, l.ID))
 		}
 		if slices.ContainsFunc(b.Pools, func(p cluster.BalancerPool) bool { return p.ID == l.Pool && !p.Down }) &&
 			slices.ContainsFunc(b.Members, func(m cluster.BalancerMember) bool {

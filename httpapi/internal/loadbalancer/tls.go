@@ -1,0 +1,96 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/keymanager"
+)
+
+// defaultCiphers are Octavia's, without those that need Diffie-Hellman parameters.
+const defaultCiphers = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:" +
+	"ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:" +
+	"ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305"
+
+// withTLS adds the attributes of TLS termination to a listener.
+func withTLS(t *cluster.ListenerTLS, listener object) object {
+	if t != nil {
+		listener["default_tls_container_ref"], listener["sni_container_refs"] = t.Default.Ref, refsOf(t.SNI)
+		listener["tls_ciphers"], listener["tls_versions"], listener["alpn_protocols"] = t.Ciphers, t.Versions, t.ALPN
+	}
+	return listener
+}
+
+func refsOf(certificates []cluster.ListenerCertificate) []string {
+	refs := []string{}
+	for _, c := range certificates {
+		refs = append(refs, c.Ref)
+	}
+	return refs
+}
+
+// readTLS reads a listener's certificates and TLS options.
+func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerListener) {
+	t := *cmp.Or(l.TLS, &cluster.ListenerTLS{})
+	known, ref, sni := t.Certificates(), t.Default.Ref, refsOf(t.SNI)
+	read(in, "default_tls_container_ref", &ref)
+	read(in, "sni_container_refs", &sni)
+	read(in, "tls_ciphers", &t.Ciphers)
+	read(in, "tls_versions", &t.Versions)
+	read(in, "alpn_protocols", &t.ALPN)
+	switch l.TLS = nil; {
+	case ref == "" && t.Ciphers == "" && len(sni)+len(t.Versions)+len(t.ALPN) == 0:
+		return
+	case l.Protocol != cluster.BalanceTerminatedHTTPS:
+		in.fail(invalid("Certificates and TLS options are valid only for a TERMINATED_HTTPS listener."))
+	case ref == "":
+		in.fail(invalid("A TERMINATED_HTTPS listener needs default_tls_container_ref."))
+	case len(sni) > cluster.MaxListenerCertificates:
+		in.fail(invalid("A listener has at most %d sni_container_refs.", cluster.MaxListenerCertificates))
+	case slices.ContainsFunc(t.Versions, func(v string) bool { return v == "SSLv3" || v == "TLSv1" || v == "TLSv1.1" }):
+		in.fail(unsupported("tls_versions before TLSv1.2"))
+	}
+	if len(t.Versions) == 0 {
+		t.Versions = []string{"TLSv1.2", "TLSv1.3"}
+	}
+	if len(t.ALPN) == 0 {
+		t.ALPN = []string{"h2", "http/1.1", "http/1.0"}
+	}
+	t.Ciphers, t.Default, t.SNI = cmp.Or(t.Ciphers, defaultCiphers), c.certificate(in, b, ref, known), nil
+	for _, ref := range sni {
+		t.SNI = append(t.SNI, c.certificate(in, b, ref, known))
+	}
+	l.TLS = &t
+}
+
+// maxCertificateLoads bounds the work of one request, because decoding a PKCS #12 file is slow.
+const maxCertificateLoads = 2 * cluster.MaxListenerCertificates
+
+// certificate copies a secret or a container of the load balancer's project. The listener's known
+// copies stay valid after their secrets are gone.
+func (c *call) certificate(in *input, b *cluster.LoadBalancer, ref string, known []cluster.ListenerCertificate) cluster.ListenerCertificate {
+	if i := slices.IndexFunc(known, func(k cluster.ListenerCertificate) bool { return k.Ref == ref && len(k.PEM) > 0 }); i >= 0 {
+		return known[i]
+	}
+	if c.certificates[ref] == nil && *in.first == nil {
+		if len(c.certificates) >= maxCertificateLoads {
+			in.fail(invalid("One request can name at most %d certificates.", maxCertificateLoads))
+			return cluster.ListenerCertificate{}
+		}
+		pem, err := keymanager.KeyPair(c.view, b.Project, ref)
+		if err != nil {
+			in.fail(cluster.Errorf(cluster.Invalid, "Could not use the certificate %.200q: %v.", referenceIn(ref), err))
+		}
+		c.certificates[ref] = pem
+	}
+	return cluster.ListenerCertificate{Ref: ref, PEM: c.certificates[ref]}
+}
+
+// referenceIn returns a text for an error. A user may have sent the key itself in place of its URL.
+func referenceIn(ref string) string {
+	if len(ref) > 200 || slices.Contains([]byte(ref), '\n') {
+		return "(not a URL)"
+	}
+	return ref
+}
