@@ -20,6 +20,7 @@ type loadBalancer struct {
 	Subnet                string `json:"vip_subnet_id"`
 	Network               string `json:"vip_network_id"`
 	Port                  string `json:"vip_port_id"`
+	Fault                 string
 }
 
 var balancerResource = resource[loadBalancer]{
@@ -38,6 +39,7 @@ var balancerResource = resource[loadBalancer]{
 		{"Port", "port", func(b loadBalancer) any { return b.Port }},
 		{"Project", "project", func(b loadBalancer) any { return b.Project }},
 		{"Description", "description", func(b loadBalancer) any { return b.Description }},
+		{"Fault", "fault", func(b loadBalancer) any { return b.Fault }},
 	},
 }
 
@@ -51,13 +53,16 @@ func (c *cloud) lbaas(ctx context.Context, method, path string, body any, key st
 	return service(c.loadBalancing).call(ctx, method, "lbaas/"+path, body, key, result)
 }
 
-// balancerListener is a listener in Octavia's status tree, where it has at most one pool.
+// balancerListener is a listener in Octavia's status tree. Pools has only its default pool.
 type balancerListener struct {
 	ID       string         `json:"id"`
 	Protocol string         `json:"protocol"`
 	Port     int            `json:"protocol_port"`
 	Status   string         `json:"operating_status"`
 	Pools    []balancerPool `json:"pools"`
+	Default  string         `json:"default_pool_id,omitempty"`
+
+	used []string // the IDs of all its pools, also of those that only its L7 policies use
 }
 
 type balancerPool struct {
@@ -93,7 +98,8 @@ func (c *cloud) listenersOf(ctx context.Context, b loadBalancer) ([]balancerList
 	for i := range all {
 		for _, l := range tree.LoadBalancer.Listeners {
 			if l.ID == all[i].ID {
-				all[i].Pools = l.Pools
+				all[i].used = namesOf(l.Pools, func(p balancerPool) string { return p.ID })
+				all[i].Pools = slices.DeleteFunc(l.Pools, func(p balancerPool) bool { return p.ID != all[i].Default })
 			}
 		}
 	}
@@ -107,7 +113,9 @@ func newLoadBalancerCommand() *cobra.Command {
 	f.add(cmd)
 	r := balancerResource
 	cmd.AddCommand(newBalancerCreateCommand(f), r.listCommand(f), newAddListenerCommand(f), newRemoveListenerCommand(f),
-		newAddMemberCommand(f), newSetMemberCommand(f), newRemoveMemberCommand(f),
+		newAddMemberCommand(f), newSetMemberCommand(f), newRemoveMemberCommand(f), newSetCertificateCommand(f),
+		r.command(f, "stats BALANCER", "Show a load balancer's traffic since it last moved", showBalancerStats),
+		r.command(f, "failover BALANCER", "Move a load balancer to another node, which ends its connections", failOverBalancer),
 		r.command(f, "show BALANCER", "Show a load balancer, its listeners and the health of its members", showBalancer),
 		r.commandForEach(f, "delete", "Delete load balancers with their listeners and pools", func(ctx context.Context, c *cloud, b loadBalancer, arg string) error {
 			err := c.lbaas(ctx, http.MethodDelete, "loadbalancers/"+b.ID+"?cascade=true", nil, "", nil)

@@ -15,32 +15,39 @@ import (
 
 // listenerFlags describe a listener with its own pool, members and health monitor.
 type listenerFlags struct {
-	port, memberPort             int
-	protocol, algorithm, monitor string
-	urlPath                      string
-	members, allowed             []string
+	port, memberPort               int
+	protocol, algorithm, monitor   string
+	urlPath, proxyProtocol, sticky string
+	certificate, key               string // files
+	members, allowed               []string
 }
 
 func (q *listenerFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.IntVar(&q.port, "port", 0, "port to listen on")
-	fl.StringVar(&q.protocol, "protocol", "tcp", "tcp or udp")
+	fl.StringVar(&q.protocol, "protocol", "tcp", "tcp, udp, http, https (passed through) or terminated-https")
 	fl.StringArrayVar(&q.members, "member", nil, "server or address to send traffic to; may be given more than once")
 	fl.IntVar(&q.memberPort, "member-port", 0, "port of the members (default: the same as --port)")
-	fl.StringVar(&q.algorithm, "algorithm", "round-robin", "round-robin, source-ip or source-ip-port")
+	fl.StringVar(&q.algorithm, "algorithm", "round-robin", "round-robin, least-connections, source-ip or source-ip-port")
 	fl.StringVar(&q.monitor, "monitor", "", "health check: tcp, udp-connect, http, https, tls-hello, ping or none (default: by --protocol, or http with --url-path)")
 	fl.StringVar(&q.urlPath, "url-path", "", "path that an http or https check requests (default: /)")
 	fl.StringArrayVar(&q.allowed, "allow", nil, "accept only clients in this CIDR range; may be given more than once")
+	fl.StringVar(&q.proxyProtocol, "proxy-protocol", "", "tell members the client's address with the PROXY protocol: v1 or v2")
+	fl.StringVar(&q.sticky, "sticky", "", "send a client to the same member again: cookie or source-ip")
+	fl.StringVar(&q.certificate, "certificate", "", "PEM file with the certificate chain, for terminated-https")
+	fl.StringVar(&q.key, "key", "", "PEM file with its private key (default: the same file)")
 	required(cmd, "port")
-	choices(cmd, "protocol", "tcp", "udp")
-	choices(cmd, "algorithm", "round-robin", "source-ip", "source-ip-port")
+	choices(cmd, "protocol", "tcp", "udp", "http", "https", "terminated-https")
+	choices(cmd, "proxy-protocol", "v1", "v2")
+	choices(cmd, "sticky", "cookie", "source-ip")
+	choices(cmd, "algorithm", "round-robin", "least-connections", "source-ip", "source-ip-port")
 	choices(cmd, "monitor", "tcp", "udp-connect", "http", "https", "tls-hello", "ping", "none")
 	f.completeFlags(cmd, map[string]string{"member": "SERVER"})
 }
 
 // listener returns the body of a listener that contains its pool, so that one request creates everything.
 func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) (attributes, error) {
-	protocol, name := strings.ToUpper(q.protocol), fmt.Sprintf("%s-%d", b.Name, q.port)
+	protocol, name := octaviaWord(q.protocol), fmt.Sprintf("%s-%d", b.Name, q.port)
 	members := []attributes{}
 	for _, arg := range q.members {
 		m, err := c.memberFor(ctx, b, arg)
@@ -49,7 +56,7 @@ func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) 
 		}
 		members = append(members, attributes{"name": m.Name, "address": m.Address, "protocol_port": cmp.Or(q.memberPort, q.port)})
 	}
-	pool := attributes{"name": name, "protocol": protocol, "members": members, "lb_algorithm": strings.ToUpper(strings.ReplaceAll(q.algorithm, "-", "_"))}
+	pool := attributes{"name": name, "protocol": protocol, "members": members, "lb_algorithm": octaviaWord(q.algorithm)}
 	check := map[bool]string{true: "UDP-CONNECT", false: "TCP"}[protocol == "UDP"]
 	monitor := attributes{"delay": 5, "timeout": 3, "max_retries": 1, "max_retries_down": 3}
 	if q.urlPath != "" {
@@ -64,13 +71,42 @@ func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) 
 	if q.allowed != nil {
 		listener["allowed_cidrs"] = namesOf(q.allowed, usertext.Canonical(usertext.Prefix))
 	}
-	return listener, nil
+	return listener, q.addProxyOptions(listener, pool)
+}
+
+// octaviaWord turns a flag's value, such as round-robin, into the API's.
+func octaviaWord(text string) string { return strings.ToUpper(strings.ReplaceAll(text, "-", "_")) }
+
+// transportOf returns the protocol of security groups for that of a listener.
+func transportOf(protocol string) string {
+	if strings.EqualFold(protocol, "udp") {
+		return "udp"
+	}
+	return "tcp"
+}
+
+// addProxyOptions adds what only HAProxy does. HTTP listeners always add the X-Forwarded headers.
+func (q *listenerFlags) addProxyOptions(listener, pool attributes) error {
+	terminates := listener["protocol"] == "TERMINATED_HTTPS"
+	if terminates != (q.certificate != "") || q.key != "" && !terminates {
+		return usagef("--protocol terminated-https needs --certificate, and no other protocol takes --certificate or --key")
+	}
+	if terminates || listener["protocol"] == "HTTP" {
+		pool["protocol"], listener["insert_headers"] = "HTTP", attributes{"X-Forwarded-For": "true", "X-Forwarded-Proto": "true"}
+	}
+	if q.proxyProtocol != "" {
+		pool["protocol"] = map[string]string{"V1": "PROXY", "V2": "PROXYV2"}[octaviaWord(q.proxyProtocol)]
+	}
+	if q.sticky != "" {
+		pool["session_persistence"] = attributes{"type": strings.Replace(octaviaWord(q.sticky), "COOKIE", "HTTP_COOKIE", 1)}
+	}
+	return nil
 }
 
 // sayWhatToAllow names the rule without which the members' security groups drop the traffic.
 func (q *listenerFlags) sayWhatToAllow(c *cloud, b loadBalancer) {
 	c.out.say("The members' security group must admit it: kilonova security-group rule add GROUP --protocol %s --port %d --remote %s",
-		strings.ToLower(q.protocol), cmp.Or(q.memberPort, q.port), b.Address)
+		transportOf(q.protocol), cmp.Or(q.memberPort, q.port), b.Address)
 }
 
 func newBalancerCreateCommand(f *cloudFlags) *cobra.Command {
@@ -93,15 +129,19 @@ func newBalancerCreateCommand(f *cloudFlags) *cobra.Command {
 			if address != "" {
 				a["vip_address"] = address
 			}
-			b, err := balancerResource.send(ctx, c, http.MethodPost, balancerResource.path, a)
-			if err != nil {
+			var b loadBalancer
+			if err := c.withCertificate(ctx, q.certificate, q.key, listener, func() (err error) {
+				b, err = balancerResource.send(ctx, c, http.MethodPost, balancerResource.path, a)
+				return err
+			}); err != nil {
 				return doing("create load balancer "+args[0], err)
 			}
 			c.out.say("Created load balancer %s at %s.", balancerResource.label(b), b.Address)
 			q.sayWhatToAllow(c, b)
 			return showBalancer(ctx, c, b, nil)
 		})
-	cmd.Long = `Creates a load balancer that spreads the TCP connections or UDP flows of one port over its members.
+	cmd.Long = `Creates a load balancer that spreads the connections or HTTP requests of one port over its members.
+With http and terminated-https, members get the headers X-Forwarded-For and X-Forwarded-Proto.
 Members are checked every 5 s, and get no traffic after three failed checks.`
 	cmd.Example = `  kilonova load-balancer create web --subnet private --port 80 --member web-1 --member web-2 --url-path /healthz
   kilonova floating-ip create public --load-balancer web`
@@ -122,7 +162,9 @@ func newAddListenerCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		listener["loadbalancer_id"] = b.ID
-		if err := c.lbaas(ctx, http.MethodPost, "listeners", attributes{"listener": listener}, "", nil); err != nil {
+		if err := c.withCertificate(ctx, q.certificate, q.key, listener, func() error {
+			return c.lbaas(ctx, http.MethodPost, "listeners", attributes{"listener": listener}, "", nil)
+		}); err != nil {
 			return doing("add a listener to load balancer "+b.Name, err)
 		}
 		c.out.say("Load balancer %s now listens on port %d.", b.Name, q.port)
@@ -148,7 +190,7 @@ func (q *listenerChoice) add(cmd *cobra.Command, usage string) {
 
 func (q *listenerChoice) of(b loadBalancer, all []balancerListener) ([]balancerListener, error) {
 	chosen := slices.DeleteFunc(slices.Clone(all), func(l balancerListener) bool {
-		return q.port != 0 && l.Port != q.port || q.protocol != "" && !strings.EqualFold(l.Protocol, q.protocol)
+		return q.port != 0 && l.Port != q.port || q.protocol != "" && transportOf(l.Protocol) != transportOf(q.protocol)
 	})
 	if len(chosen) == 0 {
 		return nil, fmt.Errorf("load balancer %s has no such listener: it has %s", b.Name, cmp.Or(strings.Join(namesOf(all, balancerListener.String), ", "), "none"))
@@ -176,7 +218,7 @@ func newRemoveListenerCommand(f *cloudFlags) *cobra.Command {
 		}
 		c.out.say("Load balancer %s no longer listens on %s.", b.Name, gone)
 		if len(gone.Pools) == 0 || slices.ContainsFunc(all, func(l balancerListener) bool {
-			return l.ID != gone.ID && len(l.Pools) > 0 && l.Pools[0].ID == gone.Pools[0].ID
+			return l.ID != gone.ID && slices.Contains(l.used, gone.Pools[0].ID)
 		}) {
 			return nil
 		}

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack"
+	"github.com/spf13/cobra"
+)
+
+func (c *cloud) keyManager() (*gophercloud.ServiceClient, error) {
+	s, err := openstack.NewKeyManagerV1(c.provider, gophercloud.EndpointOpts{})
+	return s, noService("key manager", err)
+}
+
+// withCertificate stores a certificate and its key as a secret, names that in listener, and calls
+// send. The listener keeps a copy, so the secret is deleted afterwards. Without a certificate it
+// only calls send.
+func (c *cloud) withCertificate(ctx context.Context, certificate, key string, listener attributes, send func() error) error {
+	if certificate == "" {
+		return send()
+	}
+	var payload []byte
+	for _, name := range slices.Compact([]string{certificate, cmp.Or(key, certificate)}) {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		payload = append(append(payload, text...), '\n')
+	}
+	var ref string
+	secret := attributes{"name": filepath.Base(certificate), "payload": string(payload), "payload_content_type": "text/plain"}
+	if err := service(c.keyManager).call(ctx, http.MethodPost, "secrets", secret, "secret_ref", &ref); err != nil {
+		return doing("store the certificate", err)
+	}
+	listener["default_tls_container_ref"] = ref
+	sendErr := send()
+	if err := service(c.keyManager).call(ctx, http.MethodDelete, "secrets/"+path.Base(ref), nil, "", nil); err != nil {
+		c.note("Failed to delete the secret %s, which is no longer needed: %v", ref, err)
+	}
+	return sendErr
+}
+
+func newSetCertificateCommand(f *cloudFlags) *cobra.Command {
+	var q listenerChoice
+	var certificate, key string
+	cmd := balancerResource.command(f, "set-certificate BALANCER", "Replace the certificate of listeners that terminate HTTPS",
+		func(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
+			all, err := c.listenersOf(ctx, b)
+			if err != nil {
+				return err
+			}
+			all = slices.DeleteFunc(all, func(l balancerListener) bool {
+				return l.Protocol != "TERMINATED_HTTPS" || q.port != 0 && l.Port != q.port
+			})
+			if len(all) == 0 {
+				return fmt.Errorf("load balancer %s has no such listener that terminates HTTPS", b.Name)
+			}
+			change := attributes{}
+			return c.withCertificate(ctx, certificate, key, change, func() error {
+				for _, l := range all {
+					if err := c.lbaas(ctx, http.MethodPut, "listeners/"+l.ID, attributes{"listener": change}, "", nil); err != nil {
+						return doing("change listener "+l.String(), err)
+					}
+					c.out.say("Listener %s of load balancer %s has the new certificate.", l, b.Name)
+				}
+				return nil
+			})
+		})
+	cmd.Flags().IntVar(&q.port, "port", 0, memberListenerUsage)
+	cmd.Flags().StringVar(&certificate, "certificate", "", "PEM file with the certificate chain")
+	cmd.Flags().StringVar(&key, "key", "", "PEM file with its private key (default: the same file)")
+	required(cmd, "certificate")
+	return cmd
+}
+
+func showBalancerStats(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
+	var stats map[string]int64
+	if err := c.lbaas(ctx, http.MethodGet, "loadbalancers/"+b.ID+"/stats", nil, "stats", &stats); err != nil {
+		return doing("get the statistics of load balancer "+b.Name, err)
+	}
+	var columns []column[loadBalancer]
+	for _, x := range [][2]string{
+		{"Active connections", "active_connections"}, {"Total connections", "total_connections"},
+		{"Bytes in", "bytes_in"}, {"Bytes out", "bytes_out"}, {"Request errors", "request_errors"},
+	} {
+		columns = append(columns, column[loadBalancer]{x[0], x[1], func(loadBalancer) any { return stats[x[1]] }})
+	}
+	return printOne(c.out, columns, b)
+}
+
+func failOverBalancer(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
+	err := c.lbaas(ctx, http.MethodPut, "loadbalancers/"+b.ID+"/failover", nil, "", nil)
+	return c.out.done(doing("move load balancer "+b.Name, err), "Load balancer %s is moving to another node.", b.Name)
+}
