@@ -62,6 +62,9 @@ func (e *Endpoint) Close() {
 	e.serving.Wait()
 }
 
+// Do runs f in the endpoint's namespace. Sockets that f opens and processes that it starts stay there.
+func (e *Endpoint) Do(f func() error) error { return e.do(f) }
+
 // AddRoute routes a prefix to a next hop.
 func (e *Endpoint) AddRoute(to netip.Prefix, via netip.Addr) error {
 	return e.do(func() error { return netlink.RouteReplace(&netlink.Route{Dst: ipNet(to), Gw: via.AsSlice()}) })
