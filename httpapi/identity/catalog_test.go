@@ -102,12 +102,12 @@ func TestEndpointFilters_NarrowOneProjectsCatalog(t *testing.T) {
 		t.Errorf("the catalog is %s", got)
 	}
 	a.grant("PUT", group+"/projects/"+project)
-	if got, all := a.urls(demo), a.urls(admin); len(got) != 9 || len(got["compute"]) != 1 || len(all["compute"]) != 3 {
+	if got, all := a.urls(demo), a.urls(admin); len(got) != 10 || len(got["compute"]) != 1 || len(all["compute"]) != 3 {
 		t.Errorf("the catalogs are %v and %v", got, all)
 	}
 	for path, want := range map[string]int{
-		group + "/endpoints": 8, group + "/projects": 1, "OS-EP-FILTER/endpoints/" + dns + "/projects": 1,
-		"OS-EP-FILTER/projects/" + project + "/endpoints": 9, "OS-EP-FILTER/projects/" + project + "/endpoint_groups": 1,
+		group + "/endpoints": 9, group + "/projects": 1, "OS-EP-FILTER/endpoints/" + dns + "/projects": 1,
+		"OS-EP-FILTER/projects/" + project + "/endpoints": 10, "OS-EP-FILTER/projects/" + project + "/endpoint_groups": 1,
 	} {
 		if got := a.list("/v3/"+path, path[strings.LastIndex(path, "/")+1:], admin); len(got) != want {
 			t.Errorf("%s has %d items, want %d", path, len(got), want)

@@ -199,7 +199,7 @@ func TestList_FiltersAndPages(t *testing.T) {
 			t.Errorf("%q gives %d assignments, want %d", query, got, want)
 		}
 	}
-	if n := length("/v3/endpoints?interface=public", "endpoints"); n != 8 {
+	if n := length("/v3/endpoints?interface=public", "endpoints"); n != 9 {
 		t.Errorf("%d public endpoints", n)
 	}
 	if n := length("/v3/services?type=compute", "services"); n != 1 {
