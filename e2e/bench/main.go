@@ -189,6 +189,7 @@ func measurements() []measurement {
 		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
+		{"networks/http", "an HTTP load balancer, compared with HAProxy set up by hand", measureHTTPBalancer},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
 	}
 }

@@ -202,6 +202,7 @@ var owners = map[string][]string{
 	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
+	"software.sslmate.com/src/go-pkcs12":  {"httpapi/internal"},
 	"github.com/miekg/dns":                {"internal/hostnet", "e2e/internal/lab"},
 	"github.com/klauspost/compress":       {"virt/image", "internal/backup/repository"},
 	"github.com/vmware/govmomi":           {"internal/vmimport/vsphere", "e2e"},
