@@ -4,7 +4,7 @@ import { useSession } from "../../auth/session";
 import { Loaded, Menu, openDialog, perform, Section, Status, Table, type Actions } from "../../components";
 import { confirmAction, DialogButton, useDeleteAction, type ApiObject } from "../../components/objects";
 import { nameOf } from "../../format";
-import { AddMembersDialog, AddMonitorDialog, algorithms, monitorsUrl, poolsUrl } from "./balancerDialogs";
+import { AddMembersDialog, AddMonitorDialog, algorithmNames, monitorsUrl, poolsUrl } from "./balancerDialogs";
 import type { Balancer, Networking } from "./model";
 import { DeviceLink } from "./NetworkPage";
 
@@ -91,7 +91,7 @@ export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balan
   return (
     <Section
       title={`Pool ${nameOf(pool)}`}
-      description={`${algorithms[pool.lb_algorithm]}. ${monitorUrl ? (check ?? "") : "No health check."}`}
+      description={`${algorithmNames[pool.lb_algorithm]}. ${monitorUrl ? (check ?? "") : "No health check."}`}
       actions={
         canWrite && (
           <>

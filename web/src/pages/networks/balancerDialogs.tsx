@@ -18,11 +18,14 @@ export const listenersUrl = `${loadBalancer}/listeners`;
 export const poolsUrl = `${loadBalancer}/pools`;
 export const monitorsUrl = `${loadBalancer}/healthmonitors`;
 
-export const algorithms: Record<string, string> = {
+const algorithms: Record<string, string> = {
   ROUND_ROBIN: "Round robin",
   SOURCE_IP: "By client address",
   SOURCE_IP_PORT: "By client address and port",
 };
+
+/** Also has the algorithm that needs HAProxy, which the dialogs do not offer. */
+export const algorithmNames: Record<string, string> = { ...algorithms, LEAST_CONNECTIONS: "Fewest connections" };
 
 const checks: Record<string, string[]> = {
   TCP: ["TCP", "HTTP", "HTTPS", "TLS-HELLO", "PING"],
