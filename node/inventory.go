@@ -85,8 +85,9 @@ func (i *inventory) tell(ctx context.Context) error {
 	if reflect.DeepEqual(have, want) {
 		return nil
 	}
-	if i.cfg.TunnelAddress.IsValid() && !i.caughtUp {
-		// A view from before the upgrade, in a log that is being replayed, would withdraw the address.
+	if !i.caughtUp {
+		// A view from before an upgrade, in a log that is being replayed, would withdraw the facts that
+		// need newer nodes, such as the tunnel address and HAProxy.
 		if _, err := i.consensus.Read(ctx); err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ type balancer struct {
 	guard  neighbors.Guard
 
 	proxy   *haproxy.Process
-	serving *spec.Balancer // the last spec that HAProxy took, or that needed none; nil: unknown
+	serving *spec.Balancer // that the rules follow; nil: unknown
 	traffic trafficReading
 }
 
@@ -234,17 +234,35 @@ func (b *balancer) load(ctx context.Context) error {
 	return nil
 }
 
-// loadProxy makes HAProxy match the spec, and returns the spec that the rules must follow. After a
-// failure that is the previous one. The caller holds b.mu.
+// loadProxy makes HAProxy match the spec, and returns the spec that the rules must follow. The
+// caller holds b.mu.
 func (b *balancer) loadProxy(ctx context.Context, failed []string) *spec.Balancer {
 	err := b.proxy.Apply(ctx, b.spec, failed)
 	if err == nil || b.serving == nil {
 		b.serving = b.spec
+	} else {
+		b.serving = withoutHandovers(b.spec, b.serving)
 	}
 	if b.host.cfg.Fault != nil && ctx.Err() == nil {
 		b.host.cfg.Fault(b.id, b.spec.Revision, err)
 	}
 	return b.serving
+}
+
+// withoutHandovers returns what the rules follow while HAProxy refuses a spec. That is the spec with all its
+// restrictions, except that a listener stays in the kernel if it was to be handed to HAProxy.
+func withoutHandovers(next, previous *spec.Balancer) *spec.Balancer {
+	s := *next
+	s.Listeners = slices.Clone(s.Listeners)
+	for i, l := range s.Listeners {
+		for _, old := range previous.Listeners {
+			if old.ID == l.ID && old.Proxy == nil && l.Proxy != nil {
+				old.Allowed = l.Allowed
+				s.Listeners[i] = old
+			}
+		}
+	}
+	return &s
 }
 
 // awaitWork waits for a change of health, or until HAProxy needs attention. It reports false when

@@ -274,6 +274,14 @@ func TestProxy_KeepsServingAfterARefusal(t *testing.T) {
 			l.Errorf("the fault is %v", err)
 		}
 		l.expectHTTP("200 a", "http://web/")
+		l.apply(func(s *spec.Balancer, _ *spec.Pool) { // A restriction takes effect although the refusal stays.
+			refused := []spec.Policy{{Conditions: []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: "[:alpha:]"}}}}
+			only := netip.PrefixFrom(s.Address.Addr(), s.Address.Addr().BitLen())
+			s.Listeners = []spec.Listener{{ID: "http", Port: 80, Pool: "p", Allowed: []netip.Prefix{only}, Proxy: &spec.Proxy{HTTP: true, Policies: refused}}}
+		})
+		if conn, err := l.dial("tcp", 1, 80, 300*time.Millisecond); err == nil || l.lastFault() == nil {
+			l.Errorf("a client that is no longer allowed has the connection %v, and the fault is %v", conn, l.lastFault())
+		}
 		l.applyHTTP(func(_ *spec.Proxy, p *spec.Pool) { p.Members = p.Members[1:] })
 		hostnettest.Must(l, l.lastFault())
 	})

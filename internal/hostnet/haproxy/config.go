@@ -246,8 +246,8 @@ func (c *config) backend(name string, b *backend) {
 	}
 	if b.http && p.AppCookie != "" {
 		c.line("stick-table type string len 64 size 10k peers reload")
-		c.line("stick store-response res.cook(%s)", word(p.AppCookie))
-		c.line("stick match req.cook(%s)", word(p.AppCookie))
+		c.line("stick store-response res.cook(%s),sha1,hex", word(p.AppCookie))
+		c.line("stick match req.cook(%s),sha1,hex", word(p.AppCookie))
 	}
 	taken := map[uint32]bool{}
 	for _, m := range p.Members {

@@ -5,6 +5,7 @@ import { useSession } from "../../auth/session";
 import {
   Loaded,
   Menu,
+  Notice,
   openDialog,
   Properties,
   Section,
@@ -99,7 +100,12 @@ export function BalancerPage() {
         ),
       })}
     >
-      {([{ loadbalancer: balancer }, n]) => <Details balancer={balancer} n={n} />}
+      {([{ loadbalancer: balancer }, n]) => (
+        <>
+          {balancer.fault && <Notice tone="bad">{balancer.fault}</Notice>}
+          <Details balancer={balancer} n={n} />
+        </>
+      )}
     </DetailPage>
   );
 }

@@ -92,7 +92,7 @@ function membersFrom(v: FormValues) {
 }
 
 function MonitorFields({ protocol, optional }: { protocol: string; optional?: boolean }) {
-  const types = checks[protocol] ?? [];
+  const types = checks[protocol] ?? checks.TCP ?? [];
   const [type, setType] = useState(types[0] ?? "");
   return (
     <div className="field-row">

@@ -89,6 +89,8 @@ export interface FloatingIp extends Owned {
 
 export interface Balancer extends Owned {
   operating_status: string;
+  /** Why its node cannot apply the last change. */
+  fault?: string;
   vip_address: string;
   vip_port_id: string;
   vip_subnet_id: string;
