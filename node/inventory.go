@@ -85,9 +85,10 @@ func (i *inventory) tell(ctx context.Context) error {
 	if reflect.DeepEqual(have, want) {
 		return nil
 	}
-	if !i.caughtUp {
+	if !i.caughtUp && have.Address != i.cfg.MovedFrom {
 		// A view from before an upgrade, in a log that is being replayed, would withdraw the facts that
-		// need newer nodes, such as the tunnel address and HAProxy.
+		// need newer nodes, such as the tunnel address and HAProxy. A node that has moved cannot wait for
+		// a current view: the leader learns its address only after it has reported its command set.
 		if _, err := i.consensus.Read(ctx); err != nil {
 			return err
 		}
