@@ -25,7 +25,10 @@ const algorithms: Record<string, string> = {
 };
 
 /** Also has the algorithm that needs HAProxy, which the dialogs do not offer. */
-export const algorithmNames: Record<string, string> = { ...algorithms, LEAST_CONNECTIONS: "Fewest connections" };
+export const algorithmNames: Record<string, string> = {
+  ...algorithms,
+  LEAST_CONNECTIONS: "Fewest connections",
+};
 
 const checks: Record<string, string[]> = {
   TCP: ["TCP", "HTTP", "HTTPS", "TLS-HELLO", "PING"],
