@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"errors"
 	"os"
 	"regexp"
 	"strings"
@@ -57,6 +58,8 @@ func TestLock_WithTheDocumentedRightsOnRadosgw(t *testing.T) {
 	check(t, err)
 	wantRestore(t, reader, "long", backups["long"])
 	wantRestore(t, reader, "short", backups["short"])
-	_, err = reader.Manifest(ctx, "unprotected")
-	wantError(t, err, ErrNotFound)
+	// Destroy removed this manifest and put garbage in its place, which it may or may not have hidden.
+	if _, err = reader.Manifest(ctx, "unprotected"); !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrDamaged) {
+		t.Errorf("reading the backup without a lock returned %v, want not found or damaged", err)
+	}
 }
