@@ -45,7 +45,7 @@ type BackupProtection struct {
 	Recovered bool `json:"recovered,omitempty"`
 }
 
-// BackupClock adds up the time that leaders have measured with their monotonic clocks. It stands still
+// BackupClock adds up the time that leaders have measured with their monotonic clocks. It is paused
 // while no backup has a deadline, and while the cluster has no leader.
 type BackupClock struct {
 	Number  uint64        `json:"number"` // rises with each change

@@ -57,7 +57,7 @@ type ListenerTLS struct {
 	ALPN     []string              `json:"alpn"`
 }
 
-// ListenerCertificate is a copy of a secret or a container, so deleting that harms no listener.
+// ListenerCertificate is a copy of a secret or a container, so the listener works after that is deleted.
 type ListenerCertificate struct {
 	Ref string `json:"ref"` // as the user named it
 	PEM []byte `json:"pem"` // the chain and the private key; never shown, never logged
