@@ -192,6 +192,14 @@ horizon: build ## open every panel of Debian's Horizon in Chromium, and create a
 	@e2e/horizon/unpack
 	@$(LONG) -exec 'unshare --net' ./e2e/horizon
 
+.PHONY: heat
+heat: deps build ## create, scale, update and delete a stack of real guests with Debian's Heat (root)
+	@$(LONG) ./e2e/services -run TestHeat
+
+.PHONY: trove
+trove: deps build ## let Debian's Trove start PostgreSQL in a real guest, then grow its volume and move it live (root)
+	@$(LONG) ./e2e/services -run TestTrove
+
 .PHONY: crash
 crash: deps build ## kill daemons and leaders at every step of every operation, with simulated guests (a part of it: CUES=regex)
 	@$(LONG) ./e2e/crash -run 'TestCrash$$' -args -whole -clusters $(CLUSTERS) -only '$(CUES)'

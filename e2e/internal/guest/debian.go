@@ -61,8 +61,9 @@ type system struct {
 	release  Release
 	arm64    bool
 	packages []string
-	setup    string // a script that finishes the tree in $1
+	setup    string // a script that finishes the tree in $1; $2 is the mirror
 	rootMiB  int
+	treeOnly bool // no disk is made, and the result is the directory with the tree
 }
 
 // BuildDebian returns the path of a qcow2 image of a stock Debian 12 with cloud-init that boots by itself, from
@@ -99,7 +100,12 @@ func (s system) image(ctx context.Context, cacheDir string, progress func(string
 	return filepath.Join(dir, s.file()), nil
 }
 
-func (s system) file() string { return s.kind + ".qcow2" }
+func (s system) file() string {
+	if s.treeOnly {
+		return "root"
+	}
+	return s.kind + ".qcow2"
+}
 
 func (s system) build(ctx context.Context, dir, mirror string, progress func(string)) error {
 	root := filepath.Join(dir, "root")
@@ -107,7 +113,7 @@ func (s system) build(ctx context.Context, dir, mirror string, progress func(str
 	if err := s.bootstrap(ctx, root, mirror); err != nil {
 		return err
 	}
-	if err := run(ctx, "", "sh", "-c", s.setup, "setup", root); err != nil {
+	if err := run(ctx, "", "sh", "-c", s.setup, "setup", root, mirror); err != nil || s.treeOnly {
 		return err
 	}
 	kernel, err := onlyMatch(filepath.Join(root, "boot", "vmlinuz-*"))
