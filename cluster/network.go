@@ -32,6 +32,8 @@ type Network struct {
 	// ZoneHints are only stored and shown. They need NetworkCheckCommands.
 	ZoneHints []string `json:"zone_hints,omitempty"`
 
+	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"` // of the ports that have none of their own
+
 	// ExternalByPolicy limits External to the owner and the targets of RBAC policies. Apply sets it.
 	ExternalByPolicy bool `json:"external_by_policy,omitempty"`
 }
@@ -117,6 +119,8 @@ type Port struct {
 	// These need NetworkingCommands.
 	DHCPOptions []DHCPOption `json:"dhcp_options,omitempty"`
 	DNSName     string       `json:"dns_name,omitempty"`
+
+	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"`
 
 	// Switched says that the port's guest is attached to the network's own switch, which filters
 	// with nftables and serves DHCP and metadata. Otherwise it is attached directly to the provider

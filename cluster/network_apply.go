@@ -16,8 +16,14 @@ func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	if !s.t.allKnow(NetworkCheckCommands) {
 		n.ZoneHints = nil
 	}
+	if !s.t.allKnow(NetworkQoSCommands) {
+		n.QoSPolicy = ""
+	} else if !exists && n.QoSPolicy == "" {
+		n.QoSPolicy = s.t.defaultQoSPolicy(n.Project)
+	}
 	n.ExternalByPolicy = old.ExternalByPolicy && n.External
 	if err := firstOf(
+		s.t.checkQoSPolicyExists(n.QoSPolicy),
 		s.t.checkNetwork(&n), checkZoneHints(n.ZoneHints), revised("Network", string(n.ID), n.Revision, old.Revision, exists),
 	); err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ func (s networkState) segmentChanged(id NetworkID) {
 
 func (s networkState) portChanged(p *Port) {
 	s.networkChanged(p.Network)
+	s.subportsChanged(p.ID)
 	if p.DeviceOwner == OwnerRouterGateway {
 		s.t.routerFeed.note(s.t.meta.Index, RouterID(p.Device))
 	}
@@ -57,6 +58,7 @@ func (s networkState) portsMoved(old, in *Instance) {
 	for _, id := range in.Ports {
 		if p, ok := s.t.ports.Get(id); ok {
 			s.networkChanged(p.Network)
+			s.subportsChanged(id)
 		}
 	}
 }

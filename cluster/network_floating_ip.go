@@ -25,6 +25,8 @@ type FloatingIP struct {
 	Port    PortID    `json:"port"`    // holds Address and the MAC on the external network
 	Address string    `json:"address"`
 
+	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"`
+
 	Router       RouterID         `json:"router,omitempty"` // set while there is a Target or a forwarding
 	Target       PortID           `json:"target,omitempty"`
 	FixedAddress string           `json:"fixed_address,omitempty"` // an IPv4 address of Target

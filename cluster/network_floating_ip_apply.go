@@ -34,6 +34,12 @@ func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
 		}
 	}
 	f.Description, f.Tags = in.Description, in.Tags
+	if s.t.allKnow(NetworkQoSCommands) {
+		f.QoSPolicy = in.QoSPolicy
+	}
+	if err := s.t.checkQoSPolicyExists(f.QoSPolicy); err != nil {
+		return nil, err
+	}
 	if in.Target != f.Target || in.FixedAddress != f.FixedAddress {
 		if err := s.associate(f, in.Target, in.FixedAddress); err != nil {
 			return nil, err
@@ -188,33 +194,20 @@ func (s networkState) deleteFloatingIP(o *DeleteFloatingIP) ([]string, *Error) {
 	return []string{string(f.ID)}, nil
 }
 
-// noteDroppedPort remembers that the present command has replaced or deleted a port that floating
-// IPs point at.
-func (s networkState) noteDroppedPort(id PortID) {
-	for range prefixed(&s.t.floatingIPsTo, string(id)+sep) {
-		s.droppedTargets = append(s.droppedTargets, id)
-		return
+// settleFloatingIPs removes the associations and forwardings whose fixed address a port has lost.
+func (s networkState) settleFloatingIPs(id PortID) {
+	p, _ := lookup(&s.t.ports, id)
+	gone := func(target PortID, address string) bool {
+		return target == id && !slices.ContainsFunc(p.FixedIPs, func(ip FixedIP) bool { return ip.Address == address })
 	}
-}
-
-// settleFloatingIPs runs after each command. It removes the associations and forwardings whose
-// fixed address the command has taken from their port.
-func (s networkState) settleFloatingIPs() {
-	for _, id := range s.droppedTargets {
-		p, _ := lookup(&s.t.ports, id)
-		gone := func(target PortID, address string) bool {
-			return target == id && !slices.ContainsFunc(p.FixedIPs, func(ip FixedIP) bool { return ip.Address == address })
+	for _, old := range collect(resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(id)+sep)) {
+		f := old.Clone()
+		f.Forwardings = slices.DeleteFunc(f.Forwardings, func(x PortForwarding) bool { return gone(x.Target, x.FixedAddress) })
+		if gone(f.Target, f.FixedAddress) {
+			f.Target, f.FixedAddress = "", ""
 		}
-		for _, old := range collect(resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(id)+sep)) {
-			f := old.Clone()
-			f.Forwardings = slices.DeleteFunc(f.Forwardings, func(x PortForwarding) bool { return gone(x.Target, x.FixedAddress) })
-			if gone(f.Target, f.FixedAddress) {
-				f.Target, f.FixedAddress = "", ""
-			}
-			if f.Target != old.Target || len(f.Forwardings) != len(old.Forwardings) {
-				s.storeFloatingIP(f)
-			}
+		if f.Target != old.Target || len(f.Forwardings) != len(old.Forwardings) {
+			s.storeFloatingIP(f)
 		}
 	}
-	s.droppedTargets = s.droppedTargets[:0]
 }

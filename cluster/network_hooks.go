@@ -8,11 +8,39 @@ func (networkState) verify(c *verifier) {
 	c.sharing()
 	if !c.saved {
 		c.loadBalancers()
+		c.qosPolicies()
+		c.trunks()
+		c.networkLogs()
 	}
 }
 
 func (networkState) settleSteps() []settleStep {
-	return []settleStep{settleAt(stageCascade, networkState.settleFloatingIPs).evenIfRefused()}
+	return []settleStep{settleAt(stageCascade, networkState.settleDroppedPorts).evenIfRefused()}
+}
+
+// noteDroppedPort remembers that the present command has replaced or deleted a port that other
+// records may name.
+func (s networkState) noteDroppedPort(id PortID) {
+	_, named := s.t.trunkOfPort.Get(id)
+	for range prefixed(&s.t.floatingIPsTo, string(id)+sep) {
+		named = true
+		break
+	}
+	if named || s.t.networkLogs.Len() > 0 {
+		s.droppedTargets = append(s.droppedTargets, id)
+	}
+}
+
+// settleDroppedPorts runs after each command, and updates the records that name those ports.
+func (s networkState) settleDroppedPorts() {
+	for _, id := range s.droppedTargets {
+		s.settleFloatingIPs(id)
+		if _, exists := s.t.ports.Get(id); !exists {
+			s.leaveTrunk(id)
+			s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Port == id })
+		}
+	}
+	s.droppedTargets = s.droppedTargets[:0]
 }
 
 func (s networkState) nodeChanged(c nodeChange) {
@@ -20,16 +48,28 @@ func (s networkState) nodeChanged(c nodeChange) {
 		s.moveRoutersOff(c.node.ID)
 		s.moveBalancersOff(c.node.ID)
 	}
+	if c.kind == nodeRemoved {
+		s.exposeTunnelKeys()
+	}
 }
 
 func (s networkState) checkProjectEmpty(p ProjectID) *Error {
-	return s.t.checkNothingShared(p)
+	for x := range values(&s.t.trunks) {
+		if x.Project == p {
+			return Errorf(Conflict, "Project %s still owns trunk %s.", p, x.ID)
+		}
+	}
+	return firstOf(s.t.checkNothingShared(p), s.t.checkQoSPoliciesUnused(p))
 }
 
 func (s networkState) dropProjects(gone deletedProjects) {
 	for _, p := range gone.all {
 		s.dropSecurityGroups(p.ID)
 		s.dropAddressGroups(p.ID)
+		s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Project == p.ID || l.Group == DefaultSecurityGroupID(p.ID) })
+		for _, policy := range s.t.qosPoliciesOf(p.ID) {
+			s.t.qosPolicies.Delete(policy.ID)
+		}
 		for _, id := range defaultSecurityIDs(p.ID) {
 			s.t.defaultsOf.Delete(id)
 		}
@@ -58,6 +98,12 @@ func (networkState) eventObjects() map[string]eventObjectType {
 			func(x *AddressScope) (AddressScopeID, string, ProjectID) { return x.ID, x.Name, x.Project }),
 		"rbac_policy": objectType(true, func(t *tables, id RBACPolicyID) (*RBACPolicy, bool) { return t.rbacPolicies.Get(id) },
 			func(x *RBACPolicy) (RBACPolicyID, string, ProjectID) { return x.ID, "", x.Project }),
+		"qos_policy": objectType(true, func(t *tables, id QoSPolicyID) (*QoSPolicy, bool) { return t.qosPolicies.Get(id) },
+			func(x *QoSPolicy) (QoSPolicyID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(NetworkQoSCommands),
+		"trunk": objectType(true, func(t *tables, id TrunkID) (*Trunk, bool) { return t.trunks.Get(id) },
+			func(x *Trunk) (TrunkID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(TrunkCommands),
+		"network_log": objectType(true, func(t *tables, id NetworkLogID) (*NetworkLog, bool) { return t.networkLogs.Get(id) },
+			func(x *NetworkLog) (NetworkLogID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(NetworkLogCommands),
 		"security_group_rule": {owned: true, find: (*tables).describeRule},
 		"load_balancer": objectType(true, func(t *tables, id LoadBalancerID) (*LoadBalancer, bool) { return t.loadBalancers.Get(id) },
 			func(x *LoadBalancer) (LoadBalancerID, string, ProjectID) { return x.ID, x.Name, x.Project }),

@@ -10,6 +10,9 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 	if !s.t.allKnow(NetworkingCommands) {
 		p.DHCPOptions, p.DNSName = nil, ""
 	}
+	if !s.t.allKnow(NetworkQoSCommands) {
+		p.QoSPolicy = ""
+	}
 	old, exists := lookup(&s.t.ports, p.ID)
 	p.Switched = old.Switched
 	if err := firstOf(checkPortWith(&p, s.t.allKnow(RequestFieldCommands)), revised("Port", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
@@ -19,7 +22,7 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Port %s can be attached to instance %s only through the compute service", p.ID, p.Device)
 	}
-	if err := firstOf(s.checkBalancerPort(old, &p), s.t.checkDirectPort(old, &p)); err != nil {
+	if err := firstOf(s.checkBalancerPort(old, &p), s.t.checkDirectPort(old, &p), s.t.checkTrunkKeeps(old, &p), s.t.checkPortQoS(old, &p)); err != nil {
 		return nil, err
 	}
 	var err *Error
@@ -121,7 +124,7 @@ func (s networkState) deletePort(o *DeletePort) ([]string, *Error) {
 	if !ok {
 		return nil, missing("Port", string(o.ID))
 	}
-	if err := firstOf(s.checkNotServicePort(p), s.checkBalancerPort(p, nil)); err != nil {
+	if err := firstOf(s.checkNotServicePort(p), s.checkBalancerPort(p, nil), s.t.checkTrunkKeeps(p, nil)); err != nil {
 		return nil, err
 	}
 	in, bound := s.t.instances.Get(InstanceID(p.Device))

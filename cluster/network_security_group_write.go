@@ -13,6 +13,7 @@ func (s networkState) dropSecurityGroup(g *SecurityGroup) {
 	}
 	s.t.securityGroups.Delete(g.ID)
 	s.dropRBACPolicies(string(g.ID))
+	s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Group == g.ID })
 	s.t.groupsOwned.Delete(key(string(g.Project), string(g.ID)))
 	s.t.securityFeed.note(s.t.meta.Index, g.ID)
 }

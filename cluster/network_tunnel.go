@@ -1,6 +1,9 @@
 package cluster
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // DefaultTunnelPort is the UDP port that IANA has assigned to VXLAN.
 const DefaultTunnelPort = 4789
@@ -11,11 +14,17 @@ type TunnelSettings struct {
 	Port     uint16 `json:"port,omitempty"`
 	FirstVNI uint32 `json:"first_vni,omitempty"`
 	LastVNI  uint32 `json:"last_vni,omitempty"`
+
+	// These need TunnelEncryptionCommands. See TunnelEncryption.
+	Encrypt     bool          `json:"encrypt,omitempty"`
+	KeyLifetime time.Duration `json:"key_lifetime,omitempty"`
 }
 
 // WithDefaults returns the values that are in effect.
 func (t TunnelSettings) WithDefaults() TunnelSettings {
-	return TunnelSettings{cmp.Or(t.Port, DefaultTunnelPort), cmp.Or(t.FirstVNI, FirstVNI), cmp.Or(t.LastVNI, LastVNI)}
+	t.Port, t.FirstVNI, t.LastVNI = cmp.Or(t.Port, DefaultTunnelPort), cmp.Or(t.FirstVNI, FirstVNI), cmp.Or(t.LastVNI, LastVNI)
+	t.KeyLifetime = cmp.Or(t.KeyLifetime, DefaultTunnelKeyLifetime)
+	return t
 }
 
 // checkTunnelSettings checks a change. Nodes follow a new port one by one, and cannot filter two
@@ -27,6 +36,10 @@ func (t *tables) checkTunnelSettings(present, next TunnelSettings) *Error {
 		return Errorf(Invalid, "The VNI range must be in ascending order, from %d through %d.", FirstVNI, LastVNI)
 	case next.Port != present.Port && t.vnis.Len() > 0:
 		return Errorf(Conflict, "The tunnel port cannot be changed while the cluster has private networks or routers.")
+	case next.KeyLifetime < MinTunnelKeyLifetime:
+		return Errorf(Invalid, "The lifetime of a tunnel key must be at least %v.", MinTunnelKeyLifetime)
+	case next.Encrypt != present.Encrypt || next.KeyLifetime != present.KeyLifetime:
+		return t.checkUpgraded(TunnelEncryptionCommands, "Tunnel encryption")
 	}
 	return nil
 }

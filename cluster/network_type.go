@@ -13,6 +13,7 @@ const (
 	defaultUnderlayMTU = 1500
 	vxlanOverIPv4      = 50 // the outer IP, UDP and VXLAN headers, and the inner Ethernet header
 	vxlanOverIPv6      = 70
+	espOverhead        = 40 // ESP's header, IV, padding, trailer and integrity check value
 )
 
 // PrivateMTU returns the default and maximum MTU of a private network: what fits into a tunnel on
@@ -28,6 +29,9 @@ func (t *tables) privateMTU() int {
 		if host := n.Host.Network; host.Ready && host.MTU > 0 && (underlay == 0 || host.MTU < underlay) {
 			underlay = host.MTU
 		}
+	}
+	if t.chosen().Tunnel.Encrypt {
+		overhead += espOverhead
 	}
 	return min(cmp.Or(underlay, defaultUnderlayMTU), maxMTU) - overhead
 }

@@ -14,7 +14,7 @@ type state struct {
 	// copied are the volumes with a copy that the present command had to do with; see settleCopies.
 	copied []VolumeID
 
-	// droppedTargets are ports that the present command replaced or deleted; see settleFloatingIPs.
+	// droppedTargets are ports that the present command replaced or deleted; see settleDroppedPorts.
 	droppedTargets []PortID
 
 	// unsettledBackups are backups whose sources the present command changed; see settleBackups.

@@ -79,6 +79,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.equip("n2", 0)
 	w.activeAsking("pinned", "n2", pinned+oneGPU)
 	w.fillLayer7Tables()
+	w.fillTrafficTables()
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

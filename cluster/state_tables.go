@@ -44,6 +44,10 @@ type tables struct {
 	topologyTables
 	loadBalancerTables
 	balancerFlavorTables
+	qosPolicyTables
+	trunkTables
+	networkLogTables
+	tunnelEncryptionTables
 	instanceTables
 	instanceIndexTables
 	consoleTables

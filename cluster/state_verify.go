@@ -68,6 +68,13 @@ func sameTable[K interface{ ~string }, V comparable](c *verifier, what string, k
 	})
 }
 
+// projectExists checks the project of a record.
+func (c *verifier) projectExists(what string, id ProjectID) {
+	if _, ok := tablesOf(c.v).projects.Get(id); !ok {
+		c.fail("%s belongs to project %s, which does not exist", what, id)
+	}
+}
+
 // optionalNode checks that a node exists, unless the ID is empty.
 func (c *verifier) optionalNode(what string, id NodeID) {
 	if _, ok := tablesOf(c.v).nodes.Get(id); id != "" && !ok {

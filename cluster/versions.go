@@ -280,6 +280,18 @@ const (
 	// SecretCommands gates secrets and their containers.
 	SecretCommands uint32 = 15
 
+	// NetworkQoSCommands gates the QoS policies of ports, networks and floating IPs.
+	NetworkQoSCommands uint32 = 15
+
+	// TrunkCommands gates trunks.
+	TrunkCommands uint32 = 15
+
+	// NetworkLogCommands gates logs of what security groups drop.
+	NetworkLogCommands uint32 = 15
+
+	// TunnelEncryptionCommands gates the encryption of tunnels.
+	TunnelEncryptionCommands uint32 = 15
+
 	// RebalanceCommands gates rebalancing.
 	RebalanceCommands uint32 = 15
 

@@ -154,6 +154,16 @@ func (e *estate) furnish() {
 		"/volume/backups/{id}":  {backup},
 		"/volume/messages/{id}": {string(failed.ID)}, "/volume/default-types/{project}": {string(demo)},
 	}
+	e.furnishPort(port)
+}
+
+// furnishPort gives the project a trunk, a log and a QoS policy.
+func (e *estate) furnishPort(port string) {
+	demo, log, policy := e.Projs["demo"], rest.NewUUID(), rest.NewUUID()
+	e.Must(&cluster.PutNetworkLog{Log: cluster.NetworkLog{ID: cluster.NetworkLogID(log), Project: demo}})
+	e.Must(&cluster.PutQoSPolicy{Policy: cluster.QoSPolicy{ID: cluster.QoSPolicyID(policy), Project: demo}})
+	e.things["/network/log/logs/{id}"], e.things["/network/qos/policies/{id}"] = []string{log}, []string{policy}
+	e.things["/network/trunks/{id}"] = []string{e.mine("/network/v2.0/trunks", fmt.Sprintf(`{"trunk":{"port_id":%q}}`, port))}
 }
 
 // data is the attachment of a volume.
@@ -190,6 +200,7 @@ var nobodys = map[string]string{
 	"/compute/os-quota-sets/{project}/defaults":     "what every project begins with",
 	"/compute/extensions/{alias}":                   "the same for all",
 	"/network/extensions/{alias}":                   "the same for all",
+	"/network/qos/rule-types/{type}":                "the cloud's, for administrators",
 	"/network/agents/{id}":                          "the cloud's, for administrators",
 	"/load-balancer/lbaas/flavors/{id}":             "the cloud's, changed by administrators",
 	"/load-balancer/lbaas/flavorprofiles/{id}":      "the cloud's, for administrators",
@@ -250,6 +261,14 @@ var bodies = []struct {
 	{"PUT /subnets/{id}", []string{`{"subnet":{"name":"x"}}`}},
 	{"PUT /ports/{id}", []string{`{"port":{"name":"x"}}`}},
 	{"PUT /address-groups/{id}", []string{`{"address_group":{"name":"x"}}`}},
+	{"PUT /trunks/{id}", []string{`{"trunk":{"name":"x"}}`}},
+	{"PUT _subports", []string{`{"sub_ports":[]}`}},
+	{"PUT /logs/{id}", []string{`{"log":{"name":"x"}}`}},
+	{"PUT /qos/policies/{id}", []string{`{"policy":{"name":"x"}}`}},
+	{"POST /bandwidth_limit_rules", []string{`{"bandwidth_limit_rule":{"max_kbps":1}}`}},
+	{"PUT /bandwidth_limit_rules/{rule}", []string{`{"bandwidth_limit_rule":{"max_kbps":1}}`}},
+	{"POST /dscp_marking_rules", []string{`{"dscp_marking_rule":{"dscp_mark":8}}`}},
+	{"PUT /dscp_marking_rules/{rule}", []string{`{"dscp_marking_rule":{"dscp_mark":8}}`}},
 	{"PUT _addresses", []string{`{"addresses":["192.0.2.0/24"]}`}},
 	{"PUT /subnetpools/{id}", []string{`{"subnetpool":{"name":"x"}}`}},
 	{"PUT _prefixes", []string{`{"prefixes":["10.0.0.0/24"]}`}},

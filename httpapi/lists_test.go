@@ -23,6 +23,7 @@ var pagedLists = map[string]struct {
 	"/network/v2.0/routers": {400, "id"}, "/network/v2.0/floatingips": {400, "id"}, "/network/v2.0/subnetpools": {400, "id"},
 	"/network/v2.0/security-groups": {400, "id"}, "/network/v2.0/security-group-rules": {400, "id"},
 	"/network/v2.0/address-groups": {400, "id"}, "/network/v2.0/address-scopes": {400, "id"}, "/network/v2.0/rbac-policies": {400, "id"},
+	"/network/v2.0/trunks": {400, "id"}, "/network/v2.0/qos/policies": {400, "id"}, "/network/v2.0/log/logs": {400, "id"},
 
 	"/volume/v3/{project}/volumes": {404, "id"}, "/volume/v3/{project}/snapshots": {404, "id"}, "/volume/v3/{project}/backups": {404, "id"},
 	"/volume/v3/{project}/attachments": {404, "id"}, "/volume/v3/{project}/groups": {404, "id"},

@@ -150,6 +150,7 @@ func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
 	facts.HAProxy = facts.HAProxy && view.AllKnow(cluster.Layer7Commands)
 	if self, ok := view.Node(i.self); ok && !facts.Ready {
 		facts.Tunnel = self.Host.Network.Tunnel // The kernel keeps the tunnels of an earlier daemon.
+		facts.EncryptionStep, facts.EncryptionEpoch = self.Host.Network.EncryptionStep, self.Host.Network.EncryptionEpoch
 	}
 	return facts
 }

@@ -101,7 +101,7 @@ func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 	var networks []cluster.NetworkID
 	for _, id := range in.Ports {
 		if p, ok := v.Port(id); ok && !p.Binding.Direct {
-			networks = append(networks, p.Network)
+			networks = appendNetworks(networks, v, p)
 		}
 	}
 	r := NewRequest(&in.Spec, labelsOf(v, networks), holdersOf(v, in.Spec.Image))
@@ -149,7 +149,7 @@ func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 			if port, ok := v.Port(p.Existing); ok && port.Binding.Direct {
 				direct = append(direct, port.ID)
 			} else if ok {
-				networks = append(networks, port.Network)
+				networks = appendNetworks(networks, v, port)
 			}
 		}
 	}
@@ -159,6 +159,17 @@ func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 		r.needHardware(v.HardwareNeeds(&c.Spec, direct), false)
 	}
 	return r.withVolumes(v, v.NewVolumeNeeds(c.Items[item].Volumes))
+}
+
+// appendNetworks appends the network of a port, and those of its subports.
+func appendNetworks(networks []cluster.NetworkID, v *cluster.View, p *cluster.Port) []cluster.NetworkID {
+	networks = append(networks, p.Network)
+	for _, sub := range v.Subports(p.ID) {
+		if port, ok := v.Port(sub.Port); ok {
+			networks = append(networks, port.Network)
+		}
+	}
+	return networks
 }
 
 // Avoiding returns the request with nodes left out. Only the first 32 count.

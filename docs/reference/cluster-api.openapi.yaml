@@ -5315,6 +5315,12 @@ components:
         restarts:
           format: int64
           type: integer
+        tunnel_encryption:
+          type: string
+        tunnel_encryption_status:
+          $ref: '#/components/schemas/TunnelEncryptionStatus'
+        tunnel_key_lifetime:
+          type: string
         tunnel_port:
           format: int64
           type: integer
@@ -5459,6 +5465,24 @@ components:
           type: integer
         zone:
           type: string
+      type: object
+    TunnelEncryptionStatus:
+      properties:
+        enforced:
+          type: boolean
+        key:
+          format: int64
+          type: integer
+        summary:
+          type: string
+        waiting_for:
+          items:
+            type: string
+          type: array
+      required:
+        - enforced
+        - key
+        - summary
       type: object
     Usage:
       properties:

@@ -190,6 +190,7 @@ func measurements() []measurement {
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
 		{"networks/http", "an HTTP load balancer, compared with HAProxy set up by hand", measureHTTPBalancer},
+		{"networks/qos", "bandwidth limits of ports and floating IPs", measureQoS},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
 	}
 }

@@ -54,12 +54,12 @@ func accelerator(t *testing.T) string {
 	return "kvm"
 }
 
-// bootHosts starts two hosts from copies of their images. Their only network is a socket pair between
+// bootHosts starts two hosts from copies of their images. Their only network is the cable between
 // them. They can read the directory files.
-func bootHosts(t *testing.T, images [2]string, files string) (host1, host2 *host) {
+func bootHosts(t *testing.T, images [2]string, files string, cable [2]*os.File) (host1, host2 *host) {
 	t.Helper()
 	var hosts [2]*host
-	for i, end := range newCable(t) {
+	for i, end := range cable {
 		hosts[i] = newHost(i+1, t.TempDir())
 		hosts[i].boot(t, images[i], files, fmt.Sprintf("52:54:00:00:00:%02x", i+1), end)
 	}

@@ -43,9 +43,10 @@ func TestMachine_TwoDebianHostsRunKVMGuests(t *testing.T) {
 	}
 	files := hostFiles(t, map[string]string{"kilonova.deb": deb, "small.qcow2": small.DiskQcow2})
 	buildSwitchTests(t, files)
-	host1, host2 := bootHosts(t, images, files)
+	cable := newTappedCable(t)
+	host1, host2 := bootHosts(t, images, files, cable.ends)
 	formCluster(t, host1, host2)
-	runScenarios(t, host1, host2)
+	runScenarios(t, cable, host1, host2)
 }
 
 func builtPackage(t *testing.T) string {
@@ -57,11 +58,12 @@ func builtPackage(t *testing.T) string {
 }
 
 // runScenarios runs the subtests. Each creates and deletes its own servers, so -run can select one.
-func runScenarios(t *testing.T, host1, host2 *host) {
+func runScenarios(t *testing.T, cable *tappedCable, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
 	t.Run("Replica", func(t *testing.T) { keepReplica(t, host1, host2) })
 	t.Run("Rebalance", func(t *testing.T) { rebalance(t, host1, host2) })
 	t.Run("VLANs", func(t *testing.T) { carryVLANs(t, host2) })
+	t.Run("TrunkAndEncryption", func(t *testing.T) { encryptTunnels(t, cable, host1, host2) })
 	t.Run("NFSFaults", func(t *testing.T) { breakNFS(t, host1, host2) })
 	t.Run("Operations", func(t *testing.T) { operateServers(t, host2) })
 	t.Run("UEFIAndTPM", func(t *testing.T) { startUEFIWithTPM(t, host2) })

@@ -17,7 +17,8 @@ import (
 // networkModules are loaded beforehand, because the machine has no modprobe for the kernel to call.
 var networkModules = strings.Fields(`veth tun vxlan br_netfilter sch_ingress sch_tbf cls_u32 act_mirred xfrm_user nf_conntrack_netlink
 	nf_tables nft_ct nft_connlimit nft_limit nft_numgen nft_hash nft_objref nft_nat nft_masq nft_chain_nat nft_fib_inet
-	nft_reject_ipv4 nft_reject_ipv6 nft_meta_bridge`)
+	nft_reject_ipv4 nft_reject_ipv6 nft_meta_bridge 8021q act_vlan cls_flower nft_log nfnetlink_log
+	esp4 esp6 jitterentropy_rng sha512_generic drbg seqiv ctr ghash-generic gcm`)
 
 // kernelTests are the tests below internal/hostnet whose result depends on the kernel's version.
 var kernelTests = []struct {
@@ -28,7 +29,10 @@ var kernelTests = []struct {
 	{"vswitch", []string{
 		"TestProtect_OnlyMembersReachTheTunnel", "TestProtect_AHostsProcessesCannotUseItsAddress", "TestProtect_OutlastsAFlushOfTheRules",
 		"TestProtect_ExemptsNoVNIOfTheCluster", "TestLimits_AGuestCannotFillItsNetworksConnectionTable",
+		"TestSubport_CarriesOneVLANToItsNetwork", "TestDSCP_MarksWhatAPortSends",
 	}},
+	{"droplog", []string{"TestLogger_LogsDropsAtALimitedRate"}},
+	{"ipsec", []string{"TestSync_LosesNoPacketAndRefusesPlainText"}},
 	{"balancer", []string{"TestClosedConnections_GiveTheirPortBack"}},
 	{".", []string{"TestOpen_RemovesTheProbeOfAKilledDaemon"}},
 }
@@ -61,7 +65,7 @@ func TestKernel_ProjectsAreIsolatedOnDebiansKernel(t *testing.T) {
 	t.Log(strings.Join(regexp.MustCompile(`KERNEL .*|--- .*|after a scan .*`).FindAllString(console, -1), "\n"))
 	for _, p := range kernelTests {
 		for _, name := range p.names {
-			if !strings.Contains(console, "--- PASS: "+name+" ") {
+			if !strings.Contains(console, "--- PASS: "+name+" ") || strings.Contains(console, "--- SKIP: "+name+"/") {
 				t.Errorf("%s did not pass", name)
 			}
 		}

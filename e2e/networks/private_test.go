@@ -36,6 +36,8 @@ func TestPrivateNetworks(t *testing.T) {
 	p.step("DNS knows the servers of the network", p.dns)
 	p.step("the metadata service knows each guest and takes its password", p.metadata)
 	p.step("security groups admit what their rules say", p.groups)
+	p.step("a QoS policy limits the bandwidth", p.qos)
+	p.step("dropped packets are logged", p.dropLog)
 	p.step("a port that is down passes nothing", p.portDown)
 	p.step("a NIC is attached and detached", p.hotPlug)
 	p.step("a suspended guest resumes on its network", p.suspend)

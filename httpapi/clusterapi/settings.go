@@ -31,6 +31,12 @@ type Settings struct {
 	TunnelPort *int   `json:"tunnel_port,omitempty"` // the UDP port of VXLAN
 	VNIRange   string `json:"vni_range,omitempty"`   // FIRST-LAST, for new private networks and routers
 
+	TunnelEncryption  string `json:"tunnel_encryption,omitempty"`   // "on" or "off"
+	TunnelKeyLifetime string `json:"tunnel_key_lifetime,omitempty"` // a duration such as 24h
+
+	// TunnelEncryptionStatus is only shown. It is absent while tunnels are plain and meant to be.
+	TunnelEncryptionStatus *TunnelEncryptionStatus `json:"tunnel_encryption_status,omitempty"`
+
 	CustomSizes   *bool  `json:"custom_sizes,omitempty"`        // members may ask for sizes that no flavor has
 	CustomDiskGiB *int64 `json:"custom_max_disk_gib,omitempty"` // the largest root disk of such a size
 }
@@ -60,15 +66,16 @@ func (s *server) showSettings(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"settings": renderSettings(view.Settings())}, nil
+	return map[string]any{"settings": renderSettings(view, view.Settings())}, nil
 }
 
-func renderSettings(s cluster.Settings) Settings {
+func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out := Settings{
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
 		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress, Rebalance: rebalanceMode(s),
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
+	out.renderEncryption(view, s.Tunnel)
 	diskLimit := s.CustomSizes.DiskLimitGiB()
 	out.CustomSizes, out.CustomDiskGiB = &s.CustomSizes.Allowed, &diskLimit
 	if s.NeutronDefaults {
@@ -91,6 +98,7 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var changed cluster.Settings
+	var view *cluster.View
 	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
 		next, err := body.Settings.onto(v.Settings())
 		if err == nil && next.ReserveNodes > 0 && !v.AllKnow(cluster.KeyRotationCommands) {
@@ -114,13 +122,13 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		if err == nil {
 			next.Rebalance, err = body.Settings.changeRebalance(v)
 		}
-		changed = next
+		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"settings": renderSettings(changed)}, nil
+	return map[string]any{"settings": renderSettings(view, changed)}, nil
 }
 
 // onto gives the settings with what was asked for.

@@ -184,3 +184,23 @@ func TestCheck_CountsWhatItDoesNotName(t *testing.T) {
 		t.Errorf("without %s: %d without room, %d tied, %d waiting; %d and %d are named", f.Node, f.Homeless.Count, f.Tied.Count, f.Waiting, len(f.Homeless.First), len(f.Tied.First))
 	}
 }
+
+// The setting shows which node the encryption waits for.
+func TestSettings_ShowTheProgressOfEncryption(t *testing.T) {
+	a := newAPI(t)
+	var got struct{ Settings clusterapi.Settings }
+	a.refused(http.StatusBadRequest, "badRequest", "want on or off", "PUT", "/settings", `{"settings":{"tunnel_encryption":"maybe"}}`)
+	a.refused(http.StatusBadRequest, "badRequest", "at least 1m", "PUT", "/settings", `{"settings":{"tunnel_key_lifetime":"59s"}}`)
+	node := a.Node
+	node.Host.Network.Ready = true
+	a.Must(&cluster.UpdateNode{Node: node})
+	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"tunnel_encryption":"On"}}`, nil)
+	for step, want := range []string{"being turned on; waiting for node-1", "being turned on; waiting for node-1", "private networks are encrypted between nodes; waiting"} {
+		a.Must(&cluster.AdvanceTunnelEncryption{After: uint64(step), Secret: make([]byte, cluster.TunnelSecretLength)})
+		if a.want(http.StatusOK, "GET", "/settings", "", &got); !strings.HasPrefix(got.Settings.TunnelEncryptionStatus.Summary, want) {
+			t.Errorf("step %d is shown as %+v", step+1, got.Settings.TunnelEncryptionStatus)
+		}
+		node.Host.Network.EncryptionStep++
+		a.Must(&cluster.UpdateNode{Node: node})
+	}
+}

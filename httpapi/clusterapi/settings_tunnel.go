@@ -40,6 +40,9 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 				s.VNIRange, cluster.FirstVNI, cluster.LastVNI)
 		}
 	}
+	if err := s.changeEncryption(v, &next); err != nil {
+		return next, err
+	}
 	switch {
 	case next.WithDefaults() == present.WithDefaults():
 		return present, nil

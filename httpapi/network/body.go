@@ -80,9 +80,9 @@ func objects(r *http.Request, name string, allowed []string) (all []attributes, 
 // unsupportedAttributes belong to extensions that are not served. Tools that copy resources from
 // another cloud send them, so they are accepted with a value that asks for nothing.
 var unsupportedAttributes = map[string][]string{
-	"network": {"vlan_transparent", "qinq", "qos_policy_id"},
+	"network": {"vlan_transparent", "qinq"},
 	"subnet":  {"segment_id", "dns_publish_fixed_ip"},
-	"port":    {"qos_policy_id", "dns_domain", "propagate_uplink_status", "device_profile", "numa_affinity_policy", "hints"},
+	"port":    {"dns_domain", "propagate_uplink_status", "device_profile", "numa_affinity_policy", "hints"},
 	"router":  {"enable_ndp_proxy", "enable_default_route_bfd", "enable_default_route_ecmp"},
 }
 
@@ -95,6 +95,7 @@ func (a attributes) isUnset(key string) bool {
 // idAttributes are the attributes that Neutron requires to be UUIDs, whatever the resource.
 var idAttributes = []string{
 	"network_id", "subnet_id", "port_id", "floating_network_id", "internal_port_id", "subnetpool_id", "address_scope_id", "object_id",
+	"qos_policy_id", "resource_id", "target_id",
 }
 
 // checkIDs refuses a malformed ID, which a lookup would report as not found.

@@ -58,6 +58,8 @@ type overrides[T any] struct {
 
 	// deletion replaces the handler of DELETE. The rollback of a bulk request still uses delete.
 	deletion func(*http.Request) (any, error)
+
+	adminWrites bool // only administrators create, change and delete records
 }
 
 // ungated is the require of a resource that every release has.
@@ -136,7 +138,7 @@ func (k *collection[T]) own(r *http.Request, v *cluster.View, c *rest.Caller) (*
 	if err != nil {
 		return nil, err
 	}
-	if !c.Sees(k.head(x).project) {
+	if !c.Sees(k.head(x).project) || k.adminWrites && !c.Admin() {
 		return nil, notOwner(r, k.name)
 	}
 	if err := k.allowed(v); err != nil {
@@ -204,6 +206,9 @@ func (k *collection[T]) serveCreate(r *http.Request) (any, error) {
 	v, c, err := k.member(r)
 	if err != nil {
 		return nil, err
+	}
+	if k.adminWrites && !c.Admin() {
+		return nil, denied("create_" + k.name)
 	}
 	all, many, err := objects(r, k.name, k.accepted())
 	if err := cmp.Or(err, k.allowed(v)); err != nil {

@@ -61,6 +61,9 @@ func TestExtensions_AgreeWithWhatIsServed(t *testing.T) {
 	for alias, p := range l2Proofs(a) {
 		proofs[alias] = proof{p[0], p[1], p[2]}
 	}
+	for alias, p := range trafficProofs(a) {
+		proofs[alias] = proof{p[0], p[1], p[2]}
+	}
 	announced := a.want(200, "GET", "/v2.0/extensions", "demo", "")["extensions"].([]any)
 	if len(announced) != len(proofs) {
 		t.Errorf("%d extensions are announced, and %d are served", len(announced), len(proofs))

@@ -56,6 +56,8 @@ type floatingIPBody struct {
 	Description    string               `json:"description"`
 	PortDetails    map[string]any       `json:"port_details"`
 	Forwardings    []forwardingBody     `json:"port_forwardings"`
+	QosPolicy      *cluster.QoSPolicyID `json:"qos_policy_id"`
+	NetworkQos     *cluster.QoSPolicyID `json:"qos_network_policy_id"`
 	DNSName        string               `json:"dns_name"`
 	DNSDomain      string               `json:"dns_domain"`
 	Tags           []string             `json:"tags"`
@@ -69,7 +71,7 @@ func floatingIPItem(v *cluster.View, f *cluster.FloatingIP) item {
 	b := floatingIPBody{
 		ID: f.ID, TenantID: f.Project, ProjectID: f.Project, Address: f.Address, Network: f.Network, Router: orNull(f.Router),
 		Port: orNull(f.Target), FixedAddress: orNull(f.FixedAddress), Status: "DOWN", Description: f.Description,
-		Forwardings: []forwardingBody{}, Tags: orEmpty(f.Tags),
+		Forwardings: []forwardingBody{}, Tags: orEmpty(f.Tags), QosPolicy: orNull(f.QoSPolicy), NetworkQos: qosOfNetwork(v, f.Network),
 		CreatedAt: rest.Nova(f.Created), UpdatedAt: rest.Nova(f.Updated), RevisionNumber: f.Revision,
 	}
 	if r, ok := v.Router(f.Router); ok && !r.Down {
@@ -190,7 +192,7 @@ func buildFloatingIP(_ *http.Request, v *cluster.View, c *rest.Caller, a attribu
 func applyFloatingIP(v *cluster.View, c *rest.Caller, a attributes, f *cluster.FloatingIP) error {
 	target := string(f.Target)
 	if err := firstError(a.text("description", &f.Description, maxDescription), read(a, "tags", &f.Tags),
-		a.text("port_id", &target, maxName), a.onlyUnset("dns_name", "dns_domain", "qos_policy_id")); err != nil {
+		a.text("port_id", &target, maxName), a.onlyUnset("dns_name", "dns_domain"), readQoSPolicy(v, c, a, &f.QoSPolicy)); err != nil {
 		return err
 	}
 	if target != string(f.Target) {

@@ -246,8 +246,8 @@ func TestDelete_InUse(t *testing.T) {
 func TestPaths_UnknownOnes(t *testing.T) {
 	a := newAPI(t)
 	for _, x := range []struct{ method, path string }{
-		{"POST", "/v2.0/trunks"}, {"GET", "/v2.0/trunks/x"}, {"GET", "/v3"}, {"PATCH", "/v2.0/networks"}, {"GET", "/v2.0/networks/a/b"},
-		{"GET", "/v2.0/extensions/trunk"},
+		{"POST", "/v2.0/segments"}, {"GET", "/v2.0/segments/x"}, {"GET", "/v3"}, {"PATCH", "/v2.0/networks"}, {"GET", "/v2.0/networks/a/b"},
+		{"GET", "/v2.0/extensions/segment"},
 	} {
 		a.refused(404, "HTTPNotFound", x.method, x.path, "admin", "")
 	}

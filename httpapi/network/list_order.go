@@ -22,7 +22,7 @@ var listBodies = map[string]any{
 	"networks": networkBody{}, "subnets": subnetBody{}, "ports": portBody{}, "routers": routerBody{},
 	"floatingips": floatingIPBody{}, "port_forwardings": forwardingBody{}, "security_groups": groupBody{},
 	"security_group_rules": ruleBody{}, "address_groups": addressGroupBody{}, "address_scopes": addressScopeBody{},
-	"subnetpools": subnetPoolBody{}, "rbac_policies": policyBody{},
+	"subnetpools": subnetPoolBody{}, "rbac_policies": policyBody{}, "policies": qosPolicyBody{}, "trunks": trunkBody{}, "logs": logBody{},
 }
 
 // hasAttribute reports whether the items of a list may have an attribute.

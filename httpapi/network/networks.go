@@ -23,7 +23,7 @@ const (
 var networkAttributes = []string{
 	"name", "description", "admin_state_up", "shared", "router:external", "mtu", "port_security_enabled",
 	"provider:network_type", "provider:physical_network", "provider:segmentation_id", "segments", "is_default", "availability_zone_hints",
-	"dns_domain",
+	"dns_domain", "qos_policy_id",
 }
 
 var networkErrors = map[cluster.Code]string{cluster.Conflict: "NetworkInUse"}
@@ -90,7 +90,7 @@ func networkItemIn(v *cluster.View, n *cluster.Network, c *rest.Caller, zones []
 		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: orEmpty(n.ZoneHints), Zones: zones, External: n.External,
 		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
-		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain,
+		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain, QosPolicy: rest.OrNull(string(n.QoSPolicy)),
 	}
 	if n.External {
 		b.Default = &n.Default
@@ -165,6 +165,7 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
 		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), readZoneHints(v, a, &n.ZoneHints),
+		readQoSPolicy(v, c, a, &n.QoSPolicy),
 	} {
 		if err != nil {
 			return err

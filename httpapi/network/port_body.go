@@ -29,7 +29,9 @@ type portBody struct {
 	Description    string                    `json:"description"`
 	VNICType       string                    `json:"binding:vnic_type"`
 	PortSecurity   bool                      `json:"port_security_enabled"`
-	QosPolicy      *string                   `json:"qos_policy_id"`
+	QosPolicy      *cluster.QoSPolicyID      `json:"qos_policy_id"`
+	NetworkQos     *cluster.QoSPolicyID      `json:"qos_network_policy_id"`
+	TrunkDetails   *trunkDetails             `json:"trunk_details,omitempty"`
 	Tags           []string                  `json:"tags"`
 	CreatedAt      string                    `json:"created_at"`
 	UpdatedAt      string                    `json:"updated_at"`
@@ -74,7 +76,8 @@ func (r *portRenderer) item(p *cluster.Port) item {
 		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: dhcpOptionBodies(p),
 		SecurityGroups: r.securityGroups(p), Description: p.Description, VNICType: vnicType(p), PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
-		portDNSBody: portDNS(r.view, p),
+		portDNSBody: portDNS(r.view, p), TrunkDetails: trunkDetailsOf(r.view, p),
+		QosPolicy: orNull(p.QoSPolicy), NetworkQos: qosOfNetwork(r.view, p.Network),
 	}
 	host, active := binding(r.view, p)
 	if active && !p.Down {
@@ -111,12 +114,15 @@ func (b *portBody) values() map[string][]string {
 
 // binding is the node that the port's instance is on, and whether the instance runs.
 func binding(v *cluster.View, p *cluster.Port) (host string, active bool) {
-	in, ok := v.Instance(cluster.InstanceID(p.Device))
+	in, ok := v.InstanceBehind(p)
 	if !ok {
 		return routerBinding(v, p)
 	}
 	if n, ok := v.Node(in.Node); ok {
 		host = n.Name
+	}
+	if p.Device != string(in.ID) && !hasNetwork(v, host, p.Network) { // a subport that was added later
+		return host, false
 	}
 	return host, in.Status.Power == cluster.PowerRunning
 }

@@ -17,7 +17,7 @@ import (
 var portAttributes = []string{
 	"name", "description", "network_id", "admin_state_up", "mac_address", "fixed_ips", "device_id", "device_owner", "port_security_enabled",
 	"security_groups", "binding:host_id", "binding:vnic_type", "binding:profile", "allowed_address_pairs",
-	"extra_dhcp_opts", "tags", "dns_name",
+	"extra_dhcp_opts", "tags", "dns_name", "qos_policy_id",
 }
 
 // portRefusal names the refusals of ports that have no Reason.
@@ -112,7 +112,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 			return err
 		}
 	}
-	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p)); err != nil {
+	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p), readQoSPolicy(v, c, a, &p.QoSPolicy)); err != nil {
 		return err
 	}
 	// A direct port is unfiltered. On a flat network its guest could also choose any VLAN.

@@ -57,6 +57,8 @@ var pathRewrites = [][2]string{
 	{"users/{user}/application_credentials", "application_credentials"},
 	{"users/{user}/credentials", "users/{user}/ec2_credentials"},
 	{"pools/{pool}/members/", "pool_members/"},
+	{"qos/policies", "qos_policies"},
+	{"log/logs", "network_logs"},
 	{"groups/action", "groups"},
 	{"settings", "clusters/settings"},
 	{"confirm-restore", "clusters/confirm-restore"},

@@ -26,8 +26,9 @@ const networkDefaultsUsage = "flat networks and open default security groups (fl
 	"default groups that admit only their members (neutron)"
 
 const (
-	tunnelPortUsage = "UDP port of the VXLAN tunnels between nodes"
-	vniRangeUsage   = "VXLAN network identifiers of new private networks and routers"
+	tunnelPortUsage  = "UDP port of the VXLAN tunnels between nodes"
+	vniRangeUsage    = "VXLAN network identifiers of new private networks and routers"
+	keyLifetimeUsage = "time after which the cluster replaces the key of encrypted tunnels"
 )
 
 // neutronDefaults reads the flag --network-defaults of "node init".
@@ -42,12 +43,13 @@ func neutronDefaults(value, backup string) (bool, error) {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance string
+	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime string
 	var restarts, reserve, tunnelPort int
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
+		want.TunnelEncryption, want.TunnelKeyLifetime = encryption, keyLifetime
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -100,6 +102,8 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
 	cmd.Flags().IntVar(&tunnelPort, "tunnel-port", 0, tunnelPortUsage)
 	cmd.Flags().StringVar(&vniRange, "vni-range", "", vniRangeUsage+", as FIRST-LAST")
+	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "", "encrypt private networks between nodes: on or off")
+	cmd.Flags().StringVar(&keyLifetime, "tunnel-key-lifetime", "", keyLifetimeUsage)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	sizes.add(cmd)
@@ -129,6 +133,13 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	}
 	if s.TunnelPort != nil {
 		fmt.Fprintf(w, "tunnel-port\t%d\t%s\nvni-range\t%s\t%s\n", *s.TunnelPort, tunnelPortUsage, s.VNIRange, vniRangeUsage)
+	}
+	if s.TunnelEncryption != "" {
+		status := "private networks are not encrypted between nodes"
+		if s.TunnelEncryptionStatus != nil {
+			status = s.TunnelEncryptionStatus.Summary
+		}
+		fmt.Fprintf(w, "tunnel-encryption\t%s\t%s\ntunnel-key-lifetime\t%s\t%s\n", s.TunnelEncryption, status, s.TunnelKeyLifetime, keyLifetimeUsage)
 	}
 	printCustomSizes(w, s)
 }

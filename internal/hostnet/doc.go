@@ -8,6 +8,7 @@
 //   - services answers the guests' DHCP, DNS and metadata requests and advertises routers.
 //   - provider reads the operator's bridges, follows the host's links, and probes the gateways of
 //     provider networks.
+//   - droplog logs the packets that security groups drop.
 //   - routing builds each router's namespace, with its routes and address translation.
 //   - balancer builds each load balancer's namespace, and checks the health of its members.
 //   - haproxy runs the HAProxy of a load balancer whose listeners need one.
@@ -17,8 +18,8 @@
 // state. What they build outlives the daemon, and a new daemon adopts it.
 // docs/design/networking.md explains the design.
 //
-// Two more packages are used without a Host: probe finds faults of the hosts' own network, and
-// hostaddr holds the virtual API address.
+// Three more packages are used without a Host: probe finds faults of the hosts' own network, ipsec
+// encrypts the tunnels, and hostaddr holds the virtual API address.
 //
 // The methods of Host are safe for concurrent use. The tests of the packages below need root, and
 // send packets only between namespaces that they made.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/internal/hostnet/balancer"
+	"github.com/kilonova/kilonova/internal/hostnet/droplog"
 	"github.com/kilonova/kilonova/internal/hostnet/fence"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/provider"
@@ -94,6 +95,7 @@ func New(c Config) *Host {
 		fence.New(fence.Config{Dir: c.Dir, Log: c.Log, Epoch: h.epoch.Load, Confirm: c.Confirm}),
 		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forwarders: c.Forwarders}),
 		h.gateways,
+		droplog.New(c.Dir, c.Log),
 	)
 	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
 	h.balancing = balancer.New(balancer.Config{Dir: c.Dir, Log: c.Log, Report: c.ReportHealth, Fault: c.ReportFault})
@@ -127,13 +129,25 @@ func (h *Host) Sync(ctx context.Context) error {
 	// The batch holds the changes of other callers too, so one caller must not cancel it.
 	ctx, cancel := context.WithTimeout(h.work, syncTimeout)
 	defer cancel()
-	h.networks.apply(ctx, networks) // first, because the switches create the links of the others
+	h.networks.apply(ctx, networks)               // first, because the switches create the links of the others
+	h.networks.apply(ctx, withSubports(networks)) // again, because the links of their parents now exist
 	h.routers.apply(ctx, routers)
 	h.balancers.apply(ctx, balancers)
 	h.networks.remove(ctx, networks)
 	h.routers.remove(ctx, routers)
 	h.balancers.remove(ctx, balancers)
 	return nil
+}
+
+// withSubports returns the networks of a batch that have a subport.
+func withSubports(batch map[string]*spec.Network) map[string]*spec.Network {
+	chosen := map[string]*spec.Network{}
+	for id, n := range batch {
+		if n != nil && slices.ContainsFunc(n.Ports, func(p spec.Port) bool { return p.IsSubport() }) {
+			chosen[id] = n
+		}
+	}
+	return chosen
 }
 
 // Abort makes the present and all later calls of Sync leave the rest of their work to the next daemon.

@@ -201,6 +201,7 @@ var owners = map[string][]string{
 	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
 	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
+	"github.com/mdlayher/netlink":         {"internal/hostnet"},
 	"github.com/mdlayher/ndp":             {"internal/hostnet"},
 	"software.sslmate.com/src/go-pkcs12":  {"httpapi/internal"},
 	"github.com/miekg/dns":                {"internal/hostnet", "e2e/internal/lab"},

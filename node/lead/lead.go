@@ -98,6 +98,7 @@ func (l *Leader) Run(ctx context.Context) {
 		}
 		l.moveRouters(ctx, view)
 		l.moveBalancers(ctx, view)
+		l.advanceEncryption(ctx, view)
 		l.withdrawUnclaimed(ctx, view)
 		l.placeWaiting(ctx, view)
 		l.restarts(ctx, view)

@@ -15,10 +15,10 @@ import (
 const busyboxPath = "/bin/busybox"
 
 // wantedModules are those that the small guest has, where its kernel has them apart, and loads for the hardware that it finds: buses, disks,
-// NICs, config drives, and the power button.
+// NICs, config drives, and the power button. A guest that needs VLANs loads their module itself.
 var wantedModules = []string{
 	"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_net", "ext4", "isofs", "ata_piix", "ahci", "sd_mod", "sr_mod", "e1000",
-	"button", "evdev", "virtio-rng", "virtio_balloon", "virtio_console", "virtio_mem",
+	"button", "evdev", "virtio-rng", "virtio_balloon", "virtio_console", "virtio_mem", "8021q",
 }
 
 // kernel is one of Debian's as its package lays it out, installed on this machine or only unpacked.

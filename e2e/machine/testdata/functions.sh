@@ -80,6 +80,12 @@ compute() {
 }
 post() { compute "$1" -d "$2"; }
 
+# neutron PATH BODY posts to the Networking API.
+neutron() {
+	curl -sS --fail-with-body --cacert "$OS_CACERT" -H "X-Auth-Token: $OS_TOKEN" -H 'Content-Type: application/json' \
+		"${OS_AUTH_URL%/identity*}/network/v2.0$1" -d "$2"
+}
+
 # counts SERVER waits until a guest that runs the boot sector has printed another line.
 counts() {
 	local before

@@ -24,6 +24,8 @@ const namespace = "kn-check"
 
 // Plan says what to probe.
 type Plan struct {
+	Encrypted bool // the tunnels use ESP
+
 	Self    Host
 	Peers   []Host // the other hosts that can have private networks
 	Port    spec.UDPPort

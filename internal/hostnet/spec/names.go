@@ -34,6 +34,13 @@ const (
 	TunnelOverhead = 50
 )
 
+// ESPOverhead is the most that encryption adds to a tunnel's packet.
+const ESPOverhead = 40
+
+// DropLogGroup is the netfilter log group for dropped packets in a network's namespace. The prefix
+// of each is "ingress" or "egress", a space, and the Token of the port.
+const DropLogGroup = 1
+
 // UDPPort is the port of the cluster's tunnels. Zero stands for TunnelPort.
 type UDPPort uint16
 

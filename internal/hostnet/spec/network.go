@@ -68,8 +68,19 @@ type Port struct {
 	// built, but frames for its MAC go to the uplink, where Remote has an entry for it.
 	Standby bool
 
+	DSCP *int // the code point that the IP packets from the port get; nil: they keep theirs
+
 	Guest  *Guest
 	Device *Device
+}
+
+// IsSubport reports whether the port's frames reach its guest through another port.
+func (p *Port) IsSubport() bool { return p.Guest != nil && p.Guest.Parent != Parent{} }
+
+// Parent is the port, on the same host, that carries a subport's frames with a VLAN tag.
+type Parent struct {
+	Network, Port string
+	VLAN          uint16
 }
 
 // Guest is the part of a port that only a guest has.
@@ -79,6 +90,7 @@ type Guest struct {
 	MultiQueue  bool // the tap has several queues
 	In, Out     Rate // as the guest sees it
 	DHCPOptions []DHCPOption
+	Parent      Parent // zero: the port has a tap of its own
 
 	// PortSecurity restricts the guest to its own MAC and addresses and those of Pairs, and to the
 	// traffic that Rules allow. Without it nothing is filtered.
@@ -86,6 +98,7 @@ type Guest struct {
 	Pairs        []AddressPair
 	Stateless    bool // replies need a rule of their own
 	Rules        []Rule
+	LogDrops     bool // the IP packets that no rule allows are sent to DropLogGroup
 }
 
 // Rate limits bandwidth. The zero value is no limit.
@@ -130,6 +143,7 @@ type AddressSet struct {
 // and the network's MTU. The owner of the namespace gives that end its addresses and brings it up.
 type Device struct {
 	Namespace string
+	In, Out   Rate // as the device sees it
 
 	// Distributed says that other hosts have the same port, with the same MAC and addresses.
 	Distributed bool

@@ -39,7 +39,7 @@ func (s *Switches) Drifted(changes provider.LinkChanges) (ids []string) {
 
 func (n *network) portsDrifted(changes provider.LinkChanges) bool {
 	return slices.ContainsFunc(n.applied.Ports, func(p spec.Port) bool {
-		if p.Guest == nil {
+		if p.Guest == nil || p.IsSubport() {
 			return false
 		}
 		token := spec.Token(p.ID)

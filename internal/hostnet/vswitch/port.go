@@ -29,6 +29,9 @@ type portSettings struct {
 	learning   bool
 	multiQueue bool
 	in, out    spec.Rate
+
+	parent      spec.Parent
+	parentIndex int // of the parent's link in peerNS; 0: it does not exist yet
 }
 
 // usesOtherMACs reports whether frames for other MACs than the port's own may be meant for it.
@@ -65,9 +68,14 @@ func (n *network) applyPorts(want *spec.Network) (changed bool, err error) {
 
 func (n *network) settingsOf(p *spec.Port, mtu int) (s portSettings, err error) {
 	s = portSettings{peerNS: n.host, mac: p.MAC, mtu: mtu, down: p.Down, secured: isSecured(p), learning: usesOtherMACs(p)}
-	if g := p.Guest; g != nil {
+	switch g := p.Guest; {
+	case p.IsSubport():
+		s.parent, s.in, s.out = g.Parent, g.In, g.Out
+		err = n.findParent(g.Parent, &s)
+	case g != nil:
 		s.multiQueue, s.in, s.out = g.MultiQueue, g.In, g.Out
-	} else {
+	default:
+		s.in, s.out = p.Device.In, p.Device.Out
 		s.peerNS, err = n.config.Dir.Ensure(p.Device.Namespace)
 	}
 	return s, err
@@ -90,10 +98,15 @@ func (n *network) applyPort(p *spec.Port, want portSettings) error {
 	if err := setUp(n.ns, have.link, !want.down); err != nil {
 		return err
 	}
-	if p.Guest != nil {
+	switch {
+	case p.IsSubport():
+		err = n.applySubport(have, peer, want)
+	case p.Guest != nil:
 		want, err = n.applyGuest(p.ID, have, peer, want)
-	} else if !bytes.Equal(peer.Attrs().HardwareAddr, p.MAC[:]) {
-		err = want.peerNS.LinkSetHardwareAddr(peer, p.MAC[:])
+	default:
+		if err = limitBoth(n.ns, have.link, peer, want); err == nil && !bytes.Equal(peer.Attrs().HardwareAddr, p.MAC[:]) {
+			err = want.peerNS.LinkSetHardwareAddr(peer, p.MAC[:])
+		}
 	}
 	if err == nil {
 		have.applied = want
@@ -104,7 +117,9 @@ func (n *network) applyPort(p *spec.Port, want portSettings) error {
 // ensureVeth returns a port and the other end of its veth.
 func (n *network) ensureVeth(p *spec.Port, want portSettings) (*port, netlink.Link, error) {
 	name, peerName := p.LinkName(), spec.PeerName(p.ID)
-	if p.Guest != nil {
+	if p.IsSubport() {
+		peerName = subportPeerName(p)
+	} else if p.Guest != nil {
 		peerName = hostVethPrefix + spec.Token(p.ID)
 	}
 	if have := n.ports[name]; have != nil {

@@ -119,6 +119,13 @@ func (r *renderer) port(p *spec.Port) {
 		r.egress[link] = "jump " + r.securityGroups(p, false)
 		r.ingress[link] = "goto " + r.securityGroups(p, true)
 	}
+	if next := r.sources[link]; next != "" && p.DSCP != nil {
+		name := "dscp_" + spec.Token(p.ID)
+		r.chain(name).add("ether type ip ip dscp set %d", *p.DSCP)
+		r.chain(name).add("ether type ip6 ip6 dscp set %d", *p.DSCP)
+		r.chain(name).add("%s", next)
+		r.sources[link] = "goto " + name
+	}
 }
 
 // deviceSources returns the prerouting chain of a router's or a load balancer's port.

@@ -13,6 +13,9 @@ import (
 // isReply matches the packets that connection tracking saw as replies or as related.
 var isReply = fmt.Sprintf("meta mark & %#x != 0", spec.MarkReply)
 
+// dropLogRate limits the logged packets of each direction of a port.
+const dropLogRate = "limit rate 10/second burst 25 packets"
+
 // securityGroups adds the forward chain of one direction of a secured port, and returns its name.
 // An egress chain returns what it allows, because the receiver's rules follow.
 //
@@ -20,11 +23,11 @@ var isReply = fmt.Sprintf("meta mark & %#x != 0", spec.MarkReply)
 // That stops the replies of TCP and ICMP too. Those of other protocols could continue by
 // themselves, so they must match a rule of the opposite direction.
 func (r *renderer) securityGroups(p *spec.Port, ingress bool) string {
-	name, allow, always := "egress_", "return", r.shared("always_egress", alwaysEgress)
+	direction, allow, always := "egress", "return", alwaysEgress
 	if ingress {
-		name, allow, always = "ingress_", "accept", r.shared("always_ingress", r.alwaysIngress)
+		direction, allow, always = "ingress", "accept", r.alwaysIngress
 	}
-	name += spec.Token(p.ID)
+	name := direction + "_" + spec.Token(p.ID)
 	c, stateful := r.chain(name), !p.Guest.Stateless
 	if ingress && usesOtherMACs(p) { // the bridge floods unknown destinations to this port
 		foreign := "ether daddr & 01:00:00:00:00:00 == 00:00:00:00:00:00"
@@ -62,7 +65,13 @@ func (r *renderer) securityGroups(p *spec.Port, ingress bool) string {
 			}
 		}
 	}
-	c.add("goto %s", always)
+	if !p.Guest.LogDrops {
+		c.add("goto %s", r.shared("always_"+direction, func(c *chain) { always(c); c.add("drop") }))
+		return name
+	}
+	always(c)
+	c.add(`meta protocol { ip, ip6 } %s log prefix "%s %s" group %d snaplen 128`, dropLogRate, direction, spec.Token(p.ID), spec.DropLogGroup)
+	c.add("drop")
 	return name
 }
 
@@ -74,7 +83,6 @@ func alwaysEgress(c *chain) {
 	c.add("ether type ip6 udp sport 546 udp dport 547 return")
 	c.add("ether type ip ip protocol igmp ip daddr 224.0.0.0/4 return")
 	c.add("%s return", announcement)
-	c.add("drop")
 }
 
 // alwaysIngress is its counterpart. DHCP answers cannot come from secured guests, so they are those
@@ -90,7 +98,6 @@ func (r *renderer) alwaysIngress(c *chain) {
 	if r.provider {
 		c.add("iifname %q ether type ip6 icmpv6 type nd-router-advert accept", spec.UplinkLink)
 	}
-	c.add("drop")
 }
 
 func isICMP(rule spec.Rule) bool {

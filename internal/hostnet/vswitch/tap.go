@@ -31,7 +31,7 @@ func (n *network) applyGuest(id string, have *port, veth netlink.Link, want port
 		}
 	}
 	// The limits are on the veth, because libvirt removes the queueing disciplines of a tap.
-	if err := errors.Join(limit(n.ns, have.link, want.in), limit(n.host, veth, want.out)); err != nil {
+	if err := limitBoth(n.ns, have.link, veth, want); err != nil {
 		return want, err
 	}
 	return want, errors.Join(setUp(n.host, veth, true), setUp(n.host, tap, true), syncCarrier(n.ns, have.link))
@@ -79,19 +79,38 @@ func (n *network) ensureTap(id string, want portSettings) (netlink.Link, error) 
 // Redirect sends every frame that arrives on one link out of another. It replaces an earlier
 // redirect atomically.
 func Redirect(host *netns.Namespace, from, to netlink.Link) error {
-	const firstFilter = 0x80000800 // 800::800 in the notation of tc
-	index, ingress := from.Attrs().Index, netlink.MakeHandle(0xffff, 0)
-	err := host.QdiscAdd(&netlink.Ingress{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: index, Parent: netlink.HANDLE_INGRESS, Handle: ingress}})
-	if err == nil || errors.Is(err, unix.EEXIST) {
-		err = host.FilterReplace(&netlink.U32{
-			FilterAttrs: netlink.FilterAttrs{LinkIndex: index, Parent: ingress, Handle: firstFilter, Priority: 1, Protocol: unix.ETH_P_ALL},
-			Actions:     []netlink.Action{netlink.NewMirredAction(to.Attrs().Index)},
-		})
-	}
-	if err != nil {
+	if err := redirectAll(host, from.Attrs().Index, netlink.NewMirredAction(to.Attrs().Index)); err != nil {
 		return fmt.Errorf("redirect %s to %s: %w", from.Attrs().Name, to.Attrs().Name, err)
 	}
 	return nil
+}
+
+// ingressHandle is that of a link's ingress queueing discipline, ffff: in the notation of tc.
+const ingressHandle = 0xffff0000
+
+func addIngress(ns *netns.Namespace, index int) error {
+	err := ns.QdiscAdd(&netlink.Ingress{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: index, Parent: netlink.HANDLE_INGRESS, Handle: ingressHandle}})
+	if errors.Is(err, unix.EEXIST) {
+		return nil
+	}
+	return err
+}
+
+// redirectAll applies actions to every frame that arrives on a link.
+func redirectAll(ns *netns.Namespace, index int, actions ...netlink.Action) error {
+	const firstFilter = 0x80000800 // 800::800 in the notation of tc
+	if err := addIngress(ns, index); err != nil {
+		return err
+	}
+	return ns.FilterReplace(&netlink.U32{
+		FilterAttrs: netlink.FilterAttrs{LinkIndex: index, Parent: ingressHandle, Handle: firstFilter, Priority: 1, Protocol: unix.ETH_P_ALL},
+		Actions:     actions,
+	})
+}
+
+// limitBoth puts a port's bandwidth limits on the two ends of its veth.
+func limitBoth(ns *netns.Namespace, link, peer netlink.Link, want portSettings) error {
+	return errors.Join(limit(ns, link, want.in), limit(want.peerNS, peer, want.out))
 }
 
 // limit restricts the rate at which a link sends, or removes the restriction.

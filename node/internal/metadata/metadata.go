@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -92,8 +91,8 @@ func (s *Service) instanceAt(view *cluster.View, id cluster.PortID) (*cluster.In
 	if !ok {
 		return nil, false
 	}
-	in, ok := view.Instance(cluster.InstanceID(port.Device))
-	if !ok || !slices.Contains(in.Ports, id) {
+	in, ok := view.InstanceBehind(port)
+	if !ok {
 		return nil, false
 	}
 	return in, in.Node == s.cfg.Node || in.Op != nil && in.Op.Move != nil && in.Op.Move.To == s.cfg.Node

@@ -67,7 +67,7 @@ func (l *Loop) probePlan() probe.Plan {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	plan.Port = l.planner.port
+	plan.Port, plan.Encrypted = l.planner.port, view.TunnelEncryption().Send != 0
 	for n := range view.Networks() {
 		if n.Type == cluster.NetworkVXLAN && l.planner.tunnels {
 			plan.MTU = max(plan.MTU, n.MTU)
@@ -94,9 +94,13 @@ func describeFaults(plan probe.Plan, hostMTU int, findings []probe.Finding) []st
 	if plan.Self.Tunnel.Is6() {
 		needed += 20 // an IPv6 header is that much longer
 	}
+	allow := fmt.Sprint("UDP port ", plan.Port.Number())
+	if plan.Encrypted {
+		needed, allow = needed+spec.ESPOverhead, allow+" and IP protocol 50 (ESP)"
+	}
 	var faults []string
 	if nodes := subjects[probe.TunnelBlocked]; nodes != nil {
-		faults = append(faults, fmt.Sprintf("VXLAN packets to %s get no answer: open UDP port %d in both directions", nameSome(nodes), plan.Port.Number()))
+		faults = append(faults, fmt.Sprintf("VXLAN packets to %s get no answer: open %s in both directions", nameSome(nodes), allow))
 	}
 	if plan.MTU > 0 && hostMTU > 0 && hostMTU < needed {
 		faults = append(faults, fmt.Sprintf("the interface of %s has the MTU %d, and private networks need %d", plan.Self.Tunnel, hostMTU, needed))

@@ -20,11 +20,11 @@ func (l *Loop) switchedPorts(id cluster.InstanceID) []*cluster.Port {
 		return nil
 	}
 	var ports []*cluster.Port
-	for _, id := range in.Ports {
-		if port, ok := view.Port(id); ok {
-			if network, ok := view.Network(port.Network); ok && node.Switches(port, network) {
-				ports = append(ports, port)
-			}
+	for _, port := range view.PortsWithSubports(in) {
+		network, ok := view.Network(port.Network)
+		// A subport that this node cannot reach degrades its trunk, and does not keep the guest from starting.
+		if ok && node.Switches(port, network) && (port.Device == string(id) || node.Reaches(network)) {
+			ports = append(ports, port)
 		}
 	}
 	return ports

@@ -20,10 +20,8 @@ func (p *Planner) GuestAt(view *cluster.View, id cluster.InstanceID, node cluste
 	if node != "" && node == in.LiveDestination() {
 		p.handovers[id] = handover{in.Op.ID, node}
 	}
-	for _, id := range in.Ports {
-		if port, ok := view.Port(id); ok {
-			p.touched[port.Network] = true
-		}
+	for _, port := range view.PortsWithSubports(in) {
+		p.touched[port.Network] = true
 	}
 }
 

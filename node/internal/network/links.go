@@ -119,7 +119,7 @@ func (l *Loop) answersOthers(network string) bool {
 		return slices.ContainsFunc(slices.Collect(view.Nodes()), reaches)
 	}
 	for port := range view.PortsOf(n.ID) {
-		if in, ok := view.Instance(cluster.InstanceID(port.Device)); ok {
+		if in, ok := view.InstanceBehind(port); ok {
 			if node, ok := view.Node(in.Node); ok && node.Switches(port, n) && reaches(node) {
 				return true
 			}

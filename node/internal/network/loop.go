@@ -62,8 +62,9 @@ type Loop struct {
 	mu      sync.Mutex
 	planner *Planner
 
-	filter tunnelFilter
-	usage  usageReport
+	filter     tunnelFilter
+	encryption encryption
+	usage      usageReport
 
 	faults atomic.Pointer[[]string] // what diagnose has found
 
@@ -131,6 +132,7 @@ func (l *Loop) Run(ctx context.Context) {
 			rechecked = time.Now()
 			l.host.Recheck(recheckCount)
 			l.filterTunnels(ctx, true)
+			l.encryptTunnels(true)
 		case <-ctx.Done():
 			return
 		}
@@ -152,6 +154,7 @@ func (l *Loop) start(ctx context.Context) bool {
 		return false
 	}
 	l.filterTunnels(ctx, false)
+	l.encryptTunnels(false)
 	if err := l.host.RemoveLeftovers(ctx); err != nil && ctx.Err() == nil {
 		l.Log.Warn("failed to remove unused network devices, they stay until the next restart", "err", err)
 	}
@@ -174,6 +177,7 @@ func (l *Loop) sync(ctx context.Context) error {
 		return err
 	}
 	l.filterTunnels(ctx, false)
+	l.encryptTunnels(false)
 	return l.host.Sync(ctx)
 }
 
@@ -197,7 +201,7 @@ func (l *Loop) allProblems() []string {
 	if faults := l.faults.Load(); faults != nil {
 		problems = slices.Clone(*faults)
 	}
-	return slices.Concat(problems, l.filter.problems(), l.host.Problems(), l.usage.problems())
+	return slices.Concat(problems, l.filter.problems(), l.encryption.problems(), l.host.Problems(), l.usage.problems())
 }
 
 // Facts returns what the node should report about its networking.
@@ -211,6 +215,8 @@ func (l *Loop) Facts() cluster.HostNetwork {
 		if tunnel.address != l.Tunnel.Bind {
 			facts.Tunnel = tunnel.address.String()
 		}
+		facts.EncryptionStep, facts.EncryptionEpoch = self.Host.Network.EncryptionStep, self.Host.Network.EncryptionEpoch
+		l.encryption.report(&facts)
 	}
 	return facts
 }

@@ -16,6 +16,7 @@ func (t *topology) planGuestPort(g guestPort) spec.Port {
 	guest := &spec.Guest{
 		Instance: string(in.ID), Hostname: t.view.PortName(port), MultiQueue: reconcile.NICQueues(&in.Spec) > 1,
 		In: rateOf(tuning.In), Out: rateOf(tuning.Out), PortSecurity: port.PortSecurity, Pairs: planPairs(port),
+		Parent: g.parent, LogDrops: port.PortSecurity && t.view.LogsDrops(port),
 	}
 	for _, o := range port.DHCPOptions {
 		guest.DHCPOptions = append(guest.DHCPOptions, spec.DHCPOption{Name: o.Name, Value: o.Value, IPv6: o.IPVersion == 6})
@@ -27,10 +28,12 @@ func (t *topology) planGuestPort(g guestPort) spec.Port {
 			t.noteSet(r)
 		}
 	}
-	return spec.Port{
+	plan := spec.Port{
 		ID: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port), Down: port.Down,
 		Standby: t.locate(in).node != t.self.ID, Guest: guest,
 	}
+	t.addQoS(&plan, port)
+	return plan
 }
 
 // groupsOf returns the security groups of a port.

@@ -116,6 +116,7 @@ func (t *topology) localPorts(n *cluster.Network, groups set[cluster.SecurityGro
 		if port, ok := t.view.Port(b.Port); ok && b.Node == t.self.ID {
 			plan := devicePort(port, spec.Device{Namespace: spec.BalancerPrefix + string(b.ID), Exclusive: !private})
 			plan.Down = false // as in Octavia, the load balancer's own state counts and not its port's
+			t.addQoS(&plan, port)
 			ports = append(ports, plan)
 		}
 	}
@@ -144,8 +145,13 @@ func (t *topology) addRemotePorts(plan *spec.Network, id cluster.NetworkID) {
 		if at.node == t.self.ID || !host.IsValid() {
 			continue
 		}
-		_, left := t.handovers[cluster.InstanceID(port.Device)]
-		remote := spec.RemotePort{MAC: parseMAC(port.MAC), Host: host, Relay: left && at.standby == t.self.ID}
+		left := false
+		if at.standby == t.self.ID && len(t.handovers) > 0 {
+			if in, ok := t.view.InstanceBehind(port); ok {
+				_, left = t.handovers[in.ID]
+			}
+		}
+		remote := spec.RemotePort{MAC: parseMAC(port.MAC), Host: host, Relay: left}
 		plan.Remote = append(plan.Remote, remote)
 	}
 	for r, port := range t.interfacesOn(id) {

@@ -106,6 +106,7 @@ func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cl
 		})
 		planned := devicePort(port, device)
 		planned.Standby = at.node != t.self.ID
+		t.addQoS(&planned, port)
 		plan.externalPorts = append(plan.externalPorts, planned)
 	}
 	slices.SortFunc(router.Translated, netip.Addr.Compare)

@@ -180,6 +180,7 @@ func TestUpdate_EqualsAFreshPlanAfterRandomCommands(t *testing.T) {
 			if c.try(c.randomOp(random)) == nil {
 				accepted++
 			}
+			c.try(c.randomTrafficOp(random))
 			for f := range c.state.View().FloatingIPs() {
 				active := slices.DeleteFunc(slices.Clone(nodes), func(node cluster.NodeID) bool {
 					p := c.port(node, "public", string(f.Port))

@@ -27,6 +27,7 @@ type topology struct {
 type guestPort struct {
 	port     *cluster.Port
 	instance *cluster.Instance
+	parent   spec.Parent // of a subport
 }
 
 // location is where a port is. standby is the other end of a live migration.
@@ -59,7 +60,8 @@ func (p *Planner) newTopology(view *cluster.View) *topology {
 	add := func(in *cluster.Instance) {
 		for _, id := range in.Ports {
 			if port, ok := view.Port(id); ok && port.Device == string(in.ID) {
-				t.guests[port.Network] = append(t.guests[port.Network], guestPort{port, in})
+				t.guests[port.Network] = append(t.guests[port.Network], guestPort{port: port, instance: in})
+				t.addSubports(port, in)
 			}
 		}
 	}
@@ -72,6 +74,17 @@ func (p *Planner) newTopology(view *cluster.View) *topology {
 		}
 	}
 	return t
+}
+
+// addSubports adds the subports of a local guest's port, if that is attached to a switch.
+func (t *topology) addSubports(parent *cluster.Port, in *cluster.Instance) {
+	for _, sub := range t.view.Subports(parent.ID) {
+		port, ok := t.view.Port(sub.Port)
+		if network, found := t.view.Network(parent.Network); ok && found && t.self.Switches(parent, network) {
+			carrier := spec.Parent{Network: string(parent.Network), Port: string(parent.ID), VLAN: uint16(sub.VLAN)}
+			t.guests[port.Network] = append(t.guests[port.Network], guestPort{port, in, carrier})
+		}
+	}
 }
 
 func (t *topology) isPrivate(id cluster.NetworkID) bool {
@@ -106,7 +119,7 @@ func (t *topology) membersOf(id cluster.NetworkID) *members {
 		}
 	}
 	for port := range t.view.PortsOf(id) {
-		if in, ok := t.view.Instance(cluster.InstanceID(port.Device)); ok && slices.Contains(in.Ports, port.ID) {
+		if in, ok := t.view.InstanceBehind(port); ok {
 			m.at[port.ID] = t.locate(in)
 		}
 		for _, pair := range port.AddressPairs {

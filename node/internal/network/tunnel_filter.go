@@ -26,25 +26,12 @@ type tunnelFilter struct {
 // networks has no filter either, so every process on it could send some. One that has guests on
 // private networks has built them before, and its kernel keeps them and the filter after a failed start.
 func maySendVXLAN(view *cluster.View, n *cluster.Node) bool {
-	return !n.Witness && (!failedToStart(n) || hasPrivateGuests(view, n.ID))
+	return !n.Witness && (!failedToStart(n) || view.HasPrivateGuests(n.ID))
 }
 
 // failedToStart reports whether a node's daemon has said that it cannot build networks.
 func failedToStart(n *cluster.Node) bool {
 	return !n.Host.Network.Ready && len(n.Host.Network.Problems) > 0
-}
-
-func hasPrivateGuests(view *cluster.View, id cluster.NodeID) bool {
-	for in := range view.InstancesOn(id) {
-		for _, portID := range in.Ports {
-			if port, ok := view.Port(portID); ok {
-				if n, ok := view.Network(port.Network); ok && n.Type == cluster.NetworkVXLAN {
-					return true
-				}
-			}
-		}
-	}
-	return false
 }
 
 // filterTunnels admits VXLAN packets from the cluster's nodes only. A cluster that uses no VXLAN

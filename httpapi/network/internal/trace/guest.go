@@ -46,11 +46,7 @@ func (t *tracer) service() Result {
 // routes, that of the first port counts.
 func (t *tracer) guestRoute(in *cluster.Instance, to netip.Addr) route {
 	var best route
-	for _, id := range in.Ports {
-		port, ok := t.view.Port(id)
-		if !ok {
-			continue
-		}
+	for _, port := range t.view.PortsWithSubports(in) {
 		for _, ip := range port.FixedIPs {
 			subnet, ok := t.view.Subnet(ip.Subnet)
 			from := parseAddress(ip.Address)

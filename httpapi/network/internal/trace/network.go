@@ -30,7 +30,7 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	if !t.sees(port.Project) {
 		return end(Leaves, "The address %s belongs to another project.", next)
 	}
-	if in, ok := t.view.Instance(cluster.InstanceID(port.Device)); ok {
+	if in, ok := t.view.InstanceBehind(port); ok {
 		return t.receive(port, in)
 	}
 	for b := range t.view.LoadBalancersOn(id) {
@@ -39,7 +39,7 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 		}
 	}
 	for other := range t.view.PortsOf(id) {
-		if in, ok := t.view.Instance(cluster.InstanceID(other.Device)); ok && t.sees(other.Project) && pairsWith(other, next) {
+		if in, ok := t.view.InstanceBehind(other); ok && t.sees(other.Project) && pairsWith(other, next) {
 			t.step("%s is a virtual IP. The trace follows the first server that may hold it.", next)
 			return t.receive(other, in)
 		}

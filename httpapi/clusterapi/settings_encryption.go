@@ -1,0 +1,59 @@
+package clusterapi
+
+import (
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// TunnelEncryptionStatus says how far the nodes have followed the setting.
+type TunnelEncryptionStatus struct {
+	Enforced   bool     `json:"enforced"`              // nodes are told to drop packets that are not encrypted
+	Key        uint64   `json:"key"`                   // the number of the key that nodes send with; 0: none
+	WaitingFor []string `json:"waiting_for,omitempty"` // the names of the nodes that have not confirmed the last step
+	Summary    string   `json:"summary"`               // all that in words
+}
+
+func (s *Settings) renderEncryption(view *cluster.View, t cluster.TunnelSettings) {
+	s.TunnelEncryption, s.TunnelKeyLifetime = "off", t.WithDefaults().KeyLifetime.String()
+	e := view.TunnelEncryption()
+	if !t.Encrypt && len(e.Keys) == 0 {
+		return
+	}
+	status := &TunnelEncryptionStatus{Enforced: e.Required, Key: e.Send, Summary: "being turned off"}
+	for _, n := range view.TunnelEncryptionLaggards() {
+		status.WaitingFor = append(status.WaitingFor, n.Name)
+	}
+	if t.Encrypt {
+		s.TunnelEncryption, status.Summary = "on", "being turned on"
+		if status.Enforced {
+			status.Summary = "private networks are encrypted between nodes"
+		}
+	}
+	if status.WaitingFor != nil {
+		status.Summary += "; waiting for " + strings.Join(status.WaitingFor, ", ") + ` (see "kilonova cluster check")`
+	}
+	s.TunnelEncryptionStatus = status
+}
+
+// changeEncryption applies the requested changes of the encryption to tunnel settings.
+func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSettings) (err error) {
+	present := next.WithDefaults()
+	if s.TunnelEncryption != "" {
+		if next.Encrypt, err = usertext.Bool(s.TunnelEncryption); err != nil {
+			return cluster.Errorf(cluster.Invalid, "tunnel_encryption is %.40q: want on or off", s.TunnelEncryption)
+		}
+	}
+	if s.TunnelKeyLifetime != "" {
+		if next.KeyLifetime, err = time.ParseDuration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {
+			return cluster.Errorf(cluster.Invalid, "tunnel_key_lifetime is %.40q: want a duration such as 24h, of at least %v",
+				s.TunnelKeyLifetime, cluster.MinTunnelKeyLifetime)
+		}
+	}
+	if next.WithDefaults() != present && !view.AllKnow(cluster.TunnelEncryptionCommands) {
+		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support tunnel encryption: upgrade it first")
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package ipsec
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/netip"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+var (
+	key1, key4 = Key{1, []byte("the first secret")}, Key{4, []byte("the second secret")}
+
+	// steps turn encryption on, rotate its key, turn it almost off and on again, and then off.
+	steps = []Tunnels{
+		{Keys: []Key{key1}}, {Keys: []Key{key1}, Send: 1}, {Keys: []Key{key1}, Send: 1, Required: true},
+		{Keys: []Key{key1, key4}, Send: 1, Required: true}, {Keys: []Key{key1, key4}, Send: 4, Required: true},
+		{Keys: []Key{key4}, Send: 4, Required: true}, {Keys: []Key{key4}, Send: 4}, {Keys: []Key{key4}},
+		{Keys: []Key{key4}, Send: 4}, {Keys: []Key{key4}}, {},
+	}
+)
+
+func (t Tunnels) between(self, peer Endpoint) Tunnels {
+	t.Self, t.Peers, t.Port = self, []Endpoint{peer}, spec.TunnelPort
+	return t
+}
+
+// Both ends derive the same keys. Another direction, secret or epoch gives another key and SPI.
+func TestAssociations_NeverShareAKey(t *testing.T) {
+	a, b := Endpoint{netip.MustParseAddr("192.0.2.1"), 1, 0}, Endpoint{netip.MustParseAddr("192.0.2.2"), 2, 0}
+	keys, spis := map[string]bool{}, map[uint32]bool{}
+	for _, key := range []Key{key1, key4} {
+		for _, epochs := range [][2]uint64{{0, 0}, {0, 1}, {1, 0}, {1, 1}} {
+			a.Epoch, b.Epoch = epochs[0], epochs[1]
+			step := Tunnels{Keys: []Key{key}, Send: key.Number}
+			theirs := step.between(b, a).associations()
+			for id, material := range step.between(a, b).associations() {
+				if !bytes.Equal(theirs[id], material) {
+					t.Errorf("the ends disagree about %v", id)
+				}
+				keys[string(material)], spis[id.spi] = true, true
+			}
+		}
+	}
+	if len(keys) != 16 || len(spis) != 16 {
+		t.Errorf("16 SAs have %d keys and %d SPIs", len(keys), len(spis))
+	}
+}
+
+// Guests on two hosts keep reaching each other while one host is a step ahead of the other. A host
+// that sends plain text, or has lost its keys, is refused until both have its new epoch.
+func TestSync_LosesNoPacketAndRefusesPlainText(t *testing.T) {
+	for _, version := range []string{"IPv4", "IPv6"} {
+		t.Run(version, func(t *testing.T) {
+			hosts, ends, guests := twoGuests(t, version == "IPv6")
+			sync := func(i int, step Tunnels) {
+				err := Sync(hosts[i].Dir.Host(), step.between(ends[i], ends[1-i]))
+				if errors.Is(err, ErrNoESP) {
+					t.Skip("this kernel has no ESP; make test-machine runs this test on Debian's")
+				}
+				ht.Must(t, err)
+			}
+			far := guestAddress(1)
+			for _, step := range steps {
+				for i := range hosts {
+					sync(i, step)
+					ht.MustPing(t, guests[0], far)
+				}
+			}
+			for _, h := range hosts {
+				if has, err := HasKeys(h.Dir.Host()); has || err != nil {
+					t.Errorf("keys are left: %t, %v", has, err)
+				}
+				mustHaveDroppedNothing(t, h)
+			}
+
+			required := steps[2]
+			sync(1, required)
+			sync(0, steps[0]) // It can decrypt the answer.
+			ht.MustNotPing(t, guests[0], far)
+			sync(0, required)
+			for range 20 {
+				ht.MustPing(t, guests[0], far)
+			}
+			sync(0, Tunnels{})
+			sync(0, required)
+			if ht.Ping(guests[0], far, 8, ht.Silence) == nil {
+				t.Error("packets with used sequence numbers are accepted")
+			}
+			ends[0].Epoch++
+			sync(0, required)
+			sync(1, required)
+			ht.MustPing(t, guests[0], far)
+			mustEchoFullPackets(t, guests)
+		})
+	}
+}
+
+// mustEchoFullPackets sends TCP segments that, with ESP, are larger than the hosts' links carry.
+func mustEchoFullPackets(t *testing.T, guests [2]*netns.Namespace) {
+	const size = 20000
+	ht.Serve(t, guests[1], 7)
+	conn, _, err := ht.Call(guests[0], netip.AddrPortFrom(guestAddress(1), 7), ht.Timeout)
+	ht.Must(t, err)
+	defer conn.Close()
+	ht.Must(t, conn.SetDeadline(time.Now().Add(ht.Timeout)))
+	_, err = conn.Write(make([]byte, size))
+	ht.Must(t, err)
+	_, err = io.ReadFull(conn, make([]byte, size))
+	ht.Must(t, err)
+}
+
+// mustHaveDroppedNothing reads the kernel's counters, because a ping tries again after a loss.
+func mustHaveDroppedNothing(t *testing.T, h *ht.Host) {
+	ht.Must(t, h.Dir.Host().Do(func() error {
+		counters, err := os.ReadFile("/proc/thread-self/net/xfrm_stat")
+		if dropped := regexp.MustCompile(`\w+\s+[1-9]\d*`).FindAll(counters, -1); dropped != nil {
+			t.Errorf("IPsec dropped packets: %q", dropped)
+		}
+		return err
+	}))
+}
+
+func guestAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
+
+func twoGuests(t *testing.T, ipv6 bool) (hosts [2]*ht.Host, ends [2]Endpoint, guests [2]*netns.Namespace) {
+	lab := ht.New(t)
+	for i := range hosts {
+		if hosts[i] = lab.AddHost(); ipv6 {
+			hosts[i].Tunnel = hosts[i].Tunnel6
+			hosts[i].Restart()
+		}
+		ends[i] = Endpoint{Address: hosts[i].Tunnel, Number: int64(i + 1)}
+	}
+	for i, h := range hosts {
+		port := spec.Port{ID: "guest", MAC: spec.MAC{2, 0, 0, 0, 0, byte(i + 1)}, Guest: &spec.Guest{}}
+		h.Apply(&spec.Network{ID: "n", MTU: 1430, Uplink: spec.Uplink{VNI: 1}, Ports: []spec.Port{port}, Hosts: []netip.Addr{ends[1-i].Address}})
+		guests[i] = h.Guest(port.ID, netip.PrefixFrom(guestAddress(i), 24))
+	}
+	return hosts, ends, guests
+}

@@ -1,0 +1,109 @@
+package network
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
+)
+
+// encryption is how far this host has followed cluster.TunnelEncryption.
+type encryption struct {
+	mu        sync.Mutex
+	index     uint64 // of the view that was last applied
+	tried     uint64 // the step in that view
+	port      uint16 // the tunnel port in that view
+	confirmed uint64 // the last step that succeeded
+	newEpoch  uint64 // the epoch that the node has asked for and has no keys of yet, or 0
+	err       error
+}
+
+// encryptTunnels gives the kernel the keys and policies of the latest view. Unless restore is set,
+// it does so only if they may have changed. A cluster that never had encryption leaves IPsec alone.
+func (l *Loop) encryptTunnels(restore bool) {
+	e := &l.encryption
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	view, _ := l.Cluster.Latest()
+	state, settings := view.TunnelEncryption(), view.Settings().Tunnel
+	self, member := view.Node(l.Node)
+	if state.Step == 0 || !member {
+		return
+	}
+	changed, known := view.NodesChanged(e.index)
+	if !restore && known && e.err == nil && state.Step == e.tried && settings.Port == e.port && len(slices.Collect(changed)) == 0 {
+		return
+	}
+	confirmed, asked := e.confirmed, e.newEpoch
+	e.index, e.tried, e.port = view.Index(), state.Step, settings.Port
+	want := planEncryption(view, self)
+	if e.err = l.checkEpoch(self, &want); e.err == nil {
+		e.err = ipsec.Sync(l.Dir.Host(), want)
+	}
+	switch {
+	case e.err == nil && e.newEpoch <= want.Self.Epoch:
+		e.confirmed, e.newEpoch = state.Step, 0
+	case errors.Is(e.err, ipsec.ErrNoESP) && !settings.Encrypt:
+		e.confirmed = state.Step // It must not keep the others from turning it off.
+	}
+	if e.confirmed != confirmed || e.newEpoch != asked {
+		l.Changed()
+	}
+}
+
+// checkEpoch asks for a new epoch if the kernel has lost keys that it has used, as in a reboot. It
+// takes the keys out of want until the state has that epoch.
+func (l *Loop) checkEpoch(self *cluster.Node, want *ipsec.Tunnels) error {
+	e := &l.encryption
+	used := len(want.Keys) > 0 && len(want.Peers) > 0 && max(self.Host.Network.EncryptionStep, e.confirmed) >= want.Keys[0].Number
+	if used && e.newEpoch == 0 {
+		has, err := ipsec.HasKeys(l.Dir.Host())
+		if err != nil {
+			return err
+		}
+		if !has {
+			e.newEpoch = want.Self.Epoch + 1
+		}
+	}
+	if e.newEpoch > want.Self.Epoch {
+		want.Keys = nil
+	}
+	return nil
+}
+
+// planEncryption has every node as a peer that may send or be sent VXLAN packets.
+func planEncryption(view *cluster.View, self *cluster.Node) ipsec.Tunnels {
+	endpoint := func(n *cluster.Node) ipsec.Endpoint {
+		return ipsec.Endpoint{Address: parseAddress(n.TunnelAddress()).Unmap().WithZone(""), Number: n.Number, Epoch: n.Host.Network.EncryptionEpoch}
+	}
+	state := view.TunnelEncryption()
+	plan := ipsec.Tunnels{Self: endpoint(self), Port: spec.UDPPort(view.Settings().Tunnel.Port).Number(), Send: state.Send, Required: state.Required}
+	for _, key := range state.Keys {
+		plan.Keys = append(plan.Keys, ipsec.Key{Number: key.Number, Secret: key.Secret})
+	}
+	for n := range view.Nodes() {
+		if peer := endpoint(n); n.ID != self.ID && !n.Witness && peer.Address.BitLen() == plan.Self.Address.BitLen() {
+			plan.Peers = append(plan.Peers, peer)
+		}
+	}
+	return plan
+}
+
+// report raises the step and the epoch in facts, which has those of the node's record.
+func (e *encryption) report(facts *cluster.HostNetwork) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	facts.EncryptionStep, facts.EncryptionEpoch = max(facts.EncryptionStep, e.confirmed), max(facts.EncryptionEpoch, e.newEpoch)
+}
+
+func (e *encryption) problems() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.err == nil {
+		return nil
+	}
+	return []string{"the encryption of tunnels could not be set up: " + e.err.Error()}
+}
