@@ -67,3 +67,19 @@ func TestTunnelEncryption_ChangesInConfirmedSteps(t *testing.T) {
 	w.setEncryption(false)
 	w.takeEncryptionSteps("accept [7], send 7, required false", "accept [7], send 0, required false", "accept [], send 0, required false")
 }
+
+// Neither a stale report nor a return to a former address brings back keys that were used.
+func TestTunnelEncryption_AnEpochIsNeverRepeated(t *testing.T) {
+	w := newTestCluster(t)
+	report := func(tunnel string, step, epoch uint64) string {
+		n := someNode(first, "192.0.2.1")
+		n.Host.Network = HostNetwork{Tunnel: tunnel, EncryptionStep: step, EncryptionEpoch: epoch}
+		w.do(&UpdateNode{Node: n})
+		stored, _ := w.s.View().Node(first)
+		return fmt.Sprint(stored.Host.Network.EncryptionStep, stored.Host.Network.EncryptionEpoch)
+	}
+	got := []string{report("", 3, 1), report("", 0, 0), report("198.51.100.1", 3, 1), report("", 3, 2)}
+	if want := "[3 1 3 1 3 2 3 3]"; fmt.Sprint(got) != want {
+		t.Errorf("the steps and epochs are %v, want %s", got, want)
+	}
+}

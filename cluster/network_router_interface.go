@@ -115,7 +115,7 @@ func (s networkState) attachRouterPort(r *Router, id PortID) ([]string, *Error) 
 	}
 	p := old.Clone()
 	p.Device, p.DeviceOwner, p.Binding.Host = string(r.ID), OwnerRouterInterface, ""
-	p.PortSecurity, p.Groups, p.NoGroups, p.AddressPairs = false, nil, false, nil
+	p.PortSecurity, p.Groups, p.NoGroups, p.AddressPairs, p.QoSPolicy = false, nil, false, nil, ""
 	p.Revision, p.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putPort(p)
 	r.Interfaces = append(r.Interfaces, RouterInterface{Port: id, Network: p.Network})

@@ -48,8 +48,8 @@ type HostNetwork struct {
 	HAProxy bool `json:"haproxy,omitempty"` // it has that program; needs Layer7Commands
 
 	// EncryptionStep is the last step of TunnelEncryption that it has carried out. EncryptionEpoch
-	// rises whenever its kernel has lost its keys, so that no key is used with the same sequence
-	// numbers twice. They need TunnelEncryptionCommands.
+	// rises whenever its kernel has lost its keys or its address changes, so that no key is used with
+	// the same sequence numbers twice. They need TunnelEncryptionCommands.
 	EncryptionStep  uint64 `json:"encryption_step,omitempty"`
 	EncryptionEpoch uint64 `json:"encryption_epoch,omitempty"`
 }

@@ -162,6 +162,7 @@ func (s networkState) saveTrunk(o *PutTrunk) ([]string, *Error) {
 	x.Revision, x.Created, x.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.releaseSubports(old.Subports, x.Subports)
 	s.putTrunk(&x)
+	s.networkChanged(s.t.networkOf(x.Parent).ID)
 	if !exists { // The parent now outlives its server, as the trunk does.
 		s.editPort(x.Parent, func(p *Port) { p.AutoDelete = false })
 	}
@@ -273,6 +274,9 @@ func (s networkState) dropTrunk(x *Trunk) {
 	s.t.trunks.Delete(x.ID)
 	s.t.trunkOfPort.Delete(x.Parent)
 	s.releaseSubports(x.Subports, nil)
+	if p, ok := s.t.ports.Get(x.Parent); ok {
+		s.networkChanged(p.Network)
+	}
 }
 
 // checkTrunkKeeps refuses a change of a port that its trunk depends on. p is nil for a deletion.

@@ -151,6 +151,7 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	n.Number, n.Zone, n.Voter, n.Witness, n.Service = old.Number, old.Zone, old.Voter, old.Witness, old.Service
 	n.Token, n.Key, n.Enrolled, n.Lost, n.Roll = old.Token, old.Key, old.Enrolled, old.Lost, old.Roll
 	n.Offers = old.Offers
+	n.followEncryption(old)
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(&n)
 	s.instance().heardOf(n.ID)

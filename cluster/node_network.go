@@ -37,3 +37,13 @@ func (h *HostNetwork) check() *Error {
 		checkAmount("The number of the node's bridge MTUs", int64(len(h.BridgeMTUs)), 0, maxBridges),
 	)
 }
+
+// followEncryption keeps a report from a stale view from lowering the node's step or epoch. A new
+// tunnel address raises the epoch, so that a return to the old one does not bring its keys back.
+func (n *Node) followEncryption(old *Node) {
+	now, was := &n.Host.Network, &old.Host.Network
+	now.EncryptionStep, now.EncryptionEpoch = max(now.EncryptionStep, was.EncryptionStep), max(now.EncryptionEpoch, was.EncryptionEpoch)
+	if now.EncryptionStep > 0 && n.TunnelAddress() != old.TunnelAddress() {
+		now.EncryptionEpoch++
+	}
+}

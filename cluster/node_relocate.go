@@ -32,6 +32,7 @@ func (s nodeState) relocateNode(o *RelocateNode) ([]string, *Error) {
 	}
 	n := old.Clone()
 	n.Address = o.To
+	n.followEncryption(old)
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	if err := firstOf(s.t.wording.checkNode(n), s.checkNodeUnique(n)); err != nil {
 		return nil, err

@@ -67,8 +67,7 @@ func encryptTunnels(t *testing.T, cable *tappedCable, host1, host2 *host) {
 		}
 	}
 	host2.step(t, "forged and replayed packets are dropped", `
-		counted() { grep -E "^$1\s+[1-9]" /proc/net/xfrm_stat; }
-		await 60 counted XfrmInTmplMismatch; await 60 counted XfrmInStateSeqError; sleep 15; `+pinged+"2")
+		await 60 grep -E '^XfrmInStateSeqError\s+[1-9]' /proc/net/xfrm_stat; sleep 15; `+pinged+"2")
 
 	host1.step(t, "the key is rotated", `
 		key() { kilonova cluster settings -o json | grep '"key":'; }

@@ -124,13 +124,14 @@ func (h *Host) Sync(ctx context.Context) error {
 	}
 	h.mu.Lock()
 	networks, routers, balancers := h.networks.take(), h.routers.take(), h.balancers.take()
+	subports := h.subportNetworks(networks)
 	h.epoch.Store(h.index)
 	h.mu.Unlock()
 	// The batch holds the changes of other callers too, so one caller must not cancel it.
 	ctx, cancel := context.WithTimeout(h.work, syncTimeout)
 	defer cancel()
-	h.networks.apply(ctx, networks)               // first, because the switches create the links of the others
-	h.networks.apply(ctx, withSubports(networks)) // again, because the links of their parents now exist
+	h.networks.apply(ctx, networks) // first, because the switches create the links of the others
+	h.networks.apply(ctx, subports) // now that the links of their parents exist
 	h.routers.apply(ctx, routers)
 	h.balancers.apply(ctx, balancers)
 	h.networks.remove(ctx, networks)
@@ -139,12 +140,17 @@ func (h *Host) Sync(ctx context.Context) error {
 	return nil
 }
 
-// withSubports returns the networks of a batch that have a subport.
-func withSubports(batch map[string]*spec.Network) map[string]*spec.Network {
+// subportNetworks returns the networks with a subport whose own or parent's network is in a batch.
+func (h *Host) subportNetworks(batch map[string]*spec.Network) map[string]*spec.Network {
+	if len(batch) == 0 {
+		return nil
+	}
 	chosen := map[string]*spec.Network{}
-	for id, n := range batch {
-		if n != nil && slices.ContainsFunc(n.Ports, func(p spec.Port) bool { return p.IsSubport() }) {
-			chosen[id] = n
+	for _, n := range h.networks.all() {
+		for i := range n.Ports {
+			if p := &n.Ports[i]; p.IsSubport() && (batch[n.ID] != nil || batch[p.Guest.Parent.Network] != nil) {
+				chosen[n.ID] = n
+			}
 		}
 	}
 	return chosen

@@ -13,6 +13,7 @@ import (
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
 )
 
 var (
@@ -99,6 +100,23 @@ func TestSync_LosesNoPacketAndRefusesPlainText(t *testing.T) {
 			sync(1, required)
 			ht.MustPing(t, guests[0], far)
 			mustEchoFullPackets(t, guests)
+
+			// The filter of one host passes encrypted packets. Without policies it passes none either way.
+			filter := vswitch.Filter{Members: []netip.Addr{ends[1].Address}, Tunnels: true, Encrypted: true}
+			ht.Must(t, hosts[0].Switches.Protect(t.Context(), filter))
+			ht.MustPing(t, guests[0], far)
+			sync(0, Tunnels{})
+			sync(1, Tunnels{})
+			for i, guest := range guests {
+				before := ht.Link(t, guests[1-i], "eth0").Attrs().Statistics.RxBytes
+				_ = ht.Ping(guest, guestAddress(1-i), 1000, ht.Silence)
+				if got := ht.Link(t, guests[1-i], "eth0").Attrs().Statistics.RxBytes - before; got >= 1000 {
+					t.Errorf("guest %d received %d bytes of plain text", 1-i, got)
+				}
+			}
+			filter.Encrypted = false
+			ht.Must(t, hosts[0].Switches.Protect(t.Context(), filter))
+			ht.MustPing(t, guests[0], far)
 		})
 	}
 }

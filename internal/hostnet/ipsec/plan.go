@@ -78,6 +78,9 @@ func derive(key Key, from, to Endpoint) []byte {
 
 func (t Tunnels) policies() map[policy]bool {
 	all := map[policy]bool{}
+	if t.Required { // IPv6 accepts a packet from another machine that has this host's address as its source.
+		all[policy{t.Self.Address, t.Self.Address, t.Port, true}] = true
+	}
 	for _, peer := range t.Peers {
 		if t.Send != 0 {
 			all[policy{t.Self.Address, peer.Address, t.Port, false}] = true

@@ -91,6 +91,7 @@ type Guest struct {
 	In, Out     Rate // as the guest sees it
 	DHCPOptions []DHCPOption
 	Parent      Parent // zero: the port has a tap of its own
+	HasSubports bool
 
 	// PortSecurity restricts the guest to its own MAC and addresses and those of Pairs, and to the
 	// traffic that Rules allow. Without it nothing is filtered.

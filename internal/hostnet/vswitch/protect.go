@@ -20,6 +20,10 @@ type Filter struct {
 	// other software may use the port.
 	Tunnels bool
 
+	// Encrypted drops the tunnels' packets that IPsec does not protect, in both directions. That holds
+	// also while a policy of package ipsec is missing.
+	Encrypted bool
+
 	// UsesVNI reports whether a network or a router has a VNI, on any host. It may be nil.
 	UsesVNI func(uint32) bool
 }

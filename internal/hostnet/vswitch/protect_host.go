@@ -21,10 +21,11 @@ const tunnelTableName = "kilonova_tunnel"
 
 // hostFilter is what the rules in the host's own namespace are made from.
 type hostFilter struct {
-	tunnel  netip.Addr
-	port    int
-	members []netip.Addr // sorted, and of the tunnel's IP version
-	exempt  []uint32     // the VNIs of the operator's own devices
+	tunnel    netip.Addr
+	port      int
+	members   []netip.Addr // sorted, and of the tunnel's IP version
+	exempt    []uint32     // the VNIs of the operator's own devices
+	encrypted bool
 }
 
 func (s *Switches) protectHost(ctx context.Context, want Filter) error {
@@ -32,7 +33,7 @@ func (s *Switches) protectHost(ctx context.Context, want Filter) error {
 		return nil
 	}
 	host, p := s.config.Dir.Host(), &s.protection
-	f := hostFilter{tunnel: s.config.Tunnel.WithZone(""), port: want.Port.Number()}
+	f := hostFilter{tunnel: s.config.Tunnel.WithZone(""), port: want.Port.Number(), encrypted: want.Encrypted}
 	for _, m := range want.Members {
 		if m.Is4() == f.tunnel.Is4() {
 			f.members = append(f.members, m)
@@ -96,6 +97,11 @@ func (f hostFilter) script() string {
 	version := strings.TrimSuffix(familyOf(f.tunnel).addressType, "_addr")
 	t.baseChain("input", "input", -10, "accept").add("udp dport %d meta nfproto %s goto tunnel", f.port, version)
 	received := f.exempting(t.chain("tunnel"))
+	if f.encrypted {
+		received.add("meta ipsec missing drop")
+		t.baseChain("encrypted", "output", -10, "accept").add("udp dport %d meta nfproto %s rt ipsec missing goto plain", f.port, version)
+		f.exempting(t.chain("plain")).add("drop")
+	}
 	received.add("%s daddr %s goto sender", header, f.tunnel)
 	received.add("drop")
 

@@ -119,6 +119,13 @@ func (r *renderer) port(p *spec.Port) {
 		r.egress[link] = "jump " + r.securityGroups(p, false)
 		r.ingress[link] = "goto " + r.securityGroups(p, true)
 	}
+	if next := r.ingress[link]; next != "" && p.Guest != nil && p.Guest.HasSubports {
+		// The guest would take a tagged frame from this network for one from a subport's.
+		name := "untagged_" + spec.Token(p.ID)
+		dropTagged(r.chain(name))
+		r.chain(name).add("%s", next)
+		r.ingress[link] = "goto " + name
+	}
 	if next := r.sources[link]; next != "" && p.DSCP != nil {
 		name := "dscp_" + spec.Token(p.ID)
 		r.chain(name).add("ether type ip ip dscp set %d", *p.DSCP)
@@ -216,12 +223,15 @@ func (r *renderer) uplink(members []netip.Addr) {
 	to.add("accept")
 }
 
+func dropTagged(c *chain) {
+	c.add("ether type 8021q drop")
+	c.add("ether type 8021ad drop")
+}
+
 func (r *renderer) providerUplink(from, to *chain, members []netip.Addr) {
 	// Tagged frames on the provider bridge belong to other networks.
-	for _, c := range []*chain{from, to} {
-		c.add("ether type 8021q drop")
-		c.add("ether type 8021ad drop")
-	}
+	dropTagged(from)
+	dropTagged(to)
 	to.add("ether saddr @distributed drop")
 	for _, f := range []family{ipv4, ipv6} {
 		s := r.addSet("members_"+f.header, f.addressType)

@@ -45,7 +45,7 @@ func TestRender_MatchesTheGoldenFiles(t *testing.T) {
 	provider, _ := render(&spec.Network{Uplink: spec.Uplink{Bridge: "br0", VLAN: 7}, Ports: exampleNetwork().Ports[:1]}, members, DefaultPortConnections)
 	for name, got := range map[string]string{
 		"overlay": overlay.scriptFrom(ruleset{}), "provider": provider.scriptFrom(ruleset{}),
-		"host": hostFilter{members[0], spec.TunnelPort, members, []uint32{42}}.script(),
+		"host": hostFilter{members[0], spec.TunnelPort, members, []uint32{42}, true}.script(),
 	} {
 		path := "testdata/" + name + ".nft"
 		if *update {

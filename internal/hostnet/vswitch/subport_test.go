@@ -2,6 +2,7 @@ package vswitch_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -32,9 +33,9 @@ func vlanDevice(t *testing.T, lab *ht.Lab, guest *netns.Namespace, vlan, number 
 func TestSubport_CarriesOneVLANToItsNetwork(t *testing.T) {
 	lab, h1, h2 := twoHosts(t)
 	outer, inner := newTenant(t, 1, h1, h2), newTenant(t, 2, h1, h2)
-	parent := outer.guest(h1, 11, secured(allOut, allIn))
+	parent := outer.guest(h1, 11, spec.Guest{HasSubports: true})
 	vlan7, vlan8 := vlanDevice(t, lab, parent.ns, 7, 21), vlanDevice(t, lab, parent.ns, 8, 21)
-	outer.guest(h2, 12, spec.Guest{})
+	intruder := vlanDevice(t, lab, outer.guest(h2, 12, spec.Guest{}).ns, 7, 23)
 	peer := inner.guest(h2, 22, spec.Guest{})
 	sub, subport := inner.place(h1, 21), secured(allOut)
 	subport.Parent = spec.Parent{Network: outer.id, Port: parent.ID, VLAN: 7}
@@ -48,6 +49,10 @@ func TestSubport_CarriesOneVLANToItsNetwork(t *testing.T) {
 	ht.MustNotPing(t, parent.ns, ip4(22))
 	ht.MustNotPing(t, vlan8, ip4(22))
 	ht.MustNotPing(t, peer.ns, ip4(21))
+	ht.MustNotPing(t, intruder, ip4(21))
+	if neighbors, _ := vlan7.NeighList(0, unix.AF_INET); slices.ContainsFunc(neighbors, func(n netlink.Neigh) bool { return n.IP.Equal(ip4(23).AsSlice()) }) {
+		t.Error("a tagged frame from the parent's network reached the guest")
+	}
 
 	// A restarted daemon adopts the subport. The next one finds that its tag has changed.
 	h1.Restart()

@@ -19,10 +19,11 @@ type encryption struct {
 	confirmed uint64 // the last step that succeeded
 	newEpoch  uint64 // the epoch that the node has asked for and has no keys of yet, or 0
 	err       error
+	cleanUp   sync.Once
 }
 
 // encryptTunnels gives the kernel the keys and policies of the latest view. Unless restore is set,
-// it does so only if they may have changed. A cluster that never had encryption leaves IPsec alone.
+// it does so only if they may have changed.
 func (l *Loop) encryptTunnels(restore bool) {
 	e := &l.encryption
 	e.mu.Lock()
@@ -30,6 +31,11 @@ func (l *Loop) encryptTunnels(restore bool) {
 	view, _ := l.Cluster.Latest()
 	state, settings := view.TunnelEncryption(), view.Settings().Tunnel
 	self, member := view.Node(l.Node)
+	filter := l.filter.current()
+	if state.Step == 0 && filter.Tunnels {
+		// The host may have the keys of another cluster, or of this one before its state was restored.
+		e.cleanUp.Do(func() { _ = ipsec.Sync(l.Dir.Host(), ipsec.Tunnels{}) }) // Its kernel may lack IPsec.
+	}
 	if state.Step == 0 || !member {
 		return
 	}
@@ -44,6 +50,8 @@ func (l *Loop) encryptTunnels(restore bool) {
 		e.err = ipsec.Sync(l.Dir.Host(), want)
 	}
 	switch {
+	case filter.Encrypted != state.Required:
+		e.tried = 0 // The filter is of an older view. The next pass confirms the step.
 	case e.err == nil && e.newEpoch <= want.Self.Epoch:
 		e.confirmed, e.newEpoch = state.Step, 0
 	case errors.Is(e.err, ipsec.ErrNoESP) && !settings.Encrypt:

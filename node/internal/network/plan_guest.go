@@ -16,7 +16,7 @@ func (t *topology) planGuestPort(g guestPort) spec.Port {
 	guest := &spec.Guest{
 		Instance: string(in.ID), Hostname: t.view.PortName(port), MultiQueue: reconcile.NICQueues(&in.Spec) > 1,
 		In: rateOf(tuning.In), Out: rateOf(tuning.Out), PortSecurity: port.PortSecurity, Pairs: planPairs(port),
-		Parent: g.parent, LogDrops: port.PortSecurity && t.view.LogsDrops(port),
+		Parent: g.parent, HasSubports: len(t.view.Subports(port.ID)) > 0, LogDrops: port.PortSecurity && t.view.LogsDrops(port),
 	}
 	for _, o := range port.DHCPOptions {
 		guest.DHCPOptions = append(guest.DHCPOptions, spec.DHCPOption{Name: o.Name, Value: o.Value, IPv6: o.IPVersion == 6})

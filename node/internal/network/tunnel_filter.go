@@ -44,10 +44,12 @@ func (l *Loop) filterTunnels(ctx context.Context, restore bool) {
 	view, _ := l.Cluster.Latest()
 	want := vswitch.Filter{Members: l.planner.members, Tunnels: l.planner.tunnels, Port: l.planner.port, UsesVNI: view.UsesVNI}
 	l.mu.Unlock()
+	want.Encrypted = view.TunnelEncryption().Required
 	clashes := func() []uint32 {
 		return slices.DeleteFunc(l.host.ForeignVNIs(), func(vni uint32) bool { return !view.UsesVNI(vni) })
 	}
-	same := want.Tunnels == f.applied.Tunnels && want.Port == f.applied.Port && slices.Equal(want.Members, f.applied.Members)
+	same := want.Tunnels == f.applied.Tunnels && want.Encrypted == f.applied.Encrypted &&
+		want.Port == f.applied.Port && slices.Equal(want.Members, f.applied.Members)
 	if !restore && same && slices.Equal(clashes(), f.clashes) {
 		return
 	}
@@ -82,6 +84,12 @@ func (l *Loop) restoreFilter(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func (f *tunnelFilter) current() vswitch.Filter {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.applied
 }
 
 func (f *tunnelFilter) problems() []string {
