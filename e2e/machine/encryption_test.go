@@ -34,7 +34,7 @@ ip link set eth0.7 address fa:16:3e:00:00:07 && dhcp eth0.7
 
 	// echoes waits until two more lines have come back on the connection.
 	echoes = `
-		echoed() { kilonova server console-log client | grep -a -c ECHOED; }
+		echoed() { kilonova server console-log client | grep -aoE 'ECHOED [0-9]+' | tail -n 1 | cut -d' ' -f2; }
 		passed() { [ $(echoed) -gt $(($1 + 1)) ]; }
 		await 600 passed $(await 900 echoed)`
 	pinged = `pinged() { kilonova server console-log server | grep -a PINGED | tail -n 1 | grep "PINGED $1\b"; }; await 300 pinged `

@@ -174,5 +174,9 @@ func (c *troveTest) server() harness.Server {
 
 func (c *troveTest) inGuest(command string) string {
 	c.T.Helper()
-	return c.Kilonova(c.Nodes[0], "server", "exec", c.server().ID, "--timeout", "5m", "--", "sh", "-c", command)
+	out, err := c.Nodes[0].KilonovaOutside(c.Ctx, "server", "exec", c.server().ID, "--timeout", "5m", "--", "sh", "-c", command).CombinedOutput()
+	if err != nil {
+		c.T.Fatalf("run %q in the guest: %v: %s", command, err, out)
+	}
+	return string(out)
 }
