@@ -119,10 +119,16 @@ func TestCollector_IsSafeBesideABackup(t *testing.T) {
 	n.do(&cluster.CreateBackup{ID: "new", Server: server})
 	reached()
 	n.delete("old")
-	n.maintain(cluster.MaintainBackupTarget{Collect: true})
+	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true}); h.WaitingBytes < mib {
+		t.Errorf("%d bytes are deferred", h.WaitingBytes)
+	}
 	resume()
 	b := n.finished("new", cluster.BackupAvailable, "")
-	n.await("the deferred garbage is collected", func(*cluster.View) bool { return n.target().Health.StoredBytes/mib == 3 })
+	n.await("the deferred garbage is collected", func(*cluster.View) bool { return n.target().Health.WaitingBytes == 0 })
+	// That collection may have listed the chunks before the backup stored its last ones.
+	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true}); h.StoredBytes/mib != 3 {
+		t.Errorf("%d bytes are stored", h.StoredBytes)
+	}
 	n.matches(b, "root")
 }
 
