@@ -162,7 +162,7 @@ func (p *Process) start(ctx context.Context, c *config, version string) error {
 	for _, pid := range old[:max(0, len(old)-maxDraining)] {
 		_ = syscall.Kill(pid, syscall.SIGTERM) // it may have ended
 	}
-	if p.pid, p.version = p.identify(); p.version != version {
+	if p.pid, p.version = p.awaitVersion(version); p.version != version {
 		return errors.New("HAProxy started, but does not answer on its socket")
 	}
 	clear(p.down)

@@ -60,6 +60,16 @@ func (p *Process) identify() (pid int, version string) {
 	return pid, version
 }
 
+// awaitVersion is identify after a reload. The old process shares the socket, and may answer until it
+// has handled its signal.
+func (p *Process) awaitVersion(want string) (pid int, version string) {
+	for end := time.Now().Add(socketTimeout); ; time.Sleep(10 * time.Millisecond) {
+		if pid, version = p.identify(); version == want || time.Now().After(end) {
+			return pid, version
+		}
+	}
+}
+
 // setHealth takes failed members out with their connections, and puts the others back. A process
 // with an older configuration ignores the servers that it does not have.
 func (p *Process) setHealth(c *config, failed []string) error {
