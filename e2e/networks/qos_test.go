@@ -33,7 +33,7 @@ func (p *privateTest) qos() {
 // dropLog sends a DNS query to a guest whose group admits no UDP, and finds it in its host's log.
 func (p *privateTest) dropLog() {
 	p.openstack("network log create --resource-type security_group --event DROP --target " + p.blue2.port.ID + " blue2")
-	want := fmt.Sprintf("server=%s port=%s direction=ingress protocol=udp source=10.0.0.11 destination=10.0.0.12", p.blue2.ID, p.blue2.port.ID)
+	want := fmt.Sprintf("server=%s server_name=blue2 port=%s direction=ingress protocol=udp source=10.0.0.11 destination=10.0.0.12", p.blue2.ID, p.blue2.port.ID)
 	p.Eventually("the drop is logged", changeLimit, func() error {
 		p.blue1.Command("timeout 1 nslookup example.org 10.0.0.12; true")
 		if log, _ := p.Nodes[1].Daemon.Log(); !strings.Contains(log, want) {
