@@ -74,6 +74,15 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     await submitDialog(page, { "Allow them for members": true, "Largest root disk (GiB)": 500 });
     const { custom_sizes, custom_max_disk_gib } = await settings();
     assert.deepEqual([custom_sizes, custom_max_disk_gib], [true, 500]);
+    for (const [label, value] of [
+      ["On", "on"],
+      ["Off", "off"],
+    ]) {
+      await click(page, "Edit Network encryption");
+      await submitDialog(page, { [label]: true });
+      assert.equal((await settings()).tunnel_encryption, value);
+      await page.getByRole("definition").getByText(label, { exact: true }).last().waitFor();
+    }
   });
 
   await it("a host's own address is refused as the API address", async (t) => {

@@ -10,7 +10,16 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { act, click, findByName, openRow, refused, row } from "./support/resources.js";
+import {
+  act,
+  certificateAndKey,
+  click,
+  file,
+  findByName,
+  openRow,
+  refused,
+  row,
+} from "./support/resources.js";
 
 const neutron = "/network/v2.0";
 const octavia = "/load-balancer/v2/lbaas";
@@ -233,6 +242,87 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "load-balancers");
     await act(page, hostileName, "Delete");
     assert.deepEqual((await api("GET", `${octavia}/pools`)).pools, []);
+  });
+
+  await it("a load balancer terminates HTTPS, and gets policies and a new certificate", async (t) => {
+    const [first, second] = [certificateAndKey(), certificateAndKey()];
+    const list = async (name) => (await api("GET", `${octavia}/${name}`))[name];
+    const page = await open(t, data.member, "Load balancers");
+    const upload = (label, content) =>
+      page.getByLabel(label, { exact: true }).setInputFiles(file("tls.pem", content));
+    await click(page, "Create load balancer");
+    await page.getByLabel("Name").fill("shop");
+    await page.getByLabel("Protocol", { exact: true }).selectOption("TERMINATED_HTTPS");
+    await page.getByLabel("Member port").fill("8080");
+    await upload("Certificate", first.certificate);
+    await checkScreen(page, "load-balancer-create-https");
+    await upload("Private key", "x".repeat(32 * 1024));
+    await refused(page, "larger than 32 KiB");
+    await upload("Private key", second.key);
+    await refused(page, "does not match");
+    await upload("Private key", first.key.replaceAll("\n", "\r\n"));
+    await submitDialog(page, {
+      Subnet: "backend (10.1.0.0/24)",
+      Algorithm: "Fewest connections",
+      [`web-1 (${web1})`]: true,
+      "Keep a browser with one member, by a cookie": true,
+    });
+    const [listener] = await list("listeners");
+    assert.deepEqual([listener.protocol_port, listener.insert_headers["X-Forwarded-For"]], [443, "true"]);
+
+    await choose(page, "Actions for HTTPS (terminated) 443", "Replace certificate");
+    await upload("Certificate", second.certificate + second.key);
+    await submitDialog(page);
+    assert.notEqual(
+      (await list("listeners"))[0].default_tls_container_ref,
+      listener.default_tls_container_ref,
+    );
+    assert.deepEqual((await api("GET", "/key-manager/v1/secrets")).secrets, []);
+
+    await click(page, "Add listener");
+    await submitDialog(page, { Port: 25, "PROXY protocol": "Version 2" });
+    assert.deepEqual(
+      (await list("pools"))
+        .map((p) => `${p.protocol} ${p.lb_algorithm} ${p.session_persistence?.type}`)
+        .sort(),
+      ["HTTP LEAST_CONNECTIONS HTTP_COOKIE", "PROXYV2 ROUND_ROBIN undefined"],
+    );
+
+    await click(page, "Add policy");
+    await page.getByLabel("Name").fill(hostileName);
+    await page.getByLabel("Comparison").selectOption("REGEX");
+    await page.getByLabel("Value").fill("(");
+    await checkScreen(page, "load-balancer-policy");
+    await refused(page, "regular expression");
+    await submitDialog(page, { Value: "^/admin" });
+    await row(page, "Path matches ^/admin").filter({ hasText: "Reject" }).waitFor();
+    await click(page, "Add policy");
+    await submitDialog(page, {
+      Name: "old",
+      "Part of the request": "Header",
+      "Header name": "X-Version",
+      Value: "2",
+      "Apply it to the requests that do not match": true,
+      Action: "Redirect to prefix",
+      URL: "https://old.example",
+    });
+    await row(page, "Not: Header X-Version starts with 2")
+      .filter({ hasText: "https://old.example" })
+      .waitFor();
+    await page.getByText("0 of 0 connections open").waitFor();
+    await checkScreen(page, "load-balancer-https");
+    await act(page, hostileName, "Delete");
+    assert.deepEqual(
+      (await list("l7policies")).map((p) => p.redirect_prefix),
+      ["https://old.example"],
+    );
+
+    const admin = await login(t, browser, cluster.url, data.admin);
+    await admin.goto(page.url());
+    await choose(admin, "Actions", "Move to another host");
+    await refused(admin, "other node");
+    await choose(page, "Actions", "Delete");
+    await submitDialog(page);
   });
 
   await it("the topology links to every item, and stays readable with many", async (t) => {

@@ -7,6 +7,7 @@ export const image = "/image/v2";
 export const network = "/network/v2.0";
 export const volume = "/volume/v3";
 export const loadBalancer = "/load-balancer/v2/lbaas";
+export const keyManager = "/key-manager/v1";
 export const cluster = "/cluster/v1";
 
 const microversions: [string, string][] = [

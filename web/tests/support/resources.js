@@ -1,5 +1,6 @@
 // Steps and files that the tests of images, volumes, networks and keys share.
 
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { choose, submitDialog } from "./browser.js";
 
@@ -54,6 +55,15 @@ export function emptyQcow2() {
   data.writeBigUInt64BE(BigInt(2 * cluster), cluster); // refcount block
   for (let i = 0; i < 4; i++) data.writeUInt16BE(1, 2 * cluster + 2 * i);
   return data;
+}
+
+/** Returns a new self-signed certificate and its private key, in PEM. */
+export function certificateAndKey() {
+  const args =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.example -keyout -";
+  const text = execFileSync("openssl", args.split(" "), { encoding: "utf8", stdio: "pipe" });
+  const [key, certificate] = text.split(/(?=-----BEGIN CERTIFICATE)/);
+  return { certificate, key };
 }
 
 /** Returns a new public key in OpenSSH's format, without a comment. */

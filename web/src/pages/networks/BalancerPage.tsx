@@ -25,10 +25,12 @@ import {
   useDeleteAction,
   usePathId,
 } from "../../components/objects";
-import { nameOf } from "../../format";
-import { AddListenerDialog, listenersUrl, poolsUrl } from "./balancerDialogs";
+import { bytes, count, nameOf } from "../../format";
+import { AddListenerDialog, listenersUrl, poolsUrl, protocolNames, speaksHttp } from "./balancerDialogs";
+import { ReplaceCertificateDialog } from "./certificates";
 import { AddFloatingIpDialog } from "./floatingIpDialogs";
 import { balancersUrl, named, useNetworking, type Balancer, type Networking } from "./model";
+import { PolicySection } from "./PolicySection";
 import { PoolSection, type Pool } from "./PoolSection";
 
 interface Listener {
@@ -38,6 +40,17 @@ interface Listener {
   default_pool_id: string | null;
   allowed_cidrs: string[] | null;
   operating_status: string;
+}
+
+interface Statistics {
+  active_connections: number;
+  total_connections: number;
+  bytes_in: number;
+  bytes_out: number;
+}
+
+function withName(listener: Listener) {
+  return { ...listener, name: `${protocolNames[listener.protocol]} ${listener.protocol_port}` };
 }
 
 interface Props {
@@ -55,7 +68,7 @@ export function FloatingIpLink(props: Props) {
 }
 
 export function useBalancerActions(): (balancer: Balancer, n: Networking) => Actions {
-  const { canWrite } = useSession();
+  const { canWrite, isAdmin } = useSession();
   const deleteAction = useDeleteAction("load balancer", "load-balancers");
   return (balancer, n) => {
     if (!canWrite) return [];
@@ -71,6 +84,13 @@ export function useBalancerActions(): (balancer: Balancer, n: Networking) => Act
         run: () => openDialog(<AddFloatingIpDialog port={port} n={n} />),
       },
       editAction("load balancer", "loadbalancer", url, balancer),
+      isAdmin &&
+        confirmAction(
+          "Move to another host",
+          "Move load balancer",
+          `Move ${nameOf(balancer)} to another host? Its connections will end.`,
+          () => api.put(`${url}/failover`),
+        ),
       deleteAction(
         `${url}?cascade=true`,
         balancer,
@@ -112,6 +132,7 @@ export function BalancerPage() {
 
 function Details({ balancer, n }: Props) {
   const filter = `?loadbalancer_id=${balancer.id}`;
+  const statistics = useGet<{ stats: Statistics }>(`${balancersUrl}/${balancer.id}/stats`);
   const parts = together(
     useList<Listener>(listenersUrl + filter, "listeners"),
     useList<Pool>(poolsUrl + filter, "pools"),
@@ -124,6 +145,14 @@ function Details({ balancer, n }: Props) {
             ["Address", <code>{balancer.vip_address}</code>],
             ["Floating IP", <FloatingIpLink balancer={balancer} n={n} />],
             ["Network", <ObjectLink area="networks" object={lookUp(n.networks, balancer.vip_network_id)} />],
+            [
+              "Traffic",
+              <Loaded query={statistics}>
+                {({ stats: s }) =>
+                  `${s.active_connections} of ${count(s.total_connections, "connection")} open, ${bytes(s.bytes_in)} in, ${bytes(s.bytes_out)} out`
+                }
+              </Loaded>,
+            ],
             ["Created", <Time value={balancer.created_at} />],
             ["ID", <code>{balancer.id}</code>],
           ]}
@@ -137,6 +166,11 @@ function Details({ balancer, n }: Props) {
         {([listeners, pools]) => (
           <>
             <Listeners balancer={balancer} n={n} listeners={listeners} pools={pools} />
+            {listeners
+              .filter((listener) => speaksHttp(listener.protocol))
+              .map((listener) => (
+                <PolicySection key={listener.id} listener={withName(listener)} pools={pools} />
+              ))}
             {pools.map((pool) => (
               <PoolSection key={pool.id} pool={pool} balancer={balancer} n={n} />
             ))}
@@ -158,12 +192,14 @@ function Listeners({ balancer, n, listeners, pools }: Props & { listeners: Liste
     >
       <Table
         label="Listeners"
-        rows={listeners.map((listener) => ({
-          ...listener,
-          name: `${listener.protocol} ${listener.protocol_port}`,
-        }))}
+        rows={listeners.map(withName)}
         empty="This load balancer listens on no port."
-        actions={({ id, name }) => [
+        actions={({ id, name, protocol }) => [
+          canWrite &&
+            protocol === "TERMINATED_HTTPS" && {
+              label: "Replace certificate",
+              run: () => openDialog(<ReplaceCertificateDialog listenerId={id} />),
+            },
           canWrite &&
             confirmAction(
               "Delete",

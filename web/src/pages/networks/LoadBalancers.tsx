@@ -24,7 +24,7 @@ function BalancerList() {
   return (
     <Page
       title="Load balancers"
-      description="A load balancer spreads TCP connections or UDP flows over several servers."
+      description="A load balancer spreads TCP connections, UDP flows or HTTP requests over several servers."
       actions={
         <>
           {scope.toggle}

@@ -12,6 +12,7 @@ export interface Pool extends ApiObject {
   protocol: string;
   lb_algorithm: string;
   healthmonitor_id: string | null;
+  session_persistence: { type: string } | null;
 }
 
 interface Member {
@@ -91,7 +92,14 @@ export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balan
   return (
     <Section
       title={`Pool ${nameOf(pool)}`}
-      description={`${algorithmNames[pool.lb_algorithm]}. ${monitorUrl ? (check ?? "") : "No health check."}`}
+      description={[
+        `${algorithmNames[pool.lb_algorithm]}.`,
+        pool.protocol.startsWith("PROXY") && "PROXY protocol.",
+        pool.session_persistence?.type.endsWith("COOKIE") && "A cookie keeps a browser with one member.",
+        monitorUrl ? check : "No health check.",
+      ]
+        .filter(Boolean)
+        .join(" ")}
       actions={
         canWrite && (
           <>

@@ -11,6 +11,7 @@ import {
 } from "../../components";
 import { byName, optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
+import { CertificateFields, withCertificate } from "./certificates";
 import { balancersUrl, deviceOf, subnetLabel, usableSubnets, type Balancer, type Networking } from "./model";
 import "./balancer.css";
 
@@ -18,17 +19,27 @@ export const listenersUrl = `${loadBalancer}/listeners`;
 export const poolsUrl = `${loadBalancer}/pools`;
 export const monitorsUrl = `${loadBalancer}/healthmonitors`;
 
-const algorithms: Record<string, string> = {
+export const protocolNames: Record<string, string> = {
+  TCP: "TCP",
+  UDP: "UDP",
+  HTTP: "HTTP",
+  TERMINATED_HTTPS: "HTTPS (terminated)",
+  HTTPS: "HTTPS (passed through)",
+};
+
+export const algorithmNames: Record<string, string> = {
   ROUND_ROBIN: "Round robin",
+  LEAST_CONNECTIONS: "Fewest connections",
   SOURCE_IP: "By client address",
   SOURCE_IP_PORT: "By client address and port",
 };
 
-/** Also has the algorithm that needs HAProxy, which the dialogs do not offer. */
-export const algorithmNames: Record<string, string> = {
-  ...algorithms,
-  LEAST_CONNECTIONS: "Fewest connections",
-};
+const proxyProtocols: Record<string, string> = { "": "Off", PROXY: "Version 1", PROXYV2: "Version 2" };
+
+/** Reports whether the load balancer reads the requests to a listener of this protocol. */
+export function speaksHttp(protocol: string): boolean {
+  return protocol === "HTTP" || protocol === "TERMINATED_HTTPS";
+}
 
 const checks: Record<string, string[]> = {
   TCP: ["TCP", "HTTP", "HTTPS", "TLS-HELLO", "PING"],
@@ -39,6 +50,10 @@ const portRange = { type: "number", min: 1, max: 65535 };
 
 function asOptions(values: string[]) {
   return values.map((value) => ({ value, label: value }));
+}
+
+export function labelledOptions(labels: Record<string, string>) {
+  return Object.entries(labels).map(([value, label]) => ({ value, label }));
 }
 
 /** Offers the servers on a subnet, and a field for any other address. */
@@ -129,41 +144,77 @@ function monitorFrom(v: FormValues) {
 
 function ListenerFields({ n, subnetId }: { n: Networking; subnetId: string }) {
   const [protocol, setProtocol] = useState("TCP");
+  const [port, setPort] = useState<string>();
+  const terminates = protocol === "TERMINATED_HTTPS";
   return (
     <>
       <div className="field-row">
         <SelectField
           label="Protocol"
           name="protocol"
-          options={asOptions(Object.keys(checks))}
+          options={labelledOptions(protocolNames)}
           value={protocol}
           onChange={({ target }) => setProtocol(target.value)}
         />
-        <TextField label="Port" name="port" {...portRange} required defaultValue={80} />
+        <TextField
+          label="Port"
+          name="port"
+          {...portRange}
+          required
+          value={port ?? (protocol.endsWith("HTTPS") ? 443 : 80)}
+          onChange={({ target }) => setPort(target.value)}
+        />
         <SelectField
           label="Algorithm"
           name="algorithm"
-          options={Object.entries(algorithms).map(([value, label]) => ({ value, label }))}
+          options={labelledOptions(algorithmNames).filter(
+            ({ value }) => protocol !== "UDP" || value !== "LEAST_CONNECTIONS",
+          )}
         />
       </div>
-      <MemberFields n={n} subnetId={subnetId} />
+      {terminates && <CertificateFields />}
+      <MemberFields n={n} subnetId={subnetId} portRequired={terminates} />
       <MonitorFields key={protocol} protocol={protocol} optional />
+      {protocol !== "UDP" && (
+        <SelectField
+          label="PROXY protocol"
+          name="proxy"
+          options={labelledOptions(proxyProtocols)}
+          hint={
+            speaksHttp(protocol)
+              ? "Without it, members get plain HTTP with the client's address in X-Forwarded-For."
+              : "It tells members the client's address. They must expect it."
+          }
+        />
+      )}
+      {speaksHttp(protocol) && (
+        <CheckField label="Keep a browser with one member, by a cookie" name="cookie" />
+      )}
     </>
   );
 }
 
 /** Returns a listener with its pool, members and monitor, which the API creates in one step. */
-function listenerFrom(v: FormValues) {
+function listenerFrom(v: FormValues, certificate: object) {
   const protocol = v.text("protocol");
-  const name = `${protocol.toLowerCase()}-${v.text("port")}`;
+  const http = speaksHttp(protocol);
+  const name = `${protocol.replace("TERMINATED_", "").toLowerCase()}-${v.text("port")}`;
   const pool = {
     name,
-    protocol,
+    protocol: v.optional("proxy") ?? (http ? "HTTP" : protocol),
     lb_algorithm: v.text("algorithm"),
+    session_persistence: v.checked("cookie") ? { type: "HTTP_COOKIE" } : undefined,
     members: membersFrom(v),
     healthmonitor: monitorFrom(v),
   };
-  return { name, protocol, protocol_port: v.number("port"), default_pool: pool };
+  return {
+    name,
+    protocol,
+    protocol_port: v.number("port"),
+    insert_headers: http ? { "X-Forwarded-For": "true", "X-Forwarded-Proto": "true" } : undefined,
+    default_pool: pool,
+    ...certificate,
+  };
 }
 
 export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectId: string }) {
@@ -171,10 +222,15 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
   const subnets = optionsOf(usableSubnets(n, projectId), (subnet) => subnetLabel(subnet, n));
   const [subnetId, setSubnetId] = useState(subnets[0]?.value);
   const submit = async (v: FormValues) => {
-    const body = {
-      loadbalancer: { name: v.text("name"), vip_subnet_id: subnetId, listeners: [listenerFrom(v)] },
-    };
-    const { loadbalancer } = await api.post<{ loadbalancer: Balancer }>(balancersUrl, body);
+    const { loadbalancer } = await withCertificate(v, (certificate) =>
+      api.post<{ loadbalancer: Balancer }>(balancersUrl, {
+        loadbalancer: {
+          name: v.text("name"),
+          vip_subnet_id: subnetId,
+          listeners: [listenerFrom(v, certificate)],
+        },
+      }),
+    );
     await navigate(`/load-balancers/${loadbalancer.id}`);
   };
   return (
@@ -201,7 +257,9 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
 
 export function AddListenerDialog({ balancer, n }: { balancer: Balancer; n: Networking }) {
   const submit = (v: FormValues) =>
-    api.post(listenersUrl, { listener: { loadbalancer_id: balancer.id, ...listenerFrom(v) } });
+    withCertificate(v, (certificate) =>
+      api.post(listenersUrl, { listener: { loadbalancer_id: balancer.id, ...listenerFrom(v, certificate) } }),
+    );
   return (
     <FormDialog title="Add listener" submitLabel="Add" wide onSubmit={submit}>
       <ListenerFields n={n} subnetId={balancer.vip_subnet_id} />

@@ -17,8 +17,9 @@ import {
 import { count } from "../../format";
 import { HostLink } from "../hosts/parts";
 
-/** A request may leave out any key, but a response has all of these. */
-type Settings = Required<Omit<Schemas["Settings"], "lease_dead_former">>;
+/** A request may leave out any key, but a response has all but the status of the encryption. */
+type Settings = Required<Omit<Schemas["Settings"], "lease_dead_former" | "tunnel_encryption_status">> &
+  Pick<Schemas["Settings"], "tunnel_encryption_status">;
 
 const path = `${cluster}/settings`;
 
@@ -49,6 +50,17 @@ const networkDefaults: Choices = {
   flat: {
     label: "Flat",
     hint: "New networks are flat where possible, and new default security groups admit everything.",
+  },
+};
+
+const encryption: Choices = {
+  off: {
+    label: "Off",
+    hint: "Whoever is on the hosts' network can read and forge the packets of private networks.",
+  },
+  on: {
+    label: "On",
+    hint: "First allow IP protocol 50 (ESP) between the hosts. A firewall that blocks it cuts the private networks.",
   },
 };
 
@@ -277,6 +289,28 @@ function NetworkDefaults({ settings }: { settings: Settings }) {
   );
 }
 
+function Encryption({ settings }: { settings: Settings }) {
+  return (
+    <Group
+      title="Network encryption"
+      description="Whether private networks are encrypted between hosts."
+      settings={settings}
+      keys={["tunnel_encryption"]}
+      shown={[
+        ["Encryption", encryption[settings.tunnel_encryption]?.label],
+        ["Status", settings.tunnel_encryption_status?.summary],
+      ]}
+    >
+      <Radios
+        name="tunnel_encryption"
+        label="Encryption"
+        choices={encryption}
+        value={settings.tunnel_encryption}
+      />
+    </Group>
+  );
+}
+
 function ApiAddress({ settings }: { settings: Settings }) {
   const holder = useGet<Schemas["Overview"]>(cluster).data?.api_address_holder;
   return (
@@ -309,6 +343,7 @@ export function ClusterSettings() {
           <Placement settings={settings} />
           <Rebalancing settings={settings} />
           <NetworkDefaults settings={settings} />
+          <Encryption settings={settings} />
           <ApiAddress settings={settings} />
           <CustomSizes settings={settings} />
         </div>

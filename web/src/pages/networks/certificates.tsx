@@ -1,0 +1,77 @@
+import { api, keyManager, loadBalancer, UnknownOutcome } from "../../api/client";
+import { FormDialog, TextField, toast, type FormValues } from "../../components";
+import { messageOf } from "../../format";
+
+/** The key manager's limit for one secret. */
+const maxBytes = 32 * 1024;
+
+export function CertificateFields() {
+  return (
+    <div className="field-row">
+      <TextField
+        label="Certificate"
+        name="certificate"
+        type="file"
+        required
+        hint="A PEM file with the certificate and its chain."
+      />
+      <TextField
+        label="Private key"
+        name="key"
+        type="file"
+        hint="A PEM file. Leave this empty if the certificate's file has the key."
+      />
+    </div>
+  );
+}
+
+/**
+ * Stores the form's certificate and key as a secret, and calls send with the listener's attribute that
+ * names it. A listener keeps a copy, so the secret is deleted afterwards. Without a certificate, it only
+ * calls send.
+ */
+export async function withCertificate<T>(
+  v: FormValues,
+  send: (attributes: object) => Promise<T>,
+): Promise<T> {
+  const certificate = v.file("certificate");
+  if (!certificate) return send({});
+  const files = [certificate, v.file("key")].filter((file) => file !== undefined);
+  if (files.reduce((sum, file) => sum + file.size + 1, 0) > maxBytes) {
+    throw new Error("The certificate and its key are larger than 32 KiB. Choose PEM files.");
+  }
+  const { secret_ref: ref } = await api.post<{ secret_ref: string }>(`${keyManager}/secrets`, {
+    name: certificate.name,
+    payload: (await Promise.all(files.map((file) => file.text()))).join("\n"),
+    payload_content_type: "text/plain",
+  });
+  try {
+    return await send({ default_tls_container_ref: ref });
+  } catch (error) {
+    // The next attempt names another secret, so the cluster cannot recognize it as a repetition.
+    if (!(error instanceof UnknownOutcome)) throw error;
+    throw new UnknownOutcome(error.failure, "Check that before you submit it again.");
+  } finally {
+    const id = ref.slice(ref.lastIndexOf("/") + 1);
+    await api.delete(`${keyManager}/secrets/${id}`).catch((error: unknown) => {
+      toast(`The secret ${id} is no longer needed, but was not deleted. ${messageOf(error)}`, "bad");
+    });
+  }
+}
+
+export function ReplaceCertificateDialog({ listenerId }: { listenerId: string }) {
+  const submit = (v: FormValues) =>
+    withCertificate(v, (listener) => api.put(`${loadBalancer}/listeners/${listenerId}`, { listener }));
+  return (
+    <FormDialog
+      title="Replace certificate"
+      submitLabel="Replace"
+      success="Replaced the certificate."
+      wide
+      onSubmit={submit}
+    >
+      <p>Open connections continue.</p>
+      <CertificateFields />
+    </FormDialog>
+  );
+}
