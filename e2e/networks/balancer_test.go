@@ -165,11 +165,14 @@ func (b *balancerTest) byCommands(admin *cloud.Node, n harness.Network) {
 	run := func(format string, args ...any) string {
 		return strings.TrimSpace(b.Kilonova(admin, strings.Fields(fmt.Sprintf(format, args...))...))
 	}
-	run("load-balancer create shop --subnet %s --port 8000 --member-port %d --member one --member two", n.Subnet, namePort)
-	var floating struct{ Address string }
-	b.Must(json.Unmarshal([]byte(run("floating-ip create %s --load-balancer shop -o json", b.lan.ID)), &floating))
 	second := *b
-	second.floating.Floating = floating.Address
+	create := func(port int) {
+		run("load-balancer create shop --subnet %s --address 10.0.1.200 --port %d --member-port %d --member one --member two", n.Subnet, port, namePort)
+		var floating struct{ Address string }
+		b.Must(json.Unmarshal([]byte(run("floating-ip create %s --load-balancer shop -o json", b.lan.ID)), &floating))
+		second.floating.Floating = floating.Address
+	}
+	create(8000)
 	run("load-balancer add-listener shop --port %d --member one", namePort)
 	run("load-balancer remove-listener shop --port 8000")
 	second.awaitMembers("one one one one")
@@ -177,6 +180,14 @@ func (b *balancerTest) byCommands(admin *cloud.Node, n harness.Network) {
 	second.awaitMembers("one one two two")
 	run("load-balancer remove-member shop one")
 	second.awaitMembers("two two two two")
+	run("load-balancer delete shop")
+
+	// The router and the guests still know the address by the deleted load balancer's MAC.
+	create(namePort)
+	began := time.Now()
+	second.awaitMembers("one one two two")
+	b.one.finds("10.0.1.200", "two")
+	b.T.Logf("a new load balancer at the same address served after %s", time.Since(began).Round(100*time.Millisecond))
 	run("load-balancer delete shop")
 }
 
