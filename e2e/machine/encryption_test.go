@@ -12,11 +12,12 @@ import (
 )
 
 // The guests of the scenario. The client reaches the server only through a subport with the tag 7.
-// It pings once, and then keeps one TCP connection, whose lines fill whole packets.
+// It pings once, and then keeps one TCP connection, whose lines fill whole packets. Neither script
+// returns, so the guests never start to count, which would overload the emulated hosts.
 const (
 	echoServer = `#!/bin/sh
 nc -ll -p 7007 -e cat >/dev/null 2>&1 &
-while sleep 5; do echo "PINGED $(awk '/^Icmp: [0-9]/ { print $n } /^Icmp: In/ { for (n = 1; $n != "InEchos"; n++); }' /proc/net/snmp)"; done >/dev/console &
+while sleep 5; do echo "PINGED $(awk '/^Icmp: [0-9]/ { print $n } /^Icmp: In/ { for (n = 1; $n != "InEchos"; n++); }' /proc/net/snmp)"; done >/dev/console
 `
 	echoClient = `#!/bin/sh
 ln -s . /lib/modules/$(uname -r) && modprobe 8021q
@@ -28,13 +29,14 @@ ip link set eth0.7 address fa:16:3e:00:00:07 && dhcp eth0.7
 	n=0
 	while sleep 3; do n=$((n + 1)) && printf '%s plaintext %03000d\n' $n 0; done | nc 10.0.2.12 7007 | while read -r n _; do echo "ECHOED $n"; done
 	echo DISCONNECTED
-} >/dev/console 2>&1 &
+} >/dev/console 2>&1
+sleep 1d
 `
 	pingLength = 14 + 20 + 8 + 8 + 14 + 20 + 8 + 333 // of the client's ping in a tunnel
 
 	// echoes waits until two more lines have come back on the connection.
 	echoes = `
-		echoed() { kilonova server console-log client | grep -aoE 'ECHOED [0-9]+' | tail -n 1 | cut -d' ' -f2; }
+		echoed() { kilonova server console-log client 2>/dev/null | grep -aoE 'ECHOED [0-9]+' | tail -n 1 | cut -d' ' -f2; }
 		passed() { [ $(echoed) -gt $(($1 + 1)) ]; }
 		await 600 passed $(await 900 echoed)`
 	pinged = `pinged() { kilonova server console-log server | grep -a PINGED | tail -n 1 | grep "PINGED $1\b"; }; await 300 pinged `
