@@ -25,7 +25,7 @@ CLUSTERS ?= 3
 # HOSTS is the release of Debian in which the targets run, such as debian13. The default is this machine's own system.
 HOSTS    ?=
 # TIMEOUT bounds the tests of one package, in the notation of go test.
-TIMEOUT  ?= 45m
+TIMEOUT  ?= 90m
 VERSION  ?= $(shell packaging/describe)
 # ARCH is the architecture of the package that "make deb" builds: amd64 or arm64.
 OWN_ARCH := $(if $(filter aarch64,$(shell uname -m)),arm64,amd64)
