@@ -3,10 +3,12 @@ package machine
 import (
 	"bytes"
 	"context"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
@@ -82,8 +84,49 @@ func bootNUMAHost(t *testing.T) *host {
 	}
 	h.machine = append([]string{qemu}, strings.Fields(strings.ReplaceAll(numaMachine, "DIR", h.dir))...)
 	files := hostFiles(t, map[string]string{"kilonova.deb": deb, "small.qcow2": small.DiskQcow2, "use_devices.sh": "testdata/use_devices.sh"})
-	h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0])
+	monitor := filepath.Join(h.dir, "monitor")
+	h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0], "-monitor", "unix:"+monitor+",server=on,wait=off")
+	resetUntilBooted(t, h, monitor)
 	return h
+}
+
+// resetUntilBooted waits for the host's agent. On a busy machine, one of several emulated CPUs can
+// stop getting timer interrupts early in the boot, which then never ends. The kernel reports that on
+// its console, and the host is reset.
+func resetUntilBooted(t *testing.T, h *host, monitor string) {
+	booted := make(chan error, 1)
+	go func() {
+		_, err := h.run("true", commandLimit)
+		booted <- err
+	}()
+	for seen := 0; ; {
+		select {
+		case err := <-booted:
+			if err != nil {
+				t.Fatalf("the host did not boot: %v\n%s", err, h.logs())
+			}
+			return
+		case <-time.After(5 * time.Second):
+		}
+		console, err := os.ReadFile(filepath.Join(h.dir, "console"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Contains(console[seen:], []byte("Possible timer handling issue")) {
+			continue
+		}
+		t.Log("an emulated CPU has lost its timer, so the host is reset")
+		seen = len(console)
+		conn, err := net.Dial("unix", monitor)
+		if err == nil {
+			_, err = conn.Write([]byte("system_reset\n"))
+			time.Sleep(5 * time.Second) // for QEMU to read it
+			conn.Close()
+		}
+		if err != nil {
+			t.Fatalf("reset the host: %v", err)
+		}
+	}
 }
 
 func offerDevices(t *testing.T, h *host) {

@@ -30,6 +30,14 @@ agent_heartbeat_expiry = 600
 trove_api_workers = 1
 trove_conductor_workers = 1
 `
+
+	// slowDocker gives the guest's Docker more than a minute to start the container. Trove has no
+	// setting for that, but puts this file in front of the user data.
+	slowDocker = `install -D /dev/stdin /etc/trove/cloudinit/postgresql.cloudinit <<'EOF'
+#cloud-config
+bootcmd:
+- sed -i 's/docker.from_env()/docker.from_env(timeout=900)/' /usr/lib/python3/dist-packages/trove/guestagent/datastore/manager.py
+EOF`
 )
 
 // troveTest has one database instance, "shop".
@@ -58,6 +66,7 @@ func TestTrove(t *testing.T) {
 	_, err = c.host.Run(c.Ctx, "sh", "-ec", `touch "$2"; mount --bind -r "$1" "$2"`, "-", image, c.root+"/root/trove.qcow2")
 	c.Must(err)
 	c.follow("trove.md", []string{"[DEFAULT]\n", slowGuest})
+	c.admin(slowDocker)
 	c.Kilonova(c.Nodes[0], "flavor", "create", "database", "--vcpus", "1", "--ram", "1024", "--disk", "3")
 	network := c.member(`exec 3>&1 >&2
 		openstack network create -f value -c id private >&3
