@@ -152,7 +152,7 @@ func passDevices(t *testing.T, h *host) {
 			--property hw:emulator_threads_policy=share --property pci_passthrough:alias=gpu:1,large:1,nvme:1,stick:1 passthrough
 		kilonova port create --network fast --vnic-type direct direct
 		kilonova server create --image small --flavor passthrough --port direct --user-data /mnt/use_devices.sh $wait worker`)
-	id := h.step(t, "it has an ID", `id_of server worker`)
+	id := h.value(t, "it has an ID", `id_of server worker`)
 	h.step(t, "it runs under KVM, confined", `accelerated `+id+`; confined `+id)
 	t.Log(h.step(t, "the API puts it on the cell of its devices", `
 		kilonova server why worker

@@ -157,6 +157,14 @@ func (h *host) step(t *testing.T, what, script string) string {
 	return output
 }
 
+// value is step for a script that prints one line. It leaves out the warnings that the command line
+// prints before it when the cluster is slow.
+func (h *host) value(t *testing.T, what, script string) string {
+	t.Helper()
+	output := h.step(t, what, script)
+	return output[strings.LastIndexByte(output, '\n')+1:]
+}
+
 // stepOnAll runs a step on several hosts at once. The script has $name and $address.
 func stepOnAll(t *testing.T, hosts []*host, what, script string) {
 	t.Helper()

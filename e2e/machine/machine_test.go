@@ -141,7 +141,7 @@ func formCluster(t *testing.T, host1, host2 *host) {
 		await 300 sharing $name`)
 
 	host1.step(t, "root creates a network without giving credentials", `kilonova network create --shared lan`)
-	token := host1.step(t, "there is an API token", `new_token`)
+	token := host1.value(t, "there is an API token", `new_token`)
 	stepOnAll(t, both, "its API accepts the token", `use_token $address `+token+`; . /root/openrc; kilonova network show lan`)
 	host1.step(t, "there are addresses, an image and flavors", `
 		kilonova subnet create --network lan --range 10.0.0.0/24 lan-v4

@@ -9,7 +9,7 @@ func breakNFS(t *testing.T, server, client *host) {
 	create := `kilonova server create --image tiny --flavor tiny --network none --host ` + client.name + ` $wait `
 	client.step(t, "a server on local disks runs", create+`local; counts local`)
 	qemu := `"$(process $(id_of server local))"`
-	pid := client.step(t, "it has a process", `echo `+qemu)
+	pid := client.value(t, "it has a process", `echo `+qemu)
 
 	for _, fault := range []struct {
 		name                 string

@@ -48,7 +48,7 @@ func startUEFIWithTPM(t *testing.T, h *host) {
 		kilonova image create --disk-format raw --file /mnt/tiny.raw --property hw_firmware_type=uefi --property hw_tpm_version=2.0 uefi
 		kilonova server create --image uefi --flavor small --network none --host `+h.name+` $wait uefi
 		kilonova server pause $wait uefi`)
-	id := h.step(t, "it has an ID", `id_of server uefi`)
+	id := h.value(t, "it has an ID", `id_of server uefi`)
 	check := `confined ` + id + `; tpm_confined ` + id + `; has_firmware_state ` + id
 	h.step(t, "QEMU and swtpm are confined and have their state", check)
 	// Shelving removes the files, so it is then the daemon, and not libvirt, that creates them.
