@@ -49,9 +49,9 @@ func (s *Cluster) AwaitGuest(via *cloud.Node, v Server) *Guest {
 	s.T.Helper()
 	l := &Guest{Cluster: s, Server: v, Via: via}
 	s.Eventually(v.Name+" counts", BootLimit, func() error {
-		c, err := l.ReadConsole()
-		if err == nil && (!c.Ready || c.Count == 0 || len(c.Alarms) > 0) {
-			err = fmt.Errorf("boots %+v, count %d, alarms %q", c.Boots, c.Count, c.Alarms)
+		text, err := l.Console(via, l.ID)
+		if c := guest.ReadConsole(text); err == nil && (!c.Ready || c.Count == 0 || len(c.Alarms) > 0) {
+			err = fmt.Errorf("boots %+v, count %d, alarms %q; the console ends with:\n%s", c.Boots, c.Count, c.Alarms, text[max(0, len(text)-10_000):])
 		}
 		return err
 	})
