@@ -144,7 +144,7 @@ test-ceph: build ## install Ceph, and test RBD volumes, fencing, S3 backups and 
 	@$(LONG) -parallel 1 ./e2e/ceph -run '$(STORY)'
 
 .PHONY: test-machine
-test-machine: deps deb ## install the package on an emulated Debian 12 and 13, and run KVM guests and NFS there: up to an hour (root)
+test-machine: deps deb ## install the package on an emulated Debian 12 and 13, and run KVM guests and NFS there: about two hours (root)
 	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine -run '$(STORY)' -skip 'TestInstaller|TestArm64'
 
 .PHONY: test-installer
