@@ -2,11 +2,15 @@ package libvirt
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	rpc "github.com/digitalocean/go-libvirt"
+	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -53,4 +57,36 @@ func TestQEMU_InterruptedStartIsReportedAndItsRemedyWorks(t *testing.T) {
 	if seen := b.seen(); seen.Power != virt.PowerRunning {
 		t.Errorf("after the remedy the domain is listed as %+v, want running", seen)
 	}
+}
+
+// libvirt calls a domain active from the beginning of its start, and refuses a second start after
+// waiting for 30 seconds. Here QEMU waits for a connection before it answers libvirt.
+func TestQEMU_StartFailsWhileAnEarlierStartIsInProgress(t *testing.T) {
+	b := newBench(t, nil)
+	dom, name := b.dom(), "hold-"+string(b.id)[:8]
+	definition, err := b.driver.readDomain(b.ctx, dom, rpc.DomainXMLInactive)
+	b.must("read the definition", err)
+	definition.QEMUCommandline = &libvirtxml.DomainQEMUCommandline{Args: []libvirtxml.DomainQEMUCommandlineArg{
+		{Value: "-chardev"}, {Value: "socket,id=hold,server=on,wait=on,path=/run/libvirt/" + name},
+	}}
+	text, err := definition.Marshal()
+	b.must("write the definition", err)
+	b.must("define", b.driver.define(b.ctx, text))
+
+	first := make(chan error, 1)
+	go func() {
+		first <- b.driver.slowly(b.ctx, "create domain", func(l *rpc.Libvirt) error { return l.DomainCreate(dom) })
+	}()
+	socket := filepath.Join(filepath.Dir(libvirtd(t).socket), name)
+	b.eventually("QEMU waits", func() bool {
+		_, err := os.Stat(socket)
+		return err == nil
+	})
+	b.is("start during the first start", b.driver.Start(b.ctx, b.id), virt.ErrUnavailable)
+
+	conn, err := net.Dial("unix", socket)
+	b.must("let QEMU continue", err)
+	defer conn.Close()
+	b.must("the first start", <-first)
+	b.start()
 }

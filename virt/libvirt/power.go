@@ -73,7 +73,9 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 		return err
 	})
 	if how&rpc.DomainStartPaused == 0 {
-		err = d.unless(ctx, err, dom, true)
+		if !isHeld(err) { // A domain is already active while an earlier start is in progress.
+			err = d.unless(ctx, err, dom, true)
+		}
 	} else if on, lookErr := d.active(ctx, dom); fromLibvirt(err) && lookErr == nil && on {
 		err = errIsOn // somebody else has started it
 	}
