@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
@@ -59,7 +60,8 @@ func (f *fixture) startWriter(root, volume string) {
 
 var stepLine = regexp.MustCompile(`step (\d+) (done|failed)`)
 
-// step returns the last step that the guest has completed. A failed write fails the test.
+// step returns the last step that the guest has completed. A failed write fails the test, unless the
+// guest was powering off: Linux disables its virtio disks while the writer still runs.
 func (f *fixture) step() (n int) {
 	f.T.Helper()
 	f.Eventually("the guest reports a step", harness.BootLimit, func() error {
@@ -69,10 +71,13 @@ func (f *fixture) step() (n int) {
 			return fmt.Errorf("there is none: %v", err)
 		}
 		last := lines[len(lines)-1]
-		if last[2] == "failed" {
-			f.T.Fatalf("the guest's write of step %s failed", last[1])
-		}
 		n, err = strconv.Atoi(last[1])
+		if last[2] == "failed" {
+			if !guest.ReadConsole(text[:strings.LastIndex(text, last[0])]).Off {
+				f.T.Fatalf("the guest's write of step %d failed", n)
+			}
+			n--
+		}
 		return err
 	})
 	return n
