@@ -25,6 +25,7 @@ configure() {
 	echo "$1" >/etc/hostname
 	hostname "$1"
 	printf '127.0.0.1 localhost\n192.0.2.11 host1\n192.0.2.12 host2\n' >/etc/hosts
+	udevadm settle --timeout=600 # udev may still be about to rename the NIC.
 	nic=$(basename /sys/class/net/e*)
 	ip link add br0 address "$(cat "/sys/class/net/$nic/address")" type bridge
 	ip link set "$nic" master br0 up
