@@ -60,6 +60,8 @@ type Hardware struct {
 	KVM    bool     `json:"kvm"`
 	Traits []string `json:"traits,omitempty"` // that flavors can ask for
 
+	Architecture string `json:"architecture,omitempty"` // x86_64 or aarch64
+
 	Platform *Platform `json:"platform,omitempty"` // absent until all nodes are upgraded
 
 	Warnings []string `json:"warnings,omitempty"` // same as Node.Exposed, under a clearer name
@@ -204,7 +206,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	out := Node{
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m)}, Used: view.Allocated(n.ID), Limit: n.Capacity.Limit(),
-		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Platform: platformOf(n)}, Networks: networksOf(n),
+		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}
 	if !m.Up {
