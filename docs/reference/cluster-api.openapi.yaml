@@ -4550,6 +4550,8 @@ components:
       properties:
         address:
           type: string
+        architecture:
+          type: string
         awaited:
           items:
             type: string
