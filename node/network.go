@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
@@ -22,6 +23,10 @@ const DefaultPortConnections = hostnet.DefaultPortConnections
 
 // resolvConf names the host's DNS servers.
 const resolvConf = "/etc/resolv.conf"
+
+// networkProbeTimeout is generous, because the probe loads kernel modules while the host boots, and a
+// node whose probe fails has no private networks until it restarts. The unit allows 120 s for a start.
+const networkProbeTimeout = 90 * time.Second
 
 // What a node's record holds of its networking problems.
 const (
@@ -46,7 +51,7 @@ func (n *node) openNetworking() *networking {
 		w.without.Ready, w.without.HAProxy = !n.cfg.Witness, !n.cfg.Witness
 		return w
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), inventoryTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), networkProbeTimeout)
 	defer cancel()
 	dir, err := hostnet.Open(ctx, netns.DefaultDir)
 	if err != nil {

@@ -42,7 +42,8 @@ func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 		test -c /dev/watchdog -a ! -e /etc/kilonova/enrol
 		enforced libvirtd
 		await 600 curl -sSf -o /dev/null --cacert $data/ca.pem https://$address:8774/ui/
-		await 600 shows $name '"status": "enabled"'`)
+		await 600 shows $name '"status": "enabled"'
+		await 120 shows $name tunnel_address`)
 	const identity = `cat /etc/machine-id; cut -d' ' -f2 /etc/ssh/ssh_host_*.pub; findmnt -no UUID /`
 	second := host2.step(t, "it has an identity", identity)
 	for _, part := range strings.Fields(host1.step(t, "it has an identity", identity)) {
