@@ -82,6 +82,8 @@ func TestInstaller_AsksOnTheConsole(t *testing.T) {
 		fmt.Fprintln(serial, exchange[1])
 	}
 	h.awaitConsole(t, `"kilonova-enrol TOKEN"`)
+	h.step(t, "a login may take longer than a minute", `systemctl is-system-running --wait || true
+		sed -i '/^LOGIN_TIMEOUT/d' /etc/login.defs && echo 'LOGIN_TIMEOUT 900' >>/etc/login.defs`)
 	for _, exchange := range [][2]string{{"host1 login:", "root"}, {"Password:", rootPassword}, {"root@host1", "exit"}} {
 		h.awaitConsole(t, exchange[0])
 		fmt.Fprintln(serial, exchange[1])
