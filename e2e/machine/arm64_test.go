@@ -32,8 +32,10 @@ func TestArm64_DebianBootsWithCloudInit(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := newHost(1, t.TempDir())
-	h.machine = strings.Fields(`qemu-system-aarch64 -machine virt,accel=tcg,virtualization=on,gic-version=3 -cpu cortex-a72
-		-bios /usr/share/qemu-efi-aarch64/QEMU_EFI.fd`)
+	// The host's clock follows its instructions. With the real clock, timer interrupts take most of a
+	// nested guest's time, and its services time out.
+	h.machine = strings.Fields(`qemu-system-aarch64 -machine virt,accel=tcg,virtualization=on,gic-version=3 -cpu neoverse-n1
+		-icount shift=1 -bios /usr/share/qemu-efi-aarch64/QEMU_EFI.fd`)
 	h.boot(t, image, hostFiles(t, map[string]string{"kilonova.deb": deb, "debian.qcow2": debian}), "52:54:00:00:00:01", newCable(t)[0])
 	h.step(t, "it has booted", `systemctl is-system-running --wait || true; configure host1 `+h.address)
 	h.step(t, "a cluster is created", `

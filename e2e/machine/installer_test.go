@@ -64,7 +64,7 @@ func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 // An answer file names a disk with data, and is refused. A user then answers on the serial console,
 // with a separate NIC for guests and no token, and logs in to the installed system.
 func TestInstaller_AsksOnTheConsole(t *testing.T) {
-	more := append(fromCD(installerImage(t)), "-netdev", "hubport,id=guests,hubid=0", "-device", "virtio-net-pci,netdev=guests,romfile=,mac=52:54:00:00:01:01")
+	more := append(fromCD(installerImage(t)), "-netdev", "user,id=guests,restrict=on,ipv6=off", "-device", "virtio-net-pci,netdev=guests,romfile=,mac=52:54:00:00:01:01")
 	h := startInstaller(t, 1, newCable(t)[0], "disk: other\ninterface: 52:54:00:00:00:01\ncluster: new\n", more...)
 	serial, err := net.Dial("unix", filepath.Join(h.dir, "serial"))
 	if err != nil {
