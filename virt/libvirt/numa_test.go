@@ -4,10 +4,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -38,14 +40,15 @@ func TestDomainXML_HasTheClaim(t *testing.T) {
 			t.Fatalf("%s is missing (%v):\n%s", want, err, text)
 		}
 	}
-	if validator, err := exec.LookPath("virt-xml-validate"); err == nil {
-		file := filepath.Join(t.TempDir(), "domain.xml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if out, err := exec.Command(validator, file, "domain").CombinedOutput(); err != nil && strings.Contains(string(out), "fails to validate") {
-			t.Errorf("libvirt's schema refuses it: %s", out)
-		}
+	testenv.NeedPrograms(t, "virt-xml-validate", "xmllint")
+	// libvirtxml writes a USB product before its vendor. libvirt reads either order, but its schema has only the other.
+	text = regexp.MustCompile(`(<product id=.*\n)(.*<vendor id=.*\n)`).ReplaceAllString(text, "$2$1")
+	file := filepath.Join(t.TempDir(), "domain.xml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command("virt-xml-validate", file, "domain").CombinedOutput(); err != nil {
+		t.Errorf("libvirt's schema refuses it: %s", out)
 	}
 }
 
