@@ -1,9 +1,11 @@
 package ops
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
@@ -25,11 +27,15 @@ func TestOperations_LiveResize(t *testing.T) {
 	before, want := l.Report(), sizeInGuest(l)
 	has := func(when string) {
 		t.Helper()
-		// The test guest has no udev, which does this in a distribution.
-		l.Command("for f in /sys/devices/system/cpu/cpu*/online; do echo 1 > $f; done; echo done")
-		if got := sizeInGuest(l); got != want {
-			t.Fatalf("%s the guest has %+v, want %+v", when, got, want)
-		}
+		// The guest's kernel finds a new CPU some time after QEMU has added it.
+		s.Eventually("the guest's size "+when, time.Minute, func() error {
+			// The test guest has no udev, which does this in a distribution.
+			l.Command("for f in /sys/devices/system/cpu/cpu*/online; do echo 1 > $f; done; echo done")
+			if got := sizeInGuest(l); got != want {
+				return fmt.Errorf("it has %+v, want %+v", got, want)
+			}
+			return nil
+		})
 	}
 
 	l.Command("rmmod virtio_mem; echo done")
