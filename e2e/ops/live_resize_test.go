@@ -25,8 +25,21 @@ func TestOperations_LiveResize(t *testing.T) {
 	l := s.AwaitGuest(via, s.WaitStatus(via, s.CreateServer(via, request), "ACTIVE", harness.BootLimit))
 	l.AwaitReplica("")
 	before, want := l.Report(), sizeInGuest(l)
+	// Debian 13's kernel accepts new CPUs only under a hypervisor that it knows, which TCG is not.
+	fixedCPUs := strings.TrimSpace(l.Command("cat /sys/devices/system/cpu/possible")) == "0"
+	if fixedCPUs {
+		t.Log("the guest's kernel accepts no new CPUs, so only QEMU and the guest's next boot show them")
+	}
 	has := func(when string) {
 		t.Helper()
+		want := want
+		count, err := s.Node(l.Host).Host.Run(s.Ctx, "virsh", "vcpucount", "--live", "--active", l.ID)
+		if err != nil || strings.TrimSpace(count) != fmt.Sprint(want.vcpus) {
+			t.Fatalf("%s QEMU has %q vCPUs (%v), want %d", when, count, err, want.vcpus)
+		}
+		if fixedCPUs {
+			want.vcpus = 1
+		}
 		// The guest's kernel finds a new CPU some time after QEMU has added it.
 		s.Eventually("the guest's size "+when, time.Minute, func() error {
 			// The test guest has no udev, which does this in a distribution.
