@@ -140,6 +140,17 @@ func (s *Cluster) showLogs() {
 		}
 		lines := strings.Split(strings.TrimSpace(log), "\n")
 		s.T.Logf("the end of the log of %s:\n%s", n.Name(), strings.Join(lines[max(0, len(lines)-logLines):], "\n"))
+		s.showQEMULogs(n)
+	}
+}
+
+// showQEMULogs prints what the node's QEMUs logged, such as a failed assertion, without their command lines.
+func (s *Cluster) showQEMULogs(n *cloud.Node) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	log, _ := n.Host.Run(ctx, "sh", "-c", `grep -shv -e '\\$' -e '^-' -e 'starting up' /var/log/libvirt/qemu/*.log | tail -n 20`)
+	if log != "" {
+		s.T.Logf("the end of QEMU's logs on %s:\n%s", n.Name(), log)
 	}
 }
 
