@@ -86,6 +86,26 @@ func TestQEMU_MirrorGoesOnOverARestart(t *testing.T) {
 	p.has(virt.DiskRoot, "62", "900k")
 }
 
+// A suspended guest resumes with its mirrors. Nothing is copied, and its next write reaches the replica.
+func TestQEMU_MirrorGoesOnAfterASuspend(t *testing.T) {
+	p := newPair(t)
+	p.fill("61", "20M", "16M")
+	p.must("mirror", p.driver.Mirror(p.ctx, p.id, p.sockets))
+	p.eventually("it is ready", func() bool { return p.state() == virt.MirrorReady })
+	p.must("save", p.driver.Save(p.ctx, p.id))
+	p.sever()
+	p.heal()
+	p.must("resume", p.driver.StartMirrored(p.ctx, p.id, p.sockets))
+	if d, s := p.seen(), p.state(); d.Power != virt.PowerRunning || s != virt.MirrorReady {
+		t.Fatalf("it is %+v, and its mirror %v", d, s)
+	}
+	p.fill("62", "900k", "4k")
+	if sent := p.sever(); sent > mib {
+		t.Errorf("%d bytes were sent after it resumed", sent)
+	}
+	p.has(virt.DiskRoot, "62", "900k")
+}
+
 // QEMU is killed while the guest writes, as a host does that has no memory left. It says no farewell.
 func TestQEMU_MirrorOfAKilledGuestSaysNoFarewell(t *testing.T) {
 	p := newPair(t)
