@@ -231,7 +231,13 @@ func (d *Driver) followed(ctx context.Context, dom rpc.Domain, accelerator VirtT
 		return true, nil
 	}
 	v, err := d.versionOf(ctx, dom)
-	return v[0] >= tracksEmulated, err
+	if err != nil || v[0] < tracksEmulated {
+		return false, err
+	}
+	// Later versions reset the emulator's TLB only for the first block of memory. They miss writes to
+	// the other blocks, or abort in tlb_reset_dirty_range_all.
+	view, err := d.look(ctx, dom, 0)
+	return err == nil && view.memoryMiB() == view.bootMiB() && len(view.Cells) <= 1, err
 }
 
 // migrating tells whether the domain is on its way to another host.

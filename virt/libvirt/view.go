@@ -28,6 +28,7 @@ type domainView struct {
 		} `xml:"https://github.com/kilonova/kilonova/domain/1 instance"`
 		Claim claimRecord
 	} `xml:"metadata"`
+	Cells       []struct{} `xml:"cpu>numa>cell"`
 	Disks       []diskView `xml:"devices>disk"`
 	NICs        []nicView  `xml:"devices>interface"`
 	Serials     []charView `xml:"devices>serial"`
