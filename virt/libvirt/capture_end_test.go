@@ -37,7 +37,13 @@ func TestQEMU_CaptureThatWasGivenUpLeavesNothing(t *testing.T) {
 		}
 	}
 	going, cancel := context.WithCancel(b.ctx)
-	b.is("given up while it copies", b.driver.Capture(going, b.id, copies, false, func(int) { cancel() }), context.Canceled)
+	b.is("given up while it copies", b.driver.Capture(going, b.id, copies, false, func(int) {
+		var jobs []struct{ Speed uint64 }
+		if err := b.driver.qmp(b.ctx, b.dom(), "query-block-jobs", nil, &jobs); err != nil || len(jobs) != 1 || jobs[0].Speed == 0 {
+			t.Errorf("the copy has no speed limit: %+v, %v", jobs, err)
+		}
+		cancel()
+	}), context.Canceled)
 	nothing("given up while it copies")
 
 	direct := b.driver

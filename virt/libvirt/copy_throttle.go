@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -104,15 +106,26 @@ func (p *pacer) step(ctx context.Context, d *Driver, gone int64) error {
 		return nil
 	}
 	p.speed = next
-	for _, c := range p.all {
-		err := tell(ctx, d.rpc, "set disk copy speed", func(l *rpc.Libvirt) error {
-			return l.DomainBlockJobSetSpeed(p.dom, c.device, next, rpc.DomainBlockJobSpeedBandwidthBytes)
-		})
-		if errors.Is(err, virt.ErrUnavailable) {
-			return err
-		}
+	if err := p.setSpeed(ctx, d); errors.Is(err, virt.ErrUnavailable) {
+		return err
 	}
 	return nil
+}
+
+// setSpeed uses QEMU's monitor, because virDomainBlockJobSetSpeed of libvirt 11.3 waits until the copy has ended.
+func (p *pacer) setSpeed(ctx context.Context, d *Driver) error {
+	var jobs []blockJob
+	if err := d.qmp(ctx, p.dom, "query-jobs", nil, &jobs); err != nil {
+		return err
+	}
+	var errs []error
+	for _, j := range jobs {
+		// libvirt names the job after the disk and its block node.
+		if slices.ContainsFunc(p.all, func(c paced) bool { return strings.HasPrefix(j.ID, "backup-"+c.device+"-") }) {
+			errs = append(errs, d.qmp(ctx, p.dom, "block-job-set-speed", map[string]any{"device": j.ID, "speed": p.speed}, nil))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // write makes what was copied safe.
