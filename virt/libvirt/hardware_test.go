@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,8 +28,16 @@ func TestDomainXML_IsValidByLibvirtsSchema(t *testing.T) {
 	if err := r.Driver.(*Driver).defineFilters(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	_, traits, err := r.Driver.(*Driver).describePlatform(t.Context(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, g := range everyHardware() {
 		if g.Properties[propFirmware] == "uefi" && !haveUEFI() {
+			continue
+		}
+		// Debian 13 has QXL in an optional package. No such server is placed on a host without it.
+		if g.Properties["hw_video_model"] == "qxl" && !slices.Contains(traits, cluster.TraitVideoQXL) {
 			continue
 		}
 		text, err := domainXML(g, p, testPlace)
