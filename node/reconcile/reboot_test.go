@@ -61,3 +61,22 @@ func TestLoop_ResumesWhatWasLeavingBeforeAReboot(t *testing.T) {
 		w.expects("afterwards", cluster.VMActive, virt.PowerRunning)
 	})
 }
+
+// The source's QEMU ends before a live migration does. If that were reported, the server would be
+// ACTIVE on its destination with the power state "shutdown".
+func TestLoop_DoesNotReportTheEndOfAMigrationsSource(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.create(one, here)
+		w.settle(20 * time.Second)
+		w.must(&cluster.BeginMove{ID: one, Operation: "o1", What: cluster.OpLive})
+		w.must(&cluster.PlaceMove{ID: one, Operation: "o1", Node: there})
+		if err := w.sim.Stop(t.Context(), one, virt.Destroy); err != nil {
+			t.Fatal(err)
+		}
+		w.settle(time.Minute)
+		w.must(&cluster.AdvanceOperation{Node: here, ID: one, Operation: "o1", Step: cluster.StepMigrating, Done: true})
+		if got := w.instance(one); got.Node != there || got.Status.Power != cluster.PowerRunning {
+			t.Errorf("it is on %s with %+v", got.Node, got.Status)
+		}
+	})
+}

@@ -41,8 +41,8 @@ func (l *Loop) tell(in *cluster.Instance, d virt.Domain, m *memory) {
 	if d.Stamp.Epoch != in.Epoch || !on(d) && (resume || l.fenced(in) || in.Unclaimed() && in.Wanted == cluster.WantOn) {
 		return
 	}
-	if d.Power == virt.PowerPaused && in.Wanted == cluster.WantOn && in.Op != nil && in.Op.Step == cluster.StepMigrating {
-		return // it is being handed over, and the state would go on saying "paused" when it runs at its destination
+	if (d.Power == virt.PowerPaused || d.Power == virt.PowerOff) && in.Wanted == cluster.WantOn && in.Op != nil && in.Op.Step == cluster.StepMigrating {
+		return // it is being handed over, and the state would go on saying "paused" or "shutdown" when it runs at its destination
 	}
 	r := cluster.InstanceReport{ID: in.ID, Generation: d.Stamp.Generation, Epoch: d.Stamp.Epoch, Power: powerOf(d), Boot: m.boot}
 	if r.Boot == 0 {
