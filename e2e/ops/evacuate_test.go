@@ -164,7 +164,8 @@ func evacuate(l *harness.Guest) {
 	})
 	l.StockClient(l.Via, "compute", "service", "set", "--down", dead.Name(), "nova-compute")
 	// "openstack server evacuate" of version 6.0 asks for it, and then falls over the answer that every cloud gives.
-	_, err := l.Client(l.Ctx, l.Via, "nova", "evacuate", l.ID)
+	// A newer client would choose microversion 2.95, which leaves the server stopped.
+	_, err := l.Client(l.Ctx, l.Via, "nova", "--os-compute-api-version", "2.90", "evacuate", l.ID)
 	l.Must(err)
 	l.Eventually("the guest is elsewhere", harness.ActLimit, func() error {
 		if v := l.Refresh(); v.Host == dead.Name() || v.Status != "ACTIVE" || v.TaskState != "" {
