@@ -170,6 +170,9 @@ func (h *Host) Recheck(count int) {
 	h.balancers.recheck(count)
 }
 
+// PruneReleasedTaps deletes the taps of removed ports that their guests have closed since.
+func (h *Host) PruneReleasedTaps() error { return h.switches.PruneReleasedTaps() }
+
 // RemoveLeftovers removes what a former daemon built and the plan does not have. Call it only after
 // a whole plan was set, and not concurrently with Set.
 func (h *Host) RemoveLeftovers(ctx context.Context) error {

@@ -24,7 +24,7 @@ const probeNamespace = "kn-check"
 // NetworkObjects lists the tap devices and the network namespaces that a host has for ports.
 func NetworkObjects(h Host) ([]string, error) {
 	var names []string
-	for _, pattern := range []string{"/sys/class/net/knt*", netns.DefaultDir + "/kn-*"} {
+	for _, pattern := range []string{"/sys/class/net/kn[tr]*", netns.DefaultDir + "/kn-*"} {
 		path, err := h.Path(pattern)
 		if err != nil {
 			return nil, err
@@ -48,6 +48,9 @@ func (a *Account) networkViolations(servers map[string]*Server) []string {
 	var all []string
 	for _, host := range slices.Sorted(maps.Keys(a.Networking)) {
 		for _, name := range a.Networking[host] {
+			if strings.HasPrefix(name, "knr") {
+				continue // A released tap stays for up to 30 s after its guest has closed it.
+			}
 			if !slices.ContainsFunc(a.Ports, func(p Port) bool { return p.needs(name, host, servers[p.Device]) }) {
 				all = append(all, fmt.Sprintf("%s has %s left, which no port needs", host, name))
 			}

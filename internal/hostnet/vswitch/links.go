@@ -21,6 +21,8 @@ const (
 	hostVethPrefix  = "knv" // the host's end of a guest port's veth
 	guestVethPrefix = "kng" // the guest's end of the veth that replaces a tap
 	uplinkPrefix    = "knu" // the end of a flat network's uplink that is in the provider bridge
+
+	releasedTapPrefix = "knr" // a removed port's tap that a guest has open; the token is its index
 )
 
 // linkGroup is the group of the ports and the uplink in a network's namespace. The kernel deletes

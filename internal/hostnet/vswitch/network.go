@@ -110,7 +110,7 @@ func deleteLinks(host, ns *netns.Namespace) error {
 	}
 	for _, link := range links {
 		if name := link.Attrs().Name; hasToken(name, spec.GuestLinkPrefix) {
-			if err := deleteLink(host, tapPrefix+strings.TrimPrefix(name, spec.GuestLinkPrefix)); err != nil {
+			if err := releaseTap(host, tapPrefix+strings.TrimPrefix(name, spec.GuestLinkPrefix)); err != nil {
 				return err
 			}
 		}

@@ -172,9 +172,9 @@ func (n *network) deleteOldPorts(want *spec.Network) error {
 		if wanted[name] {
 			continue
 		}
-		// The tap is deleted first, because after a crash only the veth leads to it.
+		// The tap is released first, because after a crash only the veth leads to it.
 		if token, ok := strings.CutPrefix(name, spec.GuestLinkPrefix); ok {
-			if err := deleteLink(n.host, tapPrefix+token); err != nil {
+			if err := releaseTap(n.host, tapPrefix+token); err != nil {
 				return err
 			}
 		}

@@ -151,10 +151,11 @@ func (s *Switches) PruneHostLinks(keepPort func(token string) bool) error {
 	errs := []error{err}
 	for _, link := range links {
 		name := link.Attrs().Name
-		for _, prefix := range []string{tapPrefix, hostVethPrefix} {
-			if hasToken(name, prefix) && !keepPort(name[len(prefix):]) {
-				errs = append(errs, deleteLink(host, name))
-			}
+		switch {
+		case hasToken(name, tapPrefix) && !keepPort(name[len(tapPrefix):]):
+			errs = append(errs, releaseTap(host, name))
+		case hasToken(name, hostVethPrefix) && !keepPort(name[len(hostVethPrefix):]):
+			errs = append(errs, deleteLink(host, name))
 		}
 	}
 	return errors.Join(errs...)

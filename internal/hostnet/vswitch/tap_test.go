@@ -1,6 +1,7 @@
 package vswitch_test
 
 import (
+	"errors"
 	"io"
 	"os"
 	"testing"
@@ -73,6 +74,49 @@ func TestTap_StaysWhileAGuestHasItOpen(t *testing.T) {
 	})
 	tap = openTap(t, h1, p.ID, unix.IFF_MULTI_QUEUE)
 	works()
+}
+
+// A port is removed, alone or with its network, while its guest has the tap open. The call that QEMU
+// makes when the guest resets the NIC still works, but the tap carries nothing, also after the port
+// returns for another guest. The tap is deleted once it is closed, even by another daemon.
+func TestTap_OfARemovedPortLastsUntilItIsClosed(t *testing.T) {
+	for name, flags := range map[string]uint16{"port": 0, "network": unix.IFF_MULTI_QUEUE} {
+		t.Run(name, func(t *testing.T) {
+			_, h1, h2 := twoHosts(t)
+			restart := func() { h1.Switches = vswitch.New(vswitch.Config{Dir: h1.Dir, Tunnel: h1.Tunnel}) }
+			restart()
+			n := newTenant(t, 1, h1, h2)
+			peer, p := openWire(t, n.guest(h2, 12, spec.Guest{}).ns, "eth0"), n.place(h1, 11)
+			n.change(p, spec.Guest{MultiQueue: flags != 0})
+			old := openTap(t, h1, p.ID, flags)
+			index := ht.Link(t, h1.Dir.Host(), spec.TapName(p.ID)).Attrs().Index
+			if without := n.spec(h1); name == "port" {
+				without.Ports = nil
+				ht.Must(t, h1.Switches.Apply(t.Context(), without))
+			} else {
+				ht.Must(t, h1.Switches.Remove(t.Context(), n.id))
+			}
+			ht.Must(t, h1.Switches.PruneReleasedTaps())
+			raw, err := old.file.SyscallConn()
+			ht.Must(t, err)
+			ht.Must(t, raw.Control(func(fd uintptr) { err = unix.IoctlSetPointerInt(int(fd), unix.TUNSETVNETHDRSZ, 10) }))
+			ht.Must(t, err)
+
+			n.apply()
+			check(t, openTap(t, h1, p.ID, flags), peer, probe{"a frame from the new tap", mac(11), mac(12), other(0x8137), true})
+			if _, err := old.file.Write(make([]byte, 64)); !errors.Is(err, unix.EIO) {
+				t.Errorf("a write to the old tap returned %v", err)
+			}
+
+			old.file.Close()
+			restart()
+			eventually(t, "the closed tap is deleted", func() bool {
+				ht.Must(t, h1.Switches.PruneReleasedTaps())
+				_, err := h1.Dir.Host().LinkByIndex(index)
+				return err != nil
+			})
+		})
+	}
 }
 
 // A limit slows its own direction down, and can be removed again.

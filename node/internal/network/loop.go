@@ -133,6 +133,9 @@ func (l *Loop) Run(ctx context.Context) {
 			l.host.Recheck(recheckCount)
 			l.filterTunnels(ctx, true)
 			l.encryptTunnels(true)
+			if err := l.host.PruneReleasedTaps(); err != nil {
+				l.Log.Warn("failed to delete the taps of removed ports, will retry", "err", err)
+			}
 		case <-ctx.Done():
 			return
 		}
