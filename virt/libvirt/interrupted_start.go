@@ -21,12 +21,12 @@ var errInterruptedStart = errors.New("libvirtd was killed while it started this 
 // does not tell this from a slow start, so the check reads libvirt's status file. A file that
 // cannot be read counts as a start in progress.
 func (d *Driver) checkInterruptedStart(dom rpc.Domain) error {
-	dir := filepath.Join(filepath.Dir(d.cfg.Socket), "qemu")
-	daemon, err := os.Stat(filepath.Join(dir, "driver.pid"))
+	path := d.statusFile(dom)
+	daemon, err := os.Stat(filepath.Join(filepath.Dir(path), "driver.pid"))
 	if err != nil || daemon.ModTime().After(time.Now()) { // After a clock step, file ages mean nothing.
 		return nil
 	}
-	file, err := os.Open(filepath.Join(dir, dom.Name+".xml"))
+	file, err := os.Open(path)
 	if err != nil {
 		return nil
 	}

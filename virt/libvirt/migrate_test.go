@@ -188,6 +188,9 @@ func TestQEMU_SlowMigrationIsWaitedForAbortedAndForced(t *testing.T) {
 		job, err := j.driver.jobOf(j.ctx, j.dom(), false)
 		return err == nil && job.numbers[rpc.DomainJobMemoryProcessed] > 0
 	})
+	if arriving := j.listAfresh(j.there.driver); !arriving.Moving || arriving.Stamp.Instance != j.id {
+		t.Errorf("the destination lists the arriving guest as %+v", arriving)
+	}
 	j.must("force", j.driver.ForceMigrate(j.ctx, j.id))
 	j.must("migrate", <-third)
 	j.arrived()

@@ -117,7 +117,11 @@ func (d *Driver) dropSecrets(ctx context.Context, disks []diskView) error {
 // forgetSecrets drops the secrets of a domain that is about to go. One that stays behind does no harm: it is in
 // libvirtd's memory alone.
 func (d *Driver) forgetSecrets(ctx context.Context, dom rpc.Domain) {
-	v, err := d.look(ctx, dom, rpc.DomainXMLInactive)
+	var err error
+	v, busy := d.busyView(ctx, dom)
+	if !busy {
+		v, err = d.look(ctx, dom, rpc.DomainXMLInactive)
+	}
 	if err == nil {
 		err = d.dropSecrets(ctx, v.Disks)
 	}

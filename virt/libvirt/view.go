@@ -318,6 +318,11 @@ func (d *Driver) viewOf(ctx context.Context, dom rpc.Domain, active bool) (domai
 	if ticket == nil {
 		return v, nil
 	}
+	if active {
+		if v, busy := d.busyView(ctx, dom); busy {
+			return v, nil // It is not remembered, because the job may change the domain.
+		}
+	}
 	v, err := d.look(ctx, dom, 0)
 	if err == nil {
 		d.views.put(id, ticket, v)
