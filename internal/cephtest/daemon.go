@@ -57,6 +57,7 @@ func (d *Daemon) Restart() error {
 	defer log.Close()
 	cmd, done := exec.Command(d.argv[0], d.argv[1:]...), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Dir = "/" // Debian 13's OSD looks for its object classes at a relative path.
 	if err := d.host.StartCommand(cmd); err != nil {
 		return fmt.Errorf("start %s: %w", d.argv[0], err)
 	}
