@@ -95,6 +95,11 @@ func (d *Driver) switchTo(ctx context.Context, id cluster.InstanceID, want virt.
 		return err
 	}
 	defer unlock()
+	if want == virt.PowerRunning {
+		if err := d.deleteRestoredMemory(ctx, dom); err != nil {
+			return err
+		}
+	}
 	switch now, err := d.power(ctx, dom); {
 	case err != nil || now == want:
 		return err

@@ -51,8 +51,12 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
+	flags := how
+	if restores && !d.cfg.mock() { // The guest must not run before its saved memory is deleted.
+		flags |= rpc.DomainStartPaused
+	}
 	create := func(l *rpc.Libvirt) error {
-		_, err := l.DomainCreateWithFlags(dom, uint32(how))
+		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
 		return err
 	}
 	err = d.retryAfterStaleChains(ctx, func() error {
@@ -81,6 +85,12 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	}
 	if disk.IsInUse(err) {
 		err = cluster.Errorf(cluster.Unavailable, "one of its disks is being copied or is in use by another guest: %v", err)
+	}
+	if err == nil && restores {
+		err = d.syncSavedDir()
+	}
+	if err == nil && flags != how {
+		err = d.Unpause(ctx, id)
 	}
 	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)

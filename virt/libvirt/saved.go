@@ -12,6 +12,7 @@ import (
 
 	rpc "github.com/digitalocean/go-libvirt"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -130,4 +131,33 @@ func (d *Driver) unsave(ctx context.Context, dom rpc.Domain) error {
 		return err
 	}
 	return tell(ctx, d.rpc, "remove saved memory", func(l *rpc.Libvirt) error { return l.DomainManagedSaveRemove(dom, 0) })
+}
+
+// deleteRestoredMemory deletes the saved memory from which an active domain was restored. libvirt
+// does so last, and leaves the file if it dies or fails there. Once the guest has run, the next start
+// would restore that memory over newer disks and corrupt them.
+func (d *Driver) deleteRestoredMemory(ctx context.Context, dom rpc.Domain) error {
+	if has, err := d.hasSaved(ctx, dom); err != nil || !has {
+		return err
+	}
+	// The state is read second, so a save that has just finished shows as a domain that is off.
+	state, reason, err := d.state(ctx, dom)
+	if err != nil || state != rpc.DomainPaused && state != rpc.DomainRunning {
+		return err
+	}
+	if r := rpc.DomainPausedReason(reason); state == rpc.DomainPaused && (r == rpc.DomainPausedStartingUp || r == rpc.DomainPausedSave) {
+		return cluster.Errorf(cluster.Unavailable, "libvirt is still restoring or saving its memory")
+	}
+	if err := d.unsave(ctx, dom); err != nil {
+		return err
+	}
+	return d.syncSavedDir()
+}
+
+// syncSavedDir keeps deleted memory from coming back after a power failure.
+func (d *Driver) syncSavedDir() error {
+	if err := durable.SyncDir(d.seen(savedDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("sync the directory of saved memory: %w", err)
+	}
+	return nil
 }

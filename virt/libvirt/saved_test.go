@@ -65,3 +65,31 @@ func TestDomains_MemoryThatWasCutShortIsNotSaved(t *testing.T) {
 		})
 	}
 }
+
+// libvirt deletes saved memory only after it has restored a guest, and may die or fail before. A
+// guest that ran beside that file would get its old memory back at its next start.
+func TestQEMU_RestoredGuestRunsOnlyAfterItsSavedMemoryIsDeleted(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	before, _ := b.count()
+	dir := b.driver.seen(savedDir)
+	run(t, "chattr", "+a", dir) // Nothing can be deleted in it.
+	t.Cleanup(func() { run(t, "chattr", "-a", dir) })
+	err := b.driver.Start(b.ctx, b.id)
+	if d := b.seen(); err == nil || d.Power != virt.PowerPaused {
+		t.Fatalf("while the saved memory cannot be deleted: Start returned %v, and the domain is %+v", err, d)
+	}
+	run(t, "chattr", "-a", dir)
+	b.must("unpause", b.driver.Unpause(b.ctx, b.id))
+	b.counted(before + 2)
+	if _, restarted := b.count(); restarted {
+		t.Error("the guest rebooted")
+	}
+	dom, err := b.driver.find(b.ctx, b.id)
+	b.must("find", err)
+	b.must("end QEMU", b.driver.destroy(b.ctx, dom))
+	if d := b.seen(); d.Saved || d.Power != virt.PowerOff {
+		t.Errorf("after QEMU has ended, the domain is %+v", d)
+	}
+}
