@@ -55,27 +55,7 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if restores && !d.cfg.mock() { // The guest must not run before its saved memory is deleted.
 		flags |= rpc.DomainStartPaused
 	}
-	create := func(l *rpc.Libvirt) error {
-		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
-		return err
-	}
-	err = d.retryAfterStaleChains(ctx, func() error {
-		if restores { // reading a large memory takes its time
-			defer d.clocks.behind(id)
-			return d.slowly(ctx, "restore domain", create)
-		}
-		err := tell(ctx, d.rpc, "create domain", create)
-		if isHeld(err) {
-			// An earlier start may still be at work, for example while swtpm makes its keys.
-			if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
-				return errors.Join(err, lookErr)
-			}
-			if err = d.redefine(ctx, dom); err == nil {
-				err = tell(ctx, d.rpc, "create domain", create)
-			}
-		}
-		return err
-	})
+	err = d.createDomain(ctx, id, dom, flags, restores)
 	if how&rpc.DomainStartPaused == 0 {
 		if !isHeld(err) { // A domain is already active while an earlier start is in progress.
 			err = d.unless(ctx, err, dom, true)
@@ -96,6 +76,31 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 		return fmt.Errorf("start %s: %w", id, err)
 	}
 	return nil
+}
+
+// createDomain asks libvirt to start the domain's QEMU, from saved memory if restores is set.
+func (d *Driver) createDomain(ctx context.Context, id cluster.InstanceID, dom rpc.Domain, flags rpc.DomainCreateFlags, restores bool) error {
+	create := func(l *rpc.Libvirt) error {
+		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
+		return err
+	}
+	return d.retryAfterStaleChains(ctx, func() error {
+		if restores { // reading a large memory takes its time
+			defer d.clocks.behind(id)
+			return d.slowly(ctx, "restore domain", create)
+		}
+		err := tell(ctx, d.rpc, "create domain", create)
+		if isHeld(err) {
+			// An earlier start may still be at work, for example while swtpm makes its keys.
+			if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
+				return errors.Join(err, lookErr)
+			}
+			if err = d.redefine(ctx, dom); err == nil {
+				err = tell(ctx, d.rpc, "create domain", create)
+			}
+		}
+		return err
+	})
 }
 
 // isHeld tells whether libvirt refused something since it still works on the domain.
