@@ -87,7 +87,11 @@ suite("files in a backup", { size: 1 }, async (it, { cluster, browser, data }) =
 
     await navigate(page, "Events");
     await page.getByText("asked to download files from backup").first().waitFor();
-    const { events } = await api("GET", "/cluster/v1/events?action=backup.list_files");
-    assert.equal(events.length, 6, "each path is listed once");
+    // The event of a read is stored shortly after its response.
+    const listings = await eventually("the event of the last listing", async () => {
+      const { events } = await api("GET", "/cluster/v1/events?action=backup.list_files");
+      return events.some((event) => event.message?.includes("/sda/missing")) && events;
+    });
+    assert.equal(listings.length, 6, "each path is listed once");
   });
 });
