@@ -14,5 +14,11 @@ for turn in itertools.count():
         pass
 os.environ["TEMPEST_CONFIG"] = "tempest-%d.conf" % (turn % int(os.environ["KILONOVA_TEMPEST_NODES"]))
 
-# The one test that looks at a console's page knows public authorities only. It shall know the cluster's.
-urllib3.PoolManager = functools.partial(urllib3.PoolManager, ca_certs=os.environ["KILONOVA_TEMPEST_CA"])
+
+# The test of a console's page trusts only public authorities, so it is given the cluster's. It has to be a class, because
+# gabbi, which Tempest's plugins import on Debian 13, derives from it.
+class PoolManager(urllib3.PoolManager):
+    __init__ = functools.partialmethod(urllib3.PoolManager.__init__, ca_certs=os.environ["KILONOVA_TEMPEST_CA"])
+
+
+urllib3.PoolManager = PoolManager
