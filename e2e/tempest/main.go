@@ -64,9 +64,9 @@ func main() {
 
 // run makes a cluster, runs tests against it, and says what is not as expected.txt says.
 func run(ctx context.Context, o options) (results []result, wrong []string, err error) {
-	list, err := readExpected(bytes.NewReader(expectedText))
+	version, list, err := expectations(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read expected.txt: %w", err)
+		return nil, nil, err
 	}
 	if o.binary, err = filepath.Abs(o.binary); err != nil {
 		return nil, nil, err
@@ -92,12 +92,12 @@ func run(ctx context.Context, o options) (results []result, wrong []string, err 
 	if err != nil {
 		return nil, nil, err
 	}
-	web, err := serveImage()
+	web, err := serveImages()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer web.Close()
-	s.Web = "http://" + web.Addr().String() + "/image"
+	s.Web, s.Version = web.URL, version
 	tests, err := newSuite(ctx, dir, s)
 	if err != nil {
 		return nil, nil, err
@@ -123,6 +123,17 @@ func run(ctx context.Context, o options) (results []result, wrong []string, err 
 		wrong = append(wrong, counted.miscounted(list, len(names))...)
 	}
 	return results, wrong, nil
+}
+
+// expectations returns the major version of the installed Tempest, and the lines of expected.txt that apply to it.
+func expectations(ctx context.Context) (version int, list []known, err error) {
+	if version, err = majorVersion(ctx); err != nil {
+		return 0, nil, err
+	}
+	if list, err = readExpected(bytes.NewReader(expectedText)); err != nil {
+		return 0, nil, fmt.Errorf("read expected.txt: %w", err)
+	}
+	return version, forVersion(list, version), nil
 }
 
 // progress tells now and then how far the tests are.

@@ -5,8 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"net"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 
@@ -15,10 +16,12 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/flavors"
 	"github.com/gophercloud/gophercloud/v2/openstack/config"
 	"github.com/gophercloud/gophercloud/v2/openstack/config/clouds"
+	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/roles"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const (
@@ -35,7 +38,8 @@ type resources struct {
 	Network                  string // a name
 	PublicNetwork            string // an ID
 	Nodes                    int
-	Web                      string   // address of a file that can be an image
+	Version                  int      // Tempest's major version
+	Web                      string   // URL of the server that serveImages starts
 	Extensions               []string // of the network service
 	served                   []string // features
 }
@@ -57,7 +61,7 @@ func createResources(ctx context.Context, t *testCluster) (*resources, error) {
 		authURLs = append(authURLs, strings.Replace(auth.IdentityEndpoint, t.first().Addr, p.Addr, 1))
 	}
 	s := &resources{AuthURLs: authURLs, Region: endpoint.Region, CACert: caCert, Password: auth.Password, Network: networkName, Nodes: localcluster.Size}
-	for _, part := range []func(context.Context, *gophercloud.ProviderClient, gophercloud.EndpointOpts) error{s.makeImages, s.makeFlavors, s.makeNetworks, s.findFeatures} {
+	for _, part := range []func(context.Context, *gophercloud.ProviderClient, gophercloud.EndpointOpts) error{s.makeImages, s.makeFlavors, s.makeNetworks, s.findFeatures, makeServiceRole} {
 		if err := part(ctx, provider, endpoint); err != nil {
 			return nil, err
 		}
@@ -89,18 +93,32 @@ func (s *resources) makeImages(ctx context.Context, p *gophercloud.ProviderClien
 	return nil
 }
 
-// serveImage has a file of random bytes on this machine that images can be imported from, until the listener is closed.
-func serveImage() (net.Listener, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+// makeServiceRole creates the role that Tempest gives to a user who stands in for Neutron or Cinder.
+func makeServiceRole(ctx context.Context, p *gophercloud.ProviderClient, e gophercloud.EndpointOpts) error {
+	c, err := openstack.NewIdentityV3(p, e)
 	if err != nil {
-		return nil, fmt.Errorf("serve an image: %w", err)
+		return err
 	}
+	if err := roles.Create(ctx, c, roles.CreateOpts{Name: "service"}).Err; err != nil {
+		return fmt.Errorf("create the role service: %w", err)
+	}
+	return nil
+}
+
+// serveImages serves a disk of random bytes on the loopback address, as /raw and as /qcow2.
+func serveImages() (*httptest.Server, error) {
 	content := make([]byte, imageBytes)
 	_, _ = rand.Read(content) // never fails
-	go func() {
-		_ = http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(content) })) // ends with the listener
-	}()
-	return l, nil
+	qcow2, err := disk.NewQCOW2View(bytes.NewReader(content), imageBytes, []disk.Extent{{Length: imageBytes}})
+	if err != nil {
+		return nil, fmt.Errorf("make a qcow2 image: %w", err)
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("/raw", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(content) })
+	mux.HandleFunc("/qcow2", func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.Copy(w, io.NewSectionReader(qcow2, 0, qcow2.Size()))
+	})
+	return httptest.NewServer(mux), nil
 }
 
 func (s *resources) makeFlavors(ctx context.Context, p *gophercloud.ProviderClient, e gophercloud.EndpointOpts) error {

@@ -58,6 +58,16 @@ func testPath(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
+// majorVersion returns the first number of the installed Tempest's version.
+func majorVersion(ctx context.Context) (int, error) {
+	out, err := exec.CommandContext(ctx, python, "-c", "import importlib.metadata as m; print(m.version('tempest'))").Output()
+	if err != nil {
+		return 0, fmt.Errorf("find Tempest's version (scripts/deps installs Tempest): %w", err)
+	}
+	major, _, _ := strings.Cut(string(out), ".")
+	return strconv.Atoi(major)
+}
+
 // newSuite makes a workspace in dir, which must exist.
 func newSuite(ctx context.Context, dir string, s *resources) (*suite, error) {
 	tests, err := testPath(ctx)

@@ -20,11 +20,11 @@ const (
 
 // representative chooses tests of every service: of identity and images nearly all, of volumes those
 // that need no servers, and of servers and networks those that need neither many servers nor subnets, whose deletion Tempest follows with
-// ten seconds of sleep. One class makes a node look up a name in the DNS, so only "make tempest" runs it, in a network namespace of its own.
+// ten seconds of sleep. Two classes make a node look up a name in the DNS, so only "make tempest" runs them, in a network namespace of its own.
 // What is done to servers is there, too: their actions, their volumes, and their moves.
 const representative = `^tempest\.api\.(` +
 	`identity\.(v3\.|admin\.v3\.test_(credentials|default_project_id|domain|endpoint|group|inherits|list_|policies|project|region|role|service|token|trust|user))|` +
-	`image\.v2\.(?!.*ImportImagesNegative)|` +
+	`image\.v2\.(?!.*(ImportImagesNegative|ImageTaskCreate))|` +
 	`volume\.(admin\.test_(qos|snapshots_actions|volume_quota_classes|volume_quotas|volume_services|volume_types)|test_volumes_(get|negative|snapshots_list))\.|` +
 	`network\.(admin\.test_quotas|test_versions|test_extensions|test_agent_management_negative|test_networks_negative\..*\.test_(show|update|create)_)|` +
 	`compute\.(flavors|keypairs|limits|certificates|test_versions|test_quotas|test_extensions)|` +

@@ -17,6 +17,7 @@ type known struct {
 	Lacks   string         // the feature without which Tempest skips them; "": it is not that
 	Reason  string
 
+	Version int    // the only major version of Tempest that it applies to, or 0 for all
 	Count   int    // how many tests it covers in a whole run
 	Section string // the heading above it
 	Line    int
@@ -29,6 +30,9 @@ const (
 
 	lacksMark = "without " // begins those of tests that are skipped because the cloud lacks a feature, whose name follows
 )
+
+// versionMark begins a line that applies to one major version of Tempest, such as "v43 ".
+var versionMark = regexp.MustCompile(`^v(\d{1,3}) `)
 
 // readExpected reads a list of what is known not to pass. Empty lines and those that begin with "#" say nothing.
 func readExpected(r io.Reader) ([]known, error) {
@@ -43,6 +47,11 @@ func readExpected(r io.Reader) ([]known, error) {
 		if strings.HasPrefix(line, "[") && strings.HasSuffix(line, "]") {
 			section = strings.Trim(line, "[]")
 			continue
+		}
+		version := 0
+		if mark := versionMark.FindStringSubmatch(line); mark != nil {
+			version, _ = strconv.Atoi(mark[1]) // at most three digits
+			line = line[len(mark[0]):]
 		}
 		number, rest, _ := strings.Cut(line, " ")
 		count, err := strconv.Atoi(number)
@@ -66,9 +75,14 @@ func readExpected(r io.Reader) ([]known, error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
-		all = append(all, known{re, end, lacks, strings.TrimSpace(reason), count, section, n})
+		all = append(all, known{re, end, lacks, strings.TrimSpace(reason), version, count, section, n})
 	}
 	return all, lines.Err()
+}
+
+// forVersion returns the entries that apply to a major version of Tempest.
+func forVersion(list []known, version int) []known {
+	return slices.DeleteFunc(slices.Clone(list), func(k known) bool { return k.Version != 0 && k.Version != version })
 }
 
 // entryFor returns the index of the first entry that speaks of a result, or -1.

@@ -106,6 +106,22 @@ func TestOutdated_WhatTheCloudHasByNow(t *testing.T) {
 	}
 }
 
+func TestForVersion_LeavesOutTheLinesOfOtherVersions(t *testing.T) {
+	list, err := readExpected(strings.NewReader("1 a -> both\nv33 2 skip b -> old\nv43 3 skip b -> new\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for version, want := range map[int][]int{33: {1, 2}, 43: {1, 3}, 50: {1}} {
+		var counts []int
+		for _, k := range forVersion(list, version) {
+			counts = append(counts, k.Count)
+		}
+		if !slices.Equal(counts, want) {
+			t.Errorf("Tempest %d has lines with the counts %v, want %v", version, counts, want)
+		}
+	}
+}
+
 func TestReadExpected_RefusesWhatSaysNoReason(t *testing.T) {
 	for _, bad := range []string{"image.*", "image.* -> ", " -> reason", "image.( -> reason", "skip  -> reason", "without router -> reason"} {
 		if _, err := readExpected(strings.NewReader("# fine\n" + bad)); err == nil || !strings.Contains(err.Error(), "line 2") {
