@@ -82,7 +82,9 @@ func (u *usageTest) stepAfter(path string, after time.Time) (at int64, values ma
 }
 
 func (u *usageTest) figures() {
-	start := time.Now().Add(diskInterval / 2)
+	// Every second step repeats the disk rates of the step before it, so a step's rates can reach
+	// back one and a half intervals. They must not include what the guests did while they booted.
+	start := time.Now().Add(diskInterval * 3 / 2)
 	_, busy := u.stepAfter("/instances/"+u.busy.ID, start)
 	_, sink := u.stepAfter("/instances/"+u.sink.ID, start)
 	_, host := u.stepAfter("/nodes/"+u.Nodes[0].Name(), start)
