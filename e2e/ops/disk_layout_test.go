@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
@@ -148,9 +149,10 @@ func bootWith(s *harness.Cluster, image string, disks ...harness.Disk) *harness.
 func awaitBoot(l *harness.Guest, earlier string) (id string) {
 	l.T.Helper()
 	l.Eventually("the guest has booted", harness.BootLimit, func() error {
-		c, err := l.ReadConsole()
+		text, err := l.Console(l.Via, l.ID)
+		c := guest.ReadConsole(text)
 		if id = c.Last().ID; err == nil && (!c.Ready || id == earlier) {
-			err = fmt.Errorf("its boots are %+v", c.Boots)
+			err = fmt.Errorf("its boots are %+v; the console ends with:\n%s", c.Boots, text[max(0, len(text)-10_000):])
 		}
 		return err
 	})
