@@ -115,6 +115,14 @@ func (h *host) unconfigured(p spec.Port) *netns.Namespace {
 	h.t.Helper()
 	ns := h.Guest(p.ID)
 	ht.Configure(h.t, ns, "eth0", netip.PrefixFrom(p.MAC.LinkLocal(), 64))
+	// The kernel made the same address when the link came up, and keeps it tentative until one of
+	// its workers has run. Until then, a connection to a link-local address has no source.
+	eventually(h.t, "the link-local address is usable", func() bool {
+		addresses, err := ns.AddrList(ht.Link(h.t, ns, "eth0"), netlink.FAMILY_V6)
+		return err == nil && !slices.ContainsFunc(addresses, func(a netlink.Addr) bool {
+			return a.Flags&unix.IFA_F_TENTATIVE != 0
+		})
+	})
 	return ns
 }
 
