@@ -22,6 +22,7 @@ func onNewCluster(t *testing.T, name string, test func(*crashCluster, *harness.C
 	return t.Run(name, func(t *testing.T) {
 		sc := newCrashCluster(t)
 		s := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Env: sc.env, DiskMiB: hostDisk}, placesLimit)
+		sc.superviseLibvirt(s)
 		sc.createResources(s)
 		test(sc, s)
 	})

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,6 +42,8 @@ type crashCluster struct {
 	image, project string
 	i440fxImage    string // of the guests that boot from a local disk
 	flavors        [2]string
+
+	libvirtMu sync.Mutex // It is held while a node's libvirtd is killed or started.
 }
 
 func newCrashCluster(t *testing.T) *crashCluster {
@@ -228,9 +231,7 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		sc.disarm(s, p)
 		s.Must(at.StartDaemon())
 	case libvirtd:
-		s.Must(at.KillLibvirt(s.Ctx))
-		sc.disarm(s, p)
-		s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return at.StartLibvirt(s.Ctx) })
+		sc.killAndRestartLibvirt(s, at, func() { sc.disarm(s, p) })
 	case crashpoint.Leader:
 		leads := s.AwaitLeader()
 		s.Must(leads.Daemon.Kill())
