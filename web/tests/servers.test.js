@@ -244,17 +244,22 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
 
   await it("a typed size and a fixed IP are in the command", async (t) => {
     await cluster.api("PUT", "/cluster/v1/settings", { settings: { custom_sizes: true } });
+    t.after(() => cluster.api("PUT", "/cluster/v1/settings", { settings: { custom_sizes: false } }));
+    const { stdout: client } = await promisify(execFile)("openstack", ["--version"]);
     for (const [program, address] of [
       ["kilonova", ""],
       ["openstack", "10.1.0.240"],
     ]) {
+      // See "OpenStack clients" in docs/reference/compatibility.md.
+      if (address && client.trim() === "openstack 7.4.0") {
+        return t.skip("python-openstackclient 7.4.0 cannot create a server with a fixed IP");
+      }
       const page = await open(t, data.member, "/new");
       await page.getByLabel("Name").fill("typed");
       await page.getByLabel("Memory (GiB)").fill("3");
       await page.getByLabel("Fixed IP").fill(address);
       assert.equal((await createBothWays(page, program, "typed")).flavor, "custom-2c-3072m-20g");
     }
-    await cluster.api("PUT", "/cluster/v1/settings", { settings: { custom_sizes: false } });
   });
 
   await it("an ISO image onto a volume gives an empty disk and a CD-ROM", async (t) => {
