@@ -168,8 +168,11 @@ func TestKeeper_ACopyGoesOnOverAReboot(t *testing.T) {
 		defer w.underWay()()
 		first := w.instance().Replica
 		for range 3 {
+			// The reconciler could otherwise start the guest in the very instant in which it ends.
+			w.guest.set(func() { w.guest.held = true })
 			w.guest.end(false)
 			w.is("when it is off", cluster.ReplicaCurrent)
+			w.guest.set(func() { w.guest.held = false })
 			w.goOn(3 * time.Second)
 			w.is("after a reboot", cluster.ReplicaCurrent)
 		}
