@@ -30,6 +30,10 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	list, known := make([]virt.Domain, 0, len(records)), secrets{}
 	for _, r := range records {
 		state, reason := stateOf(r.Params)
+		hasMemory := saved[r.Dom.UUID] && !d.cutShort(r.Dom)
+		if hasMemory && state == rpc.DomainShutoff && rpc.DomainShutoffReason(reason) == rpc.DomainShutoffCrashed {
+			reason = int32(rpc.DomainShutoffSaved) // libvirtd died after it had saved the memory and ended QEMU.
+		}
 		if d.pausedBriefly(instanceID(r.Dom.UUID), state, reason, began) {
 			state, reason = rpc.DomainRunning, int32(rpc.DomainRunningUnpaused)
 		}
@@ -54,7 +58,7 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 			d.crash.settle(&dom)
 		}
 		dom.Stamp = v.stamp(dom.ID)
-		dom.Saved = saved[r.Dom.UUID] && dom.Power == virt.PowerOff && !d.cutShort(r.Dom)
+		dom.Saved = hasMemory && dom.Power == virt.PowerOff
 		v.fill(&dom)
 		if dom.Saved {
 			if err := d.fillSaved(ctx, r.Dom, &dom); err != nil && !errors.Is(err, virt.ErrNotFound) {

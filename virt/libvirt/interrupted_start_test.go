@@ -15,12 +15,26 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
+// statusFile returns the path of the file in which libvirtd records the active domain.
+func (b *bench) statusFile() string {
+	return filepath.Join(filepath.Dir(libvirtd(b.T).socket), "qemu", b.dom().Name+".xml")
+}
+
+// restartLibvirt kills libvirtd and waits until the driver is connected to the next one.
+func (b *bench) restartLibvirt() {
+	b.Helper()
+	libvirtd(b.T).restart(b.T)
+	b.eventually("the driver reconnects", func() bool {
+		_, err := b.driver.Domains(b.ctx)
+		return err == nil
+	})
+}
+
 // The test writes the status file that libvirtd leaves when it is killed before QEMU runs.
 func TestQEMU_InterruptedStartIsReportedAndItsRemedyWorks(t *testing.T) {
 	b := newBench(t, nil)
 	b.start()
-	d := libvirtd(t)
-	file := filepath.Join(filepath.Dir(d.socket), "qemu", b.dom().Name+".xml")
+	file := b.statusFile()
 	running, err := os.ReadFile(file)
 	b.must("read the status file", err)
 	b.must("stop", b.driver.Stop(b.ctx, b.id, virt.Destroy))
@@ -30,14 +44,7 @@ func TestQEMU_InterruptedStartIsReportedAndItsRemedyWorks(t *testing.T) {
 	b.must("write the status file", os.WriteFile(file, starting, 0o600))
 	b.must("check a start of the current libvirtd", b.driver.checkInterruptedStart(b.dom()))
 
-	restart := func() {
-		d.restart(t)
-		b.eventually("the driver reconnects", func() bool {
-			_, err := b.driver.Domains(b.ctx)
-			return err == nil
-		})
-	}
-	restart()
+	b.restartLibvirt()
 	if seen := b.seen(); seen.Power != virt.PowerCrashed || seen.Moving {
 		t.Errorf("the domain is listed as %+v, want crashed and not migrating", seen)
 	}
@@ -52,7 +59,7 @@ func TestQEMU_InterruptedStartIsReportedAndItsRemedyWorks(t *testing.T) {
 	}
 
 	b.must("delete the status file", os.Remove(file))
-	restart()
+	b.restartLibvirt()
 	b.start()
 	if seen := b.seen(); seen.Power != virt.PowerRunning {
 		t.Errorf("after the remedy the domain is listed as %+v, want running", seen)

@@ -167,6 +167,11 @@ func (d *Driver) save(ctx context.Context, id cluster.InstanceID) error {
 	if !on {
 		return d.keepSaved(ctx, dom)
 	}
+	// If libvirtd died during an earlier save, the next one has resumed the guest and kept the file.
+	// That memory must not outlast a save that fails now.
+	if err := d.deleteRestoredMemory(ctx, dom); err != nil {
+		return err
+	}
 	if err := d.persist(ctx, dom); err != nil {
 		return err
 	}

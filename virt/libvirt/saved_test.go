@@ -3,7 +3,10 @@ package libvirt
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
+
+	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
@@ -91,5 +94,59 @@ func TestQEMU_RestoredGuestRunsOnlyAfterItsSavedMemoryIsDeleted(t *testing.T) {
 	b.must("end QEMU", b.driver.destroy(b.ctx, dom))
 	if d := b.seen(); d.Saved || d.Power != virt.PowerOff {
 		t.Errorf("after QEMU has ended, the domain is %+v", d)
+	}
+}
+
+// The test restores the files that libvirtd leaves when it is killed between the end of QEMU and the
+// end of a save. Without the master key, the next libvirtd would not look for QEMU at all.
+func TestQEMU_SavedMemoryIsKeptWhenLibvirtDiesAtTheEndOfTheSave(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	status, err := os.ReadFile(b.statusFile())
+	b.must("read the status file", err)
+	dir := b.driver.seen(string(regexp.MustCompile(`<libDir path='([^']+)'`).FindSubmatch(status)[1]))
+	key, err := os.ReadFile(filepath.Join(dir, "master-key.aes"))
+	b.must("read the master key", err)
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	before, _ := b.count()
+	b.must("restore the domain's directory", os.Mkdir(dir, 0o750))
+	b.must("restore the master key", os.WriteFile(filepath.Join(dir, "master-key.aes"), key, 0o600))
+	b.must("restore the status file", os.WriteFile(b.statusFile(), status, 0o600))
+	b.restartLibvirt()
+	b.eventually("libvirt reports a crash", func() bool {
+		state, reason, err := b.driver.state(b.ctx, b.dom())
+		return err == nil && state == rpc.DomainShutoff && rpc.DomainShutoffReason(reason) == rpc.DomainShutoffCrashed
+	})
+	if d := b.seen(); d.Power != virt.PowerOff || !d.Saved {
+		t.Fatalf("the domain is listed as %+v, want off with saved memory", d)
+	}
+	b.must("repeat the save", b.driver.Save(b.ctx, b.id))
+	b.must("resume", b.driver.Start(b.ctx, b.id))
+	b.counted(before + 2)
+	if _, restarted := b.count(); restarted {
+		t.Error("the guest rebooted")
+	}
+}
+
+// If libvirtd is killed after it has written the memory and before it ends QEMU, the next libvirtd
+// resumes the guest and keeps the file. The test leaves the same state, and lets the next save fail.
+func TestQEMU_RepeatedSaveDeletesTheMemoryOfAGuestThatRanOn(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	file := b.driver.savedFile(b.dom())
+	b.must("keep the saved memory", os.Link(file, file+".kept"))
+	b.must("resume", b.driver.Start(b.ctx, b.id))
+	b.must("restore the saved memory", os.Rename(file+".kept", file))
+	b.restartLibvirt()
+	b.eventually("libvirt reports a running guest with saved memory", func() bool {
+		has, err := b.driver.hasSaved(b.ctx, b.dom())
+		return err == nil && has && b.seen().Power == virt.PowerRunning
+	})
+	b.driver.caps.saving.promised = 1 << 60 // Other saves have reserved all space.
+	b.is("save", b.driver.Save(b.ctx, b.id), virt.ErrNoSpace)
+	b.must("end QEMU", b.driver.destroy(b.ctx, b.dom()))
+	if d := b.seen(); d.Saved {
+		t.Errorf("the next start would restore memory that is older than the disks: %+v", d)
 	}
 }
