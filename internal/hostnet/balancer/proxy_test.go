@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -112,6 +113,23 @@ func (l *lab) proxies() map[int]string {
 		}
 	}
 	return all
+}
+
+// listeningSockets returns the inodes of the listening TCP sockets in the namespace of the only HAProxy.
+func (l *lab) listeningSockets() (inodes []string) {
+	const stateField, inodeField, listening = 3, 9, "0A"
+	for pid := range l.proxies() {
+		for _, name := range []string{"tcp", "tcp6"} {
+			table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, name))
+			hostnettest.Must(l, err)
+			for line := range strings.Lines(string(table)) {
+				if fields := strings.Fields(line); fields[stateField] == listening {
+					inodes = append(inodes, fields[inodeField])
+				}
+			}
+		}
+	}
+	return inodes
 }
 
 // Each kind of rule matches exactly its text, whatever that means in HAProxy's configuration.
@@ -232,6 +250,7 @@ func TestProxy_ReloadsWithoutLosingAConnection(t *testing.T) {
 			hostnettest.Must(l, err)
 		}
 		askIdle()
+		sockets := l.listeningSockets()
 		ctx, stop := context.WithCancel(l.Context())
 		var clients sync.WaitGroup
 		clients.Go(func() {
@@ -250,6 +269,9 @@ func TestProxy_ReloadsWithoutLosingAConnection(t *testing.T) {
 		askIdle()
 		idle.Close()
 		l.await("the old processes to end", func() bool { return len(l.proxies()) == 1 })
+		if now := l.listeningSockets(); len(now) == 0 || !slices.Equal(now, sockets) {
+			l.Errorf("the listening sockets were %v and are %v; closing one resets the connections in its queue", sockets, now)
+		}
 		before := l.proxies()
 		l.restart()
 		apply(4)

@@ -121,7 +121,13 @@ func (c *config) frontend(l spec.Listener) {
 	p := l.Proxy
 	fmt.Fprintf(&c.text, "\nfrontend %s\n", spec.Token(l.ID))
 	c.line("mode %s", mode(p.HTTP))
-	c.line("bind %s:%d%s", c.spec.Address.Addr(), l.Port, c.tlsOptions(p.TLS))
+	options := c.tlsOptions(p.TLS)
+	if c.spec.Address.Addr().Is6() {
+		// Linux sets this option on a socket that is bound to one IPv6 address. A new process takes
+		// over only sockets whose options match, and any other resets its queue when it is closed.
+		options += " v6only"
+	}
+	c.line("bind %s:%d%s", c.spec.Address.Addr(), l.Port, options)
 	c.line("timeout client %d", limited(p.ClientTimeout).Milliseconds())
 	if l.ConnectionLimit > 0 {
 		c.line("maxconn %d", min(l.ConnectionLimit, cmp.Or(c.spec.MaxConnections, defaultMaxConnections)))
