@@ -16,10 +16,7 @@ import (
 // Domains lists every domain of this libvirtd, ours or not.
 func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	began := time.Now()
-	// One call for all states; none of it waits for a guest or its monitor.
-	records, err := ask(ctx, d.rpc, "list domains", func(l *rpc.Libvirt) ([]rpc.DomainStatsRecord, error) {
-		return l.ConnectGetAllDomainStats(nil, uint32(rpc.DomainStatsState), 0)
-	})
+	records, err := d.states(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -29,25 +26,25 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	}
 	list, known := make([]virt.Domain, 0, len(records)), secrets{}
 	for _, r := range records {
-		state, reason := stateOf(r.Params)
-		hasMemory := saved[r.Dom.UUID] && !d.cutShort(r.Dom)
+		state, reason := r.state, r.reason
+		hasMemory := saved[r.dom.UUID] && !d.cutShort(r.dom)
 		if hasMemory && state == rpc.DomainShutoff && rpc.DomainShutoffReason(reason) == rpc.DomainShutoffCrashed {
 			reason = int32(rpc.DomainShutoffSaved) // libvirtd died after it had saved the memory and ended QEMU.
 		}
-		if d.pausedBriefly(instanceID(r.Dom.UUID), state, reason, began) {
+		if d.pausedBriefly(instanceID(r.dom.UUID), state, reason, began) {
 			state, reason = rpc.DomainRunning, int32(rpc.DomainRunningUnpaused)
 		}
-		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedStartingUp && d.checkInterruptedStart(r.Dom) != nil {
+		if state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedStartingUp && d.checkInterruptedStart(r.dom) != nil {
 			state, reason = rpc.DomainShutoff, int32(rpc.DomainShutoffCrashed) // It has no QEMU.
 		}
-		dom := virt.Domain{ID: instanceID(r.Dom.UUID), Name: r.Dom.Name}
+		dom := virt.Domain{ID: instanceID(r.dom.UUID), Name: r.dom.Name}
 		dom.Power, dom.Reason = power(state, reason)
 		dom.Moving = moving(state, reason)
 		dom.Halted = state == rpc.DomainPaused && rpc.DomainPausedReason(reason) == rpc.DomainPausedIoerror
 		if dom.Halted { // the event may have been lost
 			d.crash.failed.Store(dom.ID, true)
 		}
-		v, err := d.viewOf(ctx, r.Dom, dom.Power == virt.PowerRunning || dom.Power == virt.PowerPaused)
+		v, err := d.viewOf(ctx, r.dom, dom.Power == virt.PowerRunning || dom.Power == virt.PowerPaused)
 		if errors.Is(err, virt.ErrNotFound) {
 			continue // it went away meanwhile
 		}
@@ -61,7 +58,7 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 		dom.Saved = hasMemory && dom.Power == virt.PowerOff
 		v.fill(&dom)
 		if dom.Saved {
-			if err := d.fillSaved(ctx, r.Dom, &dom); err != nil && !errors.Is(err, virt.ErrNotFound) {
+			if err := d.fillSaved(ctx, r.dom, &dom); err != nil && !errors.Is(err, virt.ErrNotFound) {
 				return nil, err
 			}
 		}

@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"libvirt.org/go/libvirtxml"
@@ -96,4 +98,59 @@ func TestQEMU_StartFailsWhileAnEarlierStartIsInProgress(t *testing.T) {
 	defer conn.Close()
 	b.must("the first start", <-first)
 	b.start()
+}
+
+// A libvirtd that finds the QEMU of an unfinished start ends it. Meanwhile libvirt 11.3 can report the
+// domain as "in shutdown", which must not be taken for a guest that has started.
+func TestQEMU_GuestOfAnInterruptedStartIsNeverReportedAsRunning(t *testing.T) {
+	// Reads fail until the driver has reconnected.
+	for name, read := range map[string]func(*bench, rpc.Domain) virt.Power{
+		"listing": func(b *bench, dom rpc.Domain) virt.Power {
+			list, _ := b.driver.states(b.ctx)
+			for _, d := range list {
+				if d.dom.UUID == dom.UUID {
+					p, _ := power(d.state, d.reason)
+					return p
+				}
+			}
+			return virt.PowerUnknown
+		},
+		"one domain": func(b *bench, dom rpc.Domain) virt.Power {
+			p, _ := b.driver.power(b.ctx, dom)
+			return p
+		},
+	} {
+		t.Run(name, func(t *testing.T) { watchInterruptedStart(t, read) })
+	}
+}
+
+func watchInterruptedStart(t *testing.T, read func(*bench, rpc.Domain) virt.Power) {
+	b := newBench(t, nil)
+	b.start()
+	dom := b.dom()
+	b.must("pause", b.driver.Pause(b.ctx, b.id))
+	paused, err := os.ReadFile(b.statusFile())
+	b.must("read the status file", err)
+	starting := regexp.MustCompile(`<domstatus state='paused' reason='[^']*'`).
+		ReplaceAll(paused, []byte(`<domstatus state='paused' reason='starting up'`))
+	b.must("write the status file", os.WriteFile(b.statusFile(), starting, 0o600))
+	libvirtd(t).kill(t)
+
+	// The state is seen by a request that waits while libvirtd ends QEMU, so many ask at once.
+	var readers sync.WaitGroup
+	for range 8 {
+		readers.Go(func() {
+			for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Microsecond) {
+				switch read(b, dom) {
+				case virt.PowerRunning:
+					t.Error("the guest is reported as running")
+					return
+				case virt.PowerOff:
+					return
+				}
+			}
+			t.Error("libvirtd did not end the guest")
+		})
+	}
+	readers.Wait()
 }

@@ -117,23 +117,6 @@ func (d *Driver) switchTo(ctx context.Context, id cluster.InstanceID, want virt.
 	return err
 }
 
-// power asks for a domain's power state.
-func (d *Driver) power(ctx context.Context, dom rpc.Domain) (virt.Power, error) {
-	state, reason, err := d.state(ctx, dom)
-	p, _ := power(state, reason)
-	return p, err
-}
-
-// state gives a domain's state and the reason for it, in libvirt's numbers.
-func (d *Driver) state(ctx context.Context, dom rpc.Domain) (state rpc.DomainState, reason int32, err error) {
-	err = tell(ctx, d.rpc, "get domain state", func(l *rpc.Libvirt) error {
-		n, why, err := l.DomainGetState(dom, 0)
-		state, reason = rpc.DomainState(n), why
-		return err
-	})
-	return state, reason, err
-}
-
 // needRunning gives the domain of an instance, which must be on.
 func (d *Driver) needRunning(ctx context.Context, id cluster.InstanceID) (rpc.Domain, error) {
 	dom, err := d.find(ctx, id)
