@@ -14,8 +14,8 @@ import (
 
 // A domain is "in shutdown" between the end of its guest and the end of its QEMU. While libvirt 11.3
 // ends a QEMU itself, it also reports that state for a guest that never ran, such as that of an
-// interrupted start or a failed incoming migration. The state counts as running, because QEMU may
-// still write to the disks, so the driver first waits for it to pass.
+// interrupted start. The state counts as running, because QEMU may still write to the disks, so the
+// driver first waits for it to pass.
 const (
 	qemuExitWait = 2 * time.Second
 	qemuExitPoll = 10 * time.Millisecond
