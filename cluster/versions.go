@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 15
+const CommandVersion uint32 = 16
 
 // Version 3 added leases and automatic failover.
 const (
@@ -298,6 +298,13 @@ const (
 	// BackupProtectionCommands gates protected and recoverable backups, Object Lock, copies, restore
 	// tests, excluded disks, bandwidth limits, and hourly and yearly retention.
 	BackupProtectionCommands uint32 = 15
+)
+
+// Version 16 added the recovery of a server from a surviving copy of its disks.
+const (
+	// SurvivingCopyCommands gates reports of damaged disks, the record of when an outdated copy was
+	// last consistent, and recovering a server from a copy.
+	SurvivingCopyCommands uint32 = 16
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when
