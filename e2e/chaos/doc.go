@@ -8,26 +8,6 @@
 // failing, wiped and cloned disks, and wrong clocks. When it stops, the cluster has a minute to
 // become healthy.
 //
-// Checked during the run:
-//
-//   - No instance runs on two hosts at once.
-//   - No node is allocated more than it has.
-//   - All nodes have the same state at the same log index, and that state is consistent.
-//   - No request gets an internal server error.
-//   - No packet passes between the private networks of two projects.
-//   - At most one host answers for a router's gateway address or a floating IP.
-//
-// Checked at the end:
-//
-//   - Each acknowledged create and delete happened exactly once, and no rejected one happened.
-//   - The history of each server is linearizable (porcupine).
-//   - One node leads, no operation is in progress, and the hosts hold exactly what the cluster
-//     says. They hold nothing once everything is deleted.
-//   - Every private port reaches its project and the outside, and every floating IP leads to its
-//     port. No host has a namespace, a port or a link that it does not need.
-//   - With libvirt, each replica equals its disk, and a replicated server survives the permanent
-//     loss of its host.
-//
 // "make chaos" runs TestChaos, for ten minutes by default. It needs the build tag "long". "make
 // test-timing" runs the shorter scenarios, and "make test" only the unit tests. The scenarios fail
 // without root and a built kilonova program.
@@ -39,6 +19,73 @@
 // The History and the observations are safe for concurrent use. Each client, each observer and the
 // nemesis is one goroutine, and runPlan waits for all of them.
 //
-// The checks are pure functions of histories. Each is tested on a made-up history with a planted
-// mistake. docs/chaos.md says which check finds which mistake.
+// # Checkers
+//
+// Each entry is a property, followed by the planted bugs that its checker must find. "Input" is a
+// fabricated history or host in a unit test, "Simulation" a named bug in e2e/sim, and "Kernel" a
+// change that TestNetworkCheckers_FindPlantedBugs makes on a running host.
+//
+//   - Each acknowledged create or delete happens exactly once, and no rejected one happens. Input:
+//     acknowledged before commit, done twice, rejected but done, a forgotten delete. Simulation:
+//     BugAckFirst, BugAckDeleteFirst, BugRetryWithNewID.
+//   - Reads, names and metadata are linearizable, according to the porcupine checker. Input: ten
+//     histories, such as a stale read and a lost write. Simulation: BugStaleRead.
+//   - No instance runs twice at any instant. Input: a skipped epoch check, a guest that wakes after
+//     it moved, an early restart. Simulation: BugHastyEvacuation, BugDeafLeader, BugHastyLanding,
+//     BugNoWatchdog.
+//   - No volume has two writers. Input: a second guest on the same or another host. Simulation:
+//     BugHastyDetach.
+//   - All nodes have the same, self-consistent state at the same log index. Input: diverging
+//     states, wrong allocation totals. Simulation: BugApplyOrder, BugLostTail, BugWriteToView.
+//   - No node is allocated more than its capacity. Input: too many CPUs, too much memory or disk.
+//     Simulation: BugInflatedCapacity.
+//   - 200 requests for the last free slot create one server. Input: overcommitment, and a failed
+//     attempt that keeps its capacity.
+//   - Each replica becomes current and equals its disk, and no guest starts from an old one. Input:
+//     eight cases, such as a missing or never-filled replica.
+//   - No 5xx response is an internal error. The checker accepts 503 and 504. Input: a 500.
+//   - No healthy node is declared dead. Input: a death with no fault, or with an old, mild or
+//     unrelated one.
+//   - A cloned node does not run. No test plants this bug.
+//   - A minute after the last fault, there is one leader, nothing is in progress, and the hosts
+//     match the state. After everything is deleted, nothing is left. Input: sixteen cases, such as
+//     leaked disks or an endless task. Simulation: BugLostGone, BugLeakedDisks, BugLostStep,
+//     BugDeleteOnAbsence.
+//   - No packet passes between two projects. Twice a second, every guest sends a broadcast and
+//     addresses every other guest, directly and through its router. Port security is off, and each
+//     guest captures all that arrives. Kernel: a host sends one project's broadcasts with the
+//     other's VNI.
+//   - At most one host answers for an external address. The upstream router asks by ARP about four
+//     times a second, and the replies are captured on each host's uplink. Two hosts must not both
+//     answer two requests in a row. Input: five series of replies. Kernel: the fence table is
+//     deleted on a gateway node that then stops.
+//   - After the last fault, every guest reaches its project and the outside, and every floating IP
+//     reaches its guest. Each host has the ports of its servers, and no other port, tap or
+//     namespace. Input: six hosts with one item too many or too few.
+//
+// With real guests:
+//
+//   - A guest finds every record that it reported writing, and no two hosts report the same record.
+//     Once it was rolled back, it must only find those from before that snapshot. Input: a lost
+//     write, a guest on two hosts, a start from an old disk, a rollback that goes too far.
+//   - No instance has two QEMU processes, except a migration's target. Input: six process lists.
+//   - Each running server ends with one QEMU process, on its own host. Input: nine process lists.
+//   - No host opens a disk that another has open. The test hosts share a kernel, whose locks would
+//     stop it, so the logs are searched for lock errors. Input: logs with a second writer or
+//     reader.
+//   - Domains, disks, replicas, volume files and image files match the state. Input: eighteen hosts
+//     with one item too many or too few.
+//   - Both copies of a disk are identical while all guests are paused. Input: a one-byte
+//     difference, a skipped block, a stale block.
+//   - When a host is finally lost for good, everything with a second copy survives with all its
+//     data. Input: a server or volume that is missing, in error or off.
+//
+// In virtual time only:
+//
+//   - A domain starts only on its committed node and in its committed epoch. Simulation:
+//     BugSkipEpoch, BugSkipConfirm.
+//   - No node is declared dead while it may hold a lease, nothing starts without one, and failover
+//     completes within 10 s of lease-dead. Simulation: BugYoungLeader, BugNoLease, BugIdleLeader.
+//   - A lease counts from its request. In node/lease: a lease that counts from the reply.
+//   - An idle cluster writes nothing to its log. Simulation: BugRestless.
 package chaos
