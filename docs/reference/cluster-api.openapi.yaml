@@ -2,7 +2,7 @@
 openapi: 3.0.3
 info:
   description: |-
-    Kilonova's own API, for what OpenStack does not cover. cluster-api.md explains the fields.
+    Kilonova's own API, for what OpenStack does not cover. cluster-api.md has further rules.
     Later releases may add keys to a response, and values to an enumeration.
 
     x-access names the least role that may call an operation. Members and readers see only their own
@@ -2976,21 +2976,25 @@ components:
     Backup:
       properties:
         copy_of:
+          description: The ID of its original on another target.
           type: string
         created:
           format: date-time
           type: string
         damaged:
+          description: The last verification found damage.
           type: boolean
         disks:
           items:
             $ref: '#/components/schemas/BackupDisk'
           type: array
         excluded:
+          description: The IDs of the volumes that it leaves out, and `swap`.
           items:
             type: string
           type: array
         fault:
+          description: Why the backup is in error, or why its last restore failed.
           type: string
         finished:
           format: date-time
@@ -2999,32 +3003,39 @@ components:
         id:
           type: string
         kind:
+          description: '`server`, `volume` or `cluster`.'
           enum:
             - server
             - volume
             - cluster
           type: string
         locked_until:
+          description: The end of its Object Lock.
           format: date-time
           nullable: true
           type: string
         name:
           type: string
         progress:
+          description: Of the backup or the restore, from 0 to 100.
           format: int64
           type: integer
         project_id:
           type: string
         protected_until:
+          description: The end of its protection.
           format: date-time
           nullable: true
           type: string
         quiesced:
+          description: The guest's file systems were frozen.
           type: boolean
         read_bytes:
+          description: What the node read from the disks.
           format: int64
           type: integer
         recoverable_until:
+          description: The end of the time to recover it after its deletion.
           format: date-time
           nullable: true
           type: string
@@ -3035,14 +3046,20 @@ components:
                 - null
               nullable: true
               type: object
+          description: Null, or its `status` (`queued`, `running`, `passed` or `failed`), `finished` and `message`.
         schedule_id:
+          description: Empty for a manual backup.
           type: string
         size_bytes:
+          description: The size of all disks.
           format: int64
           type: integer
         source:
-          $ref: '#/components/schemas/BackupSource'
+          allOf:
+            - $ref: '#/components/schemas/BackupSource'
+          description: The `id` of what was saved, and its `name` at the time.
         status:
+          description: '`creating`, `available`, `restoring`, `deleting` or `error`. Only the list with `status=deleted` has the backups that can be recovered.'
           enum:
             - creating
             - available
@@ -3054,8 +3071,10 @@ components:
         target_id:
           type: string
         unreadable:
+          description: The last verification could not read the backup.
           type: boolean
         uploaded_bytes:
+          description: What the node wrote to the target.
           format: int64
           type: integer
         verified:
@@ -3063,8 +3082,10 @@ components:
           nullable: true
           type: string
         verifying:
+          description: A requested verification is pending.
           type: boolean
         waiting:
+          description: Why a backup has not begun.
           type: string
       required:
         - id
@@ -3253,31 +3274,40 @@ components:
         cluster:
           type: boolean
         copy_from:
+          description: The target whose backups it copies.
           type: string
         created:
           format: date-time
           type: string
         enabled:
+          description: The default is true.
           type: boolean
         exclude:
+          description: What each backup leaves out. `[]` clears it.
           items:
             type: string
           type: array
         id:
           type: string
         keep:
-          $ref: '#/components/schemas/BackupKeep'
+          allOf:
+            - $ref: '#/components/schemas/BackupKeep'
+          description: 'The [retention](backups.md#retention): `last`, `hourly`, `daily`, `weekly`, `monthly` and `yearly`. Unless the schedule is managed, their sum must be from 1 to 100.'
         last_fault:
+          description: The first failure since the last run or retry began, and how many there were.
           type: string
         last_run:
           format: date-time
           nullable: true
           type: string
         managed:
+          description: An administrator created it. Members get 403 when they change or run it.
           type: boolean
         name:
+          description: Unique in the project.
           type: string
         next_retry:
+          description: When the failed backups of the last run are tried again, or null.
           format: date-time
           nullable: true
           type: string
@@ -3288,24 +3318,31 @@ components:
         project:
           type: boolean
         project_id:
+          description: The default is the server's project, or else the token's. It is empty for all projects and for the cluster state. Only POST sets it.
           type: string
         protect_seconds:
+          description: The protection of each backup. 0 clears it.
           format: int64
           type: integer
         running:
+          description: The last run has yet to request some of its backups.
           type: boolean
         schedule:
+          description: '[The times](backups.md#times).'
           type: string
         server:
           type: string
         tag:
           type: string
         target_id:
+          description: Without one, the schedule gets the target that is the default at its creation. Requests may also call it `target`.
           type: string
         test_every_seconds:
+          description: The time between runs with restore tests, which only administrators set. 0 clears it.
           format: int64
           type: integer
         time_zone:
+          description: A zone such as `Europe/Berlin`. The default is `UTC`.
           type: string
       required:
         - id
@@ -3381,70 +3418,95 @@ components:
     BackupTarget:
       properties:
         bandwidth_limit:
+          description: Bytes per second for each node, at least 131072, or 0 for none.
           format: int64
           type: integer
         collect_fault:
+          description: Why the last garbage collection failed.
           type: string
         collecting:
+          description: A requested garbage collection is pending.
           type: boolean
         collector:
+          description: The node that verifies and collects garbage.
           type: string
         created:
           format: date-time
           type: string
         default:
+          description: Backups go here unless they name a target.
           type: boolean
         dir:
+          description: An absolute path, for a directory.
           type: string
         fault:
+          description: The reason for the status `error`.
           type: string
         id:
           type: string
         keep_deleted_seconds:
+          description: How long a deleted backup can be [recovered](../operations/backups-protection.md).
           format: int64
           type: integer
         last_collected:
+          description: When a garbage collection last ran.
           format: date-time
           nullable: true
           type: string
         last_verified:
+          description: When a verification last ran.
           format: date-time
           nullable: true
           type: string
         lock_fault:
+          description: Why a protected backup is not locked.
           type: string
         may_hold_cluster_state:
+          description: The target was added through the local socket. Others refuse backups of the kind `cluster` with 403.
           type: boolean
         name:
+          description: Unique.
           type: string
         object_lock:
+          description: Protected backups are locked in the bucket.
           type: boolean
         read_only:
+          description: Read another cluster's repository. Such a target is never the default, and refuses new backups, schedules, deletions and collections with 409. `adopt` makes it writable. Only POST sets it.
           type: boolean
         recovery_key:
+          description: Sent together with `adopt` or `read_only`. Only the response to POST shows it. Only POST sets it.
           type: string
         s3:
-          $ref: '#/components/schemas/BackupS3'
+          allOf:
+            - $ref: '#/components/schemas/BackupS3'
+          description: '[`url`](../operations/backups-s3.md#addresses), `region`, `access_key`, `virtual_hosted` and `proxy`, whose password is hidden. Requests also have `secret_key` and `ca_cert` (PEM, at most 384 KiB), which are never shown. A new `url` needs `virtual_hosted` again.'
         status:
+          description: '`degraded` if `collect_fault`, `lock_fault` or `verify_fault` is set.'
           enum:
             - available
             - degraded
             - error
           type: string
         stored_bytes:
+          description: The size at the last garbage collection, plus later uploads.
           format: int64
           type: integer
         verify_days:
+          description: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a read-only target.
           format: int64
           type: integer
         verify_fault:
+          description: Why a verification could not read a backup, until all such backups are read or deleted.
           type: string
         verifying:
+          description: A requested verification is pending.
           type: boolean
         waiting_bytes:
+          description: The unused data that the last garbage collection kept. `POST .../collect?now=true` deletes it without the day of waiting.
           format: int64
           type: integer
         warning:
+          description: Set if the bucket keeps old versions.
           type: string
       required:
         - id
@@ -3474,6 +3536,7 @@ components:
     BackupTargetRequest:
       properties:
         adopt:
+          description: Take the repository over from another cluster.
           type: boolean
         bandwidth_limit:
           format: int64
@@ -3483,6 +3546,7 @@ components:
         dir:
           type: string
         for_copies_of:
+          description: A target whose recovery key the new one gets. Only POST sets it.
           type: string
         keep_deleted_seconds:
           format: int64
@@ -3538,12 +3602,15 @@ components:
     CPUModels:
       properties:
         best:
+          description: The common [CPU model](../operations/cpu-models.md) with the most features.
           type: string
         models:
+          description: All common models, best first.
           items:
             type: string
           type: array
         warnings:
+          description: Differences between the nodes that prevent live migration with any model.
           items:
             type: string
           type: array
@@ -3581,11 +3648,13 @@ components:
     CephNode:
       properties:
         addresses:
+          description: The addresses that Ceph sees of it.
           items:
             type: string
           nullable: true
           type: array
         fence:
+          description: 'The [state of its fence](../design/leases.md#fencing-in-ceph): `required`, `adding`, `active`, `lifting` or empty.'
           type: string
         fenced_since:
           format: date-time
@@ -3596,10 +3665,13 @@ components:
         name:
           type: string
         problem:
+          description: Why it cannot be fenced or unfenced, or has no address.
           type: string
         reaches:
+          description: Its guests can use the pool.
           type: boolean
         removed:
+          description: It is no longer a member, and is listed because it is fenced.
           type: boolean
       required:
         - id
@@ -3672,10 +3744,12 @@ components:
     Check:
       properties:
         nodes:
+          description: What would happen if each node died now.
           items:
             $ref: '#/components/schemas/Forecast'
           type: array
         replicas:
+          description: '`asked`: servers that ask for a replica. `current`: those that have a current one.'
           properties:
             asked:
               format: int64
@@ -3688,6 +3762,7 @@ components:
             - current
           type: object
         reserve:
+          description: '`nodes`: how many node failures capacity is reserved for. `kept`: whether that capacity is free.'
           properties:
             kept:
               type: boolean
@@ -3699,6 +3774,7 @@ components:
             - kept
           type: object
         volumes:
+          description: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those whose copy failed, with the reasons.'
           properties:
             asked:
               format: int64
@@ -3722,24 +3798,30 @@ components:
     Decision:
       properties:
         at:
+          description: The time of the decision.
           format: date-time
           type: string
         considered:
+          description: The number of nodes examined.
           format: int64
           type: integer
         node:
+          description: The chosen node; omitted if none fits.
           type: string
         node_name:
           type: string
         reasons:
+          description: Why individual nodes did not fit.
           items:
             type: string
           type: array
         removed:
+          description: For each `filter`, the number of `nodes` that it excluded.
           items:
             $ref: '#/components/schemas/FilterCount'
           type: array
         scores:
+          description: The `score` that each `weigher` gave the chosen node.
           items:
             $ref: '#/components/schemas/Score'
           type: array
@@ -3787,51 +3869,66 @@ components:
     Drain:
       properties:
         blockers:
+          description: Up to 50 stuck items, each with its ID and the reason.
           items:
             type: string
           type: array
         busy:
+          description: How many stuck servers only wait for another operation to finish.
           format: int64
           type: integer
         cold:
+          description: Whether cold moves are allowed.
           type: boolean
         copied:
+          description: An older name for `replica_instances`.
           items:
             type: string
           type: array
         copies:
+          description: An older name for `replicas`.
           format: int64
           type: integer
         copies_stuck:
+          description: An older name for `replicas_stuck`.
           format: int64
           type: integer
         held:
+          description: An older name for `blockers`.
           items:
             type: string
           type: array
         left:
+          description: Servers that still have something on the node.
           format: int64
           type: integer
         moving:
+          description: How many servers are moving.
           format: int64
           type: integer
         replica_instances:
+          description: Up to 1,000 servers whose replicas still have to leave.
           items:
             type: string
           type: array
         replicas:
+          description: Replicas that still have to leave.
           format: int64
           type: integer
         replicas_stuck:
+          description: How many replicas cannot leave now.
           format: int64
           type: integer
         stuck:
+          description: How many servers cannot move now.
           format: int64
           type: integer
         volumes:
+          description: Detached volumes, second copies and snapshots on the node.
           format: int64
           type: integer
         volumes_stuck:
+          description: How many of `volumes` cannot leave now.
           format: int64
           type: integer
       required:
@@ -3921,13 +4018,16 @@ components:
     ExecRequest:
       properties:
         command:
+          description: The program and its arguments.
           items:
             type: string
           type: array
         stdin:
+          description: Standard input, in Base64.
           format: byte
           type: string
         timeout_seconds:
+          description: 'How long to wait: 60 by default, and at most 300.'
           format: int64
           type: integer
       required:
@@ -3936,17 +4036,22 @@ components:
     ExecResult:
       properties:
         exit_code:
+          description: The program's status, 128 plus the number of the signal that ended it, or -1 after a timeout.
           format: int64
           type: integer
         stderr:
+          description: Standard error, in Base64.
           format: byte
           type: string
         stdout:
+          description: Standard output, in Base64.
           format: byte
           type: string
         timed_out:
+          description: Whether the program is still running. The output is then empty.
           type: boolean
         truncated:
+          description: Whether a stream was cut off after 1 MiB.
           type: boolean
       required:
         - exit_code
@@ -3982,24 +4087,37 @@ components:
     Forecast:
       properties:
         cannot_fail_over:
-          $ref: '#/components/schemas/Sample'
+          allOf:
+            - $ref: '#/components/schemas/Sample'
+          description: Servers that ask for high availability but cannot fail over, with the reasons.
         homeless:
-          $ref: '#/components/schemas/Sample'
+          allOf:
+            - $ref: '#/components/schemas/Sample'
+          description: An older name for `no_capacity`.
         no_capacity:
-          $ref: '#/components/schemas/Sample'
+          allOf:
+            - $ref: '#/components/schemas/Sample'
+          description: Servers that should fail over, but that no node has capacity for.
         node:
+          description: The node's name.
           type: string
         quorum:
+          description: Whether the other nodes would keep the quorum.
           type: boolean
         replicas:
+          description: The number of current replicas that the node holds for other nodes.
           format: int64
           type: integer
         restarted:
+          description: The number of servers that would fail over.
           format: int64
           type: integer
         tied:
-          $ref: '#/components/schemas/Sample'
+          allOf:
+            - $ref: '#/components/schemas/Sample'
+          description: An older name for `cannot_fail_over`.
         waiting:
+          description: The number of servers that would wait for the node.
           format: int64
           type: integer
       required:
@@ -4469,10 +4587,13 @@ components:
     NewRestore:
       properties:
         flavor:
+          description: The flavor of the new server.
           type: string
         name:
+          description: The name of the new server or volume.
           type: string
         networks:
+          description: 'The networks of the new server. An entry is a network, `{"uuid": NETWORK}` or `{"port": ID}`.'
           items:
             anyOf:
               - type: string
@@ -4484,14 +4605,18 @@ components:
                 type: object
           type: array
         project:
+          description: The project of the new server or volume. Only administrators can name another project.
           type: string
         replace:
+          description: Overwrite the server or volume that was saved, instead of creating one.
           type: boolean
         security_groups:
+          description: The security groups of the new server.
           items:
             type: string
           type: array
         volume_type:
+          description: The type of new volumes.
           type: string
       type: object
     NewRoll:
@@ -4551,12 +4676,15 @@ components:
         address:
           type: string
         architecture:
+          description: 'The processors'' architecture: `x86_64` or `aarch64`.'
           type: string
         awaited:
+          description: An older name for `awaiting_fencing`.
           items:
             type: string
           type: array
         awaiting_fencing:
+          description: Up to 50 servers that cannot start elsewhere until this node returns or is confirmed dead.
           items:
             type: string
           type: array
@@ -4564,36 +4692,52 @@ components:
           additionalProperties:
             format: int64
             type: integer
+          description: The [MTU of each bridge](../operations/host-links.md#mtu).
           type: object
         bridges:
           additionalProperties:
             type: string
+          description: The bridge of each provider network.
           type: object
         drain:
-          $ref: '#/components/schemas/Drain'
+          allOf:
+            - $ref: '#/components/schemas/Drain'
+          description: The progress of a drain.
         enrolled:
+          description: When it joined.
           format: date-time
           type: string
         guarded:
+          description: An older name for `ha_protected`.
           format: int64
           type: integer
         ha_protected:
+          description: How many of its servers are HA-protected.
           format: int64
           type: integer
         id:
           type: string
         instances:
+          description: The number of servers.
           format: int64
           type: integer
         kvm:
+          description: Whether guests use KVM.
           type: boolean
         lease:
-          $ref: '#/components/schemas/LeaseTerms'
+          allOf:
+            - $ref: '#/components/schemas/LeaseTerms'
+          description: '`stop`, `kill`, `dead`, and the `formula` for the minimum of `dead`.'
         limit:
-          $ref: '#/components/schemas/Resources'
+          allOf:
+            - $ref: '#/components/schemas/Resources'
+          description: Total capacity.
         lost:
-          $ref: '#/components/schemas/Loss'
+          allOf:
+            - $ref: '#/components/schemas/Loss'
+          description: When it was declared dead (`at`), and whether an operator `confirmed` that.
         mirrors:
+          description: An older name for `replicated`.
           format: int64
           type: integer
         name:
@@ -4603,16 +4747,21 @@ components:
             type: string
           type: array
         open_networks:
+          description: The provider networks that are open to project members.
           items:
             type: string
           type: array
         platform:
-          $ref: '#/components/schemas/Platform'
+          allOf:
+            - $ref: '#/components/schemas/Platform'
+          description: 'What guests get: `accelerator`, `cpu_mode`, `cpu_model` and the default `machine_type`. Also the host''s `cpu_vendor`, and its closest named model as `host_cpu`.'
         quarantine:
+          description: libvirt domains that the cluster does not recognize.
           items:
             type: string
           type: array
         raft:
+          description: '`leader`, `voter`, `spare`, `stream` or `none`.'
           enum:
             - leader
             - voter
@@ -4621,14 +4770,17 @@ components:
             - none
           type: string
         replicated:
+          description: How many of its servers have a current replica.
           format: int64
           type: integer
         role:
+          description: '`hypervisor` or `witness`.'
           enum:
             - hypervisor
             - witness
           type: string
         silent_for:
+          description: How long it has been unreachable.
           type: string
         state:
           enum:
@@ -4636,40 +4788,51 @@ components:
             - down
           type: string
         status:
+          description: '`enabled`, `disabled`, `draining`, `not ready`, `lost` (declared dead) or `given up` (excluded by a recovery).'
           type: string
         traits:
           items:
             type: string
           type: array
         tunnel_address:
+          description: The address of its [tunnels](../operations/networks.md#give-the-tunnels-their-own-link).
           type: string
         tunnel_mtu:
+          description: The path MTU of its tunnels.
           format: int64
           type: integer
         unprotected:
+          description: An older name for `warnings`.
           items:
             type: string
           type: array
         used:
-          $ref: '#/components/schemas/Resources'
+          allOf:
+            - $ref: '#/components/schemas/Resources'
+          description: Allocated capacity.
         version:
           type: string
         vm_states:
           additionalProperties:
             format: int64
             type: integer
+          description: How many of its servers are in each of Nova's `vm_state`s, such as `active`.
           type: object
         warnings:
+          description: Protections that the host lacks.
           items:
             type: string
           type: array
         why:
+          description: The reason for the status, or a problem on the host.
           type: string
         without_replica:
+          description: The IDs of up to 50 of its servers that ask for a replica and have no current one.
           items:
             type: string
           type: array
         zone:
+          description: Its availability zone.
           type: string
       required:
         - id
@@ -4724,29 +4887,41 @@ components:
     Overview:
       properties:
         api_address:
+          description: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address); empty if there is none.
           type: string
         api_address_holder:
+          description: The name of the node that holds the virtual API address; empty while it moves.
           type: string
         cluster_id:
+          description: The cluster's ID.
           type: string
         index:
+          description: The Raft log index of this response.
           format: int64
           type: integer
         instances:
+          description: The number of servers.
           format: int64
           type: integer
         leader:
+          description: The leader's ID; empty if none is known.
           type: string
         leader_name:
+          description: The leader's name; empty if none is known.
           type: string
         node:
+          description: The ID of the node that answered.
           type: string
         nodes:
+          description: The number of nodes.
           format: int64
           type: integer
         restored:
-          $ref: '#/components/schemas/Restoration'
+          allOf:
+            - $ref: '#/components/schemas/Restoration'
+          description: 'Only in a restored cluster: `from` (the old cluster''s ID), `at` and `confirmed`.'
         version:
+          description: The version of the node that answered.
           type: string
       required:
         - cluster_id
@@ -4828,6 +5003,7 @@ components:
     Protection:
       properties:
         ha:
+          description: '`off` if the server does not ask for high availability, and otherwise `protected` or `unprotected`.'
           enum:
             - "off"
             - protected
@@ -4836,10 +5012,13 @@ components:
         instance:
           type: string
         needs_replica:
+          description: Whether it is unprotected because it has local disks and asks for no replica.
           type: boolean
         reason:
+          description: Why it is unprotected. Only administrators see the names of hosts.
           type: string
         replica:
+          description: '`off`, `missing`, `building`, `current` or `stale`.'
           enum:
             - "off"
             - missing
@@ -4895,10 +5074,14 @@ components:
     RecoveryPlan:
       properties:
         log:
-          $ref: '#/components/schemas/LogEnd'
+          allOf:
+            - $ref: '#/components/schemas/LogEnd'
+          description: 'The end of that log: `last` (index), `last_term`, and the newest known `term`.'
         node:
+          description: The node whose log the cluster continues with.
           type: string
         others:
+          description: Each other node's `id`, `name`, `address` and `log`, whether it is a `voter`, whether it `answers`, and whether it will be permanently excluded (`lost`).
           items:
             $ref: '#/components/schemas/RecoveryOther'
           nullable: true
@@ -4921,34 +5104,42 @@ components:
     Removal:
       properties:
         copies:
+          description: An older name for `replicas_lost`.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         failover:
+          description: Servers that would restart elsewhere. One with a `why` needs `confirm-dead` first.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         go_on:
+          description: An older name for `failover`.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         lost:
+          description: Servers that would enter `ERROR`.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         replicas_lost:
+          description: Servers on other nodes that would lose their replica.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         server_snapshots:
+          description: The IDs of server snapshots that would be lost.
           items:
             type: string
           type: array
         snapshots:
+          description: The IDs of volume snapshots that would be lost.
           items:
             type: string
           type: array
         volumes:
+          description: The IDs of volumes that would be lost.
           items:
             type: string
           type: array
@@ -4994,10 +5185,13 @@ components:
     Replication:
       properties:
         asked:
+          description: Whether the server, its flavor or one of its volumes asks for a replica.
           type: boolean
         copyable:
+          description: Whether a replica can be built now.
           type: boolean
         instance:
+          description: The server's ID.
           type: string
         replica:
           anyOf:
@@ -5006,7 +5200,9 @@ components:
                 - null
               nullable: true
               type: object
+          description: Null, or the replica's `node`, `state` (`building`, `current` or `stale`), `since`, `why` (if stale), `disk_gib` and `volumes`.
         why:
+          description: Why no replica can be built now.
           type: string
       required:
         - instance
@@ -5149,26 +5345,32 @@ components:
           format: date-time
           type: string
         confirmed:
+          description: How many nodes have completed the current step.
           format: int64
           type: integer
         ended:
           format: date-time
           type: string
         keep_until:
+          description: The earliest removal of the old key.
           format: date-time
           type: string
         keys:
+          description: '`gossip` or `authority`.'
           enum:
             - gossip
             - authority
           type: string
         nodes:
+          description: The number of nodes.
           format: int64
           type: integer
         skipped:
+          description: The number of nodes that the rotation does not wait for.
           format: int64
           type: integer
         step:
+          description: '`added` (the new key is accepted), `used` (the new key is in use), `done`, or empty if the key was never rotated.'
           enum:
             - ""
             - added
@@ -5176,10 +5378,12 @@ components:
             - done
           type: string
         waiting:
+          description: Up to 50 nodes that have not completed the current step.
           items:
             $ref: '#/components/schemas/AwaitedNode'
           type: array
         without:
+          description: An older name for `skipped`.
           format: int64
           type: integer
       required:
@@ -5234,21 +5438,25 @@ components:
         description:
           type: string
         fault:
+          description: Why its creation, its move, or the last rollback or clone failed.
           type: string
         id:
           type: string
         name:
           type: string
         quiesced:
+          description: The guest's file systems were frozen.
           type: boolean
         server_id:
           type: string
         server_name:
           type: string
         size_gib:
+          description: The size of all its disks, which counts towards the quota.
           format: int64
           type: integer
         status:
+          description: '`creating`, `available`, `restoring` during a rollback or a clone, `moving` to its server''s new host, or `error`.'
           enum:
             - creating
             - available
@@ -5289,44 +5497,63 @@ components:
     Settings:
       properties:
         api_address:
+          description: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none. An address outside the subnet of the node that answers gets 400, and a node's address gets 409.
           type: string
         custom_max_disk_gib:
+          description: The largest root disk of a member's custom size.
           format: int64
           type: integer
         custom_sizes:
+          description: Whether members may ask for [custom sizes](../operations/resize.md#allow-custom-sizes).
           type: boolean
         lease_dead:
+          description: A lease time. If you change `lease_stop` or `lease_kill` and omit it, it is set to its minimum.
           type: string
         lease_dead_former:
+          description: 'Read-only: the previous `lease_dead`, while nodes may still hold leases with the old times.'
           type: string
         lease_dead_least:
+          description: 'Read-only: the minimum for `lease_dead`.'
           type: string
         lease_kill:
+          description: A [lease time](../operations/high-availability.md#steps).
           type: string
         lease_stop:
+          description: A [lease time](../operations/high-availability.md#steps).
           type: string
         network_defaults:
+          description: '`flat` or `neutron`; see [network defaults](network.md#network-defaults).'
           type: string
         placement:
+          description: '`spread` or `pack`.'
           type: string
         rebalance:
+          description: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
           type: string
         reserve_nodes:
+          description: How many node failures capacity is reserved for, up to 100.
           format: int64
           type: integer
         restarts:
+          description: How many servers fail over at once, up to 1,000.
           format: int64
           type: integer
         tunnel_encryption:
+          description: '`on` or `off`; see [Encrypt private networks](../operations/network-encryption.md).'
           type: string
         tunnel_encryption_status:
-          $ref: '#/components/schemas/TunnelEncryptionStatus'
+          allOf:
+            - $ref: '#/components/schemas/TunnelEncryptionStatus'
+          description: How far the nodes have followed `tunnel_encryption`.
         tunnel_key_lifetime:
+          description: A duration of at least `1m`.
           type: string
         tunnel_port:
+          description: The [UDP port of VXLAN](../operations/network-isolation.md#share-the-hosts-with-other-vxlan-software). A change gets 409 while there are private networks or routers.
           format: int64
           type: integer
         vni_range:
+          description: '`FIRST-LAST`, from 1 through 16777214. When it is used up, a new private network or router gets 409.'
           type: string
       type: object
     Space:
@@ -5344,15 +5571,19 @@ components:
     State:
       properties:
         broken:
+          description: An older name for `violations`.
           items:
             type: string
           type: array
         hash:
+          description: The SHA-256 of the state. Nodes with different hashes at the same index have diverged.
           type: string
         index:
+          description: The Raft log index.
           format: int64
           type: integer
         violations:
+          description: Invariants that do not hold. It should be empty.
           items:
             type: string
           type: array

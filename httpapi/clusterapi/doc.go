@@ -2,9 +2,9 @@
 // tokens, cluster settings, key rotation, placement decisions, usage, search, tasks, incidents, events,
 // webhooks, Ceph pools and backups.
 //
-// docs/reference/cluster-api.md lists the routes and explains the fields. Its table of routes and
-// the OpenAPI description beside it are generated from openapi_routes_test.go and this package's
-// types. The tests compare the description with the routers and with every response that they get.
+// docs/reference/cluster-api.md has the API's rules. The OpenAPI description beside it is generated
+// from openapi_routes_test.go, testdata/fields.yaml and this package's types.
+// The tests compare the description with the routers and with every response that they get.
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a
 // socket that only root can open, so that `kilonova node ...` works on every node without a

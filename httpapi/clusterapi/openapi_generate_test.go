@@ -2,6 +2,7 @@ package clusterapi_test
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -32,7 +35,7 @@ type openAPI struct {
 	Components object
 }
 
-const apiIntro = `Kilonova's own API, for what OpenStack does not cover. cluster-api.md explains the fields.
+const apiIntro = `Kilonova's own API, for what OpenStack does not cover. cluster-api.md has further rules.
 Later releases may add keys to a response, and values to an enumeration.
 
 x-access names the least role that may call an operation. Members and readers see only their own
@@ -49,6 +52,7 @@ func describeAPI() openAPI {
 		}
 		paths[path][strings.ToLower(method)] = s.operation(op)
 	}
+	s.describeFields()
 	type Fault struct {
 		Code    int    `json:"code"`
 		Message string `json:"message"`
@@ -256,15 +260,27 @@ func (s schemas) ofStruct(t reflect.Type, name string) object {
 	return out
 }
 
-// routeTable is the table of routes in Markdown.
-func routeTable() string {
-	table := "| Method | Path | Access | Success | Purpose |\n|---|---|---|---|---|\n"
-	for _, op := range operations {
-		method, path, _ := op.split()
-		if op.doc != "" {
-			op.summary = "[" + op.summary + "](" + op.doc + ")"
-		}
-		table += fmt.Sprintf("| %s | `%s` | %s | %d | %s |\n", method, path, op.access, op.status, op.summary)
+//go:embed testdata/fields.yaml
+var fieldDescriptions []byte
+
+// describeFields adds the texts of testdata/fields.yaml to the schemas' properties.
+func (s schemas) describeFields() {
+	var texts map[string]map[string]string
+	if err := yaml.Unmarshal(fieldDescriptions, &texts); err != nil {
+		panic(err)
 	}
-	return table
+	for name, fields := range texts {
+		properties, _ := s[name]["properties"].(object)
+		for key, text := range fields {
+			property, ok := properties[key].(object)
+			if !ok {
+				panic("testdata/fields.yaml describes " + name + "." + key + ", which does not exist")
+			}
+			if property["$ref"] != nil { // OpenAPI 3.0 ignores the keys beside a reference.
+				property = object{"allOf": []object{property}}
+			}
+			property["description"] = text
+			properties[key] = property
+		}
+	}
 }

@@ -4,8 +4,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-// operation is a route of the API. The OpenAPI description and the table of routes in
-// docs/reference/cluster-api.md are generated from these.
+// operation is a route of the API. The OpenAPI description is generated from these.
 type operation struct {
 	route   string // the method and the path, then "?" and the query's parameters, separated by "&"
 	access  string

@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -29,11 +28,10 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-var update = flag.Bool("update", false, "rewrite the OpenAPI description and the table of routes")
+var update = flag.Bool("update", false, "rewrite the OpenAPI description")
 
 const (
 	descriptionFile = "../../docs/reference/cluster-api.openapi.yaml"
-	referenceFile   = "../../docs/reference/cluster-api.md"
 	regenerate      = "go test ./httpapi/clusterapi -run OpenAPI -update"
 )
 
@@ -48,23 +46,14 @@ func generatedDescription() []byte {
 }
 
 func TestOpenAPI_FilesAreCurrent(t *testing.T) {
-	page, err := os.ReadFile(referenceFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	table := regexp.MustCompile(`(?m)^\| Method \| Path \|.*\n(\|.*\n)+`)
-	if !table.Match(page) {
-		t.Fatalf("%s has no table of routes", referenceFile)
-	}
-	for file, want := range map[string][]byte{descriptionFile: generatedDescription(), referenceFile: table.ReplaceAllLiteral(page, []byte(routeTable()))} {
-		if *update {
-			if err := os.WriteFile(file, want, 0o644); err != nil {
-				t.Fatal(err)
-			}
+	want := generatedDescription()
+	if *update {
+		if err := os.WriteFile(descriptionFile, want, 0o644); err != nil {
+			t.Fatal(err)
 		}
-		if got, err := os.ReadFile(file); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s is out of date (read error: %v). Regenerate it: %s", file, err, regenerate)
-		}
+	}
+	if got, err := os.ReadFile(descriptionFile); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%s is out of date (read error: %v). Regenerate it: %s", descriptionFile, err, regenerate)
 	}
 }
 

@@ -1,0 +1,259 @@
+# What the fields of each schema mean, for the OpenAPI description. Links are relative to docs/reference.
+Overview:
+  cluster_id: The cluster's ID.
+  node: The ID of the node that answered.
+  version: The version of the node that answered.
+  leader: The leader's ID; empty if none is known.
+  leader_name: The leader's name; empty if none is known.
+  api_address: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address); empty if there
+    is none.
+  api_address_holder: The name of the node that holds the virtual API address; empty while it moves.
+  nodes: The number of nodes.
+  instances: The number of servers.
+  index: The Raft log index of this response.
+  restored: 'Only in a restored cluster: `from` (the old cluster''s ID), `at` and `confirmed`.'
+State:
+  index: The Raft log index.
+  hash: The SHA-256 of the state. Nodes with different hashes at the same index have diverged.
+  violations: Invariants that do not hold. It should be empty.
+  broken: An older name for `violations`.
+Check:
+  nodes: What would happen if each node died now.
+  reserve: '`nodes`: how many node failures capacity is reserved for. `kept`: whether that capacity is free.'
+  replicas: '`asked`: servers that ask for a replica. `current`: those that have a current one.'
+  volumes: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those
+    whose copy failed, with the reasons.'
+Forecast:
+  node: The node's name.
+  restarted: The number of servers that would fail over.
+  no_capacity: Servers that should fail over, but that no node has capacity for.
+  homeless: An older name for `no_capacity`.
+  cannot_fail_over: Servers that ask for high availability but cannot fail over, with the reasons.
+  tied: An older name for `cannot_fail_over`.
+  waiting: The number of servers that would wait for the node.
+  replicas: The number of current replicas that the node holds for other nodes.
+  quorum: Whether the other nodes would keep the quorum.
+CPUModels:
+  best: The common [CPU model](../operations/cpu-models.md) with the most features.
+  models: All common models, best first.
+  warnings: Differences between the nodes that prevent live migration with any model.
+Settings:
+  lease_stop: A [lease time](../operations/high-availability.md#steps).
+  lease_kill: A [lease time](../operations/high-availability.md#steps).
+  lease_dead: A lease time. If you change `lease_stop` or `lease_kill` and omit it, it is set to its minimum.
+  lease_dead_least: 'Read-only: the minimum for `lease_dead`.'
+  lease_dead_former: 'Read-only: the previous `lease_dead`, while nodes may still hold leases with the old times.'
+  restarts: How many servers fail over at once, up to 1,000.
+  reserve_nodes: How many node failures capacity is reserved for, up to 100.
+  placement: '`spread` or `pack`.'
+  rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
+  custom_sizes: Whether members may ask for [custom sizes](../operations/resize.md#allow-custom-sizes).
+  custom_max_disk_gib: The largest root disk of a member's custom size.
+  network_defaults: '`flat` or `neutron`; see [network defaults](network.md#network-defaults).'
+  tunnel_port: The [UDP port of VXLAN](../operations/network-isolation.md#share-the-hosts-with-other-vxlan-software).
+    A change gets 409 while there are private networks or routers.
+  vni_range: '`FIRST-LAST`, from 1 through 16777214. When it is used up, a new private network or router gets 409.'
+  tunnel_encryption: '`on` or `off`; see [Encrypt private networks](../operations/network-encryption.md).'
+  tunnel_key_lifetime: A duration of at least `1m`.
+  api_address: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none.
+    An address outside the subnet of the node that answers gets 400, and a node's address gets 409.
+  tunnel_encryption_status: How far the nodes have followed `tunnel_encryption`.
+Node:
+  zone: Its availability zone.
+  enrolled: When it joined.
+  role: '`hypervisor` or `witness`.'
+  raft: '`leader`, `voter`, `spare`, `stream` or `none`.'
+  silent_for: How long it has been unreachable.
+  status: '`enabled`, `disabled`, `draining`, `not ready`, `lost` (declared dead) or `given up` (excluded by a recovery).'
+  why: The reason for the status, or a problem on the host.
+  instances: The number of servers.
+  vm_states: How many of its servers are in each of Nova's `vm_state`s, such as `active`.
+  ha_protected: How many of its servers are HA-protected.
+  guarded: An older name for `ha_protected`.
+  replicated: How many of its servers have a current replica.
+  mirrors: An older name for `replicated`.
+  without_replica: The IDs of up to 50 of its servers that ask for a replica and have no current one.
+  used: Allocated capacity.
+  limit: Total capacity.
+  kvm: Whether guests use KVM.
+  architecture: 'The processors'' architecture: `x86_64` or `aarch64`.'
+  platform: 'What guests get: `accelerator`, `cpu_mode`, `cpu_model` and the default `machine_type`. Also the host''s
+    `cpu_vendor`, and its closest named model as `host_cpu`.'
+  bridges: The bridge of each provider network.
+  open_networks: The provider networks that are open to project members.
+  bridge_mtus: The [MTU of each bridge](../operations/host-links.md#mtu).
+  tunnel_address: The address of its [tunnels](../operations/networks.md#give-the-tunnels-their-own-link).
+  tunnel_mtu: The path MTU of its tunnels.
+  lease: '`stop`, `kill`, `dead`, and the `formula` for the minimum of `dead`.'
+  lost: When it was declared dead (`at`), and whether an operator `confirmed` that.
+  awaiting_fencing: Up to 50 servers that cannot start elsewhere until this node returns or is confirmed dead.
+  awaited: An older name for `awaiting_fencing`.
+  warnings: Protections that the host lacks.
+  unprotected: An older name for `warnings`.
+  quarantine: libvirt domains that the cluster does not recognize.
+  drain: The progress of a drain.
+Drain:
+  cold: Whether cold moves are allowed.
+  left: Servers that still have something on the node.
+  moving: How many servers are moving.
+  stuck: How many servers cannot move now.
+  busy: How many stuck servers only wait for another operation to finish.
+  replicas: Replicas that still have to leave.
+  copies: An older name for `replicas`.
+  replicas_stuck: How many replicas cannot leave now.
+  copies_stuck: An older name for `replicas_stuck`.
+  replica_instances: Up to 1,000 servers whose replicas still have to leave.
+  copied: An older name for `replica_instances`.
+  volumes: Detached volumes, second copies and snapshots on the node.
+  volumes_stuck: How many of `volumes` cannot leave now.
+  blockers: Up to 50 stuck items, each with its ID and the reason.
+  held: An older name for `blockers`.
+Removal:
+  failover: Servers that would restart elsewhere. One with a `why` needs `confirm-dead` first.
+  go_on: An older name for `failover`.
+  lost: Servers that would enter `ERROR`.
+  replicas_lost: Servers on other nodes that would lose their replica.
+  copies: An older name for `replicas_lost`.
+  volumes: The IDs of volumes that would be lost.
+  snapshots: The IDs of volume snapshots that would be lost.
+  server_snapshots: The IDs of server snapshots that would be lost.
+Rotation:
+  keys: '`gossip` or `authority`.'
+  step: '`added` (the new key is accepted), `used` (the new key is in use), `done`, or empty if the key was never
+    rotated.'
+  keep_until: The earliest removal of the old key.
+  nodes: The number of nodes.
+  confirmed: How many nodes have completed the current step.
+  waiting: Up to 50 nodes that have not completed the current step.
+  skipped: The number of nodes that the rotation does not wait for.
+  without: An older name for `skipped`.
+ExecRequest:
+  command: The program and its arguments.
+  stdin: Standard input, in Base64.
+  timeout_seconds: 'How long to wait: 60 by default, and at most 300.'
+ExecResult:
+  exit_code: The program's status, 128 plus the number of the signal that ended it, or -1 after a timeout.
+  stdout: Standard output, in Base64.
+  stderr: Standard error, in Base64.
+  truncated: Whether a stream was cut off after 1 MiB.
+  timed_out: Whether the program is still running. The output is then empty.
+Decision:
+  at: The time of the decision.
+  considered: The number of nodes examined.
+  removed: For each `filter`, the number of `nodes` that it excluded.
+  reasons: Why individual nodes did not fit.
+  node: The chosen node; omitted if none fits.
+  scores: The `score` that each `weigher` gave the chosen node.
+Protection:
+  ha: '`off` if the server does not ask for high availability, and otherwise `protected` or `unprotected`.'
+  reason: Why it is unprotected. Only administrators see the names of hosts.
+  replica: '`off`, `missing`, `building`, `current` or `stale`.'
+  needs_replica: Whether it is unprotected because it has local disks and asks for no replica.
+Replication:
+  instance: The server's ID.
+  asked: Whether the server, its flavor or one of its volumes asks for a replica.
+  copyable: Whether a replica can be built now.
+  why: Why no replica can be built now.
+  replica: Null, or the replica's `node`, `state` (`building`, `current` or `stale`), `since`, `why` (if stale),
+    `disk_gib` and `volumes`.
+CephNode:
+  removed: It is no longer a member, and is listed because it is fenced.
+  reaches: Its guests can use the pool.
+  addresses: The addresses that Ceph sees of it.
+  fence: 'The [state of its fence](../design/leases.md#fencing-in-ceph): `required`, `adding`, `active`, `lifting`
+    or empty.'
+  problem: Why it cannot be fenced or unfenced, or has no address.
+BackupTarget:
+  name: Unique.
+  default: Backups go here unless they name a target.
+  dir: An absolute path, for a directory.
+  s3: '[`url`](../operations/backups-s3.md#addresses), `region`, `access_key`, `virtual_hosted` and `proxy`, whose
+    password is hidden. Requests also have `secret_key` and `ca_cert` (PEM, at most 384 KiB), which are never shown.
+    A new `url` needs `virtual_hosted` again.'
+  recovery_key: Sent together with `adopt` or `read_only`. Only the response to POST shows it. Only POST sets it.
+  may_hold_cluster_state: The target was added through the local socket. Others refuse backups of the kind `cluster`
+    with 403.
+  read_only: Read another cluster's repository. Such a target is never the default, and refuses new backups, schedules,
+    deletions and collections with 409. `adopt` makes it writable. Only POST sets it.
+  verify_days: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a
+    read-only target.
+  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups-protection.md).
+  object_lock: Protected backups are locked in the bucket.
+  lock_fault: Why a protected backup is not locked.
+  bandwidth_limit: Bytes per second for each node, at least 131072, or 0 for none.
+  status: '`degraded` if `collect_fault`, `lock_fault` or `verify_fault` is set.'
+  fault: The reason for the status `error`.
+  warning: Set if the bucket keeps old versions.
+  stored_bytes: The size at the last garbage collection, plus later uploads.
+  waiting_bytes: The unused data that the last garbage collection kept. `POST .../collect?now=true` deletes it without
+    the day of waiting.
+  collector: The node that verifies and collects garbage.
+  verifying: A requested verification is pending.
+  collecting: A requested garbage collection is pending.
+  last_verified: When a verification last ran.
+  last_collected: When a garbage collection last ran.
+  collect_fault: Why the last garbage collection failed.
+  verify_fault: Why a verification could not read a backup, until all such backups are read or deleted.
+BackupTargetRequest:
+  adopt: Take the repository over from another cluster.
+  for_copies_of: A target whose recovery key the new one gets. Only POST sets it.
+Backup:
+  schedule_id: Empty for a manual backup.
+  kind: '`server`, `volume` or `cluster`.'
+  source: The `id` of what was saved, and its `name` at the time.
+  status: '`creating`, `available`, `restoring`, `deleting` or `error`. Only the list with `status=deleted` has
+    the backups that can be recovered.'
+  progress: Of the backup or the restore, from 0 to 100.
+  waiting: Why a backup has not begun.
+  fault: Why the backup is in error, or why its last restore failed.
+  verifying: A requested verification is pending.
+  damaged: The last verification found damage.
+  unreadable: The last verification could not read the backup.
+  size_bytes: The size of all disks.
+  read_bytes: What the node read from the disks.
+  uploaded_bytes: What the node wrote to the target.
+  quiesced: The guest's file systems were frozen.
+  protected_until: The end of its protection.
+  locked_until: The end of its Object Lock.
+  recoverable_until: The end of the time to recover it after its deletion.
+  copy_of: The ID of its original on another target.
+  excluded: The IDs of the volumes that it leaves out, and `swap`.
+  restore_test: Null, or its `status` (`queued`, `running`, `passed` or `failed`), `finished` and `message`.
+NewRestore:
+  replace: Overwrite the server or volume that was saved, instead of creating one.
+  name: The name of the new server or volume.
+  project: The project of the new server or volume. Only administrators can name another project.
+  flavor: The flavor of the new server.
+  security_groups: The security groups of the new server.
+  networks: 'The networks of the new server. An entry is a network, `{"uuid": NETWORK}` or `{"port": ID}`.'
+  volume_type: The type of new volumes.
+BackupSchedule:
+  name: Unique in the project.
+  project_id: The default is the server's project, or else the token's. It is empty for all projects and for the
+    cluster state. Only POST sets it.
+  target_id: Without one, the schedule gets the target that is the default at its creation. Requests may also call
+    it `target`.
+  copy_from: The target whose backups it copies.
+  schedule: '[The times](backups.md#times).'
+  time_zone: A zone such as `Europe/Berlin`. The default is `UTC`.
+  keep: 'The [retention](backups.md#retention): `last`, `hourly`, `daily`, `weekly`, `monthly` and `yearly`. Unless
+    the schedule is managed, their sum must be from 1 to 100.'
+  protect_seconds: The protection of each backup. 0 clears it.
+  exclude: What each backup leaves out. `[]` clears it.
+  test_every_seconds: The time between runs with restore tests, which only administrators set. 0 clears it.
+  enabled: The default is true.
+  managed: An administrator created it. Members get 403 when they change or run it.
+  running: The last run has yet to request some of its backups.
+  next_retry: When the failed backups of the last run are tried again, or null.
+  last_fault: The first failure since the last run or retry began, and how many there were.
+ServerSnapshot:
+  status: '`creating`, `available`, `restoring` during a rollback or a clone, `moving` to its server''s new host,
+    or `error`.'
+  fault: Why its creation, its move, or the last rollback or clone failed.
+  size_gib: The size of all its disks, which counts towards the quota.
+  quiesced: The guest's file systems were frozen.
+RecoveryPlan:
+  node: The node whose log the cluster continues with.
+  log: 'The end of that log: `last` (index), `last_term`, and the newest known `term`.'
+  others: Each other node's `id`, `name`, `address` and `log`, whether it is a `voter`, whether it `answers`, and
+    whether it will be permanently excluded (`lost`).
