@@ -3,6 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/sha512"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +33,9 @@ type sourceServer struct {
 	machine    *vmimport.Machine
 	properties map[string]string // of its image or boot volume
 }
+
+// rootOrigin is the origin of a disk that is not a volume.
+const rootOrigin = "the server's root disk"
 
 // describeServers describes the servers of the login's project.
 func (c *cloud) describeServers(ctx context.Context, tempDir string) (all []*vmimport.Machine, err error) {
@@ -128,7 +133,8 @@ func (s *sourceServer) describeRoot(ctx context.Context, image, version string) 
 	if s.size("disk") == 0 {
 		s.machine.Refuse("Its flavor does not give the size of its root disk.")
 	}
-	s.addDisk("root", s.size("disk")<<30, version, func(ctx context.Context, name string) (string, error) {
+	root := vmimport.Disk{Name: "root", Origin: rootOrigin, Bytes: s.size("disk") << 30, Version: version}
+	s.addDisk(root, func(ctx context.Context, name string) (string, error) {
 		var made struct {
 			ID string `json:"image_id"`
 		}
@@ -147,18 +153,31 @@ func (s *sourceServer) describeVolumes(ctx context.Context, version string) erro
 	slices.SortFunc(attachments, func(a, b struct{ Device, VolumeID string }) int {
 		return cmp.Or(cmp.Compare(len(a.Device), len(b.Device)), strings.Compare(a.Device, b.Device))
 	})
-	for _, a := range attachments {
+	var all []volumes.Volume
+	boot := -1
+	for i, a := range attachments {
 		var v volumes.Volume
 		if err := service(s.volume).call(ctx, http.MethodGet, "volumes/"+a.VolumeID, nil, "volume", &v); err != nil {
 			return err
 		}
+		// With disks on several buses, the first device need not be the root. Only administrators see which is.
+		if root := s.server.RootDeviceName; root != nil && *root == a.Device || boot < 0 && v.Bootable == "true" {
+			boot = i
+		}
+		all = append(all, v)
+	}
+	if boot > 0 && len(s.machine.Disks) == 0 {
+		all = slices.Concat(all[boot:boot+1], all[:boot], all[boot+1:])
+	}
+	for _, v := range all {
 		if len(s.machine.Disks) == 0 && v.VolumeImageMetadata != nil {
 			s.properties = v.VolumeImageMetadata
 		}
 		if v.Encrypted || len(v.Attachments) > 1 {
 			s.machine.Refuse("Volume %s is encrypted or shared with other servers.", cmp.Or(v.Name, v.ID))
 		}
-		s.addDisk(cmp.Or(v.Name, v.ID), int64(v.Size)<<30, version+v.ID, func(ctx context.Context, name string) (string, error) {
+		disk := vmimport.Disk{Name: cmp.Or(v.Name, v.ID), Origin: "volume " + v.ID, Bytes: int64(v.Size) << 30, Version: version + v.ID}
+		s.addDisk(disk, func(ctx context.Context, name string) (string, error) {
 			var made struct {
 				ID string `json:"image_id"`
 			}
@@ -186,9 +205,9 @@ func (s *sourceServer) describeNICs(ctx context.Context) error {
 }
 
 // addDisk adds a disk. save begins to save it to an image with a name, and returns the image's ID.
-func (s *sourceServer) addDisk(name string, bytes int64, version string, save func(ctx context.Context, image string) (string, error)) {
-	imageName := "kilonova-import-" + shortHash(s.server.ID, name)
-	open := func(ctx context.Context) (_ *vmimport.Content, err error) {
+func (s *sourceServer) addDisk(disk vmimport.Disk, save func(ctx context.Context, image string) (string, error)) {
+	imageName := "kilonova-import-" + shortHash(s.server.ID, disk.Name)
+	disk.Open = func(ctx context.Context) (_ *vmimport.Content, err error) {
 		left, err := imageResource.list(ctx, s.cloud, url.Values{"name": {imageName}}) // An interrupted run may have left one.
 		for _, image := range left {
 			err = errors.Join(err, imageResource.delete(ctx, s.cloud, image.ID))
@@ -207,19 +226,21 @@ func (s *sourceServer) addDisk(name string, bytes int64, version string, save fu
 				s.note("Warning: the temporary image %s is left in the source cloud: %v", imageName, err)
 			}
 		}()
-		return s.download(ctx, id, name, bytes)
+		return s.download(ctx, id, disk)
 	}
-	s.machine.Disks = append(s.machine.Disks, vmimport.Disk{Name: name, Bytes: bytes, Version: version, Open: open})
+	s.machine.Disks = append(s.machine.Disks, disk)
 }
 
 // download waits for an image and opens a temporary copy of it.
-func (s *sourceServer) download(ctx context.Context, id, name string, bytes int64) (*vmimport.Content, error) {
+func (s *sourceServer) download(ctx context.Context, id string, disk vmimport.Disk) (*vmimport.Content, error) {
 	var image struct {
-		Status string
-		Size   int64
-		Format string `json:"disk_format"`
+		Status    string
+		Size      int64
+		Format    string `json:"disk_format"`
+		Algorithm string `json:"os_hash_algo"`
+		Hash      string `json:"os_hash_value"`
 	}
-	err := s.wait(ctx, "image of "+name, importWait, func(ctx context.Context) (string, bool, error) {
+	err := s.wait(ctx, "image of "+disk.Name, importWait, func(ctx context.Context) (string, bool, error) {
 		err := explain(service(s.image).call(ctx, http.MethodGet, "images/"+id, nil, "", &image))
 		if image.Status == "killed" {
 			err = errors.New("the source could not save the disk to an image")
@@ -240,15 +261,22 @@ func (s *sourceServer) download(ctx context.Context, id, name string, bytes int6
 		return nil, err
 	}
 	defer os.Remove(f.Name()) // Its reader keeps it open.
-	bar := newProgress(s.notes, "downloading "+name, image.Size)
-	n, err := io.Copy(io.MultiWriter(f, bar), body)
+	bar := newProgress(s.notes, "downloading "+disk.Name, image.Size)
+	sum := sha512.New()
+	n, err := io.Copy(io.MultiWriter(f, bar, sum), body)
 	bar.close()
 	if err = errors.Join(err, f.Close()); err != nil || n != image.Size {
 		return nil, errors.Join(err, fmt.Errorf("%d of the image's %d bytes were downloaded", n, image.Size))
 	}
+	if image.Algorithm == "sha512" && image.Hash != "" && image.Hash != hex.EncodeToString(sum.Sum(nil)) {
+		return nil, errors.New("the downloaded image does not match its checksum")
+	}
 	d, err := vmimport.OpenImage(f.Name(), image.Format)
-	if err != nil || d.Bytes > bytes {
-		return nil, errors.Join(err, fmt.Errorf("the image is not a disk of at most %d bytes", bytes))
+	if err != nil || d.Bytes > disk.Bytes {
+		return nil, errors.Join(err, fmt.Errorf("the image is not a disk of at most %d bytes", disk.Bytes))
+	}
+	if d.Bytes < disk.Bytes && disk.Origin != rootOrigin { // A flavor gives only the largest size of a root disk.
+		return nil, fmt.Errorf("the image has a disk of %d bytes, but %s has %d", d.Bytes, disk.Origin, disk.Bytes)
 	}
 	return d.Open(ctx)
 }

@@ -192,6 +192,21 @@ func (b *importBatch) fixedAddresses() (map[string]string, error) {
 	return all, err
 }
 
+// defaultNetwork returns the network with the name that a NIC's had at the source, or the only one.
+// Anyone can choose a name, so the project's own networks come first, and others must be shared.
+func defaultNetwork(all []cloudNetwork, name, project string) (_ cloudNetwork, found bool) {
+	for _, matches := range []func(cloudNetwork) bool{
+		func(n cloudNetwork) bool { return n.Name == name && n.ProjectID == project },
+		func(n cloudNetwork) bool { return n.Name == name && n.Shared },
+		func(n cloudNetwork) bool { return len(all) == 1 && (n.ProjectID == project || n.Shared) },
+	} {
+		if i := slices.IndexFunc(all, matches); i >= 0 {
+			return all[i], !slices.ContainsFunc(all[i+1:], matches)
+		}
+	}
+	return cloudNetwork{}, false
+}
+
 func (b *importBatch) chooseNetworks(ctx context.Context) error {
 	mapped, err := flagPairs("network-map", b.flags.networkMap)
 	if err != nil {
@@ -209,13 +224,15 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 	for _, p := range b.pending() {
 		for i, nic := range p.NICs {
 			given := cmp.Or(mapped[nic.Network], b.flags.network)
-			n, err := networkResource.find(ctx, b.cloud, cmp.Or(given, nic.Network))
+			n, found := defaultNetwork(all, nic.Network, b.projectID())
 			switch {
-			case err != nil && given != "":
-				return err
-			case (err != nil || n.Name != nic.Network) && given == "" && len(all) == 1:
-				n = all[0]
-			case (err != nil || n.Name != nic.Network) && given == "":
+			case given != "":
+				if n, err = networkResource.find(ctx, b.cloud, given); err != nil {
+					return err
+				}
+			case found && n.ProjectID != b.projectID():
+				p.Warn("The network %s of NIC %d belongs to project %s. Give --network-map if you mean another.", n.Name, i+1, n.ProjectID)
+			case !found:
 				p.Refuse("NIC %d is on the network %q. Choose one for it with --network-map or --network.", i+1, nic.Network)
 				continue
 			}
@@ -295,6 +312,9 @@ func (p *importPlan) decisions() (lines []string) {
 			bus = p.Properties["hw_scsi_model"]
 		}
 		lines = append(lines, fmt.Sprintf("Disk %s becomes volume %s, of %d GiB, on %s.", d.Name, p.volumeName(i), diskGiB(d), bus))
+		if d.Origin != "" {
+			lines[len(lines)-1] += " It is read from " + d.Origin + "."
+		}
 	}
 	for i, n := range p.nics {
 		if len(p.nics) == len(p.NICs) {

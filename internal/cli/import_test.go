@@ -56,7 +56,7 @@ func TestCLI_ImportsAnOVA(t *testing.T) {
 	c.furnish()
 	c.must("quota set admin --gigabytes 5")
 	out, _, err := c.run("import", "plan", ova)
-	if err == nil || !strings.Contains(out, "allows 5 more GiB of volumes, and it needs 6") || !strings.Contains(out, "on vmpvscsi") {
+	if err == nil || !strings.Contains(out, "allows 5 more GiB of volumes, and it needs 6") || !strings.Contains(out, "on vmpvscsi. It is read from shop-disk1.vmdk in "+ova) {
 		t.Errorf("the plan ends with %v:\n%s", err, out)
 	}
 	c.must("quota set admin --gigabytes 100")

@@ -2,6 +2,7 @@ package vmimport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -20,8 +21,8 @@ import (
 	"github.com/kilonova/kilonova/virt/image"
 )
 
-// maxDescriptor is the largest descriptor or configuration file, in bytes.
-const maxDescriptor = 4 << 20
+// vmxSetting matches a line that every .vmx file has.
+var vmxSetting = regexp.MustCompile(`(?mi)^[ \t]*(\.encoding|config\.version|virtualHW\.version)[ \t]*=`)
 
 // ReadFile describes the machines of an OVA, an OVF descriptor, a Proxmox configuration file or a
 // libvirt domain's XML. Their disks may lie beside the file, or below one of diskDirs.
@@ -47,13 +48,27 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	if err != nil {
 		return nil, fmt.Errorf("%s is not an OVA, and cannot be a descriptor: %w", path, err)
 	}
-	dirs := folders(append([]string{filepath.Dir(path)}, diskDirs...))
-	switch {
-	case !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")):
-		m, err := parseProxmox(text, path, func(volume string) (Disk, error) { return dirs.proxmoxDisk(ctx, volume) })
+	dirs := folders{filepath.Dir(path)}
+	for _, dir := range diskDirs {
+		if dir, err = filepath.Abs(dir); err != nil {
+			return nil, err
+		}
+		dirs = append(dirs, dir)
+	}
+	switch isXML := bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")); {
+	case !isXML && (vmxSetting.Match(text) || strings.EqualFold(filepath.Ext(path), ".vmx")):
+		return nil, errors.New("VMware's .vmx files are not supported; export the machine as an OVA, or import it from its ESXi host")
+	case isVMDKDescriptor(text):
+		return nil, errors.New("the file is a VMDK, which describes a disk and no machine; export the machine as an OVA")
+	case !isXML:
+		open := newProxmoxCopies(dirs, text).open
+		if strings.HasPrefix(path, "/etc/pve/") {
+			open = func(v proxmoxVolume) (Disk, error) { return v.openOnHost(ctx) }
+		}
+		m, err := parseProxmox(text, path, open)
 		return []*Machine{m}, err
 	case bytes.Contains(text, []byte("Envelope")) && bytes.Contains(text, []byte("VirtualSystem")):
-		return parseOVF(text, func(name string) (Disk, error) { return probeDisk(dirs.find, name) })
+		return readOVF(text, filepath.Base(path), dirs.find)
 	}
 	m, err := parseLibvirt(text, func(name, format string) (Disk, error) { return openDisk(dirs.find, name, format) })
 	return []*Machine{m}, err
@@ -84,7 +99,7 @@ func readOVA(path string) ([]*Machine, error) {
 			return file{}, fmt.Errorf("the OVA has no data for the file %q: %w", name, fs.ErrNotExist)
 		}
 		_, offset, length := member.Outer()
-		return file{path, offset, length}, nil
+		return file{path: path, offset: offset, length: length, member: name}, nil
 	}
 	descriptor, err := find(filepath.Base(descriptors[0]))
 	if err != nil {
@@ -94,56 +109,64 @@ func readOVA(path string) ([]*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseOVF(text, func(name string) (Disk, error) { return probeDisk(find, name) })
+	return readOVF(text, descriptor.member, find)
 }
 
-// folders are where a descriptor's files may be. The first is the descriptor's own.
-type folders []string
-
-// find returns the file that a descriptor names. A file that was copied here from another machine
-// is found by the last part of its path.
-func (dirs folders) find(name string) (file, error) {
-	candidates := []string{name}
-	if !filepath.IsAbs(name) {
-		candidates[0] = filepath.Join(dirs[0], name)
-	}
-	for _, dir := range dirs {
-		if filepath.IsAbs(name) || filepath.IsLocal(name) {
-			candidates = append(candidates, filepath.Join(dir, filepath.Base(name)))
+// readOVF reads a descriptor that has a name. If a manifest has that name too, each disk is compared
+// with its checksum when it is opened.
+func readOVF(text []byte, name string, find func(string) (file, error)) ([]*Machine, error) {
+	var sums map[string]image.Checksum
+	if manifest, err := find(strings.TrimSuffix(name, filepath.Ext(name)) + ".mf"); err == nil {
+		lines, err := manifest.text()
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", manifest, err)
 		}
+		sums = image.ManifestChecksums(lines)
 	}
-	err := fmt.Errorf("%q is not beside the descriptor or in a folder given with --disk-dir: %w", name, fs.ErrNotExist)
-	for _, path := range candidates {
-		if path, found := resolved(path); found && dirs.contain(path) {
-			return file{path: path}, nil
-		} else if found { // A namesake elsewhere could be another disk.
-			return file{}, fmt.Errorf("%s is outside the descriptor's folder; allow its folder with --disk-dir", path)
+	findListed := func(name string) (file, error) {
+		p, err := find(name)
+		if filepath.IsAbs(name) {
+			name = filepath.Base(name)
 		}
+		p.checksum = sums[filepath.Clean(name)]
+		return p, err
 	}
-	return file{}, err
-}
-
-func (dirs folders) contain(path string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool {
-		dir, found := resolved(dir)
-		relative, err := filepath.Rel(dir, path)
-		return found && err == nil && filepath.IsLocal(relative)
-	})
-}
-
-// resolved returns the absolute path of a file, without symbolic links.
-func resolved(path string) (_ string, found bool) {
-	path, err := filepath.Abs(path)
-	if err == nil {
-		path, err = filepath.EvalSymlinks(path)
-	}
-	return path, err == nil
+	return parseOVF(text, func(name string) (Disk, error) { return openDisk(findListed, name, "") })
 }
 
 // file is a file or a block device, or a part of one if length is not 0.
 type file struct {
 	path           string
 	offset, length int64
+	member         string         // the name of that part in an OVA
+	checksum       image.Checksum // zero if no manifest lists it
+}
+
+func (p file) same(other file) bool { return p.path == other.path && p.offset == other.offset }
+
+func (p file) String() string {
+	if p.member != "" {
+		return p.member + " in " + p.path
+	}
+	return p.path
+}
+
+// verify compares the file with its checksum, if it has one.
+func (p file) verify(ctx context.Context) error {
+	if p.checksum == (image.Checksum{}) {
+		return nil
+	}
+	f, size, err := p.open()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	defer context.AfterFunc(ctx, func() { f.Close() })()
+	matches, err := p.checksum.Matches(io.NewSectionReader(f, p.offset, size))
+	if err == nil && !matches {
+		err = fmt.Errorf("%s does not match the checksum in the manifest (.mf), so it is damaged or from another export", p)
+	}
+	return cmp.Or(ctx.Err(), err)
 }
 
 func (p file) open() (*os.File, int64, error) {
@@ -185,10 +208,6 @@ func (p file) text() ([]byte, error) {
 // qemuFormats has QEMU's name for each format of disk images.
 var qemuFormats = map[image.Format]string{image.QCOW2: "qcow2", image.VMDK: "vmdk", image.VDI: "vdi", image.VHD: "vpc", image.VHDX: "vhdx"}
 
-func probeDisk(find func(string) (file, error), name string) (Disk, error) {
-	return openDisk(find, name, "")
-}
-
 // openDisk describes a disk image. Its format is detected unless it is given as "raw", because a
 // guest can write anything at the start of a raw disk.
 func openDisk(find func(string) (file, error), name, format string) (Disk, error) {
@@ -215,6 +234,7 @@ func (p file) disk(format string) (Disk, error) {
 	if err != nil {
 		return Disk{}, err
 	}
+	fileBytes := size
 	source := nbd.Source{Path: p.path, Format: "raw", Offset: p.offset, Length: p.length}
 	if format != "raw" {
 		if source.Format, size, err = inspect(io.NewSectionReader(f, p.offset, size)); err != nil {
@@ -224,9 +244,12 @@ func (p file) disk(format string) (Disk, error) {
 			return Disk{}, fmt.Errorf("%s is not in the format %s", p.path, format)
 		}
 	}
-	return Disk{Bytes: size, Version: version, file: p, Open: func(ctx context.Context) (*Content, error) {
+	open := func(ctx context.Context) (*Content, error) {
 		if now, err := p.disk(format); err != nil || now.Version != version {
 			return nil, errors.Join(err, fmt.Errorf("%s has changed since the import began", p.path))
+		}
+		if err := p.verify(ctx); err != nil {
+			return nil, err
 		}
 		r, err := openReaders(ctx, source)
 		if err != nil {
@@ -237,7 +260,8 @@ func (p file) disk(format string) (Disk, error) {
 			return nil, errors.Join(r.Close(), fmt.Errorf("%s holds %d bytes, but its header says %d", p.path, d.Size, size))
 		}
 		return &Content{ReaderAt: r, Data: d.Data, Close: func() error { return errors.Join(r.Close(), p.checkVersion(version)) }}, nil
-	}}, nil
+	}
+	return Disk{Origin: p.String(), Bytes: size, Version: version, Open: open, file: p, fileBytes: fileBytes, raw: source.Format == "raw"}, nil
 }
 
 // checkVersion fails if the disk was written to. Its reader does not notice that of a block device,
@@ -294,7 +318,7 @@ func deviceVersion(f *os.File) (string, error) {
 }
 
 func inspect(r *io.SectionReader) (format string, virtualSize int64, err error) {
-	info, err := image.Inspect(r, r.Size())
+	info, err := image.InspectFully(r, r.Size())
 	switch {
 	case err != nil:
 		return "", 0, err

@@ -106,7 +106,7 @@ func TestReadFile_Refuses(t *testing.T) {
 		{"100.conf", `qemu-img rebase -u -F raw -b "$PWD/a" vm-100-disk-0.qcow2`, "backing file"},
 		{"100.conf", `sed -i '2i virtio0: /dev/disk/by-id/x' 100.conf`, "passed through"},
 		{"100.conf", `sed -i '2i lock: suspended' 100.conf`, "running or suspended"},
-		{"100.conf", `sed -i '2i scsi3: ceph:vm-100-disk-1' 100.conf`, "both found in"},
+		{"100.conf", `sed -i '2i scsi3: ceph:vm-100-disk-1' 100.conf`, "could be the copy of"},
 		{"domain.xml", `sed -i 's|/nowhere/vm-100-disk-1|/other/vm-100-disk-0.qcow2|' domain.xml`, "both found in"},
 		{"100.conf", `rm vm-100-disk-1`, "--disk-dir"},
 		{"domain.xml", `sed -i "s|type='kvm'|& id='4'|" domain.xml`, "running"},
@@ -142,12 +142,15 @@ func FuzzDescriptors(f *testing.F) {
 	open := func(string) (Disk, error) { return Disk{Bytes: 1}, nil }
 	f.Fuzz(func(t *testing.T, text []byte) {
 		all, _ := parseOVF(text, open)
-		proxmox, _ := parseProxmox(text, "1.conf", open)
+		proxmox, _ := parseProxmox(text, "1.conf", func(proxmoxVolume) (Disk, error) { return open("") })
 		libvirt, _ := parseLibvirt(text, func(string, string) (Disk, error) { return open("") })
 		for _, m := range append(all, proxmox, libvirt) {
 			if m != nil && len(Translate(m).Buses) != len(m.Disks) {
 				t.Errorf("a disk of %+v has no bus", m)
 			}
+		}
+		if contentBytes(append(text[:len(text):len(text)], make([]byte, contentHead)...)) < 0 {
+			t.Error("the content has a negative size")
 		}
 		if flat, size, err := ParseVMDK(text); err == nil && (size < 0 || filepath.Base(flat) != flat) {
 			t.Errorf("the descriptor gives %q with %d bytes", flat, size)

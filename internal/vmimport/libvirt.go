@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,9 @@ func parseLibvirt(text []byte, open func(name, format string) (Disk, error)) (*M
 	root, err := parseXML(text)
 	if err != nil {
 		return nil, fmt.Errorf("the file is not valid XML: %w", err)
+	}
+	if root.name == "VirtualBox" {
+		return nil, errors.New("VirtualBox's .vbox files are not supported; export the machine as an OVA")
 	}
 	if root.name != "domain" {
 		return nil, errors.New("the file is neither an OVF descriptor nor a libvirt domain")
@@ -55,7 +59,7 @@ func parseLibvirt(text []byte, open func(name, format string) (Disk, error)) (*M
 		})
 	}
 	readLibvirtDisks(m, devices, open)
-	return m, nil
+	return m, new(totals).add(m)
 }
 
 func readLibvirtDisks(m *Machine, devices *element, open func(name, format string) (Disk, error)) {
@@ -76,17 +80,25 @@ func readLibvirtDisks(m *Machine, devices *element, open func(name, format strin
 		var d Disk
 		var err error
 		source := disk.child("source")
-		switch path := cmp.Or(source.attr("file"), source.attr("dev"), source.attr("volume")); {
+		path := cmp.Or(source.attr("file"), source.attr("dev"))
+		if volume := source.attr("volume"); path == "" && volume != "" { // Pools can have volumes of the same name.
+			path = filepath.Join(source.attr("pool"), volume)
+		}
+		switch {
 		case disk.attr("device") == "lun":
 			err = errors.New("it is a device that is passed through")
 		case len(disk.all("encryption")) > 0:
 			err = errors.New("it is encrypted")
 		case disk.child("shareable") != nil:
 			err = errors.New("it is shared with other machines")
+		case source.child("slices") != nil:
+			err = errors.New("it is only a part of its file; copy it to a file with qemu-img")
 		case path == "":
 			err = errors.New("it is not a file or a block device; copy it to a file with qemu-img")
 		default:
-			d, err = open(path, cmp.Or(disk.child("driver").attr("type"), "raw"))
+			if d, err = open(path, cmp.Or(disk.child("driver").attr("type"), "raw")); err == nil {
+				err = checkUnsized(m, d)
+			}
 		}
 		target := disk.child("target")
 		controller, known := map[string]Controller{"virtio": VirtioBlock, "ide": IDE, "usb": USB, "scsi": scsi, "nvme": NVMe}[target.attr("bus")]

@@ -38,6 +38,7 @@ type Machine struct {
 // Disk is a disk of a Machine.
 type Disk struct {
 	Name       string
+	Origin     string // the file or volume that is read, for people; empty if there is none
 	Controller Controller
 	Bytes      int64
 	Version    string // changes when the content does
@@ -45,7 +46,10 @@ type Disk struct {
 	// Open is nil for a disk without data.
 	Open func(context.Context) (*Content, error)
 
-	file file // that holds the data, if the source is a local one
+	// These are set if the source is a local one.
+	file      file  // that holds the data
+	fileBytes int64 // of that file; 0 if a VMDK descriptor stands for it
+	raw       bool  // the file has no header that gives the disk's size
 }
 
 // Blank is the Version of a disk for which its source has no data.
@@ -101,8 +105,8 @@ func (m *Machine) addDisk(name string, controller Controller, d Disk, err error)
 		m.Refuse("Disk %s cannot be read: %v.", name, err)
 	}
 	// Disks from different folders or storages can have the same name, by which their copies are found.
-	if i := slices.IndexFunc(m.Disks, func(other Disk) bool { return other.file == d.file }); i >= 0 && d.file.path != "" {
-		m.Refuse("Disks %s and %s are both found in %s. Give each a file of its own, and name that in the descriptor.", m.Disks[i].Name, name, d.file.path)
+	if i := slices.IndexFunc(m.Disks, func(other Disk) bool { return other.file.same(d.file) }); i >= 0 && d.file.path != "" {
+		m.Refuse("Disks %s and %s are both found in %s. Give each a file of its own, and name that in the descriptor.", m.Disks[i].Name, name, d.Origin)
 	}
 	d.Name, d.Controller = name, controller
 	m.Disks = append(m.Disks, d)

@@ -23,19 +23,22 @@ const (
 	resourceDisk      = 17
 )
 
-// maxDevices limits the disks and the NICs of a machine, and the machines of a descriptor.
-const maxDevices = 256
-
 // ovfReader reads the machines of an OVF descriptor (DMTF DSP0243).
 type ovfReader struct {
 	files, disks map[string]*element // by ID
 	option       string              // the default deployment option
 	open         func(name string) (Disk, error)
+	opened       map[string]openedFile // by name, because many disks may refer to one file
+}
+
+type openedFile struct {
+	disk Disk
+	err  error
 }
 
 // DescribeOVF reads a descriptor without its files. Its disks have the sizes that it gives, and no Open.
 func DescribeOVF(text []byte) ([]*Machine, error) {
-	return parseOVF(text, func(string) (Disk, error) { return Disk{}, nil })
+	return parseOVF(text, func(name string) (Disk, error) { return Disk{Origin: name, file: file{path: name}}, nil })
 }
 
 func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, error) {
@@ -43,12 +46,12 @@ func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, er
 	if err != nil {
 		return nil, fmt.Errorf("the OVF descriptor is not valid XML: %w", err)
 	}
-	r := ovfReader{files: map[string]*element{}, disks: map[string]*element{}, open: open}
-	for _, f := range root.child("References").all("File") {
-		r.files[f.attr("id")] = f
+	r := ovfReader{open: open, opened: map[string]openedFile{}}
+	if r.files, err = byID(root.child("References").all("File"), "id"); err != nil {
+		return nil, err
 	}
-	for _, d := range root.all("Disk") {
-		r.disks[d.attr("diskId")] = d
+	if r.disks, err = byID(root.all("Disk"), "diskId"); err != nil {
+		return nil, err
 	}
 	for i, option := range root.child("DeploymentOptionSection").all("Configuration") {
 		if i == 0 || option.attr("default") == "true" {
@@ -56,19 +59,43 @@ func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, er
 		}
 	}
 	systems := root.all("VirtualSystem")
+	if len(systems) == 0 && len(root.all("Content")) > 0 {
+		return nil, errors.New("the descriptor is in the format OVF 0.9, which is not supported; export the machine again, or convert it with VMware's ovftool")
+	}
 	if len(systems) == 0 || len(systems) > maxDevices {
 		return nil, fmt.Errorf("the OVF descriptor has %d virtual machines", len(systems))
 	}
 	var all []*Machine
+	var total totals
 	sum := sha256.Sum256(text)
 	for i, system := range systems {
+		if len(system.all("VirtualSystem")) > 0 {
+			return nil, errors.New("the OVF descriptor has a virtual machine inside another")
+		}
 		m := &Machine{ID: fmt.Sprintf("ovf %x %d", sum, i), Name: cmp.Or(system.value("Name"), system.attr("id"))}
 		r.readSettings(m, system)
 		r.readItems(m, system.child("VirtualHardwareSection").all("Item", "StorageItem", "EthernetPortItem"))
 		readVirtualBox(m, system.child("Machine", "Hardware"))
+		if err := total.add(m); err != nil {
+			return nil, err
+		}
 		all = append(all, m)
 	}
 	return all, nil
+}
+
+// byID indexes elements by an attribute, which must be unique.
+func byID(elements []*element, attribute string) (map[string]*element, error) {
+	index := map[string]*element{}
+	for _, e := range elements {
+		id := e.attr(attribute)
+		if other := index[id]; other != nil && !slices.Equal(other.attrs, e.attrs) {
+			return nil, fmt.Errorf("the OVF descriptor has two %s elements with the ID %.64q", e.name, id)
+		} else if id != "" {
+			index[id] = e
+		}
+	}
+	return index, nil
 }
 
 func (r *ovfReader) readSettings(m *Machine, system *element) {
@@ -130,17 +157,19 @@ func (r *ovfReader) readItems(m *Machine, items []*element) {
 			cmp.Compare(number(a.value("AddressOnParent")), number(b.value("AddressOnParent"))))
 	})
 	for _, item := range disks {
-		name, d, err := r.disk(item.value("HostResource"))
+		name, d, err := r.disk(m, item.value("HostResource"))
 		m.addDisk(name, ovfController(controllers[item.value("Parent")]), d, err)
 	}
 }
 
 // disk follows a reference such as "ovf:/disk/vmdisk1".
-func (r *ovfReader) disk(reference string) (name string, _ Disk, _ error) {
+func (r *ovfReader) disk(m *Machine, reference string) (name string, _ Disk, _ error) {
 	id := path.Base(reference)
 	entry, f := r.disks[id], r.files[id]
 	if strings.Contains(reference, "/disk/") {
 		f = r.files[entry.attr("fileRef")]
+	} else if strings.Contains(reference, "/file/") {
+		entry = nil // A disk may have the same ID.
 	}
 	capacity := scaled(number(entry.attr("capacity")), ovfUnit(entry.attr("capacityAllocationUnits"), 1))
 	name = cmp.Or(f.attr("href"), id)
@@ -154,12 +183,52 @@ func (r *ovfReader) disk(reference string) (name string, _ Disk, _ error) {
 	case f.attr("chunkSize") != "", f.attr("compression") != "" && f.attr("compression") != "identity":
 		return name, Disk{}, errors.New("its file is split or compressed with gzip; export it again without those options")
 	}
+	d, err := r.openFile(name)
+	if err == nil && d.Open != nil {
+		err = compareWithOVF(m, d, capacity, number(f.attr("size")), entry.attr("format"))
+	}
+	d.Bytes = max(d.Bytes, capacity)
+	return name, d, err
+}
+
+func (r *ovfReader) openFile(name string) (Disk, error) {
+	if known, ok := r.opened[name]; ok {
+		return known.disk, known.err
+	}
 	d, err := r.open(name)
 	if plain, escapeErr := url.PathUnescape(name); errors.Is(err, fs.ErrNotExist) && escapeErr == nil && plain != name {
 		d, err = r.open(plain)
 	}
-	d.Bytes = max(d.Bytes, capacity)
-	return name, d, err
+	for otherName, other := range r.opened {
+		if err == nil && other.err == nil && d.Open != nil && other.disk.file.same(d.file) {
+			err = fmt.Errorf("it and %s are both found in %s", otherName, d.Origin)
+		}
+	}
+	r.opened[name] = openedFile{d, err}
+	return d, err
+}
+
+var ovfSparseFormat = regexp.MustCompile(`(?i)#streamOptimized|qcow`)
+
+// compareWithOVF compares a disk with the capacity and the file size that its descriptor gives, each
+// of which may be 0. People raise a capacity to grow a disk, and repack a file without correcting its
+// size, so one difference alone is only noted if the file's own tables show that it is complete.
+func compareWithOVF(m *Machine, d Disk, capacity, fileBytes int64, format string) error {
+	otherFile := fileBytes != 0 && d.fileBytes != 0 && fileBytes != d.fileBytes && fileBytes != d.Bytes
+	switch {
+	case otherFile && d.Bytes != capacity:
+		return errOtherSize(d, d.fileBytes, fileBytes)
+	case d.raw && d.Bytes < capacity && (fileBytes == 0 || ovfSparseFormat.MatchString(format)):
+		return errOtherSize(d, d.Bytes, capacity)
+	case otherFile:
+		m.Warn("%s has %d bytes, but the descriptor says %d. Check that both are from the same export.", d.Origin, d.fileBytes, fileBytes)
+	case capacity != 0 && d.Bytes != capacity:
+		m.Warn("The disk in %s has %d bytes, but the descriptor says %d. Check that both are from the same export.", d.Origin, d.Bytes, capacity)
+	}
+	if d.Bytes != capacity {
+		return checkUnsized(m, d)
+	}
+	return nil
 }
 
 func ovfController(item *element) Controller {

@@ -2,13 +2,10 @@ package vmimport
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -61,7 +58,7 @@ func proxmoxSettings(text []byte) (settings map[string]string, snapshots bool, e
 }
 
 // parseProxmox reads a file from /etc/pve/qemu-server. Absent settings have Proxmox's defaults.
-func parseProxmox(text []byte, path string, open func(volume string) (Disk, error)) (*Machine, error) {
+func parseProxmox(text []byte, path string, open func(proxmoxVolume) (Disk, error)) (*Machine, error) {
 	s, snapshots, err := proxmoxSettings(text)
 	if err != nil {
 		return nil, err
@@ -96,25 +93,31 @@ func parseProxmox(text []byte, path string, open func(volume string) (Disk, erro
 		}
 	}
 	readProxmoxDisks(m, s, keys, open)
-	return m, nil
+	return m, new(totals).add(m)
 }
 
-func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(volume string) (Disk, error)) {
+func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(proxmoxVolume) (Disk, error)) {
 	done := map[string]bool{}
 	for _, key := range slices.Concat(strings.Split(proxmoxOptions(s["boot"], "legacy")["order"], ";"), []string{s["bootdisk"]}, keys) {
-		bus, options := proxmoxDrive.FindStringSubmatch(key), proxmoxOptions(s[key], "file")
-		volume := cmp.Or(options["file"], options["volume"])
-		if bus == nil || done[key] || volume == "" || options["media"] == "cdrom" {
+		bus := proxmoxDrive.FindStringSubmatch(key)
+		if bus == nil || done[key] {
 			continue
 		}
 		done[key] = true
+		volume, isDisk := parseProxmoxVolume(s[key])
+		if !isDisk {
+			continue
+		}
 		controller := Controller(bus[1])
 		if bus[1] == "scsi" {
 			controller = cmp.Or(proxmoxSCSI[s["scsihw"]], LSI895)
 		}
 		d, err := Disk{}, errors.New("it is a device of the host that is passed through")
-		if !filepath.IsAbs(volume) {
+		if !filepath.IsAbs(volume.id) {
 			d, err = open(volume)
+		}
+		if err == nil && volume.bytes == 0 {
+			err = checkUnsized(m, d)
 		}
 		m.addDisk(key, controller, d, err)
 	}
@@ -143,30 +146,4 @@ func proxmoxRuns(path, vmid string) bool {
 	}
 	_, err = os.Stat(fmt.Sprint("/proc/", number(string(pid))))
 	return err == nil
-}
-
-// proxmoxDisk finds a volume such as "local:100/vm-100-disk-0.qcow2". On a Proxmox host it asks the
-// storage manager. Elsewhere the disk is a file with the volume's name.
-func (dirs folders) proxmoxDisk(ctx context.Context, volume string) (Disk, error) {
-	_, name, _ := strings.Cut(volume, ":")
-	name = filepath.Base(name)
-	format := func(name string) string { // Proxmox never detects a format either.
-		return cmp.Or(map[string]string{".qcow2": "qcow2", ".vmdk": "vmdk"}[filepath.Ext(name)], "raw")
-	}
-	if strings.HasPrefix(dirs[0], "/etc/pve/") {
-		out, err := exec.CommandContext(ctx, "pvesm", "path", "--", volume).Output()
-		path := strings.TrimSpace(string(out))
-		if err != nil || !filepath.IsAbs(path) {
-			return Disk{}, errors.Join(err, fmt.Errorf("%s is not a file or a block device here; copy it to a file with qemu-img", volume))
-		}
-		return OpenImage(path, format(name))
-	}
-	var err error
-	for _, suffix := range []string{".qcow2", ".raw", ".img", ""} {
-		var d Disk
-		if d, err = openDisk(dirs.find, name+suffix, format(name+suffix)); !errors.Is(err, fs.ErrNotExist) {
-			return d, err
-		}
-	}
-	return Disk{}, err
 }

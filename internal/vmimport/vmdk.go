@@ -57,9 +57,13 @@ func flatVMDK(find func(string) (file, error), descriptor file, name string) (Di
 	if err != nil {
 		return Disk{}, err
 	}
+	if descriptor.member == "" { // The data lies where its descriptor was found.
+		name = descriptor.path
+	}
 	d, err := openDisk(find, filepath.Join(filepath.Dir(name), flat), "raw")
 	if err == nil && d.Bytes != size {
 		err = fmt.Errorf("%s has %d bytes instead of %d; copy it again", flat, d.Bytes, size)
 	}
+	d.raw, d.fileBytes = false, 0
 	return d, err
 }

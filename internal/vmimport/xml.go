@@ -12,8 +12,6 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-const maxXMLDepth = 200
-
 // element is an XML element. Names are compared without their namespace and case, in which the
 // programs that write descriptors differ. The methods of a nil element return nothing.
 type element struct {
@@ -23,13 +21,15 @@ type element struct {
 	children []*element
 }
 
-// parseXML returns the root of a document in UTF-8 or, failing that, in Windows-1252.
+// parseXML returns the root of a document in UTF-8 or, failing that, in Windows-1252. It cuts
+// texts, such as a licence, one byte beyond maxText, so that a name which is too long is still noticed.
 func parseXML(text []byte) (*element, error) {
 	if !utf8.Valid(text) {
 		text, _ = charmap.Windows1252.NewDecoder().Bytes(text) // Every byte has a character.
 	}
 	d := xml.NewDecoder(bytes.NewReader(text))
 	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+	elements := 0
 	for open := []*element{{}}; len(open) < maxXMLDepth; {
 		token, err := d.Token()
 		if err != nil {
@@ -37,11 +37,18 @@ func parseXML(text []byte) (*element, error) {
 		}
 		switch parent := open[len(open)-1]; t := token.(type) {
 		case xml.StartElement:
+			if elements++; elements > maxXMLElements || len(parent.children) == maxXMLChildren || len(t.Attr) > maxXMLAttributes {
+				return nil, errors.New("it has too many elements or attributes")
+			}
+			for i, a := range t.Attr {
+				t.Attr[i].Value = clipText(strings.TrimSpace(a.Value))
+			}
 			e := &element{name: t.Name.Local, attrs: t.Attr}
 			parent.children, open = append(parent.children, e), append(open, e)
 		case xml.CharData:
 			parent.text = append(parent.text, t...)
 		case xml.EndElement:
+			parent.text = clipText(bytes.TrimSpace(parent.text))
 			if open = open[:len(open)-1]; len(open) == 1 {
 				return parent, nil
 			}
@@ -49,6 +56,8 @@ func parseXML(text []byte) (*element, error) {
 	}
 	return nil, errors.New("its elements are nested too deeply")
 }
+
+func clipText[T string | []byte](text T) T { return text[:min(len(text), maxText+1)] }
 
 // all returns the descendants that have one of the names, in the document's order.
 func (e *element) all(names ...string) []*element { return e.collect(nil, names) }
@@ -86,7 +95,7 @@ func (e *element) value(path ...string) string {
 	if e = e.child(path...); e == nil {
 		return ""
 	}
-	return strings.TrimSpace(string(e.text))
+	return string(e.text)
 }
 
 func (e *element) attr(name string) string {
@@ -95,7 +104,7 @@ func (e *element) attr(name string) string {
 	}
 	for _, a := range e.attrs {
 		if strings.EqualFold(a.Name.Local, name) {
-			return strings.TrimSpace(a.Value)
+			return a.Value
 		}
 	}
 	return ""

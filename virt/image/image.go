@@ -61,11 +61,17 @@ type Info struct {
 
 // Inspect examines an image of size bytes. An error means that the data could not be read, not that
 // it is invalid.
-func Inspect(r io.ReaderAt, size int64) (Info, error) {
+func Inspect(r io.ReaderAt, size int64) (Info, error) { return inspect(r, size, false) }
+
+// InspectFully is Inspect for a disk that a guest has written to. Any table of such a qcow2 image can
+// refer to the end of the file, so it reads them all to find out whether the file is truncated.
+func InspectFully(r io.ReaderAt, size int64) (Info, error) { return inspect(r, size, true) }
+
+func inspect(r io.ReaderAt, size int64, fully bool) (Info, error) {
 	if size < 0 {
 		return Info{}, fmt.Errorf("inspect image: invalid size of %d bytes", size)
 	}
-	in := &inspection{r: r, info: Info{Size: size, VirtualSize: size}}
+	in := &inspection{r: r, fully: fully, info: Info{Size: size, VirtualSize: size}}
 	for _, look := range []func(*inspection){
 		lookMagic, lookQCOW2, lookVMDK, lookVDI, lookVHD, lookVHDX, lookISO, lookPartitions, lookKernel, lookRamdisk,
 		lookKind,
@@ -91,6 +97,8 @@ type inspection struct {
 	r    io.ReaderAt
 	info Info
 	err  error
+
+	fully bool // see InspectFully
 }
 
 // found records that the bytes look like a format.

@@ -26,6 +26,7 @@ import (
 
 const (
 	maxOVAFiles = 64
+	maxOVAName  = 1024    // bytes of a path, which is joined with each name in the descriptor
 	maxOVAText  = 4 << 20 // bytes of a descriptor or a manifest
 )
 
@@ -65,6 +66,8 @@ func listOVA(ova *io.SectionReader) (ovaFiles, error) {
 		}
 		name := path.Clean(h.Name)
 		switch {
+		case len(name) > maxOVAName:
+			return nil, refuse("the OVA has a path of more than %d bytes", maxOVAName)
 		case !staysInside(h.Name):
 			return nil, refuse("the OVA has the path %.100q, which leads outside of it", h.Name)
 		case h.Typeflag == tar.TypeDir, h.Typeflag == tar.TypeXGlobalHeader, strings.HasPrefix(path.Base(name), "._"):
@@ -137,6 +140,28 @@ func readManifestLine(line string) (algorithm, file, sum string) {
 		}
 	}
 	return "", "", ""
+}
+
+// Checksum is what the manifest of an OVF package says about a file.
+type Checksum struct{ algorithm, sum string }
+
+// ManifestChecksums returns the checksums of a manifest by the files' cleaned names. It passes over
+// the lines that it does not understand.
+func ManifestChecksums(manifest []byte) map[string]Checksum {
+	sums := map[string]Checksum{}
+	for line := range strings.Lines(string(manifest)) {
+		if algorithm, file, sum := readManifestLine(strings.TrimSpace(line)); algorithm != "" {
+			sums[path.Clean(file)] = Checksum{algorithm, sum}
+		}
+	}
+	return sums
+}
+
+// Matches reports whether data has the checksum, which must be one from ManifestChecksums.
+func (c Checksum) Matches(data io.Reader) (bool, error) {
+	sum := manifestHashes[c.algorithm]()
+	_, err := io.Copy(sum, data)
+	return strings.EqualFold(hex.EncodeToString(sum.Sum(nil)), c.sum), err
 }
 
 // verifyManifests compares the files of an OVA with the checksums in its manifest, if it has one.

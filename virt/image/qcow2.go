@@ -1,6 +1,10 @@
 package image
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
 
 // QCOW2, as in QEMU's docs/interop/qcow2.txt, whose names are used here. The numbers are big-endian.
 
@@ -240,6 +244,7 @@ func (in *inspection) checkQCOW2L1(h qcow2Header) {
 		step     = maxRead / 8
 	)
 	last := uint64(0)
+	var tables []uint64
 	for first := uint64(0); first < uint64(h.l1Size); first += step {
 		b := in.read(h.l1Offset+first*8, int(min(step, uint64(h.l1Size)-first)*8))
 		for ; len(b) > 0; b = b[8:] {
@@ -249,29 +254,39 @@ func (in *inspection) checkQCOW2L1(h qcow2Header) {
 				in.problem("its L1 table points beyond its end or is damaged")
 				return
 			}
-			last = max(last, at)
+			if last = max(last, at); in.fully && at != 0 {
+				tables = append(tables, at)
+			}
 		}
 	}
 	if last != 0 {
 		in.checkQCOW2L2(h, last)
 	}
+	slices.Sort(tables)
+	for _, at := range slices.Compact(tables) {
+		if at != last && len(in.info.Problems) == 0 {
+			in.checkQCOW2L2(h, at)
+		}
+	}
 }
 
-// checkQCOW2L2 checks that each cluster of the last L2 table begins in the file. An image that is written in one go has that table's data
+// checkQCOW2L2 checks that each cluster of an L2 table begins in the file. An image that is written in one go has its last table's data
 // at its end, up to 512 MiB of it with clusters of 64 KiB, and QEMU reads what was cut off as zeros without a word.
 func (in *inspection) checkQCOW2L2(h qcow2Header, table uint64) {
 	const compressed, zeros = 1 << 62, 1
 	for done := uint64(0); done < h.clusterSize(); done += maxRead {
 		for b := in.read(table+done, int(min(maxRead, h.clusterSize()))); len(b) > 0; b = b[h.l2Entry():] {
 			e := binary.BigEndian.Uint64(b)
-			at := e & qcow2Offset
+			at, length := e&qcow2Offset, uint64(1)
 			switch {
 			case e&compressed != 0:
 				at = e & (1<<(62-(h.clusterBits-8)) - 1)
 			case e&zeros != 0, h.features&qcow2ExtendedL2 != 0 && binary.BigEndian.Uint32(b[12:]) == 0:
 				continue // nothing is read from there
+			case in.fully && at != 0 && h.features&qcow2ExtendedL2 == 0:
+				length = cmp.Or(h.size%h.clusterSize(), h.clusterSize()) // The disk's last cluster may be stored in part.
 			}
-			if !in.within(at, 1) {
+			if !in.within(at, length) {
 				in.problem("it is truncated: its data lies beyond its end")
 				return
 			}

@@ -200,5 +200,8 @@ func isVMDKExtent(line, kind string) bool {
 	}
 	_, err := strconv.ParseUint(fields[1], 10, 63)
 	access := fields[0] == "rw" || fields[0] == "rdonly" && kind == "streamoptimized"
-	return access && err == nil && fields[2] == "sparse" && name != "" && !strings.ContainsAny(name, `/\:`)
+	return access && err == nil && fields[2] == "sparse" && name != "" && !vmdkPath.MatchString(name)
 }
+
+// vmdkPath matches a name with a folder, a drive or one of QEMU's protocols. "Disk (C:)" has none.
+var vmdkPath = regexp.MustCompile(`[/\\]|^[\w+.-]+:\S|^json:`)

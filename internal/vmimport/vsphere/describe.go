@@ -108,6 +108,7 @@ func (d *describer) disk(m *vmimport.Machine, disk *types.VirtualDisk, controlle
 	case flat.BackingObjectId != nil && *flat.BackingObjectId != "":
 		m.Refuse("%s is on vSAN or a virtual volume, which has no file to read. Export the machine as an OVF, or move it to VMFS or NFS.", out.Name)
 	default:
+		out.Origin = flat.FileName
 		out.Version = fmt.Sprint(version, flat.FileName, flat.ContentId, out.Bytes)
 		out.Open = func(ctx context.Context) (*vmimport.Content, error) { return d.open(ctx, flat.FileName, out.Bytes) }
 	}

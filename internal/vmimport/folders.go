@@ -1,0 +1,74 @@
+package vmimport
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+)
+
+// folders are the absolute paths where a descriptor's files may be. The first is the descriptor's own.
+type folders []string
+
+// find returns the file that a descriptor names. A file that was copied here from another machine
+// is found by the last part of its path, if only one has that name.
+func (dirs folders) find(name string) (file, error) {
+	path := name
+	if !filepath.IsAbs(name) {
+		path = filepath.Join(dirs[0], name)
+	}
+	path, found := resolved(path)
+	if !found && (filepath.IsAbs(name) || filepath.IsLocal(name)) {
+		copied, err := dirs.only(filepath.Base(name))
+		if copied == "" {
+			return file{}, cmp.Or(err, errNotInFolders(name))
+		}
+		path, found = resolved(copied)
+	}
+	switch {
+	case !found:
+		return file{}, errNotInFolders(name)
+	case !dirs.contain(path): // A namesake elsewhere could be another disk.
+		return file{}, fmt.Errorf("%s is outside the descriptor's folder; allow its folder with --disk-dir", path)
+	}
+	return file{path: path}, nil
+}
+
+func errNotInFolders(name string) error {
+	return fmt.Errorf("%q is not beside the descriptor or in a folder given with --disk-dir: %w", name, fs.ErrNotExist)
+}
+
+// only returns the path of the file that has one of the names, or "" if there is none. It fails if
+// there are several.
+func (dirs folders) only(names ...string) (string, error) {
+	var first, firstTarget string
+	for _, dir := range dirs {
+		for _, name := range names {
+			path := filepath.Join(dir, name)
+			if target, found := resolved(path); found && first == "" {
+				first, firstTarget = path, target
+			} else if found && target != firstTarget {
+				return "", fmt.Errorf("it could be %s or %s; move the wrong one away", first, path)
+			}
+		}
+	}
+	return first, nil
+}
+
+func (dirs folders) contain(path string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		dir, found := resolved(dir)
+		relative, err := filepath.Rel(dir, path)
+		return found && err == nil && filepath.IsLocal(relative)
+	})
+}
+
+// resolved returns the absolute path of a file, without symbolic links.
+func resolved(path string) (_ string, found bool) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	return path, err == nil
+}
