@@ -32,10 +32,10 @@ func (q *confirmation) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&q.yes, "yes", "y", false, "do not ask for confirmation at a terminal")
 }
 
-// ask returns an error unless the user agrees. It asks only if the command's input and output are a
+// ask returns an error unless the user agrees. It asks only if a person typed the command at a
 // terminal and the format is a table, so that scripts run as they always have.
 func (q *confirmation) ask(out printer, format string, args ...any) error {
-	if q.yes || !out.forPeople() || !hasTerminal(q.cmd) {
+	if q.yes || !out.forPeople() || !hasTerminal(q.cmd) || !typedByPerson() {
 		return nil
 	}
 	return askYes(q.cmd, fmt.Sprintf(format, args...))

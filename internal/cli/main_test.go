@@ -13,6 +13,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(runsMain) != "" {
 		os.Exit(Main(""))
 	}
+	typedByPerson = func() bool { return true }
 	cache, err := os.MkdirTemp("", "kn-cache")
 	if err != nil {
 		log.Fatal(err)
