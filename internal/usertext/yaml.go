@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -26,7 +27,8 @@ const (
 
 // ReadYAML reads a YAML or JSON file that holds one mapping. Each value in the result is nil, a
 // string exactly as typed, a []any or a map[string]any. An empty file gives a nil map.
-func ReadYAML(path string, duplicates Duplicates) (map[string]any, error) {
+// secrets are the keys of passwords, which are refused if YAML would read a part of them as syntax.
+func ReadYAML(path string, duplicates Duplicates, secrets ...string) (map[string]any, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -39,14 +41,14 @@ func ReadYAML(path string, duplicates Duplicates) (map[string]any, error) {
 	if len(b) > MaxFileSize {
 		return nil, fmt.Errorf("%s is larger than %d MiB", path, MaxFileSize>>20)
 	}
-	m, err := mappingOf(b, duplicates)
+	m, err := mappingOf(b, duplicates, secrets...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return m, nil
 }
 
-func mappingOf(text []byte, duplicates Duplicates) (map[string]any, error) {
+func mappingOf(text []byte, duplicates Duplicates, secrets ...string) (map[string]any, error) {
 	if json.Valid(text) {
 		// JSON may escape a slash, which the YAML library refuses.
 		text = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(text)))
@@ -58,10 +60,15 @@ func mappingOf(text []byte, duplicates Duplicates) (map[string]any, error) {
 		case errors.Is(err, io.EOF) && root == nil:
 			return nil, nil
 		case errors.Is(err, io.EOF):
+			if err := checkQuoting(root, secrets); err != nil {
+				return nil, err
+			}
 			keepText(root, duplicates)
 			var m map[string]any
 			err = root.Decode(&m)
 			return m, err
+		case err != nil && strings.Contains(err.Error(), "unknown anchor"): // The error would show the value.
+			return nil, errors.New("a value begins with *, but names no anchor: put it in single quotes")
 		case err != nil:
 			return nil, err
 		case len(doc.Content) == 0 || doc.Content[0].ShortTag() == "!!null":
@@ -73,6 +80,26 @@ func mappingOf(text []byte, duplicates Duplicates) (map[string]any, error) {
 			root = doc.Content[0]
 		}
 	}
+}
+
+// checkQuoting refuses a value that would be lost because YAML reads it as a tag, as in "!Secret". It
+// also refuses a secret that begins like a tag, an anchor or a comment.
+func checkQuoting(n *yaml.Node, secrets []string) error {
+	for i, value := range n.Content {
+		tagged := value.Style&yaml.TaggedStyle != 0 && value.Tag != "!!str" && value.Tag != "!!null"
+		lost := tagged && value.Value == ""
+		if n.Kind == yaml.MappingNode && i%2 == 1 && slices.Contains(secrets, n.Content[i-1].Value) {
+			comment := strings.TrimPrefix(n.Content[i-1].LineComment+value.LineComment, "#")
+			lost = tagged || value.Anchor != "" || value.Value == "" && comment != "" && comment[0] != ' '
+		}
+		if lost && value.Kind == yaml.ScalarNode {
+			return fmt.Errorf("the value in line %d begins with a character that has a meaning in YAML: put it in single quotes", value.Line)
+		}
+		if err := checkQuoting(value, secrets); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // keepText marks every scalar below n as a string, except for null values and merge keys.

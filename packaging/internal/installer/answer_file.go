@@ -13,7 +13,7 @@ import (
 
 // readPlan reads and checks an answer file.
 func readPlan(path string, m machine) (*plan, error) {
-	values, err := usertext.ReadYAML(path, usertext.RefuseDuplicates)
+	values, err := usertext.ReadYAML(path, usertext.RefuseDuplicates, "root-password")
 	if err != nil {
 		return nil, err
 	}
