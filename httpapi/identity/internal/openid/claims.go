@@ -31,14 +31,17 @@ type User struct {
 type claims map[string]any
 
 // find returns the claim with that name, or else follows the name's dots into nested objects, as
-// in "realm_access.roles".
+// in "realm_access.roles". The name of such an object may have dots too, as a client ID does.
 func (c claims) find(name string) any {
 	if value, ok := c[name]; ok {
 		return value
 	}
-	outer, inner, _ := strings.Cut(name, ".")
-	if nested, ok := c[outer].(map[string]any); ok {
-		return claims(nested).find(inner)
+	for dot := range len(name) {
+		if nested, ok := c[name[:dot]].(map[string]any); ok && name[dot] == '.' {
+			if value := claims(nested).find(name[dot+1:]); value != nil {
+				return value
+			}
+		}
 	}
 	return nil
 }

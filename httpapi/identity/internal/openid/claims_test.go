@@ -13,6 +13,8 @@ func TestClaims_FindGroupsInEveryUsualShape(t *testing.T) {
 		"group":                      `{"group":"dev"}`,
 		"realm_access.roles":         `{"realm_access":{"roles":["dev"]}}`,
 		"https://example.org/groups": `{"https://example.org/groups":["dev"]}`,
+
+		"resource_access.cloud.example.org.roles": `{"resource_access":{"cloud":{},"cloud.example.org":{"roles":["dev"]}}}`,
 	} {
 		var c claims
 		if err := json.Unmarshal([]byte(text), &c); err != nil {
