@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -136,15 +137,17 @@ func writeCSV[T any](p printer, columns []column[T], items []T) error {
 	return w.Error()
 }
 
+var formulaStart = regexp.MustCompile(`(^|;)([\s\pZ"]*[-=+@＝＋－＠])`)
+
 // csvCell writes sizes in bytes. It puts an apostrophe before text that a spreadsheet would run as
-// a formula, since anyone may have chosen a name.
+// a formula, since anyone may have chosen a name. In many locales a semicolon also begins a cell.
 func csvCell(value any) string {
 	if size, ok := value.(bytesSize); ok {
 		return fmt.Sprint(int64(size))
 	}
 	text := cell(value)
-	if _, numeric := number(value); !numeric && strings.IndexAny(strings.TrimSpace(text), "=+-@＝＋－＠") == 0 {
-		return "'" + text
+	if _, numeric := number(value); !numeric {
+		return formulaStart.ReplaceAllString(text, "$1'$2")
 	}
 	return text
 }

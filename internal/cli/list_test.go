@@ -51,7 +51,7 @@ func TestList_SortsAndFilters(t *testing.T) {
 func TestList_CSVKeepsFormulasText(t *testing.T) {
 	for name, want := range map[string]string{
 		`=HYPERLINK("x","y")`: `'=HYPERLINK("x","y")`, "+1": "'+1", "-2+3": "'-2+3", "@SUM(A1)": "'@SUM(A1)", "\t=1": "' =1", "\r=1": "' =1",
-		"a=b, c": "a=b, c", "": "",
+		"a=b, c": "a=b, c", "a;=1+1;": "a;'=1+1;", `a; "@b;c`: `a;' "@b;c`, "": "",
 	} {
 		records, err := csv.NewReader(strings.NewReader(printThings(t, printer{format: asCSV}, thing{name: name, size: -1}))).ReadAll()
 		if err != nil || !reflect.DeepEqual(records, [][]string{{"name", "disk_size", "tags"}, {want, "-1", ""}}) {
