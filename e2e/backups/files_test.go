@@ -48,6 +48,10 @@ mkfs xfs /dev/sda2 label:xfs
 mkfs ext4 /dev/vg/data label:lvm
 mount /dev/sda3 /
 copy-in tree/data /
+mkdir /windows
+write /windows/plain plain
+touch /windows/deduplicated
+debug sh "setfattr -n system.ntfs_reparse_data -v 0x130000800400000000000000 /sysroot/windows/deduplicated"
 upload hiberfil.sys /hiberfil.sys
 umount-all
 $(for device in sda1 sda2 vg/data; do at=/${device#*/}; printf '%s\n' "mkmountpoint $at" "mount /dev/$device $at" "tar-in tree.tar $at"; done)
@@ -74,6 +78,11 @@ func newFilesFixture(t *testing.T) *filesFixture {
 	if err != nil {
 		t.Fatal(err)
 	}
+	kernel := filepath.Join(t.TempDir(), "vmlinuz") // As on Ubuntu, only root can read it.
+	if out, err := exec.Command("install", "-m", "600", strings.TrimPrefix(env[0], "SUPERMIN_KERNEL="), kernel).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	env[0] = "SUPERMIN_KERNEL=" + kernel
 	s := harness.NewLongCluster(t, cloud.Options{Nodes: 1, Env: func(string) []string { return env }}, 30*time.Minute)
 	f := &filesFixture{Cluster: s, content: make([]byte, 3<<20+17), paths: map[string]string{}}
 	_, _ = rand.Read(f.content)
@@ -171,6 +180,7 @@ func TestFiles_ComeBackFromRealFileSystems(t *testing.T) {
 		f.wantFile(to+"/big", f.content)
 	}
 	f.checkOddNames()
+	f.checkPlaceholders()
 	f.checkConfinement()
 }
 
@@ -188,6 +198,14 @@ func (f *filesFixture) checkDamage() {
 	if out, err := f.files(holes+"/good", "--to", "-"); string(out) != "good\n" {
 		f.T.Errorf("the intact file holds %q: %v", out, err)
 	}
+}
+
+func (f *filesFixture) checkPlaceholders() {
+	to, windows := f.T.TempDir(), f.paths["ntfs"]+"/windows"
+	f.wantError("restore the whole backup", windows+"/deduplicated", "--to", to)
+	f.wantError("restore the whole backup", windows, "--to", to)
+	f.wantError("restore the whole backup", windows, "--to", "-")
+	f.wantFile(to+"/windows/plain", []byte("plain"))
 }
 
 func (f *filesFixture) checkOddNames() {

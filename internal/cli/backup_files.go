@@ -59,8 +59,7 @@ func newBackupFilesCommand() *cobra.Command {
 		case "":
 			return l.printBackupFiles(res.Body)
 		case "-":
-			_, err := io.Copy(cmd.OutOrStdout(), downloadBody{res.Body})
-			return err
+			return copyDownload(cmd.OutOrStdout(), res)
 		}
 		return l.saveDownload(res, to)
 	})
@@ -133,10 +132,26 @@ func (l *clusterClient) saveDownload(res *http.Response, dir string) error {
 	if err := l.out.result(map[string]any{"path": saved, "skipped": append([]string{}, skipped...)}); err != nil || len(skipped) == 0 {
 		return err
 	}
+	return fmt.Errorf("the folder was saved without these entries (the archive of `--to -` includes links and devices):%s", listSkipped(skipped))
+}
+
+func copyDownload(w io.Writer, res *http.Response) error {
+	if res.Header.Get("Content-Type") != clusterapi.ArchiveType {
+		_, err := io.Copy(w, downloadBody{res.Body})
+		return err
+	}
+	placeholders, err := unpack.Copy(w, downloadBody{res.Body})
+	if err == nil && len(placeholders) > 0 {
+		return fmt.Errorf("the archive has dead links in place of these entries:%s", listSkipped(placeholders))
+	}
+	return err
+}
+
+func listSkipped(skipped []string) string {
 	if more := len(skipped) - maxListedSkips; more > 0 {
 		skipped = append(skipped[:maxListedSkips], fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Errorf("the folder was saved without these entries, which the archive of `--to -` includes:%s", indented(skipped))
+	return indented(skipped)
 }
 
 // downloadBody explains the error of a download that breaks off.

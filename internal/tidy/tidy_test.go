@@ -109,7 +109,7 @@ var layers = map[string][]string{
 	"node/mirror":            {"cluster", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
-	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec"},
+	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},

@@ -119,7 +119,9 @@ func (x *extraction) run(r io.Reader) error {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.links)) {
-		if target := x.links[name]; !staysInside(name, target) {
+		if target := x.links[name]; IsPlaceholder(target) {
+			x.skipped = append(x.skipped, placeholderLine(name))
+		} else if !staysInside(name, target) {
 			x.skipped = append(x.skipped, fmt.Sprintf("%q is a symbolic link to %q, which may be outside the folder", name, target))
 		} else if err := x.root.Symlink(target, name); err != nil {
 			return err

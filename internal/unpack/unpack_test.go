@@ -109,3 +109,16 @@ func FuzzFolder(f *testing.F) {
 		}
 	})
 }
+
+// ntfs-3g shows a file that it cannot read as a link. That is reported, and not taken for the file.
+func TestPlaceholders_AreReported(t *testing.T) {
+	dir, data := t.TempDir(), archive(file("a"), link("report.docx", "unsupported reparse tag 0x80000013"))
+	skipped, err := Folder(dir, "out", bytes.NewReader(data))
+	if err != nil || len(skipped) != 1 || !strings.Contains(skipped[0], "report.docx") || strings.Contains(contents(t, dir), "report") {
+		t.Errorf("the folder has %s, without %q: %v", contents(t, dir), skipped, err)
+	}
+	var copied bytes.Buffer
+	if found, err := Copy(&copied, bytes.NewReader(data)); err != nil || len(found) != 1 || !bytes.Equal(copied.Bytes(), data) {
+		t.Errorf("the copy has %d of %d bytes and the placeholders %q: %v", copied.Len(), len(data), found, err)
+	}
+}

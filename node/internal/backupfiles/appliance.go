@@ -60,11 +60,16 @@ func buildAppliance(ctx context.Context, inputs string) error {
 supermin --build --copy-kernel --if-newer --lock "$HOME/lock" --format ext2 "$1" -o "$2"
 touch "$2/README.fixed"`
 	cmd := confined(ctx, builderUID, home, "sh", "-ec", script, "sh", inputs, applianceDir)
-	for _, name := range []string{"SUPERMIN_KERNEL", "SUPERMIN_MODULES"} {
-		if value := os.Getenv(name); value != "" {
-			cmd.Env = append(cmd.Env, name+"="+value)
-		}
+	scratch, err := newVMHome(0) // It is root's, so that the builder cannot redirect the copy.
+	defer os.RemoveAll(scratch)
+	if err != nil {
+		return err
 	}
+	kernel, err := kernelEnv("/", scratch)
+	if err != nil {
+		return fmt.Errorf("copy the kernel for the libguestfs appliance: %w", err)
+	}
+	cmd.Env = append(cmd.Env, kernel...)
 	runtime.LockOSThread() // See confined.
 	defer runtime.UnlockOSThread()
 	if out, err := cmd.CombinedOutput(); err != nil {

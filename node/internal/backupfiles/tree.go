@@ -13,6 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/unpack"
 )
 
 const (
@@ -51,12 +52,28 @@ func (v *vm) find(text string) (f found, err error) {
 		return f, nil
 	}
 	if f.inner, err = v.fish.text("realpath", "/"+rest); err != nil {
-		return f, err
+		return f, cmp.Or(v.checkPlaceholders(name, rest), err)
 	}
 	f.inner = path.Clean("/" + f.inner)
 	out, err := v.fish.text("lstatns", f.inner)
 	f.BackupFile = named(append(parseStats(out), clusterapi.BackupFile{})[0], f.path)
 	return f, err
+}
+
+// checkPlaceholders fails if a path leads to or through a file that ntfs-3g shows as a dead link.
+func (v *vm) checkPlaceholders(system, rest string) error {
+	inner := ""
+	for name := range strings.SplitSeq(rest, "/") {
+		inner += "/" + name
+		target, err := v.fish.text("readlink", inner)
+		if err == nil && unpack.IsPlaceholder(target) {
+			return cluster.Errorf(cluster.Conflict, "%.200s %s.", escape("/"+system+inner), unpack.PlaceholderAdvice)
+		}
+		if message, _ := err.(commandError); err != nil && !message.endsWith("Invalid argument") { // That one says that it is no link.
+			break
+		}
+	}
+	return nil
 }
 
 func named(f clusterapi.BackupFile, p string) clusterapi.BackupFile {
