@@ -35,7 +35,9 @@ var decoders = map[string]string{
 	"internal/vmimport.parseLibvirt": "FuzzDescriptors",
 	"internal/vmimport.parseXML":     "FuzzDescriptors",
 	"internal/vmimport.ParseVMDK":    "FuzzDescriptors",
-	"internal/vmimport.inspect":      "it only calls virt/image.Inspect",
+	"internal/vmimport.inspect":      "it only calls virt/image.InspectFully",
+
+	"internal/vmimport.parseProxmoxVolume": "FuzzDescriptors",
 
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
@@ -129,6 +131,8 @@ var decoders = map[string]string{
 	"raftfsm.unseal":                                   "FuzzUnseal",
 	"virt/disk.Inspect":                                "FuzzReadQCOW2",
 	"virt/disk.parseInfo":                              "FuzzParseInfo",
+	"virt/image.InspectFully":                          "FuzzInspect",
+	"virt/image.inspect":                               "FuzzInspect",
 	"virt/image.Inspect":                               "FuzzInspect",
 	"virt/image/chunk.ParseManifest":                   "FuzzParseManifest",
 	"virt/image/chunk.parseHash":                       "names of files that this node made",

@@ -285,6 +285,9 @@ func FuzzInspect(f *testing.F) {
 		if r.read > 8*mib+len(b)*2 {
 			t.Errorf("read %d bytes of an image of %d", r.read, len(b))
 		}
+		if full, err := image.InspectFully(bytes.NewReader(b), int64(len(b))); err != nil || len(full.Problems) < len(info.Problems) {
+			t.Errorf("a full inspection finds only %q: %v", full.Problems, err)
+		}
 		if info.VirtualSize < 0 {
 			t.Errorf("virtual size %d", info.VirtualSize)
 		}
