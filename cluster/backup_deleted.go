@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"time"
 )
 
 // This file keeps deleted backups recoverable. They have a table of their own, so that no list, quota
@@ -12,6 +13,10 @@ import (
 // BackupDeleted is the status of a backup that can still be recovered. Only View.DeletedBackup and a
 // BackupQuery for this status find it.
 const BackupDeleted BackupStatus = "deleted"
+
+// KeepManagedBackups is how long the backup of an administrator's schedule can be recovered after a
+// member has deleted it, if its target keeps no deleted backups.
+const KeepManagedBackups = 7 * 24 * time.Hour
 
 // RecoverBackup undoes the deletion of a backup.
 type RecoverBackup struct {
@@ -46,18 +51,23 @@ func (s backupState) dropDeletedBackup(b *Backup) {
 	s.t.backupDeadlines.Delete(b.deadlineKey())
 }
 
-// keepDeleted moves a backup to the deleted ones if its target keeps those, and reports whether it did.
+// keepDeleted moves a backup to the deleted ones if it is to be kept, and reports whether it did.
 // A damaged backup is never kept, because it may stop the target's garbage collection.
-func (s backupState) keepDeleted(old *Backup) bool {
+func (s backupState) keepDeleted(old *Backup, byMember bool) bool {
 	target, _ := lookup(&s.t.backupTargets, old.Target)
-	if target.Policy.KeepDeleted == 0 || old.Stored.Damaged {
+	keep := target.Policy.KeepDeleted
+	if keep == 0 && byMember && !old.charged() && s.t.allKnow(BackupSafeguardCommands) {
+		keep = KeepManagedBackups
+	}
+	if keep == 0 || old.Stored.Damaged {
 		return false
 	}
 	s.dropBackup(old)
 	b := *old
 	b.Status, b.Fault, b.Stored.VerifyRequested = BackupDeleted, "", false
 	b.Revision, b.Times.Updated = s.t.meta.Index, s.t.meta.Time
-	s.setDeadline(&b, target.Policy.KeepDeleted)
+	b.Protection.KeptByDefault = target.Policy.KeepDeleted == 0
+	s.setDeadline(&b, keep)
 	s.putDeletedBackup(&b)
 	return true
 }

@@ -56,6 +56,7 @@ type SavedPort struct {
 	DeviceTag      string           `json:"device_tag,omitempty"`
 	Down           bool             `json:"down,omitempty"`
 	AutoDelete     bool             `json:"auto_delete,omitempty"`
+	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty"` // needs BackupSafeguardCommands
 }
 
 // SavedAddress is a fixed address of a port.
@@ -153,6 +154,9 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 		ID: p.ID, Name: p.Name, Network: SavedReference{string(p.Network), network.Name}, MAC: p.MAC,
 		PortSecurity: p.PortSecurity, AddressPairs: p.AddressPairs, DHCPOptions: p.DHCPOptions, DNSName: p.DNSName,
 		DeviceTag: p.DeviceTag, Down: p.Down, AutoDelete: p.AutoDelete,
+	}
+	if t.allKnow(BackupSafeguardCommands) {
+		saved.QoSPolicy = p.QoSPolicy
 	}
 	for _, ip := range p.FixedIPs {
 		subnet, _ := lookup(&t.subnets, ip.Subnet)

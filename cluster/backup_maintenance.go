@@ -247,6 +247,9 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 	}
 	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
 	b.Stored.Unreadable = 0
+	if old.Stored.Damaged && !b.Stored.Damaged && s.t.allKnow(BackupSafeguardCommands) {
+		b.Protection.Locked, b.Protection.LockedUntil = false, 0 // The chunks that were stored again have no lock.
+	}
 	switch {
 	case b.Stored.Damaged:
 		b.Status, b.Fault = BackupError, s.t.backupFault(&b, "The backup is damaged: "+o.Damage)

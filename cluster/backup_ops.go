@@ -67,6 +67,10 @@ type DeleteBackup struct {
 
 	// Purge leaves no time to recover the backup, which may be deleted already. It needs BackupProtectionCommands.
 	Purge bool `json:"purge,omitempty"`
+
+	// ByMember says that the caller is not an administrator; see KeepManagedBackups. It needs
+	// BackupSafeguardCommands.
+	ByMember bool `json:"by_member,omitempty"`
 }
 
 func (*CreateBackup) Kind() Kind { return KindCreateBackup }
@@ -296,7 +300,7 @@ func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 		if err := s.t.checkWritable(b.Target); err != nil {
 			return nil, err
 		}
-		if o.Purge || !s.keepDeleted(old) {
+		if o.Purge || !s.keepDeleted(old, o.ByMember) {
 			b.Status, b.Fault = BackupDeleting, ""
 			s.saveBackup(&b)
 		}

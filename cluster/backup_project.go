@@ -5,6 +5,17 @@ import (
 	"slices"
 )
 
+// DrillTag is the tag of a project that was restored as a drill.
+const DrillTag = "kilonova-drill"
+
+// IsTrialProject reports whether a project holds restore tests or a drill, which need no backups.
+func (v *View) IsTrialProject(id ProjectID) bool { return tablesOf(v).isTrialProject(id) }
+
+func (t *tables) isTrialProject(id ProjectID) bool {
+	p, ok := t.projects.Get(id)
+	return id == RestoreTestProject || ok && slices.Contains(p.Tags, DrillTag) && t.allKnow(BackupSafeguardCommands)
+}
+
 // SavedProject describes a project's networking when one of its backups was taken, well enough to create
 // it again in another cluster. It is in the backup's manifest, and not in the catalog.
 type SavedProject struct {

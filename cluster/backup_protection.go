@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/tidwall/btree"
@@ -43,6 +44,10 @@ type BackupProtection struct {
 	// Recovered says that the backup was deleted and recovered. No retention deletes it again. A member
 	// gets that only for a backup that counts towards the quotas.
 	Recovered bool `json:"recovered,omitempty"`
+
+	// KeptByDefault says that a deleted backup is kept only for KeepManagedBackups. Nobody has asked for
+	// that, so it does not prevent the removal of its target.
+	KeptByDefault bool `json:"kept_by_default,omitempty"`
 }
 
 // BackupClock adds up the time that leaders have measured with their monotonic clocks. It is paused
@@ -151,6 +156,23 @@ func (t *tables) protectionEnd(b *Backup) Time {
 // BackupsToLock yields the protected backups of a target that its Object Lock does not cover.
 func (v *View) BackupsToLock(target string) iter.Seq[*Backup] {
 	return resolved(&tablesOf(v).backupLists, &tablesOf(v).backups, key(unlockedBackups, target, ""))
+}
+
+// LockedBackups returns the backups whose locks may cover objects of b: b itself, and then the others
+// of its source, newest first. A chunk that was stored again after damage has no lock, so those that
+// were not verified since the target's last damage are left out.
+func (v *View) LockedBackups(b *Backup) (locked []*Backup) {
+	target, _ := lookup(&tablesOf(v).backupTargets, b.Target)
+	for other := range v.Backups(BackupQuery{Source: b.Source.ID, Project: b.Project, Target: b.Target}) {
+		switch {
+		case other.Protection.LockedUntil == 0:
+		case other.ID == b.ID:
+			locked = slices.Insert(locked, 0, other)
+		case other.Verifiable() && !other.Stored.Damaged && max(other.Times.Data, other.Times.Verified) > target.Health.LastDamage:
+			locked = append(locked, other)
+		}
+	}
+	return locked
 }
 
 // LockFault returns why a protected backup of the target could not be locked. It is empty once all are.

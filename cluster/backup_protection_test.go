@@ -236,3 +236,26 @@ func FuzzDecodeSavedProject(f *testing.F) {
 		}
 	})
 }
+
+// A target keeps no deleted backups. A managed one that a member deletes stays for a week all the same,
+// once all nodes know that, and does not prevent the target's removal.
+func TestDeletedBackup_OfAManagedScheduleIsKeptByDefault(t *testing.T) {
+	for _, tc := range []struct {
+		schedule       string
+		commands       uint32
+		byMember, kept bool
+	}{
+		{"managed", CommandVersion, true, true}, {"managed", CommandVersion, false, false},
+		{"", CommandVersion, true, false}, {"managed", BackupSafeguardCommands - 1, true, false},
+	} {
+		w := withBackups(t)
+		w.takeBackup(&CreateBackup{ID: "b", Volume: "v", Schedule: tc.schedule})
+		w.knows(first, tc.commands)
+		w.do(&DeleteBackup{ID: "b", ByMember: tc.byMember})
+		if b, kept := w.s.View().DeletedBackup("b"); kept != tc.kept || kept && w.s.View().ProtectionLeft(b) != 7*Day {
+			t.Errorf("%+v leaves %+v", tc, b)
+		} else if kept {
+			w.do(&DeleteBackupTarget{ID: "t"})
+		}
+	}
+}

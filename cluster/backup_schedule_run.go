@@ -119,7 +119,7 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 		return false
 	}
 	whole := b.Of.Project || b.Of.AllProjects
-	covers := func(p ProjectID) bool { return p == b.Project || b.Of.AllProjects && p != RestoreTestProject }
+	covers := func(p ProjectID) bool { return p == b.Project || b.Of.AllProjects && !t.isTrialProject(p) }
 	switch source.Kind {
 	case BackupOfServer:
 		in, ok := t.instances.Get(InstanceID(source.Source))

@@ -175,6 +175,11 @@ func TestBackupSchedule_OfAllProjects(t *testing.T) {
 	server.Project, server.Items[0].Ports = "later", nil
 	w.do(server)
 	w.reports("b", power(PowerRunning))
+	w.do(&PutProject{Project: Project{ID: "drill", Name: "drill", Tags: []string{DrillTag}}})
+	server = create("c", first) // A drill is left out.
+	server.Project, server.Items[0].Ports = "drill", nil
+	w.do(server)
+	w.reports("c", power(PowerRunning))
 	w.runSchedule("1")
 	w.wantScheduled("x1:creating b1:creating a1:creating")
 	if b, _ := w.s.View().Backup("b1"); b.Project != "later" || b.Charged {

@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 func (s backupState) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error) {
 	t, ok := s.t.backupTargets.Get(o.ID)
 	if !ok {
@@ -11,7 +13,7 @@ func (s backupState) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error
 			"which forgets them and leaves their data in place.", t.Name, len(backups))
 	}
 	deleted := collect(s.t.findBackups(BackupQuery{Target: t.ID, Status: BackupDeleted}))
-	if len(deleted) > 0 && !o.Force {
+	if !o.Force && slices.ContainsFunc(deleted, func(b *Backup) bool { return !b.Protection.KeptByDefault }) {
 		return nil, Errorf(Conflict, "The backup target %s has %d deleted backups that can still be recovered. Purge them first, "+
 			"or force the removal, which forgets them.", t.Name, len(deleted))
 	}

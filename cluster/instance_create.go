@@ -233,6 +233,9 @@ func (s instanceState) attach(in *Instance, np *NewPort, undo *undoPorts) *Error
 	case s.hasPort(p.ID):
 		return Errorf(Conflict, "Port %s exists already", p.ID)
 	}
+	if err := s.t.checkQoSPolicyExists(p.QoSPolicy); err != nil && s.t.allKnow(BackupSafeguardCommands) {
+		return err
+	}
 	if err := s.network().makePort(p, false); err != nil {
 		return err
 	}

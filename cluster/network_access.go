@@ -7,6 +7,21 @@ func (v *View) IsSharedWith(project ProjectID, n *Network) bool {
 	return tablesOf(v).isSharedWith(project, n)
 }
 
+// IsSharedByAdmin reports whether a network is shared with a project in a way that the members of
+// other projects cannot bring about: with all projects, from the project "admin", or by a policy of
+// another project than its owner.
+func (v *View) IsSharedByAdmin(project ProjectID, n *Network) bool {
+	if admin, ok := v.ProjectNamed("admin"); n.Shared || ok && n.Project == admin.ID {
+		return v.IsSharedWith(project, n)
+	}
+	for _, p := range tablesOf(v).policiesOf(string(n.ID)) {
+		if p.Action == AccessAsShared && p.covers(project) && (p.Target == AllProjects || p.Project != n.Project) {
+			return true
+		}
+	}
+	return false
+}
+
 // MayUseNetwork reports whether a project may create ports on a network: it owns the network, or
 // the network is shared with it.
 func (v *View) MayUseNetwork(project ProjectID, n *Network) bool {

@@ -305,6 +305,10 @@ const (
 	// SurvivingCopyCommands gates reports of damaged disks, the record of when an outdated copy was
 	// last consistent, and recovering a server from a copy.
 	SurvivingCopyCommands uint32 = 16
+
+	// BackupSafeguardCommands gates keeping the managed backups that members delete, locking a repaired
+	// backup again, leaving drills out of schedules, and the QoS policies of saved ports.
+	BackupSafeguardCommands uint32 = 16
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

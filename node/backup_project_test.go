@@ -101,6 +101,7 @@ func TestRestoreProject_InASecondCluster(t *testing.T) {
 
 	for _, drill := range []bool{true, false} {
 		result := r.restoreProject(map[bool]string{true: `"project":"admin","drill":true`, false: `"project":"admin","as":"shop"`}[drill])
+		r.send("GET", "/identity/v3/projects/"+result.ProjectID+"/tags/"+cluster.DrillTag, "", nil, map[bool]int{true: 204, false: 404}[drill])
 		own := "project_id=" + result.ProjectID
 		r.holds(result.Items[1].ID, "available", data)
 		ports, routers, floating := r.listed("ports", "device_id="+result.Items[0].ID), r.listed("routers", own), r.listed("floatingips", own)

@@ -279,7 +279,8 @@ func (c *backupCall) deleteBackup() (any, error) {
 		err = cluster.Errorf(cluster.Forbidden, "Only administrators can delete the copy of a backup.")
 	}
 	if err == nil {
-		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force, Purge: purge})
+		byMember := !c.admin && c.view.AllKnow(cluster.BackupSafeguardCommands)
+		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force, Purge: purge, ByMember: byMember})
 	}
 	return nil, err
 }

@@ -191,7 +191,8 @@ func (c *call) deleteBackup() error {
 			return err
 		}
 	}
-	return c.then(&cluster.DeleteBackup{ID: b.ID}, http.StatusAccepted)
+	byMember := !c.Caller.Admin() && c.View.AllKnow(cluster.BackupSafeguardCommands)
+	return c.then(&cluster.DeleteBackup{ID: b.ID, ByMember: byMember}, http.StatusAccepted)
 }
 
 func (c *call) actOnBackup() error {

@@ -58,7 +58,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 	}
 	port := &cluster.Port{
 		ID: cluster.PortID(rest.NewUUID()), Project: p.Project, Network: n.ID, Name: was.Name, MAC: osapi.RandomMAC(),
-		PortSecurity: n.PortSecurity, Down: was.Down, DHCPOptions: was.DHCPOptions,
+		PortSecurity: n.PortSecurity, Down: was.Down, DHCPOptions: was.DHCPOptions, QoSPolicy: p.qosPolicy(was),
 	}
 	// Only a network's owner may choose addresses. Others get back what they had on that network.
 	owns := p.Admin || n.Project == p.Project
@@ -74,8 +74,22 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 	return cluster.NewPort{New: port}, p.chooseGroups(port, was, groups)
 }
 
+// qosPolicy returns the policy that the saved port has now, or else the one that it had. The caller
+// need not see it, because that is how an administrator imposes a limit.
+func (p *Planner) qosPolicy(was *cluster.SavedPort) cluster.QoSPolicyID {
+	id := was.QoSPolicy
+	if original, ok := p.View.Port(was.ID); ok {
+		id = original.QoSPolicy
+	}
+	if _, ok := p.View.QoSPolicy(id); !ok || p.View.IsTrialProject(p.Project) || !p.View.AllKnow(cluster.BackupSafeguardCommands) {
+		return ""
+	}
+	return id
+}
+
 // network finds the network that is asked for, or else the saved one: by its ID, and then by its name
-// among those of the project, and then among the shared ones.
+// among those of the project, and then among those that an administrator shared. Any member can share
+// a network of any name with the project, so such a one is taken only if it is asked for.
 func (p *Planner) network(asked string, saved cluster.SavedReference) (*cluster.Network, error) {
 	id, name := saved.ID, saved.Name
 	if asked != "" {
@@ -86,18 +100,20 @@ func (p *Planner) network(asked string, saved cluster.SavedReference) (*cluster.
 	if n, ok := p.View.Network(cluster.NetworkID(id)); ok && (anyOwner || n.Project == p.Project || p.View.IsSharedWith(p.Project, n)) {
 		return n, p.checkNetwork(n)
 	}
-	var own, shared []*cluster.Network
+	var own, shared, offered []*cluster.Network
 	for n := range p.View.Networks() {
 		switch {
 		case name == "" || n.Name != name:
 		case n.Project == p.Project:
 			own = append(own, n)
-		case p.View.IsSharedWith(p.Project, n):
+		case p.View.IsSharedByAdmin(p.Project, n):
 			shared = append(shared, n)
+		case asked != "" && p.View.IsSharedWith(p.Project, n):
+			offered = append(offered, n)
 		}
 	}
 	if len(own) == 0 {
-		own = shared
+		own = append(shared, offered...)
 	}
 	switch {
 	case len(own) == 1:

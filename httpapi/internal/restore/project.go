@@ -145,6 +145,9 @@ func (r *projectRestore) ensureOwnProject() error {
 		p.Name = cmp.Or(r.request.As, r.saved.Name+"-drill")
 		p.ID = cluster.ProjectID(strings.ReplaceAll(derivedID(fmt.Sprint(r.saved.ID, r.isolated), p.Name), "-", ""))
 	}
+	if r.isolated {
+		p.Tags = []string{cluster.DrillTag}
+	}
 	_, exists := r.view.Project(p.ID)
 	if _, taken := r.view.ProjectNamed(p.Name); taken && !exists {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name with as (--as).", p.Name)

@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"crypto/rand"
+	"maps"
 	"slices"
 	"strings"
 
@@ -53,7 +54,28 @@ func (p *Planner) ToNewServer(changes ServerChanges) (*cluster.RestoreServerBack
 		}
 		server.Volumes = append(server.Volumes, nv)
 	}
+	if original, ok := p.View.Instance(saved.ID); p.Clone || ok && original.Wanted != cluster.WantDeleted {
+		p.distinguish(op)
+	}
 	return op, nil
+}
+
+// originKeys are the metadata by which a repeated import or restore of a project finds its results.
+var originKeys = []string{"imported_from", "imported_version", keyRestoredFrom}
+
+// distinguish keeps a copy and its volumes from being taken for their originals.
+func (p *Planner) distinguish(op *cluster.RestoreServerBackup) {
+	const maxName = 255
+	isOrigin := func(key, _ string) bool { return slices.Contains(originKeys, key) }
+	op.Spec.Metadata = maps.Clone(op.Spec.Metadata)
+	maps.DeleteFunc(op.Spec.Metadata, isOrigin)
+	for _, v := range op.Server.Volumes {
+		maps.DeleteFunc(v.New.Metadata, isOrigin)
+		if p.Clone && v.New.Name != "" {
+			name := op.Server.Name + "-" + v.New.Name
+			v.New.Name = strings.ToValidUTF8(name[:min(len(name), maxName)], "")
+		}
+	}
 }
 
 func (p *Planner) attachedVolume(saved *cluster.SavedVolume, typeName string) (cluster.NewVolume, error) {

@@ -1,10 +1,12 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
@@ -27,11 +29,50 @@ var ErrNoObjectLock = errors.New("the bucket has no Object Lock")
 type LockOptions struct {
 	For time.Duration // at least, from the call
 
-	// Parent is the ID of a backup for which Lock has returned ParentUntil. It may be empty.
-	Parent      string
-	ParentUntil time.Time
+	// Locked are backups that Lock has locked, which may include this one. The objects of the first
+	// whose lock lasts long enough are not locked again.
+	Locked []LockedBackup
+
+	// Pass, unless it is nil, lets a later call for this backup continue after a failure. It also makes
+	// Lock pass over lost objects, and record that.
+	Pass *LockPass
 
 	Progress func() // may be nil; it is called concurrently, for each object
+}
+
+// LockedBackup is a backup and the time that Lock has returned for it.
+type LockedBackup struct {
+	ID    string
+	Until time.Time
+}
+
+// LockPass is how far the locking of one backup has come. Its zero value is the beginning.
+type LockPass struct {
+	Damage error // about the first object that is lost or unreadable
+
+	until    time.Time
+	segments int // that are done, over all disks
+
+	mu    sync.Mutex      // guards Damage and names during a call
+	names map[string]bool // that are done in the next segment
+}
+
+// lock locks those of some objects that are not done. With tolerant, a lost one is only recorded.
+func (p *LockPass) lock(ctx context.Context, locker store.Locker, names []string, tolerant bool, progress func()) error {
+	names = slices.DeleteFunc(names, func(name string) bool { return p.names[name] })
+	return inParallel(ctx, len(names), func(ctx context.Context, i int) error {
+		if progress != nil {
+			progress()
+		}
+		err := locker.Lock(ctx, names[i], p.until)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if tolerant && errors.Is(err, store.ErrNotFound) {
+			p.Damage, err = cmp.Or(p.Damage, fmt.Errorf("%s is missing", names[i])), nil
+		}
+		p.names[names[i]] = err == nil
+		return err
+	})
 }
 
 // CheckLock returns an error unless objects can be locked. It locks the configuration for a minute.
@@ -77,45 +118,59 @@ func lockerOf(ctx context.Context, st store.Store) (store.Locker, error) {
 
 // Lock locks every object that a backup needs, also the chunks that it shares with others, and returns
 // the time until which they are locked. It never shortens a lock, and can be repeated after a failure.
+// The time is zero if o.Pass records that the manifest is lost.
 func (r *Repository) Lock(ctx context.Context, id string, o LockOptions) (time.Time, error) {
 	locker, now, err := r.beginLocking(ctx)
 	if err != nil {
 		return time.Time{}, err
 	}
+	needed := now.Add(o.For + time.Second) // The target's time has whole seconds.
 	step := min(max(o.For/4, time.Minute), maxLockStep).Truncate(time.Minute)
-	until := now.Add(o.For + time.Second).Truncate(step).Add(step) // The target's time has whole seconds.
+	pass := cmp.Or(o.Pass, &LockPass{})
+	if pass.until.Before(needed) {
+		*pass = LockPass{until: needed.Truncate(step).Add(step), names: map[string]bool{}}
+	}
 	m, err := r.Manifest(ctx, id)
-	if err != nil {
+	if o.Pass != nil && (errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged)) {
+		pass.Damage = err
+		return time.Time{}, nil
+	} else if err != nil {
 		return time.Time{}, err
 	}
 	locked := &Manifest{}
-	if o.Parent != "" && !o.ParentUntil.Before(until) {
-		if parent, err := r.Manifest(ctx, o.Parent); err == nil {
-			locked = parent
+	if i := slices.IndexFunc(o.Locked, func(b LockedBackup) bool { return !b.Until.Before(needed) }); i >= 0 {
+		other := o.Locked[i]
+		if other.ID == id {
+			return other.Until, nil
+		}
+		if theirs, err := r.Manifest(ctx, other.ID); err == nil && theirs.Project == m.Project {
+			if locked = theirs; other.Until.Before(pass.until) {
+				pass.until = other.Until
+			}
 		}
 	}
-	lock := func(names ...string) error {
-		return inParallel(ctx, len(names), func(ctx context.Context, i int) error {
-			if o.Progress != nil {
-				o.Progress()
-			}
-			return locker.Lock(ctx, names[i], until)
-		})
-	}
-	p := r.project(m.Project)
+	p, position := r.project(m.Project), 0
 	for _, d := range m.Disks {
-		parent, _ := locked.Disk(d.Name)
+		theirs, _ := locked.Disk(d.Name)
 		for _, s := range d.index {
-			names, err := p.chunksBeyond(ctx, d, s, parent)
+			if position++; position <= pass.segments {
+				continue
+			}
+			names, err := p.chunksBeyond(ctx, d, s, theirs)
+			if o.Pass != nil && errors.Is(err, ErrDamaged) {
+				pass.Damage, err = cmp.Or(pass.Damage, err), nil
+			}
 			if err == nil {
-				err = lock(names...)
+				err = pass.lock(ctx, locker, names, o.Pass != nil, o.Progress)
 			}
 			if err != nil {
 				return time.Time{}, fmt.Errorf("lock disk %s: %w", d.Name, err)
 			}
+			pass.segments = position
+			clear(pass.names)
 		}
 	}
-	return until, lock(store.Marker, m.object)
+	return pass.until, pass.lock(ctx, locker, []string{store.Marker, m.object}, false, o.Progress)
 }
 
 // chunksBeyond returns the names of a segment and its chunks, without those that another disk has at the

@@ -116,8 +116,8 @@ func TestLock_ExtendsTheLocksOfReusedChunks(t *testing.T) {
 	}
 	first := lock("first", content(0, 1, 2, 3), LockOptions{})
 	st.now = first.Add(-time.Hour)
-	second := lock("second", content(0, 1, 2, 4), LockOptions{Parent: "first", ParentUntil: first})
-	lock("third", content(0, 1, 2, 5), LockOptions{Parent: "second", ParentUntil: second})
+	second := lock("second", content(0, 1, 2, 4), LockOptions{Locked: []LockedBackup{{"first", first}}})
+	lock("third", content(0, 1, 2, 5), LockOptions{Locked: []LockedBackup{{"first", first}, {"second", second}}})
 	if st.locks != 4 {
 		t.Errorf("the third backup took %d locks, want those of a chunk, its index, its manifest and the configuration", st.locks)
 	}

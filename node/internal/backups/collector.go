@@ -26,6 +26,8 @@ type collector struct {
 	removed     map[string]bool // abandoned manifests that were deleted once
 	recollectAt time.Time       // zero unless the last collection had to leave garbage
 	collected   cluster.Time    // when the last collection ended
+
+	lockPasses map[string]*repository.LockPass // that have failed, by bucket and manifest
 }
 
 // duty is one kind of maintenance.

@@ -1,38 +1,40 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/printable"
 )
 
 // An attempt locks its backup before that becomes available. The collector locks the backups whose
 // protection was set or extended later, and those that were protected before the target had Object Lock.
 
-// lock locks a backup's objects for at least the given time, and returns the end of the lock.
-func lock(ctx context.Context, view *cluster.View, r *Repository, b *cluster.Backup, d time.Duration, progress func()) (cluster.Time, error) {
+// lock locks those of a backup's objects that no earlier lock covers, and returns the end of the lock.
+func lock(ctx context.Context, view *cluster.View, r *Repository, b *cluster.Backup, o repository.LockOptions) (cluster.Time, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var once sync.Once
-	o := repository.LockOptions{For: d, Progress: func() {
+	progress := o.Progress
+	o.Progress = func() {
 		progress()
 		once.Do(func() {
 			if err := hit(ctx, PointLocking); err != nil {
 				cancel(err)
 			}
 		})
-	}}
-	if parent, ok := view.BackupParent(b); ok && parent.ID != b.ID && parent.Protection.LockedUntil != 0 {
-		o.Parent, o.ParentUntil = parent.Stored.Manifest, parent.Protection.LockedUntil.Std()
+	}
+	for _, other := range view.LockedBackups(b) {
+		o.Locked = append(o.Locked, repository.LockedBackup{ID: other.Stored.Manifest, Until: other.Protection.LockedUntil.Std()})
 	}
 	until, err := r.Lock(ctx, b.Stored.Manifest, o)
-	if err != nil {
+	if err != nil || until.IsZero() {
 		return 0, err
 	}
 	return cluster.At(until), hit(ctx, PointLocked)
@@ -54,10 +56,17 @@ func (c *collector) lock(ctx context.Context, view *cluster.View, t *cluster.Bac
 		defer r.Close()
 	}
 	var failed error
+	earlier := c.lockPasses
+	c.lockPasses = map[string]*repository.LockPass{}
 	for _, b := range slices.Collect(view.BackupsToLock(t.ID)) {
 		report, err := &cluster.ReportBackupLocked{ID: b.ID, Node: c.cfg.Node, Ends: b.Protection.Ends}, openErr
-		if latest, _ := c.cfg.Cluster.Latest(); err == nil {
-			report.Until, err = lock(withinBackup(ctx, b), latest, r, b, view.ProtectionLeft(b), func() {})
+		key := cmp.Or(t.S3, &cluster.BackupS3{}).URL + " " + b.Stored.Manifest
+		pass := cmp.Or(earlier[key], &repository.LockPass{})
+		if err == nil {
+			report.Until, err = c.lockBackup(withinBackup(ctx, b), r, b, pass)
+		}
+		if err != nil {
+			c.lockPasses[key] = pass
 		}
 		if err != nil && failed != nil || ctx.Err() != nil {
 			continue
@@ -69,4 +78,17 @@ func (c *collector) lock(ctx context.Context, view *cluster.View, t *cluster.Bac
 		}
 	}
 	return failed
+}
+
+// lockBackup locks what is left of a backup, and marks it as damaged if something is lost. No retry
+// brings that back. If a later backup does, the next verification has this one locked again.
+func (c *collector) lockBackup(ctx context.Context, r *Repository, b *cluster.Backup, pass *repository.LockPass) (cluster.Time, error) {
+	view, _ := c.cfg.Cluster.Latest()
+	until, err := lock(ctx, view, r, b, repository.LockOptions{For: view.ProtectionLeft(b), Pass: pass, Progress: func() {}})
+	if err != nil || pass.Damage == nil {
+		return until, err
+	}
+	damage := printable.Text(pass.Damage.Error(), maxErrorBytes)
+	c.cfg.Log.Error("found a damaged backup while locking it, it goes to error", "backup", b.ID, "err", damage)
+	return until, loop.Commit(ctx, c.cfg.Cluster, &cluster.ReportBackupVerified{ID: b.ID, Node: c.cfg.Node, Damage: damage})
 }

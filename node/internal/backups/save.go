@@ -58,7 +58,7 @@ func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup
 	report := &cluster.ReportBackup{ID: b.ID, Manifest: a.manifest, Done: true, Disks: b.Stored.Disks, Quiesced: b.Stored.Quiesced}
 	alive := func() { a.advance(func(*cluster.BackupProgress) {}) }
 	if b.Protection.For != 0 && target.Policy.ObjectLock {
-		if report.LockedUntil, err = lock(ctx, view, r, &b, b.Protection.For, alive); err != nil {
+		if report.LockedUntil, err = lock(ctx, view, r, &b, repository.LockOptions{For: b.Protection.For, Progress: alive}); err != nil {
 			return nil, err
 		}
 	}
