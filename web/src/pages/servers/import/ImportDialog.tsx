@@ -119,6 +119,13 @@ function PlanFields({ plan }: { plan: Plan }) {
         It has {count(plan.vcpus, "vCPU")}, {plan.memory_mib} MiB of memory and{" "}
         {count(plan.disks.length, "disk")} with {gib} GiB.
       </p>
+      <ul>
+        {plan.disks.map((disk, i) => (
+          <li key={i}>
+            Disk {i + 1} is {disk.file ? `read from ${printable(disk.file)}` : "empty"}.
+          </li>
+        ))}
+      </ul>
       {plan.refusals.map((text, i) => (
         <Notice key={i} tone="bad">
           {text}

@@ -39,7 +39,11 @@ export async function readOva(archive: Blob): Promise<Ova> {
     const kind = field(header.subarray(156, 157));
     const more = kind === "x" || kind === "L" ? await content.slice(0, 4096).text() : "";
     extended = kind === "L" ? ` path=${more.split("\0")[0]}\n` : more;
-    if (kind === "0" || kind === "") files.set(name.replace(/^.*\//, ""), content);
+    if (kind === "0" || kind === "") {
+      const base = name.replace(/^.*\//, "");
+      if (files.has(base)) throw new Error(`The OVA has two files named ${base}. ${useCommand}`);
+      files.set(base, content);
+    }
     at += sector + roundUp(size);
   }
   const descriptors = [...files].filter(([name]) => /\.ovf$/i.test(name) && !name.startsWith("._"));
