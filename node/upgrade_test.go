@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -50,8 +52,13 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				t.Errorf("%d of the 15 events of deleted flavors are left", len(log.Events))
 			}
 			log.Events = nil
-			if f.get("/cluster/v1/events?action=server.create", &log); len(log.Events) != 1 || log.Events[0].Object.Name != made {
-				t.Errorf("the events of creates since the upgrade are %+v", log.Events)
+			creates := 1
+			if version >= 15 { // The servers of earlier fixtures are older than the event log.
+				creates += 4
+			}
+			f.get("/cluster/v1/events?action=server.create", &log)
+			if len(log.Events) != creates || !slices.ContainsFunc(log.Events, func(e cluster.EventJSON) bool { return e.Object.Name == made }) {
+				t.Errorf("the events of creates are %+v", log.Events)
 			}
 		})
 	}
@@ -242,6 +249,10 @@ func (f *fixture) holds(version uint32) {
 		{14, "/cluster/v1/backups", "backups", "status", "available"},
 		{14, "/cluster/v1/backup-schedules", "backup_schedules", "time_zone", "Europe/Berlin"},
 		{14, "/cluster/v1/webhooks", "webhooks", "name", "alerts"},
+		{15, "/cluster/v1/server-snapshots", "server_snapshots", "status", "available"},
+		{15, "/key-manager/v1/secrets", "secrets", "name", "seal"},
+		{15, "/network/v2.0/qos/policies", "policies", "name", "narrow"},
+		{15, "/network/v2.0/trunks", "trunks", "name", "beam"},
 	} {
 		if version < noun.since {
 			continue
@@ -277,6 +288,35 @@ func (f *fixture) holds(version uint32) {
 	}
 	if version >= 8 {
 		f.holdsTogether()
+	}
+	if version >= 15 {
+		f.holdsCopies()
+	}
+}
+
+// holdsCopies looks for the replica of a server, and rolls another back to the release's snapshot.
+func (f *fixture) holdsCopies() {
+	f.t.Helper()
+	var runs struct{ Servers []struct{ ID string } }
+	f.get("/compute/v2.1/servers?name=runs", &runs)
+	var replica json.RawMessage
+	if f.get("/cluster/v1/instances/"+runs.Servers[0].ID+"/replica", &replica); !bytes.Contains(replica, []byte(`"second"`)) {
+		f.t.Errorf("the replica is %s", replica)
+	}
+	var list struct {
+		Snapshots []struct{ ID, Status, Fault string } `json:"server_snapshots"`
+	}
+	const path = "/cluster/v1/server-snapshots"
+	f.get(path+"?server=stopped", &list)
+	f.lan.until("the rollback is accepted", func() bool {
+		return f.call(f.at, http.MethodPost, path+"/"+list.Snapshots[0].ID+"/rollback", "application/json", nil, nil) == http.StatusAccepted
+	})
+	f.lan.until("the rollback has ended", func() bool {
+		f.get(path+"?server=stopped", &list)
+		return list.Snapshots[0].Status == "available"
+	})
+	if fault := list.Snapshots[0].Fault; fault != "" {
+		f.t.Errorf("the rollback failed: %s", fault)
 	}
 }
 

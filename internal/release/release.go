@@ -41,6 +41,9 @@ var byCommit = regexp.MustCompile(`^(?:0\.0\.0-\d+-g|v0\.0\.0-\d{14}-)([0-9a-f]{
 // Display returns the release number for a version that names the commit of a release, and any
 // other version unchanged.
 func Display(version string) string {
+	if version == "0.3.0-dev.1596" { // 0.3.0 was released with the number of a development build.
+		return "0.3.0"
+	}
 	if m := byCommit.FindStringSubmatch(version); m != nil {
 		for _, r := range All {
 			if strings.HasPrefix(r.Commit, m[1]) {
