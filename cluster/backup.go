@@ -165,15 +165,24 @@ type backupTables struct {
 
 func (backupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackup, "CreateBackup", backupState.createBackup),
-		op(KindUpdateBackup, "UpdateBackup", backupState.updateBackup),
-		op(KindDeleteBackup, "DeleteBackup", backupState.deleteBackup),
-		op(KindStartBackup, "StartBackup", backupState.startBackup),
-		op(KindReportBackup, "ReportBackup", backupState.reportBackup),
-		op(KindExpireBackup, "ExpireBackup", backupState.expireBackup),
-		op(KindVerifyBackup, "VerifyBackup", backupState.verifyBackup),
-		op(KindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified),
-		op(KindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted),
+		op(KindCreateBackup, "CreateBackup", backupState.createBackup).
+			guards(BackupCommands, keepsCopies, ignoresLock),
+		op(KindUpdateBackup, "UpdateBackup", backupState.updateBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindDeleteBackup, "DeleteBackup", backupState.deleteBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindStartBackup, "StartBackup", backupState.startBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindReportBackup, "ReportBackup", backupState.reportBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindExpireBackup, "ExpireBackup", backupState.expireBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindVerifyBackup, "VerifyBackup", backupState.verifyBackup).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted).
+			guards(BackupCommands, keepsCopies, noServer),
 	}
 }
 

@@ -93,10 +93,14 @@ type backupProtectionTables struct {
 
 func (backupProtectionTables) commands() []commandDef {
 	return []commandDef{
-		op(KindProtectBackup, "ProtectBackup", backupState.protectBackup),
-		op(KindRecoverBackup, "RecoverBackup", backupState.recoverBackup),
-		op(KindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock),
-		op(KindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked),
+		op(KindProtectBackup, "ProtectBackup", backupState.protectBackup).
+			guards(BackupProtectionCommands, keepsCopies, noServer),
+		op(KindRecoverBackup, "RecoverBackup", backupState.recoverBackup).
+			guards(BackupProtectionCommands, keepsCopies, noServer),
+		op(KindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock).
+			guards(BackupProtectionCommands, keepsCopies, noServer),
+		op(KindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked).
+			guards(BackupProtectionCommands, keepsCopies, noServer),
 	}
 }
 

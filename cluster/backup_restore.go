@@ -123,12 +123,18 @@ type backupRestoreTables struct {
 
 func (backupRestoreTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup),
-		op(KindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup),
-		op(KindReplaceServer, "ReplaceServer", backupState.replaceServer),
-		op(KindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore),
-		op(KindImportBackup, "ImportBackup", backupState.importBackup),
-		op(KindForgetBackup, "ForgetBackup", backupState.forgetBackup),
+		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup).
+			guards(BackupCommands, keepsCopies, ignoresLock),
+		op(KindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup).
+			guards(BackupCommands, keepsCopies, ignoresLock),
+		op(KindReplaceServer, "ReplaceServer", backupState.replaceServer).
+			guards(BackupCommands, keepsCopies, obeysLock),
+		op(KindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
+			guards(BackupCommands, reportedByHost, ignoresLock),
+		op(KindImportBackup, "ImportBackup", backupState.importBackup).
+			guards(BackupCommands, keepsCopies, ignoresLock),
+		op(KindForgetBackup, "ForgetBackup", backupState.forgetBackup).
+			guards(BackupCommands, keepsCopies, noServer),
 	}
 }
 

@@ -68,8 +68,10 @@ type restoreTestTables struct {
 
 func (restoreTestTables) commands() []commandDef {
 	return []commandDef{
-		op(KindTestBackup, "TestBackup", backupState.testBackup),
-		op(KindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest),
+		op(KindTestBackup, "TestBackup", backupState.testBackup).
+			guards(BackupProtectionCommands, keepsCopies, noServer),
+		op(KindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest).
+			guards(BackupProtectionCommands, keepsCopies, ignoresLock),
 	}
 }
 

@@ -106,13 +106,20 @@ type backupScheduleTables struct {
 
 func (backupScheduleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule),
-		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule),
-		op(KindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun),
-		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun),
-		op(KindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun),
-		op(KindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun),
-		op(KindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups),
+		op(KindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule).
+			guards(BackupCommands, keepsCopies, ignoresLock),
+		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun).
+			guards(ScheduleRetryCommands, keepsCopies, noServer),
+		op(KindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun).
+			guards(ScheduleRetryCommands, keepsCopies, noServer),
+		op(KindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
+			guards(BackupCommands, keepsCopies, noServer),
 	}
 }
 

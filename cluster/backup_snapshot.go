@@ -163,11 +163,16 @@ type serverSnapshotTables struct {
 
 func (serverSnapshotTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot),
-		op(KindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot),
-		op(KindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot),
-		op(KindRollBackServer, "RollBackServer", backupState.rollBackServer),
-		op(KindCloneServer, "CloneServer", transactional(backupState.cloneServer)),
+		op(KindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot).
+			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+		op(KindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot).
+			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
+		op(KindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
+			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+		op(KindRollBackServer, "RollBackServer", backupState.rollBackServer).
+			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
+		op(KindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
+			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
 	}
 }
 

@@ -153,12 +153,18 @@ type backupTargetTables struct {
 
 func (backupTargetTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget),
-		op(KindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget),
-		op(KindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget),
-		op(KindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget),
-		op(KindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector),
-		op(KindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget),
+		op(KindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector).
+			guards(BackupCommands, keepsCopies, noServer),
+		op(KindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget).
+			guards(BackupCommands, keepsCopies, noServer),
 	}
 }
 

@@ -53,8 +53,10 @@ type metadefTables struct {
 
 func (metadefTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs),
-		op(KindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs),
+		op(KindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs).
+			guards(MetadefCommands, keepsCopies, noServer),
+		op(KindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs).
+			guards(MetadefCommands, keepsCopies, noServer),
 	}
 }
 

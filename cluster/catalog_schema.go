@@ -24,13 +24,20 @@ type catalogTables struct {
 
 func (catalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutImage, "PutImage", catalogState.saveImage),
-		op(KindDeleteImage, "DeleteImage", catalogState.deleteImage),
-		op(KindAddImageNode, "AddImageNode", catalogState.addImageNode),
-		op(KindPutFlavor, "PutFlavor", catalogState.saveFlavor),
-		op(KindDeleteFlavor, "DeleteFlavor", catalogState.deleteFlavor),
-		op(KindCreateKeyPair, "CreateKeyPair", catalogState.createKeyPair),
-		op(KindDeleteKeyPair, "DeleteKeyPair", catalogState.deleteKeyPair),
+		op(KindPutImage, "PutImage", catalogState.saveImage).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteImage, "DeleteImage", catalogState.deleteImage).
+			guards(ungated, keepsCopies, noServer),
+		op(KindAddImageNode, "AddImageNode", catalogState.addImageNode).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutFlavor, "PutFlavor", catalogState.saveFlavor).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteFlavor, "DeleteFlavor", catalogState.deleteFlavor).
+			guards(ungated, keepsCopies, noServer),
+		op(KindCreateKeyPair, "CreateKeyPair", catalogState.createKeyPair).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteKeyPair, "DeleteKeyPair", catalogState.deleteKeyPair).
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -91,7 +91,10 @@ type eventTables struct {
 }
 
 func (eventTables) commands() []commandDef {
-	return []commandDef{op(KindRecordEvents, "RecordEvents", eventState.recordEvents)}
+	return []commandDef{
+		op(KindRecordEvents, "RecordEvents", eventState.recordEvents).
+			guards(EventCommands, keepsCopies, noServer),
+	}
 }
 
 func (eventTables) tables() []tableDef {

@@ -134,9 +134,12 @@ type webhookTables struct {
 
 func (webhookTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateWebhook, "CreateWebhook", eventState.createWebhook),
-		op(KindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook),
-		op(KindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook),
+		op(KindCreateWebhook, "CreateWebhook", eventState.createWebhook).
+			guards(EventCommands, keepsCopies, noServer),
+		op(KindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook).
+			guards(EventCommands, keepsCopies, noServer),
+		op(KindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook).
+			guards(EventCommands, keepsCopies, noServer),
 	}
 }
 

@@ -47,7 +47,10 @@ type accessRuleTables struct {
 }
 
 func (accessRuleTables) commands() []commandDef {
-	return []commandDef{op(KindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule)}
+	return []commandDef{
+		op(KindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule).
+			guards(KeystoneCommands, keepsCopies, noServer),
+	}
 }
 
 func (accessRuleTables) tables() []tableDef {

@@ -176,18 +176,30 @@ type serviceCatalogTables struct {
 
 func (serviceCatalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRegion, "PutRegion", identityState.saveRegion),
-		op(KindDeleteRegion, "DeleteRegion", identityState.deleteRegion),
-		op(KindPutService, "PutService", identityState.saveService),
-		op(KindDeleteService, "DeleteService", identityState.deleteService),
-		op(KindPutEndpoint, "PutEndpoint", identityState.saveEndpoint),
-		op(KindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint),
-		op(KindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup),
-		op(KindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup),
-		op(KindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter),
-		op(KindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter),
-		op(KindPutPolicy, "PutPolicy", identityState.savePolicy),
-		op(KindDeletePolicy, "DeletePolicy", identityState.deletePolicy),
+		op(KindPutRegion, "PutRegion", identityState.saveRegion).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteRegion, "DeleteRegion", identityState.deleteRegion).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindPutService, "PutService", identityState.saveService).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteService, "DeleteService", identityState.deleteService).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindPutEndpoint, "PutEndpoint", identityState.saveEndpoint).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindPutPolicy, "PutPolicy", identityState.savePolicy).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeletePolicy, "DeletePolicy", identityState.deletePolicy).
+			guards(KeystoneCommands, keepsCopies, noServer),
 	}
 }
 

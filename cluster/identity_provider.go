@@ -88,9 +88,12 @@ type federationTables struct {
 
 func (federationTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider),
-		op(KindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider),
-		op(KindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin),
+		op(KindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider).
+			guards(FederationCommands, keepsCopies, noServer),
+		op(KindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider).
+			guards(FederationCommands, keepsCopies, noServer),
+		op(KindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
+			guards(FederationCommands, keepsCopies, noServer),
 	}
 }
 

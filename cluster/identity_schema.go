@@ -45,23 +45,40 @@ type identityTables struct {
 
 func (identityTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutProject, "PutProject", identityState.saveProject),
-		op(KindDeleteProject, "DeleteProject", identityState.deleteProject),
-		op(KindPutUser, "PutUser", identityState.saveUser),
-		op(KindDeleteUser, "DeleteUser", identityState.deleteUser),
-		op(KindPutRole, "PutRole", identityState.saveRole),
-		op(KindDeleteRole, "DeleteRole", identityState.deleteRole),
-		op(KindPutAssignment, "PutAssignment", identityState.giveRole),
-		op(KindDeleteAssignment, "DeleteAssignment", identityState.takeRole),
-		op(KindPutCredential, "PutCredential", identityState.saveCredential),
-		op(KindDeleteCredential, "DeleteCredential", identityState.deleteCredential),
-		op(KindRevokeToken, "RevokeToken", identityState.revokeToken),
-		op(KindPutDomain, "PutDomain", identityState.saveDomain),
-		op(KindDeleteDomain, "DeleteDomain", identityState.deleteDomain),
-		op(KindPutUserGroup, "PutUserGroup", identityState.saveUserGroup),
-		op(KindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup),
-		op(KindPutGroupUser, "PutGroupUser", identityState.joinUserGroup),
-		op(KindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup),
+		op(KindPutProject, "PutProject", identityState.saveProject).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteProject, "DeleteProject", identityState.deleteProject).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutUser, "PutUser", identityState.saveUser).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteUser, "DeleteUser", identityState.deleteUser).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutRole, "PutRole", identityState.saveRole).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteRole, "DeleteRole", identityState.deleteRole).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutAssignment, "PutAssignment", identityState.giveRole).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteAssignment, "DeleteAssignment", identityState.takeRole).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutCredential, "PutCredential", identityState.saveCredential).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteCredential, "DeleteCredential", identityState.deleteCredential).
+			guards(ungated, keepsCopies, noServer),
+		op(KindRevokeToken, "RevokeToken", identityState.revokeToken).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutDomain, "PutDomain", identityState.saveDomain).
+			guards(DomainCommands, keepsCopies, noServer),
+		op(KindDeleteDomain, "DeleteDomain", identityState.deleteDomain).
+			guards(DomainCommands, keepsCopies, noServer),
+		op(KindPutUserGroup, "PutUserGroup", identityState.saveUserGroup).
+			guards(DomainCommands, keepsCopies, noServer),
+		op(KindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup).
+			guards(DomainCommands, keepsCopies, noServer),
+		op(KindPutGroupUser, "PutGroupUser", identityState.joinUserGroup).
+			guards(DomainCommands, keepsCopies, noServer),
+		op(KindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup).
+			guards(DomainCommands, keepsCopies, noServer),
 	}
 }
 

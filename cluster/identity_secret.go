@@ -110,11 +110,16 @@ type secretTables struct {
 
 func (secretTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateSecret, "CreateSecret", transactional(identityState.createSecret)),
-		op(KindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload),
-		op(KindDeleteSecret, "DeleteSecret", identityState.deleteSecret),
-		op(KindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer),
-		op(KindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer),
+		op(KindCreateSecret, "CreateSecret", transactional(identityState.createSecret)).
+			guards(SecretCommands, keepsCopies, noServer),
+		op(KindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload).
+			guards(SecretCommands, keepsCopies, noServer),
+		op(KindDeleteSecret, "DeleteSecret", identityState.deleteSecret).
+			guards(SecretCommands, keepsCopies, noServer),
+		op(KindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer).
+			guards(SecretCommands, keepsCopies, noServer),
+		op(KindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
+			guards(SecretCommands, keepsCopies, noServer),
 	}
 }
 

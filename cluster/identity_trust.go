@@ -85,9 +85,12 @@ type trustTables struct {
 
 func (trustTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateTrust, "CreateTrust", identityState.createTrust),
-		op(KindUseTrust, "UseTrust", identityState.useTrust),
-		op(KindDeleteTrust, "DeleteTrust", identityState.deleteTrust),
+		op(KindCreateTrust, "CreateTrust", identityState.createTrust).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindUseTrust, "UseTrust", identityState.useTrust).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteTrust, "DeleteTrust", identityState.deleteTrust).
+			guards(KeystoneCommands, keepsCopies, noServer),
 	}
 }
 

@@ -61,11 +61,16 @@ type userCredentialTables struct {
 
 func (userCredentialTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutUserCredential, "PutUserCredential", identityState.saveUserCredential),
-		op(KindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential),
-		op(KindEnableTOTP, "EnableTOTP", identityState.enableTOTP),
-		op(KindDisableTOTP, "DisableTOTP", identityState.disableTOTP),
-		op(KindTryPasscode, "TryPasscode", identityState.tryPasscode),
+		op(KindPutUserCredential, "PutUserCredential", identityState.saveUserCredential).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential).
+			guards(KeystoneCommands, keepsCopies, noServer),
+		op(KindEnableTOTP, "EnableTOTP", identityState.enableTOTP).
+			guards(TOTPCommands, keepsCopies, noServer),
+		op(KindDisableTOTP, "DisableTOTP", identityState.disableTOTP).
+			guards(TOTPCommands, keepsCopies, noServer),
+		op(KindTryPasscode, "TryPasscode", identityState.tryPasscode).
+			guards(TOTPCommands, keepsCopies, noServer),
 	}
 }
 

@@ -17,8 +17,10 @@ type consoleTables struct {
 
 func (consoleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAddConsoleToken, "AddConsoleToken", instanceState.addConsoleToken),
-		op(KindUseConsoleToken, "UseConsoleToken", instanceState.useConsoleToken),
+		op(KindAddConsoleToken, "AddConsoleToken", instanceState.addConsoleToken).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindUseConsoleToken, "UseConsoleToken", instanceState.useConsoleToken).
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -22,8 +22,10 @@ type groupTables struct {
 
 func (groupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateServerGroup, "CreateServerGroup", instanceState.createServerGroup),
-		op(KindDeleteServerGroup, "DeleteServerGroup", instanceState.deleteServerGroup),
+		op(KindCreateServerGroup, "CreateServerGroup", instanceState.createServerGroup).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteServerGroup, "DeleteServerGroup", instanceState.deleteServerGroup).
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -11,92 +11,47 @@ func (t *tables) lastCopyRisk(in *Instance, keeper NodeID) LastCopyRisk {
 	return LastCopyRisk{in.ID, keeper, t.isDead(keeper)}
 }
 
-// LastCopyRisk reports whether an op may discard a copy of an instance's disks: its current
-// replica, or one end of a move that awaits confirmation.
+// LastCopyRisks returns the instances of whose disks an op may discard a copy: the current replica,
+// or one end of a move that awaits confirmation. It follows the guards that the command declares.
 //
 // If the node with the other copy has failed and the failure is not yet detected, the op would
 // discard the last copy. Apply cannot know that, so the proposer first checks that the node
 // answers.
-func (v *View) LastCopyRisk(op Op) (LastCopyRisk, bool) {
-	if o, ok := op.(*EndMove); ok {
-		return tablesOf(v).endMoveRisk(o)
+func (v *View) LastCopyRisks(op Op) (risks []LastCopyRisk) {
+	t, guard := tablesOf(v), guardsOf(op).copies
+	if guard.risks != nil {
+		return guard.risks(t, op)
 	}
-	in, ok := v.Instance(tablesOf(v).goesPastReplica(op))
-	if !ok || in.Node == "" || in.CurrentReplica() == nil {
-		return LastCopyRisk{}, false
+	if guard.outdated == nil {
+		return nil
 	}
-	return tablesOf(v).lastCopyRisk(in, in.Node), true
+	for _, id := range guard.outdated(t, op) {
+		if in, ok := t.instances.Get(id); ok && in.Node != "" && in.CurrentReplica() != nil {
+			risks = append(risks, t.lastCopyRisk(in, in.Node))
+		}
+	}
+	return risks
 }
 
-func (t *tables) endMoveRisk(o *EndMove) (LastCopyRisk, bool) {
+// LastCopyRisk returns the first of LastCopyRisks. Only an op on a volume group can have more.
+func (v *View) LastCopyRisk(op Op) (LastCopyRisk, bool) {
+	if risks := v.LastCopyRisks(op); len(risks) > 0 {
+		return risks[0], true
+	}
+	return LastCopyRisk{}, false
+}
+
+func (o *EndMove) risks(t *tables) []LastCopyRisk {
 	in, ok := t.instances.Get(o.ID)
 	if !ok || in.Op == nil || in.Op.Step != StepWaiting {
-		return LastCopyRisk{}, false
+		return nil
 	}
 	from := in.Op.Move.From
 	if _, there := t.nodes.Get(from); !there || from == in.Node {
-		return LastCopyRisk{}, false
+		return nil
 	}
 	if o.Revert {
-		return t.lastCopyRisk(in, from), true
+		return []LastCopyRisk{t.lastCopyRisk(in, from)}
 	}
-	return t.lastCopyRisk(in, in.Node), true
-}
-
-// goesPastReplica names the instance to whose disks an op does something that their mirror cannot follow; see ageReplica and ageTouched.
-func (t *tables) goesPastReplica(op Op) InstanceID {
-	switch o := op.(type) {
-	case *SetPower:
-		if in, ok := t.instances.Get(o.ID); ok && (o.Action == actionSuspend || in.Replica != nil && t.parted(in)) {
-			return o.ID
-		}
-	case *BeginMove:
-		if o.What != OpEvacuate {
-			return o.ID
-		}
-	case *BeginCapture:
-		return o.ID
-	case *CaptureVolumes:
-		return o.ID
-	case *RebuildInstance:
-		return o.ID
-	case *RetireReplica:
-		return o.ID
-	case *AttachVolume:
-		if v, ok := t.volumes.Get(o.Volume); ok && !v.Backend().ClusterWide() {
-			return o.Attachment.Instance
-		}
-	default:
-		if v, ok := t.volumes.Get(t.worksOn(op)); ok && !v.Backend().ClusterWide() && len(v.Attachments) > 0 {
-			return v.Attachments[0].Instance // one that several have is in no replica
-		}
-	}
-	return ""
-}
-
-// worksOn names the volume whose file an op has a node take off, change or copy.
-func (t *tables) worksOn(op Op) VolumeID {
-	switch o := op.(type) {
-	case *DetachVolume:
-		return o.Volume
-	case *ExtendVolume:
-		return o.ID
-	case *UploadVolume:
-		return o.ID
-	case *CreateVolumeSnapshot:
-		return o.Snapshot.Volume
-	case *CreateVolume:
-		if from := o.Volume.Source; from != nil {
-			return from.Volume
-		}
-	case *UpdateVolume:
-		if o.Status != "" {
-			return o.ID
-		}
-	case *UpdateVolumeSnapshot:
-		if n, ok := t.snapshots.Get(o.ID); ok && o.Status != "" {
-			return n.Volume
-		}
-	}
-	return ""
+	return []LastCopyRisk{t.lastCopyRisk(in, in.Node)}
 }

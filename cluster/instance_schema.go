@@ -52,44 +52,81 @@ type instanceTables struct {
 	hardwareClaims btree.Map[string, *HardwareClaim] // node, instance, epoch
 }
 
+// tidy: a table with one entry for each command.
 func (instanceTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateInstances, "CreateInstances", instanceState.createInstances),
-		op(KindPlaceInstance, "PlaceInstance", instanceState.placeInstance),
-		op(KindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances),
-		op(KindDescribeGuest, "DescribeGuest", instanceState.describeGuest),
-		op(KindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes),
-		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend),
-		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize),
-		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize),
-		op(KindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels),
-		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium),
-		op(KindDeclineMedium, "DeclineMedium", instanceState.declineMedium),
-		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance),
-		op(KindSetPower, "SetPower", instanceState.setPower),
-		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance),
-		op(KindReportInstances, "ReportInstances", instanceState.reportInstances),
-		op(KindForgetInstance, "ForgetInstance", instanceState.forgetInstance),
-		op(KindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance),
-		op(KindRescueInstance, "RescueInstance", instanceState.rescueInstance),
-		op(KindBeginMove, "BeginMove", instanceState.beginMove),
-		op(KindPlaceMove, "PlaceMove", instanceState.placeMove),
-		op(KindEndMove, "EndMove", instanceState.endMove),
-		op(KindSignalMove, "SignalMove", instanceState.signalMove),
-		op(KindBeginCapture, "BeginCapture", instanceState.beginCapture),
-		op(KindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation),
-		op(KindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance),
-		op(KindRestoreInstance, "RestoreInstance", instanceState.restoreInstance),
-		op(KindResetInstance, "ResetInstance", instanceState.resetInstance),
-		op(KindAttachPort, "AttachPort", instanceState.attachPort),
-		op(KindDetachPort, "DetachPort", instanceState.detachPort),
-		op(KindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting),
-		op(KindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword),
-		op(KindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState),
-		op(KindRecordAction, "RecordAction", instanceState.recordAction),
-		op(KindPlaceReplica, "PlaceReplica", instanceState.placeReplica),
-		op(KindReportReplica, "ReportReplica", instanceState.reportReplica),
-		op(KindRetireReplica, "RetireReplica", nodeState.retireReplica),
+		op(KindCreateInstances, "CreateInstances", instanceState.createInstances).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindPlaceInstance, "PlaceInstance", instanceState.placeInstance).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances).
+			guards(UnclaimedBuildCommands, keepsCopies, ignoresLock),
+		op(KindDescribeGuest, "DescribeGuest", instanceState.describeGuest).
+			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+		op(KindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes).
+			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend).
+			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize).
+			guards(LiveResizeCommands, outdatesReplicaIf((*BeginLiveResize).growsDisk), obeysLock),
+		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize).
+			guards(LiveResizeCommands, keepsCopies, ignoresLock),
+		op(KindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels).
+			guards(VolumeImportCommands, keepsCopies, obeysLock),
+		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium).
+			guards(MediumCommands, keepsCopies, obeysLock),
+		op(KindDeclineMedium, "DeclineMedium", instanceState.declineMedium).
+			guards(MediumCommands, keepsCopies, ignoresLock),
+		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance).
+			guards(ungated, keepsCopies, obeysLockIf((*UpdateInstance).setsMetadata)),
+		op(KindSetPower, "SetPower", instanceState.setPower).
+			guards(ungated, outdatesReplicaIf((*SetPower).endsMirror), obeysLock),
+		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
+			guards(ungated, skipsCopyCheck("both copies are to be deleted"), obeysLock),
+		op(KindReportInstances, "ReportInstances", instanceState.reportInstances).
+			guards(ungated, reportedByHost, ignoresLock),
+		op(KindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance).
+			guards(ungated, outdatesReplica, obeysLock),
+		op(KindRescueInstance, "RescueInstance", instanceState.rescueInstance).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindBeginMove, "BeginMove", instanceState.beginMove).
+			guards(ungated, outdatesReplicaIf((*BeginMove).needsSource), obeysLock),
+		op(KindPlaceMove, "PlaceMove", instanceState.placeMove).
+			guards(ungated, skipsCopyCheck("BeginMove was checked, or the host is dead"), ignoresLock),
+		op(KindEndMove, "EndMove", instanceState.endMove).
+			guards(ungated, discardsCopy((*EndMove).risks), obeysLock),
+		op(KindSignalMove, "SignalMove", instanceState.signalMove).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindBeginCapture, "BeginCapture", instanceState.beginCapture).
+			guards(ungated, outdatesReplica, obeysLockIf((*BeginCapture).shelves)),
+		op(KindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation).
+			guards(ungated, reportedByHost, ignoresLock),
+		op(KindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindRestoreInstance, "RestoreInstance", instanceState.restoreInstance).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindResetInstance, "ResetInstance", instanceState.resetInstance).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindAttachPort, "AttachPort", instanceState.attachPort).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindDetachPort, "DetachPort", instanceState.detachPort).
+			guards(ungated, keepsCopies, obeysLock),
+		op(KindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting).
+			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword).
+			guards(NetworkingCommands, keepsCopies, ignoresLock),
+		op(KindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState).
+			guards(FirmwareCommands, keepsCopies, ignoresLock),
+		op(KindRecordAction, "RecordAction", instanceState.recordAction).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindPlaceReplica, "PlaceReplica", instanceState.placeReplica).
+			guards(ReplicaCommands, keepsCopies, ignoresLock),
+		op(KindReportReplica, "ReportReplica", instanceState.reportReplica).
+			guards(ReplicaCommands, reportedByHost, ignoresLock),
+		op(KindRetireReplica, "RetireReplica", nodeState.retireReplica).
+			guards(ReplicaDrainCommands, outdatesReplica, ignoresLock),
 	}
 }
 

@@ -31,8 +31,10 @@ type addressGroupTables struct {
 
 func (addressGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup),
-		op(KindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup),
+		op(KindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

@@ -55,7 +55,10 @@ type tunnelEncryptionTables struct {
 }
 
 func (tunnelEncryptionTables) commands() []commandDef {
-	return []commandDef{op(KindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption)}
+	return []commandDef{
+		op(KindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
+			guards(TunnelEncryptionCommands, keepsCopies, noServer),
+	}
 }
 
 func (tunnelEncryptionTables) tables() []tableDef {

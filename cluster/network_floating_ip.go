@@ -88,10 +88,14 @@ type floatingIPTables struct {
 
 func (floatingIPTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)),
-		op(KindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP),
-		op(KindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding),
-		op(KindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding),
+		op(KindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)).
+			guards(NetworkingCommands, keepsCopies, ignoresLock),
+		op(KindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP).
+			guards(NetworkingCommands, keepsCopies, ignoresLock),
+		op(KindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

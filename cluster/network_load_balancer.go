@@ -248,13 +248,20 @@ type loadBalancerTables struct {
 
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)),
-		op(KindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer),
-		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)),
-		op(KindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth),
-		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers),
-		op(KindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer),
-		op(KindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault),
+		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer).
+			guards(Layer7Commands, keepsCopies, noServer),
+		op(KindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault).
+			guards(Layer7Commands, keepsCopies, noServer),
 	}
 }
 

@@ -80,10 +80,14 @@ type balancerFlavorTables struct {
 
 func (balancerFlavorTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile),
-		op(KindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile),
-		op(KindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor),
-		op(KindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor),
+		op(KindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile).
+			guards(Layer7Commands, keepsCopies, noServer),
+		op(KindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile).
+			guards(Layer7Commands, keepsCopies, noServer),
+		op(KindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor).
+			guards(Layer7Commands, keepsCopies, noServer),
+		op(KindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
+			guards(Layer7Commands, keepsCopies, noServer),
 	}
 }
 

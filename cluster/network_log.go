@@ -58,8 +58,10 @@ type networkLogTables struct {
 
 func (networkLogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog),
-		op(KindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog),
+		op(KindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog).
+			guards(NetworkLogCommands, keepsCopies, noServer),
+		op(KindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog).
+			guards(NetworkLogCommands, keepsCopies, noServer),
 	}
 }
 

@@ -82,8 +82,10 @@ type qosPolicyTables struct {
 
 func (qosPolicyTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy),
-		op(KindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy),
+		op(KindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy).
+			guards(NetworkQoSCommands, keepsCopies, noServer),
+		op(KindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy).
+			guards(NetworkQoSCommands, keepsCopies, noServer),
 	}
 }
 

@@ -74,8 +74,10 @@ type rbacTables struct {
 
 func (rbacTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy),
-		op(KindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy),
+		op(KindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

@@ -74,12 +74,18 @@ type routerTables struct {
 
 func (routerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRouter, "PutRouter", transactional(networkState.saveRouter)),
-		op(KindDeleteRouter, "DeleteRouter", networkState.deleteRouter),
-		op(KindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)),
-		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)),
-		op(KindChangeRoutes, "ChangeRoutes", networkState.changeRoutes),
-		op(KindMoveRouters, "MoveRouters", networkState.moveRouters),
+		op(KindPutRouter, "PutRouter", transactional(networkState.saveRouter)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteRouter, "DeleteRouter", networkState.deleteRouter).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindChangeRoutes, "ChangeRoutes", networkState.changeRoutes).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindMoveRouters, "MoveRouters", networkState.moveRouters).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

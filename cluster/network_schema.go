@@ -30,13 +30,20 @@ type networkTables struct {
 
 func (networkTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutNetwork, "PutNetwork", networkState.saveNetwork),
-		op(KindDeleteNetwork, "DeleteNetwork", networkState.deleteNetwork),
-		op(KindPutSubnet, "PutSubnet", networkState.saveSubnet),
-		op(KindDeleteSubnet, "DeleteSubnet", networkState.deleteSubnet),
-		op(KindPutPort, "PutPort", networkState.savePort),
-		op(KindDeletePort, "DeletePort", networkState.deletePort),
-		op(KindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision),
+		op(KindPutNetwork, "PutNetwork", networkState.saveNetwork).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteNetwork, "DeleteNetwork", networkState.deleteNetwork).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutSubnet, "PutSubnet", networkState.saveSubnet).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteSubnet, "DeleteSubnet", networkState.deleteSubnet).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutPort, "PutPort", networkState.savePort).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindDeletePort, "DeletePort", networkState.deletePort).
+			guards(ungated, keepsCopies, ignoresLock),
+		op(KindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision).
+			guards(RequestFieldCommands, keepsCopies, ignoresLock),
 	}
 }
 

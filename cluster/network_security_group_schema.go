@@ -23,10 +23,14 @@ type securityTables struct {
 
 func (securityTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutSecurityGroup, "PutSecurityGroup", networkState.saveSecurityGroup),
-		op(KindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup),
-		op(KindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule),
-		op(KindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule),
+		op(KindPutSecurityGroup, "PutSecurityGroup", networkState.saveSecurityGroup).
+			guards(SecurityGroupCommands, keepsCopies, noServer),
+		op(KindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup).
+			guards(SecurityGroupCommands, keepsCopies, noServer),
+		op(KindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule).
+			guards(SecurityGroupCommands, keepsCopies, noServer),
+		op(KindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule).
+			guards(SecurityGroupCommands, keepsCopies, noServer),
 	}
 }
 

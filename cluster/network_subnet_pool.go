@@ -102,10 +102,14 @@ type subnetPoolTables struct {
 
 func (subnetPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool),
-		op(KindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool),
-		op(KindPutAddressScope, "PutAddressScope", networkState.saveAddressScope),
-		op(KindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope),
+		op(KindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindPutAddressScope, "PutAddressScope", networkState.saveAddressScope).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

@@ -46,8 +46,10 @@ type topologyTables struct {
 
 func (topologyTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)),
-		op(KindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)),
+		op(KindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)).
+			guards(NetworkingCommands, keepsCopies, noServer),
+		op(KindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)).
+			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }
 

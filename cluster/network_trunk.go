@@ -64,8 +64,10 @@ type trunkTables struct {
 
 func (trunkTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutTrunk, "PutTrunk", networkState.saveTrunk),
-		op(KindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk),
+		op(KindPutTrunk, "PutTrunk", networkState.saveTrunk).
+			guards(TrunkCommands, keepsCopies, ignoresLock),
+		op(KindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk).
+			guards(TrunkCommands, keepsCopies, ignoresLock),
 	}
 }
 

@@ -25,8 +25,10 @@ type aggregateTables struct {
 
 func (aggregateTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAggregate, "PutAggregate", nodeState.saveAggregate),
-		op(KindDeleteAggregate, "DeleteAggregate", nodeState.deleteAggregate),
+		op(KindPutAggregate, "PutAggregate", nodeState.saveAggregate).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteAggregate, "DeleteAggregate", nodeState.deleteAggregate).
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -44,8 +44,10 @@ type apiAddressTables struct {
 
 func (apiAddressTables) commands() []commandDef {
 	return []commandDef{
-		op(KindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress),
-		op(KindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress),
+		op(KindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress).
+			guards(APIAddressCommands, keepsCopies, noServer),
+		op(KindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress).
+			guards(APIAddressCommands, keepsCopies, noServer),
 	}
 }
 

@@ -42,32 +42,58 @@ type nodeTables struct {
 
 func (nodeTables) commands() []commandDef {
 	return []commandDef{
-		op(KindInitCluster, "InitCluster", nodeState.initCluster),
-		op(KindPutAuthority, "PutAuthority", nodeState.replaceAuthority),
-		op(KindPutJoinToken, "PutJoinToken", nodeState.addJoinToken),
-		op(KindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken),
-		op(KindEnrolNode, "EnrolNode", nodeState.enrolNode),
-		op(KindUpdateNode, "UpdateNode", nodeState.updateNode),
-		op(KindControlRoll, "ControlRoll", nodeState.controlRoll),
-		op(KindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll),
-		op(KindOfferDevices, "OfferDevices", nodeState.offerDevices),
-		op(KindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices),
-		op(KindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing),
-		op(KindRebalance, "Rebalance", transactional(nodeState.rebalance)),
-		op(KindSetNodeService, "SetNodeService", nodeState.setNodeService),
-		op(KindRemoveNode, "RemoveNode", nodeState.removeNode),
-		op(KindBeginTerm, "BeginTerm", nodeState.beginTerm),
-		op(KindLoseNode, "LoseNode", nodeState.loseNode),
-		op(KindReturnNode, "ReturnNode", nodeState.returnNode),
-		op(KindPutSettings, "PutSettings", nodeState.saveSettings),
-		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances),
-		op(KindRestoreCluster, "RestoreCluster", nodeState.restoreCluster),
-		op(KindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore),
-		op(KindRecoverCluster, "RecoverCluster", nodeState.recoverCluster),
-		op(KindBeginRotation, "BeginRotation", nodeState.beginRotation),
-		op(KindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys),
-		op(KindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation),
-		op(KindRelocateNode, "RelocateNode", nodeState.relocateNode),
+		op(KindInitCluster, "InitCluster", nodeState.initCluster).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutJoinToken, "PutJoinToken", nodeState.addJoinToken).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken).
+			guards(ungated, keepsCopies, noServer),
+		op(KindEnrolNode, "EnrolNode", nodeState.enrolNode).
+			guards(ungated, keepsCopies, noServer),
+		op(KindUpdateNode, "UpdateNode", nodeState.updateNode).
+			guards(ungated, keepsCopies, noServer),
+		op(KindControlRoll, "ControlRoll", nodeState.controlRoll).
+			guards(RollCommands, keepsCopies, noServer),
+		op(KindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
+			guards(RollCommands, keepsCopies, noServer),
+		op(KindOfferDevices, "OfferDevices", nodeState.offerDevices).
+			guards(DedicatedHardwareCommands, keepsCopies, noServer),
+		op(KindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
+			guards(DedicatedHardwareCommands, keepsCopies, noServer),
+		op(KindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
+			guards(RebalanceCommands, keepsCopies, noServer),
+		op(KindRebalance, "Rebalance", transactional(nodeState.rebalance)).
+			guards(RebalanceCommands, outdatesReplica, ignoresLock),
+		op(KindSetNodeService, "SetNodeService", nodeState.setNodeService).
+			guards(ungated, keepsCopies, noServer),
+		op(KindRemoveNode, "RemoveNode", nodeState.removeNode).
+			guards(ungated, skipsCopyCheck("Apply refuses to lose data unless it is forced"), noServer),
+		op(KindBeginTerm, "BeginTerm", nodeState.beginTerm).
+			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindLoseNode, "LoseNode", nodeState.loseNode).
+			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindReturnNode, "ReturnNode", nodeState.returnNode).
+			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindPutSettings, "PutSettings", nodeState.saveSettings).
+			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances).
+			guards(LeaseCommands, keepsCopies, ignoresLock),
+		op(KindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
+			guards(RecoveryCommands, skipsCopyCheck("the new cluster has none of the hosts"), noServer),
+		op(KindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
+			guards(RecoveryCommands, keepsCopies, noServer),
+		op(KindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
+			guards(RecoveryCommands, skipsCopyCheck("it abandons the hosts that do not answer"), noServer),
+		op(KindBeginRotation, "BeginRotation", nodeState.beginRotation).
+			guards(KeyRotationCommands, keepsCopies, noServer),
+		op(KindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys).
+			guards(KeyRotationCommands, keepsCopies, noServer),
+		op(KindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation).
+			guards(KeyRotationCommands, keepsCopies, noServer),
+		op(KindRelocateNode, "RelocateNode", nodeState.relocateNode).
+			guards(RelocateCommands, keepsCopies, noServer),
 	}
 }
 

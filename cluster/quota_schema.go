@@ -23,9 +23,12 @@ type quotaTables struct {
 
 func (quotaTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQuota, "PutQuota", quotaState.saveQuota),
-		op(KindDeleteQuota, "DeleteQuota", quotaState.deleteQuota),
-		op(KindPutQuotaClass, "PutQuotaClass", quotaState.saveQuotaClass),
+		op(KindPutQuota, "PutQuota", quotaState.saveQuota).
+			guards(ungated, keepsCopies, noServer),
+		op(KindDeleteQuota, "DeleteQuota", quotaState.deleteQuota).
+			guards(ungated, keepsCopies, noServer),
+		op(KindPutQuotaClass, "PutQuotaClass", quotaState.saveQuotaClass).
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -22,10 +22,12 @@ type commandDef struct {
 	name  string
 	newOp func() Op // returns an empty op for the decoder
 	apply func(*state, Op) (ids []string, refusal *Error, known bool)
+	guard *commandGuards
 }
 
 // op declares a command. The name appears in logs and names the golden files, so it does not change
-// when the Go type is renamed. The op's type, and with it the decoder, follows from apply.
+// when the Go type is renamed. The op's type, and with it the decoder, follows from apply. Call
+// guards on the result.
 func op[D receiver, T any, P interface {
 	*T
 	Op

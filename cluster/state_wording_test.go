@@ -35,8 +35,8 @@ func TestApply_ReproducesTheStatesOfEachRelease(t *testing.T) {
 	}
 }
 
-// replay applies the logs of the release with the given version of the command set.
-func replay(t *testing.T, version uint32) {
+// recordedLogs returns the logs of the release with the given version of the command set.
+func recordedLogs(t *testing.T, version uint32) [][]recordedEntry {
 	packed := must(os.ReadFile(filepath.Join("testdata", "replay", fmt.Sprintf("v%d.cbor.gz", version))))
 	var logs [][]recordedEntry
 	if err := decode(must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(packed))))), &logs); err != nil {
@@ -45,7 +45,11 @@ func replay(t *testing.T, version uint32) {
 	if len(logs) == 0 {
 		t.Fatal("the fixture has no logs")
 	}
-	for i, log := range logs {
+	return logs
+}
+
+func replay(t *testing.T, version uint32) {
+	for i, log := range recordedLogs(t, version) {
 		s := newState()
 		for _, e := range log {
 			commands := must(DecodeEntry(e.Entry))

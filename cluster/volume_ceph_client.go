@@ -58,13 +58,20 @@ type cephClientTables struct {
 
 func (cephClientTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses),
-		op(KindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence),
-		op(KindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests),
-		op(KindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence),
-		op(KindLiftCephFence, "LiftCephFence", volumeState.liftCephFence),
-		op(KindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)),
-		op(KindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool),
+		op(KindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests).
+			guards(CephCommands, keepsCopies, ignoresLock),
+		op(KindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindLiftCephFence, "LiftCephFence", volumeState.liftCephFence).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool).
+			guards(CephCommands, keepsCopies, noServer),
 	}
 }
 

@@ -79,8 +79,10 @@ type cephPoolTables struct {
 
 func (cephPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutCephPool, "PutCephPool", volumeState.saveCephPool),
-		op(KindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool),
+		op(KindPutCephPool, "PutCephPool", volumeState.saveCephPool).
+			guards(CephCommands, keepsCopies, noServer),
+		op(KindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool).
+			guards(CephCommands, keepsCopies, noServer),
 	}
 }
 

@@ -30,7 +30,10 @@ type defaultTypeTables struct {
 }
 
 func (defaultTypeTables) commands() []commandDef {
-	return []commandDef{op(KindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType)}
+	return []commandDef{
+		op(KindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType).
+			guards(VolumeRetypeCommands, keepsCopies, noServer),
+	}
 }
 
 func (defaultTypeTables) tables() []tableDef {

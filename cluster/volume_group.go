@@ -105,12 +105,18 @@ type volumeGroupTables struct {
 
 func (volumeGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup),
-		op(KindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup),
-		op(KindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup),
-		op(KindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot),
-		op(KindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot),
-		op(KindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot),
+		op(KindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup).
+			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
+		op(KindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup).
+			guards(VolumeGroupCommands, keepsCopies, noServer),
+		op(KindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup).
+			guards(VolumeGroupCommands, keepsCopies, noServer),
+		op(KindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot).
+			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
+		op(KindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot).
+			guards(VolumeGroupCommands, keepsCopies, noServer),
+		op(KindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
+			guards(VolumeGroupCommands, keepsCopies, noServer),
 	}
 }
 

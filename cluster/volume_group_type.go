@@ -48,8 +48,10 @@ type volumeGroupTypeTables struct {
 
 func (volumeGroupTypeTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType),
-		op(KindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType),
+		op(KindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType).
+			guards(VolumeRetypeCommands, keepsCopies, noServer),
+		op(KindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
+			guards(VolumeRetypeCommands, keepsCopies, noServer),
 	}
 }
 

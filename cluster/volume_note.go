@@ -50,9 +50,12 @@ type volumeNoteTables struct {
 
 func (volumeNoteTables) commands() []commandDef {
 	return []commandDef{
-		op(KindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume),
-		op(KindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage),
-		op(KindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress),
+		op(KindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume).
+			guards(VolumeRetypeCommands, outdatesReplica, ignoresLock),
+		op(KindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage).
+			guards(VolumeRetypeCommands, keepsCopies, noServer),
+		op(KindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress).
+			guards(VolumeRetypeCommands, keepsCopies, noServer),
 	}
 }
 

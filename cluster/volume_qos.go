@@ -53,8 +53,10 @@ type qosTables struct {
 
 func (qosTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQos, "PutQos", volumeState.saveQos),
-		op(KindDeleteQos, "DeleteQos", volumeState.deleteQos),
+		op(KindPutQos, "PutQos", volumeState.saveQos).
+			guards(QosCommands, keepsCopies, noServer),
+		op(KindDeleteQos, "DeleteQos", volumeState.deleteQos).
+			guards(QosCommands, keepsCopies, noServer),
 	}
 }
 

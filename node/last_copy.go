@@ -17,17 +17,22 @@ const (
 )
 
 // checkLastCopy refuses a command that would delete a copy of an instance's disks while the node
-// with the other copy is unreachable. See cluster.View.LastCopyRisk.
+// with the other copy is unreachable. See cluster.View.LastCopyRisks.
 func (a *consensus) checkLastCopy(ctx context.Context, c *cluster.Command) error {
 	view := a.raft.View()
-	risk, ok := view.LastCopyRisk(c.Op)
-	if !ok {
+	risks := view.LastCopyRisks(c.Op)
+	if len(risks) == 0 {
 		return nil
 	}
-	if _, done := view.Answered(c); done || a.answers(ctx, risk.Keeper, pingTimeout) {
+	if _, done := view.Answered(c); done {
 		return nil
 	}
-	return lastCopyError(risk)
+	for _, risk := range risks {
+		if !a.answers(ctx, risk.Keeper, pingTimeout) {
+			return lastCopyError(risk)
+		}
+	}
+	return nil
 }
 
 // answers tells whether a node's daemon is there now. Gossip would know that it is not only seconds later.
@@ -58,7 +63,7 @@ type leaderState struct {
 // Propose implements lead.Cluster. It protects disks as a user's request does, and one dead host with many of them holds the leader up once.
 func (l *leaderState) Propose(ctx context.Context, c cluster.Command) (cluster.Result, error) {
 	view, _ := l.Latest()
-	if risk, ok := view.LastCopyRisk(c.Op); ok {
+	for _, risk := range view.LastCopyRisks(c.Op) {
 		if at, ok := l.silent.Load(risk.Keeper); ok && time.Since(at.(time.Time)) < leaderPingPause {
 			return cluster.Result{}, lastCopyError(risk)
 		}

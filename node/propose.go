@@ -171,9 +171,6 @@ func (a *consensus) ProposeHere(ctx context.Context, c cluster.Command) (cluster
 	if res, ok := a.raft.View().Answered(&c); ok { // the answer was too late for whoever asked, and that of another entry would be as late
 		return res, nil
 	}
-	if err := mayUse(c.Op, a.raft.View()); err != nil {
-		return cluster.Result{}, err
-	}
 	awaitFirstInventory(ctx, c.Op, a.raft.Latest)
 	release := a.chooser.Prepare(c.Op)
 	defer release()
@@ -182,14 +179,6 @@ func (a *consensus) ProposeHere(ctx context.Context, c cluster.Command) (cluster
 		err = committed(ctx, a.raft.View(), res)
 	}
 	return res, notLeader(err)
-}
-
-// mayUse refuses a command that not every node knows, where its proposer cannot tell: a node that nobody finds does not hear who was upgraded.
-func mayUse(op cluster.Op, view *cluster.View) error {
-	if op.Kind() == cluster.KindRelocateNode && !view.AllKnow(cluster.RelocateCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support changing a node's address: upgrade it first")
-	}
-	return nil
 }
 
 // BarrierHere implements peer.Consensus.

@@ -45,8 +45,6 @@ func (s *server) exec(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid request: %v.", err)
 	case s.Guests == nil:
 		return nil, cluster.Errorf(cluster.Unsupported, "This node cannot run commands in guests.")
-	case in.Spec.Locked != "" && !admin:
-		return nil, cluster.Errorf(cluster.Conflict, "Server %q is locked.", in.Spec.Name)
 	case in.Status.VM != cluster.VMActive:
 		return nil, cluster.Errorf(cluster.Conflict, "Server %q is not running: its state is %s.", in.Spec.Name, in.Status.VM)
 	case in.Status.Task != cluster.TaskNone:

@@ -34,8 +34,6 @@ func (c *backupCall) changeDevices() (any, error) {
 		return nil, err
 	case !c.view.AllKnow(cluster.VolumeImportCommands):
 		return nil, cluster.Errorf(cluster.Conflict, "The devices of a server cannot be changed until all nodes are upgraded.")
-	case in.Spec.Locked != "" && !c.admin:
-		return nil, cluster.Errorf(cluster.Conflict, "Instance %s is locked", in.ID)
 	}
 	if _, err := c.change(&cluster.ChangeDeviceModels{ID: in.ID, Models: cluster.DeviceModels(body.Devices)}); err != nil {
 		return nil, err

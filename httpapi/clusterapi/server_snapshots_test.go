@@ -85,3 +85,18 @@ func TestServerSnapshots_WaitForTheUpgrade(t *testing.T) {
 		t.Errorf("%d %s, and the log went from %d to %d", status, text, before, a.Local().Index())
 	}
 }
+
+func TestServerSnapshots_OfALockedServerAreDeletedOnlyByAdministrators(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning(webID)
+	a.Must(&cluster.UpdateInstance{ID: webID, Locked: new("admin")})
+	a.ask("POST", "/server-snapshots", "demo", newSnapshot)
+	snapshot := a.completeSnapshot()
+	if status, _, text := a.ask("DELETE", snapshot, "demo", ""); status != http.StatusConflict || !strings.Contains(text, "is locked") {
+		t.Errorf("a member gets %d: %s", status, text)
+	}
+	if status, _, text := a.ask("DELETE", snapshot, "admin", ""); status != http.StatusNoContent {
+		t.Errorf("an administrator gets %d: %s", status, text)
+	}
+}

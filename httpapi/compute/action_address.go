@@ -11,8 +11,8 @@ import (
 
 // addressActions give a server's port another address, and take one away, as clients did before 2.44.
 var addressActions = map[string]serverAction{
-	"addFixedIp":    {rule: "os-multinic:add", who: member, until: 43, body: addAddressSchema, do: addAddress},
-	"removeFixedIp": {rule: "os-multinic:remove", who: member, until: 43, body: removeAddressSchema, do: removeAddress},
+	"addFixedIp":    {rule: "os-multinic:add", who: member, guards: unlessLocked, until: 43, body: addAddressSchema, do: addAddress},
+	"removeFixedIp": {rule: "os-multinic:remove", who: member, guards: unlessLocked, until: 43, body: removeAddressSchema, do: removeAddress},
 }
 
 var (
@@ -67,9 +67,6 @@ func removeAddress(c *call, in *cluster.Instance, raw json.RawMessage) error {
 // changePort stores the first port of the server that change changes. none is the error when there is no such port; a repetition finds
 // none when the first one changed it.
 func (c *call) changePort(in *cluster.Instance, change func(*cluster.Port) (bool, error), none error) error {
-	if err := c.unlocked(in); err != nil {
-		return err
-	}
 	err := c.Update(func(v *cluster.View) (cluster.Op, error) {
 		c.View = v
 		now, ok := v.Instance(in.ID)

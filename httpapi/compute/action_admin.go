@@ -10,9 +10,9 @@ import (
 
 // adminActions are those by which an operator mends what the cluster thinks of a server.
 var adminActions = map[string]serverAction{
-	"os-resetState":     {rule: "os-admin-actions:reset_state", who: admin, body: resetSchema, do: resetState},
-	"resetNetwork":      {rule: "os-admin-actions:reset_network", who: admin, until: 92, do: toldAnyway},
-	"injectNetworkInfo": {rule: "os-admin-actions:inject_network_info", who: admin, do: toldAnyway},
+	"os-resetState":     {rule: "os-admin-actions:reset_state", who: admin, guards: unlessLocked, body: resetSchema, do: resetState},
+	"resetNetwork":      {rule: "os-admin-actions:reset_network", who: admin, guards: unlessLocked, until: 92, do: toldAnyway},
+	"injectNetworkInfo": {rule: "os-admin-actions:inject_network_info", who: admin, guards: unlessLocked, do: toldAnyway},
 }
 
 var resetSchema = schema.Record(map[string]*schema.Schema{
@@ -31,9 +31,6 @@ func resetState(c *call, in *cluster.Instance, raw json.RawMessage) error {
 
 // toldAnyway answers the actions by which XenAPI's agent was told its network again. Guests here read it from their config
 // drive, which is always as the state says, so what is asked for is done already.
-func toldAnyway(c *call, in *cluster.Instance, _ json.RawMessage) error {
-	if err := c.unlocked(in); err != nil {
-		return err
-	}
+func toldAnyway(c *call, _ *cluster.Instance, _ json.RawMessage) error {
 	return c.done(http.StatusAccepted)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var crashActions = map[string]serverAction{
-	"trigger_crash_dump": {rule: "servers:trigger_crash_dump", who: member, since: 17, do: triggerCrashDump},
+	"trigger_crash_dump": {rule: "servers:trigger_crash_dump", who: member, guards: slowUnlessLocked, since: 17, do: triggerCrashDump},
 }
 
 // triggerCrashDump sends the guest a non-maskable interrupt.

@@ -9,8 +9,8 @@ import (
 
 // deleteActions are about servers that were deleted softly, which stay for Config.DeferredDelete.
 var deleteActions = map[string]serverAction{
-	"forceDelete": {rule: "os-deferred-delete:force", who: member, do: forceDelete},
-	"restore":     {rule: "os-deferred-delete:restore", who: member, do: restoreServer},
+	"forceDelete": {rule: "os-deferred-delete:force", who: member, guards: unlessLocked, do: forceDelete},
+	"restore":     {rule: "os-deferred-delete:restore", who: member, guards: unlessLocked, do: restoreServer},
 }
 
 func forceDelete(c *call, _ *cluster.Instance, _ json.RawMessage) error {

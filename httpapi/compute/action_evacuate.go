@@ -10,7 +10,7 @@ import (
 )
 
 var evacuateActions = map[string]serverAction{
-	"evacuate": {rule: "os-evacuate", who: admin, do: evacuateServer},
+	"evacuate": {rule: "os-evacuate", who: admin, guards: unlessLocked, do: evacuateServer},
 }
 
 // The microversions that changed evacuate.

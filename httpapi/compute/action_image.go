@@ -15,8 +15,8 @@ import (
 
 // imageActions save a server's disk to the image service.
 var imageActions = map[string]serverAction{
-	"createImage":  {rule: "servers:create_image", who: member, body: createImageSchema, do: createImage},
-	"createBackup": {rule: "os-create-backup", who: member, body: createBackupSchema, do: createBackup},
+	"createImage":  {rule: "servers:create_image", who: member, guards: despiteLock, body: createImageSchema, do: createImage},
+	"createBackup": {rule: "os-create-backup", who: member, guards: despiteLock, body: createBackupSchema, do: createBackup},
 }
 
 var (
@@ -85,7 +85,7 @@ func (c *call) checkCapture(in *cluster.Instance, action string, metadata map[st
 	if limit >= 0 && int64(len(metadata)) > limit {
 		return cluster.Errorf(cluster.Forbidden, "Image metadata limit exceeded")
 	}
-	return c.fitFor(in, action, canCapture) // a lock is against changes of the server, and this is none
+	return c.allowedIn(in, action, canCapture)
 }
 
 // capture saves a server: its disk, or, when it boots from a volume, a snapshot of each of its volumes.

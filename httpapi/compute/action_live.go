@@ -9,7 +9,7 @@ import (
 )
 
 var liveActions = map[string]serverAction{
-	"os-migrateLive": {rule: "os-migrate-server:migrate_live", who: admin, do: migrateLive},
+	"os-migrateLive": {rule: "os-migrate-server:migrate_live", who: admin, guards: unlessLocked, do: migrateLive},
 }
 
 // The microversions that changed the body of os-migrateLive.

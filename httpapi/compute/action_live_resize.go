@@ -9,7 +9,7 @@ import (
 
 // liveResizeActions has Kilonova's own action that grows a running server. Nova has none.
 var liveResizeActions = map[string]serverAction{
-	"liveResize": {rule: "servers:resize", who: member, do: liveResizeServer},
+	"liveResize": {rule: "servers:resize", who: member, guards: unlessLocked, do: liveResizeServer},
 }
 
 var liveResizeSchema = schema.Record(map[string]*schema.Schema{"flavorRef": schemaFlavorRef}, "flavorRef")

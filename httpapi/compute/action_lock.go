@@ -9,8 +9,8 @@ import (
 )
 
 var lockActions = map[string]serverAction{
-	"lock":   {rule: "os-lock-server:lock", who: member, do: lockServer},
-	"unlock": {rule: "os-lock-server:unlock", who: member, do: unlockServer},
+	"lock":   {rule: "os-lock-server:lock", who: member, guards: despiteLock, do: lockServer},
+	"unlock": {rule: "os-lock-server:unlock", who: member, guards: despiteLock, do: unlockServer},
 }
 
 var lockSchema = schema.Schema{Types: []string{"object"}, Object: &schema.Members{

@@ -10,7 +10,7 @@ import (
 )
 
 var passwordActions = map[string]serverAction{
-	"changePassword": {rule: "os-admin-password", who: member, body: passwordSchema, do: changePassword},
+	"changePassword": {rule: "os-admin-password", who: member, guards: slowUnlessLocked, body: passwordSchema, do: changePassword},
 }
 
 var passwordSchema = schema.Record(map[string]*schema.Schema{"adminPass": schema.Text(0, 0)}, "adminPass")

@@ -11,9 +11,9 @@ import (
 )
 
 var powerActions = map[string]serverAction{
-	"os-start": {rule: "servers:start", who: member, do: startServer},
-	"os-stop":  {rule: "servers:stop", who: member, do: stopServer},
-	"reboot":   {rule: "servers:reboot", who: member, body: rebootSchema, do: rebootServer},
+	"os-start": {rule: "servers:start", who: member, guards: unlessLocked, do: startServer},
+	"os-stop":  {rule: "servers:stop", who: member, guards: unlessLocked, do: stopServer},
+	"reboot":   {rule: "servers:reboot", who: member, guards: unlessLocked, body: rebootSchema, do: rebootServer},
 }
 
 var rebootSchema = schema.Record(map[string]*schema.Schema{
@@ -22,14 +22,6 @@ var rebootSchema = schema.Record(map[string]*schema.Schema{
 // allowedIn refuses an action in a state that Nova does not allow it in. Apply checks the same again; these are the words
 // that clients know. A repetition is left to Apply, which remembers.
 func (c *call) allowedIn(in *cluster.Instance, action string, states []cluster.VMState, tasks ...cluster.TaskState) error {
-	if err := c.unlocked(in); err != nil {
-		return err
-	}
-	return c.fitFor(in, action, states, tasks...)
-}
-
-// fitFor is allowedIn for what may be done to a locked server, too: what neither changes nor removes it.
-func (c *call) fitFor(in *cluster.Instance, action string, states []cluster.VMState, tasks ...cluster.TaskState) error {
 	if err := c.inState(in, action, states); err != nil || !c.first() {
 		return err
 	}
@@ -39,7 +31,7 @@ func (c *call) fitFor(in *cluster.Instance, action string, states []cluster.VMSt
 	return nil
 }
 
-// inState is fitFor whatever else is being done to the server.
+// inState is allowedIn whatever else is being done to the server.
 func (c *call) inState(in *cluster.Instance, action string, states []cluster.VMState) error {
 	if c.first() && !slices.Contains(states, in.Status.VM) {
 		return conflict("Cannot '%s' instance %s while it is in vm_state %s", action, in.ID, in.Status.VM)

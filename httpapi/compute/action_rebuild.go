@@ -10,7 +10,7 @@ import (
 )
 
 var rebuildActions = map[string]serverAction{
-	"rebuild": {rule: "servers:rebuild", who: member, do: rebuildServer},
+	"rebuild": {rule: "servers:rebuild", who: member, guards: unlessLocked, do: rebuildServer},
 }
 
 // The microversions that changed what rebuild takes and shows.

@@ -10,8 +10,8 @@ import (
 )
 
 var rescueActions = map[string]serverAction{
-	"rescue":   {rule: "os-rescue", who: member, body: rescueSchema, do: rescueServer},
-	"unrescue": {rule: "os-unrescue", who: member, do: unrescueServer},
+	"rescue":   {rule: "os-rescue", who: member, guards: unlessLocked, body: rescueSchema, do: rescueServer},
+	"unrescue": {rule: "os-unrescue", who: member, guards: unlessLocked, do: unrescueServer},
 }
 
 var rescueSchema = schema.Record(map[string]*schema.Schema{

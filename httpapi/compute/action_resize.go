@@ -11,10 +11,10 @@ import (
 
 // resizeActions move a server that is off meanwhile, and settle what became of it.
 var resizeActions = map[string]serverAction{
-	"resize":        {rule: "servers:resize", who: member, body: resizeSchema, do: resizeServer},
-	"confirmResize": {rule: "servers:confirm_resize", who: member, do: endResize("confirmResize", false, http.StatusNoContent)},
-	"revertResize":  {rule: "servers:revert_resize", who: member, do: endResize("revertResize", true, http.StatusAccepted)},
-	"migrate":       {rule: "os-migrate-server:migrate", who: admin, do: migrateServer},
+	"resize":        {rule: "servers:resize", who: member, guards: unlessLocked, body: resizeSchema, do: resizeServer},
+	"confirmResize": {rule: "servers:confirm_resize", who: member, guards: unlessLocked, do: endResize("confirmResize", false, http.StatusNoContent)},
+	"revertResize":  {rule: "servers:revert_resize", who: member, guards: unlessLocked, do: endResize("revertResize", true, http.StatusAccepted)},
+	"migrate":       {rule: "os-migrate-server:migrate", who: admin, guards: unlessLocked, do: migrateServer},
 }
 
 var (

@@ -11,9 +11,9 @@ import (
 // shelveActions put a server away in an image, and bring it back. A shelved server leaves its node at once, as with Nova's
 // shelved_offload_time of 0, so there is never one left to be offloaded.
 var shelveActions = map[string]serverAction{
-	"shelve":        {rule: "os-shelve:shelve", who: member, do: shelveServer},
-	"unshelve":      {rule: "os-shelve:unshelve", who: member, do: unshelveServer},
-	"shelveOffload": {rule: "os-shelve:shelve_offload", who: admin, do: offloadServer},
+	"shelve":        {rule: "os-shelve:shelve", who: member, guards: unlessLocked, do: shelveServer},
+	"unshelve":      {rule: "os-shelve:unshelve", who: member, guards: unlessLocked, do: unshelveServer},
+	"shelveOffload": {rule: "os-shelve:shelve_offload", who: admin, guards: unlessLocked, do: offloadServer},
 }
 
 // The microversions that gave unshelve a body.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/rest/admission"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
@@ -13,10 +14,25 @@ import (
 type serverAction struct {
 	rule         string
 	who          level
+	guards       *actionGuards
 	since, until version
 	body         *schema.Schema // what its value may be; nil: anything, as for the many that Nova sends null
 	do           func(*call, *cluster.Instance, json.RawMessage) error
 }
+
+// actionGuards are the guards that every action declares, because all actions share one route.
+type actionGuards struct {
+	class     admission.Class
+	obeysLock bool // only an administrator may do it to a locked server
+}
+
+// A slow action waits for the server's host or its guest.
+var (
+	unlessLocked     = &actionGuards{admission.Write, true}
+	despiteLock      = &actionGuards{admission.Write, false}
+	slowUnlessLocked = &actionGuards{admission.Slow, true}
+	slowDespiteLock  = &actionGuards{admission.Slow, false}
+)
 
 // serverActions is the table of actions. Those that change the power are in action_power.go, and so on.
 var serverActions = func() map[string]serverAction {
@@ -81,6 +97,12 @@ func (c *call) actOnServer() error {
 		if err := checkAction(name, value, a.body); err != nil {
 			return err
 		}
+	}
+	if a.guards.obeysLock && in.Spec.Locked != "" && !c.Caller.Admin() && c.first() {
+		return conflict("Instance %s is locked", in.ID)
+	}
+	if err := rest.Readmit(c.R, a.guards.class); err != nil {
+		return err
 	}
 	return a.do(c, in, value)
 }

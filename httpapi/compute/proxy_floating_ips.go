@@ -23,9 +23,9 @@ var floatingIPRoutes = []route{
 }
 
 var floatingIPActions = map[string]serverAction{
-	"addFloatingIp": {rule: "os-floating-ips:add", who: member, until: 43, do: addFloatingIP, body: schema.Record(map[string]*schema.Schema{
+	"addFloatingIp": {rule: "os-floating-ips:add", who: member, guards: despiteLock, until: 43, do: addFloatingIP, body: schema.Record(map[string]*schema.Schema{
 		"address": schema.Text(0, 0).Formatted(formatIP), "fixed_address": schema.Text(0, 0).Formatted(formatIP)}, "address")},
-	"removeFloatingIp": {rule: "os-floating-ips:remove", who: member, until: 43, do: removeFloatingIP, body: removeAddressSchema},
+	"removeFloatingIp": {rule: "os-floating-ips:remove", who: member, guards: despiteLock, until: 43, do: removeFloatingIP, body: removeAddressSchema},
 }
 
 func poolName(n *cluster.Network) string { return cmp.Or(n.Name, string(n.ID)) }

@@ -14,8 +14,8 @@ import (
 var schemaGroupName = schema.Record(map[string]*schema.Schema{"name": schema.Text(1, 255)}, "name")
 
 var groupActions = map[string]serverAction{
-	"addSecurityGroup":    {rule: "os-security-groups:add", who: member, do: addSecurityGroup},
-	"removeSecurityGroup": {rule: "os-security-groups:remove", who: member, do: removeSecurityGroup},
+	"addSecurityGroup":    {rule: "os-security-groups:add", who: member, guards: unlessLocked, do: addSecurityGroup},
+	"removeSecurityGroup": {rule: "os-security-groups:remove", who: member, guards: unlessLocked, do: removeSecurityGroup},
 }
 
 // securityGroupNamed finds a security group of a project by its ID or its name. missing is the error when there is none.
@@ -105,9 +105,6 @@ func (c *call) groupOf(in *cluster.Instance, action string, raw json.RawMessage)
 		Name string `json:"name"`
 	}](action, raw, schemaGroupName)
 	if err != nil {
-		return nil, err
-	}
-	if err := c.unlocked(in); err != nil {
 		return nil, err
 	}
 	return c.securityGroupNamed(in.Project, body.Name, notFound("Unable to find security_group with name or id '%s'", body.Name))

@@ -11,9 +11,9 @@ import (
 
 // mediumActions are Kilonova's own actions for CD-ROM drives. Nova has none.
 var mediumActions = map[string]serverAction{
-	"insertMedium": {rule: "servers:change_medium", who: member, do: changeMedium("insertMedium",
+	"insertMedium": {rule: "servers:change_medium", who: member, guards: unlessLocked, do: changeMedium("insertMedium",
 		schema.Record(map[string]*schema.Schema{"imageRef": schemaUUID, "drive": schemaDrive}, "imageRef"))},
-	"ejectMedium": {rule: "servers:change_medium", who: member, do: changeMedium("ejectMedium",
+	"ejectMedium": {rule: "servers:change_medium", who: member, guards: unlessLocked, do: changeMedium("ejectMedium",
 		schema.Record(map[string]*schema.Schema{"drive": schemaDrive}).OrNull())},
 }
 

@@ -129,9 +129,6 @@ var describable = []cluster.VMState{cluster.VMActive, cluster.VMPaused, cluster.
 // changeMetadata changes a copy of the metadata of the server that the path names. action is what refusals call it.
 func (c *call) changeMetadata(action string, change func(map[string]string) error) error {
 	return c.changeServer(func(in *cluster.Instance) (*cluster.UpdateInstance, error) {
-		if err := c.unlocked(in); err != nil {
-			return nil, err
-		}
 		if err := c.inState(in, action, describable); err != nil {
 			return nil, err
 		}

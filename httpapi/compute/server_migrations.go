@@ -133,9 +133,6 @@ func (c *call) migratingServer(method string, states []cluster.VMState) (*cluste
 			return nil, err
 		}
 	}
-	if err := c.unlocked(in); err != nil {
-		return nil, err
-	}
 	if in.Status.Task != cluster.TaskMigrating && c.first() {
 		task := string(in.Status.Task)
 		if task == "" {

@@ -7,14 +7,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
-// unlocked refuses changes of a locked server by anybody but an administrator.
-func (c *call) unlocked(in *cluster.Instance) error {
-	if in.Spec.Locked != "" && !c.Caller.Admin() && c.first() {
-		return conflict("Instance %s is locked", in.ID)
-	}
-	return nil
-}
-
 // changeServer changes the server that the path names. decide is asked again with a newer server when another change came
 // between; a nil op changes nothing.
 func (c *call) changeServer(decide func(*cluster.Instance) (*cluster.UpdateInstance, error)) error {
@@ -92,9 +84,6 @@ func (c *call) destroy(reclaim cluster.Time) error {
 	in, err := c.server()
 	if err != nil {
 		return c.unlessRepeated(err)
-	}
-	if err := c.unlocked(in); err != nil {
-		return err
 	}
 	_, err = c.Change(&cluster.DeleteInstance{ID: in.ID, Request: c.Caller.RequestID, User: c.Caller.User.ID, Project: c.Caller.ProjectID(),
 		Reclaim: reclaim})

@@ -9,10 +9,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/guards"
 	"github.com/kilonova/kilonova/httpapi/rest/admission"
 	"github.com/kilonova/kilonova/httpapi/rest/recent"
 )
@@ -63,21 +63,16 @@ func (c *Admission) Admit(errs Errors) func(http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			x := exchangeOf(r)
 			class := classOf(x.service, r)
-			start := time.Now()
-			seat, err := c.control.Enter(r.Context(), class, c.client(r))
-			x.waited += time.Since(start) // it is of the time within which the client is promised an answer
-			if err != nil {
-				x.shed = true
-				errs.Fail(w, r, rejection(err))
+			if err := c.enter(x, r, class); err != nil {
+				errs.Fail(w, r, err)
 				return
 			}
-			defer seat.Leave()
-			x.admission, x.slot = c, seat
-			if class == admission.Bytes { // while a client takes them, the node reads them
+			defer func() { x.slot.Leave() }() // Readmit may replace the slot.
+			if class == admission.Bytes {     // while a client takes them, the node reads them
 				next.ServeHTTP(w, r)
 				return
 			}
-			next.ServeHTTP(&releasingWriter{ResponseWriter: w, slot: seat}, r)
+			next.ServeHTTP(&releasingWriter{ResponseWriter: w, x: x}, r)
 		})
 	}
 }
@@ -95,23 +90,48 @@ func rejection(err error) error {
 	}
 }
 
-// classOf decides what slots a request needs.
+// classOf returns the class that the request's route declares. A request without a route is only
+// refused, and counts as a read or a write.
 func classOf(service string, r *http.Request) admission.Class {
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
-	switch {
-	case service == "identity" && r.Method == http.MethodPost && (strings.HasSuffix(r.URL.Path, "/auth/tokens") || strings.HasSuffix(r.URL.Path, "/password")):
-		return admission.Login
-	case service == "image" && strings.HasSuffix(r.URL.Path, "/file"):
-		return admission.Bytes
-	case service == probeService:
+	if service == probeService {
 		return admission.Probe
-	case reads && asksStale(r):
-		return admission.Local
-	case reads:
-		return admission.Read
-	default:
-		return admission.Write
 	}
+	route, declared := guards.Find(service, r)
+	if !declared {
+		route.Class = admission.Write
+		if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
+			route.Class = admission.Read
+		}
+	}
+	if route.Class == admission.Read && asksStale(r) {
+		return admission.Local
+	}
+	return route.Class
+}
+
+// Readmit moves a request to another class, for a route whose body says what is asked. The error is
+// the reply to a request that is not admitted.
+func Readmit(r *http.Request, class admission.Class) error {
+	x := exchangeOf(r)
+	if x.slot == nil || x.class == class {
+		return nil
+	}
+	x.slot.Aside()
+	x.slot.Leave()
+	return x.admission.enter(x, r, class)
+}
+
+// enter waits for a slot of the class, and gives it to the request.
+func (c *Admission) enter(x *exchange, r *http.Request, class admission.Class) error {
+	start := time.Now()
+	slot, err := c.control.Enter(r.Context(), class, c.client(r))
+	x.waited += time.Since(start) // This counts towards the time within which the client is promised an answer.
+	if err != nil {
+		x.shed = true
+		return rejection(err)
+	}
+	x.admission, x.slot, x.class = c, slot, class
+	return nil
 }
 
 // client identifies the sender of a request before its token is verified. A token that has not been
@@ -183,20 +203,20 @@ func (x *exchange) reacquireSlot(ctx context.Context) error {
 // determines how long the request takes.
 type releasingWriter struct {
 	http.ResponseWriter
-	slot *admission.Slot
+	x *exchange
 }
 
 // WriteHeader begins the reply.
 func (w *releasingWriter) WriteHeader(status int) {
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
-		w.slot.Leave()
+		w.x.slot.Leave()
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 // Write begins the reply, too.
 func (w *releasingWriter) Write(b []byte) (int, error) {
-	w.slot.Leave()
+	w.x.slot.Leave()
 	return w.ResponseWriter.Write(b)
 }
 

@@ -70,11 +70,17 @@ func SkipAudit(r *http.Request) { exchangeOf(r).audit.skipped = true }
 // the request's event. It must be called from the goroutine that serves the request.
 func Propose(ctx context.Context, b Backend, c cluster.Command) (cluster.Result, error) {
 	x, ok := ctx.Value(exchangeKey{}).(*exchange)
+	if ok {
+		x.audit.proposed = true
+	}
+	caller, _ := ctx.Value(callerKey{}).(*Caller)
+	if err := checkGuards(b.Local(), caller, &c); err != nil {
+		return cluster.Result{}, err
+	}
 	if !ok || x.request == nil {
 		return b.Propose(ctx, c)
 	}
 	t := &x.audit
-	t.proposed = true
 	if a := x.auditFor(c.Op); a != nil {
 		if c.Audit = a; c.ID == "" {
 			c.ID = cluster.RequestID(NewUUID())

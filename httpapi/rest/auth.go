@@ -22,6 +22,9 @@ func Authenticate(b Backend, v Verifier, errs Errors) func(http.Handler) http.Ha
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			caller, err := authenticate(r, b, v)
+			if err == nil {
+				err = checkRouteLock(r, b, caller)
+			}
 			if err != nil {
 				errs.Fail(w, r, err)
 				return

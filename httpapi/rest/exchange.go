@@ -41,6 +41,7 @@ type exchange struct {
 
 	admission *Admission      // that let the request in; nil: none did
 	slot      *admission.Slot // nil: none is needed
+	class     admission.Class // of slot
 	shed      bool            // it was sent away
 
 	request *http.Request // as AccessLog saw it; nil outside AccessLog

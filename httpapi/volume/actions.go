@@ -196,15 +196,13 @@ func (c *call) instance(text string) (*cluster.Instance, error) {
 	return in, c.changeable(in.ID)
 }
 
-// changeable refuses to give volumes to a server, or to take them, as the compute service does: while it is locked, for anybody but an
-// administrator, and while something else is done to it.
+// changeable refuses to give volumes to a server, or to take them, as the compute service does: while
+// something else is done to it.
 func (c *call) changeable(id cluster.InstanceID) error {
 	in, ok := c.View.Instance(id)
 	switch {
 	case !ok || rest.Repeats(c.R, c.View):
 		return nil
-	case in.Spec.Locked != "" && !c.Caller.Admin():
-		return cluster.Errorf(cluster.Conflict, "Instance %s is locked", id)
 	case in.Status.Task != cluster.TaskNone:
 		return cluster.Errorf(cluster.Conflict, "The volumes of instance %s cannot be changed while it is in task_state %s", id, in.Status.Task)
 	}

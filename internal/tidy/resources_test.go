@@ -4,8 +4,6 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -26,49 +24,6 @@ func productCode(t *testing.T, folder string) map[string]string {
 	return textFiles(t, func(name string) bool {
 		return below(name, folder) && strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
 	})
-}
-
-// unreleased returns the commands and the version gates that the last release does not have.
-func unreleased(t *testing.T) (commands, gates []string) {
-	releases := strings.Fields(readText(t, "internal/release/releases.txt"))
-	last, err := strconv.Atoi(releases[len(releases)-1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	released := strings.Fields(readText(t, "cluster/testdata/released_commands.txt"))
-	command, gate := regexp.MustCompile(`\bop\(Kind\w+, "(\w+)"`), regexp.MustCompile(`(\w+Commands) +uint32 = (\d+)`)
-	for _, text := range productCode(t, "cluster") {
-		for _, m := range command.FindAllStringSubmatch(text, -1) {
-			if !slices.Contains(released, m[1]) {
-				commands = append(commands, m[1])
-			}
-		}
-		for _, m := range gate.FindAllStringSubmatch(text, -1) {
-			if version, _ := strconv.Atoi(m[2]); version > last {
-				gates = append(gates, m[1])
-			}
-		}
-	}
-	return commands, gates
-}
-
-// The gate in Apply does not protect an older node, which stops as soon as it reads the command.
-// The test sees only that the handler's file names a new gate, not that every path checks it.
-func TestResources_HandlersCheckTheGateOfANewCommand(t *testing.T) {
-	commands, gates := unreleased(t)
-	var problems []string
-	for name, text := range productCode(t, "httpapi") {
-		if slices.ContainsFunc(gates, func(gate string) bool { return strings.Contains(text, "cluster."+gate) }) {
-			continue
-		}
-		for _, command := range commands {
-			if strings.Contains(text, "cluster."+command+"{") {
-				problems = append(problems, name+": "+command)
-			}
-		}
-	}
-	reportAll(t, problems, "A file builds a new command but names no new version gate. Return Conflict before proposing, "+
-		"unless View.AllKnow(gate). If a function in another file checks that, name it and the gate in a comment.")
 }
 
 // A request's object type follows from its route. If the hook declares another name, the events

@@ -91,7 +91,7 @@ var layers = map[string][]string{
 	"virt":                   {"cluster", "durable", "internal/guestexec"},
 	"httpapi":                {"cluster", "httpapi"},
 	"httpapi/image":          {"cluster", "httpapi/rest", "httpapi/internal/listing", "virt/image"},
-	"httpapi/rest":           {"cluster"},
+	"httpapi/rest":           {"cluster", "httpapi/internal/guards"},
 	"httpapi/identity":       {"cluster", "httpapi/rest", "httpapi/internal/listing"},
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi"},

@@ -13,7 +13,7 @@ import (
 
 // small is a Control whose every class has the same limits.
 func small(l Limits) *Control {
-	var all [classes]Limits
+	var all [tunable]Limits
 	for i := range all {
 		all[i] = l
 	}

@@ -15,14 +15,21 @@ const (
 	Write              // changes something: is proposed to the leader
 	Local              // reads what this node has, without asking anybody
 	Login              // has a password hashed, maybe
-	Bytes              // sends or takes the bytes of an image, for as long as that takes
+	Bytes              // sends or takes the bytes of an image or a disk, for as long as that takes
 	Probe              // health and metrics
+	Slow               // waits for a guest, another host or an outside service, or computes for seconds
 	classes
+
+	// tunable is the number of classes whose limits New takes. It is part of the released API.
+	tunable = Slow
 )
+
+// slowLimits are the limits of the class Slow. Its times say nothing about the node's load.
+var slowLimits = Limits{Least: 96, Most: 96, Waiting: 512, Reserve: 16}
 
 // String is the class's name, as metrics have it.
 func (c Class) String() string {
-	return [...]string{"read", "write", "local", "login", "bytes", "probe"}[c]
+	return [...]string{"read", "write", "local", "login", "bytes", "probe", "slow"}[c]
 }
 
 // Limits are what a class may take of a node.
@@ -35,8 +42,8 @@ type Limits struct {
 
 // Defaults are the limits of a node. A write takes as long as an entry of the log takes to be agreed upon, which hundreds share;
 // what reads take is mostly processor time.
-func Defaults() [classes]Limits {
-	return [classes]Limits{
+func Defaults() [tunable]Limits {
+	return [tunable]Limits{
 		Read:  {Least: 16, Most: 96, Target: 500 * time.Millisecond, Waiting: 1024, Reserve: 16},
 		Write: {Least: 16, Most: 96, Target: 500 * time.Millisecond, Waiting: 1024, Reserve: 16},
 		Local: {Least: 16, Most: 64, Target: 500 * time.Millisecond, Waiting: 512, Reserve: 8},
@@ -62,9 +69,9 @@ var (
 type Control struct{ pools [classes]*pool }
 
 // New makes a Control with these limits.
-func New(limits [classes]Limits) *Control {
+func New(limits [tunable]Limits) *Control {
 	c := &Control{}
-	for i, l := range limits {
+	for i, l := range append(limits[:], slowLimits) {
 		c.pools[i] = newPool(l)
 	}
 	return c

@@ -1,0 +1,113 @@
+package cluster
+
+// commandGuards are the checks that a command passes before it is proposed. Apply cannot make them:
+// an older node stops before it applies a command that it cannot read, and the state knows neither
+// which nodes answer nor who asks.
+type commandGuards struct {
+	gate   uint32
+	copies copyGuard
+	lock   lockGuard
+}
+
+// guards declares the guards of a command, which every command must do. gate is the version of the
+// command set that added it. See View.CheckVersion, View.LastCopyRisks and View.CheckLocks.
+func (d commandDef) guards(gate uint32, copies copyGuard, lock lockGuard) commandDef {
+	d.guard = &commandGuards{gate, copies, lock}
+	return d
+}
+
+// guardsOf returns the guards of an op. An op without a declaration waits until all nodes are upgraded.
+func guardsOf(op Op) commandGuards {
+	if op != nil && op.Kind().Known() && schema.commands[op.Kind()].guard != nil {
+		return *schema.commands[op.Kind()].guard
+	}
+	return commandGuards{gate: CommandVersion}
+}
+
+// serverOp is an op that acts on servers, directly or through their volumes or snapshots.
+// outdatesReplica and obeysLock need one.
+type serverOp interface {
+	servers(*tables) []InstanceID
+}
+
+// A selector returns the servers to which a guard applies.
+type selector func(*tables, Op) []InstanceID
+
+func serversOf(t *tables, op Op) []InstanceID { return op.(serverOp).servers(t) }
+
+func serversIf[P serverOp](applies func(P, *tables) bool) selector {
+	return func(t *tables, op Op) []InstanceID {
+		if o := op.(P); applies(o, t) {
+			return o.servers(t)
+		}
+		return nil
+	}
+}
+
+// A copyGuard says what a command does to the two copies of a server's disks.
+type copyGuard struct {
+	outdated selector                         // the servers whose replicas may stop being current
+	risks    func(*tables, Op) []LastCopyRisk // the other copies that it discards
+	exempt   string                           // why it may give up a replica without the check
+}
+
+var (
+	// keepsCopies is for a command after which every current replica is still current.
+	keepsCopies = copyGuard{}
+
+	// outdatesReplica is for a command that does something to a server's disks which their mirror
+	// cannot follow. It is refused unless the server's host answers.
+	outdatesReplica = copyGuard{outdated: serversOf}
+
+	// reportedByHost is for a report of the server's host, which shows that the host is up.
+	reportedByHost = skipsCopyCheck("the server's host sends it")
+)
+
+// outdatesReplicaIf is outdatesReplica for only some ops of a kind.
+func outdatesReplicaIf[P serverOp](applies func(P, *tables) bool) copyGuard {
+	return copyGuard{outdated: serversIf(applies)}
+}
+
+// discardsCopy is for a command that removes another copy than a replica.
+func discardsCopy[P Op](risks func(P, *tables) []LastCopyRisk) copyGuard {
+	return copyGuard{risks: func(t *tables, op Op) []LastCopyRisk { return risks(op.(P), t) }}
+}
+
+// skipsCopyCheck is for a command that may give up a replica while the server's host is down.
+func skipsCopyCheck(reason string) copyGuard { return copyGuard{exempt: reason} }
+
+// A lockGuard says whether a server's lock stops a command.
+type lockGuard struct {
+	locked selector
+	exempt bool
+}
+
+var (
+	// noServer is for a command that names no server.
+	noServer = lockGuard{}
+
+	// obeysLock is for a command that only an administrator may request for a locked server.
+	obeysLock = lockGuard{locked: serversOf}
+
+	// ignoresLock is for a command that only nodes send, or that members may request for a locked
+	// server too.
+	ignoresLock = lockGuard{exempt: true}
+)
+
+// obeysLockIf is obeysLock for only some ops of a kind.
+func obeysLockIf[P serverOp](applies func(P, *tables) bool) lockGuard {
+	return lockGuard{locked: serversIf(applies)}
+}
+
+// CheckLocks returns Conflict if the op would change a locked server. The API calls it for every
+// command of a caller who is not an administrator.
+func (v *View) CheckLocks(op Op) error {
+	if locked := guardsOf(op).lock.locked; locked != nil {
+		for _, id := range locked(tablesOf(v), op) {
+			if in, ok := tablesOf(v).instances.Get(id); ok && in.Spec.Locked != "" {
+				return Errorf(Conflict, "Instance %s is locked", id)
+			}
+		}
+	}
+	return nil
+}

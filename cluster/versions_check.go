@@ -1,0 +1,50 @@
+package cluster
+
+import (
+	"reflect"
+	"strconv"
+)
+
+// ungated is the gate of the commands of versions 1 and 2, which every node knows.
+const ungated uint32 = 0
+
+// CheckVersion returns Conflict if some node could not read an op, and would stop at it. That is so
+// if the node lacks the gate of the op's kind, or the version of a field that is set. A field that
+// is newer than its command gives its version in a tag, such as `since:"16"`.
+//
+// Every command passes this check before it enters the log.
+func (v *View) CheckVersion(op Op) error {
+	if op == nil || v.AllKnow(CommandVersion) || v.AllKnow(max(guardsOf(op).gate, newestField(reflect.ValueOf(op)))) {
+		return nil
+	}
+	return Errorf(Conflict, "This request (%s) cannot be carried out until all nodes are upgraded.", op.Kind())
+}
+
+// newestField returns the highest version among the tagged fields that are set anywhere in v, or 0.
+func newestField(v reflect.Value) (version uint32) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return newestField(v.Elem())
+	case reflect.Slice, reflect.Array, reflect.Map:
+		if v.Type().Elem().Kind() == reflect.Uint8 {
+			return 0
+		}
+		for _, element := range v.Seq2() {
+			version = max(version, newestField(element))
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if kind := value.Kind(); value.IsZero() || (kind == reflect.Slice || kind == reflect.Map) && value.Len() == 0 {
+				continue
+			}
+			version = max(version, fieldVersion(field), newestField(value))
+		}
+	}
+	return version
+}
+
+// fieldVersion returns the version in a field's tag, or 0 if it has none.
+func fieldVersion(f reflect.StructField) uint32 {
+	version, _ := strconv.ParseUint(f.Tag.Get("since"), 10, 32)
+	return uint32(version)
+}

@@ -1,0 +1,56 @@
+package httpapi_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Every route of every service has a declaration that its requests find, and none is left over.
+func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
+	a := newAudited(t)
+	a.routers["/placement"] = httpapi.PlacementRouter(a.Cloud, a.Cloud)
+	declared, served, parameter := guards.Declared(), map[string]bool{}, regexp.MustCompile(`\{[^}]+\}`)
+	for mount, router := range a.routers {
+		err := chi.Walk(router.(chi.Routes), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+			if method == http.MethodConnect { // Such a request has no path.
+				return nil
+			}
+			route = mount + strings.ReplaceAll(route, "/*/", "/")
+			example := parameter.ReplaceAllString(route, rest.NewUUID())
+			as, pattern := guards.Normalize(mount[1:], method, route)
+			if slices.Contains(declared, as+" "+pattern) {
+				served[as+" "+pattern] = true
+				if _, ok := guards.Find(mount[1:], httptest.NewRequest(method, example, nil)); !ok {
+					t.Errorf("%s %s does not find its declaration", method, example)
+				}
+				return nil
+			}
+			// Some routers register the methods and paths that they refuse.
+			if mount == "/image" || mount == "/identity" {
+				if status, _ := a.send("admin", method, example, "[", ""); status == http.StatusMethodNotAllowed || status == http.StatusNotImplemented {
+					return nil
+				}
+			}
+			t.Errorf("%s %s declares no guards: add it to internal/guards/routes.txt", as, pattern)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, route := range declared {
+		if !served[route] {
+			t.Errorf("internal/guards/routes.txt declares %s, which no router serves", route)
+		}
+	}
+}
