@@ -17,6 +17,7 @@ func (backupState) settleSteps() []settleStep {
 		settleAt(stageCascade, backupState.settleRestores),
 		settleAt(stageConverge, backupState.settleServerSnapshots).evenIfRefused(),
 		settleAt(stageConverge, backupState.settleBackups).evenIfRefused(),
+		settleAt(stageConverge, backupState.resumeSnapshotMoves),
 	}
 }
 

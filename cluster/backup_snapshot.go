@@ -159,6 +159,7 @@ type serverSnapshotTables struct {
 	serverSnapshots    btree.Map[string, *ServerSnapshot]
 	serverSnapshotsOf  btree.Map[string, string] // by server and name; without the deleted ones
 	serverSnapshotWork btree.Map[string, string] // by the nodes that have something to do
+	postponedSnapshots btree.Map[string, string] // those that await space, by ID
 }
 
 func (serverSnapshotTables) commands() []commandDef {
@@ -181,6 +182,7 @@ func (serverSnapshotTables) tables() []tableDef {
 		stored(185, func(t *tables) *btree.Map[string, *ServerSnapshot] { return &t.serverSnapshots }, backupState.putServerSnapshot),
 		derived("server snapshots by server", func(t *tables) *btree.Map[string, string] { return &t.serverSnapshotsOf }),
 		derived("work on server snapshots", func(t *tables) *btree.Map[string, string] { return &t.serverSnapshotWork }),
+		derived("postponed server snapshots", func(t *tables) *btree.Map[string, string] { return &t.postponedSnapshots }),
 	}
 }
 
@@ -224,6 +226,9 @@ func (s backupState) putServerSnapshot(n *ServerSnapshot) {
 			s.t.serverSnapshotWork.Set(key(string(p.Node), n.ID), n.ID)
 		}
 	}
+	if n.awaitsSpace() {
+		s.t.postponedSnapshots.Set(n.ID, n.ID)
+	}
 	s.accountServerSnapshot(n, 1)
 }
 
@@ -235,6 +240,7 @@ func (s backupState) dropServerSnapshot(n *ServerSnapshot) {
 	for _, p := range n.copies() {
 		s.t.serverSnapshotWork.Delete(key(string(p.Node), n.ID))
 	}
+	s.t.postponedSnapshots.Delete(n.ID)
 	s.accountServerSnapshot(n, -1)
 }
 

@@ -37,7 +37,11 @@ func (s backupState) settleServerSnapshot(old *ServerSnapshot) {
 			s.failServerSnapshot(old, "another operation on the server or its volumes interrupted it", "")
 		}
 	case old.Status != ServerSnapshotAvailable, in.Node == "", in.Op != nil, in.Node == old.Files.Next.Node:
-	case in.Node != old.Files.At.Node || old.Files.Next.Node != "":
+	case in.Node != old.Files.At.Node || old.Files.Next.Node != "" || old.awaitsSpace():
+		if _, size := old.SizeGiB(); in.Node != old.Files.At.Node && size > max(0, s.t.freeDiskGiB(in.Node)) && s.t.allKnow(SnapshotSpaceCommands) {
+			s.postponeSnapshotMove(old)
+			return
+		}
 		n := old.clone()
 		n.Files.cancelMove()
 		if !n.hasFiles() {
@@ -47,6 +51,32 @@ func (s backupState) settleServerSnapshot(old *ServerSnapshot) {
 			n.Files.Next = VolumePlace{in.Node, n.Files.Given}
 		}
 		s.saveServerSnapshot(n)
+	}
+}
+
+// awaitsSpace reports whether the snapshot stays behind until its server's node has space for it.
+func (n *ServerSnapshot) awaitsSpace() bool {
+	return n.Status == ServerSnapshotAvailable && n.Files.Next.Node == "" && n.Files.MoveFault != ""
+}
+
+func (s backupState) postponeSnapshotMove(old *ServerSnapshot) {
+	if old.awaitsSpace() {
+		return
+	}
+	n := old.clone()
+	n.Files.cancelMove()
+	n.Files.MoveFault = "the server's host has no disk space for the snapshot"
+	s.saveServerSnapshot(n)
+	s.announceServerSnapshot(n, "server_snapshot.moved", true, "The snapshot could not follow its server yet: "+n.Files.MoveFault)
+}
+
+// resumeSnapshotMoves begins the postponed moves for which the present command has freed space.
+func (s backupState) resumeSnapshotMoves() {
+	if s.t.postponedSnapshots.Len() == 0 {
+		return
+	}
+	for _, n := range collect(resolved(&s.t.postponedSnapshots, &s.t.serverSnapshots, "")) {
+		s.settleServerSnapshot(n)
 	}
 }
 

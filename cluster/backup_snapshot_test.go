@@ -183,3 +183,47 @@ func TestCloneServer_KeepsTheZone(t *testing.T) {
 		t.Errorf("the clone is scheduled with %+v", got)
 	}
 }
+
+// A server with three snapshots moves to a node that has space for two. Those follow, and the third
+// waits without a reservation until space is freed.
+func TestServerSnapshots_AreReservedOneByOne(t *testing.T) {
+	w := places(t)
+	for _, id := range []string{"s1", "s2", "s3"} {
+		w.takeServerSnapshot("a", id)
+	}
+	w.goes(OpMigrate)
+	w.steps(AdvanceOperation{Done: true})
+	w.says("a", PowerRunning)
+	w.fill("n2", 12)
+	w.do(&EndMove{ID: "a", By: operator, Operation: "o1"})
+	next := w.serverSnapshot("s2").Files.Next
+	if last := w.serverSnapshot("s3"); next.Node != "n2" || !last.awaitsSpace() || w.s.t.freeDiskGiB("n2") != 2 {
+		t.Fatalf("the second goes to %v, the third has %+v, and %d GiB are free", next, last.Files, w.s.t.freeDiskGiB("n2"))
+	}
+	w.do(&DeleteServerSnapshot{ID: "s2"})
+	w.do(&ReportServerSnapshot{ID: "s2", At: next, Removed: true})
+	if f := w.serverSnapshot("s3").Files; f.Next.Node != "n2" || f.MoveFault != "" {
+		t.Errorf("after space was freed the third has %+v", f)
+	}
+}
+
+// The replica's node is overcommitted. It takes the server whose disks it has, and no other.
+func TestLoseNode_FailsOverToAnOvercommittedDisk(t *testing.T) {
+	w := shelves(t)
+	w.mirrored("n2")
+	w.guardA()
+	w.active("b")
+	n, _ := w.s.View().Node("n2")
+	n = n.Clone()
+	n.Capacity.DiskGiB = n.Capacity.ReservedDiskGiB + 1
+	w.do(&UpdateNode{Node: *n})
+	w.do(&LoseNode{Node: first, Term: "t1"})
+	w.do(&BeginMove{ID: "b", By: operator, Operation: "o-b", What: OpEvacuate})
+	w.refuse(&PlaceMove{ID: "b", Operation: "o-b", Node: "n2"}, NoRoom, "no capacity")
+	failover := &PlaceMove{ID: "a", Operation: w.instance("a").Op.ID, Node: "n2"}
+	w.knows("n3", SnapshotSpaceCommands-1)
+	w.refuse(failover, NoRoom, "no capacity")
+	w.knows("n3", SnapshotSpaceCommands)
+	w.do(failover)
+	w.is("placed", "a", "n2", VMActive, TaskRebuilding, StepFinishing)
+}

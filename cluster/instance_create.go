@@ -198,6 +198,14 @@ func (s instanceState) fits(id NodeID, r Resources) *Error {
 	return nil
 }
 
+// freeDiskGiB returns the disk space of a node that is not reserved. It is negative if the node is
+// overcommitted, as after its disk became smaller.
+func (t *tables) freeDiskGiB(id NodeID) int64 {
+	n, _ := lookup(&t.nodes, id)
+	used, _ := t.allocated.Get(id)
+	return n.Capacity.Limit().DiskGiB - used.DiskGiB
+}
+
 // portOwner is the device owner of an instance's ports.
 func (s instanceState) portOwner(in *Instance) string {
 	zone := in.Spec.Scheduling.Zone

@@ -54,6 +54,11 @@ func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica)
 		s.allocate(node, Resources{}.Sub(in.Replica.room()))
 		defer s.allocate(node, in.Replica.room())
 	}
+	if free := s.t.freeDiskGiB(node); free < 0 && in.Op.Kind == OpEvacuate && s.t.allKnow(SnapshotSpaceCommands) {
+		// The node counts as exactly full, so it refuses only an instance that needs new space.
+		s.allocate(node, Resources{DiskGiB: free})
+		defer s.allocate(node, Resources{DiskGiB: -free})
+	}
 	return firstOf(accepts(node, room), s.groupAdmits(in, node), s.volume().volumesAccept(in, node, failover),
 		s.volume().checkTaken(in, node, failover), s.hardwareAdmits(in, &in.Op.Move.Flavor, node))
 }

@@ -309,6 +309,10 @@ const (
 	// BackupSafeguardCommands gates keeping the managed backups that members delete, locking a repaired
 	// backup again, leaving drills out of schedules, and the QoS policies of saved ports.
 	BackupSafeguardCommands uint32 = 16
+
+	// SnapshotSpaceCommands gates reserving space for each server snapshot only when it fits, and
+	// failing over to a node whose disk is overcommitted.
+	SnapshotSpaceCommands uint32 = 16
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

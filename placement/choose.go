@@ -31,7 +31,7 @@ func (x *Index) Choose(r *Request) (Choice, bool) {
 	case r.Host != "":
 		slot = x.chooseHost(r)
 	default:
-		s := search{x: x, r: r, need: roomFor(r.Resources), match: x.match(r), best: none}
+		s := search{x: x, r: r, need: r.room(), match: x.match(r), best: none}
 		slot = s.run()
 	}
 	if slot == none {

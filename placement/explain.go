@@ -43,7 +43,7 @@ func (x *Index) Explained(r *Request, c Choice) cluster.Explanation {
 
 // countByClass adds up how many nodes each filter removes, without a look at the nodes.
 func (x *Index) countByClass(r *Request, counts []int) {
-	m, from := x.match(r), x.grid.border(roomFor(r.Resources))
+	m, from := x.match(r), x.grid.border(r.room())
 	avoid, state, capacity := filterNumber(FilterAvoid), filterNumber(FilterState), filterNumber(FilterCapacity)
 	for n, c := range x.classes {
 		if c == nil {

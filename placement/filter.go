@@ -221,7 +221,9 @@ func whyCapacity(r *Request, s subject) string {
 	}
 	add(r.Resources.VCPUs, s.free.VCPUs, "vCPU")
 	add(r.Resources.MemoryMiB, s.free.MemoryMiB, "MiB")
-	add(r.Resources.DiskGiB, s.free.DiskGiB, "GiB disk")
+	if r.room().disk >= 0 {
+		add(r.Resources.DiskGiB, s.free.DiskGiB, "GiB disk")
+	}
 	if len(short) == 0 {
 		return ""
 	}

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,17 @@ type Request struct {
 
 	hardware *cluster.HardwareNeeds // nil: none
 	ifEmpty  bool                   // a node will do that could provide the hardware without its other instances
+	failover bool                   // the instance's node is dead; see room
+}
+
+// room returns what must be free on a node. A failover that needs no new disk space also fits on a
+// node whose disk is overcommitted.
+func (r *Request) room() room {
+	need := roomFor(r.Resources)
+	if r.failover && need.disk == 0 {
+		need.disk = math.MinInt32
+	}
+	return need
 }
 
 // needs is what a request demands of a node's facts.

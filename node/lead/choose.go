@@ -89,7 +89,7 @@ func (c *Chooser) place(in *cluster.Instance) (op *cluster.PlaceInstance, releas
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view := c.refresh()
-	requests := []placement.Request{placement.ForInstance(view, in)}
+	requests := []placement.Request{placement.ForInstance(view, in).WithSnapshots(view, in.ID)}
 	decisions := c.decide(requests)
 	c.withinReserve(view, requests, decisions, in.HA())
 	return &cluster.PlaceInstance{

@@ -189,6 +189,7 @@ func (p *planner) claim(in *cluster.Instance, to *plannedHost) bool {
 	if r := in.CurrentReplica(); r != nil && r.Node == to.ID {
 		request, after.copy = request.PreferringReplica(p.view, in), in.Node
 	}
+	request = request.WithSnapshots(p.view, in.ID)
 	if _, ok := p.index.Choose(&request); !ok {
 		return false
 	}

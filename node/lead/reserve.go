@@ -234,6 +234,7 @@ func (r *reserve) appraise(id cluster.NodeID, o *offer) {
 		return
 	}
 	if len(o.bound) > 0 {
+		free.DiskGiB = max(0, free.DiskGiB) // Replicas have their space even on an overcommitted disk.
 		free = free.Sub(r.promised(o))
 		o.short = min(free.VCPUs, free.MemoryMiB, free.DiskGiB) < 0
 	}

@@ -122,3 +122,52 @@ func TestReserve_WithCopiesAgreesWithTheTrialOfEachLoss(t *testing.T) {
 		}
 	})
 }
+
+// The other hosts' disks have become smaller than what is reserved on them. Neither a server with a
+// replica nor one on shared storage needs new space, so both can still fail over.
+func TestWithoutNode_AFailoverNeedsNoSpaceOnAnOvercommittedDisk(t *testing.T) {
+	s, c := reserving(t, 2, 1)
+	home, _ := boots(t, s, c, "shared", 1, true)
+	other := member(0).ID
+	if other == home {
+		other = member(1).ID
+	}
+	puts(t, s, "copied", 1, home, other)
+	puts(t, s, "plain", 1, other, "")
+	resizeDisk(t, s, other, 1)
+	if fates := c.WithoutNode(home); fates["copied"] != other || fates["shared"] != other {
+		t.Errorf("the servers would go to %v", fates)
+	}
+	if _, kept := c.Reserve(); !kept {
+		t.Error("the reserve is reported as missing")
+	}
+}
+
+func resizeDisk(t *testing.T, s *cluster.State, id cluster.NodeID, gib int64) {
+	n, _ := s.View().Node(id)
+	n = n.Clone()
+	n.Capacity.DiskGiB = gib
+	write(t, s, &cluster.UpdateNode{Node: *n})
+}
+
+// An idle host has space for a server but not for its snapshot, so a busy one is chosen. If no host
+// has space for both, the server still moves.
+func TestPlaceMove_CountsTheServersSnapshots(t *testing.T) {
+	s, c := reserving(t, 3, 0)
+	home, idle, busy := member(0).ID, member(1).ID, member(2).ID
+	puts(t, s, "db", 1, home, "")
+	puts(t, s, "load", 7, busy, "")
+	write(t, s, &cluster.CreateServerSnapshot{ID: "s", Server: "db", Name: "s"})
+	n, _ := s.View().ServerSnapshot("s")
+	write(t, s, &cluster.ReportServerSnapshot{ID: "s", At: n.Files.At, Done: true, Bytes: []int64{n.Disks[0].Bytes}})
+	write(t, s, &cluster.BeginMove{ID: "db", Operation: "o", What: cluster.OpMigrate})
+	resizeDisk(t, s, idle, 1)
+	for gib, want := range map[int64]cluster.NodeID{3: busy, 2: idle} {
+		resizeDisk(t, s, busy, gib)
+		in, _ := s.View().Instance("db")
+		op, release := c.placeMove(in)
+		if release(); op.Node != want {
+			t.Errorf("with %d GiB on the busy host it goes to %q, want %s", gib, op.Node, want)
+		}
+	}
+}

@@ -191,7 +191,7 @@ func (c *Config) fetch(ctx context.Context, n *cluster.ServerSnapshot) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// The server was placed here without regard to its snapshots. They must not take space that is
+	// The disk may have shrunk since the space was reserved. A snapshot must not take space that is
 	// promised to other disks.
 	view, _ := c.Cluster.Latest()
 	if self, ok := view.Node(c.Node); ok && view.Allocated(c.Node).DiskGiB > self.Capacity.Limit().DiskGiB {
