@@ -56,7 +56,7 @@ type SavedPort struct {
 	DeviceTag      string           `json:"device_tag,omitempty"`
 	Down           bool             `json:"down,omitempty"`
 	AutoDelete     bool             `json:"auto_delete,omitempty"`
-	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty"` // needs BackupSafeguardCommands
+	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty" since:"16"` // needs BackupSafeguardCommands
 }
 
 // SavedAddress is a fixed address of a port.

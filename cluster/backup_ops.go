@@ -70,7 +70,7 @@ type DeleteBackup struct {
 
 	// ByMember says that the caller is not an administrator; see KeepManagedBackups. It needs
 	// BackupSafeguardCommands.
-	ByMember bool `json:"by_member,omitempty"`
+	ByMember bool `json:"by_member,omitempty" since:"16"`
 }
 
 func (*CreateBackup) Kind() Kind { return KindCreateBackup }

@@ -47,7 +47,7 @@ type BackupProtection struct {
 
 	// KeptByDefault says that a deleted backup is kept only for KeepManagedBackups. Nobody has asked for
 	// that, so it does not prevent the removal of its target.
-	KeptByDefault bool `json:"kept_by_default,omitempty"`
+	KeptByDefault bool `json:"kept_by_default,omitempty" since:"16"`
 }
 
 // BackupClock adds up the time that leaders have measured with their monotonic clocks. It is paused
