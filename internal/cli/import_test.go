@@ -124,3 +124,20 @@ func TestCLI_ImportKeepsItsCopiesUnlessTheSourceChanged(t *testing.T) {
 		}
 	}
 }
+
+// A VMDK may name its own extent after a drive of Windows. Its OVA becomes an image like any other.
+func TestCLI_CreatesAnImageFromAnExtentWithAColon(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "tar")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `printf A >raw; truncate -s 1M raw
+		qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw disk.vmdk
+		sed -i 's|"disk.vmdk"|"Disk (C:)"|' disk.vmdk; grep -q C: disk.vmdk
+		echo '<Envelope><Config key="firmware" value="efi"/></Envelope>' >a.ovf; tar cf a.ova a.ovf disk.vmdk`)
+	cmd.Dir = t.TempDir()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	c := startNode(t)
+	c.must("image create windows --file %s/a.ova", cmd.Dir)
+	c.contains(c.must("image show windows"), "uefi", "active")
+}
