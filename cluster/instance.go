@@ -36,6 +36,8 @@ type Instance struct {
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
 
+	Copies DiskCopies `json:"copies,omitzero"`
+
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
 }

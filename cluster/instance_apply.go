@@ -9,6 +9,7 @@ import (
 func (s instanceState) saveInstance(in *Instance) {
 	s.ageReplica(in)
 	s.outgrowReplica(in)
+	s.settleCopies(in)
 	in.forgetFormerMedia()
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
@@ -140,6 +141,12 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	if o.Reclaim != 0 && s.carriesDisks(old) {
 		return nil, Errorf(Conflict, "Cannot 'softDelete' instance %s while it is in task_state %s: its newest disks may be at its destination", o.ID, old.Status.Task)
 	}
+	for v := range s.t.local(o.ID) {
+		a, _ := v.AttachmentTo(o.ID)
+		if err := s.t.checkReleasable(old, v); err != nil && !a.DeleteOnTermination {
+			return nil, err
+		}
+	}
 	in := old.Clone()
 	by := asked{request: o.Request, project: o.Project, user: o.User}
 	if o.Reclaim != 0 && s.restorable(in) {
@@ -152,7 +159,7 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Cannot 'delete' instance %s, which has local volumes that must be kept: %s", o.ID, why)
 	}
-	if (in.givenUp() || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
+	if (in.givenUp() || in.Copies.Damage != nil && !in.Copies.Damage.Changed || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
 		s.keepCopied(in)
 	}
 	for _, v := range s.volume().volumesOf(in.ID) {

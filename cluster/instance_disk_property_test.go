@@ -51,6 +51,47 @@ func drawMishap(t *rapid.T, v *View, in *Instance) Op {
 	return &EnrolNode{Token: "t", Secret: Hash{9}, Node: someNode(NodeID("m"+next), "192.0.3."+next)}
 }
 
+// drawDamage reports damage, or takes a step of a recovery.
+func drawDamage(t *rapid.T, in *Instance) Op {
+	if in.RecoversFrom() != 0 {
+		return &FinishRecovery{Node: in.Replica.Node, ID: in.ID, Replica: in.Replica.Epoch}
+	}
+	flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
+	if flag("recovery") {
+		return &RecoverInstance{ID: in.ID, Copy: pick(t, "copy", 0, in.Copies.Count), Replica: flag("replica")}
+	}
+	return &ReportDiskDamage{Node: in.Node, ID: in.ID, Epoch: in.Epoch, Generation: in.Generation, Changed: flag("changed"), Stopped: flag("stopped")}
+}
+
+// An instance that has had a second copy keeps one through any faults and recoveries, unless a node is
+// removed or a move is using it. It never starts with empty disks.
+func TestApply_TheLastOtherCopyStays(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		w := shelves(t)
+		w.mirrored("n2")
+		for range rapid.IntRange(1, 60).Draw(rt, "steps") {
+			view, was := w.s.View(), w.instance("a")
+			op := drawMishap(rt, view, was)
+			if rapid.IntRange(0, 3).Draw(rt, "damage") == 0 {
+				op = drawDamage(rt, was)
+			}
+			if _, err := w.s.Apply(view.Index()+1, []Command{{Op: op}}); err != nil {
+				rt.Fatal(err)
+			}
+			in := w.instance("a")
+			if op.Kind() != KindRemoveNode && was.Node != "" && was.HasOtherCopy() && !in.HasOtherCopy() && !in.betweenNodes() {
+				rt.Fatalf("after %T%+v, the copies %+v and %+v are gone", op, op, was.Copies, was.Replica)
+			}
+			if in.Node != was.Node && in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepFinishing && in.Epochs.Disk == 0 {
+				rt.Fatalf("after %T%+v, it starts with empty disks", op, op)
+			}
+		}
+		if err := w.s.View().Verify(); err != nil {
+			rt.Fatal(err)
+		}
+	})
+}
+
 // Whatever becomes of its nodes: the disk that an instance has may never be removed, and without somebody's word the instance is never built anew without it.
 func TestApply_NoDiskIsLostByItself(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

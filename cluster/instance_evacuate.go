@@ -198,7 +198,7 @@ func (t *tables) awaitsDead(in *Instance, n *Node) bool {
 		return in.arriving(n.ID) && n.Dead()
 	}
 	grave, pending := t.tombstones.Get(nodeKey(n.ID, in.ID))
-	return n.Dead() || pending && grave.GivenUp || in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Move.From == n.ID
+	return n.Dead() || pending && grave.GivenUp || in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Move.From == n.ID && !in.Op.Move.SourceRuns
 }
 
 // Dead reports whether an operator has forced the node down or confirmed that it is dead.

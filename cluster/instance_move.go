@@ -62,7 +62,10 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
 		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}
-	if err := s.t.checkRebuildable(in); err != nil && o.What == OpEvacuate {
+	if in.AwaitsRecovery() && o.What != OpEvacuate {
+		return Errorf(Conflict, "Instance %s cannot be moved. %s", o.ID, damagedDisk)
+	}
+	if err := firstOf(s.t.checkEvacuation(in), s.t.checkRebuildable(in)); err != nil && o.What == OpEvacuate {
 		return err
 	}
 	if err := firstOf(
@@ -184,8 +187,14 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 // takeIn makes an evacuated instance its new node's, with the replica's disks if there is one. answers: its old node is heard of, and has to clear first.
 func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	m := in.Op.Move
+	if from, ok := s.t.nodes.Get(m.From); ok && m.SourceRuns {
+		answers = answers || !from.Dead() && (from.Lost == nil || !in.Protected())
+	}
 	if replica != nil {
+		s.keepPrimary(in)
 		in.Replica = nil
+	} else if s.t.tied(in) != "" || in.CurrentReplica() != nil {
+		s.pinCopies(in, "the server was evacuated without its disks")
 	}
 	room := in.Resources()
 	if replica != nil && s.t.allKnow(ReplicaSwapCommands) {
@@ -199,7 +208,7 @@ func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	if answers {
 		s.await(in, m.From)
 	}
-	s.noteWord(in, m.From, !m.Auto, answers) // what the cluster starts elsewhere by itself ended there with the lease
+	s.noteWord(in, m.From, !m.Auto && !m.SourceRuns, answers) // what the cluster starts elsewhere by itself ended there with the lease
 	if replica != nil {
 		s.landCopies(in, replica)
 	}

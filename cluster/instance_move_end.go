@@ -23,6 +23,7 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 		s.revert(in)
 	} else {
 		m := in.Op.Move
+		s.keepSource(in, in.Op)
 		s.settleMove(in, MigrationConfirmed)
 		s.leaveSource(in, m, in.Spec.resourcesAs(&m.Was))
 	}

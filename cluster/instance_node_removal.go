@@ -22,6 +22,7 @@ func (s instanceState) removeInstancesFrom(c nodeChange) {
 			s.lose(now, n, c.copies)
 		}
 	}
+	s.withdrawKeptCopies(n.ID)
 	for _, claim := range s.t.hardwareClaimsOn(n.ID) {
 		s.dropHardwareClaim(claim)
 	}

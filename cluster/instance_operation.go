@@ -71,6 +71,10 @@ type Move struct {
 	// disks. See ReplicaSwapCommands.
 	Swap bool `json:"swap,omitempty"`
 
+	// SourceRuns means that an evacuation leaves a living node because of its disks. The guest may run there
+	// until that node has removed it, or is confirmed as dead. See SurvivingCopyCommands.
+	SourceRuns bool `json:"source_runs,omitempty"`
+
 	Guest *GuestPlatform `json:"guest,omitempty"` // live: what the running guest needs; nil: not described yet. See DescribeGuest
 }
 
@@ -169,7 +173,7 @@ func (i *Instance) Executor() NodeID {
 // it or the instance may still be running elsewhere.
 func (i *Instance) Desired() (wanted Power, hold bool) {
 	if i.Op == nil || i.Mode.Await != "" {
-		return i.Wanted, i.Mode.Await != "" || i.Refused() || i.Mode.Restore != ""
+		return i.Wanted, i.Mode.Await != "" || i.Refused() || i.Mode.Restore != "" || i.stoppedByDamage() && i.Status.Task == TaskNone
 	}
 	switch i.Op.Step {
 	case StepStopping, StepCopying:

@@ -95,6 +95,9 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	if t.wanted == WantSaved && in.Held.Devices {
 		return nil, Errorf(Conflict, "Instance %s has devices of its host, whose state cannot be saved, so it cannot be suspended.", o.ID)
 	}
+	if in.stoppedByDamage() {
+		return nil, Errorf(Conflict, "Cannot '%s' instance %s. %s", t.name(), o.ID, damagedDisk)
+	}
 	if t.wanted == WantOn {
 		if err := s.renewHardware(in, old); err != nil {
 			return nil, err

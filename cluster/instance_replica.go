@@ -28,6 +28,11 @@ type Replica struct {
 
 	Changes  uint64 `json:"changes,omitempty"`  // counts the changes of Volumes under the running guest
 	Changing bool   `json:"changing,omitempty"` // it has not been current since the last of them
+
+	// Behind means that it has missed writes, so that further ones make it inconsistent until it is
+	// current. See SurvivingCopyCommands.
+	Behind   bool   `json:"behind,omitempty"`
+	Recovers uint64 `json:"recovers,omitempty"` // see Instance.RecoversFrom
 }
 
 // ReplicaState says whether a replica is usable for a failover.
@@ -84,6 +89,9 @@ func (i *Instance) GivenUp() bool { return i.givenUp() }
 func (v *View) MayPlaceReplica(in *Instance) bool { return tablesOf(v).mayPlaceReplica(in) }
 
 func (t *tables) mayPlaceReplica(in *Instance) bool {
+	if len(in.Copies.Kept) > 0 && t.isDead(in.Node) { // Nothing could fill it, and it would displace a recovery.
+		return false
+	}
 	return !in.copyCounts() && in.uncopied() == "" && t.asksReplica(in) && t.uncopiedVolume(in) == ""
 }
 
@@ -113,6 +121,8 @@ func (i *Instance) uncopied() string {
 	switch {
 	case i.Node == "", i.Op != nil, i.Mode.Await != "":
 		return "another operation is in progress on its server"
+	case i.Copies.Damage != nil:
+		return "a disk of its server is damaged"
 	case i.Mode.Rescue != nil:
 		return "its server is rescued, and has to be unrescued first"
 	case i.Wanted != WantOn || i.Status.VM != VMActive:
@@ -129,7 +139,7 @@ func (r *Replica) Anew() bool { return r.State == ReplicaBuilding && r.Round <= 
 func (v *View) SpareReplica(in *Instance) bool { return tablesOf(v).spareReplica(in) }
 
 func (t *tables) spareReplica(in *Instance) bool {
-	return in.Replica != nil && in.Replica.State == ReplicaStale && in.Op == nil && (!t.asksReplica(in) || in.Mode.away() || t.barred(in))
+	return in.Replica != nil && in.Replica.State == ReplicaStale && in.Op == nil && in.RecoversFrom() == 0 && (!t.asksReplica(in) || in.Mode.away() || t.barred(in))
 }
 
 // RoomGiB returns the disk space that the replica reserves on its node, including its volumes.
@@ -172,6 +182,10 @@ type ReportReplica struct {
 	Note    string       `json:"note,omitempty"`    // why, as OneLine gives it
 	Round   uint64       `json:"round,omitempty"`   // Replica.Round, as the node knows it; of no meaning when it is stale
 	Changes uint64       `json:"changes,omitempty"` // Replica.Changes, as the node knows it
+
+	// InOrder means that a replica which is building misses no write, because the guest is only being
+	// restarted. See Replica.Behind.
+	InOrder bool `json:"in_order,omitempty" since:"16"`
 }
 
 // RetireReplica marks a replica stale so that a new one is placed. It applies if the replica's node

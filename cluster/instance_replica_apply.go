@@ -119,6 +119,7 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 	s.setReplica(in, o.State, o.Note)
 	if o.State == ReplicaBuilding {
 		in.Replica.Round++
+		in.Replica.Behind = r.Behind || !o.InOrder && s.t.allKnow(SurvivingCopyCommands)
 	}
 	s.saveInstance(in)
 	return []string{string(o.ID)}, nil
@@ -126,9 +127,15 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 
 func (s instanceState) setReplica(in *Instance, to ReplicaState, note string) {
 	r := *in.Replica
+	if to == ReplicaCurrent {
+		in.dropCopies(unpinned)
+	} else if r.State == ReplicaCurrent {
+		s.keepReplica(in, &r, note)
+	}
 	r.State, r.Since, r.Note = to, s.t.meta.Time, clip(note, maxText)
 	if to != ReplicaBuilding {
 		r.endChanges()
+		r.Behind = false
 	}
 	in.Replica = &r
 }

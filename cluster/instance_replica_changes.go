@@ -38,6 +38,10 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	}
 	r.Changing, r.Changes, r.Round = true, r.Changes+1, r.Round+1
 	in := old.Clone()
+	if r.State == ReplicaCurrent { // The kept copy has the volumes from before the change.
+		s.keepReplica(in, old.Replica, why)
+		r.State = ReplicaBuilding
+	}
 	in.Replica = &r
 	s.setReplica(in, ReplicaBuilding, why)
 	s.saveInstance(in)

@@ -95,6 +95,8 @@ func (s instanceState) releaseReplica(in *Instance) {
 // arriveWithDisks gives a moving instance and its volumes to the destination, which has their data.
 func (s instanceState) arriveWithDisks(in *Instance) {
 	if in.Swaps() {
+		r := in.Replica
+		in.dropCopies(func(c KeptCopy) bool { return c.Node == r.Node && c.Epoch == r.Epoch }) // It is the disks now.
 		s.releaseReplica(in)
 	}
 	s.volume().takeAlong(in)
@@ -114,6 +116,7 @@ func (s instanceState) completeMigration(in *Instance) {
 		}
 	}
 	s.arriveWithDisks(in)
+	s.keepSource(in, in.Op)
 	s.settleMove(in, MigrationCompleted)
 	room := in.Resources()
 	if !swapped {
@@ -126,7 +129,8 @@ func (s instanceState) completeMigration(in *Instance) {
 		}
 	}
 	in.Replica = &Replica{Node: m.From, Epoch: m.WasDisk, Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaBuilding,
-		Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2, Volumes: volumes}
+		Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2, Volumes: volumes,
+		Behind: s.t.allKnow(SurvivingCopyCommands)}
 	room.DiskGiB = 0
 	s.entomb(in, m.From, m.WasEpoch, 0, room)
 }

@@ -289,7 +289,7 @@ func (t *tables) promoted(v *Volume) *Error {
 		if !ok {
 			continue
 		}
-		if _, copied := in.CurrentReplica().Copy(v.ID); !copied {
+		if _, copied := in.CurrentReplica().Copy(v.ID); !copied && (!in.AwaitsRecovery() || v.Backend().ClusterWide()) {
 			continue
 		}
 		if in.givenUp() || t.doubted(in) != "" {
@@ -305,6 +305,9 @@ func (t *tables) promoted(v *Volume) *Error {
 // bereft refuses what would make the current replica of an instance stale by one of its volumes, or of those that it is to have, while that may be all that is left of them and of its own disks: its node is
 // dead, or was silent when the cluster was recovered.
 func (t *tables) bereft(in *Instance, v *Volume) *Error {
+	if in.AwaitsRecovery() {
+		return invalidVolume("Volume %s cannot be changed, attached or detached now: a disk of instance %s is damaged.", v.ID, in.ID)
+	}
 	if in.Node == "" || in.CurrentReplica() == nil || !t.isDead(in.Node) && t.doubted(in) == "" || !t.allKnow(ReplicaCatchUpCommands) {
 		return nil
 	}

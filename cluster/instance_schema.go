@@ -29,6 +29,10 @@ const (
 	KindRecordAction     Kind = 132
 	KindPlaceReplica     Kind = 170
 	KindReportReplica    Kind = 171
+	KindReportDiskDamage Kind = 172
+	KindDiscardCopy      Kind = 173
+	KindRecoverInstance  Kind = 174
+	KindFinishRecovery   Kind = 175
 	KindRetireReplica    Kind = 210
 )
 
@@ -127,6 +131,14 @@ func (instanceTables) commands() []commandDef {
 			guards(ReplicaCommands, reportedByHost, ignoresLock),
 		op(KindRetireReplica, "RetireReplica", nodeState.retireReplica).
 			guards(ReplicaDrainCommands, outdatesReplica, ignoresLock),
+		op(KindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
+			guards(SurvivingCopyCommands, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
+		op(KindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
+			guards(SurvivingCopyCommands, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
+		op(KindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).
+			guards(SurvivingCopyCommands, skipsCopyCheck("the copies that are not chosen are kept"), ignoresLock),
+		op(KindFinishRecovery, "FinishRecovery", instanceState.finishRecovery).
+			guards(SurvivingCopyCommands, keepsCopies, ignoresLock),
 	}
 }
 

@@ -96,6 +96,8 @@ func (s instanceState) account(old, in *Instance) {
 	s.mayReleaseHardware(old)
 	s.quota().chargeDevices(old, -1)
 	s.quota().chargeDevices(in, 1)
+	s.reserveCopies(old, -1)
+	s.reserveCopies(in, 1)
 	var before, after [3]claim
 	if old != nil {
 		before = old.claims()

@@ -213,7 +213,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		}
 		return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it", n.Name, lost)
 	}
-	if err := s.t.checkNoServerSnapshots(n); err != nil && !o.Force {
+	if err := firstOf(s.t.checkNoServerSnapshots(n), s.t.checkNoNeededCopies(n)); err != nil && !o.Force {
 		return nil, err
 	}
 	if kept := s.t.volumesServedBy(o.ID); kept > 0 && !o.Force {

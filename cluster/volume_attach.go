@@ -207,6 +207,9 @@ func (s volumeState) detachVolume(o *DetachVolume) ([]string, *Error) {
 	if a.Boot {
 		return nil, Errorf(Invalid, "Cannot detach a root device volume")
 	}
+	if err := s.t.checkReleasable(old, v); err != nil {
+		return nil, err
+	}
 	if _, copied := old.CurrentReplica().Copy(v.ID); copied {
 		if err := s.t.bereft(old, v); err != nil {
 			return nil, err

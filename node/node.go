@@ -275,8 +275,8 @@ func (n *node) openHost() error {
 	h.volumes = volumes.New(volumes.Config{
 		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log).WithPools(pools, n.cfg.Log),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.client, Log: n.cfg.Log,
-		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.receiver.Makes(id) },
-		BeforeRemove: func(v *cluster.Volume, path string) { h.replicas.receiver.KeepOldVolume(v, path) },
+		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
+		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange,
 	})
 	board, err := lease.OpenStore(n.leaseFileDir())
 	if err != nil {
@@ -293,7 +293,7 @@ func (n *node) openHost() error {
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Log: n.cfg.Log,
 		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: h.lease, Images: h.images, Volumes: h.volumes,
-		Busy: h.busy, Starts: max(2, runtime.NumCPU()), Grace: n.cfg.Hypervisor.Shutdown,
+		Disks: h.replicas.disks(), Busy: h.busy, Starts: max(2, runtime.NumCPU()), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
 		Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
 		Settled: func() {

@@ -56,7 +56,7 @@ func (n *node) openOperations(h *host) operations {
 	})
 	return operations{
 		destination: destination,
-		source:      operate.NewSource(n.id.Node, n.state, h.driver, h.volumes, n.cfg.Log),
+		source:      operate.NewSource(n.id.Node, n.state, checkedDisks{h.driver, &h.replicas}, h.volumes, n.cfg.Log),
 		loop: operate.New(operate.Config{
 			Node: n.id.Node, Cluster: n.state, Driver: h.driver, Images: h.images, Sources: n.transport.client, Files: h.volumes,
 			Store: h.publisher, Scratch: n.dir.file(capturesDir), Log: n.cfg.Log,

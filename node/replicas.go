@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/diskcopies"
 	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/node/reconcile"
@@ -15,18 +16,27 @@ import (
 type replicas struct {
 	sender   *mirror.Sender // nil: the hypervisor cannot
 	receiver *mirror.Receiver
-	relay    func() // hands the sender's mirrors to another process
+	guard    *diskcopies.Guard // nil: the hypervisor cannot
+	relay    func()            // hands the sender's mirrors to another process
 }
 
 func (n *node) openReplicas(h *host) replicas {
 	driver, able := h.driver.(virt.Mirrors)
-	r := replicas{receiver: mirror.NewReceiver(mirror.ReceiverConfig{
-		Node: n.id.Node, Cluster: n.state, Driver: driver, Images: h.images, Volumes: h.volumes, Log: n.cfg.Log,
-	})}
+	var r replicas
+	var copies mirror.Copies
+	if keeper, able := h.driver.(diskcopies.Driver); able {
+		r.guard = diskcopies.New(diskcopies.Config{
+			Node: n.id.Node, Dir: n.dir.path, Cluster: n.state, Driver: keeper, Volumes: h.volumes, Log: n.cfg.Log,
+		})
+		copies = r.guard
+	}
+	r.receiver = mirror.NewReceiver(mirror.ReceiverConfig{
+		Node: n.id.Node, Cluster: n.state, Driver: driver, Images: h.images, Volumes: h.volumes, Log: n.cfg.Log, Copies: copies,
+	})
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
-			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h,
+			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h, Copies: copies,
 		})
 		r.relay = func() {
 			if err := n.startRelay(r.sender.RelayedDisks()); err != nil {
@@ -42,6 +52,9 @@ func (r *replicas) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { r.receiver.Run(ctx) })
+	if r.guard != nil {
+		wg.Go(func() { r.guard.Run(ctx) })
+	}
 	if r.sender == nil {
 		return
 	}
@@ -60,6 +73,51 @@ func (r *replicas) gate() reconcile.Replicas {
 	return r.sender
 }
 
+// disks checks a guest's disks before they are used or removed.
+func (r *replicas) disks() reconcile.Disks {
+	if r.guard == nil {
+		return nil
+	}
+	return r.guard
+}
+
+// makes reports whether files of an instance's or a volume's replica are being created here.
+func (r *replicas) makes(instance cluster.InstanceID, volume cluster.VolumeID) bool {
+	return r.receiver.Busy(instance) || r.receiver.Makes(volume) || r.guard != nil && r.guard.Stages(instance, volume)
+}
+
+// beforeRemoveVolume saves an outdated file of a volume that a kept copy or the next replica needs.
+func (r *replicas) beforeRemoveVolume(v *cluster.Volume, place uint64, path string) error {
+	if r.guard != nil {
+		if err := r.guard.BeforeRemoveVolume(v, place); err != nil {
+			return err
+		}
+	}
+	r.receiver.KeepOldVolume(v, path)
+	return nil
+}
+
+// beforeChange checks the disks of a stopped instance before they are moved, or one is extended.
+func (r *replicas) beforeChange(ctx context.Context, id cluster.InstanceID, grows cluster.VolumeID) error {
+	if r.guard == nil {
+		return nil
+	}
+	return r.guard.BeforeChange(ctx, id, grows)
+}
+
+// checkedDisks is the source of a cold move. It refuses disks that were changed while their guest was off.
+type checkedDisks struct {
+	virt.Disks
+	replicas *replicas
+}
+
+func (c checkedDisks) Export(ctx context.Context, id cluster.InstanceID, epoch uint64) ([]virt.ExportedDisk, error) {
+	if err := c.replicas.beforeChange(ctx, id, ""); err != nil {
+		return nil, err
+	}
+	return c.Disks.Export(ctx, id, epoch)
+}
+
 // HandOver implements operate.Replicas.
 func (r *replicas) HandOver(in *cluster.Instance) { r.receiver.HandOver(in) }
 
@@ -76,5 +134,5 @@ func (h *host) CutSwap(id cluster.InstanceID) { h.operations.loop.CutSwap(id) }
 
 // busy tells whether disks of an instance are being made here.
 func (h *host) busy(id cluster.InstanceID) bool {
-	return h.operations.busy(id) || h.replicas.receiver.Busy(id) || h.restores.Busy(id)
+	return h.operations.busy(id) || h.replicas.makes(id, "") || h.restores.Busy(id)
 }

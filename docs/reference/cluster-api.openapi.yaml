@@ -1574,6 +1574,49 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List servers with their load and protection
       x-access: reader
+  /instances/{instance}/copies:
+    get:
+      operationId: getInstancesByInstanceCopies
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskCopies'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the surviving copies of a server's disks
+      x-access: administrator
+  /instances/{instance}/copies/{copy}:
+    delete:
+      operationId: deleteInstancesByInstanceCopiesByCopy
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: copy
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete a kept copy of a server's disks
+      x-access: administrator
   /instances/{instance}/devices:
     get:
       operationId: getInstancesByInstanceDevices
@@ -1721,6 +1764,29 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show whether a server would fail over
       x-access: reader
+  /instances/{instance}/recover:
+    post:
+      operationId: postInstancesByInstanceRecover
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ServerRecovery'
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Start a server from a copy of its disks
+      x-access: administrator
   /instances/{instance}/replica:
     get:
       externalDocs:
@@ -3743,6 +3809,8 @@ components:
       type: object
     Check:
       properties:
+        damaged:
+          $ref: '#/components/schemas/Sample'
         nodes:
           description: What would happen if each node died now.
           items:
@@ -3794,6 +3862,7 @@ components:
         - reserve
         - replicas
         - volumes
+        - damaged
       type: object
     Decision:
       properties:
@@ -3854,6 +3923,61 @@ components:
           type: string
         scsi_model:
           type: string
+      type: object
+    DiskCopies:
+      properties:
+        copies:
+          items:
+            $ref: '#/components/schemas/DiskCopy'
+          type: array
+        fault:
+          description: Why the last recovery failed.
+          type: string
+        recovering:
+          description: The copy that is being checked and put in place.
+          type: string
+      required:
+        - copies
+      type: object
+    DiskCopy:
+      properties:
+        consistent_at:
+          description: When the copy last had every write; null if it is incomplete.
+          format: date-time
+          nullable: true
+          type: string
+        id:
+          description: '`primary`, `replica`, or the number of a kept copy.'
+          type: string
+        missing_volumes:
+          description: The volumes that were attached later, which a recovery from this copy detaches.
+          items:
+            type: string
+          type: array
+        node:
+          type: string
+        node_up:
+          type: boolean
+        note:
+          type: string
+        pinned:
+          description: Whether it stays until it is discarded.
+          type: boolean
+        state:
+          enum:
+            - current
+            - outdated
+            - incomplete
+            - changed
+            - damaged
+          type: string
+      required:
+        - id
+        - node
+        - node_up
+        - state
+        - consistent_at
+        - pinned
       type: object
     DownloadLink:
       properties:
@@ -4371,6 +4495,9 @@ components:
           type: string
         id:
           type: string
+        kept_copies:
+          format: int64
+          type: integer
         name:
           type: string
         outlook:
@@ -5002,6 +5129,9 @@ components:
       type: object
     Protection:
       properties:
+        disk_damaged:
+          description: Whether a local disk is damaged, or was changed while the server was off.
+          type: boolean
         ha:
           description: '`off` if the server does not ask for high availability, and otherwise `protected` or `unprotected`.'
           enum:
@@ -5011,6 +5141,10 @@ components:
           type: string
         instance:
           type: string
+        kept_copies:
+          description: The number of outdated copies from which it can be [recovered](../operations/recover-server.md).
+          format: int64
+          type: integer
         needs_replica:
           description: Whether it is unprotected because it has local disks and asks for no replica.
           type: boolean
@@ -5190,9 +5324,15 @@ components:
         copyable:
           description: Whether a replica can be built now.
           type: boolean
+        damage:
+          description: What is wrong with the server's own disks.
+          type: string
         instance:
           description: The server's ID.
           type: string
+        kept_copies:
+          format: int64
+          type: integer
         replica:
           anyOf:
             - $ref: '#/components/schemas/Replica'
@@ -5429,6 +5569,13 @@ components:
       required:
         - custom_sizes
         - unreachable_volume_types
+      type: object
+    ServerRecovery:
+      properties:
+        copy:
+          type: string
+      required:
+        - copy
       type: object
     ServerSnapshot:
       properties:

@@ -42,9 +42,10 @@ type IncidentServer struct {
 	Host    string `json:"host,omitempty"` // where it is now; for administrators
 
 	// The rest describes a server that is down.
-	Outlook    string          `json:"outlook,omitempty"`    // restarting, will_restart, no_capacity, waiting, failed
-	Evacuation string          `json:"evacuation,omitempty"` // keeps_data, loses_data, impossible
-	Backup     *IncidentBackup `json:"backup,omitempty"`     // the newest that can be restored
+	Outlook    string          `json:"outlook,omitempty"`     // restarting, will_restart, no_capacity, waiting, failed
+	Evacuation string          `json:"evacuation,omitempty"`  // keeps_data, loses_data, impossible
+	Backup     *IncidentBackup `json:"backup,omitempty"`      // the newest that can be restored
+	KeptCopies int             `json:"kept_copies,omitempty"` // see Protection
 }
 
 // IncidentBackup is a backup of a server that is down.
@@ -135,6 +136,7 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 		}
 		if i.DownCount++; len(i.Down) < maxAffected {
 			s.Evacuation, s.Backup = evacuationOf(r.view, in, n), newestBackup(r.view, in)
+			s.KeptCopies = len(in.Copies.Kept)
 			i.Down = append(i.Down, s)
 		}
 	}
@@ -166,7 +168,7 @@ func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node) str
 	possible := []cluster.VMState{cluster.VMActive, cluster.VMStopped, cluster.VMError}
 	flavor := &in.Spec.Flavor
 	switch {
-	case in.Node != n.ID || !slices.Contains(possible, in.Status.VM) || view.LeftBehind(in) != nil:
+	case in.Node != n.ID || !slices.Contains(possible, in.Status.VM) || view.LeftBehind(in) != nil || view.CheckEvacuation(in) != nil:
 		return "impossible"
 	case in.CurrentReplica() != nil, in.Spec.Boot.Volume && flavor.Ephemeral == 0 && len(in.Spec.Boot.EphemeralGiB) == 0:
 		return "keeps_data"

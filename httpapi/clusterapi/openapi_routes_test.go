@@ -85,6 +85,9 @@ var operations = []operation{
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
 	{"GET /server-options", reader, 200, nil, clusterapi.ServerOptions{}, "Show which sizes and volume types can be used", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},
+	{"GET /instances/{instance}/copies", admin, 200, nil, clusterapi.DiskCopies{}, "List the surviving copies of a server's disks", ""},
+	{"DELETE /instances/{instance}/copies/{copy}", admin, 204, nil, nil, "Delete a kept copy of a server's disks", ""},
+	{"POST /instances/{instance}/recover", admin, 204, clusterapi.ServerRecovery{}, nil, "Start a server from a copy of its disks", ""},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},
 
 	{"GET /tasks?limit", reader, 200, nil, clusterapi.Tasks{}, "List running and recent tasks", "tasks.md#tasks"},
@@ -221,6 +224,7 @@ var enums = map[string][]string{
 	"Incident.state":            {"suspected", "down", "dead"},
 	"IncidentServer.outlook":    {"restarting", "will_restart", "no_capacity", "waiting", "failed"},
 	"IncidentServer.evacuation": {"keeps_data", "loses_data", "impossible"},
+	"DiskCopy.state":            {"current", "outdated", "incomplete", "changed", "damaged"},
 	"Replica.state":             {"building", "current", "stale"},
 	"Event.result":              {"succeeded", "failed"},
 	"BackupFile.type":           {"filesystem", "folder", "file", "link", "other"},

@@ -24,6 +24,12 @@ type Protection struct {
 	// NeedsReplica is true if the server is unprotected because it has local disks and asks for no
 	// replica.
 	NeedsReplica bool `json:"needs_replica"`
+
+	// DiskDamaged is true if a local disk of the server is damaged, or was changed while it was off.
+	DiskDamaged bool `json:"disk_damaged,omitempty"`
+
+	// KeptCopies counts the outdated copies of its disks from which an administrator can recover it.
+	KeptCopies int `json:"kept_copies,omitempty"`
 }
 
 func (s *server) protection(r *http.Request) (any, error) {
@@ -35,7 +41,7 @@ func (s *server) protection(r *http.Request) (any, error) {
 }
 
 func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
-	p := Protection{Instance: in.ID, HA: "off", Replica: "off"}
+	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: in.Copies.Damage != nil, KeptCopies: len(in.Copies.Kept)}
 	switch c := in.Replica; {
 	case c != nil && c.Of != in.Epoch:
 		p.Replica = string(cluster.ReplicaStale)

@@ -27,6 +27,9 @@ type Copies struct {
 	Replica  *Replica           `json:"replica"`
 	Copyable bool               `json:"copyable"`      // it runs, and nothing else is done to it: a copy that is missing is made
 	Why      string             `json:"why,omitempty"` // no copy can be made now
+
+	Damage     string `json:"damage,omitempty"`      // what is wrong with the server's own disks
+	KeptCopies int    `json:"kept_copies,omitempty"` // see DiskCopies
 }
 
 func (s *server) replica(r *http.Request) (any, error) {
@@ -40,6 +43,9 @@ func (s *server) replica(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
 	out := Copies{Instance: id, Asked: view.AsksReplica(in), Copyable: view.MayPlaceReplica(in) || view.MayMoveReplica(in)}
+	if out.KeptCopies = len(in.Copies.Kept); in.Copies.Damage != nil {
+		out.Damage = in.Copies.Damage.Note
+	}
 	if out.Asked && !out.Copyable {
 		out.Why = view.Uncopied(in)
 	}

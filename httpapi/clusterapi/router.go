@@ -218,6 +218,9 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Delete("/tokens/{token}", handle(s.deleteToken))
 		r.Get("/instances/{instance}/placement", handle(s.placement))
 		r.Get("/instances/{instance}/replica", handle(s.replica))
+		r.Get("/instances/{instance}/copies", handle(s.listCopies))
+		r.Delete("/instances/{instance}/copies/{copy}", handle(s.discardCopy))
+		r.Post("/instances/{instance}/recover", handle(s.recoverServer))
 	})
 	return r
 }

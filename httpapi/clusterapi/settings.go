@@ -233,6 +233,7 @@ type Check struct {
 		Copied int   `json:"copied"` // and are on two nodes, neither of which is taken for dead
 		Failed Named `json:"failed"` // whose copy could not be made, or not be made larger, each with the reason
 	} `json:"volumes"`
+	Damaged Named `json:"damaged"` // replicated instances with a damaged disk, each with the reason
 }
 
 // maxNamed bounds how many instances a forecast names of each sort.
@@ -251,7 +252,7 @@ func (s *server) check(r *http.Request) (any, error) {
 func CheckCluster(c Config, view *cluster.View) Check {
 	s := &server{Config: c}
 	keepsQuorum := quorumWithout(s.Members.Members())
-	res := Check{Nodes: []Forecast{}}
+	res := Check{Nodes: []Forecast{}, Damaged: Named{First: []string{}}}
 	kept := map[cluster.NodeID]int{}
 	for in := range view.InstancesLackingReplica() {
 		if view.AsksReplica(in) {
@@ -259,6 +260,9 @@ func CheckCluster(c Config, view *cluster.View) Check {
 		}
 	}
 	for in := range view.InstancesWithReplica() {
+		if d := in.Copies.Damage; d != nil {
+			res.Damaged.add(string(in.ID) + ": " + d.Note)
+		}
 		if c := in.CurrentReplica(); c != nil {
 			res.Replicas.Current++
 			kept[c.Node]++

@@ -74,6 +74,9 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		case up:
 			return bad("Compute service of %s is still in use.", from.Name)
 		}
+		if err := c.View.CheckEvacuation(in); err != nil {
+			return err
+		}
 		if v := c.View.LeftBehind(in); v != nil && in.Op == nil { // one that is on the move may have it at the other end, too
 			return cluster.Errorf(cluster.Conflict, "Cannot 'evacuate' instance %s: its volume %s is stored only on host %s. The instance resumes when that host is back.",
 				in.ID, v.ID, from.Name)

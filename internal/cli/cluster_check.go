@@ -45,8 +45,8 @@ func newCheckCommand() *cobra.Command {
   REPLICAS     current replicas that the node holds for other nodes; they would be rebuilt
   QUORUM       whether the remaining nodes would still have a Raft quorum
 
-The exit status is 1 if a failure would lose the quorum or leave a server that requests HA down, or
-if the capacity reserved with --reserve-nodes is not available.`
+The exit status is 1 if a failure would lose the quorum or leave a server that requests HA down,
+if the capacity reserved with --reserve-nodes is not available, or if a replicated disk is damaged.`
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func survives(c *clusterapi.Check) bool {
 			return false
 		}
 	}
-	return c.Reserve.Nodes == 0 || c.Reserve.Kept
+	return c.Damaged.Count == 0 && (c.Reserve.Nodes == 0 || c.Reserve.Kept)
 }
 
 // checkReport is the JSON output of "cluster check".
@@ -96,6 +96,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 	if c := res.Replicas; c.Asked > 0 {
 		fmt.Fprintf(to, "Of %d servers that request a replica, %d have a current one.\n", c.Asked, c.Current)
 	}
+	printNamed(to, `Run "kilonova server recover" for server `, res.Damaged)
 	if v := res.Volumes; v.Asked > 0 {
 		fmt.Fprintf(to, "Of %d detached volumes that request a replica, %d have one.\n", v.Asked, v.Copied)
 		printNamed(to, "Failed to create the replica of volume ", v.Failed)

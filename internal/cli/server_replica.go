@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,14 @@ func (c *cloud) replicaOf(ctx context.Context, s servers.Server) (string, error)
 	if err != nil {
 		return "", err
 	}
-	return replicaText(&out), nil
+	text := replicaText(&out)
+	switch {
+	case out.Damage != "":
+		text += "; on the server's own node, " + out.Damage + ` (see "kilonova server recover")`
+	case out.KeptCopies > 0:
+		text = cmp.Or(text, "none") + `; an earlier state is kept (see "kilonova server recover")`
+	}
+	return text, nil
 }
 
 func replicaText(c *clusterapi.Copies) string {

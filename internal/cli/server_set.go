@@ -114,6 +114,7 @@ func newEvacuateCommand(f *cloudFlags) *cobra.Command {
 	cmd.Long = `Starts servers on other nodes because their host is down. A server keeps its ID, its addresses and
 its shared and Ceph volumes. A root disk that was only on the dead host is recreated from the image,
 and its data is lost. If the host can be repaired, its servers come back with their data when it boots.
+If an outdated replica survives, the evacuation is refused: use "kilonova server recover".
 
 Power the host off first, and confirm that with "kilonova node confirm-dead".`
 	cmd.Flags().String("host", "", "destination node (default: chosen by the scheduler)")

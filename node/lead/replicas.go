@@ -3,6 +3,7 @@ package lead
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,6 +53,7 @@ func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 		case missing && l.rested(in, useless) && !l.awaitsFormerPrimary(view, in, useless[in.ID]):
 			l.attempt(ctx, newTask("place replica", "instance", in.ID), func() error {
 				reuse := in.Replica != nil && useless[in.ID].pause <= replicaPause // not after two failures in a row
+				reuse = reuse && !slices.ContainsFunc(in.Copies.Kept, func(c cluster.KeptCopy) bool { return c.Damaged && c.Node == in.Replica.Node })
 				op, release := l.Chooser.placeReplica(in, reuse)
 				defer release()
 				if op.Node == "" {

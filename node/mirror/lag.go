@@ -55,6 +55,9 @@ func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
 		if cluster.CodeOf(err) == cluster.NotFound {
 			return false
 		}
+		if c.awaitsSaving(ctx, err, false) {
+			c.lag.since = time.Now()
+		}
 		wait = retryPause
 	}
 	return false

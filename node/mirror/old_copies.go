@@ -110,6 +110,9 @@ func (r *Receiver) Prepare(ctx context.Context, c peer.Copy, unmirrored []peer.E
 		}
 	}
 	disk, err := r.disk(ctx, view, in, c)
+	if err == nil {
+		err = r.beforeWrite(ctx, view, in, disk.ID, true)
+	}
 	if err != nil {
 		return false, r.refusal(c, err)
 	}

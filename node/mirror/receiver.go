@@ -31,6 +31,7 @@ type ReceiverConfig struct {
 	Images  Images
 	Volumes Volumes
 	Log     *slog.Logger
+	Copies  Copies // nil: no state of a replica is kept
 }
 
 // Receiver keeps replicas of other nodes' disks on this node. It implements peer.Replicas. Make it with NewReceiver, then call Run.
@@ -239,6 +240,9 @@ func (r *Receiver) take(ctx context.Context, c peer.Copy, s *session) (net.Conn,
 	}
 	disk, err := r.disk(ctx, view, in, c)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.beforeWrite(ctx, view, in, disk.ID, false); err != nil {
 		return nil, err
 	}
 	conn, err := r.Driver.ServeReplica(ctx, c.Instance, disk)

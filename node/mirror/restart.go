@@ -16,6 +16,9 @@ const (
 	endsWithin = 2 * time.Second       // a hypervisor that has said farewell may still be there, and close the disks here
 )
 
+// restarting is the note of the only replica that is building and misses no write.
+const restarting = "the guest is restarting"
+
 // BeforeStart implements reconcile.Replicas. A replica that has just what the guest's disks have goes on: from the word that it is being filled again until
 // the mirror is in place, and the guest runs, it is not current. Any other is given up, for what the guest writes goes to its own disk alone at first. So is one that is still being
 // filled: the word that it is current may be on its way.
@@ -35,7 +38,7 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 		defer c.leave()
 		if slices.Equal(c.sockets(), k.sockets(now)) && c.parts(ctx) && c.untouched(ctx) && c.answers(ctx) {
 			c.now = now
-			return c.start, c.say(ctx, cluster.ReplicaBuilding, "the guest is restarting")
+			return c.start, c.say(ctx, cluster.ReplicaBuilding, restarting)
 		}
 	}
 	return nil, k.say(ctx, now, cluster.ReplicaStale, "the guest was restarted")

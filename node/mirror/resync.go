@@ -30,8 +30,7 @@ func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool,
 		}
 		ranges, err := driver.Unmirrored(ctx, c.in.ID, l.disk)
 		if err != nil {
-			l.log.Warn("failed to map disk, resetting all of an old copy", "err", err)
-			ranges = []virt.Extent{{Length: 1 << 62}}
+			return false, err
 		}
 		unmirrored := make([]peer.Extent, len(ranges))
 		for i, e := range ranges {

@@ -56,7 +56,8 @@ type SenderConfig struct {
 	GoOn    bool   // a replica goes on when its guest is started anew; else that begins another one
 	Log     *slog.Logger
 
-	Swaps Swaps // nil: no guest migrates to its replica
+	Swaps  Swaps  // nil: no guest migrates to its replica
+	Copies Copies // nil: no state of a replica is kept
 }
 
 // Sender mirrors the disks of this node's guests to their replicas on other nodes. Create it with
@@ -74,6 +75,7 @@ type Sender struct {
 	tracking map[cluster.InstanceID]func() // stops what TrackWrites began; nil once Run has returned
 
 	untracked sync.Map // the instances for which TrackWrites has failed
+	suspect   sync.Map // those whose last mirror ended by itself while it was copying
 }
 
 // work is what is done about one instance.
@@ -308,8 +310,10 @@ func (k *Sender) letGo(ctx context.Context, in *cluster.Instance) error {
 func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.ReplicaState, note string) error {
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	view, _ := k.Cluster.Latest()
 	err := loop.Propose(bounded, k.Cluster, &cluster.ReportReplica{
-		Node: k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
+		InOrder: note == restarting && view.AllKnow(cluster.SurvivingCopyCommands),
+		Node:    k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
 		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(note)})
 	if err != nil {
 		return fmt.Errorf("report replica as %s: %w", s, err)

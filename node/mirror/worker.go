@@ -62,6 +62,10 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 		return
 	}
 	c.watch(ctx)
+	// The guest must not wait while the replica's node saves its last consistent state.
+	if why := in.Replica.Note; in.Replica.Behind && len(c.keptThere()) > 0 && !c.comesBack(ctx, why) && ctx.Err() == nil {
+		c.giveUp(ctx, why)
+	}
 	for ctx.Err() == nil {
 		why, away := c.keep(ctx)
 		if back := away && c.comesBack(ctx, why); !back && ctx.Err() == nil {
@@ -85,6 +89,9 @@ func (c *replicaLink) keep(ctx context.Context) (why string, away bool) {
 			continue // The mirror of a volume may have ended because of that.
 		}
 		if why, away = c.broken(states, err); why != "" {
+			if !away && c.now.Replica.State == cluster.ReplicaBuilding { // A read error ends a mirror.
+				c.sender.suspect.Store(c.in.ID, true)
+			}
 			return why, away
 		}
 		if c.sender.GoOn && err == nil && c.files == nil {
@@ -304,6 +311,9 @@ func (c *replicaLink) cleared(ctx context.Context) bool {
 
 // begin begins to fill the replica, once the guest runs. Its node is connected to before the hypervisor is told: that would wait for it.
 func (c *replicaLink) begin(ctx context.Context) bool {
+	if _, suspect := c.sender.suspect.LoadAndDelete(c.in.ID); suspect {
+		c.verify(ctx, true)
+	}
 	deadline := time.Now().Add(beginWithin)
 	for ctx.Err() == nil {
 		err := c.beginOnce(ctx)
@@ -313,7 +323,7 @@ func (c *replicaLink) begin(ctx context.Context) bool {
 		case errors.Is(err, errInPart), errors.Is(err, virt.ErrUnsupported):
 			c.giveUp(ctx, err.Error())
 			return false
-		case notRunning(err):
+		case notRunning(err), c.awaitsSaving(ctx, err, true):
 			deadline = time.Now().Add(beginWithin)
 		case time.Now().After(deadline):
 			c.giveUp(ctx, fmt.Sprintf("replication could not be started: %v", err))

@@ -212,7 +212,7 @@ func (c *wire) Write(p []byte) (int, error) {
 // daemon runs the keeper of the guest's node until the function that it gives is called.
 func (w *world) daemon() (end func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	k := NewSender(SenderConfig{Node: here, Cluster: w, Driver: w.guest, Peers: w, Sockets: w.sockets, Dir: "/s", GoOn: true, Log: slog.New(slog.NewTextHandler(w.t.Output(), nil))})
+	k := NewSender(SenderConfig{Node: here, Cluster: w, Driver: w.guest, Peers: w, Sockets: w.sockets, Dir: "/s", GoOn: true, Copies: w.receiver.Copies, Log: slog.New(slog.NewTextHandler(w.t.Output(), nil))})
 	w.mu.Lock()
 	w.sender = k
 	w.mu.Unlock()

@@ -67,11 +67,11 @@ func (j *job) run(ctx context.Context) outcome {
 		o.volumesSynced = true
 		return o
 	}
-	for _, a := range j.actions {
+	for i, a := range j.actions {
 		j.loop.Log.Info("applying instance action", "action", a.Kind, "instance", a.ID, "epoch", a.Stamp.Epoch, "why", a.Why)
 		err := failpoint.Hit(ctx, pointBefore(a.Kind))
 		if err == nil {
-			err = j.do(ctx, a, &o)
+			err = j.doChecked(ctx, i, &o)
 		}
 		if err == nil {
 			err = failpoint.Hit(ctx, pointAfter(a.Kind))

@@ -92,6 +92,7 @@ type Config struct {
 	Firewall Firewall // nil: what the instance was built with holds
 	Network  Network  // nil: nobody waits for tap devices
 	Replicas Replicas // nil: there are none
+	Disks    Disks    // nil: disks are not checked
 	Lease    Lease    // nil: nothing needs one
 	Node     cluster.NodeID
 	Cluster  Cluster

@@ -58,21 +58,11 @@ func (d *Driver) noteFailed(ctx context.Context, id cluster.InstanceID, dom rpc.
 	if err != nil || !on || d.cfg.mock() {
 		return err
 	}
-	var disks []struct {
-		Stats struct {
-			Writes  int64 `json:"failed_wr_operations"`
-			Flushes int64 `json:"failed_flush_operations"`
-		} `json:"stats"`
+	failed, err := d.failedDisks(ctx, dom)
+	if len(failed) > 0 {
+		d.crash.failed.Store(id, true)
 	}
-	if err := d.qmp(ctx, dom, "query-blockstats", nil, &disks); err != nil {
-		return err
-	}
-	for _, one := range disks {
-		if one.Stats.Writes+one.Stats.Flushes > 0 {
-			d.crash.failed.Store(id, true)
-		}
-	}
-	return nil
+	return err
 }
 
 // markOf gives the mark of a file. The number of a file that is gone is soon another's, so the time at which it was made is part of what it is.

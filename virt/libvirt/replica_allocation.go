@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/nbd"
@@ -94,9 +95,12 @@ func (d *Driver) mapRanges(ctx context.Context, path string, allocated bool) ([]
 	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
 	ranges, err := parseMap(out, allocated)
 	if err != nil {
-		_ = cmd.Process.Kill() // It may have exited already.
+		_, _ = io.Copy(io.Discard, out) // Its exit status says whether the image is at fault.
 	}
 	if err := errors.Join(err, cmd.Wait()); err != nil {
+		if cmd.ProcessState.ExitCode() == 1 && !strings.Contains(complaint.text(), "Permission denied") {
+			err = virt.ErrDamaged
+		}
 		return nil, fmt.Errorf("qemu-img map: %w: %s", err, complaint.text())
 	}
 	return ranges, nil

@@ -149,7 +149,18 @@ Protection:
   reason: Why it is unprotected. Only administrators see the names of hosts.
   replica: '`off`, `missing`, `building`, `current` or `stale`.'
   needs_replica: Whether it is unprotected because it has local disks and asks for no replica.
+  disk_damaged: Whether a local disk is damaged, or was changed while the server was off.
+  kept_copies: The number of outdated copies from which it can be [recovered](../operations/recover-server.md).
+DiskCopy:
+  id: '`primary`, `replica`, or the number of a kept copy.'
+  consistent_at: When the copy last had every write; null if it is incomplete.
+  pinned: Whether it stays until it is discarded.
+  missing_volumes: The volumes that were attached later, which a recovery from this copy detaches.
+DiskCopies:
+  recovering: The copy that is being checked and put in place.
+  fault: Why the last recovery failed.
 Replication:
+  damage: What is wrong with the server's own disks.
   instance: The server's ID.
   asked: Whether the server, its flavor or one of its volumes asks for a replica.
   copyable: Whether a replica can be built now.

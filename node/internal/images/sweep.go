@@ -63,6 +63,11 @@ func (s *Store) sweepOnce(ctx context.Context, view *cluster.View, grace time.Du
 		for _, img := range in.Needs() {
 			roots = append(roots, img.Root)
 		}
+		for _, kept := range in.Copies.Kept {
+			for _, img := range kept.Base {
+				roots = append(roots, img.Root)
+			}
+		}
 		if former := in.Mode.FormerMedia; former != nil { // It returns to them if its change of medium fails.
 			for _, img := range former.Images {
 				roots = append(roots, img.Root)

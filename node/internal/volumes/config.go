@@ -43,6 +43,10 @@ type Config struct {
 	// Replicating reports whether a replica of the volume is being created on this node. It may be nil.
 	Replicating func(cluster.VolumeID) bool
 
-	// BeforeRemove is called with an obsolete file of a volume, which it may move away. It may be nil.
-	BeforeRemove func(v *cluster.Volume, path string)
+	// BeforeRemove is called with an obsolete file of a volume, which it may move away. The file
+	// stays after an error. It may be nil.
+	BeforeRemove func(v *cluster.Volume, place uint64, path string) error
+
+	// BeforeGrow is called for each instance of a volume before that is extended. It may be nil.
+	BeforeGrow func(context.Context, cluster.InstanceID, cluster.VolumeID) error
 }

@@ -159,6 +159,11 @@ func (l *Loop) grow(ctx context.Context, view *cluster.View, b Backend, vol *clu
 		if in, ok := view.Instance(a.Instance); !ok || in.Node != l.cfg.Node {
 			continue
 		}
+		if l.cfg.BeforeGrow != nil && !vol.Backend().ClusterWide() {
+			if err := l.cfg.BeforeGrow(ctx, a.Instance, vol.ID); err != nil {
+				return err
+			}
+		}
 		err := l.cfg.Driver.ResizeDisk(ctx, a.Instance, virt.DiskID(vol.ID), bytes)
 		if err != nil && !errors.Is(err, virt.ErrNotFound) && !errors.Is(err, virt.ErrNotRunning) {
 			return fmt.Errorf("grow volume %s of %s: %w", vol.ID, a.Instance, err)

@@ -176,7 +176,9 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 		err = errors.Join(err, cluster.Errorf(cluster.Unavailable, "a replica of volume %s is being created", all[at].Volume)) // perhaps here
 	}
 	if err == nil {
-		l.offerObsolete(view, all[at])
+		err = l.offerObsolete(view, all[at])
+	}
+	if err == nil {
 		err = b.Remove(ctx, folder, Ownership{})
 	}
 	if err == nil {
@@ -190,12 +192,14 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 }
 
 // offerObsolete calls Config.BeforeRemove for an obsolete copy of a local volume.
-func (l *Loop) offerObsolete(view *cluster.View, file *cluster.OrphanedFile) {
+func (l *Loop) offerObsolete(view *cluster.View, file *cluster.OrphanedFile) error {
 	vol, ok := view.Volume(file.Volume)
 	if !ok || l.cfg.BeforeRemove == nil || file.Backend().ClusterWide() || vol.Backend().ClusterWide() {
-		return
+		return nil
 	}
-	if d, err := l.disk(vol, refAt(vol, file.Place)); err == nil {
-		l.cfg.BeforeRemove(vol, d.Path)
+	d, err := l.disk(vol, refAt(vol, file.Place))
+	if err != nil {
+		return err
 	}
+	return l.cfg.BeforeRemove(vol, file.Place, d.Path)
 }

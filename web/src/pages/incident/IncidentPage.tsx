@@ -26,6 +26,7 @@ import { ObjectLink } from "../../components/objects";
 import { nameOf } from "../../format";
 import { hostPath } from "../hosts/nodes";
 import { useServerActions } from "../servers/actions";
+import { RecoverDialog } from "../servers/RecoverDialog";
 import { HostLink } from "../servers/display";
 import { serverPath, type Server } from "../servers/server";
 import { consequences, headline, useIncidents, type Incident } from "./story";
@@ -151,7 +152,12 @@ function Remedies({ server, incident }: { server: Affected; incident: Incident }
   };
   const mayEvacuate = outlook === "waiting" && evacuation !== "impossible";
   const mayRestore = backup && canWrite;
-  if (!mayRestore && !(mayEvacuate && isAdmin)) {
+  const mayRecover = isAdmin && !!server.kept_copies;
+  const recover = async () => {
+    const shown = await api.get<{ server: Server }>(serverPath(server.id));
+    openDialog(<RecoverDialog server={shown.server} />);
+  };
+  if (!mayRestore && !mayRecover && !(mayEvacuate && isAdmin)) {
     return (
       <span className="muted">
         {mayEvacuate && evacuation === "keeps_data" ? "Ask an administrator to evacuate it." : "–"}
@@ -160,6 +166,11 @@ function Remedies({ server, incident }: { server: Affected; incident: Incident }
   }
   return (
     <div className="row">
+      {mayRecover && (
+        <Button small onClick={() => perform(recover)}>
+          Recover
+        </Button>
+      )}
       {mayRestore && (
         <Button small onClick={() => openDialog(<RestoreDialog server={server} backup={backup} />)}>
           Restore

@@ -108,7 +108,7 @@ function warningProblems(hosts: Host[]): Problem[] {
   });
 }
 
-function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): Problem[] {
+function replicaProblems(hosts: Host[], { replicas, volumes, reserve, damaged }: Check): Problem[] {
   const named = hosts.flatMap((host) => host.without_replica ?? []).slice(0, mostWithoutReplica);
   const found = named.map((id) =>
     problem(
@@ -119,6 +119,9 @@ function replicaProblems(hosts: Host[], { replicas, volumes, reserve }: Check): 
       "should have a replica, but it is missing, stale or still being built.",
     ),
   );
+  for (const [id = ""] of damaged.first.map((entry) => entry.split(":"))) {
+    found.push(problem(id, "bad", "damaged disk", <ServerLink id={id} />, "has a damaged disk."));
+  }
   const missing = replicas.asked - replicas.current - named.length;
   if (missing > 0) {
     const link = (

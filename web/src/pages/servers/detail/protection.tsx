@@ -21,6 +21,7 @@ import { count, nameOf, printable } from "../../../format";
 import { isRestorable, useServerBackups } from "../../backups/backup";
 import { ActionButton } from "../actions";
 import { protectServer, requestReplica, unprotectServer, useProtection } from "../protect";
+import { DiscardCopyDialog, RecoverDialog } from "../RecoverDialog";
 import { replicasKey, type Server } from "../server";
 import { useServerSnapshots } from "../snapshots";
 
@@ -39,6 +40,7 @@ export function ProtectionCard({ server }: Props) {
             <>
               <HighAvailability server={server} protection={protection} />
               <Replica server={server} protection={protection} />
+              <DiskCopies server={server} protection={protection} />
             </>
           )}
         </Loaded>
@@ -145,6 +147,38 @@ function Replica({ server, protection }: Props & { protection: Protection }) {
     <Row name="Disk replica" control={add}>
       <Badge tone={tone}>{needless ? "Not needed" : state}</Badge>{" "}
       {needless ? "Its disks are on shared storage." : text}
+    </Row>
+  );
+}
+
+function DiskCopies({ server, protection }: Props & { protection: Protection }) {
+  const { isAdmin } = useSession();
+  const { disk_damaged: damaged, kept_copies: kept } = protection;
+  if (!damaged && !kept) return null;
+  const control = isAdmin && (
+    <div className="row">
+      <DialogButton small dialog={<RecoverDialog server={server} />}>
+        Recover
+      </DialogButton>
+      {kept && (
+        <DialogButton small dialog={<DiscardCopyDialog server={server} />}>
+          Discard copy
+        </DialogButton>
+      )}
+    </div>
+  );
+  return (
+    <Row name="Disk copies" control={control}>
+      {damaged ? (
+        <>
+          <Badge tone="bad">Damaged</Badge> A disk is damaged, or was changed while the server was off. An
+          administrator chooses the copy to start from.
+        </>
+      ) : (
+        <>
+          <Badge>Kept</Badge> An administrator can start it from an earlier state of its disks.
+        </>
+      )}
     </Row>
   );
 }

@@ -1,0 +1,130 @@
+package cluster
+
+// DiskDamage says that the disks on an instance's own node cannot be trusted. While it is set, no
+// replica is built or resynchronized from them, and no other copy is dropped.
+type DiskDamage struct {
+	Epoch uint64 `json:"epoch"` // the instance's
+	Since Time   `json:"since"`
+	Note  string `json:"note"` // which disk, and what is wrong with it
+
+	// Changed means that the disk can be read, but was changed while its guest was off. Only an operator
+	// can tell whether that was intended.
+	Changed bool `json:"changed,omitempty"`
+	Stopped bool `json:"stopped,omitempty"` // the guest is off, and is not started
+}
+
+// AwaitsRecovery reports whether the instance must not start or move, because its disks are damaged
+// and it has another copy.
+func (i *Instance) AwaitsRecovery() bool { return i.Copies.Damage != nil && i.HasOtherCopy() }
+
+func (i *Instance) stoppedByDamage() bool { return i.AwaitsRecovery() && i.Copies.Damage.Stopped }
+
+const damagedDisk = "A disk of the server is damaged, or was changed while the server was off. Another copy is kept: " +
+	"an administrator can choose between them with `kilonova server recover`."
+
+// ReportDiskDamage is the report of an instance's node that one of its disks is damaged. An HA
+// instance then fails over to its current replica, unless the disk was only Changed. It is refused with
+// Stale if the instance has changed since the node looked. See SurvivingCopyCommands.
+type ReportDiskDamage struct {
+	Node       NodeID     `json:"node"`
+	ID         InstanceID `json:"id"`
+	Epoch      uint64     `json:"epoch"`
+	Generation uint64     `json:"generation"`
+	Note       string     `json:"note"`
+	Changed    bool       `json:"changed,omitempty"`
+	Stopped    bool       `json:"stopped,omitempty"`
+	Unmirrored bool       `json:"unmirrored,omitempty"` // the guest runs, and a mirror is not in sync
+
+	// Replica is the epoch of the current replica if that is the damaged copy, and Node is then its node.
+	Replica uint64 `json:"replica,omitempty"`
+}
+
+// Kind implements Op.
+func (*ReportDiskDamage) Kind() Kind { return KindReportDiskDamage }
+
+func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) {
+	old, err := s.withCopies(o.ID)
+	if err != nil {
+		return nil, err
+	}
+	if o.Replica != 0 {
+		return s.reportReplicaDamage(old.Clone(), o)
+	}
+	reverts := old.betweenNodes() && old.Op.Step == StepFinishing && o.Stopped
+	if old.Node != o.Node || old.Epoch != o.Epoch || old.Generation != o.Generation || old.givenUp() ||
+		old.betweenNodes() && !reverts && old.Op.Step != StepReverting {
+		return nil, Errorf(Stale, "Instance %s was changed in the meantime", o.ID)
+	}
+	in := old.Clone()
+	d := DiskDamage{Epoch: in.Epoch, Since: s.t.meta.Time, Note: clip(o.Note, maxText), Changed: o.Changed}
+	if in.Copies.Damage != nil {
+		d = *in.Copies.Damage
+	} else {
+		s.event().announceInstance(in, "server.disk_damaged", true, d.Note)
+	}
+	if reverts { // The source of the move still has the disks, and must not get the damaged volumes.
+		s.volume().resumeFiles(in)
+		s.failOperation(in, "A disk at the destination is damaged.")
+		s.saveInstance(in)
+		return []string{string(o.ID)}, nil
+	}
+	d.Stopped, in.Copies.Damage = o.Stopped, &d
+	if o.Unmirrored && in.CurrentReplica() != nil {
+		s.setReplica(in, ReplicaStale, "a disk error has interrupted the mirror")
+	}
+	if !d.Changed && in.HA() && in.CurrentReplica() != nil && s.t.stays(in) == "" && in.Mode.Await == "" && in.Mode.Restore == "" {
+		s.restartElsewhere(in, By{}, true)
+		return []string{string(o.ID)}, nil
+	}
+	if in.stoppedByDamage() && in.Mode.Reclaim == 0 {
+		s.interrupt(in, damagedDisk)
+		s.endActions(in, resultError, damagedDisk)
+		in.Mode.Error = true
+		in.Status.VM, in.Status.Task, in.Status.Note = VMError, TaskNone, ""
+		in.Status.Fault = &Fault{Code: faultCode, Message: damagedDisk, Details: d.Note, Created: s.t.meta.Time}
+	}
+	s.saveInstance(in)
+	return []string{string(o.ID)}, nil
+}
+
+func (s instanceState) reportReplicaDamage(in *Instance, o *ReportDiskDamage) ([]string, *Error) {
+	if r := in.CurrentReplica(); r == nil || r.Node != o.Node || r.Epoch != o.Replica || in.Op != nil {
+		return nil, Errorf(Stale, "Instance %s, or its replica, was changed in the meantime", o.ID)
+	}
+	s.event().announceInstance(in, "server.disk_damaged", true, "in the replica on "+s.node().nodeName(o.Node)+", "+o.Note)
+	s.setReplica(in, ReplicaStale, o.Note)
+	in.Copies.Kept[len(in.Copies.Kept)-1].Damaged = true
+	s.saveInstance(in)
+	return []string{string(o.ID)}, nil
+}
+
+// betweenNodes reports whether the other end of the instance's move may have its guest or its disks.
+func (i *Instance) betweenNodes() bool {
+	if i.Op == nil {
+		return false
+	}
+	switch i.Op.Step {
+	case StepMigrating, StepAsking, StepWaiting, StepReverting:
+		return true
+	}
+	return i.Op.Step == StepFinishing && i.Op.Kind != OpEvacuate
+}
+
+// restartElsewhere begins the evacuation of an instance to its current replica, and stores it.
+func (s instanceState) restartElsewhere(in *Instance, by By, auto bool) {
+	s.interrupt(in, "The server is started from another copy of its disks.")
+	s.beginTo(in, moves[OpEvacuate], &BeginMove{ID: in.ID, By: by, Operation: restartID(in, s.t.meta.Index), What: OpEvacuate})
+	in.Op.Move.Auto, in.Op.Move.SourceRuns = auto, !s.t.isDead(in.Node) && !in.isOff()
+	s.awaitHeard(in)
+	s.saveInstance(in)
+}
+
+// SettledVolumes returns the local volumes of an instance whose files nothing but its guest changes.
+func (v *View) SettledVolumes(in *Instance) (all []*Volume) {
+	for vol := range tablesOf(v).local(in.ID) {
+		if vol.Status == VolumeInUse && !vol.Traits.Multiattach && tablesOf(v).copyable(vol, in) {
+			all = append(all, vol)
+		}
+	}
+	return all
+}

@@ -1,0 +1,130 @@
+package clusterapi
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// The IDs of the copies that are in use. A kept copy's ID is its number.
+const (
+	primaryCopy = "primary"
+	replicaCopy = "replica"
+)
+
+// DiskCopy is one set of a server's local disks.
+type DiskCopy struct {
+	ID     string `json:"id"` // primary, replica, or the number of a kept copy
+	Node   string `json:"node"`
+	NodeUp bool   `json:"node_up"`
+	State  string `json:"state"` // current, outdated, incomplete, changed, damaged
+
+	// ConsistentAt is when the copy last had every write. It is null if the copy is incomplete.
+	ConsistentAt *time.Time `json:"consistent_at"`
+
+	Note   string `json:"note,omitempty"`
+	Pinned bool   `json:"pinned"` // it stays until it is discarded
+
+	// MissingVolumes were attached later. A recovery from this copy detaches them.
+	MissingVolumes []cluster.VolumeID `json:"missing_volumes,omitempty"`
+}
+
+// DiskCopies lists the copies of a server's disks, newest first.
+type DiskCopies struct {
+	Copies     []DiskCopy `json:"copies"`
+	Recovering string     `json:"recovering,omitempty"` // the copy that is being checked and put in place
+	Fault      string     `json:"fault,omitempty"`      // why the last recovery failed
+}
+
+// ServerRecovery is the request to start a server from one of its copies.
+type ServerRecovery struct {
+	Copy string `json:"copy"` // DiskCopy.ID
+}
+
+func (s *server) listCopies(r *http.Request) (any, error) {
+	view, in, _, err := s.visibleInstance(r)
+	if err != nil {
+		return nil, err
+	}
+	out, members := DiskCopies{Copies: []DiskCopy{}}, s.Members.Members()
+	add := func(node cluster.NodeID, c DiskCopy) {
+		if n, ok := view.Node(node); ok {
+			c.Node, c.NodeUp = n.Name, members[node].Up && !view.DeclaredDead(node)
+			out.Copies = append(out.Copies, c)
+		}
+	}
+	latest := time.Now().UTC().Truncate(time.Second)
+	if n, ok := view.Node(in.Node); ok && n.Lost != nil {
+		latest = downSince(view, n, n.Lost.At.Std())
+	}
+	primary := DiskCopy{ID: primaryCopy, State: "current", ConsistentAt: &latest}
+	if d := in.Copies.Damage; d != nil {
+		if primary.State, primary.Note, primary.ConsistentAt = "damaged", d.Note, new(d.Since.Std()); d.Changed {
+			primary.State = "changed"
+		}
+	}
+	add(in.Node, primary)
+	switch c := in.Replica; {
+	case c == nil:
+	case in.CurrentReplica() != nil:
+		add(c.Node, DiskCopy{ID: replicaCopy, State: "current", ConsistentAt: &latest})
+	case in.RecoversFrom() != 0:
+		out.Recovering = strconv.FormatUint(in.RecoversFrom(), 10)
+	case strings.HasPrefix(c.Note, cluster.RecoveryFailed):
+		out.Fault = strings.TrimPrefix(c.Note, cluster.RecoveryFailed)
+	case !slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Node == c.Node }):
+		add(c.Node, DiskCopy{ID: replicaCopy, State: "incomplete", Note: "it is not in sync, and no consistent state of it is kept"})
+	}
+	for _, kept := range slices.Backward(in.Copies.Kept) {
+		c := DiskCopy{ID: strconv.FormatUint(kept.Number, 10), State: "outdated", ConsistentAt: new(kept.Time.Std()), Note: kept.Note, Pinned: kept.Pinned}
+		if kept.Damaged {
+			c.State = "damaged"
+		}
+		for _, v := range view.VolumesMissingFrom(in, kept) {
+			c.MissingVolumes = append(c.MissingVolumes, v.ID)
+		}
+		add(kept.Node, c)
+	}
+	return out, nil
+}
+
+func (s *server) recoverServer(r *http.Request) (any, error) {
+	req, err := rest.DecodeStrict[ServerRecovery](r)
+	if err != nil {
+		return nil, err
+	}
+	op := &cluster.RecoverInstance{ID: cluster.InstanceID(chi.URLParam(r, "instance")), By: s.by(r), Replica: req.Copy == replicaCopy}
+	if !op.Replica && req.Copy != primaryCopy {
+		if op.Copy, err = strconv.ParseUint(req.Copy, 10, 64); err != nil || op.Copy == 0 {
+			return nil, cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a kept copy.", req.Copy)
+		}
+	}
+	return nil, s.changeCopies(r, op)
+}
+
+func (s *server) discardCopy(r *http.Request) (any, error) {
+	number, err := strconv.ParseUint(chi.URLParam(r, "copy"), 10, 64)
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "Only a kept copy can be discarded, and %.40q is not the number of one.", chi.URLParam(r, "copy"))
+	}
+	return nil, s.changeCopies(r, &cluster.DiscardCopy{ID: cluster.InstanceID(chi.URLParam(r, "instance")), Copy: number})
+}
+
+func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
+	view, _, _, err := s.visibleInstance(r)
+	if err != nil {
+		return err
+	}
+	if !view.AllKnow(cluster.SurvivingCopyCommands) {
+		return cluster.Errorf(cluster.Conflict, "Servers cannot be recovered from a copy until all nodes are upgraded.")
+	}
+	_, err = rest.Change(r, s.Backend, op)
+	return err
+}

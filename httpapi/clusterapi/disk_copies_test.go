@@ -1,0 +1,50 @@
+package clusterapi_test
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// damaged creates the instance i3, which has a damaged disk and a current replica on another node.
+func (a *api) damaged(other cluster.NodeID) string {
+	n, _ := a.Local().Node(other)
+	ready := n.Clone()
+	ready.Host = cluster.HostFacts{Type: "fake", Ready: true}
+	a.Must(&cluster.UpdateNode{Node: *ready})
+	a.instance("i3", a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.Must(&cluster.UpdateInstance{ID: "i3", Metadata: &map[string]string{cluster.KeyReplicas: "2"}})
+	a.reportRunning("i3")
+	a.Must(&cluster.PlaceReplica{ID: "i3", Epoch: 1, Node: other})
+	in, _ := a.Local().Instance("i3")
+	a.Must(&cluster.ReportReplica{Node: in.Node, ID: in.ID, Epoch: 1, Replica: in.Replica.Epoch, Round: 1, State: cluster.ReplicaCurrent})
+	a.Must(&cluster.ReportDiskDamage{Node: in.Node, ID: in.ID, Epoch: 1, Generation: in.Generation, Note: "it is bad"})
+	return "i3"
+}
+
+// A damaged disk shows in the list of copies and in the cluster's check. The operator chooses it all
+// the same, and the replica becomes a pinned copy.
+func TestCopies_AreListedAndChosen(t *testing.T) {
+	a := newAPI(t)
+	path := "/instances/" + a.damaged(a.second())
+	var got clusterapi.DiskCopies
+	a.want(http.StatusOK, "GET", path+"/copies", "", &got)
+	if c := got.Copies; len(c) != 2 || c[0].State != "damaged" || c[0].Note != "it is bad" || c[1].ID != "replica" || c[1].State != "current" {
+		t.Fatalf("the copies are %+v", c)
+	}
+	var check clusterapi.Check
+	if a.want(http.StatusOK, "GET", "/check", "", &check); check.Damaged.Count != 1 {
+		t.Errorf("the check has %+v", check.Damaged)
+	}
+	for body, status := range map[string]int{`{}`: 400, `{"copy":"0"}`: 400, `{"copy":"newest"}`: 400, `{"copy":"7"}`: 404} {
+		a.want(status, "POST", path+"/recover", body, nil)
+	}
+	a.want(http.StatusBadRequest, "DELETE", path+"/copies/replica", "", nil)
+	a.want(http.StatusNoContent, "POST", path+"/recover", `{"copy":"primary"}`, nil)
+	a.want(http.StatusOK, "GET", path+"/copies", "", &got)
+	if c := got.Copies; len(c) != 2 || c[0].State != "current" || c[1].ID != "1" || !c[1].Pinned || c[1].Node != "node-0" {
+		t.Errorf("the copies are %+v", c)
+	}
+}

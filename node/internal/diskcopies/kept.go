@@ -1,0 +1,263 @@
+package diskcopies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// keptDir has the saved files of kept copies, as INSTANCE/NUMBER/DISK.
+const keptDir = "kept-copies"
+
+// maxCatchUpCopy is the most data of one disk that is copied before a catch-up where the file system has
+// no reflinks. A catch-up takes seconds, and the server has no current replica while it waits.
+const maxCatchUpCopy = 2 << 30
+
+// copyWait is how long a peer's request waits for a copy before it is told to ask again.
+const copyWait = 3 * time.Second
+
+func (g *Guard) instanceDir(id cluster.InstanceID) string {
+	return filepath.Join(g.Dir, keptDir, filepath.Base(string(id)))
+}
+
+func (g *Guard) keptFile(id cluster.InstanceID, number uint64, disk virt.DiskID) string {
+	return filepath.Join(g.instanceDir(id), strconv.FormatUint(number, 10), filepath.Base(string(disk)))
+}
+
+// save gives a disk of a kept copy its name in keptDir, unless it has one. The error wraps
+// fs.ErrNotExist if the copy has no such disk.
+func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCopy, which virt.DiskID) (path string, err error) {
+	g.files.Lock()
+	defer g.files.Unlock()
+	if path = g.keptFile(id, c.Number, which); !missing(path) {
+		return path, nil
+	}
+	if err := makeDir(filepath.Dir(path)); err != nil {
+		return "", err
+	}
+	v, isVolume := view.Volume(cluster.VolumeID(which))
+	if !isVolume {
+		return path, g.Driver.SaveDisk(id, c.Epoch, which, path)
+	}
+	at, ok := c.Volume(v.ID)
+	if !ok {
+		return "", fs.ErrNotExist
+	}
+	from, err := g.Volumes.CopyPath(v, at)
+	if err != nil {
+		return "", err
+	}
+	return path, disk.LinkOrCopy(from, path)
+}
+
+// saveBeforeRemoval is save for a file that is about to be deleted. A failover waits for the removal,
+// so a damaged disk that nobody has asked for must not hold that up.
+func (g *Guard) saveBeforeRemoval(view *cluster.View, id cluster.InstanceID, c cluster.KeptCopy, which virt.DiskID) error {
+	_, err := g.save(view, id, c, which)
+	if err == nil || errors.Is(err, fs.ErrNotExist) || c.Damaged && !c.Pinned {
+		return nil
+	}
+	return cluster.Errorf(cluster.Unavailable, "keep disk %s of copy %d: %v", which, c.Number, err)
+}
+
+// BeforeRemove implements reconcile.Disks.
+func (g *Guard) BeforeRemove(id cluster.InstanceID, through uint64) (err error) {
+	view, _ := g.Cluster.Latest()
+	in, ok := view.Instance(id)
+	if !ok || in.Node != g.Node || in.Wanted == cluster.WantDeleted {
+		_ = g.forgetMarks(id) // They do not apply to a later epoch.
+	}
+	if !ok {
+		return nil
+	}
+	for _, c := range in.Copies.Kept {
+		for _, which := range ownDisks(in) {
+			if c.Node == g.Node && c.Epoch <= through {
+				err = errors.Join(err, g.saveBeforeRemoval(view, id, c, which))
+			}
+		}
+	}
+	return err
+}
+
+// BeforeRemoveVolume saves an outdated file of a volume if a kept copy includes it. The file must not
+// be deleted after an error.
+func (g *Guard) BeforeRemoveVolume(v *cluster.Volume, place uint64) (err error) {
+	view, _ := g.Cluster.Latest()
+	for _, a := range v.Attachments {
+		in, ok := view.Instance(a.Instance)
+		if !ok {
+			continue
+		}
+		for _, c := range in.Copies.Kept {
+			if at, ok := c.Volume(v.ID); ok && c.Node == g.Node && at.Place == place {
+				err = errors.Join(err, g.saveBeforeRemoval(view, in.ID, c, virt.DiskID(v.ID)))
+			}
+		}
+	}
+	return err
+}
+
+// BeforeWrite implements mirror.Copies.
+func (g *Guard) BeforeWrite(ctx context.Context, view *cluster.View, in *cluster.Instance, which virt.DiskID, rebuild bool) error {
+	if err := g.checkReplica(ctx, view, in, which); err != nil || !rebuild && !in.Replica.Behind {
+		return err
+	}
+	if err := g.dropUnlisted(view, in); err != nil {
+		return err
+	}
+	for _, c := range in.Copies.Kept {
+		if c.Node != g.Node || c.Pinned { // A pinned copy's file has a second name, and so is never reused.
+			continue
+		}
+		path, err := g.save(view, in.ID, c, which)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err == nil {
+			err = g.unshare(ctx, path, rebuild)
+		}
+		if errors.Is(err, errCopying) {
+			return cluster.Errorf(cluster.Conflict, "The last consistent state of the replica is being saved.")
+		}
+		if err != nil {
+			return cluster.Errorf(cluster.NoRoom, "%v", err)
+		}
+	}
+	return nil
+}
+
+var errCopying = errors.New("the copy is not complete yet")
+
+// copyJob copies one saved file in the background.
+type copyJob struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error
+}
+
+// unshare gives a saved file data of its own, so that writes to its other names do not change it.
+func (g *Guard) unshare(ctx context.Context, path string, anySize bool) error {
+	g.mu.Lock()
+	if g.copying == nil {
+		g.mu.Unlock()
+		return errCopying
+	}
+	j := g.copying[path]
+	if j == nil {
+		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		j = &copyJob{cancel: cancel, done: make(chan struct{})}
+		g.copying[path] = j
+		g.jobs.Go(func() {
+			defer close(j.done)
+			defer cancel()
+			if j.err = g.copyIfShared(own, path, anySize); own.Err() != nil {
+				j.err = errCopying
+			}
+		})
+	}
+	g.mu.Unlock()
+	backoff.SleepOrWake(ctx, copyWait, j.done)
+	select {
+	case <-j.done:
+	default:
+		return errCopying
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.copying, path)
+	return j.err
+}
+
+func (g *Guard) copyIfShared(ctx context.Context, path string, anySize bool) error {
+	var st unix.Stat_t
+	if err := unix.Lstat(path, &st); err != nil || st.Nlink == 1 {
+		return err
+	}
+	if dir, bytes := filepath.Dir(path), st.Blocks*512; !disk.Reflinks(dir) {
+		if !anySize && bytes > g.copyLimit {
+			return fmt.Errorf("its file system has no reflinks, and a disk has more than %d MiB of data", g.copyLimit>>20)
+		}
+		// The copy reserves no space, so it leaves as much again to the guests of this node.
+		if err := disk.CheckFreeSpace(dir, 2*bytes); err != nil {
+			return err
+		}
+	}
+	return disk.CopyFile(ctx, path, path)
+}
+
+// sweep deletes the files of copies that the state has dropped.
+func (g *Guard) sweep(ctx context.Context, view *cluster.View) {
+	entries, _ := os.ReadDir(filepath.Join(g.Dir, keptDir))
+	for _, e := range entries {
+		id := cluster.InstanceID(e.Name())
+		var err error
+		if in, ok := view.Instance(id); ok {
+			err = g.dropUnlisted(view, in)
+		} else if g.isDeleted(ctx, id) {
+			err = g.remove(g.instanceDir(id))
+		}
+		if err != nil {
+			g.Log.Warn("failed to delete a copy of disks that is no longer needed, will retry", "instance", id, "err", err)
+		}
+	}
+}
+
+// isDeleted asks the cluster, because this node's view may be from before the instance was created.
+func (g *Guard) isDeleted(ctx context.Context, id cluster.InstanceID) bool {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	view, err := g.Cluster.Read(ctx)
+	if err != nil {
+		return false
+	}
+	_, ok := view.Instance(id)
+	return !ok
+}
+
+// dropUnlisted deletes the copies that an instance has had and no longer has, and the files of deleted
+// volumes. The view may be old.
+func (g *Guard) dropUnlisted(view *cluster.View, in *cluster.Instance) (err error) {
+	entries, _ := os.ReadDir(g.instanceDir(in.ID))
+	for _, e := range entries {
+		number, notOurs := strconv.ParseUint(e.Name(), 10, 64)
+		c, listed := in.KeptCopy(number)
+		if notOurs == nil && !listed && number <= in.Copies.Count {
+			err = errors.Join(err, g.remove(filepath.Join(g.instanceDir(in.ID), e.Name())))
+		}
+		for _, v := range c.Volumes {
+			if _, ok := view.Volume(v.ID); !ok {
+				err = errors.Join(err, g.remove(g.keptFile(in.ID, number, virt.DiskID(v.ID))))
+			}
+		}
+	}
+	g.files.Lock()
+	defer g.files.Unlock()
+	_ = os.Remove(g.instanceDir(in.ID)) // It fails unless the directory is empty.
+	return err
+}
+
+// remove deletes a file or a directory in keptDir, and ends the copying there.
+func (g *Guard) remove(path string) error {
+	g.mu.Lock()
+	for file, j := range g.copying {
+		if rel, err := filepath.Rel(path, file); err == nil && filepath.IsLocal(rel) {
+			j.cancel()
+			delete(g.copying, file)
+		}
+	}
+	g.mu.Unlock()
+	return os.RemoveAll(path)
+}

@@ -1,0 +1,127 @@
+package diskcopies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/reconcile"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// Stages reports whether files of an instance or a volume are being put in place for a recovery.
+// Nothing of it may be removed meanwhile.
+func (g *Guard) Stages(instance cluster.InstanceID, volume cluster.VolumeID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.staging == nil {
+		return false
+	}
+	_, hasVolume := g.staging.Replica.Copy(volume)
+	return g.staging.ID == instance || hasVolume
+}
+
+func (g *Guard) setStaging(in *cluster.Instance) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.staging = in
+}
+
+func (g *Guard) stageRecoveries(ctx context.Context, view *cluster.View) {
+	for _, in := range view.RecoveriesOn(g.Node) {
+		if err := g.stageRecovery(ctx, in); err != nil && !loop.Superseded(err) && ctx.Err() == nil {
+			g.Log.Warn("failed to recover server from its copy, will retry", "instance", in.ID, "err", err)
+		}
+	}
+}
+
+// stageRecovery puts the chosen copy in the place of an instance's replica, and reports the result.
+func (g *Guard) stageRecovery(ctx context.Context, seen *cluster.Instance) error {
+	g.setStaging(seen)
+	defer g.setStaging(nil)
+	bounded, cancel := context.WithTimeout(ctx, callTimeout)
+	view, err := g.Cluster.Read(bounded) // By an old view, the files of a running guest could be replaced.
+	cancel()
+	if err != nil {
+		return err
+	}
+	in, ok := view.Instance(seen.ID)
+	if _, removing := view.Tombstone(g.Node, seen.ID); !ok || removing || in.RecoversFrom() == 0 || in.Replica.Epoch != seen.Replica.Epoch {
+		return nil
+	}
+	result := &cluster.FinishRecovery{Node: g.Node, ID: in.ID, Replica: in.Replica.Epoch}
+	if err := g.stage(ctx, view, in); ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		result.Error = cluster.OneLine(err.Error())
+	}
+	return loop.Commit(ctx, g.Cluster, result)
+}
+
+func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Instance) error {
+	c, _ := in.KeptCopy(in.RecoversFrom())
+	for _, which := range ownDisks(in) {
+		path, err := g.save(view, in.ID, c, which)
+		if which != virt.DiskRoot && errors.Is(err, fs.ErrNotExist) || which == virt.DiskSwap && in.Resources().DiskGiB != c.DiskGiB {
+			continue // A resize has added or changed it since.
+		}
+		if err == nil {
+			err = g.Driver.RestoreDisk(in.ID, in.Replica.Epoch, which, path)
+		}
+		if err != nil {
+			return fmt.Errorf("restore the %s disk: %w", which, err)
+		}
+	}
+	files, err := g.filesAt(view, in, in.Replica.Epoch, in.Replica.Volumes)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if f.volume == nil {
+			continue
+		}
+		path, err := g.save(view, in.ID, c, f.id)
+		if at, _ := in.Replica.Copy(f.volume.ID); err == nil && missing(f.path) {
+			err = g.Volumes.MakeCopy(ctx, f.volume, at)
+		}
+		if err == nil {
+			err = disk.LinkOrCopy(path, f.path)
+		}
+		if err != nil {
+			return fmt.Errorf("restore %s: %w", f.name(), err)
+		}
+	}
+	why, err := findDamage(ctx, files)
+	if why != "" {
+		return errors.New(why)
+	}
+	if err != nil {
+		return err
+	}
+	return growOwnDisks(ctx, in, files)
+}
+
+// growOwnDisks gives disks from before a resize their present sizes, which the next replica will have.
+func growOwnDisks(ctx context.Context, in *cluster.Instance, files []file) error {
+	sizes := map[virt.DiskID]int64{virt.DiskRoot: in.Spec.Flavor.DiskGiB << 30}
+	for _, d := range reconcile.OwnDisks(in) {
+		sizes[d.ID] = d.Make.SizeMiB << 20
+	}
+	for _, f := range files {
+		if f.volume != nil || missing(f.path) {
+			continue
+		}
+		info, err := disk.Stat(ctx, f.path, f.format)
+		if err == nil && info.VirtualSize < sizes[f.id] {
+			err = disk.Resize(ctx, f.path, f.format, sizes[f.id])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

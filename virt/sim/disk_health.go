@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"io/fs"
+	"os"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/virt"
+)
+
+var _ virt.DiskKeeper = (*Driver)(nil)
+
+// OwnDiskFile implements virt.DiskKeeper. A simulated guest's own disks are records.
+func (d *Driver) OwnDiskFile(cluster.InstanceID, uint64, virt.DiskID) (path, format string, err error) {
+	return "", "", nil
+}
+
+// SaveDisk implements virt.DiskKeeper.
+func (d *Driver) SaveDisk(id cluster.InstanceID, epoch uint64, disk virt.DiskID, path string) error {
+	saved, err := locked(d, OpMakeReplica, func() ([]byte, error) {
+		r := d.records[id]
+		i := r.Storage.index(epoch, disk)
+		if i < 0 {
+			return nil, fs.ErrNotExist
+		}
+		return json.Marshal(r.Storage.Files[i])
+	})
+	if err != nil {
+		return err
+	}
+	return durable.Replace(path, saved)
+}
+
+// RestoreDisk implements virt.DiskKeeper.
+func (d *Driver) RestoreDisk(id cluster.InstanceID, epoch uint64, _ virt.DiskID, path string) error {
+	saved, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	var f file
+	if err := json.Unmarshal(saved, &f); err != nil {
+		return err
+	}
+	_, err = locked(d, OpMakeReplica, func() (struct{}, error) {
+		r := d.records[id]
+		f.Epoch, r.Format = epoch, recordFormat
+		r.Storage.put(f)
+		return struct{}{}, d.put(id, r)
+	})
+	return err
+}
+
+// FailedDisks implements virt.DiskKeeper. A simulated guest has no I/O errors.
+func (d *Driver) FailedDisks(context.Context, cluster.InstanceID, bool) ([]virt.DiskID, error) {
+	return nil, nil
+}
