@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -65,6 +66,7 @@ type Host struct {
 	routing   *routing.Routers
 	gateways  *provider.Gateways
 	balancing *balancer.Balancers
+	queue     *balancerQueue
 	networks  *resources[spec.Network]
 	routers   *resources[spec.Router]
 	balancers *resources[spec.Balancer]
@@ -99,7 +101,8 @@ func New(c Config) *Host {
 	)
 	h.routers = newResources[spec.Router]("router", spec.RouterPrefix, h.routing)
 	h.balancing = balancer.New(balancer.Config{Dir: c.Dir, Log: c.Log, Report: c.ReportHealth, Fault: c.ReportFault})
-	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix, h.balancing)
+	h.queue = newBalancerQueue(h.work, h.balancing, runtime.NumCPU())
+	h.balancers = newResources[spec.Balancer]("load balancer", spec.BalancerPrefix, h.queue)
 	return h
 }
 
@@ -114,7 +117,8 @@ func (h *Host) Set(changes spec.Changes, index uint64) {
 }
 
 // Sync makes the kernel match all that was set before the call. It fails only if ctx ends while it
-// waits for another Sync. Problems tells which resources could not be built.
+// waits for another Sync. Problems tells which resources could not be built. Load balancers are only
+// queued, and are applied in the background.
 func (h *Host) Sync(ctx context.Context) error {
 	select {
 	case h.syncing <- struct{}{}:
@@ -168,6 +172,7 @@ func (h *Host) Recheck(count int) {
 	h.networks.recheck(count)
 	h.routers.recheck(count)
 	h.balancers.recheck(count)
+	h.balancers.repair(slices.Collect(maps.Keys(h.queue.failures())))
 }
 
 // PruneReleasedTaps deletes the taps of removed ports that their guests have closed since.
@@ -198,14 +203,14 @@ func (h *Host) Network(id string) (*spec.Network, error) { return h.networks.get
 
 // Problems describes the resources that the last Sync could not build or remove, in a stable order.
 func (h *Host) Problems() []string {
-	return slices.Concat(describe(h.networks), describe(h.routers), describe(h.balancers))
+	return slices.Concat(describe(h.networks.kind, h.networks.failures()), describe(h.routers.kind, h.routers.failures()),
+		describe(h.balancers.kind, h.balancers.failures()), describe(h.balancers.kind, h.queue.failures()))
 }
 
-func describe[T any](r *resources[T]) []string {
+func describe(kind string, failed map[string]error) []string {
 	var problems []string
-	failed := r.failures()
 	for _, id := range slices.Sorted(maps.Keys(failed)) {
-		problems = append(problems, fmt.Sprintf("%s %s could not be set up: %v", r.kind, id, failed[id]))
+		problems = append(problems, fmt.Sprintf("%s %s could not be set up: %v", kind, id, failed[id]))
 	}
 	return problems
 }

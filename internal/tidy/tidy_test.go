@@ -129,6 +129,7 @@ var layers = map[string][]string{
 	"internal/rbd":           {},
 	"internal/release":       {},
 	"internal/testenv":       {"internal/loopback"},
+	"internal/tlscipher":     {},
 	"internal/unpack":        {},
 	"internal/usertext":      {},
 	"internal/cloudconfig":   {"internal/usertext"},
@@ -138,7 +139,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/nbd", "internal/release", "node/internal/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/nbd", "internal/release", "internal/tlscipher", "node/internal/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

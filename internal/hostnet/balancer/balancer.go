@@ -144,6 +144,14 @@ func (h *Balancers) stop(id string) {
 	}
 }
 
+// Interrupt cancels the background work of a load balancer, for which an Apply may be waiting. It may
+// be called during that Apply. Remove or Close must follow.
+func (h *Balancers) Interrupt(id string) {
+	if b := h.find(id); b != nil {
+		b.cancel()
+	}
+}
+
 // Remove deletes a load balancer and its namespace. Removing one that does not exist is no error.
 func (h *Balancers) Remove(_ context.Context, id string) error {
 	h.stop(id)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/tlscipher"
 )
 
 const (
@@ -158,17 +159,19 @@ func (c *config) tlsOptions(t *spec.TLS) string {
 	for _, pair := range t.Certificates {
 		list = fmt.Appendln(list, c.file(".pem", pair))
 	}
-	options := fmt.Sprintf(" ssl crt-list %s alpn %s ssl-min-ver %s ssl-max-ver %s", c.file(".list", list),
-		word(strings.Join(t.ALPN, ",")), word(slices.Min(t.Versions)), word(slices.Max(t.Versions)))
-	ciphers := map[bool][]string{} // OpenSSL has a list of its own for those of TLS 1.3
-	for _, name := range t.Ciphers {
-		ciphers[strings.HasPrefix(name, "TLS_")] = append(ciphers[strings.HasPrefix(name, "TLS_")], name)
+	// Earlier releases stored lists without a usable cipher. OpenSSL's own default has weak ones.
+	ciphers := tlscipher.ByVersion(t.Ciphers, t.Versions)
+	if len(ciphers) == 0 {
+		ciphers = tlscipher.ByVersion(strings.Split(tlscipher.Default, ":"), t.Versions)
 	}
-	if len(ciphers[false]) > 0 {
-		options += " ciphers " + word(strings.Join(ciphers[false], ":"))
-	}
-	if len(ciphers[true]) > 0 {
-		options += " ciphersuites " + word(strings.Join(ciphers[true], ":"))
+	options := fmt.Sprintf(" ssl crt-list %s alpn %s", c.file(".list", list), word(strings.Join(t.ALPN, ",")))
+	switch v12, v13 := word(ciphers[tlscipher.TLS12]), word(ciphers[tlscipher.TLS13]); {
+	case v12 == "":
+		options += " ssl-min-ver TLSv1.3 ssl-max-ver TLSv1.3 ciphersuites " + v13
+	case v13 == "":
+		options += " ssl-min-ver TLSv1.2 ssl-max-ver TLSv1.2 ciphers " + v12
+	default:
+		options += " ssl-min-ver TLSv1.2 ssl-max-ver TLSv1.3 ciphers " + v12 + " ciphersuites " + v13
 	}
 	return options
 }
@@ -255,8 +258,8 @@ func (c *config) backend(name string, b *backend) {
 		c.line("stick store-response res.cook(%s),sha1,hex", word(p.AppCookie))
 		c.line("stick match req.cook(%s),sha1,hex", word(p.AppCookie))
 	}
-	taken := map[uint32]bool{}
-	for _, m := range p.Members {
+	taken, weights := map[uint32]bool{}, c.weights(p)
+	for i, m := range p.Members {
 		server := spec.Token(m.ID)
 		c.servers[name+"/"+server] = m.ID
 		options := []string{"", " send-proxy", " send-proxy-v2"}[p.ProxyProtocol]
@@ -269,7 +272,7 @@ func (c *config) backend(name string, b *backend) {
 		if _, down := slices.BinarySearch(c.failed, m.ID); down {
 			options += " disabled"
 		}
-		c.line("server %s %s:%d id %d weight %d%s", server, m.Address.Addr(), m.Address.Port(), serverID(m.ID, taken), m.Weight, options)
+		c.line("server %s %s:%d id %d weight %d%s", server, m.Address.Addr(), m.Address.Port(), serverID(m.ID, taken), weights[i], options)
 	}
 }
 

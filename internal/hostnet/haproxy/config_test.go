@@ -12,7 +12,7 @@ func withText(text string) string {
 	return render(&spec.Balancer{
 		Address: netip.MustParsePrefix("10.0.0.2/24"),
 		Listeners: []spec.Listener{{ID: text, Port: 80, Pool: text, Proxy: &spec.Proxy{
-			HTTP: true, TLS: &spec.TLS{Ciphers: []string{"x" + text}, Versions: []string{text}, ALPN: []string{text}},
+			HTTP: true, TLS: &spec.TLS{Ciphers: []string{"x" + text}, Versions: []string{"TLSv1.2", text}, ALPN: []string{text}},
 			Policies: []spec.Policy{{URL: text, Code: 302, Conditions: []spec.Condition{{Type: "HEADER", Compare: "REGEX", Key: text, Value: text}}}},
 		}}},
 		Pools: []spec.Pool{{ID: text, AppCookie: text, Members: []spec.Member{{ID: text, Address: netip.MustParseAddrPort("10.0.0.3:80")}}}},

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
@@ -29,14 +30,10 @@ const (
 	jailName   = "empty"
 )
 
-const (
-	startTimeout = 30 * time.Second
-	retryDelay   = 10 * time.Second // before a configuration that failed is tried again
+const startTimeout = 30 * time.Second
 
-	// maxDraining is how many old processes may still serve connections. A project could otherwise
-	// fill the host's memory by keeping one connection open across each change.
-	maxDraining = 16
-)
+// retries are the delays before a configuration that failed is tried again.
+var retries = backoff.Policy{Min: 10 * time.Second, Max: 5 * time.Minute}
 
 var errMissing = errors.New("HAProxy is not installed on the load balancer's node: install the package haproxy")
 
@@ -69,6 +66,7 @@ type Process struct {
 	failure struct {
 		err     error
 		version string
+		starts  int // of that version that have failed in a row
 		retry   time.Time
 	}
 }
@@ -101,13 +99,19 @@ func (p *Process) Apply(ctx context.Context, s *spec.Balancer, failed []string) 
 	var err error
 	switch version := digest([]byte(c.text.String())); {
 	case version == p.version:
+		p.failure.starts = 0
 	case p.failure.err != nil && p.failure.version == version && !p.NeedsApply():
 		return cmp.Or(p.failure.err, p.setHealth(c, failed))
 	default:
 		err = p.start(ctx, render(s, failed), version)
-		p.failure.version = version
+		if err == nil || errors.Is(err, errMissing) || p.failure.version != version {
+			p.failure.starts = 0
+		}
+		if p.failure.version = version; err != nil {
+			p.failure.starts++
+		}
 	}
-	p.failure.err, p.failure.retry = cmp.Or(err, p.setHealth(c, failed)), time.Now().Add(retryDelay)
+	p.failure.err, p.failure.retry = cmp.Or(err, p.setHealth(c, failed)), time.Now().Add(retries.After(p.failure.starts))
 	return p.failure.err
 }
 
@@ -135,10 +139,13 @@ func (p *Process) start(ctx context.Context, c *config, version string) error {
 		return err
 	}
 	c.files[nextName] = []byte("global\n\tdescription " + version + "\n\n" + c.text.String())
-	if err := cmp.Or(p.write(c.files), p.allowEarlyBind(c.spec)); err != nil {
+	if err = p.write(c.files); err == nil {
+		err = p.allowEarlyBind(c.spec)
+	}
+	if err != nil {
 		return fmt.Errorf("prepare HAProxy: %w", err)
 	}
-	args, old := []string{"-D", "-C", p.dir, "-f", nextName}, processesOf(p.dir)
+	args, old := append(confinement(c.spec), path, "-D", "-C", p.dir, "-f", nextName), processesOf(p.dir)
 	if pid, _ := p.identify(); pid != 0 {
 		args = append(args, "-x", socketName)
 	}
@@ -150,16 +157,19 @@ func (p *Process) start(ctx context.Context, c *config, version string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, path, args...)
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	var output strings.Builder
-	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = []string{}, &output, &output, time.Second
+	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = []string{"PATH=" + os.Getenv("PATH")}, &output, &output, time.Second
 	if err = p.ns.Do(cmd.Start); err == nil {
 		err = cmd.Wait()
 	}
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return fmt.Errorf("HAProxy did not start within %s", startTimeout)
+		}
 		return fmt.Errorf("HAProxy refused the configuration: %s", cmp.Or(firstAlert(output.String()), err.Error()))
 	}
-	for _, pid := range old[:max(0, len(old)-maxDraining)] {
+	for _, pid := range surplus(old, memoryLimit(c.spec), privateBytes) {
 		_ = syscall.Kill(pid, syscall.SIGTERM) // it may have ended
 	}
 	if p.pid, p.version = p.awaitVersion(version); p.version != version {

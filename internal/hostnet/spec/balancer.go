@@ -10,6 +10,7 @@ import (
 type Balancer struct {
 	ID       string
 	Revision uint64 // of its record; it is only handed back with faults
+	Project  string // its load balancers share a limit on concurrent work
 	Port     string
 	Address  netip.Prefix // the virtual IP, with the length of its subnet
 	Gateway  netip.Addr   // of that subnet; invalid: none

@@ -19,6 +19,7 @@ func (t *topology) planBalancer(b *cluster.LoadBalancer) *spec.Balancer {
 	plan := &spec.Balancer{
 		ID: string(b.ID), Port: string(b.Port), Address: netip.PrefixFrom(parseAddress(b.Address), parsePrefix(subnet.CIDR).Bits()),
 		Gateway: parseAddress(subnet.Gateway), Routes: routesOf(subnet.Routes), Revision: b.Revision, Second: t.secondAttachment(b),
+		Project: string(b.Project),
 	}
 	if flavor, ok := t.view.BalancerFlavor(b.Flavor); ok {
 		if profile, ok := t.view.BalancerProfile(flavor.Profile); ok {

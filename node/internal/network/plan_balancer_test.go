@@ -47,7 +47,7 @@ func TestPlanBalancer_HasThePartsThatAreUp(t *testing.T) {
 	b := c.addWebBalancer()
 	c.do(&cluster.ReportMemberHealth{ID: b.ID, Node: b.Node, Failed: []string{"a"}})
 	want := &spec.Balancer{
-		ID: "web", Revision: b.Revision, Port: "vip", Address: netip.MustParsePrefix("10.0.1.10/24"), Gateway: netip.MustParseAddr("10.0.1.1"),
+		ID: "web", Project: string(b.Project), Revision: b.Revision, Port: "vip", Address: netip.MustParsePrefix("10.0.1.10/24"), Gateway: netip.MustParseAddr("10.0.1.1"),
 		Listeners: []spec.Listener{{ID: "http", Port: 80, Pool: "pool", IdleTimeout: 9 * time.Second, Allowed: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}},
 		Pools: []spec.Pool{{
 			ID: "pool", Algorithm: spec.HashSourceIP,
