@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path"
@@ -13,6 +16,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 func (c *cloud) keyManager() (*gophercloud.ServiceClient, error) {
@@ -27,16 +32,19 @@ func (c *cloud) withCertificate(ctx context.Context, certificate, key string, li
 	if certificate == "" {
 		return send()
 	}
-	var payload []byte
-	for _, name := range slices.Compact([]string{certificate, cmp.Or(key, certificate)}) {
-		text, err := os.ReadFile(name)
+	var files [][]byte // The key comes first, because the first key in a secret counts.
+	for _, name := range slices.Compact([]string{cmp.Or(key, certificate), certificate}) {
+		data, err := readSecretPayload(name)
 		if err != nil {
 			return err
 		}
-		payload = append(append(payload, text...), '\n')
+		files = append(files, data)
 	}
 	var ref string
-	secret := attributes{"name": filepath.Base(certificate), "payload": string(payload), "payload_content_type": "text/plain"}
+	secret := attributes{
+		"name": filepath.Base(certificate), "payload": base64.StdEncoding.EncodeToString(bytes.Join(files, []byte("\n"))),
+		"payload_content_type": "application/octet-stream", "payload_content_encoding": "base64",
+	}
 	if err := service(c.keyManager).call(ctx, http.MethodPost, "secrets", secret, "secret_ref", &ref); err != nil {
 		return doing("store the certificate", err)
 	}
@@ -46,6 +54,19 @@ func (c *cloud) withCertificate(ctx context.Context, certificate, key string, li
 		c.note("Failed to delete the secret %s, which is no longer needed: %v", ref, err)
 	}
 	return sendErr
+}
+
+func readSecretPayload(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, cluster.MaxSecretBytes+1))
+	if len(data) > cluster.MaxSecretBytes {
+		return nil, fmt.Errorf("%s is larger than %d KiB, the limit for a certificate chain and its key", name, cluster.MaxSecretBytes>>10)
+	}
+	return data, err
 }
 
 func newSetCertificateCommand(f *cloudFlags) *cobra.Command {
@@ -75,8 +96,8 @@ func newSetCertificateCommand(f *cloudFlags) *cobra.Command {
 			})
 		})
 	cmd.Flags().IntVar(&q.port, "port", 0, memberListenerUsage)
-	cmd.Flags().StringVar(&certificate, "certificate", "", "PEM file with the certificate chain")
-	cmd.Flags().StringVar(&key, "key", "", "PEM file with its private key (default: the same file)")
+	cmd.Flags().StringVar(&certificate, "certificate", "", "PEM, DER, PKCS #7 or PKCS #12 file with the certificate chain")
+	cmd.Flags().StringVar(&key, "key", "", "PEM or DER file with its private key (default: the same file)")
 	required(cmd, "certificate")
 	return cmd
 }

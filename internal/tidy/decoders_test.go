@@ -26,9 +26,9 @@ var decoders = map[string]string{
 	"cluster.ParseCPUSet": "FuzzParseCPUSet", "cluster.parsePageSize": "FuzzHardwareNeeds", "cluster.parseDeviceList": "FuzzHardwareNeeds",
 	"httpapi/internal/placementapi.call.parseResources": "strconv.ParseInt alone, for administrators",
 
-	"httpapi/internal/keymanager.decodeInTime":  "FuzzSecret",
-	"httpapi/internal/keymanager.decodePayload": "FuzzSecret",
-	"httpapi/internal/keymanager.parseExpiry":   "FuzzSecret",
+	"httpapi/internal/keymanager.KeyPairs.decodeInTime": "FuzzSecret",
+	"httpapi/internal/keymanager.decodePayload":         "FuzzSecret",
+	"httpapi/internal/keymanager.parseExpiry":           "FuzzSecret",
 
 	"internal/vmimport.parseOVF":     "FuzzDescriptors",
 	"internal/vmimport.parseProxmox": "FuzzDescriptors",

@@ -1,6 +1,7 @@
 package usertext
 
 import (
+	"bytes"
 	"cmp"
 	"crypto"
 	"crypto/tls"
@@ -18,6 +19,9 @@ import (
 // 220 KiB, and a record with the largest one fits into a Raft entry.
 const MaxCABundle = 384 << 10
 
+// ErrNoCertificate is the error of Certificates for a file without one.
+var ErrNoCertificate = errors.New("it holds no certificate in PEM or DER format")
+
 // Certificates reads the certificates of a file in PEM, DER or PKCS #7, without duplicates. PEM may be
 // indented, joined without line breaks or in UTF-16. Other blocks, such as keys, are left to other readers.
 //
@@ -34,7 +38,7 @@ func readCertificates(data []byte) (all []*x509.Certificate, others []string, er
 	seen := map[string]bool{}
 	for i, b := range blocks {
 		switch b.Type {
-		case "CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE", "PKCS7":
+		case "CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE", "PKCS7", "PKCS #7 SIGNED DATA", "CMS":
 		default:
 			others = append(others, b.Type)
 			continue
@@ -57,7 +61,7 @@ func readCertificates(data []byte) (all []*x509.Certificate, others []string, er
 		}
 	}
 	if len(all) == 0 && err == nil {
-		err = errors.New("it holds no certificate in PEM or DER format")
+		err = ErrNoCertificate
 	}
 	return all, others, err
 }
@@ -140,7 +144,8 @@ func signerOf(der []byte) crypto.Signer {
 
 // KeyPair returns the chain for a key, or nil if no certificate has that key. The key's certificate comes
 // first, wherever it is in the list. If there are several, as after appending a renewal, it is the one
-// that lasts longest among those valid at now, and the others are left out.
+// that lasts longest among those valid at now, and the others are left out. Each certificate is
+// followed by its issuer.
 func KeyPair(certificates []*x509.Certificate, key crypto.Signer, now time.Time) *tls.Certificate {
 	public, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 	hasKey := func(c *x509.Certificate) bool { return ok && public.Equal(c.PublicKey) }
@@ -156,10 +161,11 @@ func KeyPair(certificates []*x509.Certificate, key crypto.Signer, now time.Time)
 	}
 	pair := &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}
 	at := slices.Index(certificates, leaf) // its own issuers follow it
-	for _, c := range slices.Concat(certificates[at:], certificates[:at]) {
-		if !hasKey(c) {
-			pair.Certificate = append(pair.Certificate, c.Raw)
-		}
+	rest := slices.DeleteFunc(slices.Concat(certificates[at:], certificates[:at]), hasKey)
+	for last := leaf; len(rest) > 0; {
+		next := max(0, slices.IndexFunc(rest, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, last.RawIssuer) }))
+		last = rest[next]
+		pair.Certificate, rest = append(pair.Certificate, last.Raw), slices.Delete(rest, next, next+1)
 	}
 	return pair
 }

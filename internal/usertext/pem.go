@@ -16,6 +16,9 @@ var pemCleaner = strings.NewReplacer("\xef\xbb\xbf", "", "\xff\xfe", "", "\xfe\x
 
 var pemMarker = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 #]+-----`)
 
+// ErrPKCS12 is the error for a PKCS #12 file, whose decoding can take any time.
+var ErrPKCS12 = errors.New("it is a PKCS #12 file: convert it with `openssl pkcs12 -in FILE -nodes`")
+
 // decodeBlocks returns the blocks of a file with PEM, DER or both. If one is damaged, such as the last
 // block of a file that is still being written, it returns the others and an error.
 func decodeBlocks(data []byte) ([]*pem.Block, error) {
@@ -40,10 +43,12 @@ func decodeBlocks(data []byte) ([]*pem.Block, error) {
 }
 
 // armorDER replaces each DER structure of 128 bytes or more with a PEM block. Such a structure begins
-// with two bytes that are not valid UTF-8.
+// with two bytes that are not valid UTF-8. A shorter key is recognized by its version number.
 func armorDER(data []byte) (text []byte, err error) {
 	for len(data) > 0 {
-		if len(data) < 2 || data[0] != 0x30 || data[1] < 0x81 || data[1] > 0x83 {
+		long := len(data) >= 2 && data[1] >= 0x81 && data[1] <= 0x83
+		shortKey := len(data) >= 5 && data[1] < 0x80 && data[2] == asn1.TagInteger && data[3] == 1 && data[4] <= 1
+		if data[0] != 0x30 || !long && !shortKey {
 			text, data = append(text, data[0]), data[1:]
 			continue
 		}
@@ -59,7 +64,7 @@ func armorDER(data []byte) (text []byte, err error) {
 		case bytes.HasPrefix(value.Bytes, []byte{asn1.TagOID}):
 			kind = "PKCS7"
 		case bytes.HasPrefix(value.Bytes, []byte{asn1.TagInteger, 1, 3}):
-			kind, err = "PKCS12", errors.New("it is a PKCS #12 file: convert it with `openssl pkcs12 -in FILE -nodes`")
+			kind, err = "PKCS12", ErrPKCS12
 		case bytes.HasPrefix(value.Bytes, []byte{asn1.TagInteger}):
 			kind = "PRIVATE KEY"
 		}

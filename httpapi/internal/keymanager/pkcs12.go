@@ -20,7 +20,7 @@ import (
 
 const (
 	decoderName   = "kilonova-pkcs12" // the name under which the program is that process
-	decodeTimeout = 5 * time.Second   // common files take milliseconds
+	decodeTimeout = 5 * time.Second   // for all files of a request; common ones take milliseconds
 )
 
 func init() {
@@ -40,17 +40,19 @@ func init() {
 	os.Exit(0)
 }
 
-func decodeInTime(data []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), decodeTimeout)
+func (k *KeyPairs) decodeInTime(ctx context.Context, data []byte) ([]byte, error) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, decodeTimeout-k.spent)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
 	cmd.Args, cmd.Env, cmd.Stdin = []string{decoderName}, []string{}, bytes.NewReader(data)
 	out, err := cmd.Output()
+	k.spent += time.Since(began)
 	switch {
 	case err == nil:
 		return normalize(out)
 	case ctx.Err() != nil:
-		return nil, errors.New("decoding the PKCS #12 file takes too long; use fewer iterations, or PEM text")
+		return nil, errors.New("decoding the request's PKCS #12 files takes too long; use fewer files or iterations, or PEM text")
 	case cmd.ProcessState.ExitCode() == 1 && len(out) > 0:
 		return nil, errors.New(strings.TrimSpace(string(out)))
 	}
@@ -62,7 +64,7 @@ func fromPKCS12(data []byte) ([]byte, error) {
 	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
 		return nil, errors.New("the PKCS #12 file has a password; export it with an empty one")
 	} else if err != nil {
-		return nil, errors.New("it is neither PEM text nor a PKCS #12 file with a certificate and its key")
+		return nil, errors.New("it is not a single PKCS #12 file with a certificate and its key")
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	text := encode("PRIVATE KEY", der)

@@ -57,6 +57,8 @@ func TestListener_TerminatesTLSWithASecretOfItsProject(t *testing.T) {
 		a.expect(400, cause, "demo", "PUT", l, fmt.Sprintf(`{"listener":{"default_tls_container_ref":%q}}`, ref))
 	}
 	a.expect(400, "tls_ciphers", "demo", "PUT", l, `{"listener":{"tls_ciphers":"AES\n\tuser root"}}`)
+	a.expect(400, "not OpenSSL's name", "demo", "PUT", l, `{"listener":{"tls_ciphers":"TLS_AES_256_GCM_SHA384:TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"}}`)
+	a.expect(400, "no cipher for TLSv1.2", "demo", "PUT", l, `{"listener":{"tls_ciphers":"TLS_AES_256_GCM_SHA384","tls_versions":["TLSv1.2"]}}`)
 	secret := barbican + "/secrets/" + path.Base(file)
 	for token, status := range map[string]int{"demo": 200, "viewer": 403, "other": 404, "admin": 404} {
 		a.expect(status, "", token, "GET", secret+"/payload", "")

@@ -7,6 +7,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/keymanager"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -112,12 +113,12 @@ type call struct {
 	caller  *rest.Caller
 	view    *cluster.View // the newest that the request has read
 
-	certificates map[string][]byte // those that it has decoded, by reference
+	certificates keymanager.KeyPairs
 }
 
 func (s *server) handle(route route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		c := &call{Request: r, backend: s.backend, caller: rest.CallerFrom(r.Context()), certificates: map[string][]byte{}}
+		c := &call{Request: r, backend: s.backend, caller: rest.CallerFrom(r.Context())}
 		var body object
 		err := c.begin()
 		if err == nil {

@@ -5,13 +5,8 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/keymanager"
+	"github.com/kilonova/kilonova/internal/tlscipher"
 )
-
-// defaultCiphers are Octavia's, without those that need Diffie-Hellman parameters.
-const defaultCiphers = "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:" +
-	"ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:" +
-	"ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305"
 
 // withTLS adds the attributes of TLS termination to a listener.
 func withTLS(t *cluster.ListenerTLS, listener object) object {
@@ -32,7 +27,8 @@ func refsOf(certificates []cluster.ListenerCertificate) []string {
 
 // readTLS reads a listener's certificates and TLS options.
 func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerListener) {
-	t := *cmp.Or(l.TLS, &cluster.ListenerTLS{})
+	old := cmp.Or(l.TLS, &cluster.ListenerTLS{})
+	t := *old
 	known, ref, sni := t.Certificates(), t.Default.Ref, refsOf(t.SNI)
 	read(in, "default_tls_container_ref", &ref)
 	read(in, "sni_container_refs", &sni)
@@ -57,15 +53,17 @@ func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerLi
 	if len(t.ALPN) == 0 {
 		t.ALPN = []string{"h2", "http/1.1", "http/1.0"}
 	}
-	t.Ciphers, t.Default, t.SNI = cmp.Or(t.Ciphers, defaultCiphers), c.certificate(in, b, ref, known), nil
+	t.Ciphers = cmp.Or(t.Ciphers, tlscipher.Default)
+	changed := t.Ciphers != old.Ciphers || !slices.Equal(t.Versions, old.Versions) // earlier releases stored any names
+	if err := tlscipher.Check(t.Ciphers, t.Versions); err != nil && changed {
+		in.fail(invalid("tls_ciphers cannot be used: %v.", err))
+	}
+	t.Default, t.SNI = c.certificate(in, b, ref, known), nil
 	for _, ref := range sni {
 		t.SNI = append(t.SNI, c.certificate(in, b, ref, known))
 	}
 	l.TLS = &t
 }
-
-// maxCertificateLoads bounds the work of one request, because decoding a PKCS #12 file is slow.
-const maxCertificateLoads = 2 * cluster.MaxListenerCertificates
 
 // certificate copies a secret or a container of the load balancer's project. The listener's known
 // copies stay valid after their secrets are gone.
@@ -73,18 +71,14 @@ func (c *call) certificate(in *input, b *cluster.LoadBalancer, ref string, known
 	if i := slices.IndexFunc(known, func(k cluster.ListenerCertificate) bool { return k.Ref == ref && len(k.PEM) > 0 }); i >= 0 {
 		return known[i]
 	}
-	if c.certificates[ref] == nil && *in.first == nil {
-		if len(c.certificates) >= maxCertificateLoads {
-			in.fail(invalid("One request can name at most %d certificates.", maxCertificateLoads))
-			return cluster.ListenerCertificate{}
-		}
-		pem, err := keymanager.KeyPair(c.view, b.Project, ref)
-		if err != nil {
-			in.fail(cluster.Errorf(cluster.Invalid, "Could not use the certificate %.200q: %v.", referenceIn(ref), err))
-		}
-		c.certificates[ref] = pem
+	if *in.first != nil {
+		return cluster.ListenerCertificate{}
 	}
-	return cluster.ListenerCertificate{Ref: ref, PEM: c.certificates[ref]}
+	pem, err := c.certificates.Read(c.Context(), c.view, b.Project, ref)
+	if err != nil {
+		in.fail(cluster.Errorf(cluster.Invalid, "Could not use the certificate %.200q: %v.", referenceIn(ref), err))
+	}
+	return cluster.ListenerCertificate{Ref: ref, PEM: pem}
 }
 
 // referenceIn returns a text for an error. A user may have sent the key itself in place of its URL.
