@@ -13,13 +13,13 @@ export function CertificateFields() {
         name="certificate"
         type="file"
         required
-        hint="A PEM file with the certificate and its chain."
+        hint="A PEM, DER, PKCS #7 or PKCS #12 file with the certificate and its chain."
       />
       <TextField
         label="Private key"
         name="key"
         type="file"
-        hint="A PEM file. Leave this empty if the certificate's file has the key."
+        hint="A PEM or DER file. Leave this empty if the certificate's file has the key."
       />
     </div>
   );
@@ -36,14 +36,17 @@ export async function withCertificate<T>(
 ): Promise<T> {
   const certificate = v.file("certificate");
   if (!certificate) return send({});
-  const files = [certificate, v.file("key")].filter((file) => file !== undefined);
+  // The first key in a secret counts.
+  const files = [v.file("key"), certificate].filter((file) => file !== undefined);
   if (files.reduce((sum, file) => sum + file.size + 1, 0) > maxBytes) {
-    throw new Error("The certificate and its key are larger than 32 KiB. Choose PEM files.");
+    throw new Error("The certificate and its key are larger than 32 KiB.");
   }
+  const contents = await Promise.all(files.map((file) => file.arrayBuffer()));
   const { secret_ref: ref } = await api.post<{ secret_ref: string }>(`${keyManager}/secrets`, {
     name: certificate.name,
-    payload: (await Promise.all(files.map((file) => file.text()))).join("\n"),
-    payload_content_type: "text/plain",
+    payload: btoa(contents.map((data) => String.fromCharCode(...new Uint8Array(data))).join("\n")),
+    payload_content_type: "application/octet-stream",
+    payload_content_encoding: "base64",
   });
   try {
     return await send({ default_tls_container_ref: ref });
