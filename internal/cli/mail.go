@@ -124,7 +124,7 @@ If the first mail fails, the command fails too, but the destination stays and th
 	f.StringVar(&envelope.From, "from", "", "`address` of the sender (default: the user if that is an address, else the first recipient)")
 	f.StringVar(&envelope.User, "user", "", "user `name` at the mail server (default: no login)")
 	f.StringVar(&passwordFile, "password-file", "", "`file` with the user's password; - reads standard input")
-	f.StringVar(&o.caFile, "ca-file", "", "`file` with the CA certificates of the mail server (default: the leader's trust store)")
+	f.StringVar(&o.caFile, "ca-file", "", "`file` with the mail server's CA certificates, or its own to pin it (default: the leader's trust store)")
 	f.StringArrayVar(&o.hook.Actions, "action", nil, "send the actions that begin with this instead of the usual alerts; may be a list or given more than once")
 	f.BoolVar(&o.hook.FailedOnly, "failed", false, "send only the failures among the actions of --action")
 	_ = cmd.MarkFlagRequired("server")

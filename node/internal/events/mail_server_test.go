@@ -3,7 +3,11 @@ package events
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
@@ -13,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/node/internal/events/internal/smtpclient"
 )
@@ -107,11 +112,34 @@ type elsewhere struct{ net.Conn }
 
 func (elsewhere) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
+// issue returns a server with a certificate that has a common name and the given addresses, and that
+// certificate in PEM. Without an issuer it is self-signed.
+func issue(t *testing.T, issuer *tls.Config, addresses ...net.IP) (*tls.Config, string) {
+	public, key, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "relay"}, IPAddresses: addresses, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+	}
+	own := tls.Certificate{Leaf: template, PrivateKey: key}
+	signer := own
+	if issuer != nil {
+		signer = issuer.Certificates[0]
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, signer.Leaf, public, signer.PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own.Certificate = [][]byte{der}
+	return &tls.Config{Certificates: []tls.Certificate{own}}, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
 func TestSMTP_LogsInOnlyOverVerifiedTLS(t *testing.T) {
 	web := httptest.NewTLSServer(nil) // for its certificate
 	web.Close()
 	config := &tls.Config{Certificates: web.TLS.Certificates}
 	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}))
+	relay, pin := issue(t, nil)
+	named, _ := issue(t, relay, net.IPv4(127, 0, 0, 1))
+	unnamed, _ := issue(t, relay)
 	for name, x := range map[string]struct {
 		server        *mailServer
 		user, ca      string
@@ -119,6 +147,10 @@ func TestSMTP_LogsInOnlyOverVerifiedTLS(t *testing.T) {
 		err           string
 		mails, logins int
 	}{
+		"a pinned relay":         {server: &mailServer{tls: relay}, remote: true, ca: pin, mails: 1},
+		"another certificate":    {server: &mailServer{tls: config}, ca: pin, err: "not trusted"},
+		"a CA and the name":      {server: &mailServer{tls: named}, ca: pin, mails: 1},
+		"a CA and no name":       {server: &mailServer{tls: unnamed}, ca: pin, err: "not valid for 127.0.0.1"},
 		"a plain relay":          {server: &mailServer{}, remote: true, mails: 1},
 		"an untrusted localhost": {server: &mailServer{tls: config}, mails: 1},
 		"an untrusted relay":     {server: &mailServer{tls: config}, remote: true, err: "certificate is not accepted"},

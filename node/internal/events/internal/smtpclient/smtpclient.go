@@ -100,10 +100,12 @@ func (c limitedConn) Read(p []byte) (int, error) { return c.replies.Read(p) }
 func (s Server) open(conn net.Conn, u *url.URL) (*smtp.Client, error) {
 	config := &tls.Config{ServerName: u.Hostname()}
 	if s.CA != "" {
-		var err error
-		if config.RootCAs, err = usertext.CertPool([]byte(s.CA)); config.RootCAs == nil {
+		trusted, err := usertext.Certificates([]byte(s.CA))
+		if len(trusted) == 0 {
 			return nil, fmt.Errorf("read the CA certificate: %w", err)
 		}
+		config.InsecureSkipVerify = true // verify replaces the standard check
+		config.VerifyConnection = func(c tls.ConnectionState) error { return verify(c.PeerCertificates, trusted, u.Hostname()) }
 	}
 	if u.Scheme == "smtps" {
 		conn = tls.Client(conn, config)
@@ -129,6 +131,25 @@ func (s Server) open(conn net.Conn, u *url.URL) (*smtp.Client, error) {
 		return c, nil
 	}
 	return c, s.logIn(c, u.Hostname())
+}
+
+// verify checks a server's chain. If its own certificate is among the trusted ones, that identifies it
+// whatever names it has. The self-signed certificates of relays often have none that fits.
+func verify(chain, trusted []*x509.Certificate, host string) error {
+	options := x509.VerifyOptions{DNSName: host, Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	for _, c := range trusted {
+		options.Roots.AddCert(c)
+	}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	if slices.ContainsFunc(trusted, chain[0].Equal) {
+		options.DNSName = ""
+	}
+	if _, err := chain[0].Verify(options); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	return nil
 }
 
 func ipOf(a net.Addr) netip.Addr {
@@ -229,6 +250,9 @@ func (s Server) explain(what string, err error) error {
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return errors.New("the mail server's TLS certificate is not accepted: its CA is not trusted")
+	}
+	if bad, ok := errors.AsType[x509.HostnameError](err); ok {
+		return fmt.Errorf("the mail server's TLS certificate is not accepted: it is not valid for %s; to pin it, give it as the CA certificate", bad.Host)
 	}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("the mail server's TLS certificate is not accepted: %w", bad.Err)
