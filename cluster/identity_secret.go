@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -30,6 +31,8 @@ type Secret struct {
 	Expires     Time   `json:"expires,omitempty"` // 0: never
 	ContentType string `json:"content_type,omitempty"`
 	Payload     []byte `json:"payload,omitempty"` // never logged; it can be set once
+
+	Metadata map[string]string `json:"metadata,omitempty" since:"16"` // only ChangeSecretMetadata sets it
 }
 
 // SecretContainer names secrets that belong together.
@@ -52,6 +55,7 @@ const (
 
 	maxSecrets          = 16_384 // in the cluster, and as many containers
 	maxContainedSecrets = 64
+	maxSecretMetadata   = 64
 
 	QuotaSecrets          QuotaName = "secrets"
 	QuotaSecretContainers QuotaName = "containers"
@@ -67,6 +71,15 @@ type SetSecretPayload struct {
 	ID          string `json:"id"`
 	ContentType string `json:"content_type"`
 	Payload     []byte `json:"payload"`
+}
+
+// ChangeSecretMetadata removes keys from a secret's metadata, and then sets others. It needs
+// SecretMetadataCommands.
+type ChangeSecretMetadata struct {
+	ID     string            `json:"id"`
+	Clear  bool              `json:"clear,omitempty"` // removes all keys
+	Remove string            `json:"remove,omitempty"`
+	Set    map[string]string `json:"set,omitempty"`
 }
 
 // DeleteSecret removes a secret.
@@ -91,11 +104,13 @@ const (
 	KindDeleteSecret          Kind = 572
 	KindCreateSecretContainer Kind = 573
 	KindDeleteSecretContainer Kind = 574
+	KindChangeSecretMetadata  Kind = 575
 )
 
 // Kind implements Op.
 func (*CreateSecret) Kind() Kind          { return KindCreateSecret }
 func (*SetSecretPayload) Kind() Kind      { return KindSetSecretPayload }
+func (*ChangeSecretMetadata) Kind() Kind  { return KindChangeSecretMetadata }
 func (*DeleteSecret) Kind() Kind          { return KindDeleteSecret }
 func (*CreateSecretContainer) Kind() Kind { return KindCreateSecretContainer }
 func (*DeleteSecretContainer) Kind() Kind { return KindDeleteSecretContainer }
@@ -120,6 +135,8 @@ func (secretTables) commands() []commandDef {
 			guards(SecretCommands, keepsCopies, noServer),
 		op(KindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
 			guards(SecretCommands, keepsCopies, noServer),
+		op(KindChangeSecretMetadata, "ChangeSecretMetadata", identityState.changeSecretMetadata).
+			guards(SecretMetadataCommands, keepsCopies, noServer),
 	}
 }
 
@@ -234,7 +251,7 @@ func (s identityState) createSecret(o *CreateSecret) ([]string, *Error) {
 	); err != nil {
 		return nil, err
 	}
-	x.Created, x.Updated = s.t.meta.Time, s.t.meta.Time
+	x.Created, x.Updated, x.Metadata = s.t.meta.Time, s.t.meta.Time, nil
 	s.putSecret(&x)
 	return []string{x.ID}, nil
 }
@@ -252,6 +269,30 @@ func (s identityState) setSecretPayload(o *SetSecretPayload) ([]string, *Error) 
 	}
 	x := *old
 	x.ContentType, x.Payload, x.Updated = o.ContentType, o.Payload, s.t.meta.Time
+	s.putSecret(&x)
+	return []string{x.ID}, nil
+}
+
+func (s identityState) changeSecretMetadata(o *ChangeSecretMetadata) ([]string, *Error) {
+	if !s.t.allKnow(SecretMetadataCommands) {
+		return nil, Errorf(Conflict, "The metadata of secrets is not available until all nodes are upgraded.")
+	}
+	old, ok := s.t.secrets.Get(o.ID)
+	if !ok {
+		return nil, notFound("secret", o.ID)
+	}
+	x := *old
+	if x.Metadata = map[string]string{}; !o.Clear {
+		maps.Copy(x.Metadata, old.Metadata)
+	}
+	delete(x.Metadata, o.Remove)
+	maps.Copy(x.Metadata, o.Set)
+	if err := checkMap("metadata", x.Metadata, maxSecretMetadata, maxText); err != nil {
+		return nil, err
+	}
+	if len(x.Metadata) == 0 {
+		x.Metadata = nil // as a snapshot restores it
+	}
 	s.putSecret(&x)
 	return []string{x.ID}, nil
 }

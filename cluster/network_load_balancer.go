@@ -99,6 +99,10 @@ type BalancerListener struct {
 	// These need Layer7Commands. Replace them, never write into them.
 	Headers map[string]string `json:"headers,omitempty"` // "true" or "false" as the user wrote it; see Inserts
 	TLS     *ListenerTLS      `json:"tls,omitempty"`
+
+	// These are only shown, and need BalancerOptionCommands.
+	UnusedTLS            *TLSOptions `json:"unused_tls,omitempty" since:"16"`
+	InspectTimeoutMillis int         `json:"inspect_timeout,omitempty" since:"16"`
 }
 
 // BalancerPool is a group of members and the way to choose among them.
@@ -111,6 +115,8 @@ type BalancerPool struct {
 	// These need Layer7Commands.
 	Cookie     string `json:"cookie,omitempty"`      // PersistHTTPCookie, PersistAppCookie or empty
 	CookieName string `json:"cookie_name,omitempty"` // for PersistAppCookie
+
+	UnusedTLS *TLSOptions `json:"unused_tls,omitempty" since:"16"` // needs BalancerOptionCommands
 }
 
 // BalancerMember is a destination of a pool's connections.
@@ -141,7 +147,7 @@ type BalancerMonitor struct {
 	Rise           int    `json:"rise"` // successes in a row after which a failed member is used again
 	Fall           int    `json:"fall"` // failures in a row after which a member has failed
 
-	// These are set only for HTTP and HTTPS.
+	// These are for HTTP and HTTPS. With BalancerOptionCommands, other types may store the last two.
 	Method      string `json:"method,omitempty"`
 	Path        string `json:"path,omitempty"`
 	Codes       string `json:"codes,omitempty"`        // "200", "200,202" or "200-204"

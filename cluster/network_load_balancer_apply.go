@@ -8,6 +8,8 @@ import "slices"
 type CreateLoadBalancer struct {
 	Balancer LoadBalancer `json:"balancer"`
 	MAC      string       `json:"mac,omitempty"`
+
+	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty" since:"16"` // if set, its port gets this QoS policy, or none
 }
 
 // ChangeLoadBalancer changes a load balancer and its parts in one step. Each part has a revision of
@@ -19,6 +21,8 @@ type ChangeLoadBalancer struct {
 	Attributes *BalancerAttributes `json:"attributes,omitempty"`
 	Put        BalancerParts       `json:"put,omitzero"`     // parts with revision 0 are created
 	Remove     []string            `json:"remove,omitempty"` // a part takes its members, monitor, policies or rules with it
+
+	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty" since:"16"` // if set, its port gets this QoS policy, or none
 }
 
 // DeleteLoadBalancer removes a load balancer and the port that was created for it. Without Cascade
@@ -88,12 +92,14 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 	} else {
 		err = s.makeBalancerPort(b, o.MAC)
 	}
-	if err := firstOf(err, s.t.checkBalancer(b, subnet), s.checkBalancerQuota(nil, b), s.t.checkProxyAvailable(nil, b)); err != nil {
+	if err := firstOf(err, s.t.checkBalancer(b, subnet), s.checkBalancerQuota(nil, b), s.t.checkProxyAvailable(nil, b),
+		s.t.checkVIPPolicy(b, o.VIPPolicy)); err != nil {
 		return nil, err
 	}
 	if err := s.claimSecondAddress(b); err != nil {
 		return nil, err
 	}
+	s.setVIPPolicy(b, o.VIPPolicy)
 	b.Node = s.t.balancerNode(b)
 	s.saveLoadBalancer(b)
 	return []string{string(b.ID)}, nil
@@ -178,12 +184,14 @@ func (s networkState) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Erro
 		return nil, err
 	}
 	subnet, _ := lookup(&s.t.subnets, b.Subnet)
-	if err := firstOf(s.t.checkBalancer(b, subnet), s.checkBalancerQuota(old, b), s.t.checkProxyAvailable(old, b)); err != nil {
+	if err := firstOf(s.t.checkBalancer(b, subnet), s.checkBalancerQuota(old, b), s.t.checkProxyAvailable(old, b),
+		s.t.checkVIPPolicy(b, o.VIPPolicy)); err != nil {
 		return nil, err
 	}
 	if err := s.claimSecondAddress(b); err != nil {
 		return nil, err
 	}
+	s.setVIPPolicy(b, o.VIPPolicy)
 	b.Failed = b.Monitored(b.Failed)
 	s.saveLoadBalancer(b)
 	for _, p := range o.Put.all() {
@@ -221,6 +229,9 @@ func (s networkState) removeBalancerParts(b *LoadBalancer, ids []string) *Error 
 // putBalancerParts adds parts to a load balancer that is not stored yet, or replaces them.
 func (s networkState) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Error {
 	if err := s.t.checkLayer7(); err != nil && put.UsesLayer7() {
+		return err
+	}
+	if err := s.t.checkBalancerOptions(put.needsOptionCommands()); err != nil {
 		return err
 	}
 	seen := map[string]bool{}

@@ -50,13 +50,14 @@ func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 			oneOf("protocol", p.Protocol, BalanceTCP, BalanceUDP, BalanceHTTP, BalanceHTTPS, BalanceProxy, BalanceProxyV2),
 			oneOf("lb_algorithm", p.Algorithm, BalanceRoundRobin, BalanceSourceIP, BalanceSourceIPPort, BalanceLeastConnections),
 			p.checkProxyOptions(),
+			p.UnusedTLS.check(),
 		); err != nil {
 			return err
 		}
 	}
 	cidr, _ := netip.ParsePrefix(subnet.CIDR)
 	return firstOf(checkListeners(b, cidr.Addr().Is4()), checkBalancerMembers(b, cidr.Addr().Is4(), t.allKnow(Layer7Commands)),
-		checkNoMemberLoops(b), checkMonitors(b), checkPolicies(b), checkCertificateBytes(b))
+		checkNoMemberLoops(b), t.checkMonitors(b), checkPolicies(b), checkCertificateBytes(b))
 }
 
 func (a *BalancerAttributes) check() *Error {
@@ -80,6 +81,8 @@ func checkListeners(b *LoadBalancer, ipv4 bool) *Error {
 			checkAmount("timeout_member_connect", int64(l.ConnectTimeoutMillis), 0, maxTimeoutMillis),
 			checkAmount("The number of allowed_cidrs", int64(len(l.Allowed)), 0, maxAllowedPrefixes),
 			l.checkProxyOptions(),
+			l.UnusedTLS.check(),
+			checkAmount("timeout_tcp_inspect", int64(l.InspectTimeoutMillis), 0, maxTimeoutMillis),
 		); err != nil {
 			return err
 		}
@@ -165,7 +168,7 @@ func checkNoMemberLoops(b *LoadBalancer) *Error {
 	return nil
 }
 
-func checkMonitors(b *LoadBalancer) *Error {
+func (t *tables) checkMonitors(b *LoadBalancer) *Error {
 	for i, m := range b.Monitors {
 		pool, ok := b.Pool(m.Pool)
 		if !ok {
@@ -180,7 +183,7 @@ func checkMonitors(b *LoadBalancer) *Error {
 			checkAmount("timeout", int64(m.TimeoutSeconds), 1, maxMonitorSeconds),
 			checkAmount("max_retries", int64(m.Rise), 1, maxMonitorRetries),
 			checkAmount("max_retries_down", int64(m.Fall), 1, maxMonitorRetries),
-			m.checkHTTP(),
+			m.checkHTTP(t.allKnow(BalancerOptionCommands)),
 		); err != nil {
 			return err
 		}
@@ -201,8 +204,13 @@ var (
 // IsHTTP reports whether the monitor sends HTTP requests.
 func (m *BalancerMonitor) IsHTTP() bool { return m.Type == MonitorHTTP || m.Type == MonitorHTTPS }
 
-func (m *BalancerMonitor) checkHTTP() *Error {
+// checkHTTP checks the options of HTTP. With lenient, every type may have a version and a domain.
+func (m *BalancerMonitor) checkHTTP(lenient bool) *Error {
 	switch {
+	case !m.IsHTTP() && lenient && m.Method+m.Path+m.Codes != "":
+		return invalidBalancer("http_method, url_path and expected_codes are not valid for health monitors of type %.20s.", m.Type)
+	case !m.IsHTTP() && lenient:
+		return firstOf(checkText("domain_name", m.Domain), oneOf("http_version", m.HTTPVersion, "", "1.0", "1.1"))
 	case !m.IsHTTP() && m.Method+m.Path+m.Codes+m.HTTPVersion+m.Domain != "":
 		return invalidBalancer("http_method, url_path, expected_codes, http_version and domain_name are not valid "+
 			"for health monitors of type %.20s.", m.Type)

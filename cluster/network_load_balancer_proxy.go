@@ -63,8 +63,11 @@ type ListenerCertificate struct {
 	PEM []byte `json:"pem"` // the chain and the private key; never shown, never logged
 }
 
-// Certificates returns the default certificate, and then the others.
+// Certificates returns the default certificate if there is one, and then the others.
 func (t *ListenerTLS) Certificates() []ListenerCertificate {
+	if t.onlySNI() {
+		return slices.Clone(t.SNI)
+	}
 	return append([]ListenerCertificate{t.Default}, t.SNI...)
 }
 

@@ -313,6 +313,13 @@ const (
 	// SnapshotSpaceCommands gates reserving space for each server snapshot only when it fits, and
 	// failing over to a node whose disk is overcommitted.
 	SnapshotSpaceCommands uint32 = 16
+
+	// SecretMetadataCommands gates the metadata of secrets.
+	SecretMetadataCommands uint32 = 16
+
+	// BalancerOptionCommands gates the options of load balancers that are only stored, listeners with
+	// only SNI certificates, and setting the QoS policy of a virtual IP.
+	BalancerOptionCommands uint32 = 16
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

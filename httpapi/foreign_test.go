@@ -163,6 +163,7 @@ func (e *estate) furnishPort(port string) {
 	e.Must(&cluster.PutNetworkLog{Log: cluster.NetworkLog{ID: cluster.NetworkLogID(log), Project: demo}})
 	e.Must(&cluster.PutQoSPolicy{Policy: cluster.QoSPolicy{ID: cluster.QoSPolicyID(policy), Project: demo}})
 	e.things["/network/log/logs/{id}"], e.things["/network/qos/policies/{id}"] = []string{log}, []string{policy}
+	e.things["/network/policies/{id}"] = []string{policy}
 	e.things["/network/trunks/{id}"] = []string{e.mine("/network/v2.0/trunks", fmt.Sprintf(`{"trunk":{"port_id":%q}}`, port))}
 }
 

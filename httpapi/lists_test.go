@@ -51,6 +51,9 @@ var otherLists = []string{
 	// These are paged by offset.
 	"/key-manager/secrets", "/key-manager/containers",
 
+	// It has only the tags of QoS policies.
+	"/network/policies",
+
 	// The estate leaves this list empty.
 	"/volume/messages",
 

@@ -37,6 +37,7 @@ func (s *server) addressGroupRoutes(r chi.Router) {
 		delete: func(id string, revision uint64) cluster.Op {
 			return &cluster.DeleteAddressGroup{ID: cluster.AddressGroupID(id), Revision: revision}
 		},
+		overrides: overrides[group]{hiddenFromWrites: true},
 	}
 	groups.routes(r)
 	for action, edit := range map[string]func(*group, []string) error{"add_addresses": addAddresses, "remove_addresses": removeAddresses} {

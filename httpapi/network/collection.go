@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"net/http"
+	"path"
 	"slices"
 
 	"github.com/go-chi/chi/v5"
@@ -59,7 +60,8 @@ type overrides[T any] struct {
 	// deletion replaces the handler of DELETE. The rollback of a bulk request still uses delete.
 	deletion func(*http.Request) (any, error)
 
-	adminWrites bool // only administrators create, change and delete records
+	adminWrites      bool // only administrators create, change and delete records
+	hiddenFromWrites bool // an update or deletion of a record that is only shared with the caller gets 404, not 403
 }
 
 // ungated is the require of a resource that every release has.
@@ -102,10 +104,13 @@ func (k *collection[T]) routes(r chi.Router) {
 	r.Get(k.path+"/{id}", handle(http.StatusOK, k.serveShow))
 	r.Put(k.path+"/{id}", handle(http.StatusOK, k.serveUpdate))
 	r.Delete(k.path+"/{id}", handle(http.StatusNoContent, k.serveDelete))
-	if k.tags == nil {
-		return
+	if k.tags != nil {
+		k.tagRoutesAt(r, k.path)
 	}
-	k.tagRoutes(r, k.path, func(r *http.Request, c *rest.Caller) ([]string, error) {
+}
+
+func (k *collection[T]) tagRoutesAt(r chi.Router, at string) {
+	k.tagRoutes(r, at, func(r *http.Request, c *rest.Caller) ([]string, error) {
 		_, x, err := k.current(r, c, chi.URLParam(r, "id"))
 		if err != nil {
 			return nil, err
@@ -137,6 +142,9 @@ func (k *collection[T]) own(r *http.Request, v *cluster.View, c *rest.Caller) (*
 	x, err := k.find(v, c, chi.URLParam(r, "id"))
 	if err != nil {
 		return nil, err
+	}
+	if head := k.head(x); k.hiddenFromWrites && !c.Sees(head.project) && path.Base(r.URL.Path) == head.id {
+		return nil, missing(k.kind, head.id)
 	}
 	if !c.Sees(k.head(x).project) || k.adminWrites && !c.Admin() {
 		return nil, notOwner(r, k.name)

@@ -69,7 +69,8 @@ func TestExtensions_AgreeWithWhatIsServed(t *testing.T) {
 		t.Errorf("%d extensions are announced, and %d are served", len(announced), len(proofs))
 	}
 	covered := []string{"", "extensions", "networks", "subnets", "ports"}
-	covered = append(covered, "servers") // the packet trace is Kilonova's own, and no extension of Neutron
+	covered = append(covered, "servers")  // the packet trace is Kilonova's own, and no extension of Neutron
+	covered = append(covered, "policies") // the second path to the tags of QoS policies
 	for _, e := range announced {
 		alias := e.(map[string]any)["alias"].(string)
 		p, ok := proofs[alias]

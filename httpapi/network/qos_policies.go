@@ -51,6 +51,7 @@ func (s *server) qosRoutes(r chi.Router) {
 		},
 	}
 	policies.routes(r)
+	policies.tagRoutesAt(r, "/policies") // Neutron has both paths, and the Python SDK uses this one.
 	for _, kind := range qosRuleTypes {
 		qosRules{policies, kind}.routes(r)
 	}
@@ -82,19 +83,21 @@ func readQoSPolicy(v *cluster.View, c *rest.Caller, a attributes, into *cluster.
 	if err := requireCommands(v, cluster.NetworkQoSCommands, "QoS policies"); err != nil {
 		return err
 	}
-	hidden := func(id cluster.QoSPolicyID) bool {
-		p, ok := v.QoSPolicy(id)
-		return id != "" && !(ok && (p.Shared || c.Sees(p.Project)))
-	}
 	switch {
-	case hidden(id):
+	case QoSPolicyHidden(v, c, id):
 		return missing("QosPolicy", string(id))
-	case hidden(*into):
+	case QoSPolicyHidden(v, c, *into):
 		return &rest.HTTPError{Status: http.StatusForbidden, Code: cluster.Forbidden, Type: "PolicyRemoveAuthorizationError",
 			Message: "Only an administrator can remove QoS policy " + string(*into) + "."}
 	}
 	*into = id
 	return nil
+}
+
+// QoSPolicyHidden reports whether id is set, and names no policy that the caller sees.
+func QoSPolicyHidden(v *cluster.View, c *rest.Caller, id cluster.QoSPolicyID) bool {
+	p, ok := v.QoSPolicy(id)
+	return id != "" && !(ok && (p.Shared || c.Sees(p.Project)))
 }
 
 func qosOfNetwork(v *cluster.View, id cluster.NetworkID) *cluster.QoSPolicyID {

@@ -136,3 +136,13 @@ func TestQoSTrunksAndLogs_WaitForTheUpgrade(t *testing.T) {
 		a.refused(409, "HTTPConflict", "POST", "/v2.0/"+path, "admin", `{"`+name+`":{}}`)
 	}
 }
+
+func TestQoSPolicies_HaveTheirTagsUnderBothPaths(t *testing.T) {
+	a := newAPI(t)
+	tags := "/policies/" + a.qosPolicy(`"shared":true`) + "/tags"
+	a.want(200, "PUT", "/v2.0"+tags, "admin", `{"tags":["gold"]}`)
+	a.want(204, "GET", "/v2.0/qos"+tags+"/gold", "demo", "")
+	a.want(403, "DELETE", "/v2.0"+tags, "demo", "")
+	a.want(204, "DELETE", "/v2.0"+tags+"/gold", "admin", "")
+	a.want(404, "GET", "/v2.0/qos"+tags+"/gold", "admin", "")
+}

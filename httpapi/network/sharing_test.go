@@ -141,6 +141,7 @@ func TestRBAC_SharedGroupsAreForUseOnly(t *testing.T) {
 	for _, policy := range policies {
 		a.refused(409, "RbacPolicyInUse", "DELETE", policy, "demo", "")
 	}
+	a.refused(404, "AddressGroupNotFound", "PUT", "/v2.0/address-groups/"+addresses, "other", `{"address_group":{"name":"mine"}}`)
 	a.refused(409, "AddressGroupInUse", "DELETE", "/v2.0/address-groups/"+addresses, "demo", "")
 	res, err := a.Propose(t.Context(), cluster.Command{Op: &cluster.DeleteProject{ID: a.Projs["demo"]}})
 	if err == nil && res.Err == nil {

@@ -44,7 +44,7 @@ var collectionTypes = map[string]string{
 	"messages": "volume_message", "namespaces": "metadata_namespace", "tasks": "image_task", "stores": "image_store",
 	"volume/clusters": "volume_cluster",
 	"cluster/tokens":  "join_token", "cluster/instances": "server", "load-balancer/flavors": "load_balancer_flavor",
-	"key-manager/containers": "secret_container",
+	"key-manager/containers": "secret_container", "network/policies": "qos_policy",
 }
 
 // pathRewrites give routes the shape "collection/{id}/part". Each applies to the start of a route.
@@ -211,7 +211,7 @@ func routeParts(pattern string) (service string, parts []string) {
 
 // singularNouns are the parts of objects whose names do not end in "s". Other such words are verbs.
 var singularNouns = []string{
-	"metadata", "password", "server_password", "interface", "encryption", "quota", "default_volume_type", "network_topology",
+	"metadata", "password", "server_password", "interface", "encryption", "quota", "default_volume_type", "network_topology", "acl",
 }
 
 // partVerb names a request for a part of an object, such as its tags. item says whether the path

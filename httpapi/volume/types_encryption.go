@@ -19,25 +19,34 @@ type encryptionBody struct {
 	} `json:"encryption"`
 }
 
-func encryptionSchema(required ...string) *schema.Schema {
-	return schema.Wrap("encryption", schema.Loose(map[string]*schema.Schema{
-		"provider": schema.Text(1, maxText), "cipher": schema.Text(0, maxText).OrNull(), "key_size": schema.Int(0, maxSize).OrNull(),
-		"control_location": schema.OneOf("front-end", "back-end"),
-	}, required...))
+// encryptionSchema returns the schema of a creation or an update. The Go SDK sends every field, with
+// zero values for those that its caller did not set.
+func encryptionSchema(create bool) *schema.Schema {
+	fields := map[string]*schema.Schema{
+		"provider": schema.Text(0, maxText), "cipher": schema.Text(0, maxText).OrNull(), "key_size": schema.Int(0, maxSize).OrNull(),
+		"control_location": schema.OneOf("front-end", "back-end", ""),
+	}
+	if !create {
+		return schema.Wrap("encryption", schema.Loose(fields))
+	}
+	fields["provider"] = schema.Text(1, maxText)
+	return schema.Wrap("encryption", schema.Loose(fields, "provider"))
 }
 
-// into changes an encryption as the client says.
+// into changes an encryption as the client says. A provider and a location cannot be empty, so in a
+// request that has an empty one, zero values stand for fields that stay as they are.
 func (b *encryptionBody) into(e cluster.TypeEncryption) *cluster.TypeEncryption {
 	w := &b.Encryption
+	skipZeros := w.Provider != nil && *w.Provider == "" || w.Location != nil && *w.Location == ""
 	for _, p := range []struct {
 		to   *string
 		from *string
 	}{{&e.Provider, w.Provider}, {&e.Cipher, w.Cipher}, {&e.Location, w.Location}} {
-		if p.from != nil {
+		if p.from != nil && (*p.from != "" || !skipZeros) {
 			*p.to = *p.from
 		}
 	}
-	if w.KeySize != nil {
+	if w.KeySize != nil && (*w.KeySize != 0 || !skipZeros) {
 		e.KeyBits = int64(*w.KeySize)
 	}
 	return &e
@@ -87,7 +96,7 @@ func (c *call) createEncryption() error {
 	if _, err := c.findType(); err != nil {
 		return err
 	}
-	body, err := osapi.Decode[encryptionBody](c.R, encryptionSchema("provider"))
+	body, err := osapi.Decode[encryptionBody](c.R, encryptionSchema(true))
 	if err != nil {
 		return err
 	}
@@ -110,7 +119,7 @@ func (c *call) updateEncryption() error {
 	if _, err := c.findType(); err != nil {
 		return err
 	}
-	body, err := osapi.Decode[encryptionBody](c.R, encryptionSchema())
+	body, err := osapi.Decode[encryptionBody](c.R, encryptionSchema(false))
 	if err != nil {
 		return err
 	}

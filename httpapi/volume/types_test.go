@@ -207,3 +207,17 @@ func TestTypes_TakeAnEmptyCipher(t *testing.T) {
 		t.Errorf("the cipher is %v", got)
 	}
 }
+
+// The Go SDK sends zero values for the fields that its caller did not set.
+func TestTypes_ChangeOneFieldOfTheirEncryption(t *testing.T) {
+	s := newSite(t)
+	s.newType(`"name": "gold"`)
+	s.get(400, "admin", "POST /types/ID/encryption", `{"encryption":{"provider":""}}`)
+	s.get(200, "admin", "POST /types/ID/encryption", `{"encryption":{"control_location":"","cipher":"aes-xts-plain64","key_size":256,"provider":"luks"}}`)
+	s.get(200, "admin", "PUT /types/ID/encryption/x", `{"encryption":{"control_location":"","cipher":"","key_size":512,"provider":""}}`)
+	s.get(200, "admin", "PUT /types/ID/encryption/x", `{"encryption":{"control_location":"back-end","cipher":"","key_size":0,"provider":""}}`)
+	got := s.get(200, "admin", "GET /types/ID/encryption", "")
+	if got["provider"] != "luks" || got["cipher"] != "aes-xts-plain64" || got["key_size"] != 512.0 || got["control_location"] != "back-end" {
+		t.Errorf("the encryption is %v", got)
+	}
+}

@@ -39,7 +39,7 @@ func listContainers(c *call) error {
 	for x := range c.view.SecretContainersOf(c.caller.ProjectID()) {
 		items = append(items, c.renderContainer(x))
 	}
-	return c.replyPage("container", items, c.URL.Query(), map[string]string{"name": "name", "type": "type"})
+	return c.replyPage("container", items, containerFilters)
 }
 
 func showContainer(c *call) error {

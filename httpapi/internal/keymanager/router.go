@@ -1,19 +1,14 @@
 package keymanager
 
 import (
-	"cmp"
 	"net/http"
-	"net/url"
 	"path"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/listing"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -63,6 +58,12 @@ func Router(backend rest.Backend, verifier rest.Verifier) http.Handler {
 		"GET /containers": listContainers, "POST /containers": createContainer, "GET /containers/{id}": showContainer,
 		"DELETE /containers/{id}": deleteContainer,
 		"GET /secrets/{id}/acl":   showACL(findSecret), "GET /containers/{id}/acl": showACL(findContainer),
+		"PUT /secrets/{id}/acl": setACL("secret", findSecret), "PUT /containers/{id}/acl": setACL("container", findContainer),
+		"PATCH /secrets/{id}/acl": setACL("secret", findSecret), "PATCH /containers/{id}/acl": setACL("container", findContainer),
+		"DELETE /secrets/{id}/acl": setACL("secret", findSecret), "DELETE /containers/{id}/acl": setACL("container", findContainer),
+		"GET /secrets/{id}/metadata": ofSecret(showMetadata), "PUT /secrets/{id}/metadata": ofSecret(replaceMetadata),
+		"POST /secrets/{id}/metadata": ofSecret(addMetadataKey), "GET /secrets/{id}/metadata/{key}": ofSecret(showMetadataKey),
+		"PUT /secrets/{id}/metadata/{key}": ofSecret(updateMetadataKey), "DELETE /secrets/{id}/metadata/{key}": ofSecret(deleteMetadataKey),
 		"GET /quotas": showQuotas, "GET /project-quotas/{project}": showProjectQuotas, "PUT /project-quotas/{project}": setProjectQuotas,
 		"DELETE /project-quotas/{project}": setProjectQuotas,
 	} {
@@ -144,6 +145,14 @@ func idIn(ref string) string { return path.Base(ref) }
 
 func now() cluster.Time { return cluster.At(time.Now()) }
 
+// timestamp is shown in whole seconds, but sorted exactly.
+type timestamp cluster.Time
+
+func (t timestamp) String() string { return cluster.Time(t).Std().Format(timeLayout) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (t timestamp) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
+
 func orNull[T comparable](value T) any {
 	var zero T
 	if value == zero {
@@ -155,61 +164,6 @@ func orNull[T comparable](value T) any {
 // withHeader adds the attributes that secrets and containers share.
 func withHeader(h cluster.SecretHeader, o object) object {
 	o["name"], o["status"], o["creator_id"] = orNull(h.Name), "ACTIVE", h.Creator
-	o["created"], o["updated"] = h.Created.Std().Format(timeLayout), h.Updated.Std().Format(timeLayout)
+	o["created"], o["updated"] = timestamp(h.Created), timestamp(h.Updated)
 	return o
-}
-
-// replyPage replies with a page of items, oldest first. filters maps query parameters to attributes.
-func (c *call) replyPage(kind string, items []object, q url.Values, filters map[string]string) error {
-	limit, err := strconv.Atoi(cmp.Or(q.Get("limit"), strconv.Itoa(defaultLimit)))
-	offset, badOffset := strconv.Atoi(cmp.Or(q.Get("offset"), "0"))
-	if err != nil || badOffset != nil || limit < 0 || offset < 0 {
-		return cluster.Errorf(cluster.Invalid, "limit and offset must be whole numbers.")
-	}
-	for name := range q {
-		if filters[name] == "" && name != "limit" && name != "offset" {
-			return cluster.Errorf(cluster.Invalid, "The query parameter %.64q is not supported.", name)
-		}
-	}
-	limit = min(max(limit, 1), maxLimit)
-	list := listing.Of(slices.Values(items), func(o object) string { return o[kind+"_ref"].(string) }, nil)
-	list.Compare = func(a, b object) int { return strings.Compare(a["created"].(string), b["created"].(string)) }
-	list.Filter = func(o object) bool {
-		for name, attribute := range filters {
-			if want := q.Get(name); want != "" && o[attribute] != want {
-				return false
-			}
-		}
-		return true
-	}
-	page, err := list.Read(listing.Query{Limit: limit, Offset: offset, Count: true})
-	if err != nil {
-		return err
-	}
-	reply := object{kind + "s": append([]object{}, page.Items...), "total": page.Total}
-	link := func(name string, offset int) {
-		q := c.URL.Query()
-		q.Set("offset", strconv.Itoa(offset))
-		q.Set("limit", strconv.Itoa(limit))
-		reply[name] = rest.BaseURL(c.Request) + Path + "/v1/" + kind + "s?" + q.Encode()
-	}
-	if offset < page.Total-limit {
-		link("next", offset+limit)
-	}
-	if offset > 0 {
-		link("previous", max(0, offset-limit))
-	}
-	rest.Reply(c.w, http.StatusOK, reply)
-	return nil
-}
-
-// showACL replies with Barbican's default, which is the only access rule here.
-func showACL[T any](find func(*cluster.View, cluster.ProjectID, string) (T, error)) func(*call) error {
-	return func(c *call) error {
-		_, err := find(c.view, c.caller.ProjectID(), rest.Param(c.Request, "id"))
-		if err == nil {
-			rest.Reply(c.w, http.StatusOK, object{"read": object{"project-access": true}})
-		}
-		return err
-	}
 }

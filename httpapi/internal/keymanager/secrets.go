@@ -6,7 +6,6 @@ import (
 	"mime"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -47,15 +46,12 @@ func (c *call) renderSecret(s *cluster.Secret) object {
 
 func listSecrets(c *call) error {
 	var items []object
-	bits := cmp.Or(c.URL.Query().Get("bits"), "0")
 	for s := range c.view.SecretsOf(c.caller.ProjectID()) {
-		if !s.ExpiredAt(now()) && (bits == "0" || bits == strconv.Itoa(s.Bits)) {
+		if !s.ExpiredAt(now()) {
 			items = append(items, c.renderSecret(s))
 		}
 	}
-	q := c.URL.Query()
-	q.Del("bits")
-	return c.replyPage("secret", items, q, map[string]string{"name": "name", "alg": "algorithm", "mode": "mode", "secret_type": "secret_type"})
+	return c.replyPage("secret", items, secretFilters)
 }
 
 func showSecret(c *call) error {
@@ -102,12 +98,19 @@ func decodePayload(contentType, encoding string, data []byte) (_ string, payload
 	return media, payload, nil
 }
 
-// parseExpiry reads an ISO 8601 time, which is in UTC unless it has an offset.
-func parseExpiry(text string) (cluster.Time, error) {
-	for _, layout := range []string{time.RFC3339, timeLayout, time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil && t.After(time.Now()) && t.Year() < 2200 {
-			return cluster.At(t), nil
+// isoTime reads an ISO 8601 time, which is in UTC unless it has an offset.
+func isoTime(text string) (time.Time, bool) {
+	for _, layout := range []string{time.RFC3339, timeLayout, time.DateTime, time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, true
 		}
+	}
+	return time.Time{}, false
+}
+
+func parseExpiry(text string) (cluster.Time, error) {
+	if t, ok := isoTime(text); ok && t.After(time.Now()) && t.Year() < 2200 {
+		return cluster.At(t), nil
 	}
 	return 0, cluster.Errorf(cluster.Invalid, "expiration must be an ISO 8601 time in the future, before the year 2200.")
 }

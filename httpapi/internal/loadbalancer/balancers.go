@@ -23,7 +23,7 @@ func (t tree) balancer() object {
 		"vip_address": t.Address, "vip_port_id": t.Port, "vip_subnet_id": t.Subnet, "vip_network_id": t.Network,
 		"listeners":         renderAll(t.Listeners, func(l cluster.BalancerListener) object { return object{"id": l.ID} }),
 		"pools":             renderAll(t.Pools, func(p cluster.BalancerPool) object { return object{"id": p.ID} }),
-		"vip_qos_policy_id": nil, "flavor_id": orNull(t.Flavor), "availability_zone": nil, "additional_vips": []object{},
+		"vip_qos_policy_id": orNull(t.vipPolicy()), "flavor_id": orNull(t.Flavor), "availability_zone": nil, "additional_vips": []object{},
 	}))
 }
 
@@ -50,7 +50,15 @@ func failOver(c *call) (object, error) {
 // populated renders a load balancer with all its parts, as the response to its creation has it.
 func (t tree) populated() object {
 	all := t.balancer()
-	all["listeners"] = renderAll(t.Listeners, t.listener)
+	all["listeners"] = renderAll(t.Listeners, func(l cluster.BalancerListener) object {
+		listener := t.listener(l)
+		listener["l7policies"] = renderAll(slices.Collect(t.PoliciesOf(l.ID)), func(p cluster.BalancerPolicy) object {
+			policy := t.policy(p)
+			policy["rules"] = renderAll(slices.Collect(t.RulesOf(p.ID)), t.rule)
+			return policy
+		})
+		return listener
+	})
 	all["pools"] = renderAll(t.Pools, func(p cluster.BalancerPool) object {
 		pool := t.pool(p)
 		pool["members"] = renderAll(slices.Collect(t.MembersOf(p.ID)), t.member)
@@ -65,7 +73,7 @@ func (t tree) populated() object {
 func readBalancerAttributes(in *input, a *cluster.BalancerAttributes) {
 	in.common(a)
 	read(in, "description", &a.Description)
-	in.refuse("vip_qos_policy_id", "vip_sg_ids")
+	in.refuse("vip_sg_ids")
 }
 
 func createBalancer(c *call) (object, error) {
@@ -74,8 +82,14 @@ func createBalancer(c *call) (object, error) {
 		return nil, err
 	}
 	id, err := c.change(func() (cluster.Op, error) {
-		b, err := c.newBalancer(newInput(a))
-		return &cluster.CreateLoadBalancer{Balancer: *b, MAC: network.NewMAC()}, cmp.Or(c.view.MayBalanceLoad(), err)
+		in := newInput(a)
+		b, err := c.newBalancer(in)
+		op := &cluster.CreateLoadBalancer{Balancer: *b, MAC: network.NewMAC()}
+		var policy cluster.QoSPolicyID
+		if read(in, "vip_qos_policy_id", &policy); policy != "" { // Otherwise a supplied port keeps its own.
+			op.VIPPolicy = c.changeVIPPolicy(in, b, policy)
+		}
+		return op, cmp.Or(c.view.MayBalanceLoad(), err, in.done())
 	})
 	if err != nil {
 		return nil, err
@@ -84,7 +98,7 @@ func createBalancer(c *call) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return object{balancers.name: tree{b}.populated()}, nil
+	return object{balancers.name: tree{b, c.view}.populated()}, nil
 }
 
 func (c *call) newBalancer(in *input) (*cluster.LoadBalancer, error) {
@@ -116,7 +130,7 @@ func (c *call) newBalancer(in *input) (*cluster.LoadBalancer, error) {
 	}
 	in.each("pools", func(in *input) { c.addPool(in, b, &b.BalancerParts) })
 	in.each("listeners", func(in *input) { c.addListener(in, b, &b.BalancerParts) })
-	return b, in.done()
+	return b, nil
 }
 
 // missingReference is Octavia's refusal of something in a body that does not exist, or that the
@@ -198,5 +212,31 @@ func updateBalancer(c *call) (object, error) {
 		a := b.BalancerAttributes
 		readBalancerAttributes(in, &a)
 		op.Revision, op.Attributes = b.Revision, &a
+		var policy cluster.QoSPolicyID
+		if read(in, "vip_qos_policy_id", &policy) {
+			op.VIPPolicy = c.changeVIPPolicy(in, b, policy)
+		}
 	})
+}
+
+// vipPolicy returns the QoS policy of the load balancer's port.
+func (t tree) vipPolicy() cluster.QoSPolicyID {
+	if p, ok := t.view.Port(t.Port); ok {
+		return p.QoSPolicy
+	}
+	return ""
+}
+
+// changeVIPPolicy returns the port's new QoS policy, or nil if it has that already. The rules are
+// those for a change of the port.
+func (c *call) changeVIPPolicy(in *input, b *cluster.LoadBalancer, policy cluster.QoSPolicyID) *cluster.QoSPolicyID {
+	switch old := (tree{b, c.view}).vipPolicy(); {
+	case policy == old:
+		return nil
+	case network.QoSPolicyHidden(c.view, c.caller, policy):
+		in.fail(missingReference("QoS policy", policy))
+	case network.QoSPolicyHidden(c.view, c.caller, old):
+		in.fail(cluster.Errorf(cluster.Forbidden, "Only an administrator can remove QoS policy %s.", old))
+	}
+	return &policy
 }

@@ -38,12 +38,12 @@ func (k *kind) reply(c *call, id string) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return object{k.name: c.selectFields(k.render(tree{b}, id))}, nil
+	return object{k.name: c.selectFields(k.render(tree{b, c.view}, id))}, nil
 }
 
 func (k *kind) list(c *call) (object, error) {
 	visible := c.view.LoadBalancersOf(c.caller.ProjectID())
-	if parent, id := k.parent, cmp.Or(c.param("pool"), c.param("policy")); parent != nil {
+	if parent, id := k.parent, c.parentID(); parent != nil {
 		b, err := parent.find(c, id)
 		if err != nil {
 			return nil, err
@@ -53,12 +53,25 @@ func (k *kind) list(c *call) (object, error) {
 		visible = c.view.LoadBalancers()
 	}
 	q := c.URL.Query()
+	if key := k.parentFilter(); key != "" && q.Has(key) && !slices.Contains(q[key], c.parentID()) {
+		return k.replyPage(c, nil)
+	}
 	var entries []entry
 	for b := range visible {
-		entries = append(entries, slices.DeleteFunc(k.all(c, tree{b}), func(e entry) bool { return e.id != q.Get("marker") && !e.mayMatch(q) })...)
+		entries = append(entries, slices.DeleteFunc(k.all(c, tree{b, c.view}), func(e entry) bool { return e.id != q.Get("marker") && !e.mayMatch(q) })...)
 	}
 	return k.replyPage(c, entries)
 }
+
+// parentFilter returns the filter for the parent's ID, which is not an attribute, or "".
+func (k *kind) parentFilter() string {
+	if k.parent == nil {
+		return ""
+	}
+	return k.parent.name + "_id"
+}
+
+func (c *call) parentID() string { return cmp.Or(c.param("pool"), c.param("policy")) }
 
 // create serves the creation of a part. build adds it to put, and returns its load balancer.
 func (k *kind) create(c *call, build func(in *input, put *cluster.BalancerParts) (*cluster.LoadBalancer, error)) (object, error) {

@@ -20,6 +20,7 @@ var pagingParameters = []string{"limit", "marker", "page_reverse", "sort", "sort
 var filterAliases = map[string]string{
 	"tenant_id": "project_id", "loadbalancer_id": "loadbalancers", "load_balancer_id": "loadbalancers",
 	"listener_id": "listeners", "pool_id": "pools", "enabled": "admin_state_up",
+	"health_monitor_id": "healthmonitor_id", "rule_value": "value",
 }
 
 // list replies with the page that the query asks for, of items that are in order.
@@ -32,8 +33,9 @@ func (c *call) list(name string, items []object) (object, error) {
 }
 
 // listPage replies with a page of a list. The attributes of sample are its filters and sort keys.
-func listPage[R any](c *call, name string, sample object, list listing.Spec[R, object]) (_ object, err error) {
-	if list.Filter, err = c.filter(sample); err != nil {
+// applied are further filters, which the caller has applied.
+func listPage[R any](c *call, name string, sample object, list listing.Spec[R, object], applied ...string) (_ object, err error) {
+	if list.Filter, err = c.filter(sample, applied); err != nil {
 		return nil, err
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(sample)), func(key string) bool {
@@ -87,10 +89,10 @@ func text(value any) string {
 }
 
 // filter returns the test for all filters of the query, on items with the attributes of sample.
-func (c *call) filter(sample object) (func(object) bool, error) {
+func (c *call) filter(sample object, applied []string) (func(object) bool, error) {
 	q, attributes := c.URL.Query(), map[string]string{}
 	for key := range q {
-		if slices.Contains(pagingParameters, key) || slices.Contains(listing.TagParameters, key) {
+		if slices.Contains(pagingParameters, key) || slices.Contains(listing.TagParameters, key) || slices.Contains(applied, key) {
 			continue
 		}
 		attributes[key] = key
@@ -131,6 +133,8 @@ func matches(attribute string, value any, wanted string) bool {
 	case int:
 		n, err := usertext.Int(wanted)
 		return err == nil && n == int64(value)
+	case []string:
+		return slices.Contains(value, wanted)
 	case []object:
 		return slices.ContainsFunc(value, func(o object) bool { return text(o["id"]) == wanted })
 	}

@@ -37,9 +37,9 @@ func (k *kind) replyPage(c *call, entries []entry) (object, error) {
 	slices.SortStableFunc(entries, func(a, b entry) int { // created_at has whole seconds
 		return cmp.Compare(a.attributes.Created.Std().Unix(), b.attributes.Created.Std().Unix())
 	})
-	return listPage(c, cmp.Or(k.plural, k.name+"s"), k.render(tree{&cluster.LoadBalancer{}}, ""), listing.Spec[entry, object]{
+	return listPage(c, cmp.Or(k.plural, k.name+"s"), k.render(tree{&cluster.LoadBalancer{}, c.view}, ""), listing.Spec[entry, object]{
 		Records: slices.Values(entries),
 		ID:      func(e entry) string { return e.id },
 		Item:    func(e entry) (object, bool) { return k.render(e.tree, e.id), true },
-	})
+	}, k.parentFilter())
 }

@@ -32,16 +32,16 @@ var listeners = &kind{
 func (t tree) listener(l cluster.BalancerListener) object {
 	headers := map[string]string{}
 	maps.Copy(headers, l.Headers)
-	return withTLS(l.TLS, t.common(l.ID, l.BalancerAttributes, t.listenerStatus(l), object{
+	return withTLS(l.TLS, withUnusedTLS(l.UnusedTLS, t.common(l.ID, l.BalancerAttributes, t.listenerStatus(l), object{
 		"description": l.Description, "loadbalancers": []object{{"id": t.ID}}, "default_pool_id": orNull(l.Pool),
 		"protocol": l.Protocol, "protocol_port": l.Port, "connection_limit": l.ConnectionLimit, "allowed_cidrs": l.Allowed,
 		"timeout_client_data": l.ClientTimeoutMillis, "timeout_member_data": l.MemberTimeoutMillis,
-		"timeout_member_connect": l.ConnectTimeoutMillis, "timeout_tcp_inspect": 0,
+		"timeout_member_connect": l.ConnectTimeoutMillis, "timeout_tcp_inspect": l.InspectTimeoutMillis,
 		"l7policies":     renderAll(slices.Collect(t.PoliciesOf(l.ID)), func(p cluster.BalancerPolicy) object { return object{"id": p.ID} }),
 		"insert_headers": headers, "sni_container_refs": []object{},
 		"default_tls_container_ref": nil, "client_ca_tls_container_ref": nil, "client_crl_container_ref": nil,
 		"client_authentication": "NONE", "tls_ciphers": nil, "tls_versions": nil, "alpn_protocols": nil,
-	}))
+	})))
 }
 
 // readListener reads the attributes that an update can change.
@@ -53,6 +53,7 @@ func (c *call) readListener(in *input, b *cluster.LoadBalancer, l *cluster.Balan
 	in.number("timeout_client_data", &l.ClientTimeoutMillis, defaultDataTimeoutMillis)
 	in.number("timeout_member_data", &l.MemberTimeoutMillis, defaultDataTimeoutMillis)
 	in.number("timeout_member_connect", &l.ConnectTimeoutMillis, defaultConnectTimeoutMillis)
+	in.number("timeout_tcp_inspect", &l.InspectTimeoutMillis, 0)
 	if read(in, "allowed_cidrs", &l.Allowed) {
 		for i, text := range l.Allowed {
 			p, err := usertext.Prefix(text)
@@ -70,7 +71,7 @@ func (c *call) readListener(in *input, b *cluster.LoadBalancer, l *cluster.Balan
 		}
 	}
 	c.readTLS(in, b, l)
-	in.refuse("timeout_tcp_inspect", "l7policies", "client_ca_tls_container_ref", "client_crl_container_ref",
+	in.refuse("l7policies", "client_ca_tls_container_ref", "client_crl_container_ref",
 		"client_authentication", "hsts_max_age", "hsts_include_subdomains", "hsts_preload")
 }
 

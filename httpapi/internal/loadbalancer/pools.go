@@ -27,14 +27,14 @@ func (t tree) pool(p cluster.BalancerPool) object {
 	if p.Persistent || p.Cookie != "" {
 		persistence = object{"type": cmp.Or(p.Cookie, "SOURCE_IP"), "cookie_name": orNull(p.CookieName), "persistence_timeout": nil, "persistence_granularity": nil}
 	}
-	return t.common(p.ID, p.BalancerAttributes, t.poolStatus(p), object{
+	return withUnusedTLS(p.UnusedTLS, t.common(p.ID, p.BalancerAttributes, t.poolStatus(p), object{
 		"description": p.Description, "loadbalancers": []object{{"id": t.ID}}, "listeners": users,
 		"protocol": p.Protocol, "lb_algorithm": p.Algorithm, "session_persistence": persistence,
 		"healthmonitor_id": orNull(first(t.MonitorOf(p.ID)).ID),
 		"members":          renderAll(slices.Collect(t.MembersOf(p.ID)), func(m cluster.BalancerMember) object { return object{"id": m.ID} }),
 		"tls_enabled":      false, "tls_container_ref": nil, "ca_tls_container_ref": nil, "crl_container_ref": nil,
 		"tls_ciphers": nil, "tls_versions": nil, "alpn_protocols": nil,
-	})
+	}))
 }
 
 // readPool reads the attributes that an update can change.
@@ -55,8 +55,8 @@ func readPool(in *input, p *cluster.BalancerPool) {
 			p.Persistent, p.Cookie = true, ""
 		}
 	})
-	in.refuse("tls_enabled", "tls_container_ref", "ca_tls_container_ref", "crl_container_ref", "tls_ciphers", "tls_versions",
-		"alpn_protocols")
+	in.refuse("tls_enabled", "tls_container_ref", "ca_tls_container_ref", "crl_container_ref")
+	p.UnusedTLS = readUnusedTLS(in, p.UnusedTLS)
 }
 
 // addPool reads a new pool of b, with its members and its monitor, into put. It returns its ID.

@@ -21,7 +21,10 @@ const (
 const active = "ACTIVE"
 
 // tree renders a load balancer and its parts.
-type tree struct{ *cluster.LoadBalancer }
+type tree struct {
+	*cluster.LoadBalancer
+	view *cluster.View
+}
 
 // common renders the attributes that every resource has, and adds the given ones.
 func (t tree) common(id string, a cluster.BalancerAttributes, status string, own object) object {
@@ -120,7 +123,7 @@ func showStatuses(c *call) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := tree{b}
+	t := tree{b, c.view}
 	root := t.withFault(statusNode(string(b.ID), b.Name, t.status()))
 	root["listeners"] = renderAll(b.Listeners, func(l cluster.BalancerListener) object {
 		node := statusNode(l.ID, l.Name, t.listenerStatus(l))

@@ -11,7 +11,7 @@ import (
 // withTLS adds the attributes of TLS termination to a listener.
 func withTLS(t *cluster.ListenerTLS, listener object) object {
 	if t != nil {
-		listener["default_tls_container_ref"], listener["sni_container_refs"] = t.Default.Ref, refsOf(t.SNI)
+		listener["default_tls_container_ref"], listener["sni_container_refs"] = orNull(t.Default.Ref), refsOf(t.SNI)
 		listener["tls_ciphers"], listener["tls_versions"], listener["alpn_protocols"] = t.Ciphers, t.Versions, t.ALPN
 	}
 	return listener
@@ -25,6 +25,26 @@ func refsOf(certificates []cluster.ListenerCertificate) []string {
 	return refs
 }
 
+// withUnusedTLS adds the TLS options to a listener or a pool that does not use them.
+func withUnusedTLS(t *cluster.TLSOptions, o object) object {
+	if t != nil {
+		o["tls_ciphers"], o["tls_versions"], o["alpn_protocols"] = orNull(t.Ciphers), t.Versions, t.ALPN
+	}
+	return o
+}
+
+// readUnusedTLS returns such options after the request's changes, or nil if there are none.
+func readUnusedTLS(in *input, old *cluster.TLSOptions) *cluster.TLSOptions {
+	t := *cmp.Or(old, &cluster.TLSOptions{})
+	read(in, "tls_ciphers", &t.Ciphers)
+	read(in, "tls_versions", &t.Versions)
+	read(in, "alpn_protocols", &t.ALPN)
+	if len(t.Ciphers)+len(t.Versions)+len(t.ALPN) == 0 {
+		return nil
+	}
+	return &t
+}
+
 // readTLS reads a listener's certificates and TLS options.
 func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerListener) {
 	old := cmp.Or(l.TLS, &cluster.ListenerTLS{})
@@ -32,16 +52,20 @@ func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerLi
 	known, ref, sni := t.Certificates(), t.Default.Ref, refsOf(t.SNI)
 	read(in, "default_tls_container_ref", &ref)
 	read(in, "sni_container_refs", &sni)
+	if l.Protocol != cluster.BalanceTerminatedHTTPS {
+		if l.UnusedTLS = readUnusedTLS(in, l.UnusedTLS); ref != "" || len(sni) > 0 {
+			in.fail(invalid("Certificates are valid only for a TERMINATED_HTTPS listener."))
+		}
+		return
+	}
 	read(in, "tls_ciphers", &t.Ciphers)
 	read(in, "tls_versions", &t.Versions)
 	read(in, "alpn_protocols", &t.ALPN)
-	switch l.TLS = nil; {
-	case ref == "" && t.Ciphers == "" && len(sni)+len(t.Versions)+len(t.ALPN) == 0:
-		return
-	case l.Protocol != cluster.BalanceTerminatedHTTPS:
-		in.fail(invalid("Certificates and TLS options are valid only for a TERMINATED_HTTPS listener."))
-	case ref == "":
-		in.fail(invalid("A TERMINATED_HTTPS listener needs default_tls_container_ref."))
+	switch {
+	case ref == "" && len(sni) == 0:
+		in.fail(invalid("A TERMINATED_HTTPS listener needs default_tls_container_ref or sni_container_refs."))
+	case ref == "" && !c.view.AllKnow(cluster.BalancerOptionCommands):
+		in.fail(errNotUpgraded)
 	case len(sni) > cluster.MaxListenerCertificates:
 		in.fail(invalid("A listener has at most %d sni_container_refs.", cluster.MaxListenerCertificates))
 	case slices.ContainsFunc(t.Versions, func(v string) bool { return v == "SSLv3" || v == "TLSv1" || v == "TLSv1.1" }):
@@ -58,7 +82,10 @@ func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerLi
 	if err := tlscipher.Check(t.Ciphers, t.Versions); err != nil && changed {
 		in.fail(invalid("tls_ciphers cannot be used: %v.", err))
 	}
-	t.Default, t.SNI = c.certificate(in, b, ref, known), nil
+	t.Default, t.SNI = cluster.ListenerCertificate{}, nil
+	if ref != "" {
+		t.Default = c.certificate(in, b, ref, known)
+	}
 	for _, ref := range sni {
 		t.SNI = append(t.SNI, c.certificate(in, b, ref, known))
 	}

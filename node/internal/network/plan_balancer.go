@@ -128,7 +128,10 @@ func planPool(b *cluster.LoadBalancer, p cluster.BalancerPool) spec.Pool {
 		plan.Monitor = &spec.Monitor{
 			Type: spec.ProbeType(m.Type), Rise: m.Rise, Fall: m.Fall,
 			Delay: time.Duration(m.DelaySeconds) * time.Second, Timeout: time.Duration(m.TimeoutSeconds) * time.Second,
-			Method: m.Method, Path: m.Path, Domain: m.Domain, HTTP11: m.HTTPVersion == "1.1", Codes: m.ExpectedCodes(),
+			Method: m.Method, Path: m.Path, Codes: m.ExpectedCodes(),
+		}
+		if m.IsHTTP() {
+			plan.Monitor.Domain, plan.Monitor.HTTP11 = m.Domain, m.HTTPVersion == "1.1"
 		}
 	}
 	return plan
