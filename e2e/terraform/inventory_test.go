@@ -17,7 +17,8 @@ var collections = []string{
 	"/image/v2/images", "/network/v2.0/networks", "/network/v2.0/subnets", "/network/v2.0/ports", "/volume/v3/volumes", "/identity/v3/projects",
 	"/network/v2.0/routers", "/network/v2.0/floatingips", "/network/v2.0/security-groups?name=app",
 	"/network/v2.0/rbac-policies", "/network/v2.0/subnetpools", "/network/v2.0/address-groups",
-	"/load-balancer/v2/lbaas/loadbalancers", "/load-balancer/v2/lbaas/pools",
+	"/load-balancer/v2/lbaas/loadbalancers", "/load-balancer/v2/lbaas/pools", "/load-balancer/v2/lbaas/l7policies",
+	"/key-manager/v1/secrets", "/key-manager/v1/containers", "/network/v2.0/qos/policies", "/network/v2.0/trunks",
 }
 
 // inventory counts what there is.

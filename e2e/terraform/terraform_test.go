@@ -50,6 +50,14 @@ var inPlace = map[string]string{
 	"openstack_networking_router_v2.gateway":   "update",
 	"openstack_networking_secgroup_v2.app":     "update",
 	"openstack_networking_floatingip_v2.app":   "update",
+
+	`openstack_keymanager_secret_v1.tls["certificate"]`:        "update",
+	`openstack_keymanager_secret_v1.tls["private_key"]`:        "update",
+	"openstack_lb_l7policy_v2.api":                             "update",
+	"openstack_lb_l7rule_v2.api":                               "update",
+	"openstack_networking_qos_policy_v2.limited":               "update",
+	"openstack_networking_qos_bandwidth_limit_rule_v2.limited": "update",
+	"openstack_networking_trunk_v2.app":                        "update",
 }
 
 // switchOver are the resources that follow the variable app.
@@ -115,7 +123,8 @@ func TestTerraform_WhatItMadeIsWhatWasAskedFor(t *testing.T) {
 		files[release] = filepath.Join(w.dir, release+".raw")
 		w.must(os.WriteFile(files[release], bytes.Repeat([]byte(release+" "), 64<<10), 0o600))
 	}
-	w.set(map[string]any{"image_files": files})
+	certificate, key := testenv.SelfSigned(t, "shop.example")
+	w.set(map[string]any{"image_files": files, "tls": map[string]string{"certificate": certificate, "private_key": key}})
 	w.runStep("all is made", func() {
 		w.plan()
 		w.apply()

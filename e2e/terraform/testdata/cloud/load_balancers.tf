@@ -16,6 +16,7 @@ resource "openstack_lb_loadbalancer_v2" "shop" {
   description        = var.about.text
   tags               = var.about.tags
   vip_subnet_id      = openstack_networking_subnet_v2.balanced.id
+  vip_qos_policy_id  = openstack_networking_qos_policy_v2.limited.id
   security_group_ids = [openstack_networking_secgroup_v2.balancer.id]
 }
 
