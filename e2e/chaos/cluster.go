@@ -37,7 +37,7 @@ type testCluster struct {
 	history   *History
 	said      *journal
 
-	wiped      atomic.Bool // a host was, so volumes may have gone with it
+	losses
 	runHistory *audit.RunHistory
 	told       guestLogs // by the guests of hypervisors that are real
 	watch      sync.WaitGroup
@@ -46,6 +46,12 @@ type testCluster struct {
 	mu      sync.Mutex
 	unheard silences
 	findings
+}
+
+// losses records the data that faults were allowed to destroy.
+type losses struct {
+	wiped    atomic.Bool // a host was, so volumes may have gone with it
+	outdated sync.Map    // the IDs of the servers that then had only an outdated copy
 }
 
 // findings are the violations that were seen during a run.

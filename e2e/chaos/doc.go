@@ -66,8 +66,13 @@
 // With real guests:
 //
 //   - A guest finds every record that it reported writing, and no two hosts report the same record.
-//     Once it was rolled back, it must only find those from before that snapshot. Input: a lost
-//     write, a guest on two hosts, a start from an old disk, a rollback that goes too far.
+//     Input: a lost write, a guest on two hosts, a start from an old disk.
+//   - The first boot after a rollback finds the snapshot's records, and later boots find what it
+//     wrote. Input: a rollback that goes too far, does nothing or happens twice, and a later loss.
+//   - A server with one damaged or lost copy runs again from the other, and gets an equal replica.
+//     Input: lists of copies without a good one.
+//   - Kept copies match the files in kept-copies/ and the reserved space. Input: eight cases, such
+//     as a copy without files, or files without a copy.
 //   - No instance has two QEMU processes, except a migration's target. Input: six process lists.
 //   - Each running server ends with one QEMU process, on its own host. Input: nine process lists.
 //   - No host opens a disk that another has open. The test hosts share a kernel, whose locks would

@@ -45,6 +45,10 @@ func init() { // a variable that names functions which read it would be a loop
 		{name: "kill QEMU", do: onVictim(shot), real: true}, {name: "stop QEMU", do: onVictim(frozen), real: true},
 		{name: "destroy a domain", do: onVictim(handled(destroyed)), real: true}, {name: "undefine a domain", do: onVictim(handled(undefined)), real: true},
 		{name: "destroy and undefine a domain", do: onVictim(handled(both)), real: true}, {name: "start a domain", do: onVictim(handled(raised)), real: true},
+		{name: "damage a disk", do: onReplicated((*replicatedServer).damagePrimary), real: true},
+		{name: "damage a replica", do: onReplicated((*replicatedServer).damageReplica), real: true},
+		{name: "fail disk writes", do: onReplicated((*replicatedServer).failWrites), real: true},
+		{name: "cut the power of both copies", do: onReplicated((*replicatedServer).loseBothHosts), real: true},
 	}
 }
 

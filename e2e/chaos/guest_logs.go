@@ -54,6 +54,28 @@ func (g *guestLogs) hear(p *peer) error {
 	return nil
 }
 
+// diskLog is the write log of one disk, with the records that the disk had at some time.
+type diskLog struct {
+	logs *guest.WriteLogs
+	name string
+	span guest.Span
+}
+
+// disksOf returns the present state of a server's root disk, and then of its volumes.
+func (g *guestLogs) disksOf(s audit.Server) []diskLog {
+	all := []diskLog{{&g.guests, s.ID, g.guests.Span(s.ID)}}
+	for _, v := range s.Volumes {
+		serial := guest.SerialOf(v.ID)
+		all = append(all, diskLog{&g.volumes, serial, g.volumes.Span(serial)})
+	}
+	return all
+}
+
+// rollBack lets one boot find the disk as it was then, or with later records up to ceiling.
+func (d diskLog) rollBack(ceiling int) *guest.Rollback {
+	return d.logs.RollBack(d.name, guest.Span{Floor: d.span.Floor, Ceiling: ceiling})
+}
+
 // counted is how many have something written.
 func counted(of *guest.WriteLogs) (n int) {
 	for _, last := range of.Counts() {
@@ -71,7 +93,7 @@ func (g *guestLogs) tally() string {
 		return n
 	}
 	guests, volumes := g.guests.Counts(), g.volumes.Counts()
-	if len(guests) == 0 {
+	if sum(guests) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%d guests wrote %d records, and %d volumes have %d\n", len(guests), sum(guests), len(volumes), sum(volumes))
@@ -99,6 +121,9 @@ func (t *testCluster) hearGuests(ctx context.Context) {
 }
 
 func (t *testCluster) hearAll() {
+	if t.sim {
+		return
+	}
 	for _, p := range t.peers {
 		if err := t.told.hear(p); err != nil {
 			t.violation("hear the guests of %s: %v", p.Name(), err)
@@ -122,7 +147,7 @@ func (t *testCluster) silent(ctx context.Context) []string {
 	}
 	for until := time.Now().Add(bootLimit); len(running) > 0 && time.Now().Before(until) && pause(ctx, hearEvery); {
 		t.hearAll()
-		running = slices.DeleteFunc(running, func(s audit.Server) bool { return t.told.guests.Last(s.ID) > before[s.ID] })
+		running = slices.DeleteFunc(running, func(s audit.Server) bool { return t.told.guests.Last(s.ID) != before[s.ID] })
 	}
 	var all []string
 	for _, s := range running {

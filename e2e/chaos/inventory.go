@@ -4,20 +4,23 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // knownServer is a server that clients know about.
 type knownServer struct {
 	key, id string
-	volume  thing // one that was attached; zero: none
+	volume  thing       // one that was attached; zero: none
+	busy    atomic.Bool // a client has a snapshot of it, or the nemesis has reserved it
 }
 
 // inventory holds the servers and volumes that clients have created and not asked to delete. It is
 // safe for concurrent use.
 type inventory struct {
-	mu      sync.Mutex
-	servers []*knownServer
-	volumes []thing
+	mu       sync.Mutex
+	servers  []*knownServer
+	volumes  []thing
+	reserved int // servers that are hidden
 }
 
 func (c *inventory) add(s *knownServer) {
@@ -29,7 +32,7 @@ func (c *inventory) add(s *knownServer) {
 func (c *inventory) size() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.servers)
+	return len(c.servers) + c.reserved
 }
 
 // all gives the servers.
@@ -60,6 +63,28 @@ func (c *inventory) leave(dice *rand.Rand) *knownServer {
 	}
 	c.servers = slices.Delete(c.servers, i, i+1)
 	return s
+}
+
+// reserve hides a server from the clients until release. It returns nil if the server is unknown or busy.
+func (c *inventory) reserve(id string) *knownServer {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, s := range c.servers {
+		if s.id == id && s.busy.CompareAndSwap(false, true) {
+			c.servers = slices.Delete(c.servers, i, i+1)
+			c.reserved++
+			return s
+		}
+	}
+	return nil
+}
+
+func (c *inventory) release(s *knownServer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.busy.Store(false)
+	c.servers = append(c.servers, s)
+	c.reserved--
 }
 
 func (c *inventory) addVolume(v thing) {

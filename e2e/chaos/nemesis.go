@@ -24,6 +24,7 @@ type nemesis struct {
 	side   sync.WaitGroup // what active faults do beside
 	counts map[string]int
 	byHand lockViolations
+	client *client // shares the inventory of the other clients
 
 	spare    *cloud.Node // a host without a node; nil: not made yet
 	renewing bool        // a node is being replaced: one at a time, as an operator would

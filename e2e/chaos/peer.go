@@ -143,6 +143,7 @@ func (p *peer) heldUp(heal func() error) func(context.Context) error {
 // cut takes the host's power. A simulated hypervisor's own records are as durable as libvirt's, which syncs them: the daemon stands still while they are
 // synced. All else that was not synced is lost.
 func (p *peer) cut() error {
+	p.cluster.hearAll() // The end of a console log is not synced.
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.reading.Lock()

@@ -115,6 +115,7 @@ func (t *testCluster) runFaults(ctx context.Context, p plan) (*nemesis, error) {
 		all.Go(func() { t.reassignFloatingIPs(working, rand.New(rand.NewPCG(p.seed, 2))) })
 	}
 	n := newNemesis(t, p)
+	n.client = &client{testCluster: t, number: nemesisClient, inventory: inventory, dice: rand.New(rand.NewPCG(p.seed, nemesisClient))}
 	n.run(hurting, ctx)
 	rest()
 	all.Wait()

@@ -45,10 +45,14 @@ func (t *testCluster) settleLimit() time.Duration {
 	return settleLimit
 }
 
-// unhealthy lists how the cluster differs from a healthy one without faults.
+// unhealthy lists how the cluster differs from a healthy one without faults. It first does what an
+// operator has to.
 func (t *testCluster) unhealthy(ctx context.Context) []string {
 	if violations := t.disagreed(ctx); len(violations) > 0 {
 		return violations
+	}
+	if waiting := t.operate(ctx); len(waiting) > 0 {
+		return waiting
 	}
 	a, err := t.account(ctx)
 	if err != nil {
@@ -82,7 +86,7 @@ func (t *testCluster) uncopied(ctx context.Context) []string {
 func (t *testCluster) forgetful(a *audit.Account) []string {
 	var all []string
 	for _, s := range a.Servers {
-		if !a.Replicated(&s) || s.Status != "ACTIVE" {
+		if _, outdated := t.outdated.Load(s.ID); outdated || !a.Replicated(&s) || s.Status != "ACTIVE" {
 			continue
 		}
 		if root := a.Hosts[s.Host][s.ID].Root(); root != nil && root.Notes.Boots < t.runHistory.Booted(s.ID) {
@@ -190,6 +194,7 @@ func (t *testCluster) account(ctx context.Context) (*audit.Account, error) {
 			return nil, err
 		}
 		a.Left[p.Name()] = append(audit.Files(dir, "volumes"), audit.Files(dir, "captures")...)
+		a.LookAtKeptCopies(p.Name(), dir)
 	}
 	a.Hosts = t.runHistory.Hosts()
 	return a, nil

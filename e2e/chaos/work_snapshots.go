@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
-	"github.com/kilonova/kilonova/e2e/internal/audit"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
@@ -14,17 +14,25 @@ import (
 
 const (
 	serverSnapshots = "/cluster/v1/server-snapshots"
-	snapshotWait    = 15 * time.Second
+	snapshotWait    = 30 * time.Second
+
+	// unheardRecords is how many records a disk may have that no console has shown: a guest writes five
+	// a second, and a console log can be deleted between two looks.
+	unheardRecords = 15
+	outgrowWait    = 6 * time.Second // for a running guest to write more than that
 )
 
-// snapshot takes a snapshot of a server, and may roll the server back to it. Only half of the servers
-// are ever rolled back, so that the others still have to find every record that they wrote.
+// snapshot takes a snapshot of a server, and rolls half of the servers back to it.
 func (c *client) snapshot(ctx context.Context) {
 	s := c.inventory.any(c.dice)
-	if s == nil {
+	if s == nil || !s.busy.CompareAndSwap(false, true) {
 		return
 	}
-	rootFloor, volumeFloors := c.told.guests.Last(s.id), c.told.volumes.Counts()
+	defer s.busy.Store(false)
+	before, err := c.disksNow(ctx, s)
+	if err != nil {
+		return
+	}
 	d := c.clientOp(kindAct, s.key, s.id)
 	d.Value = "snapshot"
 	d, a := c.try(ctx, d, cloud.Request{Method: http.MethodPost, Path: serverSnapshots,
@@ -37,24 +45,67 @@ func (c *client) snapshot(ctx context.Context) {
 		return
 	}
 	path := serverSnapshots + "/" + got.Snapshot.ID
-	awaitEndOf := func(status string) bool {
-		for until := time.Now().Add(snapshotWait); time.Now().Before(until) && pause(ctx, retryPause); {
-			if c.get(ctx, path, &got) == nil && got.Snapshot.Status != status {
-				return got.Snapshot.Status == "available"
-			}
-		}
-		return false
-	}
-	var now struct{ Server audit.Server }
-	if awaitEndOf("creating") && s.id[0]%2 == 0 && c.get(ctx, "/compute/v2.1/servers/"+s.id, &now) == nil {
-		c.told.guests.RollBack(s.id, rootFloor)
-		for _, v := range now.Server.Volumes {
-			c.told.volumes.RollBack(guest.SerialOf(v.ID), volumeFloors[guest.SerialOf(v.ID)])
-		}
-		c.act(ctx, s, "rollback", cloud.Request{Method: http.MethodPost, Path: path + "/rollback"})
-		awaitEndOf("restoring")
+	if c.awaitSnapshot(ctx, path, "creating") && s.id[0]%2 == 0 {
+		c.rollBack(ctx, s, path, before)
 	}
 	c.act(ctx, s, "delete snapshot", cloud.Request{Method: http.MethodDelete, Path: path})
+}
+
+func (c *client) disksNow(ctx context.Context, s *knownServer) ([]diskLog, error) {
+	server, err := c.showServer(ctx, s.id)
+	c.hearAll()
+	return c.told.disksOf(server), err
+}
+
+// awaitSnapshot waits until a snapshot leaves a status, and reports whether that step is known to have succeeded.
+func (c *client) awaitSnapshot(ctx context.Context, path, status string) bool {
+	for until := time.Now().Add(snapshotWait); time.Now().Before(until) && pause(ctx, retryPause); {
+		var got struct {
+			Snapshot clusterapi.ServerSnapshot `json:"server_snapshot"`
+		}
+		if c.ask(ctx, cloud.Request{Path: path}, &got, http.StatusOK, http.StatusNotFound) == nil && got.Snapshot.Status != status {
+			return got.Snapshot.Status == "available" && got.Snapshot.Fault == ""
+		}
+	}
+	return false
+}
+
+// rollBack rolls a server back to a snapshot that was just taken, and tells the write logs what to expect.
+func (c *client) rollBack(ctx context.Context, s *knownServer, snapshot string, before []diskLog) {
+	after, err := c.disksNow(ctx, s)
+	if err != nil || !slices.EqualFunc(before, after, func(a, b diskLog) bool { return a.name == b.name }) {
+		return // It is not known which volumes the snapshot has.
+	}
+	if !c.sim {
+		pause(ctx, outgrowWait) // Otherwise a rollback that does nothing would be within the bounds.
+	}
+	c.hearAll()
+	var expected []*guest.Rollback
+	for i, d := range before {
+		expected = append(expected, d.rollBack(max(d.span.Ceiling, after[i].span.Ceiling)+unheardRecords))
+	}
+	switch d := c.act(ctx, s, "rollback", cloud.Request{Method: http.MethodPost, Path: snapshot + "/rollback"}); {
+	case d.Outcome == refused:
+		for _, r := range expected {
+			r.Cancel()
+		}
+	case c.awaitSnapshot(ctx, snapshot, "restoring") && d.Outcome == done && c.awaitIdle(ctx, s):
+		c.hearAll()
+		for _, r := range expected {
+			r.Done()
+		}
+		c.said.say("server %s was rolled back to record %d or a little later", s.id, before[0].span.Floor)
+	}
+}
+
+// awaitIdle waits until a server has no task, and reports whether it has ended without an error.
+func (c *client) awaitIdle(ctx context.Context, s *knownServer) bool {
+	for until := time.Now().Add(snapshotWait); time.Now().Before(until) && pause(ctx, retryPause); {
+		if now, err := c.showServer(ctx, s.id); err != nil || now.Settled() {
+			return err == nil && now.Status != "ERROR"
+		}
+	}
+	return false
 }
 
 // deleteSnapshots asks to delete the snapshots that faults kept the clients from deleting, and lists them.

@@ -23,7 +23,8 @@ type Server struct {
 	Flavor   struct{ VCPUs, RAM, Disk int }
 	Image    any `json:"image"` // "" for one that boots from a volume
 	Metadata map[string]string
-	Copy     *Copy `json:"-"` // of its disk on another host; nil: none
+	Copy     *Copy      `json:"-"` // of its disk on another host; nil: none
+	Copies   []DiskCopy `json:"-"` // of a replicated server, newest first
 	Volumes  []struct {
 		ID string
 	} `json:"os-extended-volumes:volumes_attached"`
@@ -47,6 +48,7 @@ type Account struct {
 	Networking map[string][]string         // by host: see NetworkObjects
 	Hosts      map[string]map[string]*Held // by host and server
 	Left       map[string][]string         // by host: files of volumes and of captures
+	Kept       map[string][]string         // by host: the directories of kept copies, as SERVER/NUMBER
 }
 
 // Machine is a node as the API shows it.
@@ -154,6 +156,7 @@ func (a *Account) Violations() []string {
 	}
 	all = append(all, a.volumeViolations(known)...)
 	all = append(all, a.networkViolations(known)...)
+	all = append(all, a.keptViolations()...)
 	return append(all, a.nodeViolations()...)
 }
 
@@ -330,8 +333,8 @@ func (a *Account) nodeViolations() []string {
 			all = append(all, fmt.Sprintf("%s leaves alone %v", n.Name, n.Quarantine))
 		}
 	}
-	if promised != disk {
-		all = append(all, fmt.Sprintf("all nodes are said to hold %d GiB; what there is has %d", promised, disk))
+	if least, most := a.pinnedGiB(); promised < disk+least || promised > disk+most {
+		all = append(all, fmt.Sprintf("all nodes are said to hold %d GiB; what there is has %d", promised, disk+least))
 	}
 	return all
 }

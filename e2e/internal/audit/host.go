@@ -53,6 +53,7 @@ func (a *Account) Look(ctx context.Context, name string, h Host) error {
 		return fmt.Errorf("look at %s: %w", name, err)
 	}
 	a.Left[name] = append(Files(dir, "volumes"), Files(dir, "captures")...)
+	a.LookAtKeptCopies(name, dir)
 	for id := range held {
 		half, err := filepath.Glob(filepath.Join(dir, "instances", id, "capture.*"))
 		if err != nil {

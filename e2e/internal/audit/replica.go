@@ -39,7 +39,7 @@ func (a *Account) local(s *Server) []*Volume {
 	return all
 }
 
-// askCopies fills in the replicas of those that ask for one.
+// askCopies fills in the replicas and the other copies of the servers that ask for a replica.
 func (a *Account) askCopies(ctx context.Context, get func(ctx context.Context, path string, into any) error) error {
 	for i := range a.Servers {
 		s := &a.Servers[i]
@@ -50,7 +50,11 @@ func (a *Account) askCopies(ctx context.Context, get func(ctx context.Context, p
 		if err := get(ctx, "/cluster/v1/instances/"+s.ID+"/replica", &out); err != nil {
 			return err
 		}
-		s.Copy = out.Replica
+		var listed struct{ Copies []DiskCopy }
+		if err := get(ctx, "/cluster/v1/instances/"+s.ID+"/copies", &listed); err != nil {
+			return err
+		}
+		s.Copy, s.Copies = out.Replica, listed.Copies
 	}
 	return nil
 }

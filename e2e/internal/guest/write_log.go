@@ -12,19 +12,21 @@ import (
 // ran on. The zero value is an empty log.
 type WriteLog struct {
 	boots  map[string]*heard // by the name of the boot
-	alarms map[string]bool
+	order  []*heard          // as they were first heard
+	alarms map[string]bool   // false if it was expected
 
-	rolledBack bool
-	floor      int // what the disk had at least when the oldest snapshot was taken that it was rolled back to
+	rollbacks   []*Rollback
+	writeErrors bool // they are expected at present
 }
 
 // heard is what is known of one boot.
 type heard struct {
 	Boot
-	count int            // the last number that it wrote to its disk
-	where string         // the host whose console told of it first
-	told  map[int]string // the host on which it counted a number
-	twice bool           // it counted one on two
+	count  int            // the last number that it wrote to its disk
+	where  string         // the host whose console told of it first
+	told   map[int]string // the host on which it counted a number
+	behind string         // the alarm that it finds less than its own console showed before
+	twice  bool           // it counted one on two
 }
 
 // Hear takes in a console log, or its end, as it is now. The same one may be heard again and again while it grows.
@@ -32,20 +34,27 @@ func (t *WriteLog) Hear(host, text string) {
 	if t.boots == nil {
 		t.boots, t.alarms = map[string]*heard{}, map[string]bool{}
 	}
+	for line := range strings.Lines(text) { // Boots are noted in order, also those without a beginning.
+		line = strings.Trim(line, "\r\n\x00")
+		_, fact, _ := strings.Cut(line, "KILONOVA-GUEST ")
+		if m := countLine.FindStringSubmatch(line); m != nil {
+			t.count(host, m[2], number(m[1]))
+		} else if m := bootLine.FindStringSubmatch(fact); m != nil {
+			t.boot(m[3], host)
+		}
+	}
 	c := ReadConsole(text)
 	for _, b := range c.Boots {
 		one := t.boot(b.ID, host)
 		one.Boot = b
-		if t.rolledBack && b.Found >= t.floor {
-			c.Alarms = slices.DeleteFunc(c.Alarms, func(a string) bool { return strings.HasPrefix(a, "boot "+b.ID+" finds ") })
+		if i := slices.IndexFunc(c.Alarms, func(a string) bool { return strings.HasPrefix(a, "boot "+b.ID+" finds ") }); i >= 0 {
+			one.behind = host + ": " + c.Alarms[i]
+			c.Alarms = slices.Delete(c.Alarms, i, i+1)
 		}
 	}
 	for _, a := range c.Alarms {
-		t.alarms[host+": "+a] = true
-	}
-	for line := range strings.Lines(text) {
-		if m := countLine.FindStringSubmatch(strings.Trim(line, "\r\n\x00")); m != nil {
-			t.count(host, m[2], number(m[1]))
+		if _, known := t.alarms[host+": "+a]; !known {
+			t.alarms[host+": "+a] = !t.writeErrors || !strings.HasPrefix(a, "UNWRITTEN")
 		}
 	}
 }
@@ -65,6 +74,7 @@ func (t *WriteLog) count(host, id string, n int) {
 func (t *WriteLog) boot(id, host string) *heard {
 	if t.boots[id] == nil {
 		t.boots[id] = &heard{where: host, told: map[int]string{}}
+		t.order = append(t.order, t.boots[id])
 	}
 	return t.boots[id]
 }
@@ -89,26 +99,35 @@ func OfVolumes(text string) map[string]string {
 	return all
 }
 
-// Last is the last number that was counted by any boot.
-func (t *WriteLog) Last() int {
-	last := 0
-	for _, b := range t.boots {
-		last = max(last, b.count)
-	}
-	return last
-}
+// Last is the last number that was counted by any boot since the last rollback.
+func (t *WriteLog) Last() int { return t.replay().present().last }
 
 // Violations lists what cannot happen to a guest that has one disk and runs once at a time. Each
 // boot must find what earlier boots wrote, because they printed it only after it was on the disk.
 // Two boots with the same boot number started from the same state of the disk.
 func (t *WriteLog) Violations() []string {
-	all := slices.Sorted(maps.Keys(t.alarms))
-	inRow := slices.SortedFunc(maps.Values(t.boots), func(a, b *heard) int { return cmp.Or(a.Number-b.Number, cmp.Compare(a.ID, b.ID)) })
+	all := slices.DeleteFunc(slices.Sorted(maps.Keys(t.alarms)), func(a string) bool { return !t.alarms[a] })
+	h := t.replay()
+	for _, b := range h.timelines[0].boots { // Later, a console may show records that were rolled back.
+		if b.behind != "" {
+			all = append(all, b.behind)
+		}
+	}
+	for _, line := range h.timelines {
+		all = append(all, line.violations()...)
+	}
+	return append(all, h.ineffective()...)
+}
+
+func (t *timeline) violations() (all []string) {
+	inRow := slices.SortedFunc(slices.Values(t.boots), func(a, b *heard) int { return cmp.Or(a.Number-b.Number, cmp.Compare(a.ID, b.ID)) })
 	for i, later := range inRow {
+		if later.Number > 0 && later.Found < t.floor {
+			all = append(all, fmt.Sprintf("boot %s on %s finds %d on its disk, which was rolled back to at least %d", later.ID, later.where, later.Found, t.floor))
+		}
 		for _, earlier := range inRow[:i] {
 			switch {
 			case earlier.Number == 0 || earlier.count == 0: // its beginning was not heard, or it wrote nothing
-			case t.rolledBack && later.Found >= t.floor:
 			case earlier.Number == later.Number && later.count > 0:
 				all = append(all, fmt.Sprintf("boots %s on %s and %s on %s are both number %d, and wrote up to %d and %d",
 					earlier.ID, earlier.where, later.ID, later.where, later.Number, earlier.count, later.count))

@@ -81,15 +81,3 @@ func TestTales_KnowAVolumeWhoeverHasIt(t *testing.T) {
 		t.Errorf("there are %v", heard.Counts())
 	}
 }
-
-// After a rollback a guest may miss what it wrote since the snapshot, and nothing from before.
-func TestWriteLogs_ARollbackKeepsWhatItsSnapshotHad(t *testing.T) {
-	for found, lost := range map[int]bool{5: false, 7: false, 4: true} {
-		var heard WriteLogs
-		heard.RollBack("guest", 5)
-		heard.Hear("guest", "node1", tells(1, 0, "0000aaaa", 9)+tells(2, found, "0000bbbb", 12))
-		if got := heard.Violations("guest"); (len(got) > 0) != lost {
-			t.Errorf("it found %d: %q", found, got)
-		}
-	}
-}

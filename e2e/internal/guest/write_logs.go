@@ -13,13 +13,18 @@ type WriteLogs struct {
 func (t *WriteLogs) Hear(of, host, text string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.log(of).Hear(host, text)
+}
+
+// log finds or creates a log. t.mu is held.
+func (t *WriteLogs) log(of string) *WriteLog {
 	if t.all == nil {
 		t.all = map[string]*WriteLog{}
 	}
 	if t.all[of] == nil {
 		t.all[of] = &WriteLog{}
 	}
-	t.all[of].Hear(host, text)
+	return t.all[of]
 }
 
 // HearVolumes takes in what the console log of a guest tells of its volumes.
@@ -53,13 +58,9 @@ func (t *WriteLogs) Violations(of string) []string {
 	return nil
 }
 
-// RollBack notes that a disk may be rolled back to a snapshot that has at least the records up to
-// floor. From then on a boot only has to find those.
-func (t *WriteLogs) RollBack(of string, floor int) {
-	t.Hear(of, "", "")
+// ExpectWriteErrors sets whether the failed writes that are heard from now on were injected.
+func (t *WriteLogs) ExpectWriteErrors(of string, expect bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if one := t.all[of]; !one.rolledBack {
-		one.rolledBack, one.floor = true, floor
-	}
+	t.log(of).writeErrors = expect
 }
