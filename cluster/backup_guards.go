@@ -2,17 +2,17 @@ package cluster
 
 // This file tells the guards of commands which instance a backup or a snapshot is of; see serverOp.
 
-func (o *DeleteServerSnapshot) servers(t *tables) []InstanceID {
-	n, _ := lookup(&t.serverSnapshots, o.ID)
+func (o *DeleteServerSnapshot) servers(v *View) []InstanceID {
+	n, _ := lookup(&tablesOf(v).serverSnapshots, o.ID)
 	return []InstanceID{n.Server}
 }
 
-func (o *RollBackServer) servers(t *tables) []InstanceID {
-	n, _ := lookup(&t.serverSnapshots, o.Snapshot)
+func (o *RollBackServer) servers(v *View) []InstanceID {
+	n, _ := lookup(&tablesOf(v).serverSnapshots, o.Snapshot)
 	return []InstanceID{n.Server}
 }
 
-func (o *ReplaceServer) servers(t *tables) []InstanceID {
-	b, _ := lookup(&t.backups, o.Restore.Backup)
+func (o *ReplaceServer) servers(v *View) []InstanceID {
+	b, _ := lookup(&tablesOf(v).backups, o.Restore.Backup)
 	return []InstanceID{InstanceID(b.Source.ID)}
 }

@@ -20,12 +20,12 @@ func (t *tables) lastCopyRisk(in *Instance, keeper NodeID) LastCopyRisk {
 func (v *View) LastCopyRisks(op Op) (risks []LastCopyRisk) {
 	t, guard := tablesOf(v), guardsOf(op).copies
 	if guard.risks != nil {
-		return guard.risks(t, op)
+		return guard.risks(v, op)
 	}
 	if guard.outdated == nil {
 		return nil
 	}
-	for _, id := range guard.outdated(t, op) {
+	for _, id := range guard.outdated(v, op) {
 		if in, ok := t.instances.Get(id); ok && in.Node != "" && in.CurrentReplica() != nil {
 			risks = append(risks, t.lastCopyRisk(in, in.Node))
 		}
@@ -41,7 +41,8 @@ func (v *View) LastCopyRisk(op Op) (LastCopyRisk, bool) {
 	return LastCopyRisk{}, false
 }
 
-func (o *EndMove) risks(t *tables) []LastCopyRisk {
+func (o *EndMove) risks(v *View) []LastCopyRisk {
+	t := tablesOf(v)
 	in, ok := t.instances.Get(o.ID)
 	if !ok || in.Op == nil || in.Op.Step != StepWaiting {
 		return nil

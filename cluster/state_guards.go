@@ -27,18 +27,18 @@ func guardsOf(op Op) commandGuards {
 // serverOp is an op that acts on servers, directly or through their volumes or snapshots.
 // outdatesReplica and obeysLock need one.
 type serverOp interface {
-	servers(*tables) []InstanceID
+	servers(*View) []InstanceID
 }
 
 // A selector returns the servers to which a guard applies.
-type selector func(*tables, Op) []InstanceID
+type selector func(*View, Op) []InstanceID
 
-func serversOf(t *tables, op Op) []InstanceID { return op.(serverOp).servers(t) }
+func serversOf(v *View, op Op) []InstanceID { return op.(serverOp).servers(v) }
 
-func serversIf[P serverOp](applies func(P, *tables) bool) selector {
-	return func(t *tables, op Op) []InstanceID {
-		if o := op.(P); applies(o, t) {
-			return o.servers(t)
+func serversIf[P serverOp](applies func(P, *View) bool) selector {
+	return func(v *View, op Op) []InstanceID {
+		if o := op.(P); applies(o, v) {
+			return o.servers(v)
 		}
 		return nil
 	}
@@ -46,9 +46,9 @@ func serversIf[P serverOp](applies func(P, *tables) bool) selector {
 
 // A copyGuard says what a command does to the two copies of a server's disks.
 type copyGuard struct {
-	outdated selector                         // the servers whose replicas may stop being current
-	risks    func(*tables, Op) []LastCopyRisk // the other copies that it discards
-	exempt   string                           // why it may give up a replica without the check
+	outdated selector                       // the servers whose replicas may stop being current
+	risks    func(*View, Op) []LastCopyRisk // the other copies that it discards
+	exempt   string                         // why it may give up a replica without the check
 }
 
 var (
@@ -64,13 +64,13 @@ var (
 )
 
 // outdatesReplicaIf is outdatesReplica for only some ops of a kind.
-func outdatesReplicaIf[P serverOp](applies func(P, *tables) bool) copyGuard {
+func outdatesReplicaIf[P serverOp](applies func(P, *View) bool) copyGuard {
 	return copyGuard{outdated: serversIf(applies)}
 }
 
 // discardsCopy is for a command that removes another copy than a replica.
-func discardsCopy[P Op](risks func(P, *tables) []LastCopyRisk) copyGuard {
-	return copyGuard{risks: func(t *tables, op Op) []LastCopyRisk { return risks(op.(P), t) }}
+func discardsCopy[P Op](risks func(P, *View) []LastCopyRisk) copyGuard {
+	return copyGuard{risks: func(v *View, op Op) []LastCopyRisk { return risks(op.(P), v) }}
 }
 
 // skipsCopyCheck is for a command that may give up a replica while the server's host is down.
@@ -95,7 +95,7 @@ var (
 )
 
 // obeysLockIf is obeysLock for only some ops of a kind.
-func obeysLockIf[P serverOp](applies func(P, *tables) bool) lockGuard {
+func obeysLockIf[P serverOp](applies func(P, *View) bool) lockGuard {
 	return lockGuard{locked: serversIf(applies)}
 }
 
@@ -103,7 +103,7 @@ func obeysLockIf[P serverOp](applies func(P, *tables) bool) lockGuard {
 // command of a caller who is not an administrator.
 func (v *View) CheckLocks(op Op) error {
 	if locked := guardsOf(op).lock.locked; locked != nil {
-		for _, id := range locked(tablesOf(v), op) {
+		for _, id := range locked(v, op) {
 			if in, ok := tablesOf(v).instances.Get(id); ok && in.Spec.Locked != "" {
 				return Errorf(Conflict, "Instance %s is locked", id)
 			}

@@ -5,7 +5,7 @@ package cluster
 type View struct {
 	// tables holds a *tables. Its type is hidden because the compiler instantiates every generic table
 	// again in each package that can see it, which takes seconds for each. For the same reason, no
-	// method of View, exported or not, may have a table in its signature.
+	// method of an exported type may have a table in its signature.
 	tables any
 }
 

@@ -4,39 +4,42 @@ import "slices"
 
 // This file tells the guards of commands which instances an op on volumes acts on; see serverOp.
 
-func (o *AttachVolume) servers(*tables) []InstanceID   { return []InstanceID{o.Attachment.Instance} }
-func (o *CaptureVolumes) servers(*tables) []InstanceID { return []InstanceID{o.ID} }
-func (o *DetachVolume) servers(*tables) []InstanceID   { return []InstanceID{o.Instance} }
+func (o *AttachVolume) servers(*View) []InstanceID   { return []InstanceID{o.Attachment.Instance} }
+func (o *CaptureVolumes) servers(*View) []InstanceID { return []InstanceID{o.ID} }
+func (o *DetachVolume) servers(*View) []InstanceID   { return []InstanceID{o.Instance} }
 
-func (o *CreateVolume) servers(t *tables) []InstanceID   { return t.mirroringSource(&o.Volume) }
-func (o *ScheduleVolume) servers(t *tables) []InstanceID { return t.mirroringSource(&o.Volume) }
-func (o *ExtendVolume) servers(t *tables) []InstanceID   { return t.mirroring(o.ID) }
-func (o *UpdateVolume) servers(t *tables) []InstanceID   { return t.mirroring(o.ID) }
-func (o *UploadVolume) servers(t *tables) []InstanceID   { return t.mirroring(o.ID) }
+func (o *CreateVolume) servers(v *View) []InstanceID   { return tablesOf(v).mirroringSource(&o.Volume) }
+func (o *ScheduleVolume) servers(v *View) []InstanceID { return tablesOf(v).mirroringSource(&o.Volume) }
+func (o *ExtendVolume) servers(v *View) []InstanceID   { return tablesOf(v).mirroring(o.ID) }
+func (o *UpdateVolume) servers(v *View) []InstanceID   { return tablesOf(v).mirroring(o.ID) }
+func (o *UploadVolume) servers(v *View) []InstanceID   { return tablesOf(v).mirroring(o.ID) }
 
-func (o *CreateVolumeSnapshot) servers(t *tables) []InstanceID { return t.mirroring(o.Snapshot.Volume) }
+func (o *CreateVolumeSnapshot) servers(v *View) []InstanceID {
+	return tablesOf(v).mirroring(o.Snapshot.Volume)
+}
 
-func (o *UpdateVolumeSnapshot) servers(t *tables) []InstanceID {
+func (o *UpdateVolumeSnapshot) servers(v *View) []InstanceID {
+	t := tablesOf(v)
 	n, _ := lookup(&t.snapshots, o.ID)
 	return t.mirroring(n.Volume)
 }
 
-func (o *CreateVolumeGroup) servers(t *tables) []InstanceID {
-	return t.mirroringGroup(o.Group.SourceGroup)
+func (o *CreateVolumeGroup) servers(v *View) []InstanceID {
+	return tablesOf(v).mirroringGroup(o.Group.SourceGroup)
 }
 
-func (o *CreateGroupSnapshot) servers(t *tables) []InstanceID {
-	return t.mirroringGroup(o.Snapshot.Group)
+func (o *CreateGroupSnapshot) servers(v *View) []InstanceID {
+	return tablesOf(v).mirroringGroup(o.Snapshot.Group)
 }
 
-func (o *AttachVolume) isLocal(t *tables) bool {
-	v, ok := t.volumes.Get(o.Volume)
-	return ok && !v.Backend().ClusterWide()
+func (o *AttachVolume) isLocal(v *View) bool {
+	volume, ok := tablesOf(v).volumes.Get(o.Volume)
+	return ok && !volume.Backend().ClusterWide()
 }
 
-func (o *DetachVolume) isLocal(t *tables) bool          { return len(t.mirroring(o.Volume)) > 0 }
-func (o *UpdateVolume) setsStatus(*tables) bool         { return o.Status != "" }
-func (o *UpdateVolumeSnapshot) setsStatus(*tables) bool { return o.Status != "" }
+func (o *DetachVolume) isLocal(v *View) bool          { return len(tablesOf(v).mirroring(o.Volume)) > 0 }
+func (o *UpdateVolume) setsStatus(*View) bool         { return o.Status != "" }
+func (o *UpdateVolumeSnapshot) setsStatus(*View) bool { return o.Status != "" }
 
 // mirroring returns the instances whose replicas would include a volume.
 func (t *tables) mirroring(id VolumeID) (ids []InstanceID) {

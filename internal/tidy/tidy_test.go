@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -48,8 +49,18 @@ func (s *source) at(p token.Pos) string { return s.path + ":" + strconv.Itoa(s.l
 
 func sources(t *testing.T) []*source {
 	t.Helper()
-	var out []*source
-	err := filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
+	out, err := parseTree()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(out) < 50 {
+		t.Fatalf("found only %d Go files: is the test run from the root?", len(out))
+	}
+	return slices.Clone(out)
+}
+
+var parseTree = sync.OnceValues(func() (out []*source, err error) {
+	err = filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -71,14 +82,8 @@ func sources(t *testing.T) []*source {
 		out = append(out, &source{path: slash, folder: path.Dir(slash), test: strings.HasSuffix(name, "_test.go"), file: file, set: set})
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(out) < 50 {
-		t.Fatalf("found only %d Go files: is the test run from the root?", len(out))
-	}
-	return out
-}
+	return out, err
+})
 
 // layers says what of ours each part of the tree may import, by the first folders of its path; the longest match counts. A
 // part may always import what lies below itself.

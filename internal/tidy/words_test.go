@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,7 @@ import (
 // A term is a word that users would have to decode, and the standard term to use in its place.
 type term struct {
 	private  *regexp.Regexp
+	literals []string // each match of private contains one of these, in lower case
 	standard string
 	ordinary *regexp.Regexp // phrases in which the word has its usual meaning; may be nil
 }
@@ -27,10 +29,37 @@ func newTerm(private, standard string, ordinary ...string) term {
 		return regexp.MustCompile(`(?i)\b(?:` + strings.ReplaceAll(p, " ", `\s+`) + `)\b`)
 	}
 	t := term{private: phrase(private), standard: standard}
+	tree, _ := syntax.Parse(t.private.String(), syntax.Perl)
+	t.literals = requiredLiterals(tree)
 	if len(ordinary) > 0 {
 		t.ordinary = phrase(strings.Join(ordinary, "|"))
 	}
 	return t
+}
+
+// requiredLiterals returns strings of which every match of re contains one. Looking for those first
+// is many times faster than matching re against every text.
+func requiredLiterals(re *syntax.Regexp) []string {
+	shortest := func(all []string) int {
+		return len(slices.MinFunc(all, func(a, b string) int { return len(a) - len(b) }))
+	}
+	literals := []string{""}
+	switch re.Op {
+	case syntax.OpLiteral:
+		literals[0] = strings.ToLower(string(re.Rune))
+	case syntax.OpAlternate:
+		literals = nil
+		for _, sub := range re.Sub {
+			literals = append(literals, requiredLiterals(sub)...)
+		}
+	case syntax.OpConcat:
+		for _, sub := range re.Sub {
+			if other := requiredLiterals(sub); shortest(other) > shortest(literals) {
+				literals = other
+			}
+		}
+	}
+	return literals
 }
 
 // determiner precedes a noun. It tells "the remains" from "it remains".
@@ -103,8 +132,10 @@ func (f finding) String() string { return fmt.Sprintf("%q: say %s", f.word, f.st
 func privateWords(text string) []finding {
 	text = notProse.ReplaceAllStringFunc(text, blank)
 	var found []finding
+	lower := strings.ToLower(text)
 	for _, t := range terms {
-		if !t.private.MatchString(text) {
+		possible := slices.ContainsFunc(t.literals, func(s string) bool { return strings.Contains(lower, s) })
+		if !possible || !t.private.MatchString(text) {
 			continue
 		}
 		rest := text
