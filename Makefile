@@ -9,6 +9,8 @@ export PATH := $(PATH):/usr/local/sbin:/usr/sbin:/sbin
 GO       ?= $(shell scripts/find-go || echo go)
 # Of the version that go.mod names, also where Go is told not to fetch another one than its own: that has known vulnerabilities by and by.
 export GOTOOLCHAIN ?= $(shell sed -n 's/^toolchain //p' go.mod)
+# Our binaries are stripped, so the compiler need not write debugging information.
+export GOFLAGS := $(filter-out -gcflags=all=-dwarf=false,$(GOFLAGS)) -gcflags=all=-dwarf=false
 NODES    ?= 3
 WANTS_CEPH = $(filter-out 0 no false,$(CEPH))
 # SEEDS and FIRST say which runs "make sim" makes, JOBS how many at a time, and CALM how long each is left nearly alone after its faults.
@@ -95,9 +97,23 @@ test-timing: deps build ## run the tests that judge by the clock, such as failov
 test-all: deps build ## run test, test-race, test-e2e and test-timing, one after the other (root)
 	@$(SUITE) gate race e2e timing
 
+# The runner chooses each test's release of Debian itself, so it stays outside HOSTS.
+test-release test-changed soak: SHELL := /bin/bash
+test-release test-changed soak: .SHELLFLAGS := -euo pipefail -c
+RUNNER = $(BUILD) -o bin/runner ./e2e/internal/runner && $(WITH_GO) exec bin/runner \
+	-hosts $(or $(HOSTS),debian13) -tests '$(value TESTS)' $(if $(LANES),-lanes $(LANES)) $(if $(LIST),-list)
+
 .PHONY: test-release
-test-release: ## run every suite, for most of a day, and print a table; run it again to resume (root; a part of it: SUITES='test sim')
-	@scripts/test-release $(SUITES)
+test-release: deps ## run the release check in 100 minutes; run it again to resume (root; TESTS=regex, ALL=1, SUITES='test sim')
+	@$(RUNNER) $(if $(filter-out 0,$(ALL)),-all) release $(SUITES)
+
+.PHONY: test-changed
+test-changed: deps ## run the slow tests of what changed since the commit SINCE, for at most MINUTES=30 (root; LIST=1 only lists them)
+	@$(RUNNER) -since '$(SINCE)' -minutes $(or $(MINUTES),30) changed
+
+.PHONY: soak
+soak: deps ## run a sample of the tests that the release check leaves out, with a new seed, for MINUTES=60 (root)
+	@$(RUNNER) -seed $(or $(SEED),0) -minutes $(or $(MINUTES),60) soak
 
 .PHONY: test-operations
 test-operations: deps build ## run every operation on real guests, with the slowest scenarios: hours (root; STORY=regex, PLACES=regex)

@@ -36,7 +36,7 @@ func TestGoInstall_GivesAWorkingCloud(t *testing.T) {
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + repository + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		"GONOPROXY=" + module, "GOSUMDB=off", "GOPROXY=file://" + downloads + "," + run(t, nil, "go", "env", "GOPROXY"),
 		"GOMODCACHE=" + filepath.Join(dir, "modules"), "GOBIN=" + dir, "GOTOOLCHAIN=local",
-		"CGO_ENABLED=0", "GOFLAGS=-trimpath -modcacherw",
+		"CGO_ENABLED=0", "GOFLAGS=-trimpath -gcflags=all=-dwarf=false -modcacherw",
 	}, "go", "install", module+"@main")
 
 	binary := filepath.Join(dir, "kilonova")

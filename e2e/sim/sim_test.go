@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kilonova/kilonova/internal/testenv"
+
 	"go.uber.org/goleak"
 )
 
@@ -72,8 +74,9 @@ func traceFile(t *testing.T) io.Writer {
 // A thousand machines, and as many faults as so many have. It is too large to look at all of it at each index; what clients and
 // domains see is looked at as ever.
 func TestSim_ThousandMachines(t *testing.T) {
-	if testing.Short() || *seeds > 0 {
-		t.Skip("it takes a while: run without -short and -seeds")
+	testenv.Slow(t)
+	if *seeds > 0 {
+		t.Skip("it takes a while: run without -seeds")
 	}
 	began := time.Now()
 	r := simulate(t, Config{Seed: 1, Nodes: 1000, Clients: 60, Rounds: 1, Faults: 20 * time.Second})

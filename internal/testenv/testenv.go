@@ -47,11 +47,12 @@ func NeedPrograms(t testing.TB, programs ...string) {
 	}
 }
 
-// Slow leaves the test out of -short runs, which are the unit tests of "make test".
+// Slow leaves the test out of -short runs, which are the unit tests of "make test". The test
+// needs a row in e2e/tests.txt.
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("this test does not run with -short")
+		skipListed(t, "this test does not run with -short")
 	}
 }
 
@@ -68,7 +69,7 @@ func NotWithRace(t testing.TB) {
 func OnlyLong(t testing.TB) {
 	t.Helper()
 	if !Long {
-		t.Skip(`this test runs only with the build tag "long"`)
+		skipListed(t, `this test runs only with the build tag "long"`)
 	}
 }
 

@@ -29,9 +29,7 @@ func cacheDir(t *testing.T) string {
 
 func buildSmallForTest(t *testing.T) (Small, context.Context) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("building and booting guests is left out of -short")
-	}
+	testenv.Slow(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	t.Cleanup(cancel)
 	s, err := BuildSmall(ctx, cacheDir(t), func(step string) { t.Log(step) })

@@ -106,8 +106,25 @@ func (c *claim) release() error {
 	if err != nil {
 		return fmt.Errorf("release lab index %d: %w", c.index, err)
 	}
-	_ = os.Remove(rootDir) // Only the last lab finds it empty.
+	removeRootDir()
 	return nil
+}
+
+// removeRootDir removes rootDir if it is empty. scripts/hosts holds a shared lock on it while another
+// release has it mounted: no lab there could create a file in a directory that was removed.
+func removeRootDir() {
+	dir, err := os.Open(rootDir)
+	if err != nil {
+		return
+	}
+	defer dir.Close()
+	if unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+		return
+	}
+	held, _ := dir.Stat()
+	if named, err := os.Stat(rootDir); err == nil && os.SameFile(held, named) {
+		_ = os.Remove(rootDir)
+	}
 }
 
 // addressesFree refuses an index whose networks the machine already uses for something else.

@@ -1,0 +1,96 @@
+// Command runner runs the rows of e2e/tests.txt for "make test-release", "make test-changed" and
+// "make soak", which docs/testing.md describes. It chooses rows, runs those that have no valid result,
+// stores each result, and prints a table. It exits 1 unless every chosen row has passed.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/internal/testenv/plan"
+)
+
+// defaultLanes is how many rows run at once. The table's times were measured with it.
+const defaultLanes = 3
+
+// A runner holds one command's settings and inputs. It works in the root of the repository.
+type runner struct {
+	hosts, tests, since string
+	lanes, minutes      int
+	seed                uint64
+	all, list           bool
+
+	plan *plan.Plan
+	tree *tree
+	dir  string // of results and logs
+	out  io.Writer
+}
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string, out io.Writer) (err error) {
+	r := &runner{out: out}
+	flags := flag.NewFlagSet("runner [flags] release [SUITE...] | changed | soak", flag.ContinueOnError)
+	flags.StringVar(&r.hosts, "hosts", "debian13", `release of Debian in which tests run, or "local"`)
+	flags.StringVar(&r.tests, "tests", "", "name of one row, or a regular expression that selects rows")
+	flags.StringVar(&r.since, "since", "", "commit to compare with (default: the upstream branch, or else HEAD)")
+	flags.IntVar(&r.lanes, "lanes", defaultLanes, "number of rows that run at once")
+	flags.IntVar(&r.minutes, "minutes", 30, "time for changed and soak")
+	flags.Uint64Var(&r.seed, "seed", 0, "seed of the soak (default: a new one)")
+	flags.BoolVar(&r.all, "all", false, "add the soak's rows to the release check")
+	flags.BoolVar(&r.list, "list", false, "print the chosen rows and run nothing")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if r.lanes < 1 || r.minutes < 1 {
+		return errors.New("LANES and MINUTES must be at least 1")
+	}
+	if r.dir, err = filepath.Abs(cmp.Or(os.Getenv("RELEASE_DIR"), filepath.Join(lab.CacheDir(), "release"))); err != nil {
+		return err
+	}
+	if r.plan, err = plan.Load("."); err != nil {
+		return err
+	}
+	if r.tree, err = readTree(r.plan); err != nil {
+		return err
+	}
+	var jobs []*job
+	switch flags.Arg(0) {
+	case "release":
+		jobs, err = r.chooseRelease(flags.Args()[1:])
+	case "changed":
+		jobs, err = r.chooseChanged()
+	case "soak":
+		jobs, err = r.chooseSoak(2 + rand.Uint64N(1e9))
+	default:
+		err = errors.New("choose one of the commands release, changed and soak")
+	}
+	if err != nil {
+		return err
+	}
+	r.printChoice("Chosen", jobs)
+	if r.list {
+		return nil
+	}
+	began := time.Now()
+	err = r.runAll(ctx, jobs)
+	return errors.Join(err, r.printResults(jobs, time.Since(began)))
+}
