@@ -103,7 +103,7 @@ func enterExample(t *testing.T) {
 	t.Setenv("HOSTS", "")
 	for name, text := range map[string]string{
 		plan.File: exampleTable, "e2e/a/a_test.go": exampleTests(""), "bin/tests/e2e-a.test": exampleTest,
-		"disk.go": "", "net/net.go": "", "README.md": "", "docs/page.md": "", ".gitignore": "/bin/\n",
+		"disk.go": "", "net/net.go": "", "README.md": "", "page.md": "", ".gitignore": "/bin/\n",
 		"scripts/deps": "#!/bin/sh\n", "scripts/compile": "#!/bin/sh\n",
 		"Makefile": "build:\nold:\n\techo old$(STORY):1 >>$(RELEASE_DIR)/calls\n",
 	} {
@@ -139,7 +139,7 @@ func TestRelease_KeepsAResultUntilItsInputsChange(t *testing.T) {
 	t.Setenv("FAILS", "")
 	expect(t, "release", "Disk", true)
 	for _, c := range []struct{ file, text, again string }{
-		{"docs/page.md", "new", ""},
+		{"page.md", "new", ""},
 		{"e2e/b/b_test.go", "package b\nfunc helper() {}", ""},
 		{"e2e/a/new_test.go", "package a\nimport \"os\"\nfunc TestNew() {}", ""},
 		{"README.md", "new", "Net"},
@@ -174,7 +174,7 @@ func TestChanged_RunsTheChangedSubjectsAndNamesWhatItLeaves(t *testing.T) {
 	enterExample(t)
 	expect(t, "changed", "", false)
 	expect(t, "-since unknown changed", "", false)
-	write(t, "docs/page.md", "new")
+	write(t, "page.md", "new")
 	expect(t, "changed", "", true)
 	write(t, "e2e/a/a_test.go", exampleTests("println()"))
 	expect(t, "changed", "Disk", true)
