@@ -55,12 +55,12 @@ func TestReadBackup_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 			t.Fatalf("%s at %d: %v", what, at, err)
 		}
 	}
-	for i := range b {
+	for _, i := range offsets(b, 1) {
 		b[i] ^= 1 << (i % 8)
 		refused("flipped", i, b)
 		b[i] ^= 1 << (i % 8)
 	}
-	for n := 0; n < len(b); n += 7 {
+	for _, n := range offsets(b, 7) {
 		refused("cut", n, b[:n])
 	}
 	refused("longer", len(b), append(bytes.Clone(b), 0))

@@ -133,6 +133,17 @@ func TestReadState_GivesTheSameState(t *testing.T) {
 	}
 }
 
+// offsets returns every step-th offset of b. With -short it returns only a sample of those that are
+// far from both ends, and the release check tries the others.
+func offsets(b []byte, step int) (list []int) {
+	for i := 0; i < len(b); i += step {
+		if !testing.Short() || i%23 == 0 || min(i, len(b)-i) < 100 {
+			list = append(list, i)
+		}
+	}
+	return list
+}
+
 // A snapshot with any one bit turned, or cut anywhere, or with anything behind it, is not read at all.
 func TestReadState_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 	testenv.NotWithRace(t)
@@ -144,14 +155,14 @@ func TestReadState_RefusesEveryFlippedBitAndEveryCut(t *testing.T) {
 		}
 		return err
 	}
-	for i := range b {
+	for _, i := range offsets(b, 1) {
 		b[i] ^= 1 << (i % 8)
 		if err := read(b); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnknownCommand) {
 			t.Fatalf("byte %d flipped: %v", i, err)
 		}
 		b[i] ^= 1 << (i % 8)
 	}
-	for n := 0; n < len(b); n += 7 {
+	for _, n := range offsets(b, 7) {
 		if err := read(b[:n]); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("cut at %d: %v", n, err)
 		}

@@ -4,11 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // An upgrade stops when its hook is missing, can be changed by others, or fails. Each time that it is
 // resumed the hook runs once, and a single node refuses to reboot.
 func TestCLI_RollStopsAtAFailureAndResumes(t *testing.T) {
+	testenv.Slow(t)
 	c := startNode(t)
 	hook, runs := filepath.Join(c.dir, "hooks", "upgrade"), filepath.Join(t.TempDir(), "runs")
 	install := func(status string, mode os.FileMode) {

@@ -16,6 +16,7 @@ import (
 // Images are created from files as distributions and vendors publish them. A bad file is refused by
 // its name, and leaves neither an image nor a temporary file.
 func TestCLI_ImagesFromArchivesAndURLs(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NeedPrograms(t, "qemu-img", "xz", "gzip", "bzip2", "zstd", "tar")
 	c, dir, temp := startNode(t), t.TempDir(), t.TempDir()
 	script := exec.CommandContext(t.Context(), "sh", "-ec", `

@@ -52,6 +52,7 @@ func (c *cli) holds(volume, text string) {
 // An OVA is refused for a quota, fails once at its last step, is discarded, and is then imported. A
 // second run adds nothing, and a second copy is refused for its MAC address.
 func TestCLI_ImportsAnOVA(t *testing.T) {
+	testenv.Slow(t)
 	ova, c := newOVA(t), startNode(t)
 	c.furnish()
 	c.must("quota set admin --gigabytes 5")
@@ -86,6 +87,7 @@ func TestCLI_ImportsAnOVA(t *testing.T) {
 
 // A stopped server is imported from an OpenStack cloud, which keeps none of the temporary images.
 func TestCLI_ImportsFromOpenStack(t *testing.T) {
+	testenv.Slow(t)
 	ova, c := newOVA(t), startNode(t)
 	c.furnish()
 	c.must("network create other --physical lan --vlan 8")

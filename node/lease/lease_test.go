@@ -37,6 +37,9 @@ const seeds = 15
 // Nodes are cut off, daemons hang, leaders change and clocks differ. The guest never runs twice, and in the end it runs.
 func TestLease_GuestNeverRunsTwice(t *testing.T) {
 	for seed := range uint64(seeds) {
+		if testing.Short() && seed%3 != 0 {
+			continue
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if o := run(t, seed, ""); !o.sound() {
 				t.Errorf("it ran twice at %d instants; a lease that was over was held at %d; it runs in the end: %v", o.twice, o.stale, o.runs)

@@ -438,6 +438,9 @@ func TestReceiver_TakesWhatTheStateNames(t *testing.T) {
 // is well again, there is a current one.
 func TestMirror_ACurrentCopyLacksNothing(t *testing.T) {
 	seeds := uint64(40)
+	if testing.Short() {
+		seeds = 8
+	}
 	if testenv.Race { // The detector makes each seed ten times slower.
 		seeds = 4
 	}
