@@ -178,6 +178,7 @@ func measurements() []measurement {
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
 		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
+		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
 		{"replica/writes", "writes with a replica, compared with QEMU's own mirror", measureReplicaWrites},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
 		{"import", "imports of disks, compared with qemu-img", measureImport},
