@@ -22,7 +22,7 @@ import (
 )
 
 // defaultLanes is how many rows run at once. The table's times were measured with it.
-const defaultLanes = 3
+const defaultLanes = 2
 
 // A runner holds one command's settings and inputs. It works in the root of the repository.
 type runner struct {
