@@ -40,7 +40,8 @@ type step struct {
 
 // The stock clients do what an operator and a user do in a day, at one node after the other. Their answers have the fields that they have
 // with a real OpenStack, and their failures its words. Each client version prints other fields, so
-// they are compared only for the version of the recording.
+// they are compared only for the version of the recording. With another version the test can fail or
+// be skipped, but cannot pass.
 func TestStockClients_AnswersHaveTheFieldsOfARealCloud(t *testing.T) {
 	t.Parallel()
 	steps := readScript(t, filepath.Join("testdata", "clients.script"))
@@ -57,9 +58,6 @@ func TestStockClients_AnswersHaveTheFieldsOfARealCloud(t *testing.T) {
 	version, err := exec.Command("openstack", "--version").Output()
 	s.Must(err)
 	recorded := bytes.HasPrefix(version, []byte(recordedClient))
-	if !recorded {
-		t.Logf("fields are not compared, because the client is %s", bytes.TrimSpace(version))
-	}
 
 	for i, p := range steps {
 		for n := range p.argv {
@@ -76,6 +74,10 @@ func TestStockClients_AnswersHaveTheFieldsOfARealCloud(t *testing.T) {
 	}
 	robot(s)
 	s.Run("a live migration is stopped, and another one hurried", func(s *harness.Cluster) { commandMigrations(w, s) })
+	if !recorded {
+		t.Skipf("the commands ran, but their fields were not compared: the client is %s, and the recording needs %sx (HOSTS=debian12)",
+			bytes.TrimSpace(version), recordedClient)
+	}
 }
 
 // robot logs in with an application credential, as a program does that knows no password.
