@@ -25,11 +25,7 @@ func TestOperations_LiveResize(t *testing.T) {
 	l := s.AwaitGuest(via, s.WaitStatus(via, s.CreateServer(via, request), "ACTIVE", harness.BootLimit))
 	l.AwaitReplica("")
 	before, want := l.Report(), sizeInGuest(l)
-	// Debian 13's kernel accepts new CPUs only under a hypervisor that it knows, which TCG is not.
-	fixedCPUs := strings.TrimSpace(l.Command("cat /sys/devices/system/cpu/possible")) == "0"
-	if fixedCPUs {
-		t.Log("the guest's kernel accepts no new CPUs, so only QEMU and the guest's next boot show them")
-	}
+	fixedCPUs := kernelIgnoresSpareCPUs(l)
 	has := func(when string) {
 		t.Helper()
 		want := want
@@ -95,6 +91,23 @@ func TestOperations_LiveResize(t *testing.T) {
 	if got := sizeInGuest(l); got.vcpus != 2 || got.diskGiB != 2 || got.memoryMiB < want.memoryMiB-8 {
 		t.Errorf("after a reboot the guest has %+v, want about %+v", got, want)
 	}
+}
+
+// kernelIgnoresSpareCPUs reports whether the guest has Debian 13's kernel and sees no spare CPU slots.
+// That kernel counts them only under a hypervisor that it knows (acpi_is_processor_usable), which
+// TCG is not. Any other guest without spare slots fails the test.
+func kernelIgnoresSpareCPUs(l *harness.Guest) bool {
+	l.T.Helper()
+	if strings.TrimSpace(l.Command("cat /sys/devices/system/cpu/possible")) != "0" {
+		return false
+	}
+	release := l.Command("uname -r")
+	hypervisor := strings.TrimSpace(l.Command("dmesg | sed -n 's/.*Hypervisor detected: //p'"))
+	if !strings.HasPrefix(release, "6.12.") || !strings.Contains(release, "+deb13") || hypervisor != "" {
+		l.T.Fatalf("the guest has no spare CPU slots, with Linux %s and the hypervisor %q", release, hypervisor)
+	}
+	l.T.Logf("Linux %s accepts no new CPUs under TCG, so only QEMU and the guest's next boot show them", release)
+	return true
 }
 
 // liveResize waits for the end of a live resize, and returns the name of the server's flavor.
