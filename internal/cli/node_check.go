@@ -3,11 +3,15 @@ package cli
 import (
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/node"
 )
+
+// slowCheckNotice is longer than the timeouts of all checks but that of libvirt.
+const slowCheckNotice = 15 * time.Second
 
 var findingColumns = []column[node.Finding]{
 	{"Check", "check", func(f node.Finding) any { return f.Check }},
@@ -45,7 +49,11 @@ to check the connection to it. The command fails if the node could not work.`,
 				return err
 			}
 			cfg.Log = slog.New(slog.DiscardHandler)
+			notice := time.AfterFunc(slowCheckNotice, func() {
+				cmd.PrintErrln("Waiting for libvirt, which can take minutes to probe QEMU on a slow host.")
+			})
 			findings, failed := node.CheckHost(cmd.Context(), cfg, append(args, "")[0]), 0
+			notice.Stop()
 			for _, f := range findings {
 				if f.Required && f.Problem != "" {
 					failed++
