@@ -101,16 +101,17 @@ func (l *taskList) addVolume(v *cluster.Volume, verb string, user cluster.UserID
 
 func (l *taskList) addImports() {
 	for image := range l.view.Images() {
-		if !l.sees(image.Owner) {
-			continue
-		}
 		for _, t := range image.Tasks {
+			project := cmp.Or(image.Owner, t.Project) // The image of a failed task can be without an owner.
+			if !l.sees(project) {
+				continue
+			}
 			finished := t.Updated
 			if t.Status == cluster.ImageTaskProcessing {
 				finished = 0
 			}
 			l.add(Task{
-				ID: t.ID, Action: "import", Object: l.object("image", string(image.ID), image.Name, image.Owner),
+				ID: t.ID, Action: "import", Object: l.object("image", string(image.ID), image.Name, project),
 				Message: t.Message, Started: t.Created.Std(),
 			}, t.User, finished, t.Status == cluster.ImageTaskFailure)
 		}

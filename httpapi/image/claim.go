@@ -93,6 +93,7 @@ func (s *server) claim(ctx context.Context, id cluster.ImageID, how transfer) (*
 		}
 		i.Properties[uploadTag] = u.tag
 		delete(i.Properties, failedImport)
+		reinstate(i)
 		if how.method != glanceDirect {
 			i.Staged = nil
 		}
@@ -228,6 +229,7 @@ func (u *uploadClaim) giveUp(ctx context.Context, why error) error {
 		delete(i.Properties, uploadTag)
 		if u.isImport() {
 			i.Properties[failedImport] = reason(why)
+			withdrawTaskImage(view, i)
 			u.s.endTask(i, reason(why))
 		}
 		return &cluster.PutImage{Image: *i}, nil

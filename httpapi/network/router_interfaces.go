@@ -112,6 +112,7 @@ func (s *server) changeInterface(r *http.Request, router *cluster.Router, op clu
 }
 
 // routerBinding is binding for the port of a router, which is bound to the router's gateway node.
+// As in Neutron, the port stays active while the router is disabled.
 func routerBinding(v *cluster.View, p *cluster.Port) (host string, active bool) {
 	r, ok := v.RouterOfPort(p)
 	if !ok {
@@ -120,5 +121,5 @@ func routerBinding(v *cluster.View, p *cluster.Port) (host string, active bool) 
 	if n, ok := v.Node(r.Node); ok {
 		host = n.Name
 	}
-	return host, !r.Down
+	return host, true
 }

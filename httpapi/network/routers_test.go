@@ -197,3 +197,12 @@ func TestRouter_IsMovedByAnAdministrator(t *testing.T) {
 	x.want(204, "DELETE", there+"/"+lastPart(x.router), "admin", "")
 	x.shows(here, "admin", "name:edge")
 }
+
+// Clients wait for an interface to become ACTIVE even if its router is disabled.
+func TestRouter_PortsStayActiveWhileItIsDisabled(t *testing.T) {
+	x := newRouted(newAPI(t))
+	floating := x.floating(`"port_id":"` + x.newPort() + `"`)
+	x.want(200, "PUT", x.router, "demo", `{"router":{"admin_state_up":false}}`)
+	x.shows("/v2.0/ports/"+x.inner, "demo", "status:ACTIVE")
+	x.shows(floating+"?fields=status", "demo", "status:DOWN")
+}
