@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
@@ -186,9 +186,6 @@ func (u *upgrade) rotate(s *harness.Cluster, at *cloud.Node) error {
 	return err
 }
 
-// building keeps parallel tests from building the same commit at once.
-var building sync.Mutex
-
 // buildFormer builds a former commit, once on a machine. It needs the repository's history.
 func buildFormer(t *testing.T, commit string) string {
 	t.Helper()
@@ -203,8 +200,16 @@ func buildFormer(t *testing.T, commit string) string {
 		testenv.Missing(t, "this clone has no commit %s: fetch the whole history", commit)
 	}
 	binary := filepath.Join(lab.CacheDir(), "former-"+commit[:12])
-	building.Lock()
-	defer building.Unlock()
+	// Tests in other processes may need the same build.
+	_ = os.MkdirAll(lab.CacheDir(), 0o755) // The next call reports a failure.
+	lock, err := os.Create(binary + ".lock")
+	if err == nil {
+		defer lock.Close()
+		err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	if _, err := os.Stat(binary); err == nil {
 		return binary
 	}

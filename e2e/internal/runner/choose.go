@@ -72,7 +72,8 @@ func (r *runner) chooseRelease(suites []string) (jobs []*job, err error) {
 		if !slices.Contains(r.plan.Suites, s) {
 			return nil, fmt.Errorf("unknown suite %q: choose from %s", s, strings.Join(r.plan.Suites, " "))
 		}
-		row := &plan.Row{Folder: ".", Tests: []string{"-"}, Options: map[string]string{"make": s, "alone": "", "reads": "."}}
+		row := &plan.Row{Folder: ".", Tests: []string{"-"}, Options: map[string]string{"make": s, "alone": "", "again": "suite"}}
+		row.Options["reads"] = "." // Some suites execute pages.
 		jobs = append(jobs, r.newJob(row, cmp.Or(os.Getenv("HOSTS"), localHosts)))
 	}
 	switch {
@@ -179,8 +180,9 @@ func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Or(class[a]-class[b], a.last.Ended.Compare(b.last.Ended)) })
 	chosen, left := r.fit(jobs)
 	fmt.Fprintf(r.out, "The seed is %d. %d rows are left for later soaks.\n", cmp.Or(r.seed, newSeed), len(left))
-	r.printChoice("Of those, failed or longer than MINUTES", slices.DeleteFunc(left, func(j *job) bool {
-		return !j.last.Failed && j.Time <= time.Duration(r.minutes)*time.Minute
+	always := slices.DeleteFunc(slices.Clone(chosen), func(j *job) bool { return !j.Has("always") })
+	r.printChoice("Of those, failed or too long for MINUTES", slices.DeleteFunc(left, func(j *job) bool {
+		return !j.last.Failed && estimate(append(always, j), r.lanes) <= time.Duration(r.minutes)*time.Minute
 	}))
 	return chosen, nil
 }

@@ -25,8 +25,7 @@ const localHosts = "local"
 // makeVariables select parts of a suite or its hosts. They must not reach a row's make.
 var makeVariables = strings.Fields("MAKEFLAGS HOSTS STORY PLACES TESTS CUES CHAOS SEEDS FIRST SEED DURATION KILONOVA_TEST_UNIT")
 
-// command prepares a command in a process group of its own. When ctx ends, the whole group gets
-// SIGTERM, so that labs take themselves down.
+// command prepares a command in a process group of its own. When ctx ends, the whole group gets SIGTERM.
 func command(ctx context.Context, hosts string, out io.Writer, argv ...string) *exec.Cmd {
 	version, _ := os.ReadFile("/etc/debian_version")
 	if own, _, _ := strings.Cut(string(version), "."); hosts != localHosts && hosts != "debian"+own {
@@ -80,7 +79,11 @@ func (r *runner) prepare(ctx context.Context, jobs []*job) error {
 		if slices.ContainsFunc(steps[:i], func(done []string) bool { return slices.Equal(done, step) }) {
 			continue
 		}
-		if err := command(ctx, step[0], r.out, step[1:]...).Run(); err != nil {
+		cmd := command(ctx, step[0], r.out, step[1:]...)
+		if step[1] == "scripts/deps" { // It waits for the package manager, which must not be interrupted.
+			cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, 0
+		}
+		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("%s: %w", strings.Join(step[1:], " "), err)
 		}
 	}
@@ -147,7 +150,11 @@ func (r *runner) argv(j *job) []string {
 	return argv
 }
 
-var passLine = regexp.MustCompile(`(?m)^--- PASS: `)
+var (
+	testPass      = regexp.MustCompile(`(?m)^--- PASS: `)
+	testFailure   = regexp.MustCompile(`(?m)^(--- FAIL|panic:|WARNING: DATA RACE)`)
+	detectorCrash = regexp.MustCompile(`(?m)^ThreadSanitizer: CHECK failed`)
+)
 
 // runOne runs a job and stores its result. An interrupted job keeps its earlier result.
 func (r *runner) runOne(ctx context.Context, j *job) error {
@@ -159,12 +166,25 @@ func (r *runner) runOne(ctx context.Context, j *job) error {
 		return err
 	}
 	defer log.Close()
+	logged := func(line *regexp.Regexp) bool {
+		text, _ := os.ReadFile(log.Name())
+		return line.Match(text)
+	}
 	began := time.Now()
 	err = command(ctx, j.hosts, log, r.argv(j)...).Run()
+	if j.Has("race") && logged(detectorCrash) && !logged(testFailure) { // scripts/race has the reason.
+		err = command(ctx, j.hosts, log, r.argv(j)...).Run()
+	}
+	if err != nil { // A test that was killed has left its lab behind.
+		err = errors.Join(err, r.sweep())
+	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if text, _ := os.ReadFile(log.Name()); err == nil && !j.Has("make") && !passLine.Match(text) {
+	if file := r.tree.editedInput(j.Row); err == nil && file != "" {
+		return fmt.Errorf("%s was edited during the run, so the rows that depend on it have no result", file)
+	}
+	if err == nil && !j.Has("make") && !logged(testPass) {
 		err = errors.New("every test of the row was skipped")
 	}
 	if err != nil {

@@ -31,23 +31,24 @@ type runner struct {
 	seed                uint64
 	all, list           bool
 
-	plan *plan.Plan
-	tree *tree
-	dir  string // of results and logs
-	out  io.Writer
+	plan  *plan.Plan
+	tree  *tree
+	dir   string // of results and logs
+	out   io.Writer
+	sweep func() error // removes the labs of killed tests
 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
+	if err := run(ctx, os.Args[1:], os.Stdout, lab.Sweep); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, args []string, out io.Writer) (err error) {
-	r := &runner{out: out}
+func run(ctx context.Context, args []string, out io.Writer, sweep func() error) (err error) {
+	r := &runner{out: out, sweep: sweep}
 	flags := flag.NewFlagSet("runner [flags] release [SUITE...] | changed | soak", flag.ContinueOnError)
 	flags.StringVar(&r.hosts, "hosts", "debian13", `release of Debian in which tests run, or "local"`)
 	flags.StringVar(&r.tests, "tests", "", "name of one row, or a regular expression that selects rows")

@@ -83,6 +83,7 @@ const exampleTest = `#!/bin/sh
 name=$(echo "$4" | sed 's/.*(Test\(.*\)).*/\1/')
 echo "$name:$KILONOVA_SEED" >>"$RELEASE_DIR/calls"
 [ "$name" = "$SKIPS" ] || echo "--- PASS: Test$name"
+[ -z "$EDITS" ] || { sleep 0.1 && echo edited >"$EDITS"; }
 [ "$name" != "$FAILS" ]
 `
 
@@ -122,7 +123,7 @@ func expect(t *testing.T, args, wantRan string, wantOK bool) string {
 	calls := filepath.Join(os.Getenv("RELEASE_DIR"), "calls")
 	write(t, calls, "")
 	var out strings.Builder
-	err := run(t.Context(), strings.Fields("-lanes 1 "+args), &out)
+	err := run(t.Context(), strings.Fields("-lanes 1 "+args), &out, func() error { return nil })
 	fmt.Fprintln(&out, err)
 	text, _ := os.ReadFile(calls)
 	ran := strings.Join(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(string(text), ":1\n", "\n"))), " ")
@@ -153,6 +154,15 @@ func TestRelease_KeepsAResultUntilItsInputsChange(t *testing.T) {
 		expect(t, "release", c.again, true)
 	}
 	expect(t, "-all release", "Long Rare", true)
+}
+
+func TestRelease_AnEditDuringTheRunLeavesNoResult(t *testing.T) {
+	enterExample(t)
+	t.Setenv("EDITS", "../../README.md")
+	expect(t, "release", "Disk Net", false)
+	t.Setenv("EDITS", "")
+	write(t, "README.md", "")
+	expect(t, "release", "Net", true)
 }
 
 func TestRelease_ASkippedRowHasNotPassed(t *testing.T) {

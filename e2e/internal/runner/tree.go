@@ -15,6 +15,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kilonova/kilonova/internal/testenv/plan"
 )
@@ -30,6 +31,7 @@ type part struct {
 type tree struct {
 	plan     *plan.Plan
 	parts    []part
+	read     time.Time
 	subjects map[string][]string // by path
 }
 
@@ -54,7 +56,7 @@ func readTree(p *plan.Plan) (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tree{plan: p, subjects: map[string][]string{}}
+	t := &tree{plan: p, read: time.Now(), subjects: map[string][]string{}}
 	for _, name := range paths(list) {
 		if info, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
 			continue
@@ -148,6 +150,9 @@ func (t *tree) uses(r *plan.Row, p part) bool {
 	if startsWithAny(p.path, strings.Split(r.Options["reads"], ",")...) || r.Has("make") && p.path == "Makefile" {
 		return true
 	}
+	if r.Folder == "." {
+		return !isPage(p.path) && p.path != plan.File
+	}
 	if !strings.HasPrefix(p.path, r.Folder+"/") || isPage(p.path) || path.Base(p.path) == "doc.go" || isCommon(p.path) {
 		return false
 	}
@@ -180,6 +185,18 @@ func (t *tree) subjectsOf(name string) []string {
 // covers reports whether the part belongs to one of the row's subjects.
 func (t *tree) covers(r *plan.Row, p part) bool {
 	return slices.ContainsFunc(t.subjectsOf(p.path), func(s string) bool { return slices.Contains(r.Subjects, s) })
+}
+
+// editedInput returns a file of the row's key that was edited after the tree was read, or "".
+func (t *tree) editedInput(r *plan.Row) string {
+	for _, p := range t.parts {
+		if isCommon(p.path) || t.uses(r, p) {
+			if info, err := os.Stat(p.path); err != nil || info.ModTime().After(t.read) && info.ModTime().Before(time.Now()) {
+				return p.path
+			}
+		}
+	}
+	return ""
 }
 
 // hash sums up a text and the chosen parts.
