@@ -11,8 +11,9 @@
 //   - wait:FILE: Hit creates the file and blocks until the test removes it.
 //
 // A number before an action, as in 2*kill, limits it to that hit, counted from 1. NAME@SCOPE
-// matches only hits within one scope, such as an instance (see Within). *=trace:FILE appends the
-// name and scopes of every hit to the file.
+// matches only hits within one scope, such as an instance (see Within). NAME@A|B counts the hits
+// within either scope together. *=trace:FILE appends the name and scopes of every hit to the file,
+// and a line for every action that is taken (see Injected).
 //
 // The value @FILE reads the pairs from a file, and reads them again whenever the file is replaced.
 // A test can thus change failpoints without restarting the process. An unchanged failpoint keeps

@@ -23,6 +23,9 @@ var ErrHit = errors.New("a failpoint was hit")
 // Killed stands on standard error before the place that killed the process, as it was named, in the last line.
 const Killed = "killed at failpoint "
 
+// Injected begins the line of a trace which says that an action was taken. The name follows as it was given.
+const Injected = "injected"
+
 // waitPoll is how often a waiting Hit looks whether its file is gone.
 const waitPoll = 20 * time.Millisecond
 
@@ -30,6 +33,7 @@ const waitPoll = 20 * time.Millisecond
 type points map[string]*point
 
 type point struct {
+	name   string // as it was given, with its scopes
 	text   string // all that was said of it
 	action string // kill, error, sleep, outage, wait or trace
 	file   string
@@ -48,16 +52,17 @@ func Hit(ctx context.Context, name string) error {
 	all := *current.Load()
 	scopes, _ := ctx.Value(scopeKey{}).([]string)
 	all.trace(name, scopes)
-	key, p := all.find(name, scopes)
+	p := all.find(name, scopes)
 	if p == nil {
 		return nil
 	}
 	if n := p.hits.Add(1); p.only != 0 && n != p.only {
 		return nil
 	}
+	all.trace(Injected, []string{p.name})
 	switch p.action {
 	case "kill":
-		fmt.Fprintln(os.Stderr, Killed+key)
+		fmt.Fprintln(os.Stderr, Killed+p.name)
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		select {} // it comes any moment
 	case "sleep":
@@ -68,7 +73,7 @@ func Hit(ctx context.Context, name string) error {
 	case "outage":
 		begin := outage.Load()
 		if begin == nil {
-			panic(fmt.Errorf("%s: no outage handler is registered (OnOutage)", key))
+			panic(fmt.Errorf("%s: no outage handler is registered (OnOutage)", p.name))
 		}
 		(*begin)(p.pause)
 		return nil
@@ -84,14 +89,14 @@ var outage atomic.Pointer[func(lasts time.Duration)]
 // OnOutage says how this process loses its hypervisor for a while. begin must not wait. A process that comes by an outage that nobody can make stops.
 func OnOutage(begin func(lasts time.Duration)) { outage.Store(&begin) }
 
-// find gives what happens at a place, and by which name it was said; nil: nothing.
-func (all points) find(name string, scopes []string) (key string, _ *point) {
+// find gives what happens at a place; nil: nothing.
+func (all points) find(name string, scopes []string) *point {
 	for _, s := range scopes {
 		if p := all[name+"@"+s]; p != nil {
-			return name + "@" + s, p
+			return p
 		}
 	}
-	return name, all[name]
+	return all[name]
 }
 
 // trace writes down that somebody came by.
@@ -128,7 +133,15 @@ func parse(spec string) (points, error) {
 		if (name == everywhere) != (p.action == "trace") {
 			return nil, fmt.Errorf("%q: the name * and the action trace can only be used together", part)
 		}
-		all[name] = p
+		p.name = name
+		place, scopes, scoped := strings.Cut(name, "@")
+		if !scoped {
+			all[name] = p
+			continue
+		}
+		for scope := range strings.SplitSeq(scopes, "|") {
+			all[place+"@"+scope] = p
+		}
 	}
 	return all, nil
 }

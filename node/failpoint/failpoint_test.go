@@ -128,6 +128,19 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
+// An operation reaches a point once for its server and once for its volume. That is the second hit.
+func TestWithin_SeveralScopesShareACount(t *testing.T) {
+	if err := Set("p@server|volume=2*error"); err != nil {
+		t.Fatal(err)
+	}
+	defer Set("")
+	for _, scope := range []string{"server", "other", "volume", "server"} {
+		if err := Hit(Within(t.Context(), scope), "p"); errors.Is(err, ErrHit) != (scope == "volume") {
+			t.Errorf("within %s: %v", scope, err)
+		}
+	}
+}
+
 // Two instances come by one place. What was said of one of them does not happen to the other.
 func TestWithin_OnlyItsOwnFail(t *testing.T) {
 	if err := Set("p@b=error"); err != nil {
@@ -175,7 +188,7 @@ func TestFile_IsReadAgainWhenItWasReplaced(t *testing.T) {
 	hit(false, "a")
 	say("")
 	hit(false, "b")
-	if got, err := os.ReadFile(trace); err != nil || string(got) != "a i\nb i\na i\na i\n" {
+	if got, err := os.ReadFile(trace); err != nil || string(got) != "a i\nb i\ninjected b\na i\ninjected a@i\na i\n" {
 		t.Errorf("the trace is %q, %v", got, err)
 	}
 }

@@ -110,7 +110,7 @@ func (w *watched) read() error {
 	}
 	if old := current.Load(); old != nil {
 		for name, p := range all {
-			if was := (*old)[name]; was != nil && was.text == p.text {
+			if was := (*old)[name]; was != nil && was.name == p.name && was.text == p.text {
 				all[name] = was
 			}
 		}
