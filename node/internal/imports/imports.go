@@ -19,9 +19,20 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/sparse"
+	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/virt/disk"
 )
+
+// The failpoints of this package. Their scope is the volume's ID.
+const (
+	pointWritten = "imports/written" // one frame of a request is in the file
+	pointSynced  = "imports/synced"  // all of them are durable, and the client has no answer yet
+	pointSealed  = "imports/sealed"  // the node refuses writes, and the state does not say so yet
+)
+
+// Points lists the failpoints of this package.
+func Points() []string { return []string{pointWritten, pointSynced, pointSealed} }
 
 // Writer writes to this node's volumes. It implements peer.Imports.
 type Writer struct {
@@ -69,9 +80,18 @@ func (w *Writer) Write(ctx context.Context, id cluster.VolumeID, stream io.Reade
 		return err
 	}
 	defer f.Close()
-	err = sparse.Read(stream, v.SizeGiB<<30, func(data []byte, offset int64) error { return w.writeFrame(f, id, data, offset) })
+	ctx = failpoint.Within(ctx, string(id))
+	err = sparse.Read(stream, v.SizeGiB<<30, func(data []byte, offset int64) error {
+		if err := w.writeFrame(f, id, data, offset); err != nil {
+			return err
+		}
+		return failpoint.Hit(ctx, pointWritten)
+	})
 	if err == nil {
 		err = unix.Fdatasync(int(f.Fd()))
+	}
+	if err == nil {
+		err = failpoint.Hit(ctx, pointSynced)
 	}
 	switch {
 	case errors.Is(err, sparse.ErrInvalid):
@@ -109,7 +129,12 @@ func (w *Writer) writable(view *cluster.View, id cluster.VolumeID) (*cluster.Vol
 }
 
 // Seal implements peer.Imports.
-func (w *Writer) Seal(_ context.Context, id cluster.VolumeID) error {
+func (w *Writer) Seal(ctx context.Context, id cluster.VolumeID) error {
+	w.seal(id)
+	return failpoint.Hit(failpoint.Within(ctx, string(id)), pointSealed)
+}
+
+func (w *Writer) seal(id cluster.VolumeID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	view, _ := w.Cluster.Latest()
@@ -121,5 +146,4 @@ func (w *Writer) Seal(_ context.Context, id cluster.VolumeID) error {
 		sealed[other] = true
 	}
 	w.sealed = sealed
-	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
 )
 
@@ -80,10 +81,15 @@ func (a *Agent) attend(ctx context.Context) error {
 		return nil
 	}
 	op := &cluster.AdvanceRoll{Node: a.Node, ID: r.ID, From: r.Step, Attempt: r.Attempt}
-	if done, err := a.follow(r); err != nil {
+	if done, err := a.follow(ctx, r); errors.Is(err, failpoint.ErrHit) {
+		return err
+	} else if err != nil {
 		op.Fault, op.Retry = cluster.OneLine(err.Error()), true
 	} else if !done {
 		return nil
+	}
+	if err := hit(ctx, r, pointEnded); err != nil {
+		return err
 	}
 	return loop.Propose(ctx, a.Cluster, op)
 }
@@ -96,11 +102,11 @@ func hookName(r *cluster.NodeRoll) string {
 }
 
 // follow starts the hook unless this attempt already has, and reports whether it has succeeded.
-func (a *Agent) follow(r *cluster.NodeRoll) (done bool, _ error) {
+func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ error) {
 	attempt := filepath.Join(a.Dir, fmt.Sprintf("%s-%d", filepath.Base(r.ID), r.Attempt))
 	boot, err := os.ReadFile(attempt + ".boot")
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, a.start(hookName(r), attempt)
+		return false, a.start(ctx, r, attempt)
 	} else if err != nil {
 		return false, err
 	}
@@ -121,8 +127,8 @@ func (a *Agent) follow(r *cluster.NodeRoll) (done bool, _ error) {
 	}
 }
 
-func (a *Agent) start(name, attempt string) error {
-	command, err := a.command(name)
+func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) error {
+	command, err := a.command(hookName(r))
 	if err != nil {
 		return err
 	}
@@ -130,6 +136,9 @@ func (a *Agent) start(name, attempt string) error {
 		return err
 	}
 	if err := durable.Replace(attempt+".boot", []byte(a.Boot)); err != nil {
+		return err
+	}
+	if err := hit(ctx, r, pointRecorded); err != nil {
 		return err
 	}
 	// The service's umask would make the files that a hook creates private. The hook of a cancelled roll
@@ -143,7 +152,7 @@ func (a *Agent) start(name, attempt string) error {
 	}
 	a.Log.Info("started the hook of the roll", "hook", strings.Join(command, " "))
 	go func() { _ = cmd.Wait() }() // The status is in the file.
-	return nil
+	return hit(ctx, r, pointStarted)
 }
 
 // command returns the host's own hook, if only this user can change it, or else the default.

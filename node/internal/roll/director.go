@@ -55,7 +55,12 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 	default:
 		return
 	}
-	attempt("advance the roll", func() error { return loop.Propose(ctx, d.Cluster, op) })
+	attempt("advance the roll", func() error {
+		if err := hit(ctx, n.Roll, pointDecided); err != nil {
+			return err
+		}
+		return loop.Propose(ctx, d.Cluster, op)
+	})
 }
 
 // current returns the node whose turn it is or comes next, or nil. The leader comes last, which
