@@ -106,11 +106,16 @@ func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ e
 	attempt := filepath.Join(a.Dir, fmt.Sprintf("%s-%d", filepath.Base(r.ID), r.Attempt))
 	boot, err := os.ReadFile(attempt + ".boot")
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, a.start(ctx, r, attempt)
-	} else if err != nil {
+		boot, err = []byte(a.Boot), a.record(attempt)
+	}
+	if err != nil {
 		return false, err
 	}
 	rebooted := string(boot) != a.Boot
+	// After a reboot the file proves nothing, because its removal may not have reached the disk.
+	if _, err := os.Stat(attempt + ".pending"); err == nil && !rebooted {
+		return false, a.start(ctx, r, attempt)
+	}
 	text, _ := os.ReadFile(attempt + ".status") // It is absent or empty while the hook runs.
 	ended, err := os.Stat(attempt + ".status")
 	switch status := strings.TrimSpace(string(text)); {
@@ -127,15 +132,21 @@ func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ e
 	}
 }
 
-func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) error {
-	command, err := a.command(hookName(r))
-	if err != nil {
-		return err
-	}
+// record replaces the files of the last attempt with those of a new one, whose hook is pending.
+func (a *Agent) record(attempt string) error {
 	if err := errors.Join(os.RemoveAll(a.Dir), os.Mkdir(a.Dir, 0o700), durable.SyncDir(filepath.Dir(a.Dir))); err != nil {
 		return err
 	}
-	if err := durable.Replace(attempt+".boot", []byte(a.Boot)); err != nil {
+	if err := os.WriteFile(attempt+".pending", nil, 0o600); err != nil {
+		return err
+	}
+	return durable.Replace(attempt+".boot", []byte(a.Boot))
+}
+
+// start may be repeated: only the shell that removes the attempt's pending file runs the hook.
+func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) error {
+	command, err := a.command(hookName(r))
+	if err != nil {
 		return err
 	}
 	if err := hit(ctx, r, pointRecorded); err != nil {
@@ -143,7 +154,8 @@ func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) 
 	}
 	// The service's umask would make the files that a hook creates private. The hook of a cancelled roll
 	// may still hold the lock. Waiting for it could run this one after its own roll was cancelled.
-	const script = `umask 022; flock --close --nonblock --conflict-exit-code ` + lockedStatus + ` "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
+	const script = `rm "$0.pending" || exit; umask 022; ` +
+		`flock --close --nonblock --conflict-exit-code ` + lockedStatus + ` "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
 	cmd.Dir, cmd.Env = "/", []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -1,0 +1,37 @@
+package roll
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/failpoint"
+)
+
+// The daemon stops between recording an attempt and starting its hook. The next one must run the
+// hook, and only once, however often it looks before the shell has begun.
+func TestFollow_RunsAHookThatWasRecordedButNotStarted(t *testing.T) {
+	a := &Agent{Hooks: t.TempDir(), Dir: filepath.Join(t.TempDir(), "roll"), Boot: "first", Simulated: true, Log: slog.New(slog.DiscardHandler)}
+	hook, r := filepath.Join(a.Hooks, "upgrade"), &cluster.NodeRoll{RollOptions: cluster.RollOptions{ID: "r"}}
+	script := []byte("#!/bin/sh\necho ran >>\"$0.runs\"\n")
+	if err := errors.Join(os.Chmod(a.Hooks, 0o700), os.WriteFile(hook, script, 0o700), failpoint.Set(pointRecorded+"=1*error")); err != nil {
+		t.Fatal(err)
+	}
+	defer failpoint.Set("")
+	done, err := a.follow(t.Context(), r)
+	if !errors.Is(err, failpoint.ErrHit) {
+		t.Fatalf("the first start was not interrupted: %v", err)
+	}
+	for began := time.Now(); !done; time.Sleep(time.Millisecond) {
+		if done, err = a.follow(t.Context(), r); err != nil || time.Since(began) > time.Minute {
+			t.Fatalf("the hook has not succeeded: %v", err)
+		}
+	}
+	if runs, err := os.ReadFile(hook + ".runs"); string(runs) != "ran\n" {
+		t.Errorf("the hook wrote %q: %v", runs, err)
+	}
+}
