@@ -21,9 +21,12 @@ func (sc *crashCluster) killAndRestartLibvirt(s *harness.Cluster, n *cloud.Node,
 	s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return n.StartLibvirt(s.Ctx) })
 }
 
-// superviseLibvirt restarts each libvirtd that exits without being killed by the test, as systemd
-// does on a real host, and logs how it exited. If one keeps exiting, its operations time out.
+// superviseLibvirt fails the test if a libvirtd exits without being killed by it, because one of
+// Kilonova's calls may be the cause. It restarts that libvirtd, so that the wave does not time out.
 func (sc *crashCluster) superviseLibvirt(s *harness.Cluster) {
+	for _, n := range s.Nodes {
+		n.Host.OnLibvirtExit = func(err error) { s.T.Error(err) }
+	}
 	ctx, cancel := context.WithCancel(s.Ctx)
 	var supervisor sync.WaitGroup
 	supervisor.Go(func() {
@@ -51,7 +54,7 @@ func restartExitedLibvirt(ctx context.Context, s *harness.Cluster, n *cloud.Node
 		return
 	}
 	log, _ := exec.CommandContext(ctx, "tail", "-n", "20", n.Libvirt.LogPath, filepath.Join(n.Host.LibvirtLogDir(), "libvirtd.log")).CombinedOutput()
-	s.T.Logf("libvirtd on %s exited by itself (%v) and is restarted. Its logs end with:\n%s", n.Name(), n.Libvirt.Wait(ctx), log)
+	s.T.Errorf("libvirtd on %s exited by itself (%v) and is restarted. Its logs end with:\n%s", n.Name(), n.Libvirt.Wait(ctx), log)
 	if err := n.StartLibvirt(ctx); err != nil && ctx.Err() == nil {
 		s.T.Error(err)
 	}

@@ -39,6 +39,9 @@ type HostOptions struct {
 type Host struct {
 	Name string
 
+	// OnLibvirtExit, if set, is told of each libvirtd that exits while StartLibvirt waits for it.
+	OnLibvirtExit func(error)
+
 	lab    *Lab
 	number int // from 1
 	dir    string

@@ -96,7 +96,9 @@ func (h *Host) StartLibvirt(ctx context.Context) (*Process, error) {
 		case !errors.Is(err, errEndedAtOnce):
 			return nil, err
 		}
-		ended = err
+		if ended = err; h.OnLibvirtExit != nil {
+			h.OnLibvirtExit(err)
+		}
 	}
 }
 
