@@ -62,7 +62,7 @@ func TestWaves_DealAll(t *testing.T) {
 		return waveKey{"", waveSize}
 	}
 	seen := map[crashpoint.Case]int{}
-	for _, group := range waves(all, waveSize, 5, of) {
+	for _, group := range crashpoint.Waves(crashpoint.Shuffled(all, 5), sameKey(of)) {
 		if len(group) > of(group[0].Operation).most {
 			t.Errorf("%d at a time: %s", len(group), group[0])
 		}
@@ -77,23 +77,5 @@ func TestWaves_DealAll(t *testing.T) {
 		if seen[c] != 1 {
 			t.Errorf("%s is played %d times", c, seen[c])
 		}
-	}
-}
-
-// A place was not come by during one operation. Another one is tried, and then one more.
-func TestInstead_TriesAnotherOfTheKind(t *testing.T) {
-	all := allCases(dryRunHits())
-	missed := []crashpoint.Case{{Operation: "operation 1", Point: "place 1", Side: crashpoint.Home, Hit: 1, Fault: kill}}
-	tried := map[crashpoint.Case]bool{missed[0]: true}
-	for range 2 {
-		next := instead(missed, all, tried, 1)
-		if len(next) != 1 || kind(next[0]) != kind(missed[0]) || next[0] == missed[0] || next[0].Hit != 1 {
-			t.Fatalf("instead of %v it gives %v", missed, next)
-		}
-		missed = next
-	}
-	last := []crashpoint.Case{{Operation: "lonely", Fault: crashpoint.Leader, Hit: 1}}
-	if next := instead(last, all, tried, 1); !slices.Equal(next, last) {
-		t.Errorf("there is no other, and it gives %v", next)
 	}
 }

@@ -45,6 +45,7 @@ func newTestCluster(ctx context.Context, binary, dir, loopback string) (_ *testC
 		"--bridge", "lan=br0", "--sim-vcpus", "1000", "--sim-memory-mib", "1000000", "--sim-disk-gib", "100000",
 		"--sim-boot-delay", "100ms", "--deferred-delete", "1h", "--token-life", "72h", "--shared-dir", t.shared(),
 		"--sim-cells", "2", "--sim-gpus", strconv.Itoa(hostGPUs), "--sim-huge-pages", strconv.Itoa(cellHugeMiB / 2), "--cpu-dedicated-set", dedicatedCPUs,
+		"--hooks-dir", t.hooks(),
 	}})
 	if err != nil {
 		return nil, err

@@ -1,4 +1,5 @@
-// Package crash injects a fault at every step of every operation on an instance.
+// Package crash injects a fault at every step of every operation on an instance, and of retypes,
+// snapshot moves, disk imports and rolling upgrades.
 //
 // A cluster is three kilonova processes with simulated hypervisors, on a free subnet of loopback
 // addresses. Each has a failpoint file (package node/failpoint) that can change while it runs.
@@ -26,6 +27,8 @@
 // dedicated CPU or GPU, and no hardware claim may outlast its server (hardware.go).
 //
 // A crash point that no operation reaches fails the test, unless the list "unmet" gives a reason.
+// A case whose fault was not injected is repeated, at last alone. It then fails the test, unless the
+// list "unreachable" gives a reason.
 //
 // "make test-e2e" runs a representative subset on one cluster, as does
 //
@@ -34,4 +37,6 @@
 // "make crash" runs all cases and spreads the waves over several clusters (CLUSTERS, 3 by default).
 // CUES=REGEX, or "-args -only REGEX", selects cases by their printed names. The test needs no root,
 // and fails without a built kilonova program.
+//
+// "-args -sample 5m" draws operations and cases from KILONOVA_SEED, and runs them for that long.
 package crash

@@ -26,6 +26,10 @@ type operation struct {
 
 	flavor string // a key of hardwareFlavors; "": the server has no dedicated hardware
 
+	points  string // the prefix of the crash points that get faults, if other operations cover the rest
+	scope   string // of its crash points, if they belong to neither the server nor its volume
+	anyNode bool   // the node that does the work does not depend on the server's host
+
 	volume bool // the server boots from a volume
 	shared bool // that is in the directory that all nodes share
 	makes  bool // it makes the server itself
@@ -60,7 +64,7 @@ var (
 func operations() []operation {
 	var all []operation
 	for _, some := range [][]operation{powerOperations(), moveOperations(), awayOperations(), imageOperations(), volumeOperations(), lifeOperations(), swapOperations(),
-		hardwareOperations()} {
+		hardwareOperations(), storageOperations(), {importOperation(), rollOperation()}} {
 		all = append(all, some...)
 	}
 	return all

@@ -11,7 +11,10 @@ const serverSnapshots = "/cluster/v1/server-snapshots"
 
 // rollBack takes a snapshot of the trial's server, rolls the server back to it, and deletes it. While a
 // fault has taken the host's hypervisor away, both are refused or fail, so they are requested again.
-func rollBack(ctx context.Context, p *trial) error {
+func rollBack(ctx context.Context, p *trial) error { return rollBackAfter(ctx, p) }
+
+// rollBackAfter is rollBack with steps between the snapshot and the rollback.
+func rollBackAfter(ctx context.Context, p *trial, between ...step) error {
 	var got struct {
 		Snapshot struct{ ID, Status, Fault string } `json:"server_snapshot"`
 	}
@@ -36,6 +39,9 @@ func rollBack(ctx context.Context, p *trial) error {
 		}
 		return err
 	})
+	if err == nil {
+		err = p.takeSteps(ctx, between...)
+	}
 	if err != nil {
 		return err
 	}

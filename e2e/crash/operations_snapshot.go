@@ -8,7 +8,10 @@ import (
 
 // revertVolume takes a snapshot of the trial's detached volume, reverts the volume to it, and deletes
 // the snapshot. The volume's new file then has to hold the trial's mark, and has to be its only one.
-func revertVolume(ctx context.Context, p *trial) error {
+func revertVolume(ctx context.Context, p *trial) error { return revertVolumeAfter(ctx, p) }
+
+// revertVolumeAfter is revertVolume with steps between the snapshot and the revert.
+func revertVolumeAfter(ctx context.Context, p *trial, between ...step) error {
 	base := "/volume/v3/" + p.api().project
 	var n struct{ Snapshot struct{ ID, Status string } }
 	if err := p.api().post(ctx, base+"/snapshots", map[string]any{"snapshot": map[string]any{"volume_id": p.extra}}, &n); err != nil {
@@ -28,6 +31,9 @@ func revertVolume(ctx context.Context, p *trial) error {
 		})
 	}
 	if err := await("available"); err != nil {
+		return err
+	}
+	if err := p.takeSteps(ctx, between...); err != nil {
 		return err
 	}
 	revert := map[string]any{"revert": map[string]any{"snapshot_id": n.Snapshot.ID}}

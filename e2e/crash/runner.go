@@ -66,10 +66,7 @@ func (r *runner) trap(p *trial) *trap {
 
 // place makes the trap of a trial, which is empty still.
 func (r *runner) place(p *trial) *trap {
-	t := &trap{point: p.crashCase.Point, faultKind: p.crashCase.Fault, hit: p.crashCase.Hit}
-	for _, s := range p.scopes() {
-		t.places = append(t.places, p.crashCase.Point+"@"+s)
-	}
+	t := &trap{place: p.crashCase.Point + "@" + strings.Join(p.scopes(), "|"), faultKind: p.crashCase.Fault}
 	for _, at := range r.cluster.peers {
 		isHome := at.Name == p.home
 		if p.crashCase.Side == crashpoint.Either || (p.crashCase.Side == crashpoint.Home) == isHome {
@@ -100,6 +97,9 @@ func (r *runner) newWave(cases []crashpoint.Case) *wave {
 	for _, c := range cases {
 		r.count++
 		p := &trial{runner: r, operation: r.operations[c.Operation], crashCase: c, name: fmt.Sprintf("c%d-%s", r.count, c.Operation)}
+		if p.lateBy = lateBy; len(cases) == 1 {
+			p.lateBy = 2 * quietFor // It may be the last attempt, so it waits longer than the dry run.
+		}
 		if p.operation.away {
 			w.victim = r.cluster.peers[r.count%localcluster.Size]
 		}
@@ -357,21 +357,23 @@ func (w *wave) heard(p *trial) []crashpoint.Case {
 	for _, at := range w.cluster.peers {
 		where := crashpoint.Away
 		switch {
-		case p.operation.makes:
+		case p.operation.makes, p.operation.anyNode:
 			where = crashpoint.Either
 		case at.Name == p.home:
 			where = crashpoint.Home
 		}
+		ofNode := map[crashpoint.Case]int{}
 		for _, h := range at.hits(w.since[at], w.until[at]) {
-			if !slices.ContainsFunc(h.scopes, func(s string) bool { return slices.Contains(mine, s) }) {
+			if !strings.HasPrefix(h.point, p.operation.points) || !slices.ContainsFunc(h.scopes, func(s string) bool { return slices.Contains(mine, s) }) {
 				continue
 			}
 			c := crashpoint.Case{Operation: p.operation.name, Point: h.point, Side: where}
 			if strings.HasPrefix(h.point, crashpoint.BehindCommits) {
 				c.Side = crashpoint.Either
 			}
-			counts[c]++
+			ofNode[c]++
 		}
+		crashpoint.Merge(counts, ofNode)
 	}
 	return crashpoint.Heard(counts)
 }

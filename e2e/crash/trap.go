@@ -10,14 +10,13 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/e2e/internal/crashpoint"
+	"github.com/kilonova/kilonova/node/failpoint"
 )
 
 // trap is a fault in its place.
 type trap struct {
-	point     string
-	places    []string // the point for the sake of each scope
+	place     string // the point with the trial's scopes
 	faultKind crashpoint.Fault
-	hit       int
 	peers     []*peer // where it is
 	from      []int64 // as long as their traces were when it was put there
 	file      string  // of a place that is made to wait
@@ -43,6 +42,7 @@ func (t *trap) watch(ctx context.Context, p *trial) {
 		if !t.springs() {
 			continue
 		}
+		t.mu.Lock() // wasStruck waits for the election, which may outlast the operation.
 		t.clear()
 		if t.faultKind == crashpoint.Leader {
 			if err := p.runner.cluster.usurp(ctx); err != nil && ctx.Err() == nil {
@@ -50,7 +50,6 @@ func (t *trap) watch(ctx context.Context, p *trial) {
 			}
 			_ = os.Remove(t.file) // whoever waits may have been the leader
 		}
-		t.mu.Lock()
 		t.sprung = true
 		t.mu.Unlock()
 		return
@@ -61,46 +60,34 @@ func (t *trap) watch(ctx context.Context, p *trial) {
 func (t *trap) springs() bool {
 	switch t.faultKind {
 	case kill:
-		return slices.ContainsFunc(t.peers, func(p *peer) bool { return !p.has(t.places...) })
+		return slices.ContainsFunc(t.peers, func(p *peer) bool { return !p.has(t.place) })
 	case crashpoint.Leader:
 		return !absent(t.file)
 	}
 	for i, p := range t.peers {
-		n := 0
-		for _, h := range p.hits(t.from[i], p.traced()) {
-			if h.point == t.point && slices.ContainsFunc(h.scopes, func(s string) bool { return slices.Contains(t.places, t.point+"@"+s) }) {
-				n++
-			}
-		}
-		if n >= t.hit {
+		if slices.ContainsFunc(p.hits(t.from[i], p.traced()), func(h hit) bool {
+			return h.point == failpoint.Injected && slices.Contains(h.scopes, t.place)
+		}) {
 			return true
 		}
 	}
 	return false
 }
 
-// clear takes the trap away, and lets go on whoever is in it.
+// clear takes the trap away.
 func (t *trap) clear() {
 	for _, p := range t.peers {
-		if err := p.disarm(t.places...); err != nil {
+		if err := p.disarm(t.place); err != nil {
 			p.cluster.violation("%v", err)
 		}
 	}
-	if t.file != "" && t.faultKind != crashpoint.Leader {
-		_ = os.Remove(t.file)
-	}
 }
 
-// has tells whether a fault is still in all its places.
-func (p *peer) has(places ...string) bool {
+// has tells whether a fault is still in its place.
+func (p *peer) has(place string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, place := range places {
-		if _, ok := p.armed[place]; !ok {
-			return false
-		}
-	}
-	return true
+	return p.armed[place] != ""
 }
 
 // hit is one time that a daemon came by a place.

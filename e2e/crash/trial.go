@@ -39,7 +39,8 @@ type trial struct {
 	operation *operation
 	crashCase crashpoint.Case
 	name      string
-	host      string // where the server is to be made; "": anywhere
+	host      string        // where the server is to be made; "": anywhere
+	lateBy    time.Duration // how long it waits for its crash point after the operation
 
 	id     string // of the server
 	extra  string // ID of the volume that the operation is about
@@ -74,7 +75,20 @@ func (p *trial) prepare(ctx context.Context) error {
 	if p.operation.volume {
 		all = append(all, step{bootVolume, ""})
 	}
-	all = append(all, p.operation.before...)
+	if err := p.takeSteps(ctx, append(all, p.operation.before...)...); err != nil {
+		return err
+	}
+	s, err := p.api().server(ctx, p.id)
+	if err != nil {
+		return err
+	}
+	p.home = s.Host
+	p.before = p.remember(p.home)
+	return p.mark()
+}
+
+// takeSteps takes one step after the other.
+func (p *trial) takeSteps(ctx context.Context, all ...step) error {
 	for _, s := range all {
 		if err := s.ask(ctx, p); err != nil {
 			return err
@@ -86,13 +100,7 @@ func (p *trial) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	s, err := p.api().server(ctx, p.id)
-	if err != nil {
-		return err
-	}
-	p.home = s.Host
-	p.before = p.remember(p.home)
-	return p.mark()
+	return nil
 }
 
 // remember looks what the guest's memory and disk hold on its host.
@@ -150,7 +158,7 @@ func (p *trial) perform(ctx context.Context) {
 	}
 	s, err := p.end(ctx)
 	if err == nil && !p.wasStruck() {
-		until := time.Now().Add(lateBy)
+		until := time.Now().Add(p.lateBy)
 		for !p.wasStruck() && time.Now().Before(until) && pause(ctx, lookEvery) {
 		}
 		if p.wasStruck() {
@@ -267,7 +275,7 @@ func (p *trial) arm(ctx context.Context) (over func(), err error) {
 		action += ":" + outageLasts.String()
 	}
 	for _, at := range t.peers {
-		if err := at.arm(fmt.Sprintf("%d*%s", p.crashCase.Hit, action), t.places...); err != nil {
+		if err := at.arm(fmt.Sprintf("%d*%s", p.crashCase.Hit, action), t.place); err != nil {
 			return over, err
 		}
 	}
@@ -281,6 +289,7 @@ func (p *trial) arm(ctx context.Context) (over func(), err error) {
 		stop()
 		<-done
 		t.clear()
+		_ = os.Remove(t.file) // A daemon may have reached the point at the last moment.
 	}, nil
 }
 
@@ -305,7 +314,7 @@ func (t *testCluster) usurp(ctx context.Context) error {
 
 // scopes are what places are come by for that are come by for the trial: its server's name and ID, and its volume.
 func (p *trial) scopes() []string {
-	return slices.DeleteFunc([]string{p.name, p.id, p.extra}, func(s string) bool { return s == "" })
+	return slices.DeleteFunc([]string{p.name, p.id, p.extra, p.operation.scope}, func(s string) bool { return s == "" })
 }
 
 // absent tells whether a file is not there.

@@ -125,16 +125,26 @@ func (sc *crashCluster) release(s *harness.Cluster, p *trial, id string) {
 	}
 }
 
-// disagree says where the cluster, libvirt and the disks of the nodes do not say the same, and what was left over.
-func (sc *crashCluster) disagree(s *harness.Cluster) error {
+// account reads what the cluster, libvirt and the disks of the nodes hold.
+func (sc *crashCluster) account(s *harness.Cluster) (*audit.Account, error) {
 	a, err := audit.Ask(s.Ctx, func(ctx context.Context, path string, into any) error { return getAny(s, ctx, path, into) }, sc.project)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, n := range s.Nodes {
 		if err := a.Look(s.Ctx, n.Name(), n.Host); err != nil {
-			return err
+			return nil, err
 		}
+	}
+	a.Left["the shared directory"] = audit.Files(sc.shared, "volumes")
+	return a, nil
+}
+
+// disagree says where the cluster, libvirt and the disks of the nodes do not say the same, and what was left over.
+func (sc *crashCluster) disagree(s *harness.Cluster) error {
+	a, err := sc.account(s)
+	if err != nil {
+		return err
 	}
 	if faults := a.Violations(); len(faults) > 0 {
 		return errors.New(strings.Join(faults, "\n"))

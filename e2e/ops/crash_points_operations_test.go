@@ -53,60 +53,82 @@ func (p *trial) run(volumeSteps ...operation) error {
 	return nil
 }
 
+func postRequest(path string, body harness.Object) cloud.Request {
+	return cloud.Request{Method: http.MethodPost, Path: path, Body: body}
+}
+
+func deleteRequest(path string) cloud.Request {
+	return cloud.Request{Method: http.MethodDelete, Path: path}
+}
+
+func (p *trial) volumePath() string { return "/volume/v3/volumes/" + p.dataVolume }
+
+func (p *trial) attachmentsPath() string {
+	return "/compute/v2.1/servers/" + p.ID + "/os-volume_attachments"
+}
+
+// attachStep attaches the trial's volume, and waits until the guest writes more than it has by now.
+func (p *trial) attachStep(sc *crashCluster) operation {
+	unheard := sc.hearVolumes(p.Cluster, p.ID)
+	written := sc.written(p.dataVolume)
+	body := harness.Object{"volumeAttachment": harness.Object{"volumeId": p.dataVolume}}
+	return operation{"attach it", postRequest(p.attachmentsPath(), body), nil, func() error {
+		return errors.Join(unheard, p.dataVolumeIs("in-use", 0), sc.countsOn(p.Cluster, p.ID, p.dataVolume, written))
+	}}
+}
+
+func (p *trial) detachStep() operation {
+	return operation{"detach it", deleteRequest(p.attachmentsPath() + "/" + p.dataVolume), nil, func() error { return p.dataVolumeIs("available", 0) }}
+}
+
+func (p *trial) deleteStep(path string) operation {
+	return operation{"delete " + path, deleteRequest(path), nil, func() error { return p.isGone(path) }}
+}
+
 // lifeOfVolume is all that a volume may go through beside a server: the guest gets it, and counts on it; it grows under the guest, and is saved; the guest gives it back, it goes to another
 // node, and comes back to the guest, which finds all that it wrote. Given back again it gets a second copy, becomes an image, and is deleted.
 func lifeOfVolume(sc *crashCluster, p *trial) error {
-	volume, servers := "/volume/v3/volumes/"+p.dataVolume, "/compute/v2.1/servers/"+p.ID+"/os-volume_attachments"
-	post := func(path string, body harness.Object) cloud.Request {
-		return cloud.Request{Method: http.MethodPost, Path: path, Body: body}
-	}
-	remove := func(path string) cloud.Request { return cloud.Request{Method: http.MethodDelete, Path: path} }
-	written := 0
-	attach := operation{"attach it", post(servers, harness.Object{"volumeAttachment": harness.Object{"volumeId": p.dataVolume}}), nil, func() error {
-		return errors.Join(p.dataVolumeIs("in-use", 0), sc.countsOn(p.Cluster, p.ID, p.dataVolume, written))
-	}}
-	detach := operation{"detach it", remove(servers + "/" + p.dataVolume), nil, func() error { return p.dataVolumeIs("available", 0) }}
+	volume, detach := p.volumePath(), p.detachStep()
 	var saved struct{ Snapshot struct{ ID string } }
 	away := p.Other(p.home).Name()
-	err := p.run(attach,
-		operation{"extend it", post(volume+"/action", harness.Object{"os-extend": harness.Object{"new_size": 2}}), nil, func() error { return p.dataVolumeIs("in-use", 2) }},
-		operation{"save it", post("/volume/v3/snapshots", harness.Object{"snapshot": harness.Object{"volume_id": p.dataVolume, "force": true}}), &saved, func() error {
+	err := p.run(p.attachStep(sc),
+		operation{"extend it", postRequest(volume+"/action", harness.Object{"os-extend": harness.Object{"new_size": 2}}), nil, func() error { return p.dataVolumeIs("in-use", 2) }},
+		operation{"save it", postRequest("/volume/v3/snapshots", harness.Object{"snapshot": harness.Object{"volume_id": p.dataVolume, "force": true}}), &saved, func() error {
 			return p.is("/volume/v3/snapshots/"+saved.Snapshot.ID, "available")
 		}})
 	if err != nil {
 		return err
 	}
 	snapshot := "/volume/v3/snapshots/" + saved.Snapshot.ID
-	err = p.run(operation{"delete what was saved", remove(snapshot), nil, func() error { return p.isGone(snapshot) }}, detach,
-		operation{"send it away", post(volume+"/action", harness.Object{"os-migrate_volume": harness.Object{"host": away}}), nil, func() error { return p.dataVolumeOn(away) }})
+	err = p.run(p.deleteStep(snapshot), detach,
+		operation{"send it away", postRequest(volume+"/action", harness.Object{"os-migrate_volume": harness.Object{"host": away}}), nil, func() error { return p.dataVolumeOn(away) }})
 	if err != nil {
 		return err
 	}
-	written = sc.written(p.dataVolume)
 	var image struct {
 		Upload struct {
 			ID string `json:"image_id"`
 		} `json:"os-volume_upload_image"`
 	}
-	err = p.run(attach, detach,
-		operation{"ask for a second copy", post(volume+"/metadata", harness.Object{"metadata": harness.Object{cluster.KeyReplicas: "2"}}), nil, p.copiesMade},
-		operation{"make an image of it", post(volume+"/action", harness.Object{"os-volume_upload_image": harness.Object{"image_name": "of a volume", "disk_format": "qcow2"}}), &image, func() error {
+	err = p.run(p.attachStep(sc), detach,
+		operation{"ask for a second copy", postRequest(volume+"/metadata", harness.Object{"metadata": harness.Object{cluster.KeyReplicas: "2"}}), nil, p.copiesMade},
+		operation{"make an image of it", postRequest(volume+"/action", harness.Object{"os-volume_upload_image": harness.Object{"image_name": "of a volume", "disk_format": "qcow2"}}), &image, func() error {
 			return p.is("/image/v2/images/"+image.Upload.ID, "active")
 		}})
 	if err != nil {
 		return err
 	}
 	picture := "/image/v2/images/" + image.Upload.ID
-	return p.run(operation{"delete the image", remove(picture), nil, func() error {
+	return p.run(operation{"delete the image", deleteRequest(picture), nil, func() error {
 		return errors.Join(p.isGone(picture), p.dataVolumeIs("available", 0)) // as in Cinder, it is "uploading" a little longer than its image is "saving"
-	}},
-		operation{"delete it", remove(volume), nil, func() error { return p.isGone(volume) }})
+	}}, p.deleteStep(volume))
 }
 
 // state is how a volume, a snapshot or an image is shown.
 type state struct {
 	Status string
 	Size   int
+	Type   string `json:"volume_type"`
 	Host   string `json:"os-vol-host-attr:host"`
 }
 
@@ -169,12 +191,12 @@ func (p *trial) copiesMade() error {
 	return err
 }
 
-// sparingly leaves some of what can go wrong: of what is done to servers with a volume to boot from, which others do as well, the daemon dies where it comes by first, and by turns its libvirtd or
+// sparingly leaves some of what can go wrong: of what is done to servers with a volume to boot from or a replica, which others do as well, the daemon dies where it comes by first, and by turns its libvirtd or
 // the leader.
 func sparingly(all []crashpoint.Case) []crashpoint.Case {
 	var places []crashpoint.Case
 	return slices.DeleteFunc(slices.Clone(all), func(c crashpoint.Case) bool {
-		if !serverOpNamed(c.Operation).volumed {
+		if op := serverOpNamed(c.Operation); !op.volumed && !op.replicated {
 			return false
 		}
 		if c.Hit > 1 {

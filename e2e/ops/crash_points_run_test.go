@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,9 @@ type serverOp struct {
 
 	follows     string                                 // the operation that is done before it, without fault; "": none
 	volumed     bool                                   // it is done to a server that boots from a volume
+	replicated  bool                                   // it is done to the server that has a replica
+	drains      bool                                   // it drains a node, so it runs alone
+	points      string                                 // matches the crash points that get faults, if other operations cover the rest
 	volumeSteps func(sc *crashCluster, p *trial) error // what is done instead of one action, with a volume of its own; nil: there is one action
 
 	done, undone string                                // the statuses in which it may leave the server
@@ -72,6 +76,12 @@ func serverOps() []serverOp {
 		{name: "rebuild-volume", action: "rebuild", record: "rebuild", done: "ACTIVE", undone: "ACTIVE", kept: guest.Console.HasNewDisk, volumed: true,
 			body: func(sc *crashCluster, _ *trial) any { return map[string]string{"imageRef": sc.image} }},
 		{name: "life-of-volume", record: "detach_volume", done: "ACTIVE", undone: "ACTIVE", kept: guest.Console.WentOn, volumed: true, volumeSteps: lifeOfVolume},
+		{name: "retype-volume", record: "detach_volume", done: "ACTIVE", undone: "ACTIVE", kept: guest.Console.WentOn, volumed: true,
+			volumeSteps: retypeDataVolume, points: "retype-volume|clear-volume"},
+		{name: "move-snapshot", record: "detach_volume", done: "ACTIVE", undone: "ACTIVE", kept: guest.Console.WentOn, volumed: true,
+			volumeSteps: moveDataSnapshot, points: "take-snapshot|revert-volume", drains: true},
+		{name: "live-migrate-swap", action: "os-migrateLive", record: "live-migration", done: "ACTIVE", undone: "ACTIVE", kept: guest.Console.WentOn,
+			replicated: true, body: func(*crashCluster, *trial) any { return map[string]any{"host": nil, "block_migration": "auto"} }},
 	}
 }
 
@@ -83,6 +93,8 @@ func serverOpNamed(name string) serverOp {
 	}
 	return serverOp{}
 }
+
+func (d serverOp) migratesLive() bool { return d.action == "os-migrateLive" }
 
 // keepsMemory tells whether the guest goes on in the same memory when the operation is undone.
 func (d serverOp) keepsMemory() bool {
@@ -145,6 +157,7 @@ func (sc *crashCluster) runWave(s *harness.Cluster, cases []crashpoint.Case) (le
 	}
 	sc.finish(s, trials)
 	s.Eventually("the cluster and its hosts agree", harness.ActLimit, func() error { return sc.disagree(s) })
+	sc.compareReplica(s)
 	return left
 }
 
@@ -153,7 +166,9 @@ func (sc *crashCluster) assignGuests(s *harness.Cluster, cases []crashpoint.Case
 	s.T.Helper()
 	for _, c := range cases {
 		d := serverOpNamed(c.Operation)
-		i := slices.IndexFunc(sc.lives, func(l *harness.Guest) bool { return sc.volumed[l.ID] == d.volumed })
+		i := slices.IndexFunc(sc.lives, func(l *harness.Guest) bool {
+			return sc.volumed[l.ID] == d.volumed && (l.ID == sc.replicated) == d.replicated
+		})
 		l := sc.lives[i]
 		sc.lives = append(slices.Delete(sc.lives, i, i+1), l)
 		l.Cluster, l.Via = s, s.Nodes[0]
@@ -333,24 +348,26 @@ func (p *trial) newestAction() (request, failure string, err error) {
 // heard gives the places that a trial was come by at, without fault.
 func (sc *crashCluster) heard(s *harness.Cluster, p *trial) []crashpoint.Case {
 	s.T.Helper()
-	counts := map[crashpoint.Case]int{}
+	counts, wanted := map[crashpoint.Case]int{}, regexp.MustCompile(p.serverOp.points)
 	for _, n := range s.Nodes {
 		text, err := os.ReadFile(sc.trace(n.Name()))
 		s.Must(err)
+		ofNode := map[crashpoint.Case]int{}
 		for line := range strings.Lines(string(text)) {
 			words := strings.Fields(line)
-			if len(words) < 2 || !slices.Contains(words[1:], p.scope()) {
+			if len(words) < 2 || !slices.Contains(words[1:], p.scope()) || !wanted.MatchString(words[0]) {
 				continue
 			}
 			c := crashpoint.Case{Operation: p.serverOp.name, Point: words[0], Side: crashpoint.Away}
 			switch {
-			case strings.HasPrefix(c.Point, crashpoint.BehindCommits):
+			case strings.HasPrefix(c.Point, crashpoint.BehindCommits), p.serverOp.drains:
 				c.Side = crashpoint.Either
 			case n.Name() == p.home:
 				c.Side = crashpoint.Home
 			}
-			counts[c]++
+			ofNode[c]++
 		}
+		crashpoint.Merge(counts, ofNode)
 	}
 	return crashpoint.Heard(counts)
 }

@@ -39,6 +39,9 @@ type crashCluster struct {
 	second    map[string]string // the volume of each guest on which it counts as well
 	writeLogs guest.WriteLogs   // of the volumes that guests count on
 
+	replicated string // the guest that has a replica
+	shared     string // the directory for shared volumes
+
 	image, project string
 	i440fxImage    string // of the guests that boot from a local disk
 	flavors        [2]string
@@ -49,7 +52,7 @@ type crashCluster struct {
 func newCrashCluster(t *testing.T) *crashCluster {
 	t.Helper()
 	harness.NeedHosts(t)
-	return &crashCluster{dir: t.TempDir(), armed: map[string]map[string]string{}, grown: map[string]bool{},
+	return &crashCluster{dir: t.TempDir(), shared: t.TempDir(), armed: map[string]map[string]string{}, grown: map[string]bool{},
 		volumed: map[string]bool{}, second: map[string]string{}}
 }
 
@@ -76,8 +79,8 @@ func (sc *crashCluster) say(s *harness.Cluster, node string, more ...string) {
 	harness.SetPoints(s.T, sc.points(node), strings.Join(lines, "\n"))
 }
 
-// createResources creates what servers need, and three guests on each node. Each guest counts on an
-// empty volume as well as on its disk, and every third boots from another volume. Those get volumes
+// createResources creates what servers need, and ten guests, one with a replica. Each guest counts on an
+// empty volume as well as on its disk, and three boot from another volume. Those get volumes
 // while they run, and have the default machine type. The others reboot hundreds of times, so they have
 // i440fx, which an emulator boots in much less time than q35 with its PCIe ports.
 func (sc *crashCluster) createResources(s *harness.Cluster) {
@@ -96,7 +99,7 @@ func (sc *crashCluster) createResources(s *harness.Cluster) {
 	}}, nil, http.StatusOK))
 	boots := harness.Root("image", sc.image, true)
 	boots["volume_size"] = 1
-	createGuests(s, "player", castSize, sc.i440fxImage, blank())
+	createGuests(s, "player", castSize+1, sc.i440fxImage, blank())
 	createGuests(s, volumedName, volumedSize, "", boots, blank())
 	all, err := s.Servers(s.Nodes[0])
 	s.Must(err)
@@ -112,6 +115,7 @@ func (sc *crashCluster) createResources(s *harness.Cluster) {
 		sc.second[l.ID] = blankOf(s, l.ID)
 		sc.counts(s, l.ID, sc.second[l.ID])
 	}
+	sc.replicateOneGuest(s)
 }
 
 // createGuests requests guests that also count on their volumes.

@@ -26,18 +26,24 @@ func dryRunHits() []crashpoint.Case {
 func TestWaves_DealAllPlaces(t *testing.T) {
 	all := crashpoint.All(dryRunHits(), faultKinds...)
 	seen := map[crashpoint.Case]int{}
-	for _, group := range waves(all, castSize, 7) {
-		inAir, volumed := 0, 0
+	for _, group := range crashpoint.Waves(crashpoint.Shuffled(all, 7), joins) {
+		inAir, volumed, replicated := 0, 0, 0
 		for _, c := range group {
 			seen[c]++
 			if serverOpNamed(c.Operation).volumed {
 				volumed++
 			}
-			if c.Operation == liveMigrate {
+			if serverOpNamed(c.Operation).replicated {
+				replicated++
+			}
+			if serverOpNamed(c.Operation).drains && len(group) > 1 {
+				t.Errorf("%s does not run alone", c)
+			}
+			if serverOpNamed(c.Operation).migratesLive() {
 				inAir++
 			}
 		}
-		if len(group) == 0 || len(group)-volumed > castSize || volumed > volumedSize || inAir > mostInAir {
+		if len(group) == 0 || len(group)-volumed-replicated > castSize || replicated > 1 || volumed > volumedSize || inAir > mostInAir {
 			t.Errorf("%d at the same time, %d of them in the air, %d with guests that boot from a volume", len(group), inAir, volumed)
 		}
 	}

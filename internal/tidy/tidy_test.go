@@ -115,7 +115,7 @@ var layers = map[string][]string{
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
-	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest"},
+	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},
 	"scripts":                {},

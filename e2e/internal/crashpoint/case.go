@@ -67,6 +67,14 @@ func Heard(counts map[Case]int) []Case {
 	return all
 }
 
+// Merge adds one node's counts to those of the others. Each daemon counts its own hits, so a point
+// that two nodes reach once has no second hit.
+func Merge(counts, ofNode map[Case]int) {
+	for c, n := range ofNode {
+		counts[c] = max(counts[c], n)
+	}
+}
+
 // All returns every fault at every crash point that was reached. It leaves out Leader at the points
 // that only the leader reaches, where the other faults hit the leader anyway.
 func All(heard []Case, faults ...Fault) []Case {

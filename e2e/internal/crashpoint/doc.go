@@ -5,5 +5,6 @@
 // points it reached, and then runs the cases that All returns for them. Package crash does so with
 // simulated guests and package ops with real ones. They inject the faults and check the results.
 //
-// All functions are pure and safe for concurrent use.
+// A Schedule deals the cases into waves, repeats those whose fault was not injected, and fails the
+// test for each that remains without a declared reason. Everything is safe for concurrent use.
 package crashpoint
