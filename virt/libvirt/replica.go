@@ -83,8 +83,8 @@ func (d *Driver) replicaPath(ctx context.Context, id cluster.InstanceID, r virt.
 }
 
 // ServeReplica returns a connection that writes a mirror's stream to a replica disk. qemu-nbd
-// writes the file. It locks the file so that no guest can open it, and syncs each write before it
-// replies, so that acknowledged writes survive a power loss.
+// writes the file. It locks the file so that no guest can open it. Each write is synced before
+// its reply, so that acknowledged writes survive a power loss.
 func (d *Driver) ServeReplica(ctx context.Context, id cluster.InstanceID, r virt.ReplicaDisk) (net.Conn, error) {
 	conn, err := d.serveReplica(ctx, id, r)
 	if err != nil {
@@ -111,7 +111,7 @@ func (d *Driver) serveReplica(ctx context.Context, id cluster.InstanceID, r virt
 	return s, nil
 }
 
-// serveFile connects to a qemu-nbd that syncs each write to a file before it replies.
+// serveFile connects to a qemu-nbd for a file. Each write is synced before its reply can be read.
 func (d *Driver) serveFile(ctx context.Context, path string, format disk.Format) (*served, error) {
 	j, err := d.jail(ctx)
 	if err == nil {
@@ -120,7 +120,21 @@ func (d *Driver) serveFile(ctx context.Context, path string, format disk.Format)
 	if err != nil {
 		return nil, err
 	}
-	return serveNBD(ctx, j, "--format="+string(format), "--cache=writethrough", "--discard=unmap", "--", path)
+	if format != disk.Raw {
+		return serveNBD(ctx, j, "--format="+string(format), "--cache=writethrough", "--discard=unmap", "--", path)
+	}
+	// In writethrough mode, QEMU 10.0 does not sync the first write to a raw file after a flush.
+	raw, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := serveNBD(ctx, j, "--format=raw", "--cache=writeback", "--discard=unmap", "--", path)
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	s.raw = raw
+	return s, nil
 }
 
 // anySize is larger than any disk.
@@ -184,6 +198,7 @@ func (d *Driver) Backlog() virt.Backlog { return nbd.NewBacklog() }
 type served struct {
 	net.Conn
 	socket  *os.File // of the program, for a second connection
+	raw     *os.File // synced before replies are returned; nil: the program syncs its writes itself
 	replies nbd.Replies
 	refuses bool // errors are what it is asked for
 
@@ -223,11 +238,25 @@ func (s *served) Read(p []byte) (int, error) {
 	if s.refuses {
 		return n, err
 	}
-	if bad := s.replies.Feed(p[:n]); bad != nil {
+	bad := s.replies.Feed(p[:n])
+	if bad == nil && n > 0 && s.raw != nil {
+		bad = syncData(s.raw)
+	}
+	if bad != nil {
 		s.Conn.Close()
 		return 0, fmt.Errorf("write to the replica: %w", bad)
 	}
 	return n, err
+}
+
+// syncData calls fdatasync on a file that another goroutine may close meanwhile.
+func syncData(f *os.File) error {
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := conn.Control(func(fd uintptr) { err = unix.Fdatasync(int(fd)) })
+	return errors.Join(closed, err)
 }
 
 // Close stops the program. Unacknowledged writes may or may not have been applied.
@@ -239,6 +268,7 @@ func (s *served) Close() error {
 		_ = s.cmd.Process.Kill() // it has ended already, or does now
 		<-s.done
 		s.socket.Close()
+		s.raw.Close()
 	})
 	return nil
 }
