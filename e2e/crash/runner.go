@@ -146,6 +146,9 @@ func (w *wave) run(ctx context.Context) {
 		w.check(w.victim.restore())
 	}
 	w.check(w.cluster.complete(ctx))
+	if w.victim != nil {
+		defer pause(ctx, placementLag) // The next wave may create servers on that host.
+	}
 	w.each(func(p *trial) {
 		if err := p.decide(ctx); err != nil {
 			p.violation("end its move: %v", err)
@@ -163,6 +166,10 @@ func (w *wave) run(ctx context.Context) {
 	w.violations = append(w.violations, w.cluster.taken()...)
 	w.cluster.runHistory.Forget()
 }
+
+// placementLag covers the time for which placement still avoids a host that the API shows as up
+// again: the leader tries to connect to it every 2 seconds.
+const placementLag = 3 * time.Second
 
 // quiet waits until nobody has come by a place for the sake of the trials for a while. What was left is cleared away after the operations: on a busy machine, late.
 func (w *wave) quiet(ctx context.Context) {
