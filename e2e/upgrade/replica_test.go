@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
@@ -18,7 +19,9 @@ func TestUpgrade_KeepsReplicasAndServerSnapshots(t *testing.T) {
 	s.SetReplicaLease()
 	g := s.BootGuest("kept", s.Nodes[2], "--property", cluster.KeyHA+"=true", "--property", cluster.KeyReplicas+"=2")
 	g.AwaitReplica("")
+	least := g.Report().Count
 	s.Kilonova(g.Via, "snapshot", "create", g.ID, "before")
+	most := g.KeepsRunning(g.Report()).Count
 	for _, n := range s.Nodes {
 		s.Must(n.Daemon.Stop(harness.StopGrace))
 		n.Binary = today
@@ -29,6 +32,23 @@ func TestUpgrade_KeepsReplicasAndServerSnapshots(t *testing.T) {
 		agrees(s)
 	}
 	s.Kilonova(g.Via, "snapshot", "rollback", g.ID, "before")
-	s.WaitConsole(g.Via, g.ID, `(?s)BOOT boot=2 .*READY`, harness.BootLimit)
-	g.FailsOverToReplica()
+	s.WaitConsole(g.Via, g.ID, `(?s)BOOT boot=2 .*READY.*\ncount \d+ \w{8}`, harness.BootLimit)
+	replica := g.AwaitReplica("")
+	g.AwaitProtected()
+	// The only alarm is for the writes that the rollback was meant to undo.
+	before, err := g.ReadConsole()
+	s.Must(err)
+	if found := before.Last().Found; found < least || found > most || len(before.Alarms) != 1 {
+		t.Fatalf("the guest found %d, want %d to %d; its alarms are %q", found, least, most, before.Alarms)
+	}
+	home, began := s.Node(g.Refresh().Host), time.Now()
+	s.Must(home.Host.PowerCut())
+	g.AwaitFailover(home, harness.ReplicaDeadAfter, began)
+	if on := g.Refresh().Host; on != replica.Name() {
+		t.Fatalf("the server is on %s, and its replica was on %s", on, replica.Name())
+	}
+	g.Reboots(before)
+	s.Must(home.PowerOn(s.Ctx))
+	s.Must(home.WaitReady(s.Ctx))
+	g.AwaitReplica(replica.Name())
 }
