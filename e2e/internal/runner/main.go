@@ -21,8 +21,8 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv/plan"
 )
 
-// defaultLanes is how many rows run at once. The table's times were measured with it.
-const defaultLanes = 2
+// defaultLanes is how many rows run at once. Two leave a third of two cores idle.
+const defaultLanes = 3
 
 // A runner holds one command's settings and inputs. It works in the root of the repository.
 type runner struct {
