@@ -11,6 +11,9 @@ func (s nodeState) nodeChanged(c nodeChange) {
 	if c.kind == nodeLeaving {
 		s.withdrawHost(c.node.ID)
 	}
+	if c.kind == nodeLeaving || c.node.Dead() {
+		s.endWaitFor(c.node.ID)
+	}
 }
 
 func (nodeState) eventObjects() map[string]eventObjectType {

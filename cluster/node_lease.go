@@ -101,6 +101,9 @@ type Settings struct {
 	// Rebalance is RebalanceSuggest, RebalanceAuto, or "" for off. It needs RebalanceCommands.
 	Rebalance string `json:"rebalance,omitempty"`
 
+	// ColdStartWait is a duration, NoColdStartWait, or 0 for the default. See ColdStartLimit.
+	ColdStartWait time.Duration `json:"cold_start_wait,omitempty" since:"16"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }
@@ -197,9 +200,12 @@ func (t *tables) doubted(in *Instance) string {
 // instance can fail over intact once its node has confirmed that it is Protected.
 func (v *View) Stays(in *Instance) string { return tablesOf(v).stays(in) }
 
-// WantsProtection reports whether the instance asks for high availability and can fail over. Its
-// node then confirms that with ProtectInstances.
-func (v *View) WantsProtection(in *Instance) bool { return in.HA() && tablesOf(v).tied(in) == "" }
+// Protectable reports whether the instance asks for high availability and can fail over.
+func (v *View) Protectable(in *Instance) bool { return in.HA() && tablesOf(v).tied(in) == "" }
+
+// WantsProtection reports whether the instance is Protectable and failover is not paused. Its node
+// then confirms that with ProtectInstances.
+func (v *View) WantsProtection(in *Instance) bool { return !v.FailoverPaused() && v.Protectable(in) }
 
 // Protected reports whether the instance's node has confirmed that it will stop the instance when
 // its lease expires.
@@ -240,7 +246,11 @@ func (v *View) Coming(node NodeID) iter.Seq2[Protection, bool] {
 
 // restartable tells whether an instance of a lost node can begin to be started elsewhere now.
 func (t *tables) restartable(in *Instance) bool {
-	return in.Protected() && in.HA() && !in.givenUp() && in.Mode.Await == "" && t.stays(in) == ""
+	return in.Protected() && !t.failoverHeld(in.Node) && t.mayLeaveDeadNode(in)
+}
+
+func (t *tables) mayLeaveDeadNode(in *Instance) bool {
+	return in.HA() && !in.givenUp() && in.Mode.Await == "" && t.stays(in) == ""
 }
 
 // Restartable reports whether repeating LoseNode would fail over another instance of a dead node.

@@ -8,6 +8,9 @@ func (s nodeState) beginTerm(o *BeginTerm) ([]string, *Error) {
 	}
 	if s.t.meta.Term != o.Term {
 		s.event().announceNode("node.became_leader", o.Leader, false, "")
+		if o.Cold {
+			s.beginColdStart(o.Leader)
+		}
 	}
 	s.t.meta.Term = o.Term
 	return []string{string(o.Term)}, nil
@@ -24,23 +27,25 @@ func (s nodeState) loseNode(o *LoseNode) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict, "The node %s is the only node in the cluster", old.Name)
 	}
 	confirmed := o.Term == ""
-	lost := s.t.restartableOn(o.Node)
+	lost := s.t.failingOver(o)
 	if old.Lost != nil && len(lost) == 0 && (old.Lost.Confirmed || !confirmed) {
 		return nil, s.t.wording.errorf(Conflict, "The node %s is already declared dead", old.Name)
 	}
 	n := old.Clone()
 	if n.Lost == nil {
 		n.Lost = &Loss{At: s.t.meta.Time}
-		s.event().announceNode("node.declared_dead", n.ID, true, "")
 	}
 	if confirmed {
 		n.Lost.Confirmed, n.Lost.By = true, o.By.User
 	}
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
+	if old.Lost == nil {
+		s.event().announceNode("node.declared_dead", n.ID, true, s.t.whyFailoverHeld(n.ID))
+	}
 	s.notifyNodeChange(nodeChange{kind: nodeDeclaredDead, node: n})
 	ids := []string{string(n.ID)}
-	for _, in := range s.t.restartableOn(o.Node) { // which may be more, when it is confirmed; see doubted
+	for _, in := range s.t.failingOver(o) { // which may be more, when it is confirmed; see doubted
 		s.restart(in, o)
 		ids = append(ids, string(in.ID))
 	}
@@ -154,7 +159,7 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 // guarded ones know of all that are its own, so nothing runs there that would outlast its lease. Of a guest that runs when it comes that is not known, nor of what is left from before.
 func (s nodeState) protectAgain(in *Instance) {
 	_, left := s.t.tombstones.Get(nodeKey(in.Node, in.ID))
-	if !left && in.HA() && s.t.tied(in) == "" && s.t.allKnow(Version9Commands) {
+	if !left && !s.t.failoverPaused() && in.HA() && s.t.tied(in) == "" && s.t.allKnow(Version9Commands) {
 		in.Mode.Guard = in.Epoch
 	}
 }
@@ -175,7 +180,7 @@ func (s nodeState) protectInstances(o *ProtectInstances) ([]string, *Error) {
 	var ids []string
 	for _, g := range o.Guards {
 		old, ok := s.t.instances.Get(g.ID)
-		if !ok {
+		if !ok || !g.Off && s.t.failoverPaused() {
 			continue
 		}
 		in := old.Clone()

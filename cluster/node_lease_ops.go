@@ -9,6 +9,9 @@ type TermID string
 type BeginTerm struct {
 	Term   TermID `json:"term"`
 	Leader NodeID `json:"leader"`
+
+	// Cold means that the whole cluster was down before this term. See ColdStart.
+	Cold bool `json:"cold,omitempty" since:"16"`
 }
 
 // LoseNode declares a node dead and, in the same entry, begins the failover of its HA instances

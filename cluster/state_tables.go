@@ -24,6 +24,7 @@ type tables struct {
 	routerFeed   feed[RouterID]
 
 	nodeTables
+	failoverHoldTables
 	apiAddressTables
 	identityTables
 	serviceCatalogTables
@@ -90,6 +91,9 @@ type meta struct {
 	AttachmentCount int64  `json:"attachment_count,omitempty"`
 
 	Term TermID `json:"term,omitempty"` // the leadership that was begun last
+
+	Pause     *FailoverPause `json:"pause,omitempty"`
+	ColdStart *ColdStart     `json:"cold_start,omitempty"`
 
 	Restored  *Restoration `json:"restored,omitempty"`  // the cluster was made of another one's backup
 	Recovered *Recovery    `json:"recovered,omitempty"` // it lost its quorum, and goes on

@@ -314,6 +314,10 @@ const (
 	// failing over to a node whose disk is overcommitted.
 	SnapshotSpaceCommands uint32 = 16
 
+	// FailoverHoldCommands gates pausing failover, waiting for nodes after a cold start, and failing
+	// over the unprotected HA instances of a node that an operator confirms dead.
+	FailoverHoldCommands uint32 = 16
+
 	// SecretMetadataCommands gates the metadata of secrets.
 	SecretMetadataCommands uint32 = 16
 

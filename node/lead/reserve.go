@@ -111,7 +111,7 @@ func (r *reserve) follow(view *cluster.View) {
 // look counts an instance as it is in a view.
 func (r *reserve) look(view *cluster.View, id cluster.InstanceID) {
 	in, ok := view.Instance(id)
-	if !ok || in.Node == "" || in.Wanted == cluster.WantDeleted || !view.WantsProtection(in) {
+	if !ok || in.Node == "" || in.Wanted == cluster.WantDeleted || !view.Protectable(in) {
 		r.count(id, haInstance{})
 		return
 	}
