@@ -15,6 +15,13 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
+// libvirtd serves five calls of one connection at a time (max_client_requests), so a link opens further
+// sessions rather than have a short call wait behind slow ones.
+const (
+	callsPerSession = 4
+	maxSessions     = 8
+)
+
 // link is the connection to libvirtd over which calls are made. The protocol library knows no deadlines, so
 // each call runs in a goroutine of its own and is abandoned when its time is up. A session with an abandoned
 // call takes no new ones: the next call opens another, and the old one is closed, which ends its abandoned
@@ -27,7 +34,6 @@ type link struct {
 	opening chan struct{} // holds one token: one dial at a time
 
 	mu     sync.Mutex
-	cur    *session // nil, or the one that takes new calls
 	all    map[*session]bool
 	closed bool
 	wg     sync.WaitGroup // calls, abandoned ones included
@@ -155,7 +161,7 @@ func hasCode(err error, code rpc.ErrorNumber) bool {
 	return errors.As(err, &e) && e.Code == uint32(code)
 }
 
-// acquire gives the present session, or opens one.
+// acquire gives a session that takes calls, or opens one.
 func (k *link) acquire(ctx context.Context) (*session, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -182,29 +188,34 @@ func (k *link) acquire(ctx context.Context) (*session, error) {
 		s.conn.Close()
 		return nil, errClosed
 	}
-	k.cur, s.users = s, 1
+	s.users = 1
 	k.all[s] = true
 	return s, nil
 }
 
 var errClosed = errors.New("the driver is closed")
 
-// present gives the session that takes calls, counted as used, or nil when one must be opened.
+// present gives the least busy session, counted as used, or nil when one must be opened.
 func (k *link) present() (*session, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
 		return nil, errClosed
 	}
-	if k.cur == nil {
+	var idlest *session
+	usable := 0
+	for s := range k.all {
+		if s.retired || s.conn.isLost() {
+			k.retire(s)
+		} else if usable++; idlest == nil || s.users < idlest.users {
+			idlest = s
+		}
+	}
+	if idlest == nil || idlest.users >= callsPerSession && usable < maxSessions {
 		return nil, nil
 	}
-	if k.cur.conn.isLost() {
-		k.retire(k.cur)
-		return nil, nil
-	}
-	k.cur.users++
-	return k.cur, nil
+	idlest.users++
+	return idlest, nil
 }
 
 // release ends a call's use of a session, and retires it when it is not healthy.
@@ -220,9 +231,6 @@ func (k *link) release(s *session, healthy bool) {
 // retire takes a session out of use and closes it once no live call uses it. The caller holds k.mu.
 func (k *link) retire(s *session) {
 	s.retired = true
-	if k.cur == s {
-		k.cur = nil
-	}
 	if s.users == 0 && k.all[s] {
 		delete(k.all, s)
 		s.conn.Close()
@@ -271,7 +279,6 @@ func (k *link) spawn(call func()) {
 func (k *link) close() {
 	k.mu.Lock()
 	k.closed = true
-	k.cur = nil
 	for s := range k.all {
 		s.conn.Close()
 	}

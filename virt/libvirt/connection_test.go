@@ -302,3 +302,18 @@ func TestDriver_SurvivesARestartOfLibvirtd(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Slow calls take a connection's share of libvirtd's workers. The next call gets another connection.
+func TestLink_OpensAnotherConnectionWhenOneIsBusy(t *testing.T) {
+	f := newFake(t, nil)
+	k := newLink(f.socket, DefaultURI, time.Minute, slog.New(slog.DiscardHandler))
+	defer k.close()
+	for i := range callsPerSession*maxSessions + 1 {
+		if _, err := k.acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := f.connections(), min(i/callsPerSession+1, maxSessions); got != want {
+			t.Fatalf("%d calls use %d connections, want %d", i+1, got, want)
+		}
+	}
+}
