@@ -100,6 +100,9 @@ type Config struct {
 	// that were away. Fewer make the log smaller and late followers take snapshots sooner. 0: 8192.
 	SnapshotEvery uint64
 
+	// ReserveBytes is how much the log can still grow after something else has filled its file system.
+	ReserveBytes int64
+
 	// Upstream is where the log comes from while this node is not in Raft. nil: it waits for a leader.
 	Upstream Upstream
 

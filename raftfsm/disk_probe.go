@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -70,7 +71,7 @@ func (c *diskProbe) run() {
 			began = time.Time{}
 			stall.Stop()
 			c.r.trans.muted.Store(false)
-			if err != nil {
+			if err != nil && !errors.Is(err, syscall.ENOSPC) { // The log has its own reserve.
 				c.r.fault.fail(fmt.Errorf("probe disk: %w", err))
 			}
 		case <-c.r.closing:

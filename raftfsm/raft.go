@@ -103,6 +103,7 @@ func Open(cfg Config) (*Raft, error) {
 	r.loops.Go(r.terms.watch)
 	r.loops.Go(r.notice.run)
 	r.loops.Go(r.diskProbe.run)
+	r.loops.Go(r.keepReserve)
 	r.loops.Go(r.watchLeaderExit)
 	r.loops.Go(r.listen)
 	r.loops.Go(r.watchBacklog)
