@@ -36,7 +36,8 @@ type Instance struct {
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
 
-	Copies DiskCopies `json:"copies,omitzero"`
+	Copies  DiskCopies `json:"copies,omitzero"`
+	Crashes *Crashes   `json:"crashes,omitempty"`
 
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
@@ -185,6 +186,9 @@ type Scheduling struct {
 	Forced bool              `json:"forced,omitempty"`
 	Hints  map[string]string `json:"hints,omitempty"`
 	Group  GroupID           `json:"group,omitempty"` // the server group that it is a member of
+
+	// OverheadMiB is Settings.GuestOverheadMiB as it was when the instance was created.
+	OverheadMiB int64 `json:"overhead_mib,omitempty" since:"16"`
 }
 
 // Power is the desired power state of an instance.

@@ -147,6 +147,7 @@ func (s *Spec) hardware() (Hardware, *Error) {
 		return h, r.refusal
 	}
 	h.Firmware, h.Defaults = s.Boot.Firmware, r.defaults(s.Boot.Hardware)
+	h.Defaults.PanicDevice = s.Boot.Hardware >= HardwareV2 && s.asks(KeyHA) == "true"
 	h.HotAdd = s.hotAddLimit()
 	if bus := ParseWord(r.properties["hw_input_bus"]); bus != "" {
 		h.Tablet, h.Keyboard = bus, true

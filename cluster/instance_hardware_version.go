@@ -13,18 +13,25 @@ type HardwareVersion uint32
 // instances have version 0.
 const HardwareV1 HardwareVersion = 1
 
+// HardwareV2 added HardwareDefaults.PanicDevice. It needs CrashRestartCommands.
+const HardwareV2 HardwareVersion = 2
+
 // HardwareDefaults is the part of Hardware that follows from the HardwareVersion.
 type HardwareDefaults struct {
 	Subclusters     bool // a root disk over a base image is allocated in units of 4 KiB
 	SyntheticTimers bool // a guest with Hyper-V's enlightenments also gets its timers
 	GenerationID    bool // the guest has a device that shows Instance.GenerationID
 	CPUWeight       bool // the guest's share of a busy host follows its number of vCPUs
+	PanicDevice     bool // the guest, which asks for high availability, can report a kernel panic to its host
 	ReceiveRing     int  // the entries in each receive queue of a virtio NIC; 0: the hypervisor's default
 	MaxNICQueues    int  // without Multiqueue, a virtio NIC has a pair of queues for each vCPU up to this; 0: one
 }
 
 // NewHardwareVersion returns the version for a new instance.
 func (v *View) NewHardwareVersion() HardwareVersion {
+	if v.AllKnow(CrashRestartCommands) {
+		return HardwareV2
+	}
 	if v.AllKnow(HardwareVersionCommands) {
 		return HardwareV1
 	}

@@ -77,6 +77,8 @@ type Move struct {
 	// until that node has removed it, or is confirmed as dead. See SurvivingCopyCommands.
 	SourceRuns bool `json:"source_runs,omitempty"`
 
+	StorageLost bool `json:"storage_lost,omitempty"` // see FailOverInstance
+
 	Guest *GuestPlatform `json:"guest,omitempty"` // live: what the running guest needs; nil: not described yet. See DescribeGuest
 }
 

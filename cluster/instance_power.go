@@ -104,6 +104,7 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 		}
 	}
 	in.Wanted = t.wanted
+	in.Crashes = nil
 	in.Generation++ // reports about what was wanted before say nothing about what is wanted now
 	if o.Reboot != "" {
 		in.Boot++
@@ -126,7 +127,7 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 		return nil, missingInstance(id)
 	case !slices.Contains(t.from, in.Status.VM):
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, in.Status.VM)
-	case t.during != nil && !slices.Contains(t.during, in.Status.Task):
+	case t.during != nil && !slices.Contains(t.during, in.Status.Task) && !(t == &stopTransition && in.RestartsAfterCrash()):
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in task_state %s", t.name(), id, in.Status.Task)
 	case in.Wanted == WantDeleted:
 		return nil, Errorf(Conflict, "Instance %s is being deleted", id)

@@ -31,6 +31,10 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	if r.Claim {
 		return s.claim(in, r.Epoch)
 	}
+	if r.Power == PowerCrashed && r.settled() && r.Epoch == in.Epoch && r.Generation == in.Generation && s.t.handlesCrash(in) {
+		s.crashed(in.Clone())
+		return true
+	}
 	v := judge(in, r, s.t.meta.Time)
 	if !v.changed {
 		return false

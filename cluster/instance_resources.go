@@ -3,7 +3,7 @@ package cluster
 // Resources returns what an instance of this spec uses on its node: the flavor's resources, without
 // the root disk if it boots from a volume. If the flavor has no root disk size, the image's minimum
 // disk size counts instead. Dedicated CPUs and huge pages are left out, because they are not part of
-// the node's Capacity.Limit.
+// the node's Capacity.Limit. The memory includes the guest's overhead.
 func (s *Spec) Resources() Resources { return s.resourcesAs(&s.Flavor) }
 
 // resourcesAs is Resources with another flavor.
@@ -15,10 +15,11 @@ func (s *Spec) resourcesAs(f *Flavor) Resources {
 	if r.pageKiB() != 0 {
 		size.MemoryMiB = 0
 	}
+	size.MemoryMiB += s.Scheduling.OverheadMiB
 	return size
 }
 
-// Size is Resources with dedicated CPUs and huge pages, as quotas count it.
+// Size is Resources with dedicated CPUs and huge pages and without the overhead, as quotas count it.
 func (s *Spec) Size() Resources { return s.sizeAs(&s.Flavor) }
 
 func (s *Spec) sizeAs(f *Flavor) Resources {
@@ -42,3 +43,10 @@ func (s *Spec) rootGiB(f *Flavor) int64 {
 
 // Resources returns the resources that the instance uses on its node.
 func (i *Instance) Resources() Resources { return i.Spec.Resources() }
+
+// maxOverheadMiB is the largest Settings.GuestOverheadMiB.
+const maxOverheadMiB = 16 << 10
+
+func checkOverhead(mib int64) *Error {
+	return checkAmount("The memory overhead of a guest in MiB", mib, 0, maxOverheadMiB)
+}

@@ -133,6 +133,10 @@ func (instanceTables) commands() []commandDef {
 			guards(ReplicaDrainCommands, outdatesReplica, ignoresLock),
 		op(KindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
 			guards(SurvivingCopyCommands, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
+		op(KindFailOverInstance, "FailOverInstance", transactional(instanceState.failOverInstance)).
+			guards(StorageFailoverCommands, skipsCopyCheck("the disks that it leaves become a kept copy"), ignoresLock),
+		op(KindReportGuestKilled, "ReportGuestKilled", instanceState.reportGuestKilled).
+			guards(StorageFailoverCommands, keepsCopies, ignoresLock),
 		op(KindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
 			guards(SurvivingCopyCommands, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
 		op(KindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).

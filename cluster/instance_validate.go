@@ -144,6 +144,7 @@ func checkSpec(p *Spec) *Error {
 		checkLines("The public key", p.PublicKey, maxLongText),
 		checkTexts("The tags", p.Tags, maxTags, maxTagLength),
 		checkText("The admin password", p.AdminPass),
+		checkOverhead(p.Scheduling.OverheadMiB),
 		checkText("The zone", p.Scheduling.Zone),
 		checkText("The host", p.Scheduling.Host),
 		checkMap("The scheduler hints", p.Scheduling.Hints, maxProperties, maxLongText),

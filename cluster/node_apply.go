@@ -37,6 +37,11 @@ func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 		s.startWithNeutronDefaults(project.ID)
 	}
 	s.startWithAPIAddress(o.APIAddress)
+	if o.GuestOverheadMiB > 0 {
+		settings := s.t.chosen()
+		settings.Revision, settings.GuestOverheadMiB = index, min(o.GuestOverheadMiB, maxOverheadMiB)
+		s.t.settings = &settings
+	}
 	s.identity().putUser(&user)
 	role := o.Roles[admin].ID
 	s.identity().putAssignment(Assignment{User: user.ID, Project: project.ID, Role: role})

@@ -83,6 +83,10 @@ type Settings struct {
 	// With 0, nothing is reserved.
 	ReserveNodes int `json:"reserve_nodes,omitempty"`
 
+	// GuestOverheadMiB is the memory that each new instance reserves on its node besides its flavor's.
+	// A change leaves existing instances as they are, so it overcommits no node.
+	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"`
+
 	// Pack places new instances on the fullest node that fits, instead of the emptiest. It needs
 	// Version9Commands.
 	Pack bool `json:"pack,omitempty"`

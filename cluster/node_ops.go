@@ -11,6 +11,8 @@ type InitCluster struct {
 
 	NeutronDefaults bool   `json:"neutron_defaults,omitempty"` // see Settings
 	APIAddress      string `json:"api_address,omitempty"`      // see Settings
+
+	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"` // see Settings
 }
 
 // PutAuthority replaces the cluster's CA and keys. It is refused with Stale unless

@@ -306,6 +306,12 @@ const (
 	// last consistent, and recovering a server from a copy.
 	SurvivingCopyCommands uint32 = 16
 
+	// CrashRestartCommands gates the restart of crashed HA guests, and HardwareV2.
+	CrashRestartCommands uint32 = 16
+
+	// StorageFailoverCommands gates the failover from a node that has lost its shared storage.
+	StorageFailoverCommands uint32 = 16
+
 	// BackupSafeguardCommands gates keeping the managed backups that members delete, locking a repaired
 	// backup again, leaving drills out of schedules, and the QoS policies of saved ports.
 	BackupSafeguardCommands uint32 = 16

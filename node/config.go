@@ -143,6 +143,9 @@ type Ratios struct {
 	CPU, Memory, Disk float64 // allocation ratios
 	ReservedMemoryMiB int64
 	ReservedDiskGiB   int64
+
+	// GuestOverheadMiB is the first value of cluster.Settings.GuestOverheadMiB. Only Init reads it.
+	GuestOverheadMiB int64
 }
 
 // DefaultConfig is a node as it is when nothing is set. The ratios are Nova's initial_cpu_allocation_ratio,

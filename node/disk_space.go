@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -18,6 +19,12 @@ const (
 
 	// spaceEvery is how often a leader looks.
 	spaceEvery = 2 * time.Second
+
+	// fullTerm is how long a node leads although its disk is nearly full, if another node's is too. They
+	// would otherwise pass the leadership back and forth, and none would lead long enough for a failover.
+	fullTerm = 5 * time.Minute
+
+	nearlyFull = " is nearly full: "
 )
 
 // diskSpace checks the free space on the disk of a node's data directory.
@@ -36,14 +43,14 @@ func tooLittle(free uint64, dir string) string {
 	if free >= lowSpace {
 		return ""
 	}
-	return fmt.Sprintf("the disk of %s is nearly full: %d MiB are left, and with less than %d MiB a node neither leads nor accepts instances", dir, free>>20, lowSpace>>20)
+	return fmt.Sprintf("the disk of %s"+nearlyFull+"%d MiB are left, and with less than %d MiB a node neither leads nor accepts instances", dir, free>>20, lowSpace>>20)
 }
 
 // yieldWhenFull hands the leadership over while the disk is nearly full. When nobody else can lead, this node leads on: that is better than none.
 func (n *node) yieldWhenFull(ctx context.Context) {
-	for backoff.Sleep(ctx, spaceEvery) {
+	for began := time.Now(); backoff.Sleep(ctx, spaceEvery); {
 		why := diskSpace{n.dir.path}.shortage()
-		if why == "" {
+		if why == "" || time.Since(began) < fullTerm && n.anotherIsFull() {
 			continue
 		}
 		bounded, cancel := context.WithTimeout(ctx, transferTimeout)
@@ -55,4 +62,23 @@ func (n *node) yieldWhenFull(ctx context.Context) {
 			n.cfg.Log.Warn("transferred leadership because the disk is nearly full", "why", why)
 		}
 	}
+}
+
+// anotherIsFull reports whether another node has reported a shortage.
+func (n *node) anotherIsFull() bool {
+	for other := range n.state.Local().Nodes() {
+		if other.ID != n.id.Node && strings.Contains(other.Host.Trouble, nearlyFull) {
+			return true
+		}
+	}
+	return false
+}
+
+// raftReserve returns the bytes that are set aside for the Raft log. Simulated nodes get few, because
+// hundreds of them may share one disk.
+func (c *Config) raftReserve() int64 {
+	if c.Hypervisor.Driver == "sim" {
+		return 4 << 20
+	}
+	return 128 << 20
 }

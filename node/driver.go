@@ -65,3 +65,7 @@ func outages(d *sim.Driver) func(lasts time.Duration) {
 		d.SetDown(true)
 	}
 }
+
+// maxStarts limits the guests that are built or started at once, separately for those in Ceph and for
+// the others. Together they must leave some of libvirtd's 20 workers (max_workers) for other calls.
+const maxStarts = 8

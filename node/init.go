@@ -22,7 +22,7 @@ import (
 // clouds.yaml is. On a directory that it made it changes nothing and returns the same; one that joined a cluster it refuses.
 //
 // The node's identity is written last: a machine that loses power before has no cluster yet, and Init starts over.
-func Init(cfg Config) (clouds string, err error) { return begin(cfg, resume, bootstrapState) }
+func Init(cfg Config) (clouds string, err error) { return begin(cfg, resume, cfg.bootstrapState) }
 
 // resume is what Init does on a directory that is enrolled already. One that joined made no cluster and has no clouds.yaml.
 func resume(dir *dataDir, id enrolment, cfg *Config) error {
@@ -99,12 +99,14 @@ type founder struct {
 type founding func(cfg raftfsm.Config, f founder) (gossipKeys [][]byte, err error)
 
 // bootstrapState creates the replicated state of a new cluster.
-func bootstrapState(cfg raftfsm.Config, f founder) ([][]byte, error) {
+func (c *Config) bootstrapState(cfg raftfsm.Config, f founder) ([][]byte, error) {
 	first, err := firstCommand(f)
 	if err != nil {
 		return nil, err
 	}
-	return first.Op.(*cluster.InitCluster).Authority.GossipKeys, raftfsm.Bootstrap(cfg, first)
+	op := first.Op.(*cluster.InitCluster)
+	op.GuestOverheadMiB = c.Capacity.GuestOverheadMiB
+	return op.Authority.GossipKeys, raftfsm.Bootstrap(cfg, first)
 }
 
 // found writes everything that a first node has.

@@ -190,7 +190,7 @@ func (n *node) openState() error {
 	raft, err := raftfsm.Open(raftfsm.Config{
 		ID: n.id.Node, Addr: n.cfg.at(PeerPort), Dir: n.dir.file(raftDir),
 		Stream: raftStream{n.transport.port.Proto(peernet.ProtoRaft), n.transport.directory},
-		Log:    n.cfg.Log, Metrics: n.metrics, SnapshotEvery: n.cfg.SnapshotEvery,
+		Log:    n.cfg.Log, Metrics: n.metrics, SnapshotEvery: n.cfg.SnapshotEvery, ReserveBytes: n.cfg.raftReserve(),
 		Clock:    n.cfg.shifted(n.clocks.Middle),
 		Upstream: upstream{n.transport.directory, n.transport.client},
 		Seats:    n.cfg.raftSeats(),
@@ -292,8 +292,8 @@ func (n *node) openHost() error {
 	h.firmware = firmware.New(firmware.Config{Node: n.id.Node, Cluster: n.state, Driver: firmwareFiles, Log: n.cfg.Log})
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Log: n.cfg.Log,
-		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: h.lease, Images: h.images, Volumes: h.volumes,
-		Disks: h.replicas.disks(), Busy: h.busy, Starts: max(2, runtime.NumCPU()), Grace: n.cfg.Hypervisor.Shutdown,
+		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
+		Disks: h.replicas.disks(), Busy: h.busy, Starts: min(max(2, runtime.NumCPU()), maxStarts), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
 		Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
 		Settled: func() {

@@ -32,7 +32,7 @@ func stalled(_ context.Context, _ *nemesis, p *peer, c choice) (*activeFault, er
 	return &activeFault{what: "stall the disk of " + p.Name(), peers: []*peer{p}, heal: p.heldUp(p.Host.ThawDisk)}, p.Host.FreezeDisk()
 }
 
-// filled fills the disk to the last block. The daemon ends, and begins again until there is room.
+// filled fills the disk to the last block. A daemon that uses up the log's reserve ends, and begins again until there is room.
 func filled(_ context.Context, _ *nemesis, p *peer, c choice) (*activeFault, error) {
 	path, err := p.file(ballast)
 	if err != nil {

@@ -166,22 +166,7 @@ func swapsCold(l *harness.Guest, action string, body any) {
 }
 
 func losesQEMU(l *harness.Guest) {
-	before := l.Report()
-	all, err := l.Node(l.Host).Host.QEMUs()
-	l.Must(err)
-	l.Must(syscall.Kill(all[0].PID, syscall.SIGKILL))
-	l.Eventually("it is started again", harness.ActLimit, func() error {
-		if v := l.Refresh(); v.Status == "SHUTOFF" && v.TaskState == "" {
-			l.Action("os-start", nil)
-		}
-		now, err := l.Node(l.Host).Host.QEMUs()
-		if err == nil && (len(now) != 1 || now[0].PID == all[0].PID) {
-			err = fmt.Errorf("its QEMUs are %+v", now)
-		}
-		return err
-	})
-	l.AwaitStatus("ACTIVE")
-	l.Reboots(before)
+	crashes(l, func(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) })
 }
 
 func suspends(l *harness.Guest) {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,7 +12,7 @@ import (
 )
 
 // The disk of the host that leads fills up. Before a write fails another one leads, and the operator is told, who makes room; then the host takes guests
-// again. Another disk fills up to the last byte: its node ends, and says why. The others go on, and it comes back when there is room.
+// again. Another disk fills up to the last byte: its node still stores the log, also after a restart, so the cluster survives the loss of another.
 func TestDisk_NearlyFullAndFull(t *testing.T) {
 	t.Parallel()
 	s := harness.NewSimCluster(t, 3)
@@ -55,18 +56,17 @@ func TestDisk_NearlyFullAndFull(t *testing.T) {
 
 	full := s.AwaitFollower()
 	fills(s, full, 0)
-	s.Eventually("the node notices", harness.MemberLimit, func() error {
-		create(s.Other(full.Name()))
-		select {
-		case <-full.Daemon.Done():
-			return nil
-		default:
-			return fmt.Errorf("it runs with a full disk")
-		}
-	})
-	awaitExit(s, full, "no space left on device")
+	s.RestartWith(full, "")
+	other := s.Other(full.Name())
+	s.AwaitFaultTolerance()
+	s.Must(other.Daemon.Stop(harness.MemberLimit))
+	for i := range 300 { // The log must grow for these.
+		project := harness.Object{"name": fmt.Sprint("p", i), "description": strings.Repeat("x", 255)}
+		s.Must(s.Do(s.Ctx, full, cloud.Request{Method: http.MethodPost, Path: "/identity/v3/projects",
+			Body: harness.Object{"project": project}}, nil, http.StatusCreated))
+	}
 	freesSpace(s, full)
-	s.Must(full.Start(s.Ctx))
+	s.Must(other.Start(s.Ctx))
 	s.Eventually("every server runs, says the one that was full", harness.MemberLimit, func() error { return s.CheckServers(full, ids) })
 }
 

@@ -21,6 +21,8 @@ type Settings struct {
 	Former   string `json:"lease_dead_former,omitempty"`
 	Reserve  *int   `json:"reserve_nodes,omitempty"` // for whose loss room is kept
 
+	GuestOverheadMiB *int64 `json:"guest_overhead_mib,omitempty"` // reserved for each new server besides its memory
+
 	Placement string `json:"placement,omitempty"` // Spread or Pack
 	Rebalance string `json:"rebalance,omitempty"` // off, suggest or auto
 
@@ -76,6 +78,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	out.renderEncryption(view, s.Tunnel)
+	out.GuestOverheadMiB = &s.GuestOverheadMiB
 	diskLimit := s.CustomSizes.DiskLimitGiB()
 	out.CustomSizes, out.CustomDiskGiB = &s.CustomSizes.Allowed, &diskLimit
 	if s.NeutronDefaults {
@@ -155,6 +158,9 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	}
 	if s.Restarts != nil {
 		next.Restarts = *s.Restarts
+	}
+	if s.GuestOverheadMiB != nil {
+		next.GuestOverheadMiB = *s.GuestOverheadMiB
 	}
 	if s.Reserve != nil {
 		next.ReserveNodes = *s.Reserve

@@ -47,7 +47,7 @@ func startServer(c *call, in *cluster.Instance, _ json.RawMessage) error {
 }
 
 func stopServer(c *call, in *cluster.Instance, _ json.RawMessage) error {
-	if err := c.allowedIn(in, "stop", []cluster.VMState{cluster.VMActive, cluster.VMError}); err != nil {
+	if err := c.allowedIn(in, "stop", []cluster.VMState{cluster.VMActive, cluster.VMError}); err != nil && !in.RestartsAfterCrash() {
 		return err
 	}
 	return c.power(in, cluster.WantOff, "")

@@ -26,6 +26,7 @@ func (c *call) rebuildArchitecture(in *cluster.Instance, properties map[string]s
 func (o *order) chooseHardware() error {
 	o.spec.Boot.Firmware = o.View.ChooseFirmware(&o.spec)
 	o.spec.Boot.Hardware = o.View.NewHardwareVersion()
+	o.spec.Scheduling.OverheadMiB = o.View.Settings().GuestOverheadMiB
 	host, _ := o.View.NodeNamed(o.spec.Scheduling.Host)
 	return o.refuseBadHardware(&o.spec, host)
 }

@@ -63,6 +63,7 @@ func newSettingsCommand() *cobra.Command {
 			want.APIAddress = &apiAddress
 		}
 		sizes.apply(cmd, &want)
+		want.GuestOverheadMiB = changedInt64(cmd.Flags(), "guest-overhead-mib")
 		var err error
 		if want == (clusterapi.Settings{}) {
 			err = l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/settings", &res)
@@ -107,6 +108,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	sizes.add(cmd)
+	cmd.Flags().Int64("guest-overhead-mib", 0, guestOverheadUsage)
 	return cmd
 }
 
@@ -122,6 +124,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 		fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
 	}
 	fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
+	if s.GuestOverheadMiB != nil {
+		fmt.Fprintf(w, "guest-overhead-mib\t%d\t%s\n", *s.GuestOverheadMiB, guestOverheadUsage)
+	}
 	if s.Rebalance != "" {
 		fmt.Fprintf(w, "rebalance\t%s\t%s\n", s.Rebalance, rebalanceUsage)
 	}

@@ -55,6 +55,7 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 			if cfg.API.Address, err = firstAPIAddress(apiAddress, backup); err != nil {
 				return err
 			}
+			flags = append(flags, sizeMemoryReserve(cmd.Flags(), &cfg, hostMemoryMiB())...)
 			var clouds string
 			if backup != "" {
 				clouds, err = restore(cmd.OutOrStdout(), cfg, backup)
@@ -118,6 +119,7 @@ data directory for "node run" and systemd.`,
 			if err != nil {
 				return err
 			}
+			flags = append(flags, sizeMemoryReserve(cmd.Flags(), &cfg, hostMemoryMiB())...)
 			if err := node.Join(cmd.Context(), cfg, args[0], token); err != nil {
 				return err
 			}

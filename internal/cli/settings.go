@@ -99,7 +99,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.Float64Var(&r.CPU, "cpu-ratio", r.CPU, "CPU overcommit ratio: vCPUs per physical CPU")
 	f.Float64Var(&r.Memory, "memory-ratio", r.Memory, "memory overcommit ratio")
 	f.Float64Var(&r.Disk, "disk-ratio", r.Disk, "disk overcommit ratio")
-	f.Int64Var(&r.ReservedMemoryMiB, "reserved-memory-mib", r.ReservedMemoryMiB, "memory reserved for the host in MiB")
+	f.Int64Var(&r.ReservedMemoryMiB, reservedMemoryFlag, r.ReservedMemoryMiB, "memory reserved for the host in MiB; a new host with more than 30 GiB saves 3 % of its memory instead")
 	f.Int64Var(&r.ReservedDiskGiB, "reserved-disk-gib", r.ReservedDiskGiB, "disk space reserved for the host in GiB")
 }
 

@@ -59,6 +59,7 @@ type Leader struct {
 	Config
 	retries   retryTracker
 	gateways  gatewayPlanner
+	storage   storageLosses
 	reclaimed time.Time // when reclaim looked last
 	drained   time.Time // when drain did
 	mirrored  time.Time // when replicas did
@@ -102,6 +103,7 @@ func (l *Leader) Run(ctx context.Context) {
 		l.withdrawUnclaimed(ctx, view)
 		l.placeWaiting(ctx, view)
 		l.restarts(ctx, view)
+		l.failOverFromLostStorage(ctx, view)
 		l.moves(ctx, view)
 		l.stopAwaiting(ctx, view)
 		l.forget(ctx, view)

@@ -253,6 +253,9 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 		j.have(o, virt.PowerOff)
 		o.domain.Saved = true
 	case virt.ActionRemove:
+		if err := j.killWithoutStorage(ctx); err != nil {
+			return err
+		}
 		if err := driver.Remove(ctx, a.ID); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (l *Loop) pass(ctx context.Context, view *cluster.View) time.Duration {
 	l.release(domains, actions)
 	l.carryOut(ctx, view, actions)
 	l.settleDirty(view, now)
-	return max(min(wake, l.untilList(now)), time.Millisecond)
+	return max(min(wake, l.untilList(now), l.untilAlarm(now)), time.Millisecond)
 }
 
 // recall stops a worker that fetches the images of an instance which is no longer this node's: that may take an hour, and the
@@ -263,6 +263,7 @@ func (l *Loop) desired(in *cluster.Instance, m *memory, view *cluster.View, now 
 		} else if l.mayObey(in, m, now) {
 			d.Resume = true
 		}
+		d.Hold = d.Hold || l.holdsCrashed(view, in, d.Resume, now)
 	case cluster.WantOff:
 		d.Power = virt.PowerOff
 		d.Stop = l.politely(in, m, now)

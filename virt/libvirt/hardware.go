@@ -79,6 +79,9 @@ func addPCFeatures(dom *libvirtxml.Domain, h cluster.Hardware, kvm bool) {
 			dom.Clock.Timer[i].Present = "yes"
 		}
 	}
+	if h.Defaults.PanicDevice && !h.HyperV { // Windows writes its crash dump and reboots by itself.
+		dom.Devices.Panics = []libvirtxml.DomainPanic{{Model: "isa"}}
+	}
 	if h.HideHypervisor {
 		dom.Features.KVM = &libvirtxml.DomainFeatureKVM{Hidden: &on}
 	}

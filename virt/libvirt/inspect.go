@@ -27,6 +27,9 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	list, known := make([]virt.Domain, 0, len(records)), secrets{}
 	for _, r := range records {
 		state, reason := r.state, r.reason
+		if d.crash.terminated(r) {
+			reason = int32(rpc.DomainShutoffCrashed)
+		}
 		hasMemory := saved[r.dom.UUID] && !d.cutShort(r.dom)
 		if hasMemory && state == rpc.DomainShutoff && rpc.DomainShutoffReason(reason) == rpc.DomainShutoffCrashed {
 			reason = int32(rpc.DomainShutoffSaved) // libvirtd died after it had saved the memory and ended QEMU.

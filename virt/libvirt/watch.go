@@ -133,6 +133,7 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 			if !ok {
 				return true, errors.New("libvirtd closed the connection")
 			}
+			d.crash.observe(e)
 			d.views.forget(instanceID(e.Dom.UUID))
 			d.emit(virt.Event{ID: instanceID(e.Dom.UUID)})
 			// A guest also resumes when it starts, is restored or has migrated here.

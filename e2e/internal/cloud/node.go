@@ -50,6 +50,7 @@ func (n *Node) binary() string { return cmp.Or(n.Binary, n.cloud.opts.Binary) }
 // flags are the settings of a node of this lab; "node run" knows the rest from its data directory.
 func (n *Node) flags() []string {
 	own := []string{"--data-dir", n.Host.DataDir(), "--driver", n.cloud.opts.Driver, "--virt-type", "qemu"}
+	own = append(own, "--reserved-memory-mib", "512") // Capacity must not depend on the size of the test machine.
 	if n.Witness {
 		own = append(own, "--witness")
 	} else {

@@ -18,7 +18,7 @@ const busyboxPath = "/bin/busybox"
 // NICs, config drives, and the power button. A guest that needs VLANs loads their module itself.
 var wantedModules = []string{
 	"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_net", "ext4", "isofs", "ata_piix", "ahci", "sd_mod", "sr_mod", "e1000",
-	"button", "evdev", "virtio-rng", "virtio_balloon", "virtio_console", "virtio_mem", "8021q",
+	"button", "evdev", "virtio-rng", "virtio_balloon", "virtio_console", "virtio_mem", "8021q", "pvpanic-mmio",
 }
 
 // kernel is one of Debian's as its package lays it out, installed on this machine or only unpacked.

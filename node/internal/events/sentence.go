@@ -24,6 +24,8 @@ var predicates = map[string][2]string{
 	"server.suspended": {"is suspended"}, "server.rescued": {"is in rescue mode"}, "server.shelved": {"is shelved"},
 	"server.shelved_offloaded": {"is shelved and has left its node"}, "server.soft_deleted": {"is deleted and can still be restored"},
 	"server.deleted": {"is deleted"}, "server.error": {"is in the state ERROR"}, "server.fenced": {"is restarted"},
+	"server.crashed":          {"", "has crashed"},
+	"server.storage_lost":     {"", "has lost its storage and fails over"},
 	"server.medium_failed":    {"", "could not change its CD-ROM"},
 	"server.migration_ended":  {"was migrated", "could not be migrated"},
 	"server.resize_ended":     {"was resized", "could not be resized"},

@@ -206,6 +206,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	}
 	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())
+		server.Spec.Scheduling.OverheadMiB = view.Settings().GuestOverheadMiB
 		if !view.AllKnow(cluster.LiveResizeCommands) {
 			server.Spec.Flavor.GrownFrom = cluster.GuestSize{}
 		}

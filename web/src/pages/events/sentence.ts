@@ -16,6 +16,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "server.soft_deleted": ["is deleted and can still be restored"],
   "server.deleted": ["is deleted"],
   "server.error": ["has failed"],
+  "server.crashed": ["crashed"],
+  "server.storage_lost": ["lost its storage, and restarts on another host"],
   "server.fenced": ["is restarted, because its host was fenced"],
   "server.medium_failed": ["could not change its CD"],
   "server.hardware_replaced": ["got other dedicated hardware"],

@@ -183,7 +183,7 @@ function Placement({ settings }: { settings: Settings }) {
       title="Placement"
       description="Where servers start, and what is kept free."
       settings={settings}
-      keys={["placement", "reserve_nodes", "restarts"]}
+      keys={["placement", "reserve_nodes", "restarts", "guest_overhead_mib"]}
       shown={[
         ["New servers", placements[settings.placement]?.label],
         [
@@ -191,6 +191,7 @@ function Placement({ settings }: { settings: Settings }) {
           settings.reserve_nodes > 0 ? `For the loss of ${count(settings.reserve_nodes, "host")}` : "None",
         ],
         ["Failovers at once", settings.restarts],
+        ["Memory overhead", `${settings.guest_overhead_mib} MiB for each new server`],
       ]}
     >
       <Radios name="placement" label="New servers" choices={placements} value={settings.placement} />
@@ -212,6 +213,16 @@ function Placement({ settings }: { settings: Settings }) {
         max={1000}
         required
         defaultValue={settings.restarts}
+      />
+      <TextField
+        name="guest_overhead_mib"
+        label="Memory overhead (MiB)"
+        type="number"
+        min={0}
+        max={16384}
+        required
+        defaultValue={settings.guest_overhead_mib}
+        hint="What QEMU needs besides the guest's memory. Existing servers keep their value."
       />
     </Group>
   );
