@@ -37,6 +37,7 @@ func (n *node) openReplicas(h *host) replicas {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
 			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h, Copies: copies,
+			StopDir: n.dir.file("clean-stops"),
 		})
 		r.relay = func() {
 			if err := n.startRelay(r.sender.RelayedDisks()); err != nil {

@@ -111,7 +111,7 @@ var layers = map[string][]string{
 	"node/failpoint":         {},
 	"node/lead":              {"cluster", "placement"},
 	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint"},
-	"node/mirror":            {"cluster", "virt", "httpapi/peer", "node/reconcile"},
+	"node/mirror":            {"cluster", "durable", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},

@@ -41,6 +41,8 @@ type diskStream struct {
 	reached time.Time          // until when the replica's node is known to answer
 	closed  bool
 	absent  bool // the hypervisor waits, and the replica's host answers that its daemon is not there
+
+	refuser func(context.Context) (net.Conn, error) // opens the streams while refuses is set
 }
 
 // silent tells whether the replica's disk has been out of reach for so long that it is to be given up. One that nobody can write to is, too: each connection breaks.
@@ -101,6 +103,7 @@ func (l *diskStream) reach(ctx context.Context) error {
 func (l *diskStream) refuse(on bool) {
 	l.mu.Lock()
 	l.refuses, l.wanted, l.absent = on, time.Time{}, false
+	l.refuser = l.sender.Driver.Refuse
 	open, over := l.open, l.over
 	if l.hurry != nil {
 		l.hurry()
@@ -227,7 +230,7 @@ func (l *diskStream) far(ctx context.Context) (conn net.Conn, refuses bool, err 
 	if l.hurry, refuses = cancel, l.refuses; !refuses {
 		conn, l.first = l.first, nil
 	}
-	old := time.Since(l.stands) > freshTime
+	old, refuser := time.Since(l.stands) > freshTime, l.refuser
 	l.mu.Unlock()
 	if conn != nil && old {
 		conn.Close()
@@ -235,7 +238,7 @@ func (l *diskStream) far(ctx context.Context) (conn net.Conn, refuses bool, err 
 	}
 	switch {
 	case refuses:
-		conn, err = l.sender.Driver.Refuse(bounded)
+		conn, err = refuser(bounded)
 	case conn == nil:
 		conn, err = l.dial(bounded, false)
 	}

@@ -55,6 +55,9 @@
 // else starts it without its mirrors, or if a write to one of its own disks failed during its last
 // run.
 //
+// The marks are also stored on disk, so they outlast the daemon (clean_stop.go). If the replica's
+// node is away at the start, the guest begins as in a resynchronization (late_replica.go).
+//
 // # Requirements
 //
 // The package needs a Cluster to read and change the state, a virt.Mirrors, the images of package

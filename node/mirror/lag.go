@@ -22,6 +22,7 @@ const (
 type lag struct {
 	since time.Time
 	tries int
+	held  bool // failover was held for the replica's node at the last look
 }
 
 // comesBack has the guest go on without a replica whose node does not answer, while the hypervisor notes what that lacks. It returns true when the node answers
@@ -43,7 +44,7 @@ func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
 	if c.lag.tries++; c.lag.tries > 1 {
 		wait = tryPause
 	}
-	for backoff.Sleep(ctx, wait) && time.Since(c.lag.since) < c.resyncTimeout() {
+	for backoff.Sleep(ctx, wait) && c.awaitsNode() {
 		err := c.reach(ctx)
 		if err == nil {
 			for _, l := range c.streams {
@@ -61,6 +62,18 @@ func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
 		wait = retryPause
 	}
 	return false
+}
+
+// awaitsNode reports whether the replica's node is still worth waiting for. While failover is held
+// for it, it always is. If it is back when the hold ends, its time begins then.
+func (c *replicaLink) awaitsNode() bool {
+	view, _ := c.sender.Cluster.Latest()
+	held := view.FailoverHeld(c.in.Replica.Node)
+	if c.lag.held && !held && !view.DeclaredDead(c.in.Replica.Node) {
+		c.lag.since = time.Now()
+	}
+	c.lag.held = held
+	return held || time.Since(c.lag.since) < c.resyncTimeout()
 }
 
 // follow takes in that another round has begun: a word of an earlier daemon may have been under way.

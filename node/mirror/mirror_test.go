@@ -452,8 +452,9 @@ func TestMirror_ACurrentCopyLacksNothing(t *testing.T) {
 				defer w.open()()
 				end := w.daemon()
 				defer w.writes()()
+				var records [][]byte
 				for range 30 {
-					switch dice.IntN(8) {
+					switch dice.IntN(10) {
 					case 0:
 						w.set(&w.cut, dice.IntN(2) == 0)
 					case 1:
@@ -476,6 +477,18 @@ func TestMirror_ACurrentCopyLacksNothing(t *testing.T) {
 						w.guest.torn = dice.IntN(len(disks))
 						w.guest.mu.Unlock()
 						w.guest.end(dice.IntN(2) == 0)
+					case 7, 8: // The host reboots, and may find the record of an earlier stop.
+						end = w.reboot(end, dice.IntN(3) == 0, func() {
+							w.set(&w.cut, dice.IntN(3) == 0)
+							w.editRecord(func(text []byte) []byte {
+								if len(text) > 0 {
+									records = append(records, text)
+								} else if len(records) > 0 {
+									text = records[dice.IntN(len(records))]
+								}
+								return text
+							})
+						})
 					}
 					w.goOn(time.Duration(dice.IntN(8000)) * time.Millisecond)
 				}

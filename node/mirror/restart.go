@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -34,11 +33,13 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 	if !k.counts(now) {
 		return nil, nil
 	}
-	if c := k.linkOf(now.ID); k.GoOn && c != nil && c.equals(now) && c.take(ctx) {
+	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && c.equals(now) && c.take(ctx) {
 		defer c.leave()
-		if slices.Equal(c.sockets(), k.sockets(now)) && c.parts(ctx) && c.untouched(ctx) && c.answers(ctx) {
+		if slices.Equal(c.sockets(), k.sockets(now)) && c.parts(ctx) && c.untouched(ctx) {
 			c.now = now
-			return c.start, c.say(ctx, cluster.ReplicaBuilding, restarting)
+			if start, err := c.prepareStart(ctx, view); start != nil {
+				return start, err
+			}
 		}
 	}
 	return nil, k.say(ctx, now, cluster.ReplicaStale, "the guest was restarted")
@@ -156,38 +157,41 @@ func (c *replicaLink) ended(ctx context.Context, err error) bool {
 	at, _ := c.parted()
 	switch {
 	case at.IsZero():
-		c.off, c.left = false, nil
+		c.off, c.left = false, ""
 		return false
+	case c.off && err != nil: // The hypervisor may still be booting. No mirror can wait for the replica.
 	case !notRunning(err):
 		return !c.off && time.Since(at) < endsWithin
 	case !c.off:
-		c.off, c.left = true, c.leftSince(ctx, at)
+		c.left = c.leftSince(ctx, at)
+		c.off = c.left != "" || ctx.Err() == nil // Otherwise settleStop looks again.
+		c.recordStop()
 	}
 	return true
 }
 
-// leftSince gives the marks of the guest's disks, if they are those that it had when it ran, and nobody has written to them since its hypervisor had time to close them; else nil.
-func (c *replicaLink) leftSince(ctx context.Context, farewell time.Time) map[virt.DiskID]virt.DiskMark {
+// leftSince gives the fingerprint of the guest's disks, if they are those that it had when it ran, and nobody has written to them since its hypervisor had time to close them; else "".
+func (c *replicaLink) leftSince(ctx context.Context, farewell time.Time) string {
 	marks, err := c.marks(ctx)
 	if err != nil {
 		c.log.Info("failed to inspect disks of stopped guest, its replica cannot be reused", "err", err)
-		return nil
+		return ""
 	}
 	for disk, m := range marks {
 		if m.File != c.files[disk].File || m.Written.After(farewell.Add(endsWithin)) {
-			return nil
+			return ""
 		}
 	}
-	return marks
+	return fingerprint(marks)
 }
 
 // untouched tells whether the guest is off, and its disks are as its hypervisor left them.
 func (c *replicaLink) untouched(ctx context.Context) bool {
-	if _, err := c.states(ctx); !notRunning(err) || !c.ended(ctx, err) || c.left == nil {
+	if _, err := c.states(ctx); !notRunning(err) || !c.ended(ctx, err) || c.left == "" {
 		return false
 	}
 	marks, err := c.marks(ctx)
-	return err == nil && maps.Equal(marks, c.left)
+	return err == nil && fingerprint(marks) == c.left
 }
 
 func (c *replicaLink) marks(ctx context.Context) (map[virt.DiskID]virt.DiskMark, error) {
@@ -196,27 +200,27 @@ func (c *replicaLink) marks(ctx context.Context) (map[virt.DiskID]virt.DiskMark,
 	return c.sender.Driver.Marks(bounded, c.in.ID, c.disks())
 }
 
-// answers tells whether each disk of the replica can be written now. It has a connection ready for the hypervisor then.
-func (c *replicaLink) answers(ctx context.Context) bool {
+// answers returns an error unless each disk of the replica can be written now. It has a connection ready for the hypervisor then.
+func (c *replicaLink) answers(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, holdBack)
 	defer cancel()
 	for _, l := range c.streams {
 		select {
 		case l.turn <- struct{}{}:
 		case <-bounded.Done():
-			return false
+			return bounded.Err()
 		}
 		err := l.reach(bounded)
 		if <-l.turn; err != nil {
-			c.log.Info("cannot reach replica, it cannot be reused after the guest restarts", "err", err)
-			return false
+			return err
 		}
 	}
-	return true
+	return nil
 }
 
 // start starts the guest with its mirrors in place. The worker calls the replica current when it sees that.
-func (c *replicaLink) start(ctx context.Context) error {
+// Unless alone is nil, it answers the mirrors until the replica can be reached.
+func (c *replicaLink) start(ctx context.Context, alone refusers) error {
 	if !c.take(ctx) {
 		return cluster.Errorf(cluster.Unavailable, "the replica of instance %s was abandoned", c.in.ID)
 	}
@@ -225,9 +229,13 @@ func (c *replicaLink) start(ctx context.Context) error {
 	if !c.untouched(ctx) {
 		return cluster.Errorf(cluster.Unavailable, "instance %s was started or its disks were changed in the meantime", c.in.ID)
 	}
+	c.sender.forgetStop(c.in.ID)
+	c.alone = alone != nil
 	sockets := map[virt.DiskID]string{}
 	for _, l := range c.streams {
-		sockets[l.disk] = l.path
+		if sockets[l.disk] = l.path; c.alone {
+			l.refuseWith(alone[l.disk])
+		}
 	}
 	err := c.sender.Driver.StartMirrored(ctx, c.in.ID, sockets)
 	c.failed = err != nil

@@ -58,6 +58,8 @@ type SenderConfig struct {
 
 	Swaps  Swaps  // nil: no guest migrates to its replica
 	Copies Copies // nil: no state of a replica is kept
+
+	StopDir string // holds the records of clean stops; "": they end with the daemon
 }
 
 // Sender mirrors the disks of this node's guests to their replicas on other nodes. Create it with
@@ -104,6 +106,7 @@ func (k *Sender) Run(ctx context.Context) {
 			return
 		}
 	}
+	k.sweepStops(view)
 	k.lookBack(ctx, view, &all)
 	for ctx.Err() == nil {
 		view, changed := k.Cluster.Latest()

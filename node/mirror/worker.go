@@ -33,7 +33,9 @@ const freshTime = 5 * time.Second
 // What it must not leave half done ends with daemon.
 func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 	c := k.newLink(in)
+	c.recallStop()
 	defer c.close()
+	defer c.settleStop(daemon)
 	defer k.lay(c)()
 	if hasNewVolume(in.Replica) { // Whether an earlier daemon has started its mirror is not known.
 		c.giveUp(ctx, "the node restarted while a volume was being added to the replica")
@@ -81,6 +83,10 @@ func (c *replicaLink) keep(ctx context.Context) (why string, away bool) {
 			return "the guest could not be started with its replica", false
 		}
 		c.follow()
+		if c.alone {
+			c.alone = false
+			return startedAlone, true
+		}
 		if err := c.followVolumes(ctx); err != nil {
 			return fmt.Sprintf("the replica cannot follow the change of a volume: %v", err), false
 		}
@@ -159,9 +165,10 @@ type replicaLink struct {
 	lag    lag
 	change volumeChange
 	failed bool                          // the guest may have been started without its mirrors
+	alone  bool                          // the guest was just started with mirrors whose writes are refused
 	files  map[virt.DiskID]virt.DiskMark // the guest's disks here, when it ran; nil: not known
 	off    bool                          // the guest was seen off since the last farewell
-	left   map[virt.DiskID]virt.DiskMark // its disks then; nil: they may not be as they were at the farewell
+	left   string                        // the fingerprint of its disks then; "": they may not be as they were at the farewell
 }
 
 func (k *Sender) newLink(in *cluster.Instance) *replicaLink {

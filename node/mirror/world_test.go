@@ -52,10 +52,11 @@ type world struct {
 	replicas *copies
 	receiver *Receiver
 	sockets  *sim.Net
+	stops    string // SenderConfig.StopDir
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, Backend: resttest.NewBackend(t), sockets: sim.NewNet()}
+	w := &world{t: t, Backend: resttest.NewBackend(t), sockets: sim.NewNet(), stops: t.TempDir()}
 	w.guest = &guest{w: w, on: true, disks: map[virt.DiskID]*disk{}}
 	for _, id := range disks {
 		w.guest.disks[id] = &disk{}
@@ -212,7 +213,7 @@ func (c *wire) Write(p []byte) (int, error) {
 // daemon runs the keeper of the guest's node until the function that it gives is called.
 func (w *world) daemon() (end func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	k := NewSender(SenderConfig{Node: here, Cluster: w, Driver: w.guest, Peers: w, Sockets: w.sockets, Dir: "/s", GoOn: true, Copies: w.receiver.Copies, Log: slog.New(slog.NewTextHandler(w.t.Output(), nil))})
+	k := NewSender(SenderConfig{Node: here, Cluster: w, Driver: w.guest, Peers: w, Sockets: w.sockets, Dir: "/s", StopDir: w.stops, GoOn: true, Copies: w.receiver.Copies, Log: slog.New(slog.NewTextHandler(w.t.Output(), nil))})
 	w.mu.Lock()
 	w.sender = k
 	w.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -33,7 +34,11 @@ func (d *Driver) marks(ctx context.Context, id cluster.InstanceID, disks []virt.
 	if err != nil {
 		return nil, err
 	}
-	if err := d.noteFailed(ctx, id, dom); err != nil {
+	on, err := d.active(ctx, dom)
+	if err == nil && on && !d.cfg.mock() {
+		err = d.noteFailed(ctx, id, dom)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if _, failed := d.crash.failed.Load(id); failed {
@@ -45,7 +50,10 @@ func (d *Driver) marks(ctx context.Context, id cluster.InstanceID, disks []virt.
 		if !ok {
 			return nil, fmt.Errorf("disk %s: %w", disk, virt.ErrNotFound)
 		}
-		if marks[disk], err = markOf(one.Source.File); err != nil {
+		if marks[disk], err = markOf(one.Source.File); err == nil && !on {
+			err = syncMarked(one.Source.File)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("disk %s: %w", disk, err)
 		}
 	}
@@ -54,10 +62,6 @@ func (d *Driver) marks(ctx context.Context, id cluster.InstanceID, disks []virt.
 
 // noteFailed takes note of writes of a running guest that failed when no daemon was there to hear of it.
 func (d *Driver) noteFailed(ctx context.Context, id cluster.InstanceID, dom rpc.Domain) error {
-	on, err := d.active(ctx, dom)
-	if err != nil || !on || d.cfg.mock() {
-		return err
-	}
 	failed, err := d.failedDisks(ctx, dom)
 	if len(failed) > 0 {
 		d.crash.failed.Store(id, true)
@@ -66,11 +70,21 @@ func (d *Driver) noteFailed(ctx context.Context, id cluster.InstanceID, dom rpc.
 }
 
 // markOf gives the mark of a file. The number of a file that is gone is soon another's, so the time at which it was made is part of what it is.
+// The device number is not, because it can change at a boot.
 func markOf(path string) (virt.DiskMark, error) {
 	var s unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &s); err != nil {
 		return virt.DiskMark{}, err
 	}
 	at := func(t unix.StatxTimestamp) time.Time { return time.Unix(t.Sec, int64(t.Nsec)) }
-	return virt.DiskMark{File: fmt.Sprintf("%d:%d:%d:%d.%d", s.Dev_major, s.Dev_minor, s.Ino, s.Btime.Sec, s.Btime.Nsec), Size: int64(s.Size), Written: at(s.Mtime), Changed: at(s.Ctime)}, nil
+	return virt.DiskMark{File: fmt.Sprintf("%d:%d.%d", s.Ino, s.Btime.Sec, s.Btime.Nsec), Size: int64(s.Size), Written: at(s.Mtime), Changed: at(s.Ctime)}, nil
+}
+
+// syncMarked makes a file's data and timestamps durable, so that its mark holds after a power loss.
+func syncMarked(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

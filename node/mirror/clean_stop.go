@@ -1,0 +1,120 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// The record of a clean stop is a stopHeader and a fingerprint. It is never parsed, only compared
+// with the text that the present state and disks give, so any damage makes it a mismatch.
+
+// stopHeader names a replica in one round. Every start of the guest, also by a release that knows
+// no records, first begins another round or makes the replica stale.
+func (k *Sender) stopHeader(in *cluster.Instance) string {
+	r := in.Replica
+	return fmt.Sprintln(in.ID, in.Epoch, r.Node, r.Epoch, r.State, r.Round, r.Changes, k.sockets(in))
+}
+
+// fingerprint returns a text that is equal for equal marks.
+func fingerprint(marks map[virt.DiskID]virt.DiskMark) string {
+	var text strings.Builder
+	for _, disk := range slices.Sorted(maps.Keys(marks)) {
+		m := marks[disk]
+		fmt.Fprintln(&text, disk, m.File, m.Size, m.Written.UTC(), m.Changed.UTC())
+	}
+	return text.String()
+}
+
+func (k *Sender) stopFile(id cluster.InstanceID) string {
+	return filepath.Join(k.StopDir, filepath.Base(string(id)))
+}
+
+// recordedStop returns the fingerprint of the disks at a clean stop in this round, or "".
+func (k *Sender) recordedStop(in *cluster.Instance) string {
+	if k.StopDir == "" || !k.GoOn {
+		return ""
+	}
+	text, err := os.ReadFile(k.stopFile(in.ID))
+	if disks, ok := strings.CutPrefix(string(text), k.stopHeader(in)); ok && err == nil {
+		return disks
+	}
+	return ""
+}
+
+func (k *Sender) forgetStop(id cluster.InstanceID) {
+	if k.StopDir != "" {
+		_ = os.Remove(k.stopFile(id)) // A record that stays matches no later round.
+	}
+}
+
+// sweepStops removes the records whose replicas ended while no daemon ran.
+func (k *Sender) sweepStops(view *cluster.View) {
+	files, _ := os.ReadDir(k.StopDir) // It does not exist before the first record.
+	for _, f := range files {
+		id := cluster.InstanceID(f.Name())
+		if in, ok := view.Instance(id); !ok || !k.counts(in) {
+			k.forgetStop(id)
+		}
+	}
+}
+
+// awaitLink is linkOf, but gives a daemon that has just started the time to read a record.
+func (k *Sender) awaitLink(ctx context.Context, in *cluster.Instance) *replicaLink {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	for {
+		if c := k.linkOf(in.ID); c != nil || k.recordedStop(in) == "" || !backoff.Sleep(ctx, partEvery) {
+			return c
+		}
+	}
+}
+
+// recordStop stores what the link knows of a guest that has just stopped, if that was clean.
+func (c *replicaLink) recordStop() {
+	k := c.sender
+	if k.StopDir == "" || c.left == "" || !c.equals(c.now) {
+		return
+	}
+	err := os.MkdirAll(k.StopDir, 0o700)
+	if err == nil {
+		err = durable.Replace(k.stopFile(c.in.ID), []byte(k.stopHeader(c.now)+c.left))
+	}
+	if err != nil {
+		c.log.Warn("failed to record a clean stop, the replica will be compared if the daemon restarts", "err", err)
+	}
+}
+
+// recallStop makes a new link continue from the clean stop that an earlier daemon recorded.
+func (c *replicaLink) recallStop() {
+	if c.left = c.sender.recordedStop(c.in); c.left == "" {
+		return
+	}
+	c.off = true
+	for _, l := range c.streams {
+		l.parted = time.Now()
+	}
+}
+
+// settleStop is the worker's last act. A daemon that ends may do so right after its guests, before
+// the worker has seen them stopped. Otherwise it is the replica that has ended.
+func (c *replicaLink) settleStop(daemon context.Context) {
+	if daemon.Err() == nil {
+		c.sender.forgetStop(c.in.ID)
+	} else if at, _ := c.parted(); !at.IsZero() && !c.off {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(daemon), endsWithin)
+		defer cancel()
+		_, err := c.states(ctx)
+		c.ended(ctx, err)
+	}
+}
