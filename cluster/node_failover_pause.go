@@ -125,7 +125,7 @@ func (s nodeState) resumeFailover(*ResumeFailover) ([]string, *Error) {
 	}
 	s.t.meta.Pause = nil
 	for _, old := range collect(resolved(&s.t.protected, &s.t.instances, "")) {
-		if old.Node == "" || old.Protected() || old.Op != nil || !old.isOff() {
+		if old.Node == "" || old.Protected() || old.Op != nil || old.Status.Task != TaskNone || !old.isOff() {
 			continue
 		}
 		in := old.Clone()

@@ -15,6 +15,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/failoverhold"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/lease"
 )
@@ -93,7 +94,7 @@ func (a *consensus) WaitApplied(ctx context.Context, index uint64) error {
 }
 
 // beginTerm commits that a term of leadership began, and grants leases from then until the function that it returns is called.
-func (a *consensus) beginTerm(ctx context.Context) (end func()) {
+func (a *consensus) beginTerm(ctx context.Context, cold bool) (end func()) {
 	term := cluster.TermID(uuid.NewString())
 	propose := func(ctx context.Context, op cluster.Op) error {
 		err := loop.Propose(ctx, a.raft, op)
@@ -105,7 +106,8 @@ func (a *consensus) beginTerm(ctx context.Context) (end func()) {
 	for ctx.Err() == nil {
 		if a.raft.View().AllKnow(cluster.LeaseCommands) {
 			began := time.Now()
-			if err := propose(ctx, &cluster.BeginTerm{Term: term, Leader: a.self}); err == nil {
+			begin := &cluster.BeginTerm{Term: term, Leader: a.self, Cold: cold && a.raft.View().AllKnow(cluster.FailoverHoldCommands)}
+			if err := propose(ctx, begin); err == nil {
 				w := lease.NewMonitor(term, began, propose)
 				a.monitor.Store(w)
 				return func() { a.monitor.CompareAndSwap(w, nil) }
@@ -128,9 +130,14 @@ func (a *consensus) logDeclaredDead(id cluster.NodeID) {
 
 // grantLeases grants leases for as long as a term of leadership lasts.
 func (n *node) grantLeases(ctx context.Context) {
-	end := n.state.beginTerm(ctx)
+	end := n.state.beginTerm(ctx, n.host.lease.LapsedFor(failoverhold.ColdAfter))
 	defer end()
 	<-ctx.Done()
+}
+
+// followFailoverHolds reports on pauses of failover and on cold starts until ctx ends.
+func (n *node) followFailoverHolds(ctx context.Context) {
+	(&failoverhold.Loop{Node: n.id.Node, Cluster: n.state, Lease: n.host.lease, Log: n.cfg.Log}).Run(ctx)
 }
 
 // loseSilent is a lead.Duty: whoever has been silent for too long is taken for dead.

@@ -40,6 +40,7 @@ func (n *node) holdLease() (handOver func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { n.host.lease.Run(ctx) })
+	wg.Go(func() { n.followFailoverHolds(ctx) })
 	return func() {
 		stop()
 		wg.Wait()

@@ -154,7 +154,7 @@ func outlookOf(view *cluster.View, api *server, in *cluster.Instance, n *cluster
 		return ""
 	case evacuating && (!in.Op.Move.Auto || in.Op.Move.To != "" || in.Node != n.ID):
 		return "restarting"
-	case !evacuating && (!in.Protected() || view.Stays(in) != ""):
+	case !evacuating && (!in.Protected() || view.FailoverHeld(n.ID) || view.Stays(in) != ""):
 		return "waiting"
 	}
 	if to, forecast := api.Placer.WithoutNode(n.ID)[in.ID]; forecast && to == "" {

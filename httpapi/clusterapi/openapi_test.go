@@ -221,6 +221,9 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	for _, request := range []string{"GET /devices", "GET /nodes/" + node.Name + "/hardware", "GET /rebalance", "POST /rebalance", "POST /rebalance/stop"} {
 		e.do(request, "")
 	}
+	e.do("POST /failover/pause", `{"reason":"new switch"}`)
+	e.do("GET /failover", "")
+	e.do("POST /failover/resume", "")
 	e.do("POST /devices/withdraw", `{"devices":{"alias":"gpu"}}`)
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 

@@ -76,6 +76,10 @@ func (s *server) whyUnprotected(view *cluster.View, in *cluster.Instance, admin 
 	switch {
 	case why != "":
 		return strings.Replace(why, "only on its node", "only on "+host, 1)
+	case view.FailoverPaused():
+		return failoverIsPaused
+	case view.FailoverHeld(node.ID):
+		return "failover waits for " + host + " after a cold start"
 	case !quorumWithout(s.Members.Members())(node.ID):
 		return "the cluster would lose its quorum with " + host
 	case s.Placer.WithoutNode(node.ID)[in.ID] == "":

@@ -206,6 +206,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.cephRoutes(r)
 		r.Get("/ceph-pools/{pool}/space", handle(s.cephPoolSpace))
 		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
+		s.failoverRoutes(r)
 		s.rollRoutes(r)
 		s.rebalanceRoutes(r)
 		s.deviceRoutes(r)

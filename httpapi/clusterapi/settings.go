@@ -26,6 +26,8 @@ type Settings struct {
 	Placement string `json:"placement,omitempty"` // Spread or Pack
 	Rebalance string `json:"rebalance,omitempty"` // off, suggest or auto
 
+	ColdStartWait string `json:"cold_start_wait,omitempty"` // for slow hosts; "0s": no wait
+
 	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
 
 	APIAddress *string `json:"api_address,omitempty"` // the virtual API address; "": none
@@ -79,6 +81,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	out.renderEncryption(view, s.Tunnel)
 	out.GuestOverheadMiB = &s.GuestOverheadMiB
+	out.ColdStartWait = s.ColdStartLimit().String()
 	diskLimit := s.CustomSizes.DiskLimitGiB()
 	out.CustomSizes, out.CustomDiskGiB = &s.CustomSizes.Allowed, &diskLimit
 	if s.NeutronDefaults {
@@ -118,6 +121,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil {
 			next.Tunnel, err = body.Settings.changeTunnel(v)
+		}
+		if err == nil {
+			next.ColdStartWait, err = body.Settings.changeColdStartWait(v)
 		}
 		if err == nil {
 			next.CustomSizes, err = body.Settings.changeCustomSizes(v)
@@ -240,6 +246,8 @@ type Check struct {
 		Failed Named `json:"failed"` // whose copy could not be made, or not be made larger, each with the reason
 	} `json:"volumes"`
 	Damaged Named `json:"damaged"` // replicated instances with a damaged disk, each with the reason
+
+	Failover Failover `json:"failover"`
 }
 
 // maxNamed bounds how many instances a forecast names of each sort.
@@ -258,7 +266,7 @@ func (s *server) check(r *http.Request) (any, error) {
 func CheckCluster(c Config, view *cluster.View) Check {
 	s := &server{Config: c}
 	keepsQuorum := quorumWithout(s.Members.Members())
-	res := Check{Nodes: []Forecast{}, Damaged: Named{First: []string{}}}
+	res := Check{Nodes: []Forecast{}, Damaged: Named{First: []string{}}, Failover: failoverOf(view)}
 	kept := map[cluster.NodeID]int{}
 	for in := range view.InstancesLackingReplica() {
 		if view.AsksReplica(in) {
@@ -323,6 +331,8 @@ func (s *server) forecast(view *cluster.View, n *cluster.Node) Forecast {
 		f.Waiting--
 		fate, asks := fates[in.ID]
 		switch {
+		case asks && view.FailoverPaused():
+			f.Tied.add(string(in.ID) + ": " + failoverIsPaused)
 		case asks && fate != "":
 			f.Restarted++
 		case asks:

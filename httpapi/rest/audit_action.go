@@ -62,6 +62,8 @@ var pathRewrites = [][2]string{
 	{"groups/action", "groups"},
 	{"settings", "clusters/settings"},
 	{"confirm-restore", "clusters/confirm-restore"},
+	{"failover/pause", "clusters/pause_failover"},
+	{"failover/resume", "clusters/resume_failover"},
 	{"roll/pause", "clusters/pause_roll"},
 	{"roll/resume", "clusters/resume_roll"},
 	{"roll/cancel", "clusters/cancel_roll"},

@@ -17,7 +17,7 @@ import (
 
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster", Long: "Manage the cluster.\n\n" + clusterAccessHelp}
-	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newRotateGossipCommand(), newRotateCACommand(),
+	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newClusterFailoverCommand(), newRotateGossipCommand(), newRotateCACommand(),
 		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand(), newRollCommand(), newRebalanceCommand())
 	return cmd
 }
@@ -43,13 +43,13 @@ func neutronDefaults(value, backup string) (bool, error) {
 }
 
 func newSettingsCommand() *cobra.Command {
-	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime string
+	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
-		want.TunnelEncryption, want.TunnelKeyLifetime = encryption, keyLifetime
+		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -99,6 +99,7 @@ HA-protected servers and then start them again.`
 	cmd.Flags().StringVar(&dead, "lease-dead", "", "time without a lease renewal after which a node is declared dead")
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
 	cmd.Flags().StringVar(&rebalance, "rebalance", "", rebalanceUsage)
+	cmd.Flags().StringVar(&coldWait, "cold-start-wait", "", coldStartWaitUsage)
 	cmd.Flags().StringVar(&networks, "network-defaults", "", networkDefaultsUsage)
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
 	cmd.Flags().IntVar(&tunnelPort, "tunnel-port", 0, tunnelPortUsage)
@@ -120,6 +121,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 		fmt.Fprintf(w, "\t%s\tprevious lease-dead, which applies to nodes that have not seen the change yet\n", s.Former)
 	}
 	fmt.Fprintf(w, "restarts\t%d\tmaximum number of servers that fail over at the same time\n", *s.Restarts)
+	if s.ColdStartWait != "" {
+		fmt.Fprintf(w, "cold-start-wait\t%s\t%s\n", s.ColdStartWait, coldStartWaitUsage)
+	}
 	if s.Reserve != nil {
 		fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
 	}

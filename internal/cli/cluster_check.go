@@ -69,6 +69,7 @@ type checkReport struct {
 
 func (l *clusterClient) printCheckJSON(ctx context.Context, report *checkReport) error {
 	var problems strings.Builder
+	printFailoverHolds(&problems, report.Failover)
 	if err := l.printNodeProblems(ctx, &problems); err != nil {
 		return err
 	}
@@ -93,6 +94,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 		printNamed(to, f.Node+": no other node has capacity for ", f.Homeless)
 		printNamed(to, f.Node+": requests HA but cannot fail over: ", f.Tied)
 	}
+	printFailoverHolds(to, res.Failover)
 	if c := res.Replicas; c.Asked > 0 {
 		fmt.Fprintf(to, "Of %d servers that request a replica, %d have a current one.\n", c.Asked, c.Current)
 	}

@@ -75,7 +75,9 @@ func (r *rebalancer) run(ctx context.Context) {
 		switch next = r.plan(seen.model, startGap); {
 		case next == nil:
 		case mode == cluster.RebalanceAuto:
-			r.balance(ctx, seen.model, func(v *cluster.View) bool { return v.Settings().Rebalance == cluster.RebalanceAuto })
+			r.balance(ctx, seen.model, func(v *cluster.View) bool {
+				return v.Settings().Rebalance == cluster.RebalanceAuto && !v.FailoverPaused() && v.ColdStart() == nil
+			})
 		case !suggested:
 			suggested = r.propose(ctx, &cluster.ControlRebalancing{Suggestion: next})
 		}

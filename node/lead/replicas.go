@@ -50,6 +50,8 @@ func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 			l.attempt(ctx, newTask("remove replica", "instance", in.ID), func() error {
 				return l.propose(ctx, &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Was: in.Replica.Epoch})
 			})
+		case missing && in.Replica != nil && view.FailoverHeld(in.Replica.Node) && l.away(view, in.Replica.Node):
+			// Its node has an old copy. The pause of rested begins when that node is back.
 		case missing && l.rested(in, useless) && !l.awaitsFormerPrimary(view, in, useless[in.ID]):
 			l.attempt(ctx, newTask("place replica", "instance", in.ID), func() error {
 				reuse := in.Replica != nil && useless[in.ID].pause <= replicaPause // not after two failures in a row
@@ -92,10 +94,16 @@ func (l *Leader) awaitsFormerPrimary(view *cluster.View, in *cluster.Instance, u
 		return false
 	}
 	n, ok := view.Node(in.Replica.Node)
-	if !ok || n.Dead() || !view.DeclaredDead(n.ID) && !l.Hints()[n.ID].Silent && n.Host.Ready {
+	if !ok || n.Dead() || !l.away(view, n.ID) {
 		return false
 	}
 	return l.mirrored.Sub(u.seen) < min(time.Duration(view.ReplicaGiB(in))*returnPerGiB, returnLongest)
+}
+
+// away reports whether a node is down, or has not finished booting.
+func (l *Leader) away(view *cluster.View, id cluster.NodeID) bool {
+	n, ok := view.Node(id)
+	return !ok || view.DeclaredDead(id) || l.Hints()[id].Silent || !n.Host.Ready || view.ColdStart().Awaits(id)
 }
 
 // placeReplica chooses the node of an instance's replica. Without one, the note says why. With reuse

@@ -134,3 +134,24 @@ func TestLead_GoesOnFromACopyOnAHostThatTakesNoNewOnes(t *testing.T) {
 		})
 	}
 }
+
+// After a cold start, a stale replica is not replaced until its node is back.
+func TestLead_AwaitsTheReplicasNodeAfterAColdStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, true)
+		id := copied(t, b)
+		knows(b, cluster.CommandVersion)
+		b.leadMoves(3*time.Second, Lifecycle{}, nil)
+		in, _ := b.View().Instance(id)
+		b.apply(&cluster.BeginTerm{Term: "cold", Leader: soleNode, Cold: true})
+		b.apply(&cluster.ReportReplica{Node: soleNode, ID: id, Epoch: in.Epoch, Replica: in.Replica.Epoch, State: cluster.ReplicaStale})
+		index := b.View().ColdStart().Index
+		for _, want := range []cluster.ReplicaState{cluster.ReplicaStale, cluster.ReplicaBuilding} {
+			b.leadMoves(3*replicaPause, Lifecycle{}, nil)
+			if in, _ = b.View().Instance(id); in.Replica.State != want {
+				t.Errorf("the replica is %+v, want %s", in.Replica, want)
+			}
+			b.apply(&cluster.EndColdStartWait{Node: otherNode, Index: index})
+		}
+	})
+}

@@ -73,6 +73,9 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 		if under[v.File.Node] >= volumesAtOnce || !view.MayCopyVolume(v, now) {
 			continue
 		}
+		if held := v.File.Copy.Node; view.FailoverHeld(held) && l.away(view, held) {
+			continue
+		}
 		l.attempt(ctx, newTask("place volume replica", "volume", v.ID), func() error {
 			to, why, release := l.Chooser.placeVolume(v)
 			defer release()

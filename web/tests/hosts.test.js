@@ -42,6 +42,23 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "host-servers");
   });
 
+  await it("failover is paused, shown on the overview, and resumed", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.goto("/ui/hosts");
+    await page.getByRole("button", { name: "Pause failover" }).click();
+    await page.getByLabel("Reason").fill("new <b>switch</b>");
+    await submitDialog(page, "Pause");
+    await page.getByText("Every running host has confirmed that.").waitFor();
+    await checkScreen(page, "failover-paused");
+    await page.goto("/ui/");
+    await page.getByText("is paused (new <b>switch</b>)").waitFor();
+    await checkScreen(page, "overview-failover-paused");
+    await page.getByRole("link", { name: "Failover", exact: true }).click();
+    await page.getByRole("button", { name: "Resume failover" }).click();
+    await page.getByRole("button", { name: "Pause failover" }).waitFor();
+    assert.equal((await api("GET", "/cluster/v1/failover")).failover.paused, false);
+  });
+
   await it("a host has graphs for an hour, a day and a week", async (t) => {
     const page = await login(t, browser, cluster.url, data.admin);
     await eventually("a sample", async () =>

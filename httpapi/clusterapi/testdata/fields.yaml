@@ -23,6 +23,10 @@ Check:
   replicas: '`asked`: servers that ask for a replica. `current`: those that have a current one.'
   volumes: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those
     whose copy failed, with the reasons.'
+Failover:
+  unconfirmed: The nodes that have yet to confirm the [pause](../operations/pause-failover.md).
+  awaited: The nodes that are awaited after a cold start, until `wait_ends`.
+  stranded: Dead nodes whose HA servers fail over only after `confirm-dead`.
 Forecast:
   node: The node's name.
   restarted: The number of servers that would fail over.
@@ -48,6 +52,7 @@ Settings:
   reserve_nodes: How many node failures capacity is reserved for, up to 100.
   placement: '`spread` or `pack`.'
   rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
+  cold_start_wait: How long failover waits for slow hosts, from `0s` to `24h`.
   custom_sizes: Whether members may ask for [custom sizes](../operations/resize.md#allow-custom-sizes).
   custom_max_disk_gib: The largest root disk of a member's custom size.
   network_defaults: '`flat` or `neutron`; see [network defaults](network.md#network-defaults).'

@@ -36,6 +36,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.up": ["answers again"],
   "node.declared_dead": ["was declared dead"],
   "node.returned": ["is back"],
+  "node.wait_expired": ["is no longer awaited"],
   "node.rolled": ["had its turn in the roll"],
   "node.roll_failed": ["stopped the roll"],
   "node.rebalanced": ["is giving some of its load to another host"],

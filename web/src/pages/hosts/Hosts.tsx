@@ -2,6 +2,7 @@ import { Route, Routes } from "react-router";
 import { Badge, Button, Loaded, openDialog, Page, Table } from "../../components";
 import { count, percent, printable } from "../../format";
 import { hostActions } from "./actions";
+import { Failover } from "./Failover";
 import { HostPage } from "./HostPage";
 import { AddHostDialog, JoinTokens } from "./JoinTokens";
 import { describeLoss, LossBadge } from "./loss";
@@ -39,6 +40,7 @@ function HostList() {
     >
       <RollProgress />
       <Loaded query={query}>{(rows) => <HostTable hosts={rows} />}</Loaded>
+      {hosts && <Failover />}
       {hosts && hosts.length > 1 && <Rebalancing />}
       <JoinTokens />
     </Page>

@@ -151,9 +151,23 @@ function replicaProblems(hosts: Host[], { replicas, volumes, reserve, damaged }:
   return found;
 }
 
+function failoverProblems({ paused, reason, awaited, wait_ends, stranded }: Check["failover"]): Problem[] {
+  const confirm = "If it is powered off, confirm that it is dead to fail its servers over.";
+  const until = new Date(wait_ends ?? 0).toLocaleTimeString();
+  const ofHosts = (names: string[], tone: Problem["tone"], text: string) =>
+    names.map((name) => problem(name, tone, "no failover", <HostLink name={name} />, `${text} ${confirm}`));
+  const pause = `is paused${reason ? ` (${reason})` : ""}, so no server is protected by HA.`;
+  return [
+    ...(paused ? [problem("", "warn", "no failover", <Link to="/hosts">Failover</Link>, pause)] : []),
+    ...ofHosts(awaited, "warn", `is awaited after a cold start until ${until}.`),
+    ...ofHosts(stranded, "bad", "may still run its unprotected HA servers."),
+  ];
+}
+
 export function hostProblems(hosts: Host[], check?: Check): Problem[] {
   return [
     ...hosts.flatMap(problemsOf),
+    ...(check?.failover ? failoverProblems(check.failover) : []),
     // Replicas go stale as soon as their host fails. The host is the news then.
     ...(check && !hosts.some(isSuspected) ? replicaProblems(hosts, check) : []),
     ...warningProblems(hosts),

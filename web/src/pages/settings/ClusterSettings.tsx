@@ -183,7 +183,7 @@ function Placement({ settings }: { settings: Settings }) {
       title="Placement"
       description="Where servers start, and what is kept free."
       settings={settings}
-      keys={["placement", "reserve_nodes", "restarts", "guest_overhead_mib"]}
+      keys={["placement", "reserve_nodes", "restarts", "guest_overhead_mib", "cold_start_wait"]}
       shown={[
         ["New servers", placements[settings.placement]?.label],
         [
@@ -192,6 +192,7 @@ function Placement({ settings }: { settings: Settings }) {
         ],
         ["Failovers at once", settings.restarts],
         ["Memory overhead", `${settings.guest_overhead_mib} MiB for each new server`],
+        ["Wait after a cold start", settings.cold_start_wait],
       ]}
     >
       <Radios name="placement" label="New servers" choices={placements} value={settings.placement} />
@@ -223,6 +224,13 @@ function Placement({ settings }: { settings: Settings }) {
         required
         defaultValue={settings.guest_overhead_mib}
         hint="What QEMU needs besides the guest's memory. Existing servers keep their value."
+      />
+      <TextField
+        name="cold_start_wait"
+        label="Wait after a cold start"
+        required
+        defaultValue={settings.cold_start_wait}
+        hint="How long a slow host keeps its servers and replicas after the whole cluster was down."
       />
     </Group>
   );
