@@ -59,6 +59,8 @@ type Mode struct {
 	Guard   uint64  `json:"guard,omitempty"`   // the epoch for which its node guards it: it may be started elsewhere when that dies
 	Error   bool    `json:"error,omitempty"`   // put in error by an administrator: no report of its node mends it
 
+	Freeze uint64 `json:"freeze,omitempty"` // the epoch for which its node freezes it; see Instance.Freezes
+
 	// Cards means that a NIC is being attached or detached, and that the node has not yet reported
 	// the result. See NICActionCommands.
 	Cards bool `json:"cards,omitempty"`

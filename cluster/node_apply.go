@@ -42,6 +42,9 @@ func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 		settings.Revision, settings.GuestOverheadMiB = index, min(o.GuestOverheadMiB, maxOverheadMiB)
 		s.t.settings = &settings
 	}
+	if o.ShortLease {
+		s.startWithShortLease()
+	}
 	s.identity().putUser(&user)
 	role := o.Roles[admin].ID
 	s.identity().putAssignment(Assignment{User: user.ID, Project: project.ID, Role: role})

@@ -16,6 +16,12 @@ type Lease struct {
 	Stop time.Duration `json:"stop"` // without a renewal for so long, a node ends its instances that are restarted elsewhere
 	Kill time.Duration `json:"kill"` // how long that takes at most, also when its daemon hangs and its watchdog has to do it
 	Dead time.Duration `json:"dead"` // silent for so long, its instances are started elsewhere
+
+	// Freeze replaces Stop for the guests that can be frozen, unless it is 0. See Short.
+	Freeze time.Duration `json:"freeze,omitempty" since:"16"`
+
+	// PowerOff means that no guest is frozen.
+	PowerOff bool `json:"power_off,omitempty" since:"16"`
 }
 
 // How far apart two clocks are taken to run, in thousandths, and what is added for what nobody thought of, as a share of Stop.
@@ -52,6 +58,8 @@ func (l Lease) check(w wording) *Error {
 	case l.Stop < leastStop:
 		return w.errorf(Invalid,
 			"lease-stop must be at least %v, not %v, to allow for a leader election", leastStop, l.Stop)
+	case l.Freeze != 0 && l.Freeze < leastStop:
+		return Errorf(Invalid, "lease-freeze must be at least %v, not %v, to allow for a leader election", leastStop, l.Freeze)
 	case l.Kill < leastKill:
 		return w.errorf(Invalid,
 			"lease-kill must be at least %v, not %v, to give a node time to stop its instances", leastKill, l.Kill)
@@ -70,6 +78,8 @@ type Grant struct {
 	Index uint64        `json:"index"` // of a state that the node has to see before it holds a lease anew
 	Stop  time.Duration `json:"stop"`  // the lease ends so long after the node asked
 	Kill  time.Duration `json:"kill"`
+
+	Freeze time.Duration `json:"freeze,omitempty"` // the Stop of the short lease; 0: the same
 }
 
 // Settings are what the operators chose for the whole cluster.

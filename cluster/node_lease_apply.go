@@ -96,21 +96,22 @@ func (s nodeState) returnNode(o *ReturnNode) ([]string, *Error) {
 	ids := []string{string(n.ID)}
 	for _, in := range slices.Collect(s.t.instancesOn(o.Node)) {
 		if in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepPlacing && in.Op.Move.Auto && in.Copies.Damage == nil {
-			s.stay(in)
+			s.stay(in, false)
 			ids = append(ids, string(in.ID))
 		}
 	}
 	return ids, nil
 }
 
-// stay ends a restart that found no node before the instance's own came back: it is started there.
-func (s nodeState) stay(old *Instance) {
+// stay ends a restart that found no node before the instance's own came back: it is started there,
+// unless its guest is alive.
+func (s nodeState) stay(old *Instance, alive bool) {
 	in := old.Clone()
 	s.instance().endActions(in, resultError, s.t.wording.text("The failover was cancelled because the instance's node came back."))
 	s.instance().recordMove(in, in.Op, MigrationCancelled, "", "")
 	in.Op = nil
 	in.Status.Task, in.Status.Note, in.Status.Progress = TaskNone, "", 0
-	if in.Wanted == WantOn || in.Wanted == WantPaused {
+	if !alive && (in.Wanted == WantOn || in.Wanted == WantPaused) {
 		in.Wanted = WantOn // what it had in memory is gone
 		s.instance().powerOnAgain(in)
 	}
@@ -188,6 +189,9 @@ func (s nodeState) protectInstances(o *ProtectInstances) ([]string, *Error) {
 		guard, was := &in.Mode.Guard, old.Mode.Guard
 		switch {
 		case in.Node == o.Node && in.Epoch == g.Epoch:
+			if in.Mode.Freeze = 0; g.Freeze && !g.Off {
+				in.Mode.Freeze = g.Epoch
+			}
 		case in.comesTo(o.Node) && in.Op.Move.Epoch == g.Epoch && s.t.allKnow(Version9Commands):
 			guard, was = &in.Op.Move.Guard, old.Op.Move.Guard
 		default:
@@ -196,7 +200,7 @@ func (s nodeState) protectInstances(o *ProtectInstances) ([]string, *Error) {
 		if *guard = g.Epoch; g.Off {
 			*guard = 0
 		}
-		if *guard != was {
+		if *guard != was || in.Mode.Freeze != old.Mode.Freeze {
 			s.instance().saveInstance(in)
 			ids = append(ids, string(g.ID))
 		}

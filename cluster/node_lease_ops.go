@@ -61,6 +61,8 @@ type Protection struct {
 	ID    InstanceID `json:"id"`
 	Epoch uint64     `json:"epoch"`
 	Off   bool       `json:"off,omitempty"`
+
+	Freeze bool `json:"freeze,omitempty" since:"16"` // see Instance.Freezes
 }
 
 // Kind implements Op.

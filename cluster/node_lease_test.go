@@ -138,7 +138,7 @@ func TestLoseNode_JustAfterALiveMigration(t *testing.T) {
 	}{
 		"guarded": {func(m *Move) ProtectInstances { return ProtectInstances{"n2", []Protection{{ID: "a", Epoch: m.Epoch}}} }, true},
 		"no longer": {func(m *Move) ProtectInstances {
-			return ProtectInstances{"n2", []Protection{{"a", m.Epoch, false}, {"a", m.Epoch, true}}}
+			return ProtectInstances{"n2", []Protection{{ID: "a", Epoch: m.Epoch}, {ID: "a", Epoch: m.Epoch, Off: true}}}
 		}, false},
 		"another node": {func(m *Move) ProtectInstances { return ProtectInstances{"n3", []Protection{{ID: "a", Epoch: m.Epoch}}} }, false},
 		"an earlier attempt": {func(m *Move) ProtectInstances {
@@ -367,7 +367,11 @@ func TestLease_NoTwoNodesAtOnce(t *testing.T) {
 
 func drawLeaseOp(t *rapid.T, v *View) Op {
 	node := pick(t, "node", first, NodeID("n2"), "n3")
-	switch rapid.IntRange(0, 4).Draw(t, "op") {
+	switch rapid.IntRange(0, 6).Draw(t, "op") {
+	case 5:
+		return &FailOverFrozen{Node: node, Term: pick(t, "term", TermID("t1"), "t2")}
+	case 6:
+		return &KeepInstances{Node: node, Alive: []InstanceID{pick(t, "alive", InstanceID("a"), "b")}}
 	case 0:
 		return &BeginTerm{Term: pick(t, "term", TermID("t1"), "t2"), Leader: node}
 	case 1:
@@ -383,7 +387,7 @@ func drawLeaseOp(t *rapid.T, v *View) Op {
 	}
 	o := &ProtectInstances{Node: node}
 	for in := range v.InstancesOn(node) {
-		o.Guards = append(o.Guards, Protection{ID: in.ID, Epoch: in.Epoch, Off: rapid.IntRange(0, 3).Draw(t, "off") == 0})
+		o.Guards = append(o.Guards, Protection{ID: in.ID, Epoch: in.Epoch, Off: rapid.IntRange(0, 3).Draw(t, "off") == 0, Freeze: true})
 	}
 	return o
 }

@@ -13,6 +13,8 @@ type InitCluster struct {
 	APIAddress      string `json:"api_address,omitempty"`      // see Settings
 
 	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"` // see Settings
+
+	ShortLease bool `json:"short_lease,omitempty" since:"16"` // sets Lease.Freeze to NewClusterFreeze
 }
 
 // PutAuthority replaces the cluster's CA and keys. It is refused with Stale unless

@@ -76,6 +76,10 @@ func (nodeTables) commands() []commandDef {
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindReturnNode, "ReturnNode", nodeState.returnNode).
 			guards(LeaseCommands, keepsCopies, noServer),
+		op(KindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
+			guards(FreezeCommands, keepsCopies, noServer),
+		op(KindKeepInstances, "KeepInstances", nodeState.keepInstances).
+			guards(FreezeCommands, keepsCopies, noServer),
 		op(KindPutSettings, "PutSettings", nodeState.saveSettings).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances).

@@ -67,7 +67,7 @@ type Op interface {
 //	540-549  host devices and rebalancing
 //	560-579  load balancers at layer 7, and secrets
 //	580-599  QoS policies, trunks, network logs and tunnel encryption
-//	630-639  pauses of failover, and cold starts
+//	600-669  frozen and crashed guests, planned power-off, second links and BMCs
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

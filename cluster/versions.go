@@ -324,6 +324,12 @@ const (
 	// over the unprotected HA instances of a node that an operator confirms dead.
 	FailoverHoldCommands uint32 = 16
 
+	// ReinstateImageCommands gates withdrawing the image of a failed task, which nodes can reinstate.
+	ReinstateImageCommands uint32 = 16
+
+	// FreezeCommands gates freezing guests at the end of their lease, and the short lease.
+	FreezeCommands uint32 = 16
+
 	// SecretMetadataCommands gates the metadata of secrets.
 	SecretMetadataCommands uint32 = 16
 

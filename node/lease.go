@@ -94,7 +94,7 @@ func (a *consensus) WaitApplied(ctx context.Context, index uint64) error {
 }
 
 // beginTerm commits that a term of leadership began, and grants leases from then until the function that it returns is called.
-func (a *consensus) beginTerm(ctx context.Context, cold bool) (end func()) {
+func (a *consensus) beginTerm(ctx context.Context, cold, afterOutage bool) (end func()) {
 	term := cluster.TermID(uuid.NewString())
 	propose := func(ctx context.Context, op cluster.Op) error {
 		err := loop.Propose(ctx, a.raft, op)
@@ -109,6 +109,9 @@ func (a *consensus) beginTerm(ctx context.Context, cold bool) (end func()) {
 			begin := &cluster.BeginTerm{Term: term, Leader: a.self, Cold: cold && a.raft.View().AllKnow(cluster.FailoverHoldCommands)}
 			if err := propose(ctx, begin); err == nil {
 				w := lease.NewMonitor(term, began, propose)
+				if afterOutage {
+					w.FollowsOutage()
+				}
 				a.monitor.Store(w)
 				return func() { a.monitor.CompareAndSwap(w, nil) }
 			}
@@ -130,7 +133,7 @@ func (a *consensus) logDeclaredDead(id cluster.NodeID) {
 
 // grantLeases grants leases for as long as a term of leadership lasts.
 func (n *node) grantLeases(ctx context.Context) {
-	end := n.state.beginTerm(ctx, n.host.lease.LapsedFor(failoverhold.ColdAfter))
+	end := n.state.beginTerm(ctx, n.host.lease.LapsedFor(failoverhold.ColdAfter), !n.host.lease.Held())
 	defer end()
 	<-ctx.Done()
 }
@@ -150,7 +153,10 @@ func (a *consensus) loseSilent(ctx context.Context, view *cluster.View, patientl
 // newHolder is this node's side of its lease.
 func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot string) (*lease.Holder, error) {
 	cfg := lease.Config{Node: n.id.Node, Cluster: n.state, Driver: driver, Board: board, Boot: boot, Log: n.cfg.Log}
+	cfg.Peers = n.transport.client
+	cfg.Guests, _ = driver.(lease.Guests)
 	if n.cfg.Hypervisor.Driver != "sim" {
+		cfg.Guests = lease.Processes(procDir)
 		cfg.Watch = (&watchdog{board: board, log: n.dir.file("watchdog.log")}).run
 		// A former build may have armed one that cannot be disarmed, and since then it has to be fed until the machine is booted: the board is gone then, too.
 		earlier, _ := board.Read()

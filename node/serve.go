@@ -100,7 +100,8 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
+		Promiser: n.host.lease,
+		Imports:  importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

@@ -3,6 +3,7 @@ package virt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 
@@ -16,6 +17,9 @@ var ErrNotFound = errors.New("no such domain")
 // ErrUnavailable says that the hypervisor itself cannot be reached (libvirtd is down or does not answer
 // within its deadline). The outcome of the call is unknown; observe before acting again.
 var ErrUnavailable = errors.New("hypervisor is unavailable")
+
+// ErrFrozen is the ErrUnavailable of a guest that is frozen because its node has no lease.
+var ErrFrozen = fmt.Errorf("the guest is frozen until its node has a lease: %w", ErrUnavailable)
 
 // AllEpochs is higher than any instance's epoch. Pass it to RemoveDisks to cover every epoch.
 const AllEpochs uint64 = math.MaxUint64

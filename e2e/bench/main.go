@@ -178,6 +178,7 @@ func measurements() []measurement {
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
 		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
+		{"replica/outage", "an HA server through a cut of all links for 60 s", measureOutage},
 		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
 		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
 		{"replica/writes", "writes with a replica, compared with QEMU's own mirror", measureReplicaWrites},

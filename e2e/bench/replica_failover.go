@@ -20,7 +20,7 @@ func measureServerFailover(ctx context.Context, b *bench) error {
 		if err != nil {
 			return err
 		}
-		f := figure{Name: "a host loses power, until its server's QEMU runs elsewhere", Unit: "s"}
+		f := figure{Name: "a host loses power, until its server's QEMU runs elsewhere", Unit: "s", Limit: 10}
 		for range b.runs {
 			dead := r.home
 			if err := sleep(ctx, 5*time.Second); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/e2e/internal/lab"
 	"github.com/kilonova/kilonova/internal/cephtest"
 )
 
@@ -42,6 +43,7 @@ func TestFence_AFrozenWriterCannotOverwrite(t *testing.T) {
 	s.AwaitFaultTolerance()
 	f := &frozenHost{storage: storage, host: s.Nodes[2], via: s.Nodes[0], before: map[*harness.Guest]guest.Console{}}
 	s.Run("three guests run on one host, and one writes in a loop", f.start)
+	s.Run("the quorum is lost, and no guest reboots", f.loseQuorum)
 	s.Run("the host freezes, and failover waits while Ceph refuses the fence", f.freeze)
 	s.Run("the host is fenced, and the guests start elsewhere", f.failOver)
 	s.Run("the old writer wakes and cannot overwrite", f.wakeWriter)
@@ -83,6 +85,18 @@ func (f *frozenHost) start(s *harness.Cluster) {
 	}
 }
 
+func (f *frozenHost) loseQuorum(s *harness.Cluster) {
+	s.Must(s.Lab.Partition(s.Ctx, []*lab.Host{s.Nodes[0].Host}, []*lab.Host{s.Nodes[1].Host}, []*lab.Host{f.host.Host}))
+	f.writer.On(s).AwaitFrozen(f.host)
+	f.locked.On(s).AwaitFrozen(f.host)
+	time.Sleep(40 * time.Second) // Ceph drops a silent client's watch after 30 s.
+	s.Must(s.Lab.Heal(s.Ctx))
+	s.AwaitFaultTolerance()
+	for l, before := range f.before {
+		f.before[l] = l.On(s).KeepsRunning(l.On(s).KeepsRunning(before))
+	}
+}
+
 func (f *frozenHost) freeze(s *harness.Cluster) {
 	f.setMonitorCaps(s, "allow r")
 	f.pids = processesOf(s, f.host)
@@ -96,7 +110,7 @@ func (f *frozenHost) freeze(s *harness.Cluster) {
 			}
 			return err
 		})
-		if on := l.On(s).Hosts(); len(on) != 1 {
+		if on := l.On(s).Hosts(); len(on) != 0 {
 			s.T.Fatalf("%s has QEMUs on %v before the fence", l.Name, on)
 		}
 	}

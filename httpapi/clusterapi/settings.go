@@ -23,6 +23,10 @@ type Settings struct {
 
 	GuestOverheadMiB *int64 `json:"guest_overhead_mib,omitempty"` // reserved for each new server besides its memory
 
+	Expiry     string `json:"lease_expiry,omitempty"`      // "freeze" or "poweroff"
+	Freeze     string `json:"lease_freeze,omitempty"`      // lease_stop for the guests that are frozen
+	FrozenDead string `json:"lease_dead_frozen,omitempty"` // lease_dead for them; only shown
+
 	Placement string `json:"placement,omitempty"` // Spread or Pack
 	Rebalance string `json:"rebalance,omitempty"` // off, suggest or auto
 
@@ -79,6 +83,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress, Rebalance: rebalanceMode(s),
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
+	out.renderFreeze(s.Lease)
 	out.renderEncryption(view, s.Tunnel)
 	out.GuestOverheadMiB = &s.GuestOverheadMiB
 	out.ColdStartWait = s.ColdStartLimit().String()
@@ -161,6 +166,9 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	}
 	if s.Dead == "" && (s.Stop != "" || s.Kill != "") {
 		next.Lease.Dead = next.Lease.Least()
+	}
+	if err := s.changeFreeze(&next.Lease); err != nil {
+		return next, err
 	}
 	if s.Restarts != nil {
 		next.Restarts = *s.Restarts

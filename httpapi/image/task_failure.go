@@ -15,9 +15,6 @@ const (
 	wasHidden     = " hidden"
 )
 
-// reinstateCommands is the first command set whose nodes reinstate a withdrawn image.
-const reinstateCommands = 16
-
 // withdrawTaskImage removes an image from its project and from listings, if the import that is
 // failing was started by POST /tasks. Glance deletes such an image unless it is protected. Here the
 // record stays, because it holds the task and because clients may retry or delete it by its ID.
@@ -25,7 +22,7 @@ func withdrawTaskImage(view *cluster.View, i *cluster.Image) {
 	ofTask := slices.ContainsFunc(i.Tasks, func(t cluster.ImageTask) bool {
 		return t.Type == taskImport && t.Status == cluster.ImageTaskProcessing
 	})
-	if !ofTask || i.Protected || !view.AllKnow(reinstateCommands) {
+	if !ofTask || i.Protected || !view.AllKnow(cluster.ReinstateImageCommands) {
 		return
 	}
 	i.Properties[withdrawnFrom] = string(i.Owner)

@@ -53,7 +53,7 @@ func TestTasks_FailureKeepsAProtectedImage(t *testing.T) {
 func TestTasks_FailureKeepsTheImageUntilTheUpgrade(t *testing.T) {
 	c := newCloud(t)
 	old := c.Node.Clone()
-	old.Commands = reinstateCommands - 1
+	old.Commands = cluster.ReinstateImageCommands - 1
 	c.Must(&cluster.UpdateNode{Node: *old})
 	c.shows(c.failTask(`"protected":false`), "status", "queued", "os_hidden", false)
 }

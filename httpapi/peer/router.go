@@ -29,6 +29,7 @@ func Router(s Services) http.Handler {
 	r.Post(batchPath, h.proposeBatch)
 	r.Post("/v1/barrier", h.barrier)
 	r.Post("/v1/lease", h.lease)
+	r.Post(promisesPath, h.promise)
 	r.Get("/v1/chunks/{hash}", h.chunk)
 	r.Post("/v1/blobs/{root}/pull", h.pull)
 	r.Get("/v1/instances/{id}/console", h.console)

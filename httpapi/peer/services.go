@@ -22,6 +22,7 @@ type Services struct {
 	Disks      DiskSource
 	Landings   MigrationReceiver
 	Replicas   Replicas
+	Promiser   Promiser
 	Imports    Imports
 	Survivor   Survivor
 	Usage      UsageStore

@@ -42,14 +42,34 @@ func neutronDefaults(value, backup string) (bool, error) {
 	return value == clusterapi.NeutronDefaults, nil
 }
 
+const settingsHelp = `Shows the cluster-wide settings, or changes those given as flags.
+
+A node that has not renewed its lease for lease-dead is declared dead, and its HA-protected servers
+restart on other nodes. A server is HA-protected if it has kilonova:ha=true as a flavor extra spec
+or server property, and its disks are on shared or Ceph volumes or have a current replica. The node
+must have stopped those servers by then, so lease-dead must be at least
+
+  (lease-stop + lease-kill) x 1.05 + lease-stop / 10
+
+If you change lease-stop or lease-kill without --lease-dead, lease-dead is set to this minimum.
+
+A server with a replica or in Ceph is frozen instead of powered off, and resumes if no other node has
+taken it over. It has the shorter lease of lease-freeze. If you change lease-stop or lease-dead without
+--lease-freeze, those two apply to all servers.
+
+The shortest lease, 3s, outlasts one election after the leader's host fails; 7s also outlasts a
+repeated election.`
+
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
+	var expiry, freeze string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
+		want.Expiry, want.Freeze = expiry, freeze
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -78,23 +98,12 @@ func newSettingsCommand() *cobra.Command {
 		}
 		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) { printSettings(w, res.Settings) })
 	})
-	cmd.Long = `Shows the cluster-wide settings, or changes those given as flags.
-
-A node that has not renewed its lease for lease-dead is declared dead, and its HA-protected servers
-restart on other nodes. A server is HA-protected if it has kilonova:ha=true as a flavor extra spec
-or server property, and its disks are on shared or Ceph volumes or have a current replica. The node
-must have stopped those servers by then, so lease-dead must be at least
-
-  (lease-stop + lease-kill) x 1.05 + lease-stop / 10
-
-If you change lease-stop or lease-kill without --lease-dead, lease-dead is set to this minimum.
-
-The shortest lease-stop, 3s, outlasts one election after the leader's host fails; 7s also outlasts
-a repeated election. If leases expire before a new leader is elected, healthy nodes stop their
-HA-protected servers and then start them again.`
+	cmd.Long = settingsHelp
 	cmd.Example = `  kilonova cluster settings
   kilonova cluster settings --lease-stop 3400ms --lease-kill 1s --lease-dead 5s`
 	cmd.Flags().StringVar(&stop, "lease-stop", "", "how long HA-protected servers keep running without a lease renewal")
+	cmd.Flags().StringVar(&expiry, "lease-expiry", "", "what happens to HA-protected servers whose lease expires: freeze (where possible) or poweroff")
+	cmd.Flags().StringVar(&freeze, "lease-freeze", "", "a shorter lease-stop for the servers that are frozen")
 	cmd.Flags().StringVar(&kill, "lease-kill", "", "maximum time that a node takes to stop its HA-protected servers")
 	cmd.Flags().StringVar(&dead, "lease-dead", "", "time without a lease renewal after which a node is declared dead")
 	cmd.Flags().StringVar(&placement, "placement", "", "schedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)")
@@ -119,6 +128,10 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	fmt.Fprintf(w, "lease-dead\t%s\ttime without a lease renewal after which a node is declared dead (at least %s)\n", s.Dead, s.Least)
 	if s.Former != "" {
 		fmt.Fprintf(w, "\t%s\tprevious lease-dead, which applies to nodes that have not seen the change yet\n", s.Former)
+	}
+	if s.Expiry != "" {
+		fmt.Fprintf(w, "lease-expiry\t%s\twhether a node freezes those servers where possible (freeze) or powers all off (poweroff)\n", s.Expiry)
+		fmt.Fprintf(w, "lease-freeze\t%s\tlease-stop for the servers that are frozen, which fail over after %s\n", s.Freeze, s.FrozenDead)
 	}
 	fmt.Fprintf(w, "restarts\t%d\tmaximum number of servers that fail over at the same time\n", *s.Restarts)
 	if s.ColdStartWait != "" {

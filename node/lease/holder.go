@@ -67,6 +67,9 @@ type Config struct {
 	Boot    string       // names this boot of the machine
 	Clock   Clock        // nil: BootTime
 	Log     *slog.Logger
+
+	Guests Guests // nil: no guest is frozen
+	Peers  Peers  // nil: no promise is asked for
 }
 
 // Holder is a node's side. Make it with NewHolder, then call Run.
@@ -87,6 +90,9 @@ type Holder struct {
 	ordered    []Order                       // and to be ordered
 	posting    noticeLock                    // one notice after the other
 	postFailed bool                          // under posting: the last one could not be posted
+
+	short    shortLease
+	promises promises
 }
 
 // NewHolder reads from the store what an earlier daemon and its watchdog left there.
@@ -96,8 +102,14 @@ func NewHolder(c Config) (*Holder, error) {
 	}
 	h := &Holder{Config: c, fenced: map[cluster.InstanceID]bool{}, orders: map[cluster.InstanceID]*order{}, stir: make(chan struct{}, 1),
 		reporting: map[cluster.InstanceID]uint64{}}
+	h.short.freezer = Freezer{Guests: c.Guests, Store: c.Board}
+	h.promises = promises{
+		unknown: c.Clock() + promiseKept, given: map[cluster.InstanceID]promise{}, taken: map[cluster.Protection]time.Duration{},
+	}
 	if n, err := c.Board.Read(); err == nil && n.Boot == c.Boot { // the daemon was restarted: the lease is the machine's
 		h.until, h.grant, h.posted = n.Until, cluster.Grant{Stop: n.Stop, Kill: n.Kill}, n.Instances
+		h.short.deadlines = n.Deadlines
+		h.enforce()
 		for _, o := range n.Orders {
 			h.orders[o.ID] = &order{index: o.Index}
 		}
@@ -174,6 +186,12 @@ func (h *Holder) Run(ctx context.Context) {
 	wg.Go(func() { h.fence(ctx) })
 	wg.Go(func() { h.reportProtected(ctx) })
 	wg.Go(func() { h.watchOrders(ctx) })
+	if h.Guests != nil {
+		wg.Go(func() { h.freeze(ctx) })
+	}
+	if h.Peers != nil {
+		wg.Go(func() { h.collectPromises(ctx) })
+	}
 }
 
 // HandOver renews the lease once more after Run has ended, so that the next daemon of this machine has nearly all of it to come up. When nothing is guarded nobody needs that.
@@ -202,8 +220,11 @@ func (h *Holder) renew(ctx context.Context) {
 			l = chosen
 			h.check(l)
 		}
-		err := h.ask(ctx, l.Stop/timeoutDivisor)
-		wait := renewEvery(l.Stop)
+		err := h.ask(ctx, min(l.Stop/timeoutDivisor, l.Short().Stop*3/5))
+		wait := min(renewEvery(l.Stop), l.Short().Stop/2)
+		if _, deadlines := h.short.posted(); len(deadlines) > 0 {
+			wait = renewEvery(l.Short().Stop)
+		}
 		if err != nil {
 			h.Log.Debug("failed to renew lease, will retry", "err", err, "left", h.Left())
 			wait /= renewals
@@ -252,8 +273,15 @@ func (h *Holder) ask(ctx context.Context, patience time.Duration) error {
 		if err := h.recall(); err != nil {
 			return err
 		}
+	} else if !h.heldShort() && h.Cluster.WaitApplied(bounded, g.Index) != nil {
+		return h.tell(&g, asked+g.Stop, 0) // Frozen guests may have failed over, but the others have not.
 	}
 	if err := h.take(asked, g); err != nil {
+		return err
+	}
+	ctx, cancel = context.WithTimeout(ctx, patience) // The next renewal must not wait for long.
+	defer cancel()
+	if err := h.keep(ctx); err != nil {
 		return err
 	}
 	return h.comeBack(ctx)
@@ -278,7 +306,7 @@ func (h *Holder) comeBack(ctx context.Context) error {
 		return fmt.Errorf("report that this node is back: %w", err)
 	}
 	h.Log.Info("this node was declared dead and has rejoined")
-	return nil
+	return h.post() // Frozen guests can resume now.
 }
 
 // fence ends the guarded instances whenever there is no lease.
@@ -304,7 +332,8 @@ func (h *Holder) fence(ctx context.Context) {
 // end ends what is guarded and runs.
 func (h *Holder) end(ctx context.Context) error {
 	view, _ := h.Cluster.Latest()
-	all := h.protected(view, false)
+	_, deadlines := h.short.posted()
+	all := (&Notice{Instances: h.protected(view, false), Deadlines: deadlines}).PoweredOff()
 	if len(all) == 0 {
 		return nil
 	}

@@ -203,7 +203,7 @@ func TestWarden_AShorterLeaseTakesNoneBack(t *testing.T) {
 		long.Lease.Dead = 10 * s.Lease.Dead
 		warden := NewMonitor("t1", time.Now(), nil)
 		granted := time.Now()
-		warden.heard[id] = renewal{granted, long.Lease, granted.Add(long.Lease.Dead)}
+		warden.heard[id] = renewal{at: granted, lease: long.Lease, due: granted.Add(long.Lease.Dead)}
 		time.Sleep(time.Second)
 		if _, err := warden.Renew(id, time.Now(), as(view)); err != nil {
 			t.Fatal(err)

@@ -25,26 +25,30 @@ type Monitor struct {
 	mu            sync.Mutex
 	heard         map[cluster.NodeID]renewal
 	declaringDead map[cluster.NodeID]bool
+	failingOver   map[cluster.NodeID]bool      // the same for FailOverFrozen
+	outage        bool                         // see FollowsOutage
 	joined        map[cluster.NodeID]time.Time // when those were met who were in no view before; those of the first view are there with the zero time
 }
 
 // renewal is the last lease renewal of a node.
 type renewal struct {
-	at    time.Time
-	lease cluster.Lease // what it was granted by
-	due   time.Time     // when the longest lease that it may hold is over, and it may be taken for dead
+	at     time.Time
+	lease  cluster.Lease // what it was granted by
+	due    time.Time     // when the longest lease that it may hold is over, and it may be taken for dead
+	frozen time.Time     // the same for its short leases
 }
 
 // NewMonitor returns a Monitor that counts from now, which must not be before the term began.
 func NewMonitor(term cluster.TermID, now time.Time, propose func(ctx context.Context, op cluster.Op) error) *Monitor {
-	return &Monitor{term: term, began: now, propose: propose, heard: map[cluster.NodeID]renewal{}, declaringDead: map[cluster.NodeID]bool{}}
+	return &Monitor{term: term, began: now, propose: propose, heard: map[cluster.NodeID]renewal{}, declaringDead: map[cluster.NodeID]bool{},
+		failingOver: map[cluster.NodeID]bool{}}
 }
 
 // Renew grants a lease to a node that asked at a time, by the latest state, in which a majority had confirmed the leader after that time.
 func (w *Monitor) Renew(node cluster.NodeID, asked time.Time, latest func() *cluster.View) (cluster.Grant, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.declaringDead[node] {
+	if w.declaringDead[node] || w.failingOver[node] {
 		return cluster.Grant{}, ErrDeclaringDead
 	}
 	view := latest() // under the lock: a loss that was settled before is in it
@@ -59,9 +63,13 @@ func (w *Monitor) Renew(node cluster.NodeID, asked time.Time, latest func() *clu
 		if next := asked.Add(l.Dead); next.After(due) {
 			due = next
 		}
-		w.heard[node] = renewal{asked, l, due}
+		frozen := w.frozenBy(node, s)
+		if next := asked.Add(l.Short().Dead); next.After(frozen) {
+			frozen = next
+		}
+		w.heard[node] = renewal{asked, l, due, frozen}
 	}
-	return cluster.Grant{Index: view.Index(), Stop: l.Stop, Kill: l.Kill}, nil
+	return cluster.Grant{Index: view.Index(), Stop: l.Stop, Kill: l.Kill, Freeze: l.Short().Stop}, nil
 }
 
 // LastHeard tells when a node asked last in this term; the zero time when it did not.
@@ -145,6 +153,9 @@ func (w *Monitor) Attend(ctx context.Context, view *cluster.View, attempt func(w
 			return
 		}
 		settled = settled && (n.Lost != nil || w.knows(n.ID, s.Lease))
+		if w.beginEarlyFailover(view, n.ID, time.Now()) {
+			attempt("fail over the frozen guests of node "+n.Name, func() error { return w.failOverFrozen(ctx, n.ID) })
+		}
 		if n.Lost != nil && !view.Restartable(n.ID) && !w.unsettled(n.ID) || !w.beginDeclaringDead(n.ID, s, time.Now()) {
 			continue
 		}
@@ -162,7 +173,7 @@ func (w *Monitor) knows(node cluster.NodeID, l cluster.Lease) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	last := w.heard[node]
-	return last.lease == l && last.due.Equal(last.at.Add(l.Dead))
+	return last.lease == l && last.due.Equal(last.at.Add(l.Dead)) && last.frozen.Equal(last.at.Add(l.Short().Dead))
 }
 
 func (w *Monitor) declareDead(ctx context.Context, view *cluster.View, node cluster.NodeID) error {

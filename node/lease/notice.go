@@ -28,10 +28,14 @@ type Notice struct {
 	// Instances that the hypervisor was told to start here, and that are not this node's any more: their guests are ended whatever the lease is.
 	Barred []cluster.InstanceID `json:"barred,omitempty"`
 	Orders []Order              `json:"orders,omitempty"` // for a later daemon
+
+	// Deadlines are those of the guests that are frozen instead of powered off. They are also among
+	// Instances, so a watchdog of an earlier version kills them.
+	Deadlines []Deadline `json:"deadlines,omitempty"`
 }
 
 // watches tells whether there is anything for a watchdog to do, or may be.
-func (n *Notice) watches() bool { return len(n.Instances)+len(n.Barred) > 0 }
+func (n *Notice) watches() bool { return len(n.Instances)+len(n.Barred)+len(n.Deadlines) > 0 }
 
 // Post replaces the notice. It needs no more room than the notices before it, so it works when others have filled the file system.
 func (b *Store) Post(n Notice) error {

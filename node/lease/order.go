@@ -46,6 +46,9 @@ func (h *Holder) Ordering(id cluster.InstanceID) (answered func(error), err erro
 	if !h.owns(view, id) {
 		return nil, cluster.Errorf(cluster.Unavailable, "instance %s is no longer assigned to this node", id)
 	}
+	if err := h.keepPromise(view, id); err != nil {
+		return nil, err
+	}
 	o := &order{index: view.Index(), waiting: true}
 	h.mu.Lock()
 	h.orders[id] = o
@@ -67,7 +70,7 @@ func (h *Holder) postShared() error {
 	if h.posting.succeeded > before {
 		return nil
 	}
-	return h.tellLocked(nil, 0)
+	return h.tellLocked(nil, 0, 0)
 }
 
 // answer strikes an order off that the hypervisor has answered while the instance is this node's. Anything else leaves it in doubt.

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,10 +11,12 @@ import (
 )
 
 // take takes in a grant, which counts from when it was asked for, and as soon as the watchdog knows of it: that would end the guests of a lease in which this daemon alone believes.
-func (h *Holder) take(asked time.Duration, g cluster.Grant) error { return h.tell(&g, asked+g.Stop) }
+func (h *Holder) take(asked time.Duration, g cluster.Grant) error {
+	return h.tell(&g, asked+g.Stop, asked+cmp.Or(g.Freeze, g.Stop))
+}
 
 // post tells the watchdog how things are.
-func (h *Holder) post() error { return h.tell(nil, 0) }
+func (h *Holder) post() error { return h.tell(nil, 0, 0) }
 
 // mayRenew says why no lease is to be asked for: it could not be posted. The leader would take this node for well, and start nowhere else the guests that it has ended.
 func (h *Holder) mayRenew() error {
@@ -26,11 +29,11 @@ func (h *Holder) mayRenew() error {
 	return h.post()
 }
 
-// tell is take and post. g is nil when there is no new grant.
-func (h *Holder) tell(g *cluster.Grant, until time.Duration) error {
+// tell is take and post. g is nil when there is no new grant. until and short are the ends of the two leases.
+func (h *Holder) tell(g *cluster.Grant, until, short time.Duration) error {
 	h.posting.Lock()
 	defer h.posting.Unlock()
-	return h.tellLocked(g, until)
+	return h.tellLocked(g, until, short)
 }
 
 // noticeLock puts notices in order, and counts them.
@@ -40,7 +43,7 @@ type noticeLock struct {
 	succeeded uint64 // the number of the last one that was posted, with the watchdog running
 }
 
-func (h *Holder) tellLocked(g *cluster.Grant, until time.Duration) (err error) {
+func (h *Holder) tellLocked(g *cluster.Grant, until, short time.Duration) (err error) {
 	number := h.posting.begun.Add(1)
 	defer func() {
 		if err == nil {
@@ -50,6 +53,11 @@ func (h *Holder) tellLocked(g *cluster.Grant, until time.Duration) (err error) {
 	view, _ := h.Cluster.Latest()
 	ids := h.protected(view, g != nil)
 	orders, barred := h.open(view)
+	h.enforce() // If this daemon hung, it learns here what the watchdog froze.
+	leased, deadlines := h.short.posted()
+	if leased = max(leased, short); h.Guests != nil && (g != nil || h.caughtUp()) {
+		deadlines = h.nextDeadlines(view, ids, leased)
+	}
 	h.mu.Lock()
 	grant, until := h.grant, max(h.until, until)
 	if g != nil {
@@ -57,7 +65,7 @@ func (h *Holder) tellLocked(g *cluster.Grant, until time.Duration) (err error) {
 	}
 	n := Notice{
 		Until: until, Grace: grant.Kill / 2, Stop: grant.Stop, Kill: grant.Kill,
-		Boot: h.Boot, Device: h.Device, Instances: ids, Orders: orders, Barred: barred,
+		Boot: h.Boot, Device: h.Device, Instances: ids, Orders: orders, Barred: barred, Deadlines: deadlines,
 	}
 	h.mu.Unlock()
 	err = h.Board.Post(n)
@@ -75,6 +83,8 @@ func (h *Holder) tellLocked(g *cluster.Grant, until time.Duration) (err error) {
 	h.until, h.grant, h.fresh = until, grant, h.fresh || g != nil
 	h.posted, h.shut, h.ordered = ids, barred, orders
 	h.mu.Unlock()
+	h.short.set(leased, deadlines)
+	h.enforce()
 	if len(orders) > 0 { // what is barred is among them
 		h.wake()
 	}

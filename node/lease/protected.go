@@ -96,12 +96,17 @@ func (h *Holder) reportChanges(ctx context.Context, view *cluster.View) error {
 	if err := h.post(); err != nil { // before the cluster counts on it
 		return err
 	}
+	h.posting.Lock() // No notice drops an instance between this check and its entry in reporting.
+	_, deadlines := h.short.posted()
 	h.mu.Lock()
 	op.Guards = slices.DeleteFunc(op.Guards, func(g cluster.Protection) bool { return !g.Off && !slices.Contains(h.posted, g.ID) })
-	for _, g := range op.Guards {
+	for i, g := range op.Guards {
+		d, posted := findDeadline(deadlines, g.ID)
+		op.Guards[i].Freeze = g.Freeze && posted && d.Epoch == g.Epoch
 		h.reporting[g.ID] = 0
 	}
 	h.mu.Unlock()
+	h.posting.Unlock()
 	res, err := loop.Submit(ctx, h.Cluster, cluster.Command{Op: op})
 	if err != nil {
 		return err // it may be in the log, so it counts until another word about these instances is known to be
@@ -126,8 +131,10 @@ func (h *Holder) unreported(view *cluster.View) (unreported []cluster.Protection
 		}
 		here[in.ID] = true
 		index, said := h.reporting[in.ID]
-		if wanted := view.WantsProtection(in); wanted != in.Protected() || said && index == 0 {
-			unreported = append(unreported, cluster.Protection{ID: in.ID, Epoch: in.Epoch, Off: !wanted})
+		wanted := view.WantsProtection(in)
+		freeze := wanted && h.Guests != nil && view.Freezable(in)
+		if wanted != in.Protected() || freeze != in.Freezes() || said && index == 0 {
+			unreported = append(unreported, cluster.Protection{ID: in.ID, Epoch: in.Epoch, Off: !wanted, Freeze: freeze})
 		}
 	}
 	for g, known := range view.Coming(h.Node) {

@@ -1,19 +1,10 @@
 package lease
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -24,9 +15,11 @@ const watchEvery = 100 * time.Millisecond
 
 // Watch is the watchdog: when the lease in a store is over and the daemon's grace, too, it kills the QEMU of each instance named there,
 // without libvirt and without the daemon, and goes on until a new lease is posted. Those of barred instances it kills whenever it sees them.
+// A guest with a Deadline is frozen instead.
 // It ends with ctx, when no instance is left to guard, or when another watchdog of the same program has the store. One of another program makes room for it.
 func Watch(ctx context.Context, b *Store, proc string, clock Clock, log *slog.Logger) error {
 	w := &watchdog{store: b, proc: proc, clock: clock, log: log, async: newAsyncLogger(), told: map[process]bool{}, device: device{timeout: setTimeout}}
+	w.freezer = Freezer{Guests: Processes(proc), Store: b}
 	defer w.async.close() // last: it may wait for the log, and another watchdog should not
 	for {
 		release, ok, err := b.take(proc)
@@ -46,15 +39,16 @@ func Watch(ctx context.Context, b *Store, proc string, clock Clock, log *slog.Lo
 }
 
 type watchdog struct {
-	store  *Store
-	proc   string // where /proc is mounted
-	clock  Clock
-	device device
-	fails  map[string]string // what could not be done when it was last tried, and why
-	told   map[process]bool  // of whose end was told: one that waits for its disk may outlive many looks
-	unfed  *bool             // what the store says of the device; nil: nothing yet
-	log    *slog.Logger
-	async  *asyncLogger
+	store   *Store
+	proc    string // where /proc is mounted
+	clock   Clock
+	device  device
+	freezer Freezer
+	fails   map[string]string // what could not be done when it was last tried, and why
+	told    map[process]bool  // of whose end was told: one that waits for its disk may outlive many looks
+	unfed   *bool             // what the store says of the device; nil: nothing yet
+	log     *slog.Logger
+	async   *asyncLogger
 }
 
 // watch looks again and again until ctx ends or there is nothing to do. While the store cannot be read the last notice holds, as long as a guest of it runs.
@@ -68,7 +62,10 @@ func (w *watchdog) watch(ctx context.Context) error {
 			return err
 		case err != nil:
 			unread = true
-		case unread, !n.watches(): // a store that was made anew has another lock
+		case unread: // a store that was made anew has another lock
+			return nil
+		case !n.watches():
+			w.freeze(n)
 			return nil
 		default:
 			last = n
@@ -81,12 +78,12 @@ func (w *watchdog) watch(ctx context.Context) error {
 
 // look does what is to be done now.
 func (w *watchdog) look(n Notice) {
-	left := 0
+	left := w.freeze(n)
 	switch now := w.clock(); {
 	case now >= n.Until+n.Grace:
-		left = w.kill(n.Instances, true)
+		left += w.kill(n.PoweredOff(), true)
 	case n.Device != "" && !mayFeed(n, now):
-		left = len(w.find(n.Instances))
+		left += len(w.find(n.PoweredOff()))
 	}
 	if left += w.kill(n.Barred, false); left > 0 {
 		return
@@ -97,6 +94,18 @@ func (w *watchdog) look(n Notice) {
 		w.unfed = &unfed
 		w.logResult("record the state of the hardware watchdog", w.store.noteDevice(unfed))
 	}
+}
+
+// freeze enforces the notice's deadlines, and returns how many guests may have outrun theirs.
+func (w *watchdog) freeze(n Notice) int {
+	c, err := w.freezer.Enforce(n.Deadlines, w.clock())
+	if len(c.Frozen) > 0 {
+		w.async.enqueue(func() { w.log.Warn("lease expired, froze guests", "instances", c.Frozen) })
+	}
+	if w.logResult("freeze or resume guests", err); err != nil {
+		return len(n.Deadlines)
+	}
+	return 0
 }
 
 // logResult logs the result of an action that runs ten times a second, but only when the result
@@ -169,77 +178,4 @@ func (w *watchdog) kill(ids []cluster.InstanceID, ours bool) int {
 		w.logResult("kill guest "+string(p.id), p.kill())
 	}
 	return len(running)
-}
-
-// process is the QEMU of an instance.
-type process struct {
-	id  cluster.InstanceID
-	pid int
-	dir string // in /proc
-}
-
-// processes finds the QEMUs of instances by their command lines, as libvirt writes them.
-func processes(proc string, ids []cluster.InstanceID) ([]process, error) {
-	entries, err := os.ReadDir(proc)
-	if err != nil {
-		return nil, err
-	}
-	wanted := make(map[string]cluster.InstanceID, len(ids))
-	for _, id := range ids {
-		wanted[string(id)] = id
-	}
-	var found []process
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		dir := filepath.Join(proc, e.Name())
-		if id, ok := wanted[guestOf(dir)]; ok {
-			found = append(found, process{id, pid, dir})
-		}
-	}
-	return found, nil
-}
-
-// guestOf gives the UUID of the guest that a process is the QEMU of; "" when it is none. The command line is read of what is called QEMU alone: it lies in the
-// process's own memory, and reading it may take as long as a disk that this process waits for.
-func guestOf(dir string) string {
-	name, err := os.ReadFile(filepath.Join(dir, "comm"))
-	if err != nil || !bytes.Contains(name, []byte("qemu")) {
-		return ""
-	}
-	line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
-	if err != nil {
-		return "" // it has ended
-	}
-	args := bytes.Split(line, []byte{0})
-	if !strings.Contains(filepath.Base(string(args[0])), "qemu") {
-		return ""
-	}
-	for i, arg := range args[:len(args)-1] {
-		if string(arg) == "-uuid" {
-			return string(args[i+1])
-		}
-	}
-	return ""
-}
-
-// kill ends the process, and no other that has its number by now.
-func (p process) kill() error {
-	fd, err := unix.PidfdOpen(p.pid, 0)
-	if errors.Is(err, unix.ESRCH) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("open process %d: %w", p.pid, err)
-	}
-	defer unix.Close(fd)
-	if guestOf(p.dir) != string(p.id) {
-		return nil
-	}
-	if err := unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("kill process %d: %w", p.pid, err)
-	}
-	return nil
 }

@@ -26,11 +26,12 @@ type world struct {
 	slow time.Duration // answers to who asks for a lease take up to so much longer
 	dice *rand.Rand    // for that
 
-	mu      sync.Mutex
-	nodes   []*host
-	leader  *host
-	warden  *Monitor
-	history []string
+	mu       sync.Mutex
+	noQuorum bool
+	nodes    []*host
+	leader   *host
+	warden   *Monitor
+	history  []string
 }
 
 type entry struct{ commands []cluster.Command }
@@ -54,6 +55,10 @@ type host struct {
 	last    cluster.Result
 	virt    *hangable
 
+	isolated bool      // It does not reach its peers either.
+	lagUntil time.Time // It applies nothing before.
+	watchdog Freezer
+
 	holder *Holder
 	end    func()
 }
@@ -75,7 +80,8 @@ const (
 // quick is a lease that makes tests short.
 var quick = cluster.Lease{Stop: 4 * time.Second, Kill: 2 * time.Second, Dead: 7 * time.Second}
 
-func newWorld(t *testing.T, count int, bug string, speeds ...float64) *world {
+// newNodes returns a world without instances, whose daemons are not started yet.
+func newNodes(t *testing.T, count int, bug string) *world {
 	w := &world{t: t, bug: bug, dice: rand.New(rand.NewPCG(1, 1))}
 	for i := range count {
 		w.nodes = append(w.nodes, w.newHost(i))
@@ -94,6 +100,11 @@ func newWorld(t *testing.T, count int, bug string, speeds ...float64) *world {
 		w.must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: token, Hash: cluster.Hash{1}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
 		w.must(&cluster.EnrolNode{Token: token, Secret: cluster.Hash{1}, Node: record(i)})
 	}
+	return w
+}
+
+func newWorld(t *testing.T, count int, bug string, speeds ...float64) *world {
+	w := newNodes(t, count, bug)
 	w.must(&cluster.PutSettings{Settings: cluster.Settings{Lease: quick}})
 	boot := cluster.Volume{ID: disk, Project: "p1", User: "u1", Name: "boot", SizeGiB: 1, Type: "shared"}
 	w.must(&cluster.CreateInstances{
@@ -138,7 +149,8 @@ func (w *world) newHost(i int) *host {
 	}
 	state := cluster.NewState()
 	return &host{w: w, id: nodeID(i), speed: 1, began: time.Now(), sim: d, virt: &hangable{Driver: d}, board: board,
-		state: state, view: state.View(), changed: make(chan struct{})}
+		watchdog: Freezer{Guests: d, Store: board},
+		state:    state, view: state.View(), changed: make(chan struct{})}
 }
 
 func (h *host) clock() time.Duration { return time.Duration(float64(time.Since(h.began)) * h.speed) }
@@ -146,7 +158,8 @@ func (h *host) clock() time.Duration { return time.Duration(float64(time.Since(h
 // start runs the daemon of a host; a second one is a restart.
 func (h *host) start() {
 	quiet := slog.New(slog.DiscardHandler)
-	holder, err := NewHolder(Config{Node: h.id, Cluster: h, Driver: daemon{h}, Board: h.board, Boot: "b", Clock: h.clock, Log: quiet})
+	holder, err := NewHolder(Config{Node: h.id, Cluster: h, Driver: daemon{h}, Board: h.board, Boot: "b", Clock: h.clock, Log: quiet,
+		Guests: daemon{h}, Peers: h})
 	if err != nil {
 		h.w.t.Fatal(err)
 	}
@@ -194,10 +207,11 @@ func (h *host) bark(ctx context.Context) {
 			_ = h.sim.Stop(ctx, id, virt.Destroy)
 		}
 	}
+	_, _ = h.watchdog.Enforce(n.Deadlines, h.clock())
 	if h.clock() < n.Until+n.Grace {
 		return
 	}
-	for _, id := range n.Instances {
+	for _, id := range n.PoweredOff() {
 		if running(ctx, h.sim) {
 			_ = h.board.Fence([]cluster.InstanceID{id})
 			_ = h.sim.Stop(ctx, id, virt.Destroy)
@@ -207,7 +221,8 @@ func (h *host) bark(ctx context.Context) {
 
 func running(ctx context.Context, d *sim.Driver) bool {
 	all, err := d.Domains(ctx)
-	return err == nil && len(all) == 1 && all[0].Power == virt.PowerRunning
+	guest, _ := d.Look(vm)
+	return err == nil && !guest.Frozen && len(all) == 1 && all[0].Power == virt.PowerRunning
 }
 
 // nothing is needed of images and volumes.
@@ -242,7 +257,12 @@ func (w *world) must(op cluster.Op) {
 	}
 }
 
+func (h *host) lags() bool { return time.Now().Before(h.lagUntil) && h != h.w.leader }
+
 func (h *host) catchUp() {
+	if h.lags() {
+		return
+	}
 	for ; h.index < len(h.w.log); h.index++ {
 		res, err := h.state.Apply(uint64(h.index+1), h.w.log[h.index].commands)
 		if err != nil {
@@ -259,7 +279,9 @@ func (h *host) catchUp() {
 var errCut = cluster.Errorf(cluster.Unavailable, "cut off")
 
 // reachable tells whether a host gets through to a leader that has a majority.
-func (h *host) reachable() bool { return !h.cut && !h.hung && !h.w.leader.cut && !h.w.leader.hung }
+func (h *host) reachable() bool {
+	return !h.w.noQuorum && !h.cut && !h.hung && !h.w.leader.cut && !h.w.leader.hung
+}
 
 func (h *host) Latest() (*cluster.View, <-chan struct{}) {
 	h.w.mu.Lock()
@@ -270,7 +292,7 @@ func (h *host) Latest() (*cluster.View, <-chan struct{}) {
 func (h *host) Read(context.Context) (*cluster.View, error) {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
-	if !h.reachable() {
+	if !h.reachable() || h.lags() {
 		return nil, errCut
 	}
 	h.catchUp()
@@ -289,7 +311,7 @@ func (h *host) Propose(_ context.Context, c cluster.Command) (cluster.Result, er
 func (h *host) WaitApplied(_ context.Context, index uint64) error {
 	h.w.mu.Lock()
 	defer h.w.mu.Unlock()
-	if uint64(h.index) < index {
+	if uint64(h.index) < index && h.w.bug != bugResume {
 		return errCut
 	}
 	return nil
@@ -375,7 +397,7 @@ func (w *world) reign(ctx context.Context) {
 func (w *world) term(ctx context.Context, leader *host, warden *Monitor) {
 	for ctx.Err() == nil {
 		w.mu.Lock()
-		over := leader.cut || leader.hung
+		over := leader.cut || leader.hung || w.noQuorum
 		w.mu.Unlock()
 		if over {
 			return

@@ -249,7 +249,7 @@ func (c *replicaLink) ready(states map[virt.DiskID]virt.MirrorState) bool {
 func (c *replicaLink) broken(states map[virt.DiskID]virt.MirrorState, err error) (why string, away bool) {
 	for _, l := range c.streams {
 		switch {
-		case notRunning(err):
+		case notRunning(err), errors.Is(err, virt.ErrFrozen):
 			l.rests() // nothing is written, so nothing waits
 		case l.silent(): // also when the hypervisor says nothing: it may be that for which it waits
 			return "the replica's node is not responding", true
@@ -262,9 +262,10 @@ func (c *replicaLink) broken(states map[virt.DiskID]virt.MirrorState, err error)
 
 // giveUp tells the state that the replica is stale. The guest is let go on when that is seen in the state, by another worker.
 func (c *replicaLink) giveUp(ctx context.Context, why string) {
-	if c.said(ctx, cluster.ReplicaStale, why); ctx.Err() == nil {
+	if c.said(ctx, cluster.ReplicaStale, why) {
 		<-ctx.Done() // what is to be done now stands in the state
 	}
+	backoff.Sleep(ctx, retryPause) // The failover for which the report was refused may be cancelled.
 }
 
 // say tells the state about the replica, and remembers what that has taken in.

@@ -18,6 +18,7 @@ type crashes struct {
 
 	signalled sync.Map // of the IDs of guests whose QEMU got a signal to exit
 	failed    sync.Map // of the IDs of guests that could not read or write a disk since they were started
+	frozen    sync.Map // see GuestFrozen
 }
 
 func (c *crashes) set(id cluster.InstanceID, stopped bool) {

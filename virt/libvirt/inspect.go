@@ -97,6 +97,9 @@ func (d *Driver) stamp(ctx context.Context, dom rpc.Domain) (virt.Stamp, error) 
 // find gives the domain of an instance, which must be ours. A missing one is virt.ErrNotFound, another's is
 // ErrForeign.
 func (d *Driver) find(ctx context.Context, id cluster.InstanceID) (rpc.Domain, error) {
+	if err := d.checkNotFrozen(id); err != nil {
+		return rpc.Domain{}, err
+	}
 	dom, _, err := d.findStamped(ctx, id)
 	return dom, err
 }

@@ -141,7 +141,10 @@ func (d *Driver) persist(ctx context.Context, dom rpc.Domain) error {
 
 // Stop powers the domain off, at once or by its power button.
 func (d *Driver) Stop(ctx context.Context, id cluster.InstanceID, how virt.StopMode) error {
-	dom, err := d.find(ctx, id)
+	dom, _, err := d.findStamped(ctx, id)
+	if err == nil && how == virt.Shutdown {
+		err = d.checkNotFrozen(id)
+	}
 	if err != nil {
 		return fmt.Errorf("stop %s: %w", id, err)
 	}
@@ -175,6 +178,9 @@ func (d *Driver) shutdown(ctx context.Context, dom rpc.Domain) error {
 
 func (d *Driver) destroy(ctx context.Context, dom rpc.Domain) error {
 	d.backups.interrupt(instanceID(dom.UUID), serverStopped) // Fencing must not wait for the cleanup.
+	if err := d.killFrozen(dom); err != nil {
+		return err
+	}
 	if err := d.checkInterruptedStart(dom); err != nil {
 		return err
 	}

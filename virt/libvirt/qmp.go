@@ -14,6 +14,9 @@ import (
 
 // qmp sends one command to QEMU's monitor, and reads what it returns.
 func (d *Driver) qmp(ctx context.Context, dom rpc.Domain, command string, arguments map[string]any, out any) error {
+	if err := d.checkNotFrozen(instanceID(dom.UUID)); err != nil {
+		return err
+	}
 	request, err := json.Marshal(struct {
 		Execute   string         `json:"execute"`
 		Arguments map[string]any `json:"arguments,omitempty"`

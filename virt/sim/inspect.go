@@ -12,6 +12,7 @@ import (
 // Held is the state that a simulated host has of one instance.
 type Held struct {
 	Domain  virt.Domain
+	Frozen  bool     // see SignalGuests
 	Defined bool     // false: only its disks are left
 	Disks   bool     // it has disks of its own
 	Epochs  []uint64 // for which it has them, ascending
@@ -63,7 +64,7 @@ func held(id cluster.InstanceID, r record, now time.Time) Held {
 	if !r.Due.IsZero() && !r.Due.After(now) {
 		dom.Power = r.DuePower
 	}
-	h := Held{Domain: dom, Defined: r.Defined, Disks: len(r.Storage.Files) > 0}
+	h := Held{Domain: dom, Frozen: r.Frozen, Defined: r.Defined, Disks: len(r.Storage.Files) > 0}
 	for _, f := range r.Storage.Files {
 		h.Epochs = append(h.Epochs, f.Epoch)
 	}

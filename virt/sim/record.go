@@ -27,8 +27,9 @@ type record struct {
 
 	Power  virt.Power `json:"power"`
 	Reason string     `json:"reason,omitempty"`
-	Saved  bool       `json:"saved,omitempty"` // off, and the last boot goes on with the next start
-	Boots  []boot     `json:"boots,omitempty"` // the latest last
+	Saved  bool       `json:"saved,omitempty"`  // off, and the last boot goes on with the next start
+	Frozen bool       `json:"frozen,omitempty"` // see SignalGuests
+	Boots  []boot     `json:"boots,omitempty"`  // the latest last
 
 	// Due is when the guest will bring itself to DuePower, for DueReason. Zero: it has no such plan, or
 	// DueLeft says how much longer it has to run before.
@@ -215,7 +216,7 @@ func (r *record) end(p virt.Power, reason string, now time.Time) {
 		r.Power, r.Reason = p, reason
 	}
 	r.Saved, r.Leaving, r.Half = false, virt.PowerUnknown, false
-	r.Mirrors = nil
+	r.Mirrors, r.Frozen = nil, false
 	r.plan(now, 0, virt.PowerUnknown, "")
 }
 

@@ -45,6 +45,7 @@ func (d *Driver) do(ctx context.Context, op Op, f func() error) error {
 
 // put stores the record, on disk first, and tells about it. The lock is held.
 func (d *Driver) put(id cluster.InstanceID, r record) error {
+	r.Frozen = r.Frozen && r.up()
 	if d.journal != nil {
 		if err := d.journal.write(entry{ID: id, Boot: d.cfg.HostBoot, Record: &r}); err != nil {
 			return fmt.Errorf("record %s: %w", id, err)

@@ -63,14 +63,14 @@ func (w *QEMUWatcher) Close() error {
 	return w.seen
 }
 
-// Hosts returns the hosts that run a QEMU of the guest.
+// Hosts returns the hosts that have a QEMU of the guest that is not frozen.
 func (l *Guest) Hosts() (on []string) {
 	all, err := l.Lab.QEMUs()
 	if err != nil {
 		return nil
 	}
 	for _, q := range all {
-		if q.UUID == l.ID {
+		if q.UUID == l.ID && !q.Frozen {
 			on = append(on, q.Host)
 		}
 	}
@@ -94,5 +94,20 @@ func (l *Guest) AwaitFailover(dead *cloud.Node, wait time.Duration, began time.T
 			return fmt.Errorf("it is %s (%s) on %s: %s", v.Status, v.TaskState, v.Host, v.Fault.Message)
 		}
 		return nil
+	})
+}
+
+// AwaitFrozen waits until the guest's QEMU on a node is frozen.
+func (l *Guest) AwaitFrozen(on *cloud.Node) {
+	l.T.Helper()
+	l.Eventually("the guest is frozen", time.Minute, func() error {
+		all, err := on.Host.QEMUs()
+		l.Must(err)
+		for _, q := range all {
+			if q.UUID == l.ID && q.Frozen {
+				return nil
+			}
+		}
+		return fmt.Errorf("the QEMUs of %s are %+v", on.Name(), all)
 	})
 }

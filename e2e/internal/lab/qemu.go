@@ -17,6 +17,7 @@ type QEMU struct {
 	Domain   string // the libvirt domain's name, from -name
 	PID      int    // as the machine sees it
 	Incoming bool   // it was started to receive a migration
+	Frozen   bool   // its process is stopped
 }
 
 // QEMUs returns every QEMU process with a guest UUID inside the lab's hosts, in the order of hosts and PIDs.
@@ -60,6 +61,8 @@ func qemusOn(hosts []*Host) ([]QEMU, error) {
 			continue
 		}
 		q.Host = hosts[i].Name
+		stat, _ := os.ReadFile(d + "/stat")
+		q.Frozen = bytes.Contains(stat, []byte(") T "))
 		q.PID, _ = strconv.Atoi(filepath.Base(d))
 		found[i] = append(found[i], q)
 	}

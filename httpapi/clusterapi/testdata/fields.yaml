@@ -42,6 +42,9 @@ CPUModels:
   models: All common models, best first.
   warnings: Differences between the nodes that prevent live migration with any model.
 Settings:
+  lease_expiry: Whether guests are frozen where possible (`freeze`) or all powered off (`poweroff`) when a lease expires.
+  lease_freeze: The lease of guests that are frozen. If you change `lease_stop` or `lease_dead` and omit it, it follows `lease_stop`.
+  lease_dead_frozen: The silence after which frozen guests fail over. It is only shown.
   lease_stop: A [lease time](../operations/high-availability.md#steps).
   lease_kill: A [lease time](../operations/high-availability.md#steps).
   lease_dead: A lease time. If you change `lease_stop` or `lease_kill` and omit it, it is set to its minimum.

@@ -36,7 +36,8 @@ var predicates = map[string][2]string{
 	"node.up": {"answers again"}, "node.declared_dead": {"was declared dead"}, "node.returned": {"is back"},
 	"node.wait_expired": {"is no longer awaited"},
 	"node.rolled":       {"had its turn in the roll"}, "node.roll_failed": {"stopped the roll"},
-	"node.fenced": {"was fenced"}, "node.unfenced": {"is no longer fenced"}, "node.fence_lost": {"has lost its fence"},
+	"node.resumed_guests": {"has resumed its frozen guests"},
+	"node.fenced":         {"was fenced"}, "node.unfenced": {"is no longer fenced"}, "node.fence_lost": {"has lost its fence"},
 	"node.fence_problem": {"has a problem with fencing"},
 	"cluster.restored":   {"has restored the cluster"}, "cluster.recovered": {"has recovered the cluster"},
 

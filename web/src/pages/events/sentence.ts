@@ -35,6 +35,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.down": ["stopped answering"],
   "node.up": ["answers again"],
   "node.declared_dead": ["was declared dead"],
+  "node.resumed_guests": ["has resumed its frozen guests"],
   "node.returned": ["is back"],
   "node.wait_expired": ["is no longer awaited"],
   "node.rolled": ["had its turn in the roll"],

@@ -139,25 +139,40 @@ function Group({ title, description, settings, keys, shown, children }: GroupPro
   );
 }
 
+const expiries: Choices = {
+  freeze: { label: "Freeze", hint: "Servers with a replica or in Ceph resume unless another host has taken them over." },
+  poweroff: { label: "Power off", hint: "All HA servers boot again." },
+};
+
 function Leases({ settings }: { settings: Settings }) {
   return (
     <Group
       title="Leases"
       description="How quickly HA servers fail over."
       settings={settings}
-      keys={["lease_stop", "lease_kill", "lease_dead"]}
+      keys={["lease_expiry", "lease_freeze", "lease_stop", "lease_kill", "lease_dead"]}
       shown={[
+        ["Without a lease", expiries[settings.lease_expiry ?? "poweroff"]?.label],
+        ["Freeze after", settings.lease_freeze],
         ["Stop after", settings.lease_stop],
         ["Time to stop", settings.lease_kill],
         ["Dead after", settings.lease_dead],
       ]}
     >
+      <Radios name="lease_expiry" label="Without a lease" choices={expiries} value={settings.lease_expiry} />
+      <TextField
+        name="lease_freeze"
+        label="Freeze after"
+        required
+        defaultValue={settings.lease_freeze}
+        hint="How long servers that can be frozen keep running without a lease renewal. If you change only the times below, those apply to all HA servers."
+      />
       <TextField
         name="lease_stop"
         label="Stop after"
         required
         defaultValue={settings.lease_stop}
-        hint="How long HA servers keep running without a lease renewal. Below 7s, a leader election can stop them on healthy hosts."
+        hint="How long the other HA servers keep running without a lease renewal. Below 7s, a leader election can stop them on healthy hosts."
       />
       <TextField
         name="lease_kill"
