@@ -57,6 +57,8 @@ type SavedPort struct {
 	Down           bool             `json:"down,omitempty"`
 	AutoDelete     bool             `json:"auto_delete,omitempty"`
 	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty" since:"16"` // needs BackupSafeguardCommands
+
+	FloatingIPs []SavedFloatingIP `json:"floating_ips,omitempty" since:"16"` // needs TakePlaceCommands
 }
 
 // SavedAddress is a fixed address of a port.
@@ -157,6 +159,9 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 	}
 	if t.allKnow(BackupSafeguardCommands) {
 		saved.QoSPolicy = p.QoSPolicy
+	}
+	if t.allKnow(TakePlaceCommands) {
+		saved.FloatingIPs = t.describeFloatingIPs(p.ID)
 	}
 	for _, ip := range p.FixedIPs {
 		subnet, _ := lookup(&t.subnets, ip.Subnet)

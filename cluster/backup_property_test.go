@@ -134,7 +134,15 @@ func drawNewRestore(t *rapid.T, v *View) Op {
 	}
 	server := create(pick(t, "new server", "c", "d", "e"), "").Items[0]
 	server.Volumes = fresh
-	return &RestoreServerBackup{Restore: request, Project: home, Spec: b.Saved.Server.Spec, Server: server}
+	op := &RestoreServerBackup{Restore: request, Project: home, Spec: b.Saved.Server.Spec, Server: server}
+	if lost, ok := v.Instance(b.Saved.Server.ID); ok && server.ID == "e" {
+		op.Server.Ports = nil
+		for _, id := range lost.Ports {
+			op.Server.Ports = append(op.Server.Ports, NewPort{Existing: id})
+		}
+		return &TakeServerPlace{New: *op, Lost: lost.ID}
+	}
+	return op
 }
 
 func drawRestoreWork(t *rapid.T, v *View) Op {

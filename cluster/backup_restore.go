@@ -129,6 +129,8 @@ func (backupRestoreTables) commands() []commandDef {
 			guards(BackupCommands, keepsCopies, ignoresLock),
 		op(KindReplaceServer, "ReplaceServer", backupState.replaceServer).
 			guards(BackupCommands, keepsCopies, obeysLock),
+		op(KindTakeServerPlace, "TakeServerPlace", transactional(backupState.takeServerPlace)).
+			guards(TakePlaceCommands, keepsCopies, obeysLock),
 		op(KindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
 			guards(BackupCommands, reportedByHost, ignoresLock),
 		op(KindImportBackup, "ImportBackup", backupState.importBackup).

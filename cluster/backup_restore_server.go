@@ -175,6 +175,9 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	in := made.Clone()
 	r.Server.Boot.Layout = in.Spec.Boot.Layout // It has the names of the disks by now.
 	r.Server.applyTo(in)
+	if b.Kind == BackupOfServer && s.t.allKnow(TakePlaceCommands) {
+		in.RestoredFrom = b.ID
+	}
 	in.Mode.Restore = r.ID
 	s.instance().saveInstance(in)
 	s.beginRestore(r, b)

@@ -36,6 +36,8 @@ type Instance struct {
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
 
+	RestoredFrom BackupID `json:"restored_from,omitempty" since:"16"` // that it was created from; may be deleted
+
 	Copies  DiskCopies `json:"copies,omitzero"`
 	Crashes *Crashes   `json:"crashes,omitempty"`
 

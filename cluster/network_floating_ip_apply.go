@@ -128,6 +128,20 @@ func (s networkState) associate(f *FloatingIP, target PortID, address string) *E
 	return nil
 }
 
+// reassociate points a project's unused floating IP at the port of a restored server.
+func (s networkState) reassociate(project ProjectID, saved SavedFloatingIP, target PortID) *Error {
+	old, ok := s.t.floatingIPs.Get(saved.ID)
+	if !ok || old.Project != project || old.Target != "" {
+		return Errorf(Stale, "Floating IP %.64s was changed in the meantime.", saved.Address)
+	}
+	f := old.Clone()
+	if err := s.associate(f, target, saved.FixedAddress); err != nil {
+		return err
+	}
+	s.storeFloatingIP(f)
+	return nil
+}
+
 // floatingTarget finds the given IPv4 address of a port, or its only one if address is empty.
 func (s networkState) floatingTarget(id PortID, address string) (FixedIP, *Error) {
 	p, ok := s.t.ports.Get(id)

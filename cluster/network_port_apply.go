@@ -190,14 +190,18 @@ func (s networkState) releasePorts(in *Instance) {
 			continue
 		}
 		s.dropPort(p)
-		if p.AutoDelete {
-			continue
+		if !p.AutoDelete {
+			s.unbindPort(p)
 		}
-		c := p.Clone()
-		c.Device, c.DeviceOwner, c.DeviceTag, c.Switched = "", "", "", false
-		c.Revision, c.Updated = s.t.meta.Index, s.t.meta.Time
-		s.putPort(c)
 	}
+}
+
+// unbindPort stores a port without its instance.
+func (s networkState) unbindPort(p *Port) {
+	c := p.Clone()
+	c.Device, c.DeviceOwner, c.DeviceTag, c.Switched = "", "", "", false
+	c.Revision, c.Updated = s.t.meta.Index, s.t.meta.Time
+	s.putPort(c)
 }
 
 // setPortOwner names the zone of an instance in its ports, as Nova does.

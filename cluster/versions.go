@@ -330,6 +330,13 @@ const (
 	// FreezeCommands gates freezing guests at the end of their lease, and the short lease.
 	FreezeCommands uint32 = 16
 
+	// LocalStopCommands gates recording that root stopped a guest on its host.
+	LocalStopCommands uint32 = 16
+
+	// TakePlaceCommands gates restores that take a lost server's place, Instance.RestoredFrom and the
+	// floating IPs of saved ports.
+	TakePlaceCommands uint32 = 16
+
 	// SecretMetadataCommands gates the metadata of secrets.
 	SecretMetadataCommands uint32 = 16
 

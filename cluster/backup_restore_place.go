@@ -1,0 +1,125 @@
+package cluster
+
+import "slices"
+
+// TakeServerPlace restores a backup as a new server that takes the place of a lost one. The lost
+// server gives up its ports and backup schedules and is stopped, but keeps its disks and volumes,
+// which may be newer than the backup. The result names the new server.
+type TakeServerPlace struct {
+	// New names the lost server's ports, in their order, if it has any.
+	New  RestoreServerBackup `json:"new"`
+	Lost InstanceID          `json:"lost"` // may have been deleted
+
+	// FloatingIPs are associated with the new server's ports. They must be unused.
+	FloatingIPs map[PortID][]SavedFloatingIP `json:"floating_ips,omitempty"`
+}
+
+// SavedFloatingIP is a floating IP that was associated with a saved port.
+type SavedFloatingIP struct {
+	ID           FloatingIPID `json:"id"`
+	Address      string       `json:"address"`
+	FixedAddress string       `json:"fixed_address"`
+}
+
+// KindTakeServerPlace is the kind of TakeServerPlace.
+const KindTakeServerPlace Kind = 651
+
+// Kind implements Op.
+func (*TakeServerPlace) Kind() Kind { return KindTakeServerPlace }
+
+func (o *TakeServerPlace) servers(*View) []InstanceID { return []InstanceID{o.Lost} }
+
+// replacedSuffix is added to the name of a lost server if its successor has the same.
+const replacedSuffix = "-replaced"
+
+func (s backupState) takeServerPlace(o *TakeServerPlace) ([]string, *Error) {
+	if !s.t.allKnow(TakePlaceCommands) {
+		return nil, Errorf(Conflict, "A restore cannot take a server's place until all nodes are upgraded.")
+	}
+	if lost, ok := s.t.instances.Get(o.Lost); ok {
+		if err := s.t.checkPlaceIsFree(lost, &o.New); err != nil {
+			return nil, err
+		}
+		if err := s.retireServer(lost, &o.New); err != nil {
+			return nil, err
+		}
+	}
+	ids, err := s.restoreServerBackup(&o.New)
+	if err != nil {
+		return nil, err
+	}
+	in, _ := s.t.instances.Get(o.New.Server.ID)
+	for _, port := range in.Ports {
+		for _, f := range o.FloatingIPs[port] {
+			if err := s.network().reassociate(in.Project, f, port); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, old := range collect(s.t.backupSchedulesOf(in.Project)) {
+		if o.Lost != "" && old.Of.Server == o.Lost {
+			b := *old
+			b.Of.Server, b.Revision = in.ID, s.t.meta.Index
+			s.putBackupSchedule(&b)
+		}
+	}
+	return ids, nil
+}
+
+// checkPlaceIsFree refuses unless the lost server's guest is known to be off. A host that is only
+// silent, or whose lease has expired, may still run it and use its addresses.
+func (t *tables) checkPlaceIsFree(lost *Instance, by *RestoreServerBackup) *Error {
+	host, _ := lookup(&t.nodes, lost.Node)
+	stopped := lost.Wanted == WantOff && lost.Status.Task == TaskNone && off(lost.Status.Power)
+	same := func(id PortID, p NewPort) bool { return id == p.Existing }
+	switch {
+	case lost.Project != by.Project:
+		return missingInstance(lost.ID)
+	case lost.Op != nil || lost.Mode.Await != "" || lost.Mode.Restore != "" || lost.Status.VM == VMBuilding ||
+		lost.Node == "" && lost.Status.Task != TaskNone:
+		return Errorf(Conflict, "Instance %s is in another operation", lost.ID)
+	case lost.Node != "" && !stopped && (host.Lost == nil || !host.Lost.Confirmed):
+		return Errorf(Conflict, "Server %s may still be running with its addresses. Stop it first. If its host is down, "+
+			"an administrator must confirm that the host is off, with `kilonova node confirm-dead`.", lost.ID)
+	case len(lost.Ports) > 0 && !slices.EqualFunc(lost.Ports, by.Server.Ports, same):
+		return Errorf(Stale, "The ports of server %s were changed in the meantime.", lost.ID)
+	}
+	return nil
+}
+
+// retireServer takes the ports from a server whose guest is off, and keeps it off if its host returns.
+func (s backupState) retireServer(lost *Instance, by *RestoreServerBackup) *Error {
+	in := lost.Clone()
+	if in.Wanted != WantDeleted && in.Node != "" {
+		s.instance().endActions(in, resultError, "A restored server took its place.")
+		in.Wanted = WantOff
+		in.Status.Power, in.Status.Task, in.Status.Note = PowerShutdown, TaskNone, ""
+		if in.Status.VM != VMError && in.Status.VM != VMShelved {
+			in.Status.VM = in.resting()
+		}
+	}
+	if in.Spec.Name == by.Server.Name {
+		in.Spec.Name = clip(in.Spec.Name, maxName-len(replacedSuffix)) + replacedSuffix
+	}
+	in.Ports = nil
+	in.Generation++
+	for _, id := range lost.Ports {
+		p, _ := s.t.ports.Get(id)
+		if err := s.instance().changeDirectPort(in, p); err != nil {
+			return err
+		}
+		s.network().unbindPort(p)
+	}
+	s.event().announceInstance(lost, "server.replaced", false, "Server "+string(by.Server.ID)+" took its place.")
+	s.instance().saveInstance(in)
+	return nil
+}
+
+func (t *tables) describeFloatingIPs(port PortID) (saved []SavedFloatingIP) {
+	for f := range resolved(&t.floatingIPsTo, &t.floatingIPs, string(port)+sep) {
+		if f.Target == port {
+			saved = append(saved, SavedFloatingIP{f.ID, f.Address, f.FixedAddress})
+		}
+	}
+	return saved
+}

@@ -1,0 +1,41 @@
+package cluster
+
+// RecordLocalStop records that root has stopped a guest on its host, which needs no quorum. The
+// instance then stays off. It is refused with Stale if that guest is no longer the instance's.
+type RecordLocalStop struct {
+	ID    InstanceID `json:"id"`
+	Node  NodeID     `json:"node"`
+	Epoch uint64     `json:"epoch"`
+	At    Time       `json:"at"` // by the host's clock
+}
+
+// KindRecordLocalStop is the kind of RecordLocalStop.
+const KindRecordLocalStop Kind = 650
+
+// Kind implements Op.
+func (*RecordLocalStop) Kind() Kind { return KindRecordLocalStop }
+
+func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
+	if !s.t.allKnow(LocalStopCommands) {
+		return nil, Errorf(Conflict, "A stop on a host cannot be recorded until all nodes are upgraded.")
+	}
+	old, ok := s.t.instances.Get(o.ID)
+	if !ok || old.Node == "" || old.Node != o.Node || old.Epoch != o.Epoch || old.Wanted == WantDeleted {
+		return nil, Errorf(Stale, "Instance %.64s was moved, rebuilt or deleted in the meantime.", o.ID)
+	}
+	s.event().announceInstance(old, "server.stopped_on_host", false,
+		"Root stopped it at "+o.At.Std().UTC().Format("2006-01-02 15:04:05 UTC")+".")
+	if old.Wanted == WantOff {
+		return []string{string(o.ID)}, nil
+	}
+	in := old.Clone()
+	in.Wanted = WantOff
+	in.Generation++
+	// Anything else that is in progress continues, and ends with a guest that is off.
+	if in.Op == nil && (in.Status.Task == TaskNone || in.Status.Task == TaskPoweringOn) {
+		in.Status.Task, in.Status.Note = TaskPoweringOff, ""
+		s.began(in, &stopTransition, By{Project: in.Project})
+	}
+	s.saveInstance(in)
+	return []string{string(o.ID)}, nil
+}
