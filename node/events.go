@@ -39,6 +39,9 @@ func newEventInstruments(r prometheus.Registerer) eventInstruments {
 func (n *node) serveEvents(s *servers, c *clusterapi.Config) {
 	recorder := events.NewRecorder(n.state, n.id.Node, n.instruments.events.suppressed, n.cfg.Log)
 	s.after.begin(recorder.Run)
+	s.quorum = n.newQuorumWatch()
+	s.after.begin(s.quorum.Run)
+	c.Quorum = s.quorum
 	s.stopping = make(chan struct{})
 	c.Auditor, c.Stopping, c.URLs, c.Log = recorder, s.stopping, n.webhookClient(), n.cfg.Log
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/node/internal/firmware"
 	"github.com/kilonova/kilonova/node/internal/images"
+	"github.com/kilonova/kilonova/node/internal/localguests"
 	"github.com/kilonova/kilonova/node/internal/lognames"
 	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
@@ -84,6 +85,7 @@ type host struct {
 	networking      *networking
 	firmware        *firmware.Syncer
 	loop            *reconcile.Loop
+	localStops      *localguests.Stops
 	operations      operations
 	replicas        replicas
 	inventory       *inventory
@@ -152,7 +154,7 @@ func runOnce(ctx context.Context, cfg Config, failed func(error)) error {
 
 // open opens the parts. close ends those that were opened, also after an error.
 func (n *node) open() error {
-	steps := []func() error{n.openCustomCert, n.openTransport, n.openState, n.mayBegin, n.openGossip, n.openHost}
+	steps := []func() error{n.openCustomCert, n.openTransport, n.openState, n.mayBegin, n.openGossip, n.openHost, n.openLocalStops}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err

@@ -26,8 +26,10 @@ import (
 	"github.com/kilonova/kilonova/httpapi/volume"
 	"github.com/kilonova/kilonova/node/internal/backupfiles"
 	"github.com/kilonova/kilonova/node/internal/backups"
+	"github.com/kilonova/kilonova/node/internal/events"
 	"github.com/kilonova/kilonova/node/internal/guestio"
 	"github.com/kilonova/kilonova/node/internal/imports"
+	"github.com/kilonova/kilonova/node/internal/localguests"
 	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/placement"
@@ -44,6 +46,7 @@ type servers struct {
 	consoles *consoleproxy.Proxy
 	files    *backupfiles.Pool
 	usage    *usage.Recorder
+	quorum   *events.QuorumWatch
 	serveAPI func(net.Listener) error // returns when the listener is closed
 	wg       sync.WaitGroup
 	after    background
@@ -111,7 +114,8 @@ func (n *node) serve() (*servers, error) {
 	}
 	strangers := httpapi.LimitListener(httpapi.ShareListener(n.transport.port.Proto(peernet.ProtoJoin), httpapi.JoinShare), maxJoinConnections)
 	s.start(join, func() error { return join.Serve(strangers) })
-	socket := &http.Server{Handler: localHandler(clusterCfg), ReadHeaderTimeout: handshakeGrace}
+	s.after.begin(n.host.localStops.Run)
+	socket := &http.Server{Handler: localHandler(clusterCfg, n.localGuests(s.guests)), ReadHeaderTimeout: handshakeGrace}
 	s.start(socket, func() error { return socket.Serve(local) })
 	return s, nil
 }
@@ -131,9 +135,10 @@ func (n *node) serveAPI(s *servers, h http.Handler, first net.Listener) {
 }
 
 // localHandler is what root reaches over the socket: our own API, and profiles for who looks into a slow node.
-func localHandler(c clusterapi.Config) http.Handler {
+func localHandler(c clusterapi.Config, guests http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", clusterapi.LocalRouter(c))
+	mux.Handle(localguests.Path, guests)
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
@@ -159,7 +164,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 // apiHandler is everything that clients reach.
 func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s *servers) http.Handler {
 	return httpapi.New(httpapi.Config{
-		Identity: identity.Router(identity.Config{Backend: n.state, Tokens: tokens, NoRescope: n.cfg.NoTokenRescope}),
+		Identity: identity.Router(identity.Config{Backend: n.state, Tokens: tokens, NoRescope: n.cfg.NoTokenRescope, Outage: s.quorum}),
 		Compute: compute.Router(compute.Config{
 			Backend: n.state, Verifier: tokens, Console: s.guests, Liveness: n.members, Log: n.cfg.Log,
 			Inside: s.guests, ConsoleURL: consoleproxy.URL, DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Unsuited: placement.Unsuited,

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"encoding/json"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/restore"
@@ -14,6 +15,10 @@ import (
 type NewRestore struct {
 	// Replace overwrites the server or the volume that was saved. It excludes all but VolumeType.
 	Replace bool `json:"replace,omitempty"`
+
+	// TakePlace gives the new server the addresses of LostServer, or else of the saved one.
+	TakePlace  bool   `json:"take_place,omitempty"`
+	LostServer string `json:"lost_server,omitempty"`
 
 	Name       string `json:"name,omitempty"`
 	Project    string `json:"project,omitempty"` // only administrators can name another
@@ -44,10 +49,11 @@ func (n *RestoreNetwork) UnmarshalJSON(data []byte) error {
 	return nil // plan refuses an entry that names nothing.
 }
 
-// Restore is the response to a NewRestore. One of its fields is set.
+// Restore is the response to a NewRestore. One of its IDs is set.
 type Restore struct {
 	ServerID string `json:"server_id,omitempty"`
 	VolumeID string `json:"volume_id,omitempty"`
+	Warning  string `json:"warning,omitempty"`
 }
 
 // maxRestoreReferences limits the networks and the security groups of one request.
@@ -78,6 +84,9 @@ func (c *backupCall) restoreBackup() (any, error) {
 	if err := planner.Check(b.Kind); err != nil {
 		return nil, err
 	}
+	if body.Restore.TakePlace {
+		return c.takePlace(planner, body.Restore)
+	}
 	op, err := c.planRestore(planner, body.Restore)
 	if err != nil {
 		return nil, err
@@ -89,6 +98,28 @@ func (c *backupCall) restoreBackup() (any, error) {
 	return map[string]Restore{"restore": {ServerID: id}}, err
 }
 
+func (c *backupCall) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
+	changes := restore.ServerChanges{Name: req.Name, Flavor: req.Flavor, VolumeType: req.VolumeType}
+	var lost cluster.InstanceID
+	if req.LostServer != "" {
+		in, err := c.findServer(req.LostServer, p.Project)
+		if err != nil {
+			return nil, err
+		}
+		lost = in.ID
+	}
+	op, missed, err := p.InPlaceOf(lost, changes)
+	if err != nil {
+		return nil, err
+	}
+	var out Restore
+	if len(missed) > 0 {
+		out.Warning = "The server does not get these floating IPs, which were released or are in use: " + strings.Join(missed, ", ") + "."
+	}
+	out.ServerID, err = c.change(op)
+	return map[string]Restore{"restore": out}, err
+}
+
 func (req *NewRestore) check(kind cluster.BackupKind) error {
 	if req == nil {
 		return cluster.Errorf(cluster.Invalid, "The request needs the key restore.")
@@ -98,6 +129,10 @@ func (req *NewRestore) check(kind cluster.BackupKind) error {
 	case kind == cluster.BackupOfCluster:
 		return cluster.Errorf(cluster.Invalid, "The cluster's state cannot be restored into a running cluster. "+
 			"Fetch it with `kilonova backup restore`, and use `kilonova node init --restore` on a new host.")
+	case req.LostServer != "" && !req.TakePlace:
+		return cluster.Errorf(cluster.Invalid, "A lost server can be named only for a restore that takes its place.")
+	case req.TakePlace && (kind != cluster.BackupOfServer || req.Replace || req.Project != "" || req.Networks != nil || req.SecurityGroups != nil):
+		return cluster.Errorf(cluster.Invalid, "Only a new server can take a server's place, and it keeps the project, networks and security groups.")
 	case req.Replace && (forServer || req.Name != "" || req.Project != "" || req.VolumeType != "" && kind == cluster.BackupOfVolume):
 		return cluster.Errorf(cluster.Invalid, "What is replaced keeps its name, project, flavor, type, networks and security groups.")
 	case forServer && kind == cluster.BackupOfVolume:

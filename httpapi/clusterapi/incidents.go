@@ -27,6 +27,8 @@ type Incident struct {
 	State string    `json:"state"`          // suspected, down, dead
 	Since time.Time `json:"since"`
 
+	ConfirmedOff bool `json:"confirmed_off,omitempty"`
+
 	Restarted      []IncidentServer `json:"restarted"` // on other hosts
 	Down           []IncidentServer `json:"down"`
 	RestartedCount int              `json:"restarted_count"`
@@ -67,6 +69,7 @@ func (s *server) listIncidents(r *scopedRead) (any, error) {
 		switch {
 		case n.Lost != nil:
 			i.State, i.Since = "dead", downSince(r.view, n, n.Lost.At.Std())
+			i.ConfirmedOff = n.Lost.Confirmed
 		case !member.Up:
 			i.State, i.Since = "down", downSince(r.view, n, time.Now().Add(-member.SilentFor))
 		case !suspected:
@@ -176,11 +179,22 @@ func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node) str
 	return "loses_data"
 }
 
+// newestBackup returns a server's newest backup, or else the one that it was restored from.
 func newestBackup(view *cluster.View, in *cluster.Instance) *IncidentBackup {
 	for b := range view.Backups(cluster.BackupQuery{Project: in.Project, Source: string(in.ID)}) {
-		if (b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring) && !b.Stored.Damaged {
-			return &IncidentBackup{ID: string(b.ID), Time: cmp.Or(b.Times.Data, b.Times.Created).Std()}
+		if shown := ifRestorable(b); shown != nil {
+			return shown
 		}
 	}
+	if b, ok := view.Backup(in.RestoredFrom); ok && b.Project == in.Project {
+		return ifRestorable(b)
+	}
 	return nil
+}
+
+func ifRestorable(b *cluster.Backup) *IncidentBackup {
+	if b.Status != cluster.BackupAvailable && b.Status != cluster.BackupRestoring || b.Stored.Damaged {
+		return nil
+	}
+	return &IncidentBackup{ID: string(b.ID), Time: cmp.Or(b.Times.Data, b.Times.Created).Std()}
 }

@@ -52,6 +52,7 @@ var operations = []operation{
 	{"GET /", admin, 200, nil, clusterapi.Overview{}, "Show the cluster", "#cluster"},
 	{"GET /addresses", reader, 200, nil, object{"addresses": []string{}}, "List addresses to try when a node is down", "#addresses"},
 	{"GET /ca", reader, 200, nil, object{"ca": ""}, "Return the `ca` certificates that clients must trust, in PEM", ""},
+	{"GET /quorum", admin, 200, nil, clusterapi.Quorum{}, "List the hosts that this node reaches, even without a quorum", ""},
 	{"GET /state", admin, 200, nil, object{"state": clusterapi.State{}}, "Show the state's hash", "#state"},
 	{"GET /check", admin, 200, nil, clusterapi.Check{}, "Predict the effect of losing each node", "#check"},
 	{"GET /cpu-models", admin, 200, nil, object{"cpu_models": clusterapi.CPUModels{}}, "List the CPU models that all nodes have", "#cpu-models"},

@@ -224,6 +224,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("POST /failover/pause", `{"reason":"new switch"}`)
 	e.do("GET /failover", "")
 	e.do("POST /failover/resume", "")
+	e.do("GET /quorum", "")
 	e.do("POST /devices/withdraw", `{"devices":{"alias":"gpu"}}`)
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 

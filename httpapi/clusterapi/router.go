@@ -31,6 +31,7 @@ type Config struct {
 	Usage    UsageReader
 
 	Recoverer Recoverer
+	Quorum    QuorumWatcher // nil: the hosts cannot be listed without a quorum
 
 	URLs     URLChecker      // nil: webhooks cannot be created
 	Stopping <-chan struct{} // is closed to end the event streams; may be nil
@@ -104,7 +105,8 @@ type server struct {
 // Router serves the API to callers with a token. Most routes are for administrators only. It
 // expects to be mounted at /cluster, behind rest.RequestID.
 func Router(c Config) http.Handler {
-	return (&server{Config: c, by: caller}).router(rest.Authenticate(c.Backend, c.Verifier, rest.NovaErrors))
+	s := &server{Config: c, by: caller}
+	return s.router(s.authenticate)
 }
 
 // LocalRouter serves the API, with its whole path, to whoever can open the socket.
@@ -186,6 +188,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))
+		r.Get("/quorum", handle(s.showQuorum))
 		r.Get("/state", handle(s.showState))
 		r.Get("/nodes", handle(s.listNodes))
 		r.Get("/nodes/{node}", handle(s.showNode))

@@ -20,6 +20,8 @@ type Config struct {
 
 	// NoRescope refuses to exchange a scoped token for another scope.
 	NoRescope bool
+
+	Outage OutageDescriber // may be nil
 }
 
 // server serves Keystone's API.
@@ -32,13 +34,14 @@ type server struct {
 
 	providers *openid.Clients
 	noRescope bool
+	outage    OutageDescriber
 }
 
 // Router gives the service. It expects to be mounted at /identity in a chi router, behind rest.RequestID.
 func Router(c Config) http.Handler {
 	limiter := newLimiter()
 	s := &server{backend: c.Backend, tokens: c.Tokens, catalog: c.Catalog, gate: newGate(limiter.knows), limiter: limiter}
-	s.providers, s.noRescope = openid.NewClients(), c.NoRescope
+	s.providers, s.noRescope, s.outage = openid.NewClients(), c.NoRescope, c.Outage
 	if s.catalog == nil {
 		s.catalog = DefaultCatalog()
 	}

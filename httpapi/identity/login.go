@@ -158,7 +158,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 	}
 	view, err := rest.View(r, s.backend)
 	if err != nil {
-		return err
+		return s.explainOutage(r, req.Auth.Identity, err)
 	}
 	who, err := s.identify(r, view, req.Auth.Identity)
 	if err != nil {

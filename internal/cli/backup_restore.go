@@ -13,7 +13,8 @@ import (
 type restoreFlags struct {
 	name, project, flavor, volumeType string
 	networks, groups                  []string
-	replace                           bool
+	lostServer                        string
+	replace, takePlace                bool
 	wait                              backupWait
 	confirm                           confirmation
 }
@@ -24,7 +25,11 @@ func newBackupRestoreCommand() *cobra.Command {
 	cmd.Long = `Restore a backup as a new server or volume in the backup's project, and wait until the data is written.
 
 With --replace, the saved server or volume gets the backup's data instead, and loses what was written
-to it since. If the restore fails, it keeps its data.`
+to it since. If the restore fails, it keeps its data.
+
+With --take-place, the new server gets the name, addresses, MACs, floating IPs and backup schedules of a
+lost server. That one must be deleted, stopped, or on a host that is confirmed dead. It keeps its disks,
+and stays off as NAME-replaced until you delete it.`
 	cmd.Example = "  kilonova backup restore before-upgrade --name web-1-copy\n  kilonova backup restore before-upgrade --replace"
 	f := cmd.Flags()
 	f.BoolVar(&r.replace, "replace", false, "overwrite the server or volume that was saved")
@@ -36,6 +41,11 @@ to it since. If the restore fails, it keeps its data.`
 	f.StringVar(&r.volumeType, "volume-type", "", "type of the new volumes (default: the saved ones)")
 	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
 		cmd.MarkFlagsMutuallyExclusive("replace", flag)
+	}
+	f.BoolVar(&r.takePlace, "take-place", false, "give the new server the addresses of the lost one")
+	f.StringVar(&r.lostServer, "lost-server", "", "with --take-place: the lost server, by name or ID (default: the saved one)")
+	for _, flag := range []string{"replace", "project", "network", "security-group"} {
+		cmd.MarkFlagsMutuallyExclusive("take-place", flag)
 	}
 	r.confirm.add(cmd)
 	return r.wait.addFlags(cmd)
@@ -52,7 +62,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 		}
 	}
 	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
-		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace}
+		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace, TakePlace: r.takePlace, LostServer: r.lostServer}
 	for _, network := range r.networks {
 		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
 	}
@@ -65,6 +75,9 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 		destination = l.out.withNames(destination)
 	}
 	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
+	if warning := res.Restore["warning"]; warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", warning)
+	}
 	if r.wait.skip {
 		return l.out.result(res.Restore)
 	}

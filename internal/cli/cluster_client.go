@@ -81,7 +81,8 @@ func (l *clusterClient) getOrStale(ctx context.Context, notes io.Writer, path st
 	if seconds := header.Get(lag); seconds != "" {
 		age = ", " + seconds + " s ago"
 	}
-	printLine(notes, "The cluster has no quorum, so changes are not possible. Showing the last state known to this node%s:", age)
+	printLine(notes, "The cluster has no quorum, so changes are not possible. %s", quorumAdvice)
+	printLine(notes, "Showing the last state known to this node%s:", age)
 	return nil
 }
 

@@ -98,7 +98,11 @@ func explain(err error) error {
 	case errors.As(err, &answer) && answer.ResponseHeader.Get("Openstack-Auth-Receipt") != "":
 		return errNeedsPasscode
 	case errors.As(err, &answer):
-		return &apiError{status: answer.Actual, message: errorMessage(answer.Body, answer.Actual)}
+		message := errorMessage(answer.Body, answer.Actual)
+		if answer.Actual == http.StatusServiceUnavailable && strings.Contains(message, "no quorum is reachable") {
+			message += ". " + quorumAdvice
+		}
+		return &apiError{status: answer.Actual, message: message}
 	case errors.As(err, &certificate):
 		return fmt.Errorf("%w: set cacert in clouds.yaml, or OS_CACERT, to the cluster's CA certificate (ca.pem, next to clouds.yaml)", certificate.Err)
 	case errors.As(err, &record):

@@ -18,7 +18,7 @@ func newNodeCommand() *cobra.Command {
 	}
 	cmd.AddCommand(
 		markLocalOnly(newInitCommand()), markLocalOnly(newJoinCommand()), markLocalOnly(newRunCommand()), newLeaveCommand(), newTokenCommand(),
-		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newNodeDevicesCommand(), newNodeCellsCommand(),
+		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newNodeDevicesCommand(), newNodeCellsCommand(), newNodeGuestCommand(),
 		newConfirmDeadCommand(), newWatchdogCommand(), newRelayCommand(), newNodeCheckCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
 	)
 	return cmd

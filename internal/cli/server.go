@@ -329,18 +329,22 @@ func newConsoleLogCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return doing("read the console of server "+args[0], err)
 			}
-			if c.out.json {
-				return printJSON(c.out.to, map[string]string{"output": text})
-			}
-			if text != "" && !strings.HasSuffix(text, "\n") {
-				text += "\n"
-			}
-			if isTerminal(c.out.to) {
-				text = withoutEscapes(text)
-			}
-			_, err = io.WriteString(c.out.to, text)
-			return err
+			return printConsoleLog(c.out, text)
 		})
 	cmd.Flags().IntVar(&lines, "lines", 0, "print only this many lines from the end; 0 prints the whole log")
 	return cmd
+}
+
+func printConsoleLog(out printer, text string) error {
+	if out.json {
+		return printJSON(out.to, map[string]string{"output": text})
+	}
+	if text != "" && !strings.HasSuffix(text, "\n") {
+		text += "\n"
+	}
+	if isTerminal(out.to) {
+		text = withoutEscapes(text)
+	}
+	_, err := io.WriteString(out.to, text)
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"time"
 
@@ -62,15 +63,33 @@ func (c *cloud) console(ctx context.Context, server string, opts remoteconsoles.
 	return console, doing("open a console of server "+server, err)
 }
 
-// attach connects a terminal to a console until the user leaves or the console ends. What is no terminal is sent as it is, and its
-// end does not end the console.
 func (c *cloud) attach(ctx context.Context, server, url string, in io.Reader) error {
-	ws, res, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: &c.provider.HTTPClient, Subprotocols: []string{"binary"}})
+	return consoleSession{&c.provider.HTTPClient, c.out.to, c.notes}.attach(ctx, server, url, in)
+}
+
+// consoleSession connects the user to a console, through the API or a node's local socket.
+type consoleSession struct {
+	http       *http.Client
+	out, notes io.Writer
+}
+
+func (c consoleSession) dial(ctx context.Context, server, url string) (*websocket.Conn, error) {
+	ws, res, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: c.http, Subprotocols: []string{"binary"}})
 	if err != nil {
 		if res != nil && res.Header.Get(consoleErrorHeader) != "" {
 			err = errors.New(res.Header.Get(consoleErrorHeader))
 		}
-		return fmt.Errorf("connect to the console of server %s: %w", server, err)
+		return nil, fmt.Errorf("connect to the console of server %s: %w", server, err)
+	}
+	return ws, nil
+}
+
+// attach connects a terminal to a console until the user leaves or the console ends. What is no terminal is sent as it is, and its
+// end does not end the console.
+func (c consoleSession) attach(ctx context.Context, server, url string, in io.Reader) error {
+	ws, err := c.dial(ctx, server, url)
+	if err != nil {
+		return err
 	}
 	defer ws.CloseNow()
 	ws.SetReadLimit(consoleMessage)
@@ -121,7 +140,7 @@ func sendKeys(ctx context.Context, ws *websocket.Conn, in io.Reader, isTerminal 
 const closeTimeout = time.Second
 
 // show prints what comes from the console until it ends, or until the user has left.
-func (c *cloud) show(ctx context.Context, ws *websocket.Conn, left <-chan struct{}) error {
+func (c consoleSession) show(ctx context.Context, ws *websocket.Conn, left <-chan struct{}) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ended := make(chan error, 1)
@@ -129,7 +148,7 @@ func (c *cloud) show(ctx context.Context, ws *websocket.Conn, left <-chan struct
 		for {
 			_, b, err := ws.Read(ctx)
 			if err == nil {
-				_, err = c.out.to.Write(b)
+				_, err = c.out.Write(b)
 			}
 			if err != nil {
 				ended <- err

@@ -202,8 +202,8 @@ var owners = map[string][]string{
 	"github.com/tidwall/btree":            {"cluster"},
 	"github.com/fxamacker/cbor":           {"cluster"},
 	"github.com/spf13/cobra":              {"internal/cli"},
-	"github.com/coder/websocket":          {"httpapi/consoleproxy", "internal/cli", "e2e"},            // the proxy, and our own clients of it
-	"github.com/gophercloud/gophercloud":  {"internal/cli", "internal/cloudconfig", "httpapi", "e2e"}, // a client: ours, and the tests'
+	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/internal/localguests", "internal/cli", "e2e"}, // the proxy, and our own clients of it
+	"github.com/gophercloud/gophercloud":  {"internal/cli", "internal/cloudconfig", "httpapi", "e2e"},                   // a client: ours, and the tests'
 	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
 	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},

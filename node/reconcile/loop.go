@@ -88,6 +88,8 @@ type Firewall interface {
 }
 
 // Config is what a Loop is made of.
+//
+// tidy: each field is a separate dependency, and released fields cannot move into parts.
 type Config struct {
 	Firewall Firewall // nil: what the instance was built with holds
 	Network  Network  // nil: nobody waits for tap devices
@@ -106,6 +108,10 @@ type Config struct {
 
 	// BeforeRemoveDisks is called before virt.Driver.RemoveDisks, and may move the disks away. It may be nil.
 	BeforeRemoveDisks func(ctx context.Context, id cluster.InstanceID, through, keep uint64)
+
+	// StopPending reports whether root has stopped an instance on this host, and the state does not say
+	// so yet. The loop neither starts nor reports such an instance. It may be nil.
+	StopPending func(*cluster.Instance) bool
 
 	Incarnation string // names this boot of the host; see Resume
 	LastKnown   string // the incarnation that Settled was told last

@@ -80,6 +80,11 @@ func (l *Loop) fenced(in *cluster.Instance) bool {
 	return l.Lease != nil && wanted == cluster.WantOn && l.Lease.Fenced(in)
 }
 
+func (l *Loop) stopPending(view *cluster.View, id cluster.InstanceID) bool {
+	in, ok := view.Instance(id)
+	return ok && l.StopPending != nil && l.StopPending(in)
+}
+
 func (l *Loop) runsAgain(id cluster.InstanceID) {
 	if l.Lease != nil {
 		l.Lease.Started(id)

@@ -241,6 +241,8 @@ Backup:
   restore_test: Null, or its `status` (`queued`, `running`, `passed` or `failed`), `finished` and `message`.
 NewRestore:
   replace: Overwrite the server or volume that was saved, instead of creating one.
+  take_place: Give the new server the [addresses of a lost one](../operations/restore.md#take-a-lost-servers-place).
+  lost_server: That server. The default is the one that was saved.
   name: The name of the new server or volume.
   project: The project of the new server or volume. Only administrators can name another project.
   flavor: The flavor of the new server.
@@ -272,6 +274,11 @@ ServerSnapshot:
   fault: Why its creation, its move, or the last rollback or clone failed.
   size_gib: The size of all its disks, which counts towards the quota.
   quiesced: The guest's file systems were frozen.
+Quorum:
+  node: The name of the node that answered.
+  lost_since: Since when it has had no quorum; absent if it has one.
+  needed: The number of voters in a quorum.
+  hosts: The hosts that it last knew of, and whether each `answers` now.
 RecoveryPlan:
   node: The node whose log the cluster continues with.
   log: 'The end of that log: `last` (index), `last_term`, and the newest known `term`.'

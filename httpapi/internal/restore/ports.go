@@ -20,6 +20,9 @@ type NIC struct {
 // ports returns the ports of a new server. An interface that is asked for takes what it can from the
 // saved port in the same position.
 func (p *Planner) ports(saved []cluster.SavedPort, changes *ServerChanges) ([]cluster.NewPort, error) {
+	if changes.ports != nil {
+		return changes.ports, nil
+	}
 	nics := changes.Networks
 	if nics == nil {
 		nics = make([]NIC, len(saved))

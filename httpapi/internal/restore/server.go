@@ -20,6 +20,8 @@ type ServerChanges struct {
 	VolumeType     string
 	Networks       []NIC
 	SecurityGroups []string
+
+	ports []cluster.NewPort // those of a lost server, in place of the saved ones
 }
 
 // ToNewServer returns the command that restores the backup of a server as a new one.

@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"time"
 
@@ -23,6 +24,9 @@ const (
 
 // isAlert reports whether an event is mailed to a destination that names no actions.
 func isAlert(e *cluster.LogEvent) bool {
+	if e.Action == actionQuorumRegained { // QuorumWatch has mailed the loss itself.
+		return true
+	}
 	objectType, _, _ := strings.Cut(e.Action, ".")
 	switch objectType {
 	case "backup", "backup_schedule", "backup_target", "certificate":
@@ -54,10 +58,7 @@ func (s *sender) deliverMail(ctx context.Context, first *cluster.LogEvent) {
 	if len(events) == 0 {
 		return
 	}
-	server := smtpclient.Server{URL: s.hook.URL, User: s.hook.Mail.User, Password: s.hook.Secret, CA: s.hook.CA, Dial: s.DialMail}
-	sendCtx, cancel := context.WithTimeout(ctx, mailTimeout)
-	defer cancel()
-	err := server.Send(sendCtx, s.hook.Mail.From, s.hook.Mail.To, composeMail(view, &s.hook, events, time.Now()))
+	err := sendMail(ctx, s.DialMail, &s.hook, composeMail(view, &s.hook, events, time.Now()))
 	_, partial := errors.AsType[smtpclient.PartialError](err)
 	pause := mailPause
 	switch {
@@ -79,6 +80,13 @@ func (s *sender) deliverMail(ctx context.Context, first *cluster.LogEvent) {
 	}
 	s.store(ctx)
 	backoff.Sleep(ctx, pause)
+}
+
+func sendMail(ctx context.Context, dial func(context.Context, string) (net.Conn, error), hook *cluster.Webhook, mail []byte) error {
+	server := smtpclient.Server{URL: hook.URL, User: hook.Mail.User, Password: hook.Secret, CA: hook.CA, Dial: dial}
+	ctx, cancel := context.WithTimeout(ctx, mailTimeout)
+	defer cancel()
+	return server.Send(ctx, hook.Mail.From, hook.Mail.To, mail)
 }
 
 // mailRefusalGrace is refusalGrace for the error of a mail server.

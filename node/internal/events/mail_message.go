@@ -20,11 +20,21 @@ const maxMailedPerAction = 50
 
 // composeMail returns a mail about the events, of which there is at least one.
 func composeMail(view *cluster.View, hook *cluster.Webhook, events []*cluster.LogEvent, now time.Time) []byte {
+	id := fmt.Sprintf("%d.%d", events[0].ID, events[len(events)-1].ID)
+	return formatMail(view, hook, mailContent{id, mailSubject(hook, events), mailText(hook, events)}, now)
+}
+
+// mailContent is what distinguishes the mails to one destination.
+type mailContent struct{ id, subject, text string }
+
+func mailTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+func formatMail(view *cluster.View, hook *cluster.Webhook, c mailContent, now time.Time) []byte {
 	var clusterID string
 	if a := view.Authority(); a != nil {
 		clusterID = a.ClusterID
 	}
-	subject := fmt.Sprintf("[Kilonova %.8s] %s", clusterID, mailSubject(hook, events))
+	subject := fmt.Sprintf("[Kilonova %.8s] %s", clusterID, c.subject)
 	// A mail program would decode a name that looks like an encoded word.
 	subject = mime.QEncoding.Encode("utf-8", strings.ReplaceAll(subject, "=?", "= ?"))
 	domain := hook.Mail.From[strings.LastIndex(hook.Mail.From, "@")+1:]
@@ -35,7 +45,7 @@ func composeMail(view *cluster.View, hook *cluster.Webhook, events []*cluster.Lo
 		"Subject: " + strings.ReplaceAll(subject, "?= =?", "?=\r\n =?"),
 		"Date: " + now.Format(time.RFC1123Z),
 		// A repeated mail has the same ID, by which mailboxes can drop it.
-		fmt.Sprintf("Message-ID: <%d.%d.%s@%s>", events[0].ID, events[len(events)-1].ID, hook.ID, domain),
+		fmt.Sprintf("Message-ID: <%s.%s@%s>", c.id, hook.ID, domain),
 		"Auto-Submitted: auto-generated",
 		"X-Auto-Response-Suppress: All",
 		"MIME-Version: 1.0",
@@ -47,7 +57,7 @@ func composeMail(view *cluster.View, hook *cluster.Webhook, events []*cluster.Lo
 	}
 	body := quotedprintable.NewWriter(&mail)
 	fmt.Fprintf(body, "%sCluster: %s\nMail destination: %s\nRun \"kilonova events\" to see all events.\n",
-		mailText(hook, events), clusterID, plain(hook.Name, maxSentenceName))
+		c.text, clusterID, plain(hook.Name, maxSentenceName))
 	body.Close()
 	return mail.Bytes()
 }
@@ -88,7 +98,7 @@ func mailText(hook *cluster.Webhook, events []*cluster.LogEvent) string {
 		if message != "" {
 			fmt.Fprintf(&text, "  %s\n", message)
 		}
-		fmt.Fprintf(&text, "  %s, event %d, %s\n\n", e.Time.Std().UTC().Format("2006-01-02 15:04:05 UTC"), e.ID, e.Action)
+		fmt.Fprintf(&text, "  %s, event %d, %s\n\n", mailTime(e.Time.Std()), e.ID, e.Action)
 	}
 	for _, action := range slices.Sorted(maps.Keys(count)) {
 		if n := count[action] - maxMailedPerAction; n > 0 {

@@ -52,6 +52,9 @@ var predicates = map[string][2]string{
 	"backup.tested":               {"has passed its restore test", "has failed its restore test"},
 	"backup_target.locked":        {"has locked its protected backups", "could not lock a protected backup"},
 
+	actionQuorumLost: {"lost the quorum"}, actionQuorumRegained: {"has a quorum again"},
+	"server.stopped_on_host": {"was stopped on its host"}, "server.replaced": {"was replaced by a restored server"},
+
 	"certificate.expiring": {"expires soon"}, "certificate.expired": {"has expired"},
 
 	"webhook.failed": {"is losing events"}, "webhook.recovered": {"receives events again"},
