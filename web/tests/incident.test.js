@@ -111,6 +111,20 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await submitDialog(member);
     await awaitStatus(api, (await findServers(data.memberApi, "saved-restored"))[0].id, "ACTIVE");
 
+    const { addresses } = await showServer(api, saved.id);
+    await row(page, /^saved/)
+      .getByRole("button", { name: "Restore" })
+      .click();
+    await page.getByLabel("I have made sure that node3 is powered off").check();
+    await checkScreen(page, "incident-take-place");
+    await submitDialog(page);
+    const successor = (await findServers(data.memberApi, "saved")).find(({ name }) => name === "saved");
+    await awaitStatus(api, successor.id, "ACTIVE");
+    assert.notEqual(successor.id, saved.id);
+    assert.deepEqual((await showServer(api, successor.id)).addresses, addresses);
+    const { backup_coverage: coverage } = await data.memberApi("GET", "/cluster/v1/backup-coverage");
+    assert.ok(!coverage.without_backup.some(({ id }) => id === successor.id));
+
     await row(page, /^plain/)
       .getByRole("button", { name: "Evacuate" })
       .click();
@@ -118,5 +132,7 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await page.getByRole("table", { name: "Servers that restarted" }).getByText("plain").waitFor();
     cluster.nodes[2].start("run");
     await page.getByText("No host is down.").waitFor();
+    const { name, status, addresses: left } = await showServer(api, saved.id);
+    assert.deepEqual([name, status, left], ["saved-replaced", "SHUTOFF", {}]);
   });
 });

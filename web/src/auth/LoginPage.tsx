@@ -1,4 +1,6 @@
+import { useWatchedOutage } from "../api/outage";
 import { Button, Dialog, Notice, TextField } from "../components";
+import { QuorumAdvice } from "../components/QuorumAdvice";
 import { PasswordForm } from "./PasswordForm";
 import { revoke, unrevoked } from "./revocation";
 import { logout, type Session } from "./session";
@@ -12,6 +14,7 @@ export function LoginPage() {
         <img src="/ui/icon.svg" alt="" /> Kilonova
       </h1>
       <FailedRevocation />
+      <NoQuorum />
       <div className="panel">
         <PasswordForm who={(v) => ({ name: v.text("user"), domain: v.text("domain") || "Default" })}>
           <TextField
@@ -41,6 +44,18 @@ export function LoginPage() {
         node.
       </p>
     </main>
+  );
+}
+
+function NoQuorum() {
+  const outage = useWatchedOutage();
+  if (!outage?.noQuorum) return null;
+  return (
+    <Notice tone="bad">
+      <strong>{outage.message}</strong> Nobody can log in here until it does. An administrator who needs only
+      a password can enter it to see which hosts are missing.
+      <QuorumAdvice />
+    </Notice>
   );
 }
 

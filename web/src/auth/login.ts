@@ -10,7 +10,7 @@ interface TokenBody {
 }
 
 async function issueToken(auth: unknown): Promise<{ token: string; body: TokenBody["token"] }> {
-  const response = await send("POST", `${identity}/auth/tokens?nocatalog`, { body: { auth } });
+  const response = await send("POST", `${identity}/auth/tokens?nocatalog&explain_outage`, { body: { auth } });
   return {
     token: response.headers.get("X-Subject-Token") ?? "",
     body: (await readJson<TokenBody>(response)).token,

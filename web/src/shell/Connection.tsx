@@ -1,36 +1,37 @@
-import { useQuery } from "@tanstack/react-query";
-import { ApiError, cluster, send } from "../api/client";
+import { cluster } from "../api/client";
+import { useWatchedOutage, type Quorum } from "../api/outage";
 import { poll, useList } from "../api/query";
 import type { Schemas } from "../api/schemas";
 import { useSession } from "../auth/session";
 import { Notice } from "../components";
+import { QuorumAdvice } from "../components/QuorumAdvice";
+import { count, printable } from "../format";
 
-function pageOn({ address }: Schemas["Node"]): URL {
+function pageOn({ address }: { address: string }): URL {
   const host = address.includes(":") ? `[${address}]` : address;
   const url = new URL(`https://${host}:8774`);
   url.pathname = location.pathname;
   return url;
 }
 
-/** Says when this node is unreachable or has no quorum. It offers administrators the other nodes. */
+/** Says when this node is unreachable or has no quorum, and what an administrator can do then. */
 export function Connection() {
   const { isAdmin } = useSession();
   const nodes =
     useList<Schemas["Node"]>(isAdmin && `${cluster}/nodes`, "nodes", { every: poll.slow }).data ?? [];
-  const { error } = useQuery({
-    queryKey: ["ready"],
-    queryFn: ({ signal }) => send("GET", "/readyz", { signal }).then((response) => response.text()),
-    refetchInterval: poll.normal,
-  });
-  if (!(error instanceof ApiError) || !error.outcomeUnknown) return null;
-  const others = nodes.filter((node) => pageOn(node).host !== location.host).slice(0, 5);
+  const outage = useWatchedOutage();
+  if (!outage) return null;
+  const { message, noQuorum, quorum } = outage;
+  const usable = noQuorum
+    ? (quorum?.hosts.filter((host) => host.answers && host.name !== quorum.node) ?? [])
+    : nodes;
+  const others = usable.filter((node) => pageOn(node).host !== location.host).slice(0, 5);
   return (
     <div className="connection">
       <Notice tone="bad">
-        <strong>
-          {error.status === 503 ? `The node at ${location.host} cannot reach a quorum.` : error.message}
-        </strong>{" "}
-        What you see may be out of date. The page keeps trying.
+        <strong>{message}</strong> What you see may be out of date. The page keeps trying.
+        {quorum && <MissingHosts quorum={quorum} />}
+        {noQuorum && isAdmin && <QuorumAdvice />}
         {others.length > 0 && (
           <div className="row">
             Open another node:
@@ -43,5 +44,22 @@ export function Connection() {
         )}
       </Notice>
     </div>
+  );
+}
+
+function MissingHosts({ quorum: { hosts, needed, node } }: { quorum: Quorum }) {
+  const voters = hosts.filter((host) => host.voter);
+  const missing = voters.filter((host) => !host.answers);
+  const others = hosts.filter((host) => !host.voter && !host.answers).length;
+  if (missing.length === 0) return <p>No voter is known to be down yet.</p>;
+  return (
+    <p>
+      <strong>
+        Missing: {missing.map((host) => `${printable(host.name)} (${host.address})`).join(", ")}
+        {others > 0 && `, and ${count(others, "host")} without a vote`}.
+      </strong>{" "}
+      A quorum needs {needed} of the {voters.length} voters. If only {printable(node)} is cut off, use another
+      host's address.
+    </p>
   );
 }

@@ -3,7 +3,7 @@ import { useNavigate } from "react-router";
 import { api } from "../../api/client";
 import type { Reply } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { CheckField, FieldGroup, FormDialog, SelectField, TextField } from "../../components";
+import { CheckField, FieldGroup, FormDialog, SelectField, TextField, toast } from "../../components";
 import type { ApiObject } from "../../components/objects";
 import { count, nameOf, parseTime } from "../../format";
 import { backupsUrl, useHasTarget, type Backup } from "./backup";
@@ -65,11 +65,16 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
 
 export async function startRestore(backup: string, request: object) {
   const url = `${backupsUrl}/${backup}/restore`;
-  return (await api.post<Reply<"postBackupsByBackupRestore">>(url, { restore: request })).restore;
+  const { restore } = await api.post<Reply<"postBackupsByBackupRestore">>(url, { restore: request });
+  if (restore.warning) toast(restore.warning, "bad");
+  return restore;
 }
 
 export const restoreExplanation =
   "It gets the saved size and networks, and the saved addresses where they are free.";
+
+export const takePlaceExplanation =
+  "The new server gets the lost one's name, addresses, MACs and floating IPs. The lost one keeps its disks, and stays off until you delete it.";
 
 /** Restores a backup as a new server or volume, or in place of the one that was saved. */
 export function RestoreDialog({ backup }: { backup: Backup }) {
@@ -78,7 +83,8 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
     const { server_id: server, volume_id: volume } = await startRestore(backup.id, request);
     await navigate(server ? `/servers/${server}` : `/volumes/${volume}`);
   };
-  const [replace, setReplace] = useState(false);
+  const [how, setHow] = useState<"new" | "take_place" | "replace">("new");
+  const replace = how === "replace";
   const source = nameOf(backup.source);
   return (
     <FormDialog
@@ -86,23 +92,33 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
       submitLabel={replace ? `Replace the ${backup.kind}` : "Restore"}
       success="The restore has begun."
       danger={replace}
-      onSubmit={(v) => restore(replace ? { replace } : { name: v.text("name") })}
+      onSubmit={(v) => restore(how === "new" ? { name: v.text("name") } : { [how]: true })}
     >
       <FieldGroup label={`The backup of ${parseTime(backup.created).toLocaleString()}`}>
         <CheckField
           type="radio"
           name="how"
           label={`As a new ${backup.kind}`}
-          checked={!replace}
-          onChange={() => setReplace(false)}
+          checked={how === "new"}
+          onChange={() => setHow("new")}
           hint={backup.kind === "server" && restoreExplanation}
         />
+        {backup.kind === "server" && (
+          <CheckField
+            type="radio"
+            name="how"
+            label="Take its place"
+            checked={how === "take_place"}
+            onChange={() => setHow("take_place")}
+            hint={`For a server that is deleted, stopped, or on a host that is confirmed dead. ${takePlaceExplanation}`}
+          />
+        )}
         <CheckField
           type="radio"
           name="how"
           label="In place"
           checked={replace}
-          onChange={() => setReplace(true)}
+          onChange={() => setHow("replace")}
           hint={`Replaces the data of ${source}. Everything that was written since the backup is lost${backup.kind === "server" ? ", and a running guest is restarted" : ""}.`}
         />
       </FieldGroup>
@@ -112,7 +128,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
           and a restore in place leaves them as they are.
         </p>
       )}
-      {!replace && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
+      {how === "new" && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
     </FormDialog>
   );
 }

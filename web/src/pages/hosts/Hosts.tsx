@@ -1,4 +1,5 @@
 import { Route, Routes } from "react-router";
+import { useOutage } from "../../api/outage";
 import { Badge, Button, Loaded, openDialog, Page, Table } from "../../components";
 import { count, percent, printable } from "../../format";
 import { hostActions } from "./actions";
@@ -8,6 +9,7 @@ import { AddHostDialog, JoinTokens } from "./JoinTokens";
 import { describeLoss, LossBadge } from "./loss";
 import { useCheck, useHosts, useHostUsage, warningsOf, type Host, type Resources } from "./nodes";
 import { HostBadge, HostLink } from "./parts";
+import { QuorumHosts } from "./QuorumHosts";
 import { Rebalancing } from "./Rebalance";
 import { RollDialog, RollProgress } from "./Roll";
 
@@ -23,6 +25,14 @@ export default function Hosts() {
 function HostList() {
   const query = useHosts();
   const hosts = query.data;
+  const quorum = useOutage()?.quorum;
+  if (quorum) {
+    return (
+      <Page title="Hosts">
+        <QuorumHosts quorum={quorum} />
+      </Page>
+    );
+  }
   return (
     <Page
       title="Hosts"

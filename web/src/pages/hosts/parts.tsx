@@ -1,6 +1,7 @@
 // Pieces that the overview and the pages of hosts share.
 
 import { Link } from "react-router";
+import { useHostIsMissing } from "../../api/outage";
 import { compute } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Named } from "../../auth/session";
@@ -21,7 +22,7 @@ export function conditionOf(host: Host): [Tone, string] {
 }
 
 export function HostBadge({ host }: { host: Host }) {
-  const [tone, text] = conditionOf(host);
+  const [tone, text] = conditionOf(useHostIsMissing(host.name) ? { ...host, state: "down" } : host);
   return <Badge tone={tone}>{text}</Badge>;
 }
 

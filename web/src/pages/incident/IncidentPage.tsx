@@ -1,23 +1,20 @@
 // What has become of each server of a host that does not answer, and what can be done about it.
 
 import { Link } from "react-router";
-import { api, cluster } from "../../api/client";
+import { api } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import {
   Badge,
   Button,
-  FormDialog,
   LinkButton,
   Loaded,
-  Notice,
   openDialog,
   Page,
   perform,
   Section,
   Status,
   Table,
-  TextField,
   Time,
   type Column,
   type Tone,
@@ -29,6 +26,7 @@ import { useServerActions } from "../servers/actions";
 import { RecoverDialog } from "../servers/RecoverDialog";
 import { HostLink } from "../servers/display";
 import { serverPath, type Server } from "../servers/server";
+import { RestoreDialog } from "./RestoreDialog";
 import { consequences, headline, useIncidents, type Incident } from "./story";
 
 type Affected = Schemas["IncidentServer"];
@@ -182,31 +180,5 @@ function Remedies({ server, incident }: { server: Affected; incident: Incident }
         </Button>
       )}
     </div>
-  );
-}
-
-/** A server cannot be replaced while its host is down, so this restores the backup as a new one. */
-function RestoreDialog({ server, backup }: { server: Affected; backup: Schemas["IncidentBackup"] }) {
-  const name = nameOf(server);
-  return (
-    <FormDialog
-      title={`Restore ${name} from its backup`}
-      submitLabel="Restore"
-      success="The restore has begun. Tasks shows its progress."
-      onSubmit={(v) =>
-        api.post(`${cluster}/backups/${backup.id}/restore`, {
-          restore: { name: v.text("name") },
-        })
-      }
-    >
-      <p>
-        This creates a new server on another host, with the data of {new Date(backup.time).toLocaleString()}.
-        It gets new addresses, because {name} keeps its own.
-      </p>
-      <TextField label="Name" name="name" required maxLength={255} defaultValue={`${server.name}-restored`} />
-      <Notice tone="warn">
-        If the host comes back, both servers run. Delete the one that you do not need.
-      </Notice>
-    </FormDialog>
   );
 }

@@ -2,6 +2,7 @@
 
 import type { ReactNode } from "react";
 import { Link } from "react-router";
+import { useOutage } from "../../api/outage";
 import { cluster } from "../../api/client";
 import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
@@ -18,6 +19,7 @@ import {
   type Host,
 } from "../hosts/nodes";
 import { HostLink } from "../hosts/parts";
+import { QuorumHosts } from "../hosts/QuorumHosts";
 import { Capacity } from "./Capacity";
 import { HostMap, LastKnownHosts } from "./HostMap";
 import { FirstSteps, NoQuorum } from "./notices";
@@ -27,12 +29,19 @@ const mostForecasts = 4;
 
 export function ClusterOverview() {
   const query = useHosts();
+  const quorum = useOutage()?.quorum;
   return (
     <>
       <NoQuorum error={query.error} />
-      <Loaded query={query}>
-        {(hosts) => (query.isError ? <LastKnownHosts hosts={hosts} /> : <Cluster hosts={hosts} />)}
-      </Loaded>
+      {quorum ? (
+        <Section title="Hosts">
+          <QuorumHosts quorum={quorum} />
+        </Section>
+      ) : (
+        <Loaded query={query}>
+          {(hosts) => (query.isError ? <LastKnownHosts hosts={hosts} /> : <Cluster hosts={hosts} />)}
+        </Loaded>
+      )}
     </>
   );
 }

@@ -4,21 +4,14 @@ import { LinkButton, Section } from "../../components";
 
 /** Explains a 503, with which a node refuses reads while it has no quorum. */
 export function NoQuorum({ error }: { error: Error | null }) {
-  const { isAdmin } = useSession();
   if (!(error instanceof ApiError) || error.status !== 503) return null;
   return (
     <Section boxed title="No quorum">
       <p>
         This node cannot reach a majority of the cluster's voters, so it can neither show the current state
-        nor change it. If the whole cluster has no quorum, HA servers are stopped until it returns, and other
-        servers keep running.
+        nor change it. If the whole cluster has no quorum, HA servers may be frozen or stopped until it
+        returns, and other servers keep running.
       </p>
-      {isAdmin && (
-        <p>
-          Bring the missing hosts back. <code>kilonova node list</code> on any host shows the last known
-          state.
-        </p>
-      )}
     </Section>
   );
 }

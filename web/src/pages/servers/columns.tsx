@@ -4,11 +4,11 @@ import { useState, type MouseEvent } from "react";
 import { flushSync } from "react-dom";
 import { Link, useLocation } from "react-router";
 import { api } from "../../api/client";
-import { Badge, Menu, Status, toast, type Column } from "../../components";
+import { Badge, Menu, toast, type Column } from "../../components";
 import { Lines, ObjectLink } from "../../components/objects";
 import { bytes, count, duration, messageOf, MiB, nameOf, percent, printable } from "../../format";
 import { useServerActions } from "./actions";
-import { Dash, HostLink } from "./display";
+import { Dash, HostLink, ReportedStatus } from "./display";
 import type { Listed } from "./listed";
 import { serverPath, words, type Server } from "./server";
 
@@ -70,10 +70,10 @@ export function serverColumns(
   return columns.filter((column) => !!column);
 }
 
-function State({ server: { status, task, progress, locked, host_down } }: { server: Listed }) {
+function State({ server: { status, task, progress, locked, host, host_down } }: { server: Listed }) {
   return (
     <span className="row server-status">
-      {host_down ? <Badge tone="bad">host down</Badge> : <Status value={status} />}
+      {host_down ? <Badge tone="bad">host down</Badge> : <ReportedStatus status={status} host={host} />}
       {task && (
         <Badge tone="busy">
           {words(task)}

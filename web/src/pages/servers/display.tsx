@@ -1,6 +1,7 @@
 // Pieces that the list and the detail page share.
 
 import { Link } from "react-router";
+import { useHostIsMissing, useOutage } from "../../api/outage";
 import { Badge, Status } from "../../components";
 import { nameOf } from "../../format";
 import { useHostIsDown, words, type Server } from "./server";
@@ -12,7 +13,12 @@ export function ServerStatus({ server }: { server: Server }) {
   const implied = task && /^(REBUILD|REBOOT|MIGRATING)$/.test(server.status);
   return (
     <span className="row server-status">
-      {!implied && (down ? <Badge>{words(server.status)}</Badge> : <Status value={server.status} />)}
+      {!implied &&
+        (down ? (
+          <Badge>{words(server.status)}</Badge>
+        ) : (
+          <ReportedStatus status={server.status} host={server["OS-EXT-SRV-ATTR:host"]} />
+        ))}
       {down && <Badge tone="bad">host down</Badge>}
       {task && (
         <Badge tone="busy">
@@ -23,6 +29,13 @@ export function ServerStatus({ server }: { server: Server }) {
       {server.locked && <Badge>locked</Badge>}
     </span>
   );
+}
+
+/** Shows a server's status, which cannot be trusted while there is no quorum. */
+export function ReportedStatus({ status, host }: { status: string; host?: string | null }) {
+  const outage = useOutage();
+  if (useHostIsMissing(host)) return <Badge tone="bad">host missing</Badge>;
+  return outage?.noQuorum ? <Badge>was {words(status)}</Badge> : <Status value={status} />;
 }
 
 export function HostLink({ name }: { name?: string | null }) {
