@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // RecordLocalStop records that root has stopped a guest on its host, which needs no quorum. The
 // instance then stays off. It is refused with Stale if that guest is no longer the instance's.
 type RecordLocalStop struct {
@@ -31,8 +33,8 @@ func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
 	in := old.Clone()
 	in.Wanted = WantOff
 	in.Generation++
-	// Anything else that is in progress continues, and ends with a guest that is off.
-	if in.Op == nil && (in.Status.Task == TaskNone || in.Status.Task == TaskPoweringOn) {
+	// It supersedes a change of power. Other work continues, and ends with a guest that is off.
+	if in.Op == nil && (in.Status.Task == TaskPoweringOn || slices.Contains(hardRebootTransition.during, in.Status.Task)) {
 		in.Status.Task, in.Status.Note = TaskPoweringOff, ""
 		s.began(in, &stopTransition, By{Project: in.Project})
 	}

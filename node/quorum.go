@@ -46,7 +46,7 @@ func (n *node) openLocalStops() (err error) {
 // localGuests serves "kilonova node guest".
 func (n *node) localGuests(consoles *guestio.Service) http.Handler {
 	return (&localguests.Server{
-		Driver: n.host.driver, Consoles: consoles, Stops: n.host.localStops, Frozen: func(cluster.InstanceID) bool { return false },
+		Driver: n.host.driver, Consoles: consoles, Stops: n.host.localStops, Frozen: n.host.lease.Frozen,
 		ClusterID: n.id.ClusterID,
 	}).Handler()
 }

@@ -81,9 +81,11 @@ func TestLocalGuests(t *testing.T) {
 
 // opensConsoles runs a command on a guest's serial console, and connects to its VNC server.
 func opensConsoles(s *harness.Cluster, n *cloud.Node, name string) {
+	dir, err := n.Host.Path(n.Host.DataDir())
+	s.Must(err)
 	until := func(pattern, flag string, then func(match string)) {
 		ctx, cancel := context.WithTimeout(s.Ctx, time.Minute)
-		cmd := n.KilonovaOutside(ctx, "node", "guest", "console", name, flag, "--data-dir", n.Host.DataDir())
+		cmd := n.KilonovaOutside(ctx, "node", "guest", "console", name, flag, "--data-dir", dir)
 		out, err := cmd.StdoutPipe()
 		s.Must(err)
 		cmd.Stdin, cmd.Stderr = strings.NewReader("do sum expr 40 + 2\n"), cmd.Stdout

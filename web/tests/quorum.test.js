@@ -8,7 +8,7 @@ suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
   await it("administrators are told the missing hosts and the way out", async (t) => {
     const [survivor, ...lost] = cluster.nodes;
     const mail = await startMailServer(t, `${process.env.KILONOVA_LOOPBACK}.9`);
-    await survivor.cli("mail", "add", "ops", "--server", mail.address, "--to", "ops@example.com");
+    await survivor.command("mail", "add", "ops", "--server", mail.address, "--to", "ops@example.com");
     const page = await login(t, browser, cluster.url, data.admin);
     const member = await login(t, browser, cluster.url, data.member);
     await page.getByText("3 of 3 voters").waitFor();
