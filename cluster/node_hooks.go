@@ -4,11 +4,15 @@ func (nodeState) verify(c *verifier) {
 	t := tablesOf(c.v)
 	c.unique("node names", t.nodes.Len(), t.nodeByName.Len())
 	c.unique("node addresses", t.nodes.Len(), t.nodeByAddress.Len())
+	for l := range values(&t.nodeLinks) {
+		c.optionalNode("a record of links", l.Node)
+	}
 	c.unique("aggregate names", t.aggregates.Len(), t.aggregateByName.Len())
 }
 
 func (s nodeState) nodeChanged(c nodeChange) {
 	if c.kind == nodeLeaving {
+		s.t.nodeLinks.Delete(c.node.ID)
 		s.withdrawHost(c.node.ID)
 	}
 	if c.kind == nodeLeaving || c.node.Dead() {

@@ -24,6 +24,7 @@ type tables struct {
 	routerFeed   feed[RouterID]
 
 	nodeTables
+	nodeLinkTables
 	failoverHoldTables
 	apiAddressTables
 	identityTables

@@ -337,6 +337,9 @@ const (
 	// floating IPs of saved ports.
 	TakePlaceCommands uint32 = 16
 
+	// DataLinkCommands gates data addresses and the reported state of links.
+	DataLinkCommands uint32 = 16
+
 	// SecretMetadataCommands gates the metadata of secrets.
 	SecretMetadataCommands uint32 = 16
 
