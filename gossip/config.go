@@ -52,6 +52,9 @@ type Config struct {
 	// Clocks is told what the clocks of Peers show. Nil: they are not asked.
 	Clocks *Clocks
 
+	// Second, if set, makes gossip survive the loss of either link.
+	Second *SecondLink
+
 	// Transport replaces TCP and UDP, for tests: see gossiptest.
 	Transport memberlist.NodeAwareTransport
 }

@@ -43,6 +43,13 @@ type tracked struct {
 // listen opens the transport and puts it under control.
 func (g *Gossip) listen(ctx context.Context, m *memberlist.Config, logger *log.Logger) error {
 	inner := g.config.Transport
+	if inner == nil && g.config.Second != nil {
+		t, err := listenOnTwoLinks(ctx, netip.AddrPortFrom(g.config.Addr, g.config.Port), g.config.Second)
+		if err != nil {
+			return err
+		}
+		inner = t
+	}
 	if inner == nil {
 		t, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
 			BindAddrs: []string{m.BindAddr}, BindPort: m.BindPort, Logger: logger,

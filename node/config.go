@@ -57,6 +57,9 @@ type Networks struct {
 	// Zero is the default, and a negative number is no limit.
 	PortConnections int
 
+	// DataAddress is this host's address on a second link to the other nodes. The zero value is none.
+	DataAddress netip.Addr
+
 	// TunnelAddress is this host's address for VXLAN. The zero value stands for the bind address.
 	TunnelAddress netip.Addr
 
@@ -186,6 +189,9 @@ func (c *Config) Validate() error {
 	c.Version = displayed(c.Version)
 	if c.SharedDir != "" {
 		c.SharedDir = filepath.Clean(c.SharedDir)
+	}
+	if err := c.validateDataAddress(); err != nil {
+		return err
 	}
 	if !c.APITLS && !netip.MustParseAddr(c.Bind).IsLoopback() {
 		return fmt.Errorf("--api-tls=off is for loopback addresses only, and --bind is %s", c.Bind)

@@ -4,7 +4,7 @@ import "github.com/kilonova/kilonova/node/internal/images"
 
 func (n *node) openImages(h *host) {
 	h.images = images.NewStore(images.Config{
-		Node: n.id.Node, Chunks: h.store, Peers: n.transport.client, View: n.state.Local, Log: n.cfg.Log,
+		Node: n.id.Node, Chunks: h.store, Peers: n.transport.bulk, View: n.state.Local, Log: n.cfg.Log,
 	})
 	h.imageReplicator = images.NewReplicator(images.ReplicatorConfig{
 		Node: n.id.Node, Cluster: n.state, Pull: n.transport.client.Pull, Reachable: n.state.answers,

@@ -74,7 +74,7 @@ func checkBind(cfg *Config) error {
 	if err != nil {
 		return fmt.Errorf("--bind %s is not an address of this machine: %w", cfg.Bind, err)
 	}
-	return errors.Join(l.Close(), cfg.checkTunnelAddress())
+	return errors.Join(l.Close(), cfg.checkTunnelAddress(), cfg.checkDataAddress())
 }
 
 // setAside renames what an interrupted Init left. Nothing was acknowledged yet, and still nothing is deleted.

@@ -154,7 +154,7 @@ func (n *node) newMembershipCheck() *membershipCheck {
 		leader: func() bool { _, known := n.state.raft.Leader(); return known },
 		view:   n.state.Local,
 		next:   int(crc32.ChecksumIEEE([]byte(n.id.Node)) >> 16), // so that nodes do not all ask the same one
-		peers:  n.otherNodes,
+		peers:  n.otherAddresses,
 	}
 }
 

@@ -71,6 +71,7 @@ type transport struct {
 	port      *peernet.Port
 	directory *peerDirectory
 	client    *peer.Client
+	bulk      *peer.Client // prefers the data link
 }
 
 // host is this machine as a place for instances.
@@ -180,11 +181,12 @@ func (n *node) openTransport() error {
 	for _, p := range n.id.Peers {
 		d.known[p.Node] = p.Address
 	}
-	port, err := peernet.Listen(n.cfg.at(PeerPort), d.creds, d.trusts, n.cfg.Log)
+	d.dialer = newPeerDialer(n.dir, n.cfg.DataAddress, d.creds, d.trusts, n.cfg.Log)
+	port, err := n.cfg.listenForPeers(d.dialer)
 	if err != nil {
 		return fmt.Errorf("open the peer port: %w", err)
 	}
-	n.transport = &transport{port: port, directory: d, client: peer.NewClient(d.dialPeer)}
+	n.transport = &transport{port: port, directory: d, client: peer.NewClient(d.dialPeer), bulk: peer.NewClient(d.dialBulk)}
 	return nil
 }
 
@@ -230,7 +232,7 @@ func (n *node) openGossip() error {
 		keys = au.GossipKeys
 	}
 	n.members.gossip, err = gossip.Open(gossip.Config{
-		Cluster: n.id.ClusterID, ID: n.id.Node, Addr: addr, Port: GossipPort, Keys: keys,
+		Cluster: n.id.ClusterID, ID: n.id.Node, Addr: addr, Port: GossipPort, Keys: keys, Second: n.gossipLink(),
 		Advert: n.advert(virt.Host{}), Log: n.cfg.Log, Peers: n.members.peers(n.id), Clocks: n.clocks,
 	})
 	if err != nil {
@@ -276,7 +278,7 @@ func (n *node) openHost() error {
 	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log, CheckNamespaces: n.checkRBDNamespaces})
 	h.volumes = volumes.New(volumes.Config{
 		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log).WithPools(pools, n.cfg.Log),
-		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.client, Log: n.cfg.Log,
+		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.bulk, Log: n.cfg.Log,
 		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
 		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange,
 	})
@@ -379,6 +381,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })
 	wg.Go(func() { n.runRollHooks(ctx) })
+	wg.Go(func() { n.runLinks(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
 	wg.Go(func() { n.customCert.Run(ctx) })
 	wg.Go(func() { n.watchCertificates(ctx) })

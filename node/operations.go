@@ -58,9 +58,9 @@ func (n *node) openOperations(h *host) operations {
 		destination: destination,
 		source:      operate.NewSource(n.id.Node, n.state, checkedDisks{h.driver, &h.replicas}, h.volumes, n.cfg.Log),
 		loop: operate.New(operate.Config{
-			Node: n.id.Node, Cluster: n.state, Driver: h.driver, Images: h.images, Sources: n.transport.client, Files: h.volumes,
+			Node: n.id.Node, Cluster: n.state, Driver: h.driver, Images: h.images, Sources: n.transport.bulk, Files: h.volumes,
 			Store: h.publisher, Scratch: n.dir.file(capturesDir), Log: n.cfg.Log,
-			Landings: n.transport.client, Arrivals: destination, Sockets: operate.UNIXSockets{}, Options: virt.MigrateOptions{
+			Landings: n.transport.bulk, Arrivals: destination, Sockets: operate.UNIXSockets{}, Options: virt.MigrateOptions{
 				AutoConverge: live.AutoConverge, PostCopy: live.PostCopy, MiBPerSecond: live.MiBPerSecond, MaxDowntime: live.MaxDowntime,
 			},
 			TimeoutPerGiB: live.TimeoutPerGiB, Network: h.networking.guests(), Replicas: &h.replicas,

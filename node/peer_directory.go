@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/links"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/raftfsm"
 )
@@ -17,11 +18,12 @@ import (
 // peerDirectory resolves the addresses of peers and decides which peers to trust. It is created
 // before Raft is opened, because Raft uses the peer port.
 type peerDirectory struct {
-	creds *peernet.Credentials
-	known map[cluster.NodeID]string // addresses from the enrolment, for a node that has no state yet
-	raft  atomic.Pointer[raftfsm.Raft]
-	told  sync.Map                     // cluster.NodeID -> string: where another node said that they are, for a node whose state is old
-	gone  map[cluster.NodeID]time.Time // when a removed node was found to be gone; only watchMembers uses it
+	creds  *peernet.Credentials
+	dialer *peerDialer
+	known  map[cluster.NodeID]string // addresses from the enrolment, for a node that has no state yet
+	raft   atomic.Pointer[raftfsm.Raft]
+	told   sync.Map                     // cluster.NodeID -> string: where another node said that they are, for a node whose state is old
+	gone   map[cluster.NodeID]time.Time // when a removed node was found to be gone; only watchMembers uses it
 }
 
 // trusts is peernet.Trust. The authority signs a certificate only for a machine whose enrolment is committed, so who shows one is
@@ -90,11 +92,20 @@ func (d *peerDirectory) address(id cluster.NodeID) (string, error) {
 
 // dialPeer opens a connection for the peers' HTTP; it is a peer.Dial.
 func (d *peerDirectory) dialPeer(ctx context.Context, id cluster.NodeID) (net.Conn, error) {
+	return d.dialHTTP(ctx, id, links.Management)
+}
+
+// dialBulk is dialPeer for replicas, migrations and images.
+func (d *peerDirectory) dialBulk(ctx context.Context, id cluster.NodeID) (net.Conn, error) {
+	return d.dialHTTP(ctx, id, links.Data)
+}
+
+func (d *peerDirectory) dialHTTP(ctx context.Context, id cluster.NodeID, prefer links.Link) (net.Conn, error) {
 	addr, err := d.address(id)
 	if err != nil {
 		return nil, err
 	}
-	return d.creds.Dial(ctx, addr, peernet.ProtoHTTP, id, d.trusts)
+	return d.dialer.dial(ctx, links.Target{Node: id, Address: addr, Proto: peernet.ProtoHTTP, Prefer: prefer})
 }
 
 // raftStream carries Raft over the peer port.
@@ -107,5 +118,5 @@ var _ raftfsm.StreamLayer = raftStream{}
 
 // Dial implements raftfsm.StreamLayer.
 func (s raftStream) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return s.directory.creds.Dial(ctx, addr, peernet.ProtoRaft, "", s.directory.trusts)
+	return s.directory.dialer.dial(ctx, links.Target{Address: addr, Proto: peernet.ProtoRaft})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/node/internal/links"
 	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/node/peernet"
@@ -30,6 +32,8 @@ type relayOrder struct {
 	DataDir   string
 	Disks     []mirror.RelayedDisk
 	Addresses map[cluster.NodeID]string
+
+	DataAddress netip.Addr // of this node
 }
 
 // startRelay hands the mirrors of this node's guests to a process that outlives the daemon, and
@@ -38,7 +42,7 @@ func (n *node) startRelay(disks []mirror.RelayedDisk) error {
 	if len(disks) == 0 || n.cfg.Hypervisor.Driver == "sim" { // Simulated guests end with the daemon.
 		return nil
 	}
-	order := relayOrder{DataDir: n.dir.path, Disks: disks, Addresses: map[cluster.NodeID]string{}}
+	order := relayOrder{DataDir: n.dir.path, Disks: disks, Addresses: map[cluster.NodeID]string{}, DataAddress: n.cfg.DataAddress}
 	for _, d := range disks {
 		if to, ok := n.state.Local().Node(d.Node); ok {
 			order.Addresses[to.ID] = to.Address
@@ -86,9 +90,11 @@ func RunRelay(ctx context.Context, in io.Reader, ready io.Writer, log *slog.Logg
 	if err != nil {
 		return err
 	}
-	creds := peernet.NewCredentials(leaf, trusted...)
+	holdsReplica := func(id cluster.NodeID) bool { return order.Addresses[id] != "" }
+	dialer := newPeerDialer(dir, order.DataAddress, peernet.NewCredentials(leaf, trusted...), holdsReplica, log)
+	defer dialer.close()
 	relay := mirror.Relay{Sockets: operate.UNIXSockets{}, Log: log, Peers: peer.NewClient(func(ctx context.Context, id cluster.NodeID) (net.Conn, error) {
-		return creds.Dial(ctx, hostPort(order.Addresses[id], PeerPort), peernet.ProtoHTTP, id, func(found cluster.NodeID) bool { return found == id })
+		return dialer.dial(ctx, links.Target{Node: id, Address: hostPort(order.Addresses[id], PeerPort), Proto: peernet.ProtoHTTP, Prefer: links.Data})
 	})}
 	ctx, cancel := context.WithTimeout(ctx, relayLifetime)
 	defer cancel()

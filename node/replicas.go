@@ -35,7 +35,7 @@ func (n *node) openReplicas(h *host) replicas {
 	})
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
-			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.client, Sockets: operate.UNIXSockets{},
+			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.bulk, Sockets: operate.UNIXSockets{},
 			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h, Copies: copies,
 			StopDir: n.dir.file("clean-stops"),
 		})

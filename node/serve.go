@@ -72,7 +72,7 @@ func (n *node) serve() (*servers, error) {
 	s.guests = guestio.New(guestio.Config{Node: n.id.Node, Driver: n.host.driver, Peers: n.transport.client, Log: n.cfg.Log})
 	s.consoles = s.guests.NewProxy(n.state, origins)
 	s.after.ctx, s.after.stop = context.WithCancel(context.Background())
-	api, err := net.Listen("tcp", n.cfg.at(APIPort))
+	api, err := n.cfg.listenAPI()
 	if err != nil {
 		return nil, fmt.Errorf("open the API: %w", err)
 	}
@@ -87,7 +87,7 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg.Files = s.files
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
-	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.client, Path: func(v *cluster.Volume) (string, error) {
+	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.bulk, Path: func(v *cluster.Volume) (string, error) {
 		return n.host.volumes.CopyPath(v, cluster.ReplicaVolume{Place: v.File.Place})
 	}}
 	clusterCfg.Recoverer, clusterCfg.Guests, clusterCfg.Volumes = rescue, s.guests, importer
@@ -194,7 +194,7 @@ func (n *node) isOurs(ip netip.Addr) bool {
 		return true
 	}
 	for m := range view.Nodes() {
-		if at, err := netip.ParseAddr(m.Address); err == nil && at.Unmap() == ip {
+		if at, err := netip.ParseAddr(m.Address); err == nil && at.Unmap() == ip || view.LinksOf(m.ID).DataAddress == ip.String() {
 			return true
 		}
 	}

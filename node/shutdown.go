@@ -88,5 +88,7 @@ func (n *node) close() {
 	}
 	if n.transport != nil {
 		n.transport.client.Close()
+		n.transport.bulk.Close()
+		n.transport.directory.dialer.close()
 	}
 }

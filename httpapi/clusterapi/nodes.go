@@ -83,6 +83,8 @@ type Networks struct {
 	TunnelAddress string         `json:"tunnel_address,omitempty"`
 	TunnelMTU     int            `json:"tunnel_mtu,omitempty"`
 	BridgeMTUs    map[string]int `json:"bridge_mtus,omitempty"` // by physical network
+
+	Links
 }
 
 func networksOf(n *cluster.Node) Networks {
@@ -209,6 +211,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}
+	out.Links = linksOf(view, n.ID, m.Up)
 	if !m.Up {
 		out.State = "down"
 		out.SilentFor = m.SilentFor.Round(time.Second).String()

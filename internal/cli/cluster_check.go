@@ -140,7 +140,7 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 				printLine(to, "%s: if it is powered off, start the failover with: kilonova node confirm-dead %s --yes", n.Name, n.Name)
 			}
 		}
-		for _, problem := range n.Problems {
+		for _, problem := range append(n.LinkProblems, n.Problems...) {
 			printLine(to, "%s: %s", n.Name, problem)
 		}
 		for _, lack := range n.Exposed {

@@ -35,6 +35,7 @@ type settings struct {
 	forwarders []string
 	guests     guestNetworkSettings
 	tunnel     string
+	data       string
 }
 
 const envPrefix = "KILONOVA_"
@@ -46,6 +47,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.configFile, "config", node.DefaultConfigFile, "YAML configuration file; its keys are the names of these flags")
 	f.StringVar(&s.cfg.Bind, "bind", "", "IP address on which other nodes and clients reach this host")
+	f.StringVar(&s.data, "data-address", "", "IP address of this host on a second link, which carries replicas, migrations and images; each link stands in for the other")
 	addDataDir(f, &s.cfg.DataDir)
 	f.StringVar(&s.cfg.Name, "name", "", "name of this node (default: the host name)")
 	f.StringVar(&s.cfg.Zone, "zone", s.cfg.Zone, "availability zone")
@@ -129,7 +131,10 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 	if err := s.guests.apply(&s.cfg.Networks); err != nil {
 		return s.cfg, err
 	}
-	if s.cfg.TunnelAddress, err = parseTunnelAddress(s.tunnel); err != nil {
+	if s.cfg.TunnelAddress, err = parseOptionalAddress("--tunnel-address", s.tunnel); err != nil {
+		return s.cfg, err
+	}
+	if s.cfg.DataAddress, err = parseOptionalAddress("--data-address", s.data); err != nil {
 		return s.cfg, err
 	}
 	if s.cfg.Hypervisor.Traits, err = parseTraits(s.traits); err != nil {

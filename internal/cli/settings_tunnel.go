@@ -14,14 +14,14 @@ func (s *settings) addTunnelFlags(f *pflag.FlagSet) {
 	f.IntVar(&s.cfg.TunnelMTU, "tunnel-mtu", 0, "MTU of the path between the hosts' tunnel addresses (default: that of the interface with the address, or 1500 on the loopback interface)")
 }
 
-// parseTunnelAddress returns the zero address for an empty setting.
-func parseTunnelAddress(text string) (netip.Addr, error) {
+// parseOptionalAddress returns the zero address for an empty setting.
+func parseOptionalAddress(flag, text string) (netip.Addr, error) {
 	if usertext.Trim(text) == "" {
 		return netip.Addr{}, nil
 	}
 	address, err := usertext.Addr(text)
 	if err != nil {
-		return address, fmt.Errorf("--tunnel-address %q is not an IP address, e.g. 10.0.9.11", text)
+		return address, fmt.Errorf("%s %q is not an IP address, e.g. 10.0.9.11", flag, text)
 	}
 	return address, nil
 }

@@ -53,7 +53,7 @@ var decoders = map[string]string{
 	"internal/hostnet/services.parseQuery":        "FuzzQuery",
 	"internal/cli.parsePrefixes":                  "the operator's own settings", "internal/cli.parseBridges": "the operator's own settings", "internal/cli.parseTraits": "the operator's own settings",
 	"internal/cli.parseForwarders":                "the operator's own settings",
-	"internal/cli.parseTunnelAddress":             "the operator's own settings",
+	"internal/cli.parseOptionalAddress":           "the operator's own settings",
 	"httpapi/network/internal/trace.parseAddress": "addresses that Apply has checked",
 	"node/internal/backupfiles.parsePath":         "FuzzEscape",
 	"node/internal/backupfiles.parseStats":        "FuzzParseStats",

@@ -107,7 +107,7 @@ var layers = map[string][]string{
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore"},
 	"httpapi/internal/osapi": {"cluster", "httpapi/rest", "httpapi/schema"},
 	"node/pki":               {"cluster"},
-	"node/peernet":           {"cluster", "node/pki"},
+	"node/peernet":           {"cluster", "node/pki", "node/internal/links"},
 	"node/failpoint":         {},
 	"node/lead":              {"cluster", "placement"},
 	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint"},
@@ -125,6 +125,7 @@ var layers = map[string][]string{
 	"internal/catalog":       {},
 	"internal/cephtest":      {"internal/testenv"},
 	"internal/dhcpoption":    {},
+	"internal/freebind":      {},
 	"internal/guestexec":     {},
 	"internal/hostnet":       {},
 	"internal/loopback":      {},
@@ -144,7 +145,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/nbd", "internal/release", "internal/tlscipher", "node/internal/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/nbd", "internal/release", "internal/tlscipher", "node/internal/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

@@ -71,6 +71,7 @@ func (l *Leader) moveRouters(ctx context.Context, view *cluster.View) {
 const (
 	unsuitableNode = "it had no suitable node"
 	deadUplink     = "the uplink of its node is dead"
+	deadTunnels    = "the link of its node's tunnels is down"
 	drainingNode   = "its node is draining"
 )
 
@@ -81,10 +82,18 @@ func reasonToMove(view *cluster.View, r *cluster.Router) string {
 		return unsuitableNode
 	case slices.Contains(n.Host.Network.DeadUplinks, r.Gateway.Network):
 		return deadUplink
+	case tunnelsAreDown(view, n):
+		return deadTunnels
 	case n.Service.Draining:
 		return drainingNode
 	}
 	return ""
+}
+
+// tunnelsAreDown reports whether a node is alive only on a link that its tunnels do not use.
+func tunnelsAreDown(view *cluster.View, n *cluster.Node) bool {
+	l := view.LinksOf(n.ID)
+	return l.Management.Down && n.TunnelAddress() == n.Address || l.Data.Down && n.TunnelAddress() == l.DataAddress
 }
 
 // plan returns the moves that are due.
@@ -130,7 +139,7 @@ func (p *gatewayPlanner) destination(view *cluster.View, r *cluster.Router, plan
 	}
 	var avoid []cluster.NodeID
 	for n := range view.Nodes() {
-		if _, dead := p.dead[uplink{n.ID, r.Gateway.Network}]; dead || reason == drainingNode && n.Service.Draining {
+		if _, dead := p.dead[uplink{n.ID, r.Gateway.Network}]; dead || tunnelsAreDown(view, n) || reason == drainingNode && n.Service.Draining {
 			avoid = append(avoid, n.ID)
 		}
 	}

@@ -57,6 +57,9 @@ func TestLead_MovesARouterOffANodeThatCannotKeepIt(t *testing.T) {
 		"forced down": func(b *book) {
 			b.apply(&cluster.SetNodeService{ID: soleNode, Service: cluster.ServiceState{ForcedDown: true}})
 		},
+		"dead tunnels": func(b *book) {
+			b.apply(&cluster.ReportLinks{Links: cluster.NodeLinks{Node: soleNode, DataAddress: "198.51.100.1", Management: cluster.LinkStatus{Down: true}}})
+		},
 		"dead uplink": func(b *book) { b.reportUplink("n1", true) },
 	} {
 		for nodes, want := range map[int]string{1: "n1", 2: "n2"} {

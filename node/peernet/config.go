@@ -22,6 +22,8 @@ const (
 // handshakeTimeout bounds how long a connection may take to prove itself.
 const handshakeTimeout = 10 * time.Second
 
+const keepAlive = 15 * time.Second
+
 // Trust tells whether a node that showed a certificate of the authority may be talked to right now. It is asked in
 // every handshake, and again by Cut.
 type Trust func(cluster.NodeID) bool
@@ -95,8 +97,9 @@ func (c *Credentials) verify(trust Trust, found *cluster.NodeID) func(tls.Connec
 	}
 }
 
-// serverConfig asks for a certificate unless the other side only wants to join.
-func (c *Credentials) serverConfig(trust Trust) *tls.Config {
+// serverConfig asks for a certificate unless the other side only wants to join. It prefers
+// the protocols in first.
+func (c *Credentials) serverConfig(trust Trust, first ...string) *tls.Config {
 	base := func() *tls.Config {
 		return &tls.Config{
 			MinVersion:     tls.VersionTLS13,
@@ -109,7 +112,7 @@ func (c *Credentials) serverConfig(trust Trust) *tls.Config {
 	join.NextProtos = []string{ProtoJoin}
 	join.GetCertificate = c.greeting
 	peer := base()
-	peer.NextProtos = []string{ProtoRaft, ProtoHTTP}
+	peer.NextProtos = append(first, ProtoRaft, ProtoHTTP)
 	peer.ClientAuth = tls.RequireAnyClientCert
 	peer.VerifyConnection = c.verify(trust, nil)
 	choose := base()
@@ -127,16 +130,26 @@ func (c *Credentials) serverConfig(trust Trust) *tls.Config {
 
 // Dial opens a connection to a peer for one protocol and proves both ends. An empty node accepts any member.
 func (c *Credentials) Dial(ctx context.Context, addr, proto string, node cluster.NodeID, trust Trust) (net.Conn, error) {
+	return c.dial(ctx, &net.Dialer{KeepAlive: keepAlive}, addr, []string{proto}, node, trust)
+}
+
+func (c *Credentials) dial(ctx context.Context, d *net.Dialer, addr string, protos []string, node cluster.NodeID, trust Trust) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	raw, err := d.DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("dial peer %s: %w", addr, err)
+	}
 	var found cluster.NodeID
-	d := tls.Dialer{NetDialer: &net.Dialer{Timeout: handshakeTimeout, KeepAlive: 15 * time.Second}, Config: &tls.Config{
+	conn := tls.Client(raw, &tls.Config{
 		MinVersion:           tls.VersionTLS13,
-		NextProtos:           []string{proto},
+		NextProtos:           protos,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { l := c.Leaf(); return &l, nil },
 		InsecureSkipVerify:   true, // names prove nothing here: VerifyConnection checks authority, role and node
 		VerifyConnection:     c.verify(trust, &found),
-	}}
-	conn, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil {
+	})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		raw.Close()
 		return nil, fmt.Errorf("dial peer %s: %w", addr, err)
 	}
 	if node != "" && found != node {

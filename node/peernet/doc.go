@@ -6,6 +6,9 @@
 // new node has none yet, and reaches only the join handler. Everything else is refused in the
 // handshake.
 //
+// A node with a data address listens on both of its links, and also speaks the protocol of package
+// links, which has the same requirements as Raft.
+//
 // The package relies on a Trust that knows the current members, and on Credentials that can be
 // renewed while the port is open.
 //

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/kilonova/kilonova/node/internal/links"
 )
 
 // maxHandshakes bounds the connections that have not proved themselves yet. Further ones wait in the kernel.
@@ -23,16 +25,17 @@ const joinPatience = time.Second
 
 // Port is the open peer port.
 type Port struct {
-	listener net.Listener
-	creds    *Credentials
-	trust    Trust
-	config   *tls.Config
-	log      *slog.Logger
-	protos   map[string]*protoListener
-	slots    chan struct{}
-	done     chan struct{}
-	once     sync.Once
-	wg       sync.WaitGroup
+	listeners []net.Listener
+	network   *links.Network // nil on a node with one link
+	creds     *Credentials
+	trust     Trust
+	config    *tls.Config
+	log       *slog.Logger
+	protos    map[string]*protoListener
+	slots     chan struct{}
+	done      chan struct{}
+	once      sync.Once
+	wg        sync.WaitGroup
 
 	mu      sync.Mutex
 	sources map[netip.Addr]int // handshakes under way
@@ -45,27 +48,36 @@ func Listen(addr string, c *Credentials, trust Trust, log *slog.Logger) (*Port, 
 	if err != nil {
 		return nil, err
 	}
+	return newPort([]net.Listener{l}, nil, c, trust, log), nil
+}
+
+func newPort(listeners []net.Listener, network *links.Network, c *Credentials, trust Trust, log *slog.Logger) *Port {
 	p := &Port{
-		listener: l,
-		creds:    c,
-		trust:    trust,
-		sources:  map[netip.Addr]int{},
-		config:   c.serverConfig(trust),
-		log:      log,
-		protos:   map[string]*protoListener{},
-		slots:    make(chan struct{}, maxHandshakes),
-		done:     make(chan struct{}),
+		listeners: listeners,
+		network:   network,
+		creds:     c,
+		trust:     trust,
+		sources:   map[netip.Addr]int{},
+		config:    c.serverConfig(trust),
+		log:       log,
+		protos:    map[string]*protoListener{},
+		slots:     make(chan struct{}, maxHandshakes),
+		done:      make(chan struct{}),
 	}
 	for _, proto := range []string{ProtoRaft, ProtoHTTP, ProtoJoin} {
 		p.protos[proto] = &protoListener{port: p, conns: make(chan net.Conn), done: make(chan struct{})}
 	}
-	p.wg.Add(1)
-	go p.accept()
-	return p, nil
+	if network != nil {
+		p.config = c.serverConfig(trust, links.Proto)
+	}
+	for _, l := range listeners {
+		p.wg.Go(func() { p.accept(l) })
+	}
+	return p
 }
 
 // Addr is the address that the port listens on.
-func (p *Port) Addr() net.Addr { return p.listener.Addr() }
+func (p *Port) Addr() net.Addr { return p.listeners[0].Addr() }
 
 // Proto is the listener of one protocol's connections. Closing it ends its Accept, and its protocol is refused from
 // then on; the Port stays open.
@@ -76,16 +88,17 @@ func (p *Port) Close() error {
 	var err error
 	p.once.Do(func() {
 		close(p.done)
-		err = p.listener.Close()
+		for _, l := range p.listeners {
+			err = errors.Join(err, l.Close())
+		}
 	})
 	p.wg.Wait()
 	return err
 }
 
-func (p *Port) accept() {
-	defer p.wg.Done()
+func (p *Port) accept(l net.Listener) {
 	for {
-		conn, err := p.listener.Accept()
+		conn, err := l.Accept()
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) {
 				return
@@ -159,13 +172,9 @@ func (p *Port) admit(raw net.Conn) {
 		return
 	}
 	state := conn.ConnectionState()
-	l, ok := p.protos[state.NegotiatedProtocol]
-	if !ok {
-		conn.Close()
-		return
-	}
+	proto := state.NegotiatedProtocol
 	var out net.Conn
-	if state.NegotiatedProtocol == ProtoJoin {
+	if proto == ProtoJoin {
 		out = struct{ net.Conn }{conn} // net/http serves no TLS connection with an ALPN that it does not know
 		time.AfterFunc(joinPatience, cancel)
 	} else {
@@ -175,6 +184,18 @@ func (p *Port) admit(raw net.Conn) {
 			return
 		}
 		out = kept
+	}
+	if proto == links.Proto {
+		linked, carried := p.network.Accept(ctx, carrierOf(out))
+		if linked == nil {
+			return
+		}
+		out, proto = linked, carried
+	}
+	l, ok := p.protos[proto]
+	if !ok {
+		out.Close()
+		return
 	}
 	select {
 	case l.conns <- out:

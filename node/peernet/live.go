@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/links"
 )
 
 // live is the set of proved connections that are open, in both directions, by the node at the other end. A handshake
@@ -22,6 +23,9 @@ type liveConn struct {
 
 // NodeOf tells which node has proved to be at the other end of a connection that a Port or a Dial gave.
 func NodeOf(c net.Conn) (cluster.NodeID, bool) {
+	if linked, ok := c.(*links.Conn); ok {
+		return linked.Node, true
+	}
 	lc, ok := c.(*liveConn)
 	if !ok {
 		return "", false

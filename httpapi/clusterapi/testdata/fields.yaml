@@ -92,6 +92,9 @@ Node:
   open_networks: The provider networks that are open to project members.
   bridge_mtus: The [MTU of each bridge](../operations/host-links.md#mtu).
   tunnel_address: The address of its [tunnels](../operations/networks.md#give-the-tunnels-their-own-link).
+  data_address: The address of its [second link](../operations/second-link.md).
+  management_link: '`up`, `degraded`, `down` or `unknown`.'
+  data_link: Like `management_link`.
   tunnel_mtu: The path MTU of its tunnels.
   lease: '`stop`, `kill`, `dead`, and the `formula` for the minimum of `dead`.'
   lost: When it was declared dead (`at`), and whether an operator `confirmed` that.

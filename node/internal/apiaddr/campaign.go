@@ -57,6 +57,7 @@ func (l *Loop) campaign(ctx context.Context, view *cluster.View, ip netip.Addr) 
 const (
 	noHolder       = "no live node holds it"
 	holderSilent   = "its holder is silent"
+	holderCutOff   = "the management link of its holder is down"
 	holderDraining = "its holder is draining"
 )
 
@@ -68,6 +69,9 @@ func reasonToTake(view *cluster.View, self cluster.NodeID, silent map[cluster.No
 		return noHolder
 	case silent[holder]:
 		return holderSilent
+	case view.LinksOf(self).Management.Down:
+	case view.LinksOf(holder).Management.Down:
+		return holderCutOff
 	case isDraining(view, holder) && !isDraining(view, self):
 		return holderDraining
 	}

@@ -256,3 +256,12 @@ func TestLoop_NeverHasTwoHoldersUnderRandomFaults(t *testing.T) {
 		c.wantMoved(nil, 3*TakeoverWait)
 	}
 }
+
+// The holder still reaches the cluster over its data link, but clients do not reach the holder.
+func TestLoop_LeavesAHolderWhoseManagementLinkIsDown(t *testing.T) {
+	c := newTestCluster(t)
+	old := c.answering()
+	c.must(&cluster.ReportLinks{Links: cluster.NodeLinks{Node: old.id, DataAddress: "198.51.100.1", Management: cluster.LinkStatus{Down: true}}})
+	c.wantMoved(old, 3*time.Second)
+	c.wantMoved(old, time.Minute)
+}

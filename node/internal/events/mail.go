@@ -32,7 +32,7 @@ func isAlert(e *cluster.LogEvent) bool {
 	case "backup", "backup_schedule", "backup_target", "certificate":
 		return e.Failed && e.Request == "" && e.User == "" && e.UserName == "" // not a refused request
 	}
-	return e.Action == actionNodeDown || e.Action == "node.declared_dead"
+	return e.Action == actionNodeDown || e.Action == "node.declared_dead" || e.Action == "node.link_down"
 }
 
 // isCreation reports whether an event is that of the webhook's own creation, which makes the first mail.

@@ -33,6 +33,7 @@ var predicates = map[string][2]string{
 	"server.failover_ended":   {"has failed over", "could not fail over"},
 
 	"node.joined": {"has joined the cluster"}, "node.became_leader": {"is the leader"}, "node.down": {"does not answer"},
+	"node.link_down": {"has lost a link"}, "node.link_up": {"has its link back"},
 	"node.up": {"answers again"}, "node.declared_dead": {"was declared dead"}, "node.returned": {"is back"},
 	"node.wait_expired": {"is no longer awaited"},
 	"node.rolled":       {"had its turn in the roll"}, "node.roll_failed": {"stopped the roll"},

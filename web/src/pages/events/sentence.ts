@@ -38,6 +38,8 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.up": ["answers again"],
   "node.quorum_lost": ["lost the quorum"],
   "node.quorum_regained": ["has a quorum again"],
+  "node.link_down": ["has lost a link"],
+  "node.link_up": ["has its link back"],
   "node.declared_dead": ["was declared dead"],
   "node.resumed_guests": ["has resumed its frozen guests"],
   "node.returned": ["is back"],

@@ -156,6 +156,9 @@ function Summary({ host }: { host: Host }) {
           <Properties
             items={[
               ["Address", <code>{host.address}</code>],
+              !!host.data_address && ["Data address", <code>{host.data_address}</code>],
+              !!host.management_link && ["Management link", host.management_link],
+              !!host.data_link && ["Data link", host.data_link],
               ["Role", hypervisor ? "Hypervisor" : "Witness"],
               ["Raft role", raftRoles[host.raft]],
               ["Zone", printable(host.zone)],

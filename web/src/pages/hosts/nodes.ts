@@ -61,6 +61,7 @@ export const drainStuck = (drain: Drain) =>
 export function warningsOf(host: Host): string[] {
   return [
     ...(host.status === "enabled" && host.why ? [host.why] : []),
+    ...(host.link_problems ?? []),
     ...(host.network_problems ?? []),
     ...(host.warnings ?? []),
     ...(host.quarantine
