@@ -179,6 +179,7 @@ func measurements() []measurement {
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
 		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
 		{"replica/outage", "an HA server through a cut of all links for 60 s", measureOutage},
+		{"replica/links", "the stall of a replicated server's writes when one of two links is cut", measureLinkCuts},
 		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
 		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
 		{"replica/writes", "writes with a replica, compared with QEMU's own mirror", measureReplicaWrites},

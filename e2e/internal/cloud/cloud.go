@@ -33,6 +33,9 @@ type Options struct {
 	DiskMiB int      // size of each host's disk; 0: the lab's default
 	Outside bool     // the lab has an upstream router and a DNS server; see lab.Outside
 
+	// DataLink gives each host a second link, and its node a --data-address there.
+	DataLink bool
+
 	// InitFlags are more flags for "node init" alone.
 	InitFlags []string
 
@@ -177,6 +180,7 @@ func (c *Cloud) AddNode(ctx context.Context) (*Node, error) {
 
 // AddHost makes one more host of its own kind, on which nothing runs.
 func (c *Cloud) AddHost(opts lab.HostOptions) (*Node, error) {
+	opts.DataLink = opts.DataLink || c.opts.DataLink
 	h, err := c.Lab.AddHost(opts)
 	if err != nil {
 		return nil, err

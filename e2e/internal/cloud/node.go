@@ -51,6 +51,9 @@ func (n *Node) binary() string { return cmp.Or(n.Binary, n.cloud.opts.Binary) }
 func (n *Node) flags() []string {
 	own := []string{"--data-dir", n.Host.DataDir(), "--driver", n.cloud.opts.Driver, "--virt-type", "qemu"}
 	own = append(own, "--reserved-memory-mib", "512") // Capacity must not depend on the size of the test machine.
+	if n.cloud.opts.DataLink {
+		own = append(own, "--data-address", n.Host.DataAddress())
+	}
 	if n.Witness {
 		own = append(own, "--witness")
 	} else {

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// network is one of the two networks of a lab.
+// network is one of the networks of a lab.
 type network struct {
 	bridge string // its name in the fabric
 	port   string // begins the name of a host's cable on the fabric's side
@@ -56,7 +56,7 @@ type fabric struct {
 	relays map[int]*relay // of rough cables, by host
 }
 
-// cut says that frames from one host's management cable do not reach another's, be they rough or not.
+// cut says that frames from one host's cable do not reach another's, be they rough or not.
 type cut struct{ from, to string }
 
 func newFabric(c *claim) (*fabric, error) {
@@ -139,7 +139,7 @@ func (f *fabric) connect(host int, address byte, ns *namespace) error {
 func (f *fabric) disconnect(host int) error {
 	smoothed := f.smooth(host)
 	return errors.Join(smoothed, f.ns.do(func() error {
-		for _, n := range []network{management, guests} {
+		for _, n := range []network{management, guests, dataNetwork} {
 			link, err := netlink.LinkByName(n.cable(host))
 			if err != nil {
 				continue

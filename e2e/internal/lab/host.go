@@ -33,6 +33,8 @@ var ErrPowerOff = errors.New("host is powered off")
 type HostOptions struct {
 	Name    string // default: "node" and its number
 	DiskMiB int    // default: 8192; takes only what is written
+
+	DataLink bool // it has a second link to the other hosts
 }
 
 // Host is one of a lab's machines.
@@ -46,6 +48,8 @@ type Host struct {
 	number int // from 1
 	dir    string
 	disk   *disk
+
+	dataLink bool
 
 	power  sync.Mutex // held while the power changes
 	mu     sync.Mutex
@@ -62,7 +66,7 @@ func (l *Lab) AddHost(opts HostOptions) (*Host, error) {
 		l.mu.Unlock()
 		return nil, fmt.Errorf("add host: the lab is closed or has %d hosts", maxHosts)
 	}
-	h := &Host{Name: opts.Name, lab: l, number: len(l.hosts) + 1}
+	h := &Host{Name: opts.Name, lab: l, number: len(l.hosts) + 1, dataLink: opts.DataLink}
 	if h.Name == "" {
 		h.Name = fmt.Sprintf("node%d", h.number)
 	}
@@ -192,7 +196,11 @@ func (h *Host) PowerOn() error {
 	h.mu.Lock()
 	address := h.lastByte()
 	h.mu.Unlock()
-	if err := h.lab.fabric.connect(h.number, address, ns); err != nil {
+	err = h.lab.fabric.connect(h.number, address, ns)
+	if err == nil && h.dataLink {
+		err = h.lab.fabric.connectData(h.number, ns)
+	}
+	if err != nil {
 		_ = ns.kill()
 		return fmt.Errorf("power on %s: %w", h.Name, err)
 	}

@@ -8,12 +8,15 @@ import (
 )
 
 // ReceivedBytes returns what the host has received on the management network since it was powered on.
-func (h *Host) ReceivedBytes() (int64, error) {
+func (h *Host) ReceivedBytes() (int64, error) { return h.ReceivedOn(ManagementLink) }
+
+// ReceivedOn is ReceivedBytes for any link.
+func (h *Host) ReceivedOn(k Link) (int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", h.PID()))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(string(text), " eth0:")
+	_, rest, _ := strings.Cut(string(text), " "+string(k)+":")
 	first, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
 	return strconv.ParseInt(first, 10, 64)
 }

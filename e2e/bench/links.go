@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/lab"
+)
+
+// measureLinkCuts silently cuts each link of a replicated HA server's host, with the default leases.
+func measureLinkCuts(ctx context.Context, b *bench) error {
+	return b.withLabOptions(ctx, cloud.Options{Nodes: 3, DataLink: true, Flags: []string{"--disk-ratio", "100"}}, func(t *labCluster) error {
+		r, err := t.newFilled(ctx, "replicated", 0)
+		if err == nil {
+			err = errors.Join(r.protect(ctx), r.enableHA(ctx))
+		}
+		if err != nil {
+			return err
+		}
+		for i, link := range []lab.Link{lab.DataLink, lab.ManagementLink} {
+			f := figure{Name: "replica, write stall when the " + []string{"data", "management"}[i] + " link is cut and returns", Unit: "s", Limit: 2}
+			for range b.runs {
+				stall, err := r.cutLink(ctx, link)
+				if err != nil {
+					return fmt.Errorf("%s: %w", f.Name, err)
+				}
+				f.Values = append(f.Values, stall.Seconds())
+			}
+			b.add(f)
+		}
+		return nil
+	})
+}
+
+// cutLink returns the longest gap in the guest's counter, which it prints after each synced write.
+// A guest that is frozen or fails over stops counting on its host.
+func (r *replicated) cutLink(ctx context.Context, link lab.Link) (stall time.Duration, err error) {
+	listening, stop := context.WithCancel(ctx)
+	heard := make(chan error, 1)
+	go func() {
+		var err error
+		stall, err = silence(listening, r.home, r.id)
+		heard <- err
+	}()
+	_, without, err := r.observe(ctx, func(ctx context.Context) error {
+		return errors.Join(sleep(ctx, 2*time.Second), r.cloud.Lab.CutLink(ctx, link, r.home.Host),
+			sleep(ctx, 20*time.Second), r.cloud.Lab.Heal(ctx), sleep(ctx, 10*time.Second))
+	})
+	stop()
+	if err = errors.Join(err, <-heard); err == nil && without > 0 {
+		err = fmt.Errorf("the server had no current replica for %s", without)
+	}
+	return stall, err
+}
