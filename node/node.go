@@ -18,7 +18,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/gossip"
-	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/firewall"
 	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/backups"
@@ -64,14 +63,6 @@ type node struct {
 	ready     chan struct{}                // closed when every part is there
 	fatal     chan error                   // holds one
 	failed    func(error)                  // see limitCleanup
-}
-
-// transport is the peer port and the clients that use it.
-type transport struct {
-	port      *peernet.Port
-	directory *peerDirectory
-	client    *peer.Client
-	bulk      *peer.Client // prefers the data link
 }
 
 // host is this machine as a place for instances.
@@ -162,31 +153,6 @@ func (n *node) open() error {
 		}
 	}
 	close(n.ready)
-	return nil
-}
-
-func (n *node) openTransport() error {
-	trusted, err := n.dir.authorities()
-	if err != nil {
-		return err
-	}
-	leaf, err := n.dir.leaf(peerPEM)
-	if err != nil {
-		return err
-	}
-	d := &peerDirectory{
-		creds: peernet.NewCredentials(leaf, trusted...),
-		known: map[cluster.NodeID]string{n.id.Node: n.cfg.Bind},
-	}
-	for _, p := range n.id.Peers {
-		d.known[p.Node] = p.Address
-	}
-	d.dialer = newPeerDialer(n.dir, n.cfg.DataAddress, d.creds, d.trusts, n.cfg.Log)
-	port, err := n.cfg.listenForPeers(d.dialer)
-	if err != nil {
-		return fmt.Errorf("open the peer port: %w", err)
-	}
-	n.transport = &transport{port: port, directory: d, client: peer.NewClient(d.dialPeer), bulk: peer.NewClient(d.dialBulk)}
 	return nil
 }
 
