@@ -117,6 +117,7 @@ soak: deps ## run a sample of the tests that the release check leaves out, with 
 
 .PHONY: test-operations
 test-operations: deps build ## run every operation on real guests, with the slowest scenarios: hours (root; STORY=regex, PLACES=regex)
+	@$(if $(STORY),scripts/deps bmc)
 	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -args -places '$(PLACES)'
 	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt $(if $(STORY),./e2e/guests ./e2e/ha ./e2e/clients ./e2e/smoke/...) -run '$(STORY)'
 

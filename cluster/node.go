@@ -117,6 +117,8 @@ type HostFacts struct {
 	Confinement string `json:"confinement,omitempty"` // what keeps guests from the host: "apparmor", "selinux" or "none"; "": not known
 	Watchdog    bool   `json:"watchdog,omitempty"`    // hardware restarts the host when its kernel hangs
 
+	UUID string `json:"uuid,omitempty" since:"16"` // the machine's system UUID; "": not known
+
 	// Reflinks says that local volumes can be copied with reflinks while in use. See SnapshotCommands.
 	Reflinks bool `json:"reflinks,omitempty"`
 

@@ -8,12 +8,21 @@ func (nodeState) verify(c *verifier) {
 		c.optionalNode("a record of links", l.Node)
 	}
 	c.unique("aggregate names", t.aggregates.Len(), t.aggregateByName.Len())
+	for b := range values(&t.bmcs) {
+		if _, ok := t.nodes.Get(b.Node); !ok && !c.saved {
+			c.fail("a BMC belongs to the missing node %s", b.Node)
+		}
+	}
 }
 
 func (s nodeState) nodeChanged(c nodeChange) {
+	if c.kind == nodeReturned {
+		s.endBoot(c.node.ID)
+	}
 	if c.kind == nodeLeaving {
 		s.t.nodeLinks.Delete(c.node.ID)
 		s.withdrawHost(c.node.ID)
+		s.t.bmcs.Delete(c.node.ID)
 	}
 	if c.kind == nodeLeaving || c.node.Dead() {
 		s.endWaitFor(c.node.ID)

@@ -133,7 +133,7 @@ const (
 // Loss records that a node was declared dead.
 type Loss struct {
 	At        Time   `json:"at"`
-	Confirmed bool   `json:"confirmed,omitempty"` // by an operator, who knows
+	Confirmed bool   `json:"confirmed,omitempty"` // by an operator or the host's BMC
 	By        UserID `json:"by,omitempty"`        // the operator
 }
 

@@ -67,6 +67,7 @@ type tables struct {
 	requestTables
 	eventTables
 	webhookTables
+	bmcTables
 	backupTargetTables
 	backupTables
 	backupProtectionTables

@@ -123,6 +123,9 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	if view.AllKnow(cluster.GuestCPUCommands) {
 		n.Host.Platform = host.Platform
 	}
+	if view.AllKnow(cluster.BMCCommands) {
+		n.Host.UUID = host.UUID
+	}
 	n.Host.Network = i.networkFacts(view)
 	unpinned := i.addHardware(ctx, view, n, have, host.Inventory)
 	n.Host.Reflinks = i.reflinks && view.AllKnow(cluster.SnapshotCommands)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -65,6 +66,9 @@ func (a *consensus) RenewHere(ctx context.Context, node cluster.NodeID) (cluster
 		return cluster.Grant{}, peer.ErrNotLeader
 	}
 	if err := a.raft.WaitApplied(ctx, index); err != nil {
+		return cluster.Grant{}, err
+	}
+	if err := a.bmcGate.Admit(a.raft.View(), node); err != nil {
 		return cluster.Grant{}, err
 	}
 	grant, err := monitor.Renew(node, asked, a.raft.View)
@@ -134,7 +138,10 @@ func (a *consensus) logDeclaredDead(id cluster.NodeID) {
 // grantLeases grants leases for as long as a term of leadership lasts.
 func (n *node) grantLeases(ctx context.Context) {
 	end := n.state.beginTerm(ctx, n.host.lease.LapsedFor(failoverhold.ColdAfter), !n.host.lease.Held())
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer end()
+	wg.Go(func() { n.leadBMCFences(ctx) })
 	<-ctx.Done()
 }
 

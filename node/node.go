@@ -346,6 +346,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })
+	wg.Go(func() { n.checkBMCs(ctx) })
 	wg.Go(func() { n.runRollHooks(ctx) })
 	wg.Go(func() { n.runLinks(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })

@@ -14,6 +14,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/bmcfence"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/node/lease"
 	"github.com/kilonova/kilonova/raftfsm"
@@ -40,6 +41,7 @@ type consensus struct {
 	chooser     *lead.Chooser
 	barrier     *sharedBarrier
 	renewals    *sharedBarrier // for the leases that this node grants
+	bmcGate     bmcfence.LeaseGate
 	instruments *instruments
 	monitor     atomic.Pointer[lease.Monitor] // of the term in which this node leads; nil: it grants no leases
 	turn        atomic.Uint32                 // whom of the voters to ask next, when nobody is known to lead

@@ -104,6 +104,8 @@ type Host struct {
 	Revives       bool            // guests are started at boot by others than us, wherever they run by now
 	EmulatorNames []string        // machine emulators found, e.g. "x86_64"
 
+	UUID string // the machine's system UUID, which libvirt takes from SMBIOS; "": not known
+
 	Platform cluster.HostPlatform // zero: the driver is no PlatformReporter
 
 	// Inventory has every CPU among the Cores of its cell, and none among the shared ones.

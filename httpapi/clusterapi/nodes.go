@@ -64,6 +64,8 @@ type Hardware struct {
 
 	Platform *Platform `json:"platform,omitempty"` // absent until all nodes are upgraded
 
+	BMC *BMC `json:"bmc,omitempty"`
+
 	Warnings []string `json:"warnings,omitempty"` // same as Node.Exposed, under a clearer name
 }
 
@@ -126,7 +128,7 @@ type Terms struct {
 // Loss is that a node was taken for dead.
 type Loss struct {
 	At        time.Time `json:"at"`
-	Confirmed bool      `json:"confirmed"` // by an operator
+	Confirmed bool      `json:"confirmed"` // by an operator or the host's BMC
 }
 
 func (s *server) show(r *http.Request) (any, error) {
@@ -225,6 +227,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		// tidy: the status is a value that clients compare.
 		out.Status, out.Why = "given up", "the cluster was recovered without this node, and it cannot rejoin"
 	}
+	out.BMC = bmcOf(view, n.ID)
 	counts, states := view.CountInstancesOn(n.ID)
 	out.Instances, out.Guarded, out.Mirrors = counts.All, counts.Protected, counts.Replicated
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}

@@ -234,6 +234,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
 	e.exchangeImports()
+	e.exchangeBMCs()
 	e.do("POST /roll", `{"roll":{"kind":"upgrade"}}`)
 	for _, request := range []string{"GET /roll", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
 		e.do(request, "")

@@ -44,6 +44,7 @@ type Config struct {
 	Files        BackupBrowser      // nil: files cannot be read from backups
 	Volumes      VolumeWriter       // for the data of imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
+	BMCs         BMCClient          // nil: BMCs cannot be used
 	Space        SpaceReader        // nil: shared storage cannot be measured
 
 	Loads  LoadReader    // nil: the list of instances has no usage
@@ -213,6 +214,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.rollRoutes(r)
 		s.rebalanceRoutes(r)
 		s.deviceRoutes(r)
+		s.bmcRoutes(r)
 		r.Get("/webhooks", handle(s.listWebhooks))
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))

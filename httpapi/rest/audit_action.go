@@ -60,6 +60,7 @@ var pathRewrites = [][2]string{
 	{"qos/policies", "qos_policies"},
 	{"log/logs", "network_logs"},
 	{"groups/action", "groups"},
+	{"nodes/{node}/bmc/check", "nodes/{node}/check_bmc"},
 	{"settings", "clusters/settings"},
 	{"confirm-restore", "clusters/confirm-restore"},
 	{"failover/pause", "clusters/pause_failover"},
@@ -213,7 +214,7 @@ func routeParts(pattern string) (service string, parts []string) {
 
 // singularNouns are the parts of objects whose names do not end in "s". Other such words are verbs.
 var singularNouns = []string{
-	"metadata", "password", "server_password", "interface", "encryption", "quota", "default_volume_type", "network_topology", "acl",
+	"metadata", "password", "server_password", "interface", "encryption", "quota", "default_volume_type", "network_topology", "acl", "bmc",
 }
 
 // partVerb names a request for a part of an object, such as its tags. item says whether the path

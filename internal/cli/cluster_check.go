@@ -143,6 +143,9 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 		for _, problem := range append(n.LinkProblems, n.Problems...) {
 			printLine(to, "%s: %s", n.Name, problem)
 		}
+		if n.BMC != nil && n.BMC.Problem != "" {
+			printLine(to, "%s: %s", n.Name, n.BMC.Problem)
+		}
 		for _, lack := range n.Exposed {
 			printLine(to, "%s: %s", n.Name, lack)
 		}

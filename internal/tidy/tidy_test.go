@@ -101,7 +101,7 @@ var layers = map[string][]string{
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "internal/vmimport", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "internal/bmc", "internal/vmimport", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore"},
@@ -114,7 +114,7 @@ var layers = map[string][]string{
 	"node/mirror":            {"cluster", "durable", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
-	"node":                   {"cluster", "durable", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
+	"node":                   {"cluster", "durable", "internal/bmc", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},
@@ -122,6 +122,7 @@ var layers = map[string][]string{
 	"internal/abandon":       {},
 	"internal/backoff":       {},
 	"internal/backup":        {"durable"},
+	"internal/bmc":           {},
 	"internal/catalog":       {},
 	"internal/cephtest":      {"internal/testenv"},
 	"internal/dhcpoption":    {},
@@ -148,7 +149,7 @@ var layers = map[string][]string{
 var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/nbd", "internal/release", "internal/tlscipher", "node/internal/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
-var testsMayAlso = []string{"httpapi", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
+var testsMayAlso = []string{"httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
 
 func TestImports_ArrowsPointDown(t *testing.T) {
 	for _, s := range sources(t) {
@@ -200,6 +201,8 @@ var owners = map[string][]string{
 	"github.com/getkin/kin-openapi":       {"httpapi/clusterapi"},               // only its tests
 	"github.com/coreos/go-oidc":           {"httpapi/identity", "internal/cli"}, // the client, and the tests' provider
 	"golang.org/x/oauth2":                 {"httpapi/identity"},
+	"github.com/bougou/go-ipmi":           {"internal/bmc"},
+	"github.com/stmcginnis/gofish":        {"internal/bmc"},
 	"github.com/tidwall/btree":            {"cluster"},
 	"github.com/fxamacker/cbor":           {"cluster"},
 	"github.com/spf13/cobra":              {"internal/cli"},

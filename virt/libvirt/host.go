@@ -54,6 +54,7 @@ func (d *Driver) host(ctx context.Context) (virt.Host, error) {
 		CPU: node.cpu, KVM: d.kvmProved(ctx, p), Confinement: confinement(caps),
 		EmulatorNames: emulators(caps), Bridges: bridges("/sys/class/net"),
 	}
+	h.UUID = caps.Host.UUID
 	h.CPU.Arch, h.CPU.Model, h.CPU.Vendor = caps.Host.CPU.Arch, caps.Host.CPU.Model, caps.Host.CPU.Vendor
 	if h.DiskGiB, h.DiskFreeGiB, err = d.store.room(); err != nil {
 		return virt.Host{}, err

@@ -67,6 +67,19 @@ Settings:
   api_address: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none.
     An address outside the subnet of the node that answers gets 400, and a node's address gets 409.
   tunnel_encryption_status: How far the nodes have followed `tunnel_encryption`.
+BMC:
+  status: '`on` or `off` for the host''s power, or `unreachable`, `denied`, `wrong_host` or `error`.'
+  problem: Why the BMC cannot be used.
+  checked: When the status was recorded.
+  fencing: The leader is confirming that the host is off, or is powering it off.
+NewBMC:
+  address: '`ipmi://HOST[:PORT]`, or `https://HOST[:PORT][/redfish/v1/Systems/ID]` for Redfish.'
+  password: It is never shown.
+  ca_cert: The CA certificates of a Redfish BMC, in PEM.
+  fingerprint: The SHA-256 of the only certificate to accept, instead of `ca_cert`.
+  system_uuid: The UUID that the BMC must report. The default is the host's.
+  power_off: '[When to cut the power](../operations/bmc.md): `needed` (the default), `always` or `never`.'
+  delay: The silence before a power-off. The default is `5m`.
 Node:
   zone: Its availability zone.
   enrolled: When it joined.

@@ -39,6 +39,8 @@ var predicates = map[string][2]string{
 	"node.rolled":       {"had its turn in the roll"}, "node.roll_failed": {"stopped the roll"},
 	"node.resumed_guests": {"has resumed its frozen guests"},
 	"node.fenced":         {"was fenced"}, "node.unfenced": {"is no longer fenced"}, "node.fence_lost": {"has lost its fence"},
+	"node.bmc_failed": {"has a BMC that cannot be used"}, "node.bmc_recovered": {"has a working BMC again"},
+	"node.powering_off": {"is being powered off through its BMC"}, "node.confirmed_off": {"is off, as its BMC confirms"},
 	"node.fence_problem": {"has a problem with fencing"},
 	"cluster.restored":   {"has restored the cluster"}, "cluster.recovered": {"has recovered the cluster"},
 

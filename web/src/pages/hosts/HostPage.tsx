@@ -19,6 +19,7 @@ import { EventList } from "../events/EventList";
 import { ServerTable } from "../servers/ServerList";
 import { UsageGraphs } from "../usage/UsageGraphs";
 import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
+import { Bmc, powerOn } from "./Bmc";
 import { DrainProgress } from "./DrainProgress";
 import { Hardware } from "./Hardware";
 import { describeLoss, LossBadge, StrandedLink } from "./loss";
@@ -49,6 +50,11 @@ export function HostPage() {
             <Menu label="Actions" actions={hostActions(host)}>
               Actions
             </Menu>
+            {host.state === "down" && host.bmc && (
+              <Button variant="primary" onClick={() => powerOn(host)}>
+                Power on
+              </Button>
+            )}
             {host.state === "up" && !host.drain && host.role !== "witness" && (
               <Button variant="primary" onClick={() => openDialog(<DrainDialog host={host} />)}>
                 Drain
@@ -112,7 +118,7 @@ function Trouble({ host }: { host: Host }) {
           {host.lost ? (
             <>
               It was declared dead <Time value={host.lost.at} />
-              {host.lost.confirmed && ", and an administrator confirmed that it is off"}.
+              {host.lost.confirmed && ", and was confirmed to be off"}.
             </>
           ) : (
             `Its HA servers fail over after ${host.lease.dead} of silence.`
@@ -206,6 +212,7 @@ function Summary({ host }: { host: Host }) {
               </p>
             </Section>
           )}
+          <Bmc host={host} />
         </div>
       </div>
       {host.state === "up" && <UsageGraphs path={`${nodeRoute(host.id)}/usage`} totals={totals} />}

@@ -16,6 +16,7 @@ import {
   type Actions,
 } from "../../components";
 import { count, nameOf, printable } from "../../format";
+import { powerOn } from "./Bmc";
 import { hostPath, nodeRoute, type Host } from "./nodes";
 
 export function DrainDialog({ host }: { host: Host }) {
@@ -170,6 +171,7 @@ export function hostActions(host: Host): Actions {
       run: () => openDialog(<DrainDialog host={host} />),
     },
     host.drain && { label: "End drain", run: () => undrain(host) },
+    host.bmc && host.state === "down" && { label: "Power on", run: () => powerOn(host) },
     {
       label: "Confirm dead",
       danger: true,

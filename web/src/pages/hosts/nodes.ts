@@ -63,6 +63,7 @@ export function warningsOf(host: Host): string[] {
     ...(host.status === "enabled" && host.why ? [host.why] : []),
     ...(host.link_problems ?? []),
     ...(host.network_problems ?? []),
+    ...(host.bmc?.problem ? [host.bmc.problem] : []),
     ...(host.warnings ?? []),
     ...(host.quarantine
       ? [`libvirt has domains that the cluster does not know: ${host.quarantine.join(", ")}`]

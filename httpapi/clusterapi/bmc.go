@@ -1,0 +1,203 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+	"github.com/google/uuid"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/bmc"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// defaultBMCDelay outlasts the reboot of most switches.
+const defaultBMCDelay = "5m"
+
+// BMCClient talks to BMCs, after checking that each is that of its node's host.
+type BMCClient interface {
+	Read(ctx context.Context, view *cluster.View, b *cluster.BMC) (r cluster.BMCReading, systemUUID string)
+	PowerOn(ctx context.Context, view *cluster.View, b *cluster.BMC) cluster.BMCReading
+}
+
+// BMC is a host's management controller as the API shows it, without the password.
+type BMC struct {
+	Address     string    `json:"address"`
+	User        string    `json:"user"`
+	CACert      string    `json:"ca_cert,omitempty"`
+	Fingerprint string    `json:"fingerprint,omitempty"`
+	SystemUUID  string    `json:"system_uuid"`
+	PowerOff    string    `json:"power_off"`
+	Delay       string    `json:"delay"`
+	Status      string    `json:"status"`
+	Problem     string    `json:"problem,omitempty"`
+	Checked     time.Time `json:"checked"`
+	Fencing     bool      `json:"fencing"`
+}
+
+// NewBMC sets or replaces a BMC. It always needs the password, so that no other address gets a stored one.
+type NewBMC struct {
+	Address     string `json:"address"`
+	User        string `json:"user"`
+	Password    string `json:"password"`
+	CACert      string `json:"ca_cert,omitempty"`
+	Fingerprint string `json:"fingerprint,omitempty"`
+	SystemUUID  string `json:"system_uuid,omitempty"`
+	PowerOff    string `json:"power_off,omitempty"`
+	Delay       string `json:"delay,omitempty"`
+}
+
+func (s *server) bmcRoutes(r chi.Router) {
+	r.Get("/nodes/{node}/bmc", handle(s.showBMC))
+	r.Delete("/nodes/{node}/bmc", handle(s.unsetBMC))
+	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Put("/nodes/{node}/bmc", s.withBMCs(s.setBMC))
+	r.Post("/nodes/{node}/bmc/check", s.withBMCs(s.checkBMC))
+	r.Post("/nodes/{node}/power-on", s.withBMCs(s.powerOnHost))
+}
+
+func (s *server) withBMCs(f func(*http.Request) (any, error)) http.HandlerFunc {
+	return handle(func(r *http.Request) (any, error) {
+		if s.BMCs == nil {
+			return nil, cluster.Errorf(cluster.Unsupported, "This node does not support BMCs.")
+		}
+		return f(r)
+	})
+}
+
+// bmcOf returns nil if the node has none.
+func bmcOf(view *cluster.View, node cluster.NodeID) *BMC {
+	b, ok := view.BMC(node)
+	if !ok {
+		return nil
+	}
+	return &BMC{
+		Address: b.Address, User: b.User, CACert: b.CA, Fingerprint: b.Fingerprint, SystemUUID: b.SystemUUID, PowerOff: b.PowerOff,
+		Delay: b.Delay.String(), Status: b.Reading.Status, Problem: b.Reading.Problem, Checked: b.Checked.Std(), Fencing: b.Fence.Open(),
+	}
+}
+
+func (s *server) findBMC(r *http.Request) (*cluster.View, *cluster.BMC, error) {
+	view, n, err := s.find(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	b, ok := view.BMC(n.ID)
+	if !ok {
+		return nil, nil, cluster.Errorf(cluster.NotFound, "The node %s has no BMC.", n.Name)
+	}
+	return view, b, nil
+}
+
+func (s *server) showBMC(r *http.Request) (any, error) {
+	view, b, err := s.findBMC(r)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"bmc": bmcOf(view, b.Node)}, nil
+}
+
+func (s *server) changeBMC(r *http.Request, node cluster.NodeID, op cluster.Op) (any, error) {
+	if _, err := rest.Change(r, s.Backend, op); err != nil {
+		return nil, err
+	}
+	return map[string]any{"bmc": bmcOf(s.Backend.Local(), node)}, nil
+}
+
+func (req NewBMC) record(n *cluster.Node) (*cluster.BMC, error) {
+	b := &cluster.BMC{
+		Node: n.ID, User: usertext.Trim(req.User), Password: req.Password, SystemUUID: usertext.Trim(req.SystemUUID), HostUUID: n.Host.UUID,
+		Fingerprint: strings.ToLower(strings.ReplaceAll(usertext.Trim(req.Fingerprint), ":", "")),
+		PowerOff:    cmp.Or(req.PowerOff, cluster.BMCPowerOffNeeded),
+	}
+	address, err := bmc.ParseAddress(req.Address)
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "Invalid BMC: %v.", err)
+	}
+	b.Address = address.String()
+	if b.Delay, err = time.ParseDuration(cmp.Or(req.Delay, defaultBMCDelay)); err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "The delay must be a duration such as 90s or 5m.")
+	}
+	switch sum, err := hex.DecodeString(b.Fingerprint); {
+	case b.User == "" || b.Password == "":
+		return nil, cluster.Errorf(cluster.Invalid, "A BMC needs a user and a password.")
+	case b.Fingerprint != "" && (err != nil || len(sum) != sha256.Size):
+		return nil, cluster.Errorf(cluster.Invalid, "The fingerprint must be a SHA-256 of 64 hexadecimal digits.")
+	case b.SystemUUID != "" && uuid.Validate(b.SystemUUID) != nil:
+		return nil, cluster.Errorf(cluster.Invalid, "The system UUID is not a UUID.")
+	case address.Scheme == "ipmi" && req.CACert+b.Fingerprint != "":
+		return nil, cluster.Errorf(cluster.Invalid, "IPMI uses no certificates.")
+	case req.CACert != "" && b.Fingerprint != "":
+		return nil, cluster.Errorf(cluster.Invalid, "Give either a CA certificate or a fingerprint.")
+	case req.CACert != "":
+		if b.CA, err = usertext.CABundle([]byte(req.CACert)); err != nil {
+			return nil, cluster.Errorf(cluster.Invalid, "Invalid CA certificate: %v.", err)
+		}
+	}
+	return b, nil
+}
+
+// setBMC stores only a BMC that answers, and that is the host's.
+func (s *server) setBMC(r *http.Request) (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		BMC NewBMC `json:"bmc"`
+	}](r)
+	if err != nil {
+		return nil, err
+	}
+	view, n, err := s.find(r)
+	if err != nil {
+		return nil, err
+	}
+	b, err := body.BMC.record(n)
+	if err := cmp.Or(err, view.CheckVersion(&cluster.PutBMC{})); err != nil {
+		return nil, err
+	}
+	switch b.Reading, b.SystemUUID = s.BMCs.Read(r.Context(), view, b); {
+	case b.Reading.Status == cluster.BMCUnreachable && n.ID == s.Self:
+		return nil, cluster.Errorf(cluster.Invalid, "%s Many hosts cannot reach their own BMC, so try another node.", b.Reading.Problem)
+	case b.Reading.Problem != "":
+		return nil, cluster.Errorf(cluster.Invalid, "%s", b.Reading.Problem)
+	case b.Reading.Status == cluster.BMCOff && s.Members.Members()[n.ID].Up:
+		return nil, cluster.Errorf(cluster.Invalid, "The BMC belongs to another host: its host is off, but node %s is running.", n.Name)
+	}
+	return s.changeBMC(r, n.ID, &cluster.PutBMC{BMC: *b})
+}
+
+func (s *server) unsetBMC(r *http.Request) (any, error) {
+	_, n, err := s.find(r)
+	if err == nil {
+		_, err = rest.Change(r, s.Backend, &cluster.DeleteBMC{Node: n.ID})
+	}
+	return nil, err
+}
+
+func (s *server) checkBMC(r *http.Request) (any, error) {
+	view, b, err := s.findBMC(r)
+	if err != nil {
+		return nil, err
+	}
+	reading, _ := s.BMCs.Read(r.Context(), view, b)
+	return s.changeBMC(r, b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading})
+}
+
+func (s *server) powerOnHost(r *http.Request) (any, error) {
+	view, b, err := s.findBMC(r)
+	if err != nil {
+		return nil, err
+	}
+	if b.Fence.PowerOff {
+		return nil, cluster.Errorf(cluster.Conflict, "The host is being powered off. Try again in a minute.")
+	}
+	reading := s.BMCs.PowerOn(r.Context(), view, b)
+	if reading.Problem != "" {
+		return nil, cluster.Errorf(cluster.Conflict, "%s", reading.Problem)
+	}
+	return s.changeBMC(r, b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading, PoweredOn: true})
+}

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+var bmcColumns = []column[clusterapi.BMC]{
+	{"Address", "address", func(b clusterapi.BMC) any { return b.Address }},
+	{"User", "user", func(b clusterapi.BMC) any { return b.User }},
+	{"Status", "status", func(b clusterapi.BMC) any { return b.Status }},
+	{"Problem", "problem", func(b clusterapi.BMC) any { return b.Problem }},
+	{"Checked", "checked", func(b clusterapi.BMC) any { return b.Checked }},
+	{"Being fenced", "fencing", func(b clusterapi.BMC) any { return b.Fencing }},
+	{"Power off", "power_off", func(b clusterapi.BMC) any { return b.PowerOff }},
+	{"Delay", "delay", func(b clusterapi.BMC) any { return b.Delay }},
+	{"System UUID", "system_uuid", func(b clusterapi.BMC) any { return b.SystemUUID }},
+	{"Fingerprint", "fingerprint", func(b clusterapi.BMC) any { return b.Fingerprint }},
+	{"", "ca_cert", func(b clusterapi.BMC) any { return b.CACert }},
+}
+
+type bmcReply struct{ BMC clusterapi.BMC }
+
+func bmcPath(node string) string { return "/nodes" + segment(node) + "/bmc" }
+
+func newBMCCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "bmc", Short: "Fence hosts through their management controllers (Redfish or IPMI)"}
+	cmd.AddCommand(newBMCSetCommand(),
+		clusterCommand("show NODE", "Show a host's BMC and its last status", cobra.ExactArgs(1), showBMC),
+		clusterCommand("check NODE", "Ask a host's BMC now, and fail if it cannot be used", cobra.ExactArgs(1), checkBMC),
+		clusterCommand("unset NODE", "Forget a host's BMC", cobra.ExactArgs(1), unsetBMC))
+	return cmd
+}
+
+func newBMCSetCommand() *cobra.Command {
+	var req clusterapi.NewBMC
+	var passwordFile, caFile string
+	cmd := clusterCommand("set NODE ADDRESS --user USER", "Set or replace a host's BMC", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
+		if req.Address = args[1]; req.User == "" {
+			return usagef("--user is required")
+		}
+		if caFile != "" {
+			if req.CACert, err = readCAFile(cmd.InOrStdin(), caFile); err != nil {
+				return fmt.Errorf("--ca-file: %w", err)
+			}
+		}
+		if req.Password, err = readPassword(cmd, passwordFile, "BMC password: "); err != nil {
+			return err
+		}
+		var res bmcReply
+		if err := l.call(cmd.Context(), http.MethodPut, bmcPath(args[0]), map[string]any{"bmc": req}, &res); err != nil {
+			return err
+		}
+		l.out.say("Set the BMC of %s.", args[0])
+		return printOne(l.out, bmcColumns, res.BMC)
+	})
+	cmd.Long = `Sets a host's BMC, and replaces all of its earlier settings. When the host falls silent and its BMC
+reads "off", its HA servers fail over at once.
+
+ADDRESS is ipmi://HOST[:PORT], or https://HOST[:PORT] for Redfish. If the BMC manages several
+systems, add /redfish/v1/Systems/ID. The BMC must answer, and report the host's system UUID.`
+	cmd.Example = `  kilonova node bmc set host-2 ipmi://192.0.2.102 --user fence
+  kilonova node bmc set host-3 https://bmc-3.example.com --user fence --ca-file ca.pem`
+	f := cmd.Flags()
+	f.StringVar(&req.User, "user", "", "user of the BMC that may control power")
+	f.StringVar(&passwordFile, "password-file", "", "`file` with the password; - reads standard input (default: ask)")
+	f.StringVar(&caFile, "ca-file", "", "`file` with the CA certificates of a Redfish BMC (default: the hosts' trust store)")
+	f.StringVar(&req.Fingerprint, "fingerprint", "", "accept only the certificate with this `SHA-256`, such as a self-signed one")
+	f.StringVar(&req.SystemUUID, "system-uuid", "", "`UUID` that the BMC reports, if the host's differs; with another host's BMC, guests can run twice")
+	f.StringVar(&req.PowerOff, "power-off", "", "when to cut a silent host's power: needed (an HA server waits for it), always or never (default: needed)")
+	f.StringVar(&req.Delay, "delay", "", "`duration` of the silence before a power-off (default: 5m)")
+	choices(cmd, "power-off", cluster.BMCPowerOffNeeded, cluster.BMCPowerOffAlways, cluster.BMCPowerOffNever)
+	return cmd
+}
+
+func showBMC(cmd *cobra.Command, l *clusterClient, args []string) error {
+	var res bmcReply
+	if err := l.orStale(cmd)(cmd.Context(), bmcPath(args[0]), &res); err != nil {
+		return err
+	}
+	return printOne(l.out, bmcColumns, res.BMC)
+}
+
+func checkBMC(cmd *cobra.Command, l *clusterClient, args []string) (failed error) {
+	var res bmcReply
+	if err := l.call(cmd.Context(), http.MethodPost, bmcPath(args[0])+"/check", nil, &res); err != nil {
+		return err
+	}
+	if res.BMC.Problem != "" {
+		failed = errors.New(res.BMC.Problem)
+	}
+	return cmp.Or(printOne(l.out, bmcColumns, res.BMC), failed)
+}
+
+func unsetBMC(cmd *cobra.Command, l *clusterClient, args []string) error {
+	if err := l.call(cmd.Context(), http.MethodDelete, bmcPath(args[0]), nil, nil); err != nil {
+		return err
+	}
+	l.out.say("Removed the BMC of %s.", args[0])
+	return l.out.result(map[string]any{"id": args[0], "deleted": true})
+}
+
+func newPowerOnCommand() *cobra.Command {
+	return clusterCommand("power-on NODE", "Power a host on through its BMC", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		var res bmcReply
+		if err := l.call(cmd.Context(), http.MethodPost, "/nodes"+segment(args[0])+"/power-on", nil, &res); err != nil {
+			return err
+		}
+		l.out.say("Powered %s on. It rejoins the cluster when it has booted.", args[0])
+		return l.out.result(res.BMC)
+	})
+}
