@@ -21,7 +21,8 @@ func suspended(view *cluster.View) bool {
 
 // missedRenewal reports whether a node has been silent for longer than it waits between two renewals.
 func missedRenewal(view *cluster.View, silence time.Duration) bool {
-	return silence > max(time.Second, view.Settings().Lease.Stop/4)
+	l := view.Settings().Lease
+	return silence > max(time.Second, min(l.Stop/4, l.Short().Stop*3/5))
 }
 
 // mayConfirm reports whether the reading "off" should confirm a node as dead.
