@@ -75,6 +75,8 @@ type Mode struct {
 	// FormerMedia is set while the task is TaskChangingMedium.
 	FormerMedia *FormerMedia `json:"former_media,omitempty"`
 
+	HaltedBy string `json:"halted_by,omitempty"` // the Shutdown that has stopped it, and starts it again at its end
+
 	// InVolumes means that the instance is shelved without an image, because it boots from volumes.
 	InVolumes bool `json:"in_volumes,omitempty"`
 

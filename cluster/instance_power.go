@@ -95,6 +95,9 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	if t.wanted == WantSaved && in.Held.Devices {
 		return nil, Errorf(Conflict, "Instance %s has devices of its host, whose state cannot be saved, so it cannot be suspended.", o.ID)
 	}
+	if t == &startTransition && s.t.meta.Shutdown != nil {
+		return nil, Errorf(Conflict, "No server can start while the cluster is shut down. An administrator ends that with `kilonova cluster start`.")
+	}
 	if in.stoppedByDamage() {
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s. %s", t.name(), o.ID, damagedDisk)
 	}

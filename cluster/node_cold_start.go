@@ -47,11 +47,11 @@ func (v *View) ColdStart() *ColdStart { return tablesOf(v).meta.ColdStart }
 func (c *ColdStart) Awaits(node NodeID) bool { return c != nil && slices.Contains(c.Awaited, node) }
 
 // FailoverHeld reports whether a node keeps its instances and replicas even if it is down, because
-// failover is paused or the cluster waits for it after a cold start.
+// failover is paused, or the cluster is shut down or waits for it after a cold start.
 func (v *View) FailoverHeld(node NodeID) bool { return tablesOf(v).failoverHeld(node) }
 
 func (t *tables) failoverHeld(node NodeID) bool {
-	if !t.failoverPaused() && !t.meta.ColdStart.Awaits(node) {
+	if !t.failoverPaused() && t.meta.Shutdown == nil && !t.meta.ColdStart.Awaits(node) {
 		return false
 	}
 	n, ok := t.nodes.Get(node)
@@ -107,6 +107,8 @@ func (t *tables) whyFailoverHeld(node NodeID) string {
 	switch {
 	case !t.failoverHeld(node):
 		return ""
+	case t.meta.Shutdown != nil:
+		return "The cluster is shut down."
 	case t.failoverPaused():
 		return "Failover is paused."
 	}

@@ -27,6 +27,7 @@ type tables struct {
 	nodeLinkTables
 	failoverHoldTables
 	apiAddressTables
+	shutdownTables
 	identityTables
 	serviceCatalogTables
 	trustTables
@@ -99,6 +100,8 @@ type meta struct {
 
 	Restored  *Restoration `json:"restored,omitempty"`  // the cluster was made of another one's backup
 	Recovered *Recovery    `json:"recovered,omitempty"` // it lost its quorum, and goes on
+
+	Shutdown *Shutdown `json:"shutdown,omitempty"` // see View.Shutdown
 
 	SharedDir string `json:"shared_dir,omitempty"` // see RecordSharedDir
 	VNI       uint32 `json:"vni,omitempty"`        // the last one that nextVNI returned

@@ -343,6 +343,9 @@ const (
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 
+	// ShutdownCommands gates shutting the cluster down, and stops that fail at their time limit.
+	ShutdownCommands uint32 = 16
+
 	// SecretMetadataCommands gates the metadata of secrets.
 	SecretMetadataCommands uint32 = 16
 

@@ -26,6 +26,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/images"
 	"github.com/kilonova/kilonova/node/internal/localguests"
 	"github.com/kilonova/kilonova/node/internal/lognames"
+	"github.com/kilonova/kilonova/node/internal/power"
 	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/node/internal/usage"
@@ -76,6 +77,7 @@ type host struct {
 	firewall        *firewall.Syncer
 	networking      *networking
 	firmware        *firmware.Syncer
+	power           *power.Agent
 	loop            *reconcile.Loop
 	localStops      *localguests.Stops
 	operations      operations
@@ -260,8 +262,9 @@ func (n *node) openHost() error {
 	h.firewall = firewall.New(firewall.Config{Node: n.id.Node, Cluster: n.state, Driver: h.driver, Log: n.cfg.Log})
 	firmwareFiles, _ := h.driver.(virt.FirmwareFiles)
 	h.firmware = firmware.New(firmware.Config{Node: n.id.Node, Cluster: n.state, Driver: firmwareFiles, Log: n.cfg.Log})
+	h.power = n.newPowerAgent(h.driver, boot)
 	h.loop = reconcile.New(reconcile.Config{
-		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Log: n.cfg.Log,
+		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Power: h.power, Log: n.cfg.Log,
 		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
 		Disks: h.replicas.disks(), Busy: h.busy, Starts: min(max(2, runtime.NumCPU()), maxStarts), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
@@ -333,6 +336,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.firewall.Run(ctx) })
 	wg.Go(func() { n.host.networking.run(ctx) })
 	wg.Go(func() { n.host.firmware.Run(ctx) })
+	wg.Go(func() { n.host.power.Run(ctx) })
 	wg.Go(func() { n.host.restores.Run(ctx) })
 	wg.Go(func() { n.host.operations.loop.Run(ctx) })
 	wg.Go(func() { n.host.replicas.run(ctx) })

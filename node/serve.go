@@ -103,8 +103,8 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Promiser: n.host.lease,
-		Imports:  importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
+		Promiser: n.host.lease, Power: n.host.power,
+		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })
@@ -156,7 +156,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 	ceph := n.newCephVerifier()
 	return clusterapi.Config{
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version,
-		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{},
+		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{}, Stopper: n.host.power,
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
 		BMCs: n.bmcConfig().Client,
 	}

@@ -164,6 +164,10 @@ var operations = []operation{
 	{"GET /rebalance?moves", admin, 200, nil, rebalanceBody, "Show the moves that would even out the load", ""},
 	{"POST /rebalance", admin, 202, nil, rebalanceBody, "Start a run of rebalancing", ""},
 	{"POST /rebalance/stop", admin, 200, nil, rebalanceBody, "End that run", ""},
+	{"GET /shutdown", admin, 200, nil, shutdownBody, "Show the progress of the cluster's shutdown", ""},
+	{"POST /shutdown", admin, 202, object{"shutdown": clusterapi.NewShutdown{}}, shutdownBody, "Shut down all servers", ""},
+	{"POST /start", admin, 202, nil, shutdownBody, "End the shutdown", ""},
+	{"POST /host-shutdown", socket, 200, nil, clusterapi.HostShutdown{}, "Shut down this host's guests until its daemon restarts", ""},
 	{"GET /roll", admin, 200, nil, rollBody, "Show the latest upgrade or reboot of all nodes", ""},
 	{"POST /roll", admin, 202, object{"roll": clusterapi.NewRoll{}}, rollBody, "Upgrade or reboot all nodes, one at a time", ""},
 	{"POST /roll/pause", admin, 200, nil, rollBody, "Pause the roll", ""},
@@ -250,6 +254,8 @@ var nullLists = []string{"CephNode.addresses", "RecoveryPlan.others"}
 
 // allOptional are the requests whose fields may be left out although they lack "omitempty".
 var allOptional = []string{"DrainRequest", "TokenRequest", "RotateRequest"}
+
+var shutdownBody = object{"shutdown": clusterapi.Shutdown{}}
 
 var rollBody = object{"roll": clusterapi.Roll{}}
 

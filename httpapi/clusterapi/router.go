@@ -32,6 +32,7 @@ type Config struct {
 
 	Recoverer Recoverer
 	Quorum    QuorumWatcher // nil: the hosts cannot be listed without a quorum
+	Stopper   HostStopper   // nil: the host cannot be prepared for a power-off
 
 	URLs     URLChecker      // nil: webhooks cannot be created
 	Stopping <-chan struct{} // is closed to end the event streams; may be nil
@@ -115,6 +116,7 @@ func LocalRouter(c Config) http.Handler {
 	r := chi.NewRouter()
 	r.Use(rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: c.Log, Auditor: c.Auditor, Local: true}.Wrap)
 	s := &server{Config: c, by: local, socket: true}
+	r.Post(Path+"/host-shutdown", handle(s.shutDownHost))
 	r.Get(Path+"/backup", s.backup)
 	r.Get(Path+"/recovery", handle(s.planRecovery))
 	r.Post(Path+"/recovery", handle(s.recover))
@@ -212,6 +214,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
 		s.failoverRoutes(r)
 		s.rollRoutes(r)
+		s.shutdownRoutes(r)
 		s.rebalanceRoutes(r)
 		s.deviceRoutes(r)
 		s.bmcRoutes(r)

@@ -98,6 +98,9 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 		return nil, bad("The current driver does not support preserving ephemeral partitions.")
 	}
 	if body.Metadata != nil {
+		if err := c.checkPowerSettings(in.Spec.Metadata, *body.Metadata); err != nil {
+			return nil, err
+		}
 		if limit := c.metadataLimit(); limit >= 0 && int64(len(*body.Metadata)) > limit {
 			return nil, tooMuchMetadata(limit)
 		}

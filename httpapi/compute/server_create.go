@@ -82,6 +82,9 @@ func (o *order) describe() error {
 	if limit := o.metadataLimit(); limit >= 0 && int64(len(w.Metadata)) > limit {
 		return tooMuchMetadata(limit)
 	}
+	if err := o.checkPowerSettings(nil, w.Metadata); err != nil {
+		return err
+	}
 	o.spec = cluster.Spec{Name: w.Name, Description: w.Description, Metadata: w.Metadata, Tags: sortedTags(w.Tags),
 		Access: [2]string{canonicalIP(w.AccessIPv4), canonicalIP(w.AccessIPv6)}, DiskConfig: cmp.Or(w.DiskConfig, "MANUAL"), KeyName: w.KeyName,
 		Reservation: "r-" + randomText(8, reservedChars)}

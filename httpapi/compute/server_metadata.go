@@ -142,6 +142,9 @@ func (c *call) changeMetadata(action string, change func(map[string]string) erro
 		if limit := c.metadataLimit(); limit >= 0 && int64(len(m)) > limit && len(m) > len(in.Spec.Metadata) {
 			return nil, tooMuchMetadata(limit)
 		}
+		if err := c.checkPowerSettings(in.Spec.Metadata, m); err != nil {
+			return nil, err
+		}
 		spec := in.Spec
 		if spec.Metadata = m; m[cluster.KeyReplicas] != in.Spec.Metadata[cluster.KeyReplicas] {
 			if err := c.replicable(&spec, c.volumesOf(in)...); err != nil {

@@ -28,6 +28,7 @@ type Services struct {
 	Usage      UsageStore
 	GuestLoads GuestLoadStore
 	Traffic    TrafficStore
+	Power      PowerReporter
 	Log        *slog.Logger
 }
 

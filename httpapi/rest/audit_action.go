@@ -30,8 +30,8 @@ var readOnlyActions = map[string]bool{
 }
 
 // failureOnlyActions make an event only if they fail. Logins are too frequent, and the cluster
-// records a recovery itself once it has a quorum again.
-var failureOnlyActions = map[string]bool{loginAction: true, "cluster.recover": true}
+// records a recovery itself once it has a quorum again. A host's shutdown is polled.
+var failureOnlyActions = map[string]bool{loginAction: true, "cluster.recover": true, "cluster.shut_down_host": true}
 
 // collectionTypes are the object types that do not follow from the name of their collection. A key
 // may begin with the service.
@@ -65,6 +65,9 @@ var pathRewrites = [][2]string{
 	{"confirm-restore", "clusters/confirm-restore"},
 	{"failover/pause", "clusters/pause_failover"},
 	{"failover/resume", "clusters/resume_failover"},
+	{"shutdown", "clusters/shut_down"},
+	{"start", "clusters/start"},
+	{"host-shutdown", "clusters/shut_down_host"},
 	{"roll/pause", "clusters/pause_roll"},
 	{"roll/resume", "clusters/resume_roll"},
 	{"roll/cancel", "clusters/cancel_roll"},

@@ -12,8 +12,10 @@ const ownPrefix = "kilonova:"
 
 // ownProperties are the keys that Kilonova acts on, by the kind of object.
 var ownProperties = map[string][]string{
-	"server": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd},
-	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, ownPrefix + "root_volume_type"},
+	"server": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd,
+		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
+	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, ownPrefix + "root_volume_type",
+		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
 	"volume": {cluster.KeyReplicas},
 }
 
@@ -32,6 +34,9 @@ func (c *cloud) properties(kind string, args []string) (map[string]string, error
 func propertyWarning(kind, key, value string) string {
 	known := ownProperties[kind]
 	if slices.Contains(known, key) {
+		if kind == "flavor" && cluster.CheckPowerSetting(key, value) != nil {
+			return "the property " + key + " does not take the value \"" + value + "\"."
+		}
 		if _, ok := cluster.ParseBool(value); !ok && (key == cluster.KeyHA || key == cluster.KeyHotAdd) {
 			return "the property " + key + " takes true or false, so the value \"" + value + "\" has no effect."
 		}

@@ -60,6 +60,9 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 	var q serverChange
 	cmd := f.command("set SERVER", "Change the name, properties or security groups of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		ctx := cmd.Context()
+		if err := q.readPowerFlags(cmd); err != nil {
+			return err
+		}
 		steps, err := q.steps(c, givenTexts(cmd, "name", "description"))
 		if err != nil {
 			return err
@@ -86,7 +89,8 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 		return c.showServer(ctx, server)
 	})
 	cmd.Example = `  kilonova server set web-1 --name shop-1 --description "front end"
-  kilonova server set web-1 --property kilonova:ha=true --add-security-group web`
+  kilonova server set web-1 --property kilonova:ha=true --add-security-group web
+  kilonova server set db-1 --start-order 2 --shutdown-timeout 10m --on-shutdown-timeout fail`
 	fl := cmd.Flags()
 	fl.String("name", "", "new name")
 	fl.String("description", "", "description of the server")
@@ -95,6 +99,7 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 	fl.StringArrayVar(&q.addGroups, "add-security-group", nil, "security group to add to all ports; may be given more than once")
 	fl.StringArrayVar(&q.noGroups, "remove-security-group", nil, "security group to remove from all ports; may be given more than once")
 	fl.StringVar(&q.state, "state", "", "reset the recorded state to active or error (administrators only)")
+	addPowerFlags(cmd)
 	choices(cmd, "state", "active", "error")
 	f.completeFlags(cmd, map[string]string{"add-security-group": "GROUP", "remove-security-group": "GROUP"})
 	return cmd

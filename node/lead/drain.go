@@ -34,7 +34,7 @@ type drainTry struct {
 // not at each change.
 func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 	now := time.Now()
-	if now.Sub(l.drained) < drainEvery {
+	if now.Sub(l.drained) < drainEvery || view.Shutdown() != nil {
 		return
 	}
 	l.drained = now

@@ -41,7 +41,7 @@ func (r *rebalancer) run(ctx context.Context) {
 		view, changed := r.Cluster.Latest()
 		mode := view.Settings().Rebalance
 		switch {
-		case mode == "" && !view.Rebalancing():
+		case mode == "" && !view.Rebalancing(), view.Shutdown() != nil:
 			seen = nil
 			backoff.SleepOrWake(ctx, time.Hour, changed)
 			continue

@@ -27,7 +27,7 @@ const (
 
 // replicas finds places for the replicas that are asked for and not there, and ends those that nobody asks for any more.
 func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
-	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || !view.AllKnow(cluster.ReplicaCommands) {
+	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || !view.AllKnow(cluster.ReplicaCommands) || view.Shutdown() != nil {
 		return
 	}
 	l.mirrored, l.allCopied = time.Now(), view

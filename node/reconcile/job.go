@@ -108,9 +108,9 @@ func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
 		if j.seen.Saved { // reading a large memory takes minutes, and others wait for a slot
 			ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 			defer cancel()
-			return j.switchOn(ctx, a, o)
+			return j.startUnlessShuttingDown(ctx, a, o)
 		}
-		return j.bounded(ctx, func(ctx context.Context) error { return j.switchOn(ctx, a, o) })
+		return j.bounded(ctx, func(ctx context.Context) error { return j.startUnlessShuttingDown(ctx, a, o) })
 	case virt.ActionRefresh:
 		return j.bounded(ctx, func(ctx context.Context) error { return j.refresh(ctx, a, o) })
 	}
@@ -234,6 +234,9 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 	driver := j.loop.Driver
 	switch a.Kind {
 	case virt.ActionStop:
+		if j.keepsPower(a) {
+			return j.declineStop(ctx, o)
+		}
 		if err := driver.Stop(ctx, a.ID, a.Stop); err != nil {
 			o.unheard = a.Stop == virt.Shutdown
 			return err

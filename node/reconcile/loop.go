@@ -95,6 +95,7 @@ type Config struct {
 	Network  Network  // nil: nobody waits for tap devices
 	Replicas Replicas // nil: there are none
 	Disks    Disks    // nil: disks are not checked
+	Power    Power    // nil: no start waits
 	Lease    Lease    // nil: nothing needs one
 	Node     cluster.NodeID
 	Cluster  Cluster

@@ -22,6 +22,7 @@ type outcome struct {
 	forgot        bool // it was started from nothing, and was to go on from its memory
 	asked         bool // the guest was asked to shut down
 	unheard       bool // it could not be asked
+	stopFailed    bool // its stop was declined, so it stays off if it obeys after all
 	volumesSynced bool // its volumes were seen to, which says nothing of the instance
 	gone          *virt.Stamp
 	failed        virt.ActionKind
@@ -74,10 +75,10 @@ func (l *Loop) finish(o outcome) {
 	}
 }
 
-// fenced tells whether a guest that is off is so because this node lost its lease.
+// fenced tells whether a guest that is off is so because this node lost its lease or has shut it down.
 func (l *Loop) fenced(in *cluster.Instance) bool {
 	wanted, _ := in.Desired() // what an operation stops is off in its name
-	return l.Lease != nil && wanted == cluster.WantOn && l.Lease.Fenced(in)
+	return wanted == cluster.WantOn && (l.Lease != nil && l.Lease.Fenced(in) || l.Power != nil && l.Power.Pending(in.ID) && !on(l.observed[in.ID]))
 }
 
 func (l *Loop) stopPending(view *cluster.View, id cluster.InstanceID) bool {

@@ -324,7 +324,7 @@ func (l *Loop) carryOut(ctx context.Context, view *cluster.View, actions []virt.
 
 func (l *Loop) dispatch(ctx context.Context, view *cluster.View, id cluster.InstanceID, actions []virt.Action) {
 	in, _ := view.Instance(id)
-	actions = l.untilClaimed(in, prompt(view, in, l.shutDownBeforeRebuild(in, actions)))
+	actions = l.untilClaimed(in, l.untilItsTurn(view, in, prompt(view, in, l.shutDownBeforeRebuild(in, actions))))
 	if len(actions) == 0 {
 		return
 	}

@@ -255,7 +255,7 @@ func TestLoop_CutsThePowerOfADeafGuest(t *testing.T) {
 
 // A database takes its time to shut down. The node's setting gives it to every guest, the property of an image to those that are made of it, and 0 is none.
 func TestLoop_GivesAGuestTheTimeThatItNeeds(t *testing.T) {
-	for property, grace := range map[string]time.Duration{"": 5 * time.Minute, "600": 10 * time.Minute, "0": 0, "soon": 5 * time.Minute, "4000000000": longestGrace} {
+	for property, grace := range map[string]time.Duration{"": 5 * time.Minute, "600": 10 * time.Minute, "0": 0, "soon": 5 * time.Minute, "4000000000": time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			d, err := sim.New(sim.Config{Shutdown: -1})
 			if err != nil {
@@ -264,7 +264,7 @@ func TestLoop_GivesAGuestTheTimeThatItNeeds(t *testing.T) {
 			w := &world{cloud: newCloud(t), sim: d, images: &shelf{}, grace: 5 * time.Minute}
 			w.start("b", "b")
 			defer func() { w.stop(); d.Close() }()
-			w.properties = map[string]string{graceProperty: property}
+			w.properties = map[string]string{"os_shutdown_timeout": property}
 			w.create(one, here)
 			w.settle(5 * time.Second)
 			w.must(&cluster.SetPower{ID: one, Request: "req-2", Wanted: cluster.WantOff})

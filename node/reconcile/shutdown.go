@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -9,25 +10,15 @@ import (
 
 const (
 	shutdownGrace = 60 * time.Second // Nova's shutdown_timeout: then the power is cut
-	longestGrace  = time.Hour        // that an image may ask for, or a drain would wait for ever
 
 	// pressEvery is how often the power button is pressed, as Nova's shutdown_retry_interval. A guest
 	// that is still booting does not notice it.
 	pressEvery = 10 * time.Second
-
-	// graceProperty is the image property with the seconds that a guest needs to shut down.
-	graceProperty = "os_shutdown_timeout"
 )
 
-// grace is how long an instance may take to shut down: what its image says, or else this node.
+// grace is how long an instance may take to shut down: what it says, or else this node.
 func (l *Loop) grace(in *cluster.Instance) time.Duration {
-	if seconds, ok := cluster.ParseNumber(in.Spec.Boot.Properties[graceProperty]); ok && seconds >= 0 {
-		return min(time.Duration(seconds), longestGrace/time.Second) * time.Second
-	}
-	if l.Grace > 0 {
-		return l.Grace
-	}
-	return shutdownGrace
+	return in.ShutdownTimeout(cmp.Or(l.Grace, shutdownGrace))
 }
 
 // politely asks the guest to shut down first, and cuts the power when it had its time. A guest whose QEMU hangs cannot even be asked, and has that time, too.
@@ -82,6 +73,8 @@ func (l *Loop) nextShutdownStep(in *cluster.Instance, m *memory, now time.Time) 
 // failure of the instance: the power is cut in time anyway.
 func (m *memory) press(o *outcome, now time.Time) {
 	switch {
+	case o.stopFailed:
+		m.asked, m.pressAt = time.Time{}, time.Time{}
 	case m.shuttingDown() && (o.asked || o.unheard):
 		m.pressAt, o.err = now.Add(pressEvery), nil
 	case o.asked:

@@ -12,6 +12,14 @@ Overview:
   instances: The number of servers.
   index: The Raft log index of this response.
   restored: 'Only in a restored cluster: `from` (the old cluster''s ID), `at` and `confirmed`.'
+Shutdown:
+  status: '`none`, `stopping`, `failed` or `stopped`.'
+  forced_off: The names of the servers whose power was cut.
+ShutdownNode:
+  step: '`stopping`, `failed`, `stopped`, `down` or `returned`.'
+  running: The names of its servers that are still on.
+HostShutdown:
+  waits_for: What the host waits for; empty when it may go down.
 State:
   index: The Raft log index.
   hash: The SHA-256 of the state. Nodes with different hashes at the same index have diverged.

@@ -30,10 +30,14 @@ const (
 	lockedStatus = "213"
 )
 
+// HookPath is the PATH in the environment of hooks.
+const HookPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
 // defaultHooks run on a host that has no hook of its own.
 var defaultHooks = map[string]string{
-	"reboot":  "systemctl reboot",
-	"upgrade": "apt-get update && apt-get install -y --only-upgrade -o Dpkg::Options::=--force-confold kilonova",
+	"poweroff": "systemctl poweroff",
+	"reboot":   "systemctl reboot",
+	"upgrade":  "apt-get update && apt-get install -y --only-upgrade -o Dpkg::Options::=--force-confold kilonova",
 }
 
 // Agent runs this node's hook when its turn comes.
@@ -145,7 +149,7 @@ func (a *Agent) record(attempt string) error {
 
 // start may be repeated: only the shell that removes the attempt's pending file runs the hook.
 func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) error {
-	command, err := a.command(hookName(r))
+	command, err := a.Command(hookName(r))
 	if err != nil {
 		return err
 	}
@@ -157,7 +161,7 @@ func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) 
 	const script = `rm "$0.pending" || exit; umask 022; ` +
 		`flock --close --nonblock --conflict-exit-code ` + lockedStatus + ` "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
-	cmd.Dir, cmd.Env = "/", []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
+	cmd.Dir, cmd.Env = "/", []string{HookPath, "DEBIAN_FRONTEND=noninteractive"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err
@@ -167,8 +171,8 @@ func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) 
 	return hit(ctx, r, pointStarted)
 }
 
-// command returns the host's own hook, if only this user can change it, or else the default.
-func (a *Agent) command(name string) ([]string, error) {
+// Command returns the host's own hook, if only this user can change it, or else the default.
+func (a *Agent) Command(name string) ([]string, error) {
 	path := filepath.Join(a.Hooks, name)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && !a.Simulated {
 		return []string{"/bin/sh", "-c", defaultHooks[name]}, nil

@@ -36,7 +36,7 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 	}
 	d.decided = time.Now()
 	n := d.current(view)
-	if n == nil || n.Roll.Fault != "" || n.Roll.Paused && !n.Roll.Active() || n.Roll.Paused && n.Roll.Step == cluster.RollDraining {
+	if n == nil || view.Shutdown() != nil || n.Roll.Fault != "" || n.Roll.Paused && !n.Roll.Active() || n.Roll.Paused && n.Roll.Step == cluster.RollDraining {
 		d.obstacle = ""
 		return
 	}

@@ -18,6 +18,7 @@ import {
   Toasts,
 } from "../components";
 import { nameOf } from "../format";
+import { ShutdownBanner } from "../pages/hosts/Shutdown";
 import { IncidentBanner } from "../pages/incident/story";
 import { unfinishedSteps } from "../pages/servers/followUp";
 import { areas } from "./areas";
@@ -68,6 +69,7 @@ export function Shell() {
       <main ref={main} tabIndex={-1}>
         <Connection />
         <IncidentBanner />
+        {pathname !== "/hosts" && <ShutdownBanner />}
         <ErrorBoundary resetKey={pathname}>
           <Routes>
             {areas.map(({ path, adminOnly, page: Content }) => (

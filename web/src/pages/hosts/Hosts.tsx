@@ -12,6 +12,7 @@ import { HostBadge, HostLink } from "./parts";
 import { QuorumHosts } from "./QuorumHosts";
 import { Rebalancing } from "./Rebalance";
 import { RollDialog, RollProgress } from "./Roll";
+import { ShutdownDialog, ShutdownProgress } from "./Shutdown";
 
 export default function Hosts() {
   return (
@@ -41,6 +42,7 @@ function HostList() {
         hosts && (
           <>
             <Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
+            <Button onClick={() => openDialog(<ShutdownDialog />)}>Shut down</Button>
             <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>
               Add a host
             </Button>
@@ -48,6 +50,7 @@ function HostList() {
         )
       }
     >
+      <ShutdownProgress />
       <RollProgress />
       <Loaded query={query}>{(rows) => <HostTable hosts={rows} />}</Loaded>
       {hosts && <Failover />}

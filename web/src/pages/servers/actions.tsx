@@ -39,7 +39,7 @@ const power: Lifecycle[] = [
     label: "Stop",
     states: "active error",
     body: { "os-stop": null },
-    warning: "The guest is asked to shut down, and is powered off if it does not.",
+    warning: "The guest is asked to shut down, and by default is powered off if it does not.",
   },
   {
     label: "Reboot",

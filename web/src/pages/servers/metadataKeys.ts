@@ -3,7 +3,14 @@
 import { printable } from "../../format";
 import { haKey, hotAddKey, replicasKey } from "./server";
 
-const known = [haKey, "kilonova:ha_priority", hotAddKey, replicasKey];
+export const powerKeys = {
+  order: "kilonova:start_order",
+  delay: "kilonova:start_delay",
+  timeout: "kilonova:shutdown_timeout",
+  onTimeout: "kilonova:on_shutdown_timeout",
+};
+
+const known = [haKey, "kilonova:ha_priority", hotAddKey, replicasKey, ...Object.values(powerKeys)];
 
 /** Returns a message if a key looks like one of Kilonova's own, but has no effect. */
 export function misspelling(key: string): string | undefined {

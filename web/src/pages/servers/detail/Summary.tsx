@@ -22,6 +22,7 @@ import { misspelling } from "../metadataKeys";
 import { describeSize, serverPath, type Server } from "../server";
 import { Connect } from "./Connect";
 import { LiveUsage } from "./LiveUsage";
+import { PowerSettings } from "./PowerSettings";
 import { ProtectionCard } from "./protection";
 
 interface Props {
@@ -40,6 +41,7 @@ export function Summary({ server }: Props) {
       </div>
       <div className="stack">
         <ProtectionCard server={server} />
+        <PowerSettings server={server} />
         <Notes server={server} />
         <Tags server={server} />
         <Metadata server={server} />

@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// shutdownSilence is how long a command follows a shutdown without an answer. A battery may be
+// running out, so its caller must get the chance to continue.
+const shutdownSilence = 30 * time.Second
+
+var shutdownColumns = []column[clusterapi.ShutdownNode]{
+	{"Name", "name", func(n clusterapi.ShutdownNode) any { return n.Name }},
+	{"Step", "step", func(n clusterapi.ShutdownNode) any { return n.Step }},
+	{"Still on", "running", func(n clusterapi.ShutdownNode) any { return n.Running }},
+}
+
+func newClusterShutdownCommand() *cobra.Command {
+	var req clusterapi.NewShutdown
+	var q confirmation
+	var noWait bool
+	cmd := clusterCommand("shutdown", "Shut down all servers, and optionally power the hosts off", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		question := "Shut down all servers of all projects?"
+		if req.PowerOff {
+			question = "Shut down all servers of all projects, and power off all hosts?"
+		}
+		if err := q.ask(l.out, "%s", question); err != nil {
+			return err
+		}
+		return l.shutdown(cmd.Context(), http.MethodPost, attributes{"shutdown": req}, !noWait)
+	})
+	cmd.Long = `Shuts down all running servers in reverse start order, and waits until they are off. Nothing
+starts or fails over until most hosts have booted again, or until "kilonova cluster start". Then the
+same servers start again. Repeat the command to add --power-off or --force.
+
+To power off, a host runs /etc/kilonova/hooks/poweroff, or else "systemctl poweroff". Witnesses stay on.`
+	fl := cmd.Flags()
+	fl.BoolVar(&req.PowerOff, "power-off", false, "power the hosts off when all servers are off")
+	fl.BoolVar(&req.Force, "force", false, "also cut the power of paused servers, and of those whose stop would fail at their time limit")
+	fl.BoolVar(&noWait, "no-wait", false, "return when the shutdown has begun")
+	q.add(cmd)
+	cmd.AddCommand(clusterCommand("status", "Show the progress of the shutdown", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		return l.shutdown(cmd.Context(), http.MethodGet, nil, false)
+	}))
+	return cmd
+}
+
+// shutdown sends a request about the cluster's shutdown, and prints its state.
+func (l *clusterClient) shutdown(ctx context.Context, method string, body any, wait bool) error {
+	var got struct{ Shutdown clusterapi.Shutdown }
+	if err := l.call(ctx, method, "/shutdown", body, &got); err != nil {
+		return err
+	}
+	if wait {
+		err := l.followShutdown(ctx, func(ctx context.Context) (string, error) {
+			err := l.call(ctx, http.MethodGet, "/shutdown", nil, &got)
+			var hosts []string
+			for _, n := range got.Shutdown.Nodes {
+				if n.Step == "stopping" {
+					hosts = append(hosts, fmt.Sprintf("%s (%d running)", n.Name, len(n.Running)))
+				}
+			}
+			return strings.Join(hosts, ", "), err
+		})
+		if err != nil {
+			return err
+		}
+		if got.Shutdown.Status == "none" {
+			return errors.New("the cluster was started again before its shutdown was complete")
+		}
+	}
+	return l.printShutdown(got.Shutdown)
+}
+
+func (l *clusterClient) printShutdown(d clusterapi.Shutdown) error {
+	err := l.out.result(d)
+	if !l.out.json && d.Status != "none" {
+		err = printList(l.out, shutdownColumns, d.Nodes)
+	}
+	if len(d.ForcedOff) > 0 {
+		printLine(l.text, "These servers did not shut down in time, so their power was cut: %s", strings.Join(d.ForcedOff, ", "))
+	}
+	for _, n := range d.Nodes {
+		if n.Problem != "" {
+			printLine(l.text, "%s: %s", n.Name, n.Problem)
+		}
+	}
+	switch {
+	case d.Status == "failed" && !d.Force:
+		return errors.New("the shutdown is not complete: repeat it with --force to cut the power of servers, or end it with `kilonova cluster start`")
+	case d.Status == "failed":
+		return errors.New("the shutdown is not complete: power the failed hosts off, or end it with `kilonova cluster start`")
+	case d.Status == "none":
+		printLine(l.text, "The cluster is not shut down.")
+	case d.Status == "stopping":
+		printLine(l.text, "The cluster is shutting down.")
+	case d.PowerOff:
+		printLine(l.text, "All servers are off, and the hosts power off. The servers start again when the hosts return.")
+	default:
+		printLine(l.text, "All servers are off. They start again when most hosts have rebooted, or with `kilonova cluster start`.")
+	}
+	return err
+}
+
+// followShutdown prints what poll says is being waited for, until that is nothing.
+func (l *clusterClient) followShutdown(ctx context.Context, poll func(context.Context) (string, error)) error {
+	for last, answered := "", time.Now(); ; {
+		bounded, cancel := context.WithTimeout(ctx, shutdownSilence)
+		waitsFor, err := poll(bounded)
+		cancel()
+		switch {
+		case err != nil && time.Since(answered) >= shutdownSilence:
+			return fmt.Errorf("follow the shutdown, which may continue: %w", err)
+		case err != nil:
+		case waitsFor == "":
+			return nil
+		default:
+			if waitsFor != last {
+				printLine(l.text, "Waiting for %s.", waitsFor)
+			}
+			last, answered = waitsFor, time.Now()
+		}
+		if err := sleep(ctx, time.Second/2); err != nil {
+			return fmt.Errorf("interrupted; the shutdown continues: %w", err)
+		}
+	}
+}
+
+func newClusterStartCommand() *cobra.Command {
+	cmd := clusterCommand("start", "End a shutdown, and start the servers that ran before it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		var got struct{ Shutdown clusterapi.Shutdown }
+		if err := l.call(cmd.Context(), http.MethodGet, "/shutdown", nil, &got); err != nil {
+			return err
+		}
+		if got.Shutdown.Status == "none" {
+			return l.printShutdown(got.Shutdown)
+		}
+		if err := l.call(cmd.Context(), http.MethodPost, "/start", nil, &got); err != nil {
+			return err
+		}
+		printLine(l.text, "The servers that ran before the shutdown are starting.")
+		return l.out.result(got.Shutdown)
+	})
+	cmd.Long = `Ends what "kilonova cluster shutdown" has begun, even if it is not complete. The servers that it
+has stopped start in their start order, and failover works again.`
+	return cmd
+}
+
+// newPreparePowerOffCommand is what kilonova-guests.service runs when the host goes down.
+func newPreparePowerOffCommand() *cobra.Command {
+	cmd := localCommand("prepare-poweroff", "Shut down this host's guests before it goes down", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		var got clusterapi.HostShutdown
+		err := l.followShutdown(cmd.Context(), func(ctx context.Context) (string, error) {
+			err := l.call(ctx, http.MethodPost, "/host-shutdown", nil, &got)
+			return got.WaitsFor, err
+		})
+		if err != nil {
+			return err
+		}
+		printLine(l.text, "The host may go down. Its guests start again when the daemon next starts.")
+		return l.out.result(got)
+	})
+	cmd.Long = `Shuts down this host's guests, and waits for those of other hosts that are going down too. It needs
+no quorum. The guests start again when the daemon next starts. systemd runs this at a poweroff or reboot.`
+	return cmd
+}
