@@ -101,7 +101,7 @@ func (s backupState) retireServer(lost *Instance, by *RestoreServerBackup) *Erro
 	if in.Spec.Name == by.Server.Name {
 		in.Spec.Name = clip(in.Spec.Name, maxName-len(replacedSuffix)) + replacedSuffix
 	}
-	in.Ports = nil
+	in.Ports, in.Mode.HaltedBy = nil, ""
 	in.Generation++
 	for _, id := range lost.Ports {
 		p, _ := s.t.ports.Get(id)

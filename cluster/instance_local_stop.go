@@ -27,10 +27,12 @@ func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
 	}
 	s.event().announceInstance(old, "server.stopped_on_host", false,
 		"Root stopped it at "+o.At.Std().UTC().Format("2006-01-02 15:04:05 UTC")+".")
+	in := old.Clone()
+	in.Mode.HaltedBy = ""
 	if old.Wanted == WantOff {
+		s.saveInstance(in)
 		return []string{string(o.ID)}, nil
 	}
-	in := old.Clone()
 	in.Wanted = WantOff
 	in.Generation++
 	// It supersedes a change of power. Other work continues, and ends with a guest that is off.

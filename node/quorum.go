@@ -20,7 +20,7 @@ func (n *node) newQuorumWatch() *events.QuorumWatch {
 	w := &events.QuorumWatch{
 		Self: n.id.Node, Cluster: n.state, Members: n.members, DialMail: n.webhookClient().DialMail,
 		File: n.dir.file(outageFile), Log: n.cfg.Log,
-		Planned: func(*cluster.View) bool { return false },
+		Planned: func(v *cluster.View) bool { return v.Shutdown() != nil },
 	}
 	w.Reaches = func(ctx context.Context) bool {
 		// A healthy node sends nothing. Only a barrier ends an outage, because a vote counts as contact too.
