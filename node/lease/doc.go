@@ -9,10 +9,14 @@
 // (Monitor). It declares the node dead after cluster.Lease.Dead, which is longer than the lease by
 // a margin for every delay in between.
 //
+// A guest that can be frozen has a Deadline instead, which follows the short lease
+// (cluster.Lease.Short) and the promises of its replica's node (Holder.Promise).
+//
 // # Guarantees
 //
 //   - When a leader's LoseNode is committed, the node's lease has expired and the time to stop its
-//     HA-protected instances has passed.
+//     HA-protected instances has passed. One that runs under a promise starts nowhere else meanwhile.
+//   - A frozen guest resumes only if its instance is still this node's, and is not failing over.
 //   - A leader grants no lease before its own term is in the state, without a majority confirming
 //     its leadership after the request, or to a node that it is about to declare dead.
 //   - A node regains a lease only after it has seen the state in which it was declared dead.
