@@ -222,7 +222,7 @@ func (h *host) bark(ctx context.Context) {
 func running(ctx context.Context, d *sim.Driver) bool {
 	all, err := d.Domains(ctx)
 	guest, _ := d.Look(vm)
-	return err == nil && !guest.Frozen && len(all) == 1 && all[0].Power == virt.PowerRunning
+	return err == nil && len(all) == 1 && guest.Domain.Power == virt.PowerRunning && !guest.Frozen
 }
 
 // nothing is needed of images and volumes.
