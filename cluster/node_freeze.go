@@ -59,8 +59,8 @@ func (t *tables) freezable(in *Instance) bool {
 	return true
 }
 
-// FailsOverEarly reports whether FailOverFrozen would begin a failover from the node.
-func (v *View) FailsOverEarly(node NodeID) bool { return len(tablesOf(v).frozenOn(node)) > 0 }
+// FailsOverEarly returns the instances of a node that FailOverFrozen accepts.
+func (v *View) FailsOverEarly(node NodeID) []*Instance { return tablesOf(v).frozenOn(node) }
 
 // frozenOn leaves out instances with an operation, which can be abandoned only on a dead node.
 func (t *tables) frozenOn(node NodeID) []*Instance {
@@ -77,11 +77,12 @@ func (i *Instance) AwaitsFailover() bool {
 }
 
 // FailOverFrozen is the leader's statement that a node's short lease has expired. It begins the
-// failover of the instances that the node has frozen by now, and does not declare the node dead. It
+// failover of instances that the node has frozen by now, and does not declare the node dead. It
 // is refused with Stale if another term has begun, and with Conflict if it would change nothing.
 type FailOverFrozen struct {
-	Node NodeID `json:"node"`
-	Term TermID `json:"term"`
+	Node NodeID       `json:"node"`
+	Term TermID       `json:"term"`
+	IDs  []InstanceID `json:"ids"`
 }
 
 // KeepInstances is the report of a node that has a lease again. It cancels the failovers of its
@@ -118,8 +119,10 @@ func (s nodeState) failOverFrozen(o *FailOverFrozen) ([]string, *Error) {
 	}
 	var ids []string
 	for _, in := range s.t.frozenOn(o.Node) {
-		s.restart(in, &LoseNode{})
-		ids = append(ids, string(in.ID))
+		if slices.Contains(o.IDs, in.ID) {
+			s.restart(in, &LoseNode{})
+			ids = append(ids, string(in.ID))
+		}
 	}
 	if len(ids) == 0 {
 		return nil, Errorf(Conflict, "The node has no frozen guest that can fail over.")

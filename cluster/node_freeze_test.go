@@ -9,7 +9,7 @@ func (w *testCluster) freezeA() {
 
 // The short lease moves only a guest that can be frozen, and whose node has confirmed that it will be.
 func TestFailOverFrozen_NeedsTheNodesConfirmation(t *testing.T) {
-	early := &FailOverFrozen{Node: first, Term: "t1"}
+	early := &FailOverFrozen{Node: first, Term: "t1", IDs: []InstanceID{"a"}}
 	shared := haven(t)
 	shared.freezeA()
 	shared.refuse(early, Conflict, "no frozen guest")

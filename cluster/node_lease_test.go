@@ -369,7 +369,7 @@ func drawLeaseOp(t *rapid.T, v *View) Op {
 	node := pick(t, "node", first, NodeID("n2"), "n3")
 	switch rapid.IntRange(0, 6).Draw(t, "op") {
 	case 5:
-		return &FailOverFrozen{Node: node, Term: pick(t, "term", TermID("t1"), "t2")}
+		return &FailOverFrozen{Node: node, IDs: []InstanceID{"a", "b"}, Term: pick(t, "term", TermID("t1"), "t2")}
 	case 6:
 		return &KeepInstances{Node: node, Alive: []InstanceID{pick(t, "alive", InstanceID("a"), "b")}}
 	case 0:

@@ -35,7 +35,7 @@ func TestFreeze_AGuestOutlastsItsLease(t *testing.T) {
 	}
 	step("all links are cut for a minute", outlastsTheSwitch)
 	step("only its host and its replica's host are left", runsWithoutAQuorum)
-	step("its daemon dies, and no node can take it over", resumesAfterACancelledFailover)
+	step("the daemons of both hosts die, and its own returns first", resumesAfterACancelledFailover)
 	step("its host is cut off, and it is taken over", isDestroyedAfterATakeover)
 	s.Must(w.Close())
 }
@@ -112,10 +112,10 @@ func runsWithoutAQuorum(l *harness.Guest, home, replica *cloud.Node) {
 }
 
 func resumesAfterACancelledFailover(l *harness.Guest, home, replica *cloud.Node) {
-	l.Via = replica
+	l.Via = l.Nodes[slices.IndexFunc(l.Nodes, func(n *cloud.Node) bool { return n != home && n != replica })]
 	l.AwaitFaultTolerance()
 	writesOn(l, func() {
-		l.SetEnabled(replica, replica, false)
+		l.Must(replica.Daemon.Kill())
 		l.Must(home.Daemon.Kill())
 		l.AwaitFrozen(home)
 		l.Eventually("its failover has begun", time.Minute, func() error {
@@ -126,7 +126,10 @@ func resumesAfterACancelledFailover(l *harness.Guest, home, replica *cloud.Node)
 		})
 		l.Must(home.Start(l.Ctx))
 		l.AwaitStatus("ACTIVE")
-		l.SetEnabled(replica, replica, true)
+		l.Must(replica.Start(l.Ctx))
+		if l.Host != home.Name() {
+			l.T.Fatalf("it is on %s", l.Host)
+		}
 	})
 }
 

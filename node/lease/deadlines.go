@@ -214,3 +214,19 @@ func (h *Holder) keep(ctx context.Context) error {
 	h.short.mu.Unlock()
 	return h.post()
 }
+
+// declineEarlyFailover gives the next daemon until lease-dead to come up. The guests are still frozen
+// when the short lease expires, and that daemon confirms it again.
+func (h *Holder) declineEarlyFailover(ctx context.Context) error {
+	view, _ := h.Cluster.Latest()
+	op := &cluster.ProtectInstances{Node: h.Node}
+	for in := range view.ProtectedOn(h.Node) {
+		if in.Freezes() {
+			op.Guards = append(op.Guards, cluster.Protection{ID: in.ID, Epoch: in.Epoch})
+		}
+	}
+	if len(op.Guards) == 0 {
+		return nil
+	}
+	return loop.Propose(ctx, h.Cluster, op)
+}

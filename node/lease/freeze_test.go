@@ -82,6 +82,26 @@ func TestMonitor_FailsAFrozenGuestOverEarly(t *testing.T) {
 	})
 }
 
+// The guest stays where it is through a slow restart of its daemon, and while its host and its
+// replica's host are cut off together.
+func TestMonitor_FailsNothingOverEarlyInVain(t *testing.T) {
+	withReplica(t, "", nil, func(t *testing.T, w *replicatedWorld) {
+		w.home.end()
+		if err := w.home.holder.HandOver(); err != nil {
+			t.Fatal(err)
+		}
+		w.pass(15 * time.Second)
+		w.home.start()
+		w.pass(5 * time.Second)
+		w.change(func() { w.home.cut, w.nodes[1].cut = true, true })
+		w.pass(15 * time.Second)
+		guest, _ := w.home.sim.Look(vm)
+		if in := w.instance(); in.Op != nil || !in.Freezes() || guest.Boot != 1 || guest.Frozen {
+			t.Errorf("the guest is %+v, and the instance %+v", guest, in)
+		}
+	})
+}
+
 // The replica's daemon restarts just after it has given a promise, and then gets the instance.
 func TestHolder_KeepsThePromiseOfAnEarlierDaemon(t *testing.T) {
 	withReplica(t, "", nil, func(t *testing.T, w *replicatedWorld) {

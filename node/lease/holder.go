@@ -205,7 +205,11 @@ func (h *Holder) HandOver() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stop/timeoutDivisor)
 	defer cancel()
 	for { // when this node led, the next leader may not be ready yet
-		if err := h.ask(ctx, stop/timeoutDivisor); err == nil || !backoff.Sleep(ctx, fenceEvery) {
+		err := h.ask(ctx, stop/timeoutDivisor)
+		if err == nil {
+			err = h.declineEarlyFailover(ctx)
+		}
+		if err == nil || !backoff.Sleep(ctx, fenceEvery) {
 			return err
 		}
 	}
@@ -274,6 +278,7 @@ func (h *Holder) ask(ctx context.Context, patience time.Duration) error {
 			return err
 		}
 	} else if !h.heldShort() && h.Cluster.WaitApplied(bounded, g.Index) != nil {
+		h.Log.Warn("failed to catch up with the cluster's log, frozen guests stay frozen until then")
 		return h.tell(&g, asked+g.Stop, 0) // Frozen guests may have failed over, but the others have not.
 	}
 	if err := h.take(asked, g); err != nil {

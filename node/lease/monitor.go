@@ -25,9 +25,9 @@ type Monitor struct {
 	mu            sync.Mutex
 	heard         map[cluster.NodeID]renewal
 	declaringDead map[cluster.NodeID]bool
-	failingOver   map[cluster.NodeID]bool      // the same for FailOverFrozen
-	outage        bool                         // see FollowsOutage
-	joined        map[cluster.NodeID]time.Time // when those were met who were in no view before; those of the first view are there with the zero time
+	failingOver   map[cluster.NodeID]*cluster.FailOverFrozen // proposed, with an unknown outcome
+	outage        bool                                       // see FollowsOutage
+	joined        map[cluster.NodeID]time.Time               // when those were met who were in no view before; those of the first view are there with the zero time
 }
 
 // renewal is the last lease renewal of a node.
@@ -41,14 +41,14 @@ type renewal struct {
 // NewMonitor returns a Monitor that counts from now, which must not be before the term began.
 func NewMonitor(term cluster.TermID, now time.Time, propose func(ctx context.Context, op cluster.Op) error) *Monitor {
 	return &Monitor{term: term, began: now, propose: propose, heard: map[cluster.NodeID]renewal{}, declaringDead: map[cluster.NodeID]bool{},
-		failingOver: map[cluster.NodeID]bool{}}
+		failingOver: map[cluster.NodeID]*cluster.FailOverFrozen{}}
 }
 
 // Renew grants a lease to a node that asked at a time, by the latest state, in which a majority had confirmed the leader after that time.
 func (w *Monitor) Renew(node cluster.NodeID, asked time.Time, latest func() *cluster.View) (cluster.Grant, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.declaringDead[node] || w.failingOver[node] {
+	if w.declaringDead[node] || w.failingOver[node] != nil {
 		return cluster.Grant{}, ErrDeclaringDead
 	}
 	view := latest() // under the lock: a loss that was settled before is in it
@@ -153,8 +153,8 @@ func (w *Monitor) Attend(ctx context.Context, view *cluster.View, attempt func(w
 			return
 		}
 		settled = settled && (n.Lost != nil || w.knows(n.ID, s.Lease))
-		if w.beginEarlyFailover(view, n.ID, time.Now()) {
-			attempt("fail over the frozen guests of node "+n.Name, func() error { return w.failOverFrozen(ctx, n.ID) })
+		if op := w.beginEarlyFailover(view, n.ID, time.Now()); op != nil {
+			attempt("fail over the frozen guests of node "+n.Name, func() error { return w.failOverFrozen(ctx, op) })
 		}
 		if n.Lost != nil && !view.Restartable(n.ID) && !w.unsettled(n.ID) || !w.beginDeclaringDead(n.ID, s, time.Now()) {
 			continue

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -27,24 +28,59 @@ func (w *Monitor) frozenBy(node cluster.NodeID, s cluster.Settings) time.Time {
 	return w.overdue(node, s).Add(s.Lease.Short().Dead - s.Lease.Dead)
 }
 
-// beginEarlyFailover reports whether a node's frozen guests can fail over. If so, the node is
-// granted no lease until the outcome is known.
-func (w *Monitor) beginEarlyFailover(view *cluster.View, node cluster.NodeID, now time.Time) bool {
+// beginEarlyFailover returns the failover of a node's frozen guests if that is due, or nil. The node
+// is then granted no lease until the outcome is known.
+func (w *Monitor) beginEarlyFailover(view *cluster.View, node cluster.NodeID, now time.Time) *cluster.FailOverFrozen {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := view.Settings()
-	_, heard := w.heard[node]
-	if s.Lease.Short() != s.Lease && (heard || !w.outage) && !now.Before(w.frozenBy(node, s)) && view.FailsOverEarly(node) {
-		w.failingOver[node] = true
+	due := w.frozenBy(node, s)
+	if _, heard := w.heard[node]; w.failingOver[node] != nil || s.Lease.Short() == s.Lease || !heard && w.outage || now.Before(due) {
+		return w.failingOver[node]
 	}
-	return w.failingOver[node]
+	// A replica's node may have failed together with this one, and gossip may not say so yet.
+	early := slices.DeleteFunc(view.FailsOverEarly(node), func(in *cluster.Instance) bool {
+		r := in.CurrentReplica()
+		return r != nil && w.heard[r.Node].at.Before(now.Add(-s.Lease.Short().Dead/2))
+	})
+	if early = withoutCephHarm(view, node, early); len(early) == 0 {
+		return nil
+	}
+	op := &cluster.FailOverFrozen{Node: node, Term: w.term}
+	for _, in := range early {
+		op.IDs = append(op.IDs, in.ID)
+	}
+	w.failingOver[node] = op
+	return op
 }
 
-func (w *Monitor) failOverFrozen(ctx context.Context, node cluster.NodeID) error {
-	err := w.propose(ctx, &cluster.FailOverFrozen{Node: node, Term: w.term})
+// withoutCephHarm drops the instances in Ceph if another guest in Ceph would stay on the node. The
+// fence takes the volumes of all, which a silence of a few seconds does not justify.
+func withoutCephHarm(view *cluster.View, node cluster.NodeID, early []*cluster.Instance) []*cluster.Instance {
+	inCeph := func(in *cluster.Instance) bool {
+		for v := range view.VolumesOf(in.ID) {
+			if v.Backend().Pool() != "" {
+				return true
+			}
+		}
+		return false
+	}
+	if !slices.ContainsFunc(early, inCeph) {
+		return early
+	}
+	for in := range view.InstancesOn(node) {
+		if in.Status.Power != cluster.PowerShutdown && !slices.Contains(early, in) && inCeph(in) {
+			return slices.DeleteFunc(early, inCeph)
+		}
+	}
+	return early
+}
+
+func (w *Monitor) failOverFrozen(ctx context.Context, op *cluster.FailOverFrozen) error {
+	err := w.propose(ctx, op)
 	if !loop.Unknown(err) {
 		w.mu.Lock()
-		delete(w.failingOver, node)
+		delete(w.failingOver, op.Node)
 		w.mu.Unlock()
 	}
 	if cluster.CodeOf(err) == cluster.Conflict {

@@ -38,7 +38,11 @@ func processes(proc string, ids []cluster.InstanceID) ([]process, error) {
 			continue
 		}
 		dir := filepath.Join(proc, e.Name())
-		if id, ok := wanted[guestOf(dir)]; ok {
+		guest, err := guestOf(dir)
+		if err != nil {
+			return nil, err
+		}
+		if id, ok := wanted[guest]; ok {
 			found = append(found, process{id, pid, dir})
 		}
 	}
@@ -47,25 +51,33 @@ func processes(proc string, ids []cluster.InstanceID) ([]process, error) {
 
 // guestOf gives the UUID of the guest that a process is the QEMU of; "" when it is none. The command line is read of what is called QEMU alone: it lies in the
 // process's own memory, and reading it may take as long as a disk that this process waits for.
-func guestOf(dir string) string {
+func guestOf(dir string) (string, error) {
 	name, err := os.ReadFile(filepath.Join(dir, "comm"))
 	if err != nil || !bytes.Contains(name, []byte("qemu")) {
-		return ""
+		return "", exhausted(err)
 	}
 	line, err := os.ReadFile(filepath.Join(dir, "cmdline"))
 	if err != nil {
-		return "" // it has ended
+		return "", exhausted(err)
 	}
 	args := bytes.Split(line, []byte{0})
 	if !strings.Contains(filepath.Base(string(args[0])), "qemu") {
-		return ""
+		return "", nil
 	}
 	for i, arg := range args[:len(args)-1] {
 		if string(arg) == "-uuid" {
-			return string(args[i+1])
+			return string(args[i+1]), nil
 		}
 	}
-	return ""
+	return "", nil
+}
+
+// exhausted returns err if it is a lack of resources, which does not show that a process has ended.
+func exhausted(err error) error {
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM) {
+		return err
+	}
+	return nil
 }
 
 // Processes signals QEMU processes without libvirt. Its value is where procfs is mounted.
@@ -93,8 +105,8 @@ func (p process) signal(s unix.Signal) error {
 		return fmt.Errorf("open process %d: %w", p.pid, err)
 	}
 	defer unix.Close(fd)
-	if guestOf(p.dir) != string(p.id) || s == unix.SIGSTOP && p.stopped() {
-		return nil
+	if guest, err := guestOf(p.dir); guest != string(p.id) || s == unix.SIGSTOP && p.stopped() {
+		return err
 	}
 	if err = unix.PidfdSendSignal(fd, s, nil, 0); err == nil && s == unix.SIGSTOP {
 		err = p.stopThreads()

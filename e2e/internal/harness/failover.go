@@ -70,7 +70,7 @@ func (l *Guest) Hosts() (on []string) {
 		return nil
 	}
 	for _, q := range all {
-		if q.UUID == l.ID && !q.Frozen {
+		if q.UUID == l.ID && !q.Frozen && !q.Killed {
 			on = append(on, q.Host)
 		}
 	}

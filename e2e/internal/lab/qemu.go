@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +19,11 @@ type QEMU struct {
 	PID      int    // as the machine sees it
 	Incoming bool   // it was started to receive a migration
 	Frozen   bool   // its process is stopped
+	Killed   bool   // it got SIGKILL, which wakes a stopped process only to end it
 }
+
+// pendingKill matches the status of a process whose pending signals include the ninth.
+var pendingKill = regexp.MustCompile(`\nShdPnd:\t\w*[13579bdf]\w\w\n`)
 
 // QEMUs returns every QEMU process with a guest UUID inside the lab's hosts, in the order of hosts and PIDs.
 // QEMU's image lock works across the hosts, because they share a kernel, and hides mistakes that real hosts
@@ -61,8 +66,11 @@ func qemusOn(hosts []*Host) ([]QEMU, error) {
 			continue
 		}
 		q.Host = hosts[i].Name
-		stat, _ := os.ReadFile(d + "/stat")
-		q.Frozen = bytes.Contains(stat, []byte(") T "))
+		status, err := os.ReadFile(d + "/status")
+		if err != nil {
+			continue
+		}
+		q.Frozen, q.Killed = bytes.Contains(status, []byte("\nState:\tT")), pendingKill.Match(status)
 		q.PID, _ = strconv.Atoi(filepath.Base(d))
 		found[i] = append(found[i], q)
 	}
