@@ -1445,6 +1445,74 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List or stream events
       x-access: reader
+  /failover:
+    get:
+      operationId: getFailover
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  failover:
+                    $ref: '#/components/schemas/Failover'
+                required:
+                  - failover
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show what holds failover back
+      x-access: administrator
+  /failover/pause:
+    post:
+      operationId: postFailoverPause
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/FailoverPauseRequest'
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Pause failover
+      x-access: administrator
+  /failover/resume:
+    post:
+      operationId: postFailoverResume
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Resume failover
+      x-access: administrator
+  /host-shutdown:
+    post:
+      operationId: postHostShutdown
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/HostShutdown'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      security: []
+      summary: Shut down this host's guests until its daemon restarts
+      x-access: local socket
   /import-plans:
     post:
       externalDocs:
@@ -2008,6 +2076,110 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a node
       x-access: administrator
+  /nodes/{node}/bmc:
+    delete:
+      operationId: deleteNodesByNodeBmc
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Forget a host's BMC
+      x-access: administrator
+    get:
+      operationId: getNodesByNodeBmc
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  bmc:
+                    $ref: '#/components/schemas/BMC'
+                required:
+                  - bmc
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a host's BMC
+      x-access: administrator
+    put:
+      operationId: putNodesByNodeBmc
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                bmc:
+                  $ref: '#/components/schemas/NewBMC'
+              required:
+                - bmc
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  bmc:
+                    $ref: '#/components/schemas/BMC'
+                required:
+                  - bmc
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Check and set a host's BMC
+      x-access: administrator
+  /nodes/{node}/bmc/check:
+    post:
+      operationId: postNodesByNodeBmcCheck
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  bmc:
+                    $ref: '#/components/schemas/BMC'
+                required:
+                  - bmc
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Update a BMC's status
+      x-access: administrator
   /nodes/{node}/confirm-dead:
     post:
       operationId: postNodesByNodeConfirmDead
@@ -2075,6 +2247,32 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show a node's NUMA cells and devices
+      x-access: administrator
+  /nodes/{node}/power-on:
+    post:
+      operationId: postNodesByNodePowerOn
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  bmc:
+                    $ref: '#/components/schemas/BMC'
+                required:
+                  - bmc
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Power a host on
       x-access: administrator
   /nodes/{node}/removal:
     get:
@@ -2157,6 +2355,22 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show a host's usage history
+      x-access: administrator
+  /quorum:
+    get:
+      operationId: getQuorum
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Quorum'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the hosts that this node reaches, even without a quorum
       x-access: administrator
   /rebalance:
     get:
@@ -2693,6 +2907,79 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Measure the shared directory
       x-access: administrator
+  /shutdown:
+    get:
+      operationId: getShutdown
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  shutdown:
+                    $ref: '#/components/schemas/Shutdown'
+                required:
+                  - shutdown
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the progress of the cluster's shutdown
+      x-access: administrator
+    post:
+      operationId: postShutdown
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                shutdown:
+                  $ref: '#/components/schemas/NewShutdown'
+              required:
+                - shutdown
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  shutdown:
+                    $ref: '#/components/schemas/Shutdown'
+                required:
+                  - shutdown
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Shut down all servers
+      x-access: administrator
+  /start:
+    post:
+      operationId: postStart
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  shutdown:
+                    $ref: '#/components/schemas/Shutdown'
+                required:
+                  - shutdown
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: End the shutdown
+      x-access: administrator
   /state:
     get:
       externalDocs:
@@ -3038,6 +3325,45 @@ components:
       required:
         - node
         - state
+      type: object
+    BMC:
+      properties:
+        address:
+          type: string
+        ca_cert:
+          type: string
+        checked:
+          description: When the status was recorded.
+          format: date-time
+          type: string
+        delay:
+          type: string
+        fencing:
+          description: The leader is confirming that the host is off, or is powering it off.
+          type: boolean
+        fingerprint:
+          type: string
+        power_off:
+          type: string
+        problem:
+          description: Why the BMC cannot be used.
+          type: string
+        status:
+          description: '`on` or `off` for the host''s power, or `unreachable`, `denied`, `wrong_host` or `error`.'
+          type: string
+        system_uuid:
+          type: string
+        user:
+          type: string
+      required:
+        - address
+        - user
+        - system_uuid
+        - power_off
+        - delay
+        - status
+        - checked
+        - fencing
       type: object
     Backup:
       properties:
@@ -3811,6 +4137,8 @@ components:
       properties:
         damaged:
           $ref: '#/components/schemas/Sample'
+        failover:
+          $ref: '#/components/schemas/Failover'
         nodes:
           description: What would happen if each node died now.
           items:
@@ -3863,6 +4191,7 @@ components:
         - replicas
         - volumes
         - damaged
+        - failover
       type: object
     Decision:
       properties:
@@ -4184,6 +4513,44 @@ components:
         - truncated
         - timed_out
       type: object
+    Failover:
+      properties:
+        awaited:
+          description: The nodes that are awaited after a cold start, until `wait_ends`.
+          items:
+            type: string
+          type: array
+        paused:
+          type: boolean
+        paused_at:
+          format: date-time
+          type: string
+        reason:
+          type: string
+        stranded:
+          description: Dead nodes whose HA servers fail over only after `confirm-dead`.
+          items:
+            type: string
+          type: array
+        unconfirmed:
+          description: The nodes that have yet to confirm the [pause](../operations/pause-failover.md).
+          items:
+            type: string
+          type: array
+        wait_ends:
+          format: date-time
+          type: string
+      required:
+        - paused
+        - unconfirmed
+        - awaited
+        - stranded
+      type: object
+    FailoverPauseRequest:
+      properties:
+        reason:
+          type: string
+      type: object
     Fault:
       properties:
         code:
@@ -4345,6 +4712,14 @@ components:
         - cells
         - devices
       type: object
+    HostShutdown:
+      properties:
+        waits_for:
+          description: What the host waits for; empty when it may go down.
+          type: string
+      required:
+        - waits_for
+      type: object
     HugePages:
       properties:
         free:
@@ -4433,6 +4808,8 @@ components:
       type: object
     Incident:
       properties:
+        confirmed_off:
+          type: boolean
         down:
           items:
             $ref: '#/components/schemas/IncidentServer'
@@ -4654,6 +5031,36 @@ components:
         - name
         - count
       type: object
+    NewBMC:
+      properties:
+        address:
+          description: '`ipmi://HOST[:PORT]`, or `https://HOST[:PORT][/redfish/v1/Systems/ID]` for Redfish.'
+          type: string
+        ca_cert:
+          description: The CA certificates of a Redfish BMC, in PEM.
+          type: string
+        delay:
+          description: The silence before a power-off. The default is `5m`.
+          type: string
+        fingerprint:
+          description: The SHA-256 of the only certificate to accept, instead of `ca_cert`.
+          type: string
+        password:
+          description: It is never shown.
+          type: string
+        power_off:
+          description: '[When to cut the power](../operations/bmc.md): `needed` (the default), `always` or `never`.'
+          type: string
+        system_uuid:
+          description: The UUID that the BMC must report. The default is the host's.
+          type: string
+        user:
+          type: string
+      required:
+        - address
+        - user
+        - password
+      type: object
     NewBackup:
       properties:
         cluster:
@@ -4716,6 +5123,9 @@ components:
         flavor:
           description: The flavor of the new server.
           type: string
+        lost_server:
+          description: That server. The default is the one that was saved.
+          type: string
         name:
           description: The name of the new server or volume.
           type: string
@@ -4742,6 +5152,9 @@ components:
           items:
             type: string
           type: array
+        take_place:
+          description: Give the new server the [addresses of a lost one](../operations/restore.md#take-a-lost-servers-place).
+          type: boolean
         volume_type:
           description: The type of new volumes.
           type: string
@@ -4769,6 +5182,13 @@ components:
       required:
         - server
         - name
+      type: object
+    NewShutdown:
+      properties:
+        force:
+          type: boolean
+        power_off:
+          type: boolean
       type: object
     NewWebhook:
       properties:
@@ -4815,6 +5235,8 @@ components:
           items:
             type: string
           type: array
+        bmc:
+          $ref: '#/components/schemas/BMC'
         bridge_mtus:
           additionalProperties:
             format: int64
@@ -4826,6 +5248,12 @@ components:
             type: string
           description: The bridge of each provider network.
           type: object
+        data_address:
+          description: The address of its [second link](../operations/second-link.md).
+          type: string
+        data_link:
+          description: Like `management_link`.
+          type: string
         drain:
           allOf:
             - $ref: '#/components/schemas/Drain'
@@ -4859,10 +5287,17 @@ components:
           allOf:
             - $ref: '#/components/schemas/Resources'
           description: Total capacity.
+        link_problems:
+          items:
+            type: string
+          type: array
         lost:
           allOf:
             - $ref: '#/components/schemas/Loss'
           description: When it was declared dead (`at`), and whether an operator `confirmed` that.
+        management_link:
+          description: '`up`, `degraded`, `down` or `unknown`.'
+          type: string
         mirrors:
           description: An older name for `replicated`.
           format: int64
@@ -5166,6 +5601,48 @@ components:
         - replica
         - needs_replica
       type: object
+    Quorum:
+      properties:
+        hosts:
+          description: The hosts that it last knew of, and whether each `answers` now.
+          items:
+            $ref: '#/components/schemas/QuorumHost'
+          type: array
+        lost_since:
+          description: Since when it has had no quorum; absent if it has one.
+          format: date-time
+          type: string
+        needed:
+          description: The number of voters in a quorum.
+          format: int64
+          type: integer
+        node:
+          description: The name of the node that answered.
+          type: string
+      required:
+        - node
+        - needed
+        - hosts
+      type: object
+    QuorumHost:
+      properties:
+        address:
+          type: string
+        answers:
+          type: boolean
+        id:
+          type: string
+        name:
+          type: string
+        voter:
+          type: boolean
+      required:
+        - id
+        - name
+        - address
+        - voter
+        - answers
+      type: object
     Rebalancing:
       properties:
         mode:
@@ -5385,6 +5862,8 @@ components:
         server_id:
           type: string
         volume_id:
+          type: string
+        warning:
           type: string
       type: object
     RestoreTest:
@@ -5646,6 +6125,9 @@ components:
         api_address:
           description: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none. An address outside the subnet of the node that answers gets 400, and a node's address gets 409.
           type: string
+        cold_start_wait:
+          description: How long failover waits for slow hosts, from `0s` to `24h`.
+          type: string
         custom_max_disk_gib:
           description: The largest root disk of a member's custom size.
           format: int64
@@ -5653,14 +6135,27 @@ components:
         custom_sizes:
           description: Whether members may ask for [custom sizes](../operations/resize.md#allow-custom-sizes).
           type: boolean
+        guest_overhead_mib:
+          description: The memory in MiB that each new server reserves on its host besides its flavor's, up to 16384.
+          format: int64
+          type: integer
         lease_dead:
           description: A lease time. If you change `lease_stop` or `lease_kill` and omit it, it is set to its minimum.
           type: string
         lease_dead_former:
           description: 'Read-only: the previous `lease_dead`, while nodes may still hold leases with the old times.'
           type: string
+        lease_dead_frozen:
+          description: The silence after which frozen guests fail over. It is only shown.
+          type: string
         lease_dead_least:
           description: 'Read-only: the minimum for `lease_dead`.'
+          type: string
+        lease_expiry:
+          description: Whether guests are frozen where possible (`freeze`) or all powered off (`poweroff`) when a lease expires.
+          type: string
+        lease_freeze:
+          description: The lease of guests that are frozen. If you change `lease_stop` or `lease_dead` and omit it, it follows `lease_stop`.
           type: string
         lease_kill:
           description: A [lease time](../operations/high-availability.md#steps).
@@ -5702,6 +6197,51 @@ components:
         vni_range:
           description: '`FIRST-LAST`, from 1 through 16777214. When it is used up, a new private network or router gets 409.'
           type: string
+      type: object
+    Shutdown:
+      properties:
+        force:
+          type: boolean
+        forced_off:
+          description: The names of the servers whose power was cut.
+          items:
+            type: string
+          type: array
+        nodes:
+          items:
+            $ref: '#/components/schemas/ShutdownNode'
+          type: array
+        power_off:
+          type: boolean
+        status:
+          description: '`none`, `stopping`, `failed` or `stopped`.'
+          type: string
+      required:
+        - status
+        - power_off
+        - force
+        - nodes
+        - forced_off
+      type: object
+    ShutdownNode:
+      properties:
+        name:
+          type: string
+        problem:
+          type: string
+        running:
+          description: The names of its servers that are still on.
+          items:
+            type: string
+          type: array
+        step:
+          description: '`stopping`, `failed`, `stopped`, `down` or `returned`.'
+          type: string
+      required:
+        - name
+        - step
+        - running
+        - problem
       type: object
     Space:
       properties:

@@ -36,6 +36,7 @@ type renewal struct {
 	lease  cluster.Lease // what it was granted by
 	due    time.Time     // when the longest lease that it may hold is over, and it may be taken for dead
 	frozen time.Time     // the same for its short leases
+	steady time.Time     // since when it has renewed without losing the short lease
 }
 
 // NewMonitor returns a Monitor that counts from now, which must not be before the term began.
@@ -67,7 +68,10 @@ func (w *Monitor) Renew(node cluster.NodeID, asked time.Time, latest func() *clu
 		if next := asked.Add(l.Short().Dead); next.After(frozen) {
 			frozen = next
 		}
-		w.heard[node] = renewal{asked, l, due, frozen}
+		if asked.Sub(last.at) > l.Short().Stop {
+			last.steady = asked
+		}
+		w.heard[node] = renewal{asked, l, due, frozen, last.steady}
 	}
 	return cluster.Grant{Index: view.Index(), Stop: l.Stop, Kill: l.Kill, Freeze: l.Short().Stop}, nil
 }

@@ -38,10 +38,11 @@ func (w *Monitor) beginEarlyFailover(view *cluster.View, node cluster.NodeID, no
 	if _, heard := w.heard[node]; w.failingOver[node] != nil || s.Lease.Short() == s.Lease || !heard && w.outage || now.Before(due) {
 		return w.failingOver[node]
 	}
-	// A replica's node may have failed together with this one, and gossip may not say so yet.
+	// A replica's node may have failed together with this one, or have returned just before it.
+	lately := now.Add(-s.Lease.Short().Dead / 2)
 	early := slices.DeleteFunc(view.FailsOverEarly(node), func(in *cluster.Instance) bool {
 		r := in.CurrentReplica()
-		return r != nil && w.heard[r.Node].at.Before(now.Add(-s.Lease.Short().Dead/2))
+		return r != nil && (w.heard[r.Node].at.Before(lately) || w.heard[r.Node].steady.After(lately))
 	})
 	if early = withoutCephHarm(view, node, early); len(early) == 0 {
 		return nil
