@@ -39,6 +39,8 @@ var decoders = map[string]string{
 
 	"internal/vmimport.parseProxmoxVolume": "FuzzDescriptors",
 
+	"internal/bmc.ParseAddress": "FuzzParseAddress",
+
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
 	"httpapi/compute.optionalText.UnmarshalJSON":  "as flexText",

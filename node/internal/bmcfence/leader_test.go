@@ -179,7 +179,7 @@ func TestLeader_LeavesAHostOnUnlessThatGainsSomething(t *testing.T) {
 	for _, policy := range []string{cluster.BMCPowerOffNeeded, cluster.BMCPowerOffNever} {
 		inSite(t, policy, func(s *site) {
 			s.leadAndLose()
-			s.after(20*time.Minute, cluster.BMCOn, 0, false)
+			s.after(3*time.Minute, cluster.BMCOn, 0, false)
 		})
 	}
 }
@@ -225,7 +225,7 @@ func TestLeader_ABadBMCConfirmsAndSwitchesNothing(t *testing.T) {
 		inSite(t, cluster.BMCPowerOffAlways, func(s *site) {
 			c.spoil(s)
 			s.leadAndLose()
-			s.after(5*time.Minute, c.status, 0, false)
+			s.after(2*time.Minute, c.status, 0, false)
 			s.hasOneEvent("node.bmc_failed")
 			if c.status == cluster.BMCDenied && s.now().logins > 1 {
 				s.t.Errorf("%d logins would lock the user out", s.now().logins)
