@@ -201,5 +201,5 @@ func (t *tables) awaitsDead(in *Instance, n *Node) bool {
 	return n.Dead() || pending && grave.GivenUp || in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Move.From == n.ID && !in.Op.Move.SourceRuns
 }
 
-// Dead reports whether an operator has forced the node down or confirmed that it is dead.
+// Dead reports whether an operator has forced the node down, or it is confirmed to be off.
 func (n *Node) Dead() bool { return n.Service.ForcedDown || n.Lost != nil && n.Lost.Confirmed }

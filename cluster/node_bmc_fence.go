@@ -32,6 +32,10 @@ type EndBMCFence struct {
 func (*BeginBMCFence) Kind() Kind { return KindBeginBMCFence }
 func (*EndBMCFence) Kind() Kind   { return KindEndBMCFence }
 
+// DeadForGood reports whether the node is Dead by an operator's decision. A host that only its BMC
+// found off may be back soon, so its copies of disks are worth waiting for.
+func (n *Node) DeadForGood() bool { return n.Service.ForcedDown || n.Dead() && !n.Lost.ByBMC }
+
 // NeedsPowerOff reports whether an HA instance cannot fail over until the node is confirmed dead.
 func (v *View) NeedsPowerOff(n *Node) bool {
 	for in := range v.Awaiting(n.ID) {
@@ -88,6 +92,10 @@ func (s nodeState) endBMCFence(o *EndBMCFence) ([]string, *Error) {
 	if o.Off && s.t.bmcMayConfirm(o.Node) {
 		b.Reading, b.Checked = BMCReading{Status: BMCOff}, s.t.meta.Time
 		if _, err := s.loseNode(&LoseNode{Node: b.Node, Onward: true}); err == nil {
+			n, _ := s.t.nodes.Get(b.Node)
+			n = n.Clone()
+			n.Lost.ByBMC = true
+			s.putNode(n)
 			s.event().announceNode("node.confirmed_off", b.Node, false, "")
 		}
 	}

@@ -81,3 +81,18 @@ func TestNeedsPowerOff_OnlyWhileAnHAInstanceWaits(t *testing.T) {
 		}
 	}
 }
+
+// A host that is off may be back soon. Its copies are replaced at once only if an operator says so.
+func TestBMCFence_KeepsTheWaitForCopies(t *testing.T) {
+	w := haven(t)
+	w.do(someBMC(first))
+	w.do(w.bmcFence(first, "t1", BMCFence{ID: "f"}))
+	v := &Volume{}
+	v.File.Copy.Node = first
+	if w.do(&EndBMCFence{Node: first, ID: "f", Off: true}); w.s.t.lacksCopy(v, w.now) {
+		t.Error("the copy is given up")
+	}
+	if w.do(&LoseNode{Node: first, By: operator}); !w.s.t.lacksCopy(v, w.now) {
+		t.Error("the copy is still awaited")
+	}
+}

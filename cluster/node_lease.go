@@ -135,6 +135,8 @@ type Loss struct {
 	At        Time   `json:"at"`
 	Confirmed bool   `json:"confirmed,omitempty"` // by an operator or the host's BMC
 	By        UserID `json:"by,omitempty"`        // the operator
+
+	ByBMC bool `json:"by_bmc,omitempty" since:"16"` // only the BMC has confirmed it
 }
 
 // The flavor extra specs and server metadata keys that request high availability. The server's
@@ -203,7 +205,7 @@ func (t *tables) stays(in *Instance) string {
 // replica may be stale. An operator's word that the node is dead is enough. A node that comes back says that the replica is stale, and gets another one.
 func (t *tables) doubted(in *Instance) string {
 	n, ok := t.nodes.Get(in.Node)
-	if r := in.CurrentReplica(); r == nil || !r.Doubt || !ok || n.Dead() {
+	if r := in.CurrentReplica(); r == nil || !r.Doubt || !ok || n.DeadForGood() {
 		return ""
 	}
 	return t.wording.text("its replica may be out of date, because quorum was recovered without its node: run " +

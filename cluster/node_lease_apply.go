@@ -28,7 +28,7 @@ func (s nodeState) loseNode(o *LoseNode) ([]string, *Error) {
 	}
 	confirmed := o.Term == ""
 	lost := s.t.failingOver(o)
-	if old.Lost != nil && len(lost) == 0 && (old.Lost.Confirmed || !confirmed) {
+	if old.Lost != nil && len(lost) == 0 && (old.Lost.Confirmed && !old.Lost.ByBMC || !confirmed) {
 		return nil, s.t.wording.errorf(Conflict, "The node %s is already declared dead", old.Name)
 	}
 	n := old.Clone()
@@ -36,7 +36,7 @@ func (s nodeState) loseNode(o *LoseNode) ([]string, *Error) {
 		n.Lost = &Loss{At: s.t.meta.Time}
 	}
 	if confirmed {
-		n.Lost.Confirmed, n.Lost.By = true, o.By.User
+		n.Lost.Confirmed, n.Lost.By, n.Lost.ByBMC = true, o.By.User, false
 	}
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)

@@ -78,7 +78,7 @@ func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
 func (t *tables) lacksCopy(v *Volume, now Time) bool {
 	c := &v.File.Copy
 	n, ok := t.nodes.Get(c.Node)
-	return !ok || c.Old != 0 || n.Dead() || n.Emptied() || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
+	return !ok || c.Old != 0 || n.DeadForGood() || n.Emptied() || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
 }
 
 // copyHolds tells whether the copy of a volume is all that is to be wished for, so that no other is needed.

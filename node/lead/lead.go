@@ -225,7 +225,7 @@ func (l *Leader) forget(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		n, ok := view.Node(id)
-		givenUp := ok && n.Dead() && n.Lost != nil // what can be started elsewhere is on its way by then
+		givenUp := ok && n.DeadForGood() && n.Lost != nil // what can be started elsewhere is on its way by then
 		for in := range view.InstancesInTransitionOn(id) {
 			if in.Wanted == cluster.WantDeleted {
 				l.attempt(ctx, newTask("finish deleting instance on an unreachable node", "instance", in.ID), func() error {

@@ -94,7 +94,7 @@ func (l *Leader) awaitsFormerPrimary(view *cluster.View, in *cluster.Instance, u
 		return false
 	}
 	n, ok := view.Node(in.Replica.Node)
-	if !ok || n.Dead() || !l.away(view, n.ID) {
+	if !ok || n.DeadForGood() || !l.away(view, n.ID) {
 		return false
 	}
 	return l.mirrored.Sub(u.seen) < min(time.Duration(view.ReplicaGiB(in))*returnPerGiB, returnLongest)

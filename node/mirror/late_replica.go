@@ -30,7 +30,7 @@ func (c *replicaLink) prepareStart(ctx context.Context, view *cluster.View) (fun
 		}
 	}
 	tracker, able := c.sender.Driver.(virt.WriteTracker)
-	if !ok || node.Dead() || !able {
+	if !ok || node.DeadForGood() || !able {
 		return nil, nil
 	}
 	alone, err := tracker.Refusers(ctx, c.in.ID, c.disks())

@@ -12,7 +12,7 @@ const bootTime = 15 * time.Minute
 // suspended reports whether hosts are expected to be silent, so that none is fenced.
 func suspended(view *cluster.View) bool {
 	for n := range view.Nodes() {
-		if n.Roll.Active() || view.FailoverHeld(n.ID) {
+		if n.Roll.Active() && n.Roll.Fault == "" && !n.Roll.Paused || view.FailoverHeld(n.ID) {
 			return true
 		}
 	}
@@ -27,7 +27,8 @@ func missedRenewal(view *cluster.View, silence time.Duration) bool {
 
 // mayConfirm reports whether the reading "off" should confirm a node as dead.
 func mayConfirm(view *cluster.View, b *cluster.BMC, silence time.Duration) bool {
-	return view.BMCMayConfirm(b.Node) && missedRenewal(view, silence) && !suspended(view)
+	n, ok := view.Node(b.Node)
+	return ok && !n.Roll.Active() && view.BMCMayConfirm(b.Node) && missedRenewal(view, silence) && !suspended(view)
 }
 
 // mayPowerOff reports whether a host's power should be cut.

@@ -209,6 +209,21 @@ func TestLeader_FencesNothingDuringPlannedWork(t *testing.T) {
 	}
 }
 
+func TestLeader_AFailedRollExemptsOnlyItsHost(t *testing.T) {
+	for _, other := range []bool{true, false} {
+		inSite(t, cluster.BMCPowerOffNever, func(s *site) {
+			rolling := map[bool]cluster.NodeID{true: s.Node.ID, false: silent}[other]
+			s.Must(&cluster.ControlRoll{Action: cluster.RollStart, Options: cluster.RollOptions{ID: "r", Timeout: time.Hour}})
+			s.Must(&cluster.AdvanceRoll{Node: rolling, ID: "r", From: cluster.RollWaiting})
+			s.bmc.Off = true
+			s.lead("t1")
+			s.after(10*time.Second, cluster.BMCOff, 0, false)
+			s.Must(&cluster.AdvanceRoll{Node: rolling, ID: "r", From: cluster.RollRunning, Fault: "timed out"})
+			s.after(10*time.Second, cluster.BMCOff, 0, other)
+		})
+	}
+}
+
 func TestLeader_ABadBMCConfirmsAndSwitchesNothing(t *testing.T) {
 	const other = "10112233-4455-6677-8899-aabbccddeeff"
 	for _, c := range []struct {
