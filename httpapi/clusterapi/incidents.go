@@ -103,8 +103,10 @@ func downSince(view *cluster.View, n *cluster.Node, latest time.Time) time.Time 
 // addServers adds the servers that are still on the node, and those that have left it since.
 func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 	affected := map[cluster.InstanceID]string{} // how the last evacuation of each ended
+	// After a short lease, servers fail over before the node is recorded as down.
+	since := i.Since.Add(-r.view.Settings().Lease.Dead)
 	for m := range r.view.MigrationsNewestFirst() {
-		if m.Created.Std().Before(i.Since) {
+		if m.Created.Std().Before(since) {
 			break
 		}
 		if m.Kind == cluster.OpEvacuate && m.From == n.ID {
