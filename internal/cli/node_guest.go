@@ -21,6 +21,7 @@ type localGuest struct {
 	State       string   `json:"state"`
 	Addresses   []string `json:"addresses"`
 	StopPending bool     `json:"stop_pending"`
+	Warning     string   `json:"warning,omitempty"`
 }
 
 var localGuestColumns = []column[localGuest]{
@@ -108,6 +109,9 @@ func newGuestStopCommand() *cobra.Command {
 			if errs[i] == nil {
 				stopped = append(stopped, guests[i])
 				printLine(l.text, "Guest %s is off.", ref)
+			}
+			if warning := guests[i].Warning; warning != "" {
+				printLine(cmd.ErrOrStderr(), "%s", warning)
 			}
 		}
 		return errors.Join(append(errs, l.out.result(stopped))...)

@@ -133,8 +133,6 @@ type world struct {
 	loop    *Loop
 	stop    func()
 	boots   []string
-
-	stopPending func(*cluster.Instance) bool
 }
 
 func newWorld(t *testing.T) *world {
@@ -161,7 +159,6 @@ func (w *world) start(boot, last string) {
 	}
 	w.loop = New(Config{Lease: w.lease, Replicas: w.copies, Network: w.network, Node: here, Cluster: w.cloud, Driver: driver, Images: w.images, Log: slog.New(slog.DiscardHandler), Starts: 2, Grace: w.grace,
 		Incarnation: boot, LastKnown: last, Settled: func() { w.boots = append(w.boots, boot) }})
-	w.loop.StopPending = w.stopPending
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() { defer close(done); w.loop.Run(ctx) }()

@@ -48,6 +48,7 @@ type guest struct {
 	State       string             `json:"state"`
 	Addresses   []string           `json:"addresses"`
 	StopPending bool               `json:"stop_pending"`
+	Warning     string             `json:"warning,omitempty"`
 
 	domain virt.Domain
 }
@@ -211,11 +212,14 @@ func (s *Server) stop(w http.ResponseWriter, r *http.Request) error {
 	case g.State != "running" && g.State != "off":
 		return cluster.Errorf(cluster.Conflict, "The guest is %s, so it cannot shut down. --force powers it off, and its memory is lost.", g.State)
 	}
+	warning := ""
 	if err := s.Stops.add(g.ID, g.domain.Stamp.Epoch); err != nil {
-		return cluster.Errorf(cluster.Internal, "The guest was not stopped, because the stop could not be recorded: %v", err)
+		s.Stops.log.Warn("failed to save a stop on this host, will retry", "instance", g.ID, "err", err)
+		warning = "The stop could not be saved, so the guest may start again if the daemon restarts before there is a quorum: " + err.Error()
 	}
 	s.Stops.log.Info("root stops a guest on this host", "instance", g.ID, "force", how == virt.Destroy)
 	if g, err = s.powerOff(r.Context(), g, how, time.Now().Add(limit)); err == nil {
+		g.Warning = warning
 		rest.Reply(w, http.StatusOK, g)
 	}
 	return err

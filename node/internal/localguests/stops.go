@@ -40,6 +40,7 @@ type Stops struct {
 	log     *slog.Logger
 
 	writing sync.Mutex
+	unsaved atomic.Bool            // the file is out of date
 	pending atomic.Pointer[[]stop] // Readers do not wait for the disk.
 }
 
@@ -73,6 +74,7 @@ func (s *Stops) add(id cluster.InstanceID, epoch uint64) error {
 	return s.replace(func(p stop) bool { return p.Op.ID == id }, stop{cluster.RequestID(uuid.NewString()), op})
 }
 
+// replace changes the stops. After an error the change is only in memory, and Run saves it later.
 func (s *Stops) replace(old func(stop) bool, with ...stop) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -81,15 +83,17 @@ func (s *Stops) replace(old func(stop) bool, with ...stop) error {
 	if err == nil {
 		err = durable.Replace(s.file, data)
 	}
-	if err == nil {
-		s.pending.Store(&next)
-	}
+	s.pending.Store(&next)
+	s.unsaved.Store(err != nil)
 	return err
 }
 
 // Run commits the stops whenever there is a quorum, until ctx ends.
 func (s *Stops) Run(ctx context.Context) {
 	for backoff.Sleep(ctx, time.Second) {
+		if s.unsaved.Load() {
+			_ = s.replace(func(stop) bool { return false }) // The first failure was reported.
+		}
 		for _, p := range *s.pending.Load() {
 			err := s.commit(ctx, p)
 			if loop.Unknown(err) {
