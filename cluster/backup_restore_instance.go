@@ -92,6 +92,7 @@ func (s backupState) switchServer(r *BackupRestore, firmware FirmwareState) {
 		s.instance().putFirmware(&firmwareRecord{Instance: in.ID, State: firmware})
 	}
 	s.attachRestoredVolumes(r, in)
+	s.inheritSchedules(in)
 	s.instance().saveInstance(in)
 }
 

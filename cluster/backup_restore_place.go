@@ -1,10 +1,13 @@
 package cluster
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // TakeServerPlace restores a backup as a new server that takes the place of a lost one. The lost
-// server gives up its ports and backup schedules and is stopped, but keeps its disks and volumes,
-// which may be newer than the backup. The result names the new server.
+// server gives up its ports and is stopped, but keeps its disks and volumes, which may be newer than the
+// backup. Its backup schedules move when the restore succeeds. The result names the new server.
 type TakeServerPlace struct {
 	// New names the lost server's ports, in their order, if it has any.
 	New  RestoreServerBackup `json:"new"`
@@ -56,14 +59,26 @@ func (s backupState) takeServerPlace(o *TakeServerPlace) ([]string, *Error) {
 			}
 		}
 	}
+	in = in.Clone()
+	lost, _ := lookup(&s.t.instances, o.Lost)
+	in.Succeeds = cmp.Or(lost.Succeeds, o.Lost) // The lost server may itself be a failed attempt.
+	s.instance().saveInstance(in)
+	return ids, nil
+}
+
+// inheritSchedules gives a server whose restore has succeeded the schedules of the one whose place it took.
+func (s backupState) inheritSchedules(in *Instance) {
+	if in.Succeeds == "" {
+		return
+	}
 	for _, old := range collect(s.t.backupSchedulesOf(in.Project)) {
-		if o.Lost != "" && old.Of.Server == o.Lost {
+		if old.Of.Server == in.Succeeds {
 			b := *old
 			b.Of.Server, b.Revision = in.ID, s.t.meta.Index
 			s.putBackupSchedule(&b)
 		}
 	}
-	return ids, nil
+	in.Succeeds = ""
 }
 
 // checkPlaceIsFree refuses unless the lost server's guest is known to be off. A host that is only

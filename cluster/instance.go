@@ -36,7 +36,8 @@ type Instance struct {
 	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
 	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
 
-	RestoredFrom BackupID `json:"restored_from,omitempty" since:"16"` // that it was created from; may be deleted
+	RestoredFrom BackupID   `json:"restored_from,omitempty" since:"16"` // that it was created from; may be deleted
+	Succeeds     InstanceID `json:"succeeds,omitempty" since:"16"`      // whose place it takes, until its restore has succeeded
 
 	Copies  DiskCopies `json:"copies,omitzero"`
 	Crashes *Crashes   `json:"crashes,omitempty"`

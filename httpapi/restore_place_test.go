@@ -39,7 +39,7 @@ func (c *restoreCloud) publicServer() (request string, in *cluster.Instance, che
 func TestTakePlace_OfAServerOnADeadHost(t *testing.T) {
 	c := newRestoreCloud(t)
 	request, lost, check := c.publicServer()
-	c.expect("demo", "POST /cluster/v1/backup-schedules", `{"backup_schedule":{"name":"nightly","server":"vm","schedule":"daily"}}`, 201, "")
+	c.expect("demo", "POST /cluster/v1/backup-schedules", `{"backup_schedule":{"name":"nightly","server":"vm","schedule":"daily","keep":{"last":3}}}`, 201, "")
 	other := c.Node
 	other.ID, other.Name, other.Address = "second", "second", "192.0.2.99"
 	c.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "t", Hash: cluster.Hash{1}, Uses: 1, Expires: c.Local().Time().Add(time.Hour)}})
@@ -63,14 +63,21 @@ func TestTakePlace_OfAServerOnADeadHost(t *testing.T) {
 		len(in.Ports) != 0 || in.Wanted != cluster.WantOff || in.Spec.Name != "vm-replaced" {
 		t.Errorf("the lost server is %+v", in)
 	}
-	c.expect("demo", "GET /cluster/v1/backup-schedules/nightly", "", 200, string(made.ID))
 	c.expect("demo", request, takePlace, 409, "another operation")
-	c.Must(&cluster.PlaceInstance{ID: made.ID, Generation: made.Generation, Epoch: made.Epoch, Node: other.ID})
-	c.Must(&cluster.ReportBackupRestore{ID: made.Mode.Restore, Node: other.ID, Error: "the target is down"})
-	check(c.expect("demo", request, takePlace, 202, ""))
+	c.restoreOn(other.ID, made, "the target is down")
+	c.expect("demo", "GET /cluster/v1/backup-schedules/nightly", "", 200, string(lost.ID))
+	made = check(c.expect("demo", request, takePlace, 202, ""))
+	c.restoreOn(other.ID, made, "")
+	c.expect("demo", "GET /cluster/v1/backup-schedules/nightly", "", 200, string(made.ID))
 }
 
-// A deleted server gets its floating IP back, and never silently another address.
+// restoreOn places a new server, and ends its restore with a failure or, if that is empty, with success.
+func (c *restoreCloud) restoreOn(node cluster.NodeID, in *cluster.Instance, failure string) {
+	c.Must(&cluster.PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Node: node})
+	c.Must(&cluster.ReportBackupRestore{ID: in.Mode.Restore, Node: node, Error: failure, Done: failure == ""})
+}
+
+// A deleted server gets its floating IP back, also at the second attempt, and never silently another address.
 func TestTakePlace_OfADeletedServer(t *testing.T) {
 	c := newRestoreCloud(t)
 	request, lost, check := c.publicServer()
@@ -81,6 +88,7 @@ func TestTakePlace_OfADeletedServer(t *testing.T) {
 	port := c.mine("/network/v2.0/ports", fmt.Sprintf(`{"port":{"network_id":%q,"fixed_ips":[{"ip_address":"10.1.0.77"}]}}`, was.Network))
 	c.expect("demo", request, takePlace, 409, "10.1.0.77 is in use")
 	c.Must(&cluster.DeletePort{ID: cluster.PortID(port)})
+	c.restoreOn(c.Node.ID, check(c.expect("demo", request, takePlace, 202, "")), "the target is down")
 	made := check(c.expect("demo", request, takePlace, 202, ""))
 
 	c.Must(&cluster.DeleteInstance{ID: made.ID})

@@ -37,15 +37,16 @@ func (p *Planner) InPlaceOf(id cluster.InstanceID, changes ServerChanges) (op *c
 // successor returns the saved server, or the one that has taken its place before.
 func (p *Planner) successor() cluster.InstanceID {
 	saved := p.Backup.Saved.Server
-	for _, was := range saved.Ports {
-		port, ok := p.View.Port(was.ID)
-		if !ok {
-			continue
-		}
-		if in, ok := p.View.Instance(cluster.InstanceID(port.Device)); ok {
-			if from, ok := p.View.Backup(in.RestoredFrom); ok && from.Source.ID == string(saved.ID) {
-				return in.ID
-			}
+	hasSavedMAC := func(id cluster.PortID) bool {
+		port, ok := p.View.Port(id)
+		return ok && slices.ContainsFunc(saved.Ports, func(was cluster.SavedPort) bool {
+			_, exists := p.View.Network(cluster.NetworkID(was.Network.ID)) // A copy on another network may have the MAC too.
+			return was.MAC == port.MAC && (!exists || was.Network.ID == string(port.Network))
+		})
+	}
+	for in := range p.View.InstancesOf(p.Project, nil) {
+		if in.RestoredFrom != "" && slices.ContainsFunc(in.Ports, hasSavedMAC) {
+			return in.ID
 		}
 	}
 	return saved.ID
