@@ -134,5 +134,16 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await page.getByText("No host is down.").waitFor();
     const { name, status, addresses: left } = await showServer(api, saved.id);
     assert.deepEqual([name, status, left], ["saved-replaced", "SHUTOFF", {}]);
+
+    // The old server still starts from its disks, and the command line replaces a stopped successor.
+    await api("POST", `/compute/v2.1/servers/${saved.id}/action`, { "os-start": null });
+    await api("POST", `/compute/v2.1/servers/${successor.id}/action`, { "os-stop": null });
+    await awaitStatus(api, saved.id, "ACTIVE");
+    await awaitStatus(api, successor.id, "SHUTOFF");
+    const [backup] = (await data.memberApi("GET", "/cluster/v1/backups")).backups;
+    const restored = await cluster.nodes[0].command("backup", "restore", backup.id, "--take-place", "-ojson");
+    const third = JSON.parse(restored).server_id;
+    await awaitStatus(api, third, "ACTIVE");
+    assert.deepEqual((await showServer(api, third)).addresses, addresses);
   });
 });

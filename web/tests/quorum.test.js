@@ -1,7 +1,7 @@
 // What each kind of user sees while two of three hosts are down.
 
 import assert from "node:assert/strict";
-import { checkScreen, eventually, login, navigate, newPage, submitLogin, suite } from "./support/index.js";
+import { checkScreen, eventually, login, navigate, newPage, suite } from "./support/index.js";
 import { startMailServer } from "./support/mail.js";
 
 suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
@@ -13,7 +13,7 @@ suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
     const member = await login(t, browser, cluster.url, data.member);
     await page.getByText("3 of 3 voters").waitFor();
     await navigate(page, "Servers");
-    await page.getByRole("link", { name: "web-1" }).waitFor();
+    await page.getByLabel("Select web-1").waitFor();
     await Promise.all(lost.map((node) => node.kill()));
 
     const missing = (p) => p.getByText(/Missing.*: node2 \(.*\), node3 \(/).waitFor({ timeout: 90_000 });
@@ -35,13 +35,19 @@ suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "quorum-hosts", { expectError: true });
 
     const stranger = await newPage(t, browser, cluster.url);
-    await submitLogin(stranger, data.admin.name, "wrong");
+    const logIn = async (password) => {
+      await stranger.getByLabel("User name").fill(data.admin.name);
+      await stranger.getByLabel("Password").fill(password);
+      await stranger.getByRole("button", { name: "Log in", exact: true }).click();
+    };
+    await stranger.goto("/ui/");
+    await logIn("wrong");
     await stranger.getByText(/no quorum is reachable/i).waitFor();
     for (const p of [member, stranger]) {
       await p.getByText("cannot reach a quorum").waitFor();
       assert.doesNotMatch(await p.getByRole("main").textContent(), /node\d/);
     }
-    await submitLogin(stranger, data.admin.name, data.admin.password);
+    await logIn(data.admin.password);
     await missing(stranger);
     await checkScreen(stranger, "quorum-login", { expectError: true });
 
