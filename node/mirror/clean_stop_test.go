@@ -32,6 +32,9 @@ func (w *world) reboot(daemon func(), kill bool, meanwhile func()) (end func()) 
 	w.guest.set(func() { w.guest.held = true })
 	w.guest.end(kill)
 	daemon()
+	if kill { // Its last write has reached only the local disk.
+		w.guest.set(func() { w.guest.disks[virt.DiskRoot].written++ })
+	}
 	meanwhile()
 	w.guest.set(func() { w.guest.held = false })
 	return w.daemon()

@@ -35,14 +35,14 @@ type diskStream struct {
 	open    net.Conn           // the far end of the one that it has; nil: none
 	over    chan struct{}      // closed when that one is over
 	parted  time.Time          // when the hypervisor ended the last connection to the replica in good order: both sides had the same then; zero: it did not, or has connected again
-	refuses bool               // nobody is there: the hypervisor notes what the replica lacks
 	hurry   context.CancelFunc // ends the last attempt to connect, for which the hypervisor may wait; nil: there was none
 	wanted  time.Time          // since when the hypervisor wants one, and had none that lasted; zero: it does not
 	reached time.Time          // until when the replica's node is known to answer
 	closed  bool
 	absent  bool // the hypervisor waits, and the replica's host answers that its daemon is not there
 
-	refuser func(context.Context) (net.Conn, error) // opens the streams while refuses is set
+	// refuser, unless nil, answers in place of the replica: the hypervisor notes what that lacks.
+	refuser func(context.Context) (net.Conn, error)
 }
 
 // silent tells whether the replica's disk has been out of reach for so long that it is to be given up. One that nobody can write to is, too: each connection breaks.
@@ -74,7 +74,7 @@ func (l *diskStream) watch(ctx context.Context) {
 
 func (l *diskStream) standReady(ctx context.Context) {
 	l.mu.Lock()
-	known := time.Now().Before(l.reached) || l.refuses
+	known := time.Now().Before(l.reached) || l.refuser != nil
 	l.mu.Unlock()
 	if !known {
 		_ = l.reach(ctx) // it is tried again
@@ -102,8 +102,10 @@ func (l *diskStream) reach(ctx context.Context) error {
 // refuse has somebody refuse what the hypervisor sends, in place of the replica, or ends that. It returns when the connection is over that there was.
 func (l *diskStream) refuse(on bool) {
 	l.mu.Lock()
-	l.refuses, l.wanted, l.absent = on, time.Time{}, false
-	l.refuser = l.sender.Driver.Refuse
+	l.refuser, l.wanted, l.absent = nil, time.Time{}, false
+	if on {
+		l.refuser = l.sender.Driver.Refuse
+	}
 	open, over := l.open, l.over
 	if l.hurry != nil {
 		l.hurry()
@@ -198,7 +200,7 @@ func (l *diskStream) awaitFar(ctx context.Context) (conn net.Conn, refuses bool,
 		absent := isAbsent(err)
 		if absent && time.Since(began) > restartGrace {
 			l.mu.Lock()
-			l.absent = !l.refuses
+			l.absent = l.refuser == nil
 			l.mu.Unlock()
 			select {
 			case l.wake <- struct{}{}:
@@ -227,7 +229,7 @@ func (l *diskStream) far(ctx context.Context) (conn net.Conn, refuses bool, err 
 	bounded, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	l.mu.Lock()
-	if l.hurry, refuses = cancel, l.refuses; !refuses {
+	if l.hurry, refuses = cancel, l.refuser != nil; !refuses {
 		conn, l.first = l.first, nil
 	}
 	old, refuser := time.Since(l.stands) > freshTime, l.refuser
@@ -249,7 +251,7 @@ func (l *diskStream) far(ctx context.Context) (conn net.Conn, refuses bool, err 
 func (l *diskStream) take(far net.Conn, refuses bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.refuses != refuses {
+	if l.closed || (l.refuser != nil) != refuses {
 		return false
 	}
 	l.open, l.over, l.parted, l.absent = far, make(chan struct{}), time.Time{}, false
