@@ -55,13 +55,18 @@ func outlastsItsLease(l *harness.Guest, home *cloud.Node) {
 	l.Kilonova(l.Via, "cluster", "failover", "pause")
 	l.Must(home.Host.Unplug())
 	awaitOutput(l, home.Name()+" is down, and its unprotected", "cluster", "failover", "show")
-	awaitOutput(l, "not protected: failover is paused", "server", "show", l.ID)
 	qemu, err := home.Host.Run(l.Ctx, "ps", "-o", "state=", "-C", "qemu-system-x86_64")
 	if err != nil || strings.Contains(qemu, "T") {
 		l.T.Fatalf("after the lease, its QEMU has the state %q (%v)", qemu, err)
 	}
 	l.Must(home.Host.Plug())
 	l.KeepsRunning(before)
+	l.Eventually("the server shows the pause", harness.ActLimit, func() error {
+		if said, err := l.Nodes[0].Kilonova(l.Ctx, "server", "show", l.ID); !strings.Contains(said, "failover is paused") {
+			return fmt.Errorf("it shows %s (%v)", said, err)
+		}
+		return nil
+	})
 	l.Kilonova(l.Via, "cluster", "failover", "resume")
 	l.AwaitReplica("")
 	l.AwaitProtected()

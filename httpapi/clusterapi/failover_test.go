@@ -21,7 +21,7 @@ func TestFailover_IsPausedAndResumed(t *testing.T) {
 		{"GET /failover", "admin", "", 200, `"paused":false,"unconfirmed":[],"awaited":["node-1"]`},
 		{"POST /failover/pause", "admin", `{"reason":"new switch"}`, 204, ""},
 		{"POST /failover/pause", "admin", "", 204, ""},
-		{"GET /check", "admin", "", 200, `"reason":"new switch","unconfirmed":["node-1"`},
+		{"GET /check", "admin", "", 200, `"reason":"new switch","unconfirmed":["node-0","node-1"]`},
 		{"POST /failover/resume", "admin", "", 204, ""},
 		{"GET /failover", "admin", "", 200, `"paused":false`},
 		{"PUT /settings", "admin", `{"settings":{"cold_start_wait":"-1s"}}`, 400, "from 0s to 24h"},

@@ -79,7 +79,7 @@ func (s *server) whyUnprotected(view *cluster.View, in *cluster.Instance, admin 
 	case view.FailoverPaused():
 		return failoverIsPaused
 	case view.FailoverHeld(node.ID):
-		return "failover waits for " + host + " after a cold start"
+		return "failover waits for " + host + " after a shutdown or a cold start"
 	case !quorumWithout(s.Members.Members())(node.ID):
 		return "the cluster would lose its quorum with " + host
 	case s.Placer.WithoutNode(node.ID)[in.ID] == "":

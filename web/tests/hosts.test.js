@@ -46,8 +46,7 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     const page = await login(t, browser, cluster.url, data.admin);
     await page.goto("/ui/hosts");
     await page.getByRole("button", { name: "Pause failover" }).click();
-    await page.getByLabel("Reason").fill("new <b>switch</b>");
-    await submitDialog(page, "Pause");
+    await submitDialog(page, { Reason: "new <b>switch</b>" });
     await page.getByText("Every running host has confirmed that.").waitFor();
     await checkScreen(page, "failover-paused");
     await page.goto("/ui/");
