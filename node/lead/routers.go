@@ -18,6 +18,10 @@ const (
 	// node stops probing when its last router has left, so the end of a report proves nothing.
 	uplinkMemory = 5 * time.Minute
 
+	// tunnelSettleTime is how long one node's tunnels must be down, and another's up, before routers
+	// move between them. When a switch reboots, its nodes report that one after the other.
+	tunnelSettleTime = 20 * time.Second
+
 	maxRouterMoves = 256 // in one command
 )
 
@@ -34,9 +38,18 @@ type uplink struct {
 // gatewayPlanner decides which routers need another gateway node. The zero value is ready to use.
 type gatewayPlanner struct {
 	checked time.Time
-	dead    map[uplink]time.Time      // when each was last reported dead
-	fled    map[cluster.RouterID]wait // routers that recently left a dead uplink
+	dead    map[uplink]time.Time          // when each was last reported dead
+	fled    map[cluster.RouterID]wait     // routers that recently left a dead uplink
+	tunnels map[cluster.NodeID]tunnelLink // of the nodes whose tunnels have been down
 }
+
+// tunnelLink is the last change of the link of a node's tunnels.
+type tunnelLink struct {
+	down bool
+	at   time.Time
+}
+
+func (t tunnelLink) settled(now time.Time) bool { return now.Sub(t.at) >= tunnelSettleTime }
 
 // moveRouters gives other gateway nodes to routers that need one.
 func (l *Leader) moveRouters(ctx context.Context, view *cluster.View) {
@@ -110,10 +123,11 @@ func (p *gatewayPlanner) plan(view *cluster.View, now time.Time) []cluster.Route
 	return moves
 }
 
-// observe updates what the planner remembers about dead uplinks.
+// observe updates what the planner remembers about dead uplinks and tunnels.
 func (p *gatewayPlanner) observe(view *cluster.View, now time.Time) {
 	if p.dead == nil {
 		p.dead, p.fled = map[uplink]time.Time{}, map[cluster.RouterID]wait{}
+		p.tunnels = map[cluster.NodeID]tunnelLink{}
 	}
 	maps.DeleteFunc(p.fled, func(_ cluster.RouterID, w wait) bool { return now.Sub(w.until) > 2*uplinkMemory })
 	maps.DeleteFunc(p.dead, func(u uplink, reported time.Time) bool {
@@ -125,6 +139,9 @@ func (p *gatewayPlanner) observe(view *cluster.View, now time.Time) {
 		return now.Sub(reported) > uplinkMemory
 	})
 	for n := range view.Nodes() {
+		if down := tunnelsAreDown(view, n); down != p.tunnels[n.ID].down {
+			p.tunnels[n.ID] = tunnelLink{down, now}
+		}
 		for _, network := range n.Host.Network.DeadUplinks {
 			p.dead[uplink{n.ID, network}] = now
 		}
@@ -134,12 +151,13 @@ func (p *gatewayPlanner) observe(view *cluster.View, now time.Time) {
 // destination returns the node that a router should move to, or "" if it stays.
 func (p *gatewayPlanner) destination(view *cluster.View, r *cluster.Router, planned map[cluster.NodeID]int, now time.Time) cluster.NodeID {
 	reason := reasonToMove(view, r)
-	if reason == "" || reason == deadUplink && now.Before(p.fled[r.ID].until) {
+	if reason == "" || reason == deadUplink && now.Before(p.fled[r.ID].until) || reason == deadTunnels && !p.tunnels[r.Node].settled(now) {
 		return ""
 	}
 	var avoid []cluster.NodeID
 	for n := range view.Nodes() {
-		if _, dead := p.dead[uplink{n.ID, r.Gateway.Network}]; dead || tunnelsAreDown(view, n) || reason == drainingNode && n.Service.Draining {
+		cutOff := p.tunnels[n.ID].down || !p.tunnels[n.ID].settled(now)
+		if _, dead := p.dead[uplink{n.ID, r.Gateway.Network}]; dead || cutOff || reason == drainingNode && n.Service.Draining {
 			avoid = append(avoid, n.ID)
 		}
 	}

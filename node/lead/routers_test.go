@@ -57,9 +57,6 @@ func TestLead_MovesARouterOffANodeThatCannotKeepIt(t *testing.T) {
 		"forced down": func(b *book) {
 			b.apply(&cluster.SetNodeService{ID: soleNode, Service: cluster.ServiceState{ForcedDown: true}})
 		},
-		"dead tunnels": func(b *book) {
-			b.apply(&cluster.ReportLinks{Links: cluster.NodeLinks{Node: soleNode, DataAddress: "198.51.100.1", Management: cluster.LinkStatus{Down: true}}})
-		},
 		"dead uplink": func(b *book) { b.reportUplink("n1", true) },
 	} {
 		for nodes, want := range map[int]string{1: "n1", 2: "n2"} {
@@ -100,4 +97,30 @@ func TestLead_ARouterDoesNotCircleWhenEveryUplinkIsDead(t *testing.T) {
 			t.Errorf("the router visited %s", got)
 		}
 	})
+}
+
+// A switch reboots, and its two nodes lose and regain their links ten seconds apart. Later only the
+// router's node loses its link.
+func TestPlan_MovesARouterForADeadLinkButNotForADeadSwitch(t *testing.T) {
+	b, now := gatewayCluster(t, 2), time.Now()
+	var p gatewayPlanner
+	for i, step := range []struct {
+		node  cluster.NodeID
+		down  bool
+		lasts time.Duration
+		moves int
+	}{
+		{soleNode, true, 10 * time.Second, 0},
+		{"node2", true, time.Minute, 0},
+		{"node2", false, 10 * time.Second, 0},
+		{soleNode, false, time.Minute, 0},
+		{soleNode, true, tunnelSettleTime, 1},
+	} {
+		b.apply(&cluster.ReportLinks{Links: cluster.NodeLinks{Node: step.node, DataAddress: "198.51.100.1", Management: cluster.LinkStatus{Down: step.down}}})
+		atOnce := p.plan(b.View(), now)
+		now = now.Add(step.lasts)
+		if later := p.plan(b.View(), now); len(atOnce) > 0 || len(later) != step.moves {
+			t.Errorf("step %d: planned %v at once and %v later", i, atOnce, later)
+		}
+	}
 }
