@@ -16,7 +16,7 @@ func suspended(view *cluster.View) bool {
 			return true
 		}
 	}
-	return view.FailoverPaused() || view.Shutdown() != nil
+	return view.FailoverPaused()
 }
 
 // missedRenewal reports whether a node has been silent for longer than it waits between two renewals.

@@ -15,6 +15,7 @@ import (
 
 const (
 	passEvery   = 500 * time.Millisecond
+	tidyEvery   = 5 * time.Second
 	callTimeout = 10 * time.Second // A call about a frozen guest may hang.
 )
 
@@ -72,8 +73,11 @@ func (a *Agent) Run(ctx context.Context) {
 	for {
 		a.mu.Lock()
 		stop, starts := a.stop, a.informed && len(a.record.Pending) > 0
-		a.mu.Unlock()
 		wait := passEvery
+		if a.start.next > cluster.Unordered { // All may start, and some may never manage to.
+			wait = tidyEvery
+		}
+		a.mu.Unlock()
 		switch {
 		case stop != nil:
 			a.stopGuests(ctx, stop)
