@@ -153,6 +153,7 @@ type Loop struct {
 
 // memory is what the loop remembers of an instance between passes.
 type memory struct {
+	presses
 	busy          bool
 	fetching      func() // stops a worker that only fetches images; nil: there is none
 	missing       bool   // this pass decided without its images; they may have come since, for another instance's sake
@@ -164,9 +165,6 @@ type memory struct {
 	half          bool      // its last start broke off: if it stands still, nobody has paused it
 	doubted       time.Time // until then a guest that is off was ended by what that start had asked for last, and runs again
 	boot          uint64    // the Boot of the domain that runs; 0: as the state says
-	asked         time.Time // when the guest was asked to shut down
-	pressAt       time.Time // when it is asked again; zero: the reason for asking it has passed
-	unheard       time.Time // since when it cannot be asked, although the hypervisor answers
 	revived       time.Time // when it was let run again, after its disk had failed
 	volumesSynced time.Time // when its volumes were seen to last, while its domain was left alone
 	forgot        uint64    // the generation whose guest was to go on from its memory, and was booted because that was gone

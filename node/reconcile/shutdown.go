@@ -16,6 +16,13 @@ const (
 	pressEvery = 10 * time.Second
 )
 
+// presses is what the loop remembers of a guest's power button.
+type presses struct {
+	asked   time.Time // when the guest was asked to shut down
+	pressAt time.Time // when it is asked again; zero: the reason for asking it has passed
+	unheard time.Time // since when it cannot be asked, although the hypervisor answers
+}
+
 // grace is how long an instance may take to shut down: what it says, or else this node.
 func (l *Loop) grace(in *cluster.Instance) time.Duration {
 	return in.ShutdownTimeout(cmp.Or(l.Grace, shutdownGrace))
