@@ -41,6 +41,7 @@ func TestPowerOff_ASiteReturnsAsItWas(t *testing.T) {
 	s.Kilonova(first, "server", "set", "deaf", "--shutdown-timeout", "20s")
 	replica := db.AwaitReplica("")
 	db.AwaitProtected()
+	files := rootDiskFiles(s, replica, db.ID)
 
 	returns := func(s *harness.Cluster, before guest.Console) {
 		onAllHosts(s, func(n *cloud.Node) error { return errors.Join(n.PowerOn(s.Ctx), n.WaitReady(s.Ctx)) })
@@ -57,6 +58,8 @@ func TestPowerOff_ASiteReturnsAsItWas(t *testing.T) {
 		}
 		if on := db.AwaitReplica(""); on != replica || db.Refresh().Host != first.Name() {
 			s.T.Errorf("the server has moved to %s, or its replica to %s", db.Host, on.Name())
+		} else if now := rootDiskFiles(s, on, db.ID); now != files {
+			s.T.Errorf("the replica %s was rebuilt as %s", files, now)
 		}
 	}
 	s.Run("the cluster is shut down while its leader changes", func(s *harness.Cluster) {
@@ -69,11 +72,10 @@ func TestPowerOff_ASiteReturnsAsItWas(t *testing.T) {
 		onAllHosts(s, func(n *cloud.Node) error {
 			out, err := n.Kilonova(s.Ctx, "node", "prepare-poweroff")
 			s.T.Logf("%s: %s", n.Name(), out)
-			return errors.Join(err, switchOff(n))
+			return errors.Join(err, switchOff(s, n))
 		})
 		returns(s, before)
 	})
-	t.Log(s.Kilonova(first, "events"))
 	equalsReplica(db, 1)
 }
 
@@ -96,12 +98,23 @@ func shutDownSite(s *harness.Cluster, hooks string) {
 		}
 		return nil
 	})
-	onAllHosts(s, switchOff)
+	onAllHosts(s, func(n *cloud.Node) error { return switchOff(s, n) })
 }
 
 // switchOff does what systemd does once the guests are off.
-func switchOff(n *cloud.Node) error {
-	return errors.Join(n.Daemon.Stop(time.Minute), n.Host.PowerCut())
+func switchOff(s *harness.Cluster, n *cloud.Node) error {
+	stopped := n.Daemon.Stop(time.Minute)
+	_, synced := n.Host.Run(s.Ctx, "sync", "--file-system", n.Host.DataDir())
+	return errors.Join(stopped, synced, n.Host.PowerCut())
+}
+
+// rootDiskFiles tells one replica from the next, because one that is compared gets new file names.
+func rootDiskFiles(s *harness.Cluster, n *cloud.Node, id string) string {
+	out, err := n.Host.Run(s.Ctx, "find", filepath.Join(n.Host.DataDir(), "instances", id), "-name", "disk.root")
+	if err != nil || out == "" {
+		s.T.Fatalf("the files on %s are %q (%v)", n.Name(), out, err)
+	}
+	return out
 }
 
 func failsWith(s *harness.Cluster, on *cloud.Node, want string, args ...string) {
