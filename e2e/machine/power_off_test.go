@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"testing"
@@ -25,6 +26,10 @@ var slowGuest = []byte{
 	0xf4, 0xeb, 0xfd, //                         hlt for ever
 }
 
+// withoutAppArmor saves the minutes in which profiles are compiled. See systemd.system-credentials(7).
+var withoutAppArmor = []string{"-smbios", "type=11,value=io.systemd.credential.binary:systemd.unit-dropin.apparmor.service=" +
+	base64.StdEncoding.EncodeToString([]byte("[Unit]\nConditionPathExists=/nonexistent\n"))}
+
 // Restarting the services stops no guest. At a poweroff, systemd keeps the daemon and libvirt until
 // the guest has shut down, and the guest starts again at the next boot.
 func TestMachine_PowerOffShutsGuestsDown(t *testing.T) {
@@ -44,13 +49,15 @@ func TestMachine_PowerOffShutsGuestsDown(t *testing.T) {
 	}
 	const printed = `printed() { same "$1" "$(kilonova server console-log slow | tr -cd '$^')"; }; `
 	h := newHost(1, t.TempDir())
-	h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0])
+	h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0], withoutAppArmor...)
 	h.step(t, "a cluster is created", `
 		systemctl is-system-running --wait || true; configure host1 `+h.address+`
+		mkdir /etc/systemd/system/kilonova.service.d
+		printf '[Service]\nTimeoutSec=20min\n' >/etc/systemd/system/kilonova.service.d/emulated.conf
 		dpkg --install /mnt/kilonova.deb
-		kilonova node init --bind 127.0.0.1 --virt-type qemu --shutdown-timeout 10m --token-life 12h --enrol-only
+		kilonova node init --bind 127.0.0.1 --virt-type kvm --shutdown-timeout 10m --token-life 12h --enrol-only
 		systemctl start kilonova
-		await 900 shows host1 '"accelerator": "qemu"'
+		await 900 shows host1 '"kvm": true'
 		use_token 127.0.0.1 $(new_token)`)
 	h.step(t, "a guest runs", printed+`
 		kilonova image create --disk-format raw --file /mnt/slow.raw slow
@@ -70,7 +77,7 @@ func TestMachine_PowerOffShutsGuestsDown(t *testing.T) {
 		}
 	}
 	again := newHost(1, t.TempDir())
-	again.boot(t, filepath.Join(h.dir, "disk.qcow2"), files, "52:54:00:00:00:01", newCable(t)[0])
+	again.boot(t, filepath.Join(h.dir, "disk.qcow2"), files, "52:54:00:00:00:01", newCable(t)[0], withoutAppArmor...)
 	t.Log(again.step(t, "the daemon outlasted the guest", `
 		await 300 journalctl --boot -1 --unit kilonova-guests --grep 'The host may go down'
 		journalctl --boot -1 --unit 'kilonova*' --unit 'libvirt*.service' --lines 30`))
