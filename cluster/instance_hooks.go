@@ -9,6 +9,7 @@ func (instanceState) verify(c *verifier) {
 func (instanceState) settleSteps() []settleStep {
 	return []settleStep{
 		settleAt(stageExpire, instanceState.forgetDeleted),
+		settleAt(stageCascade, instanceState.startDue),
 		settleAt(stageConverge, instanceState.ageTouched),
 		settleAt(stageConverge, instanceState.releaseHardware).evenIfRefused(),
 	}

@@ -23,7 +23,7 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkMove(o, old); err != nil {
+	if err := firstOf(s.checkHostStays(o, old), s.checkMove(o, old)); err != nil {
 		return nil, err
 	}
 	in := old.Clone()

@@ -139,22 +139,59 @@ func (s instanceState) markHalted(node NodeID, ids []InstanceID, d *Shutdown) {
 	}
 }
 
-// startHalted starts the instances that a Shutdown has stopped.
+// dueStarts are the instances that a Shutdown has stopped, and that have been busy since its end.
+type dueStarts struct {
+	IDs []InstanceID `json:"ids"`
+	By  By           `json:"by"`
+}
+
+// startHalted starts the instances that a Shutdown has stopped, each as soon as it has no task.
 func (s instanceState) startHalted(d *Shutdown, by By) {
+	due := dueStarts{By: by}
+	if earlier := s.t.meta.DueStarts; earlier != nil {
+		due.IDs = append(due.IDs, earlier.IDs...)
+	}
 	for _, old := range collect(values(&s.t.instances)) {
-		if old.Mode.HaltedBy != d.ID {
-			continue
-		}
-		in := old.Clone()
-		in.Mode.HaltedBy = ""
-		s.saveInstance(in)
-		if in.Wanted != WantOff || in.Mode.Reclaim != 0 {
-			continue
-		}
-		if _, err := s.setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn}); err != nil {
-			s.event().announceInstance(in, "server.start_failed", true, err.Message)
+		if old.Mode.HaltedBy == d.ID {
+			in := old.Clone()
+			in.Mode.HaltedBy = ""
+			s.saveInstance(in)
+			due.IDs = append(due.IDs, in.ID)
 		}
 	}
+	s.t.meta.DueStarts = &due
+	s.startDue()
+}
+
+func (s instanceState) startDue() {
+	due := s.t.meta.DueStarts
+	if due == nil || s.t.meta.Shutdown != nil {
+		return
+	}
+	left := dueStarts{By: due.By}
+	for _, id := range due.IDs {
+		switch in, ok := s.t.instances.Get(id); {
+		case !ok || in.Wanted != WantOff || in.Mode.Reclaim != 0:
+		case in.Op != nil || in.Status.Task != TaskNone:
+			left.IDs = append(left.IDs, id)
+		default:
+			if _, err := s.setPower(&SetPower{ID: id, Request: due.By.Request, User: due.By.User, Project: due.By.Project, Wanted: WantOn}); err != nil {
+				s.event().announceInstance(in, "server.start_failed", true, err.Message)
+			}
+		}
+	}
+	if s.t.meta.DueStarts = &left; len(left.IDs) == 0 {
+		s.t.meta.DueStarts = nil
+	}
+}
+
+// checkHostStays refuses the live migration of a guest whose power button may have been pressed. It
+// would go off at its destination, and stay off.
+func (s instanceState) checkHostStays(o *BeginMove, in *Instance) *Error {
+	if n, ok := s.t.nodes.Get(in.Node); ok && o.What == OpLive && n.Host.Trouble == TroubleGoingDown && s.t.allKnow(ShutdownCommands) {
+		return Errorf(Conflict, "Instance %s cannot migrate live, because it is shutting down with its host.", in.ID)
+	}
+	return nil
 }
 
 func (s instanceState) announceForcedOff(ids []InstanceID) {

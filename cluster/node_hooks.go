@@ -38,6 +38,9 @@ func (nodeState) eventObjects() map[string]eventObjectType {
 	}
 }
 
-func (nodeState) settleSteps() []settleStep          { return nil }
+func (nodeState) settleSteps() []settleStep {
+	return []settleStep{settleAt(stageCascade, nodeState.endShutdownOnReturn)}
+}
+
 func (nodeState) checkProjectEmpty(ProjectID) *Error { return nil }
 func (nodeState) dropProjects(deletedProjects)       {}

@@ -22,7 +22,7 @@ func (s nodeState) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	now, index := s.t.meta.Time, s.t.meta.Index
 	s.t.meta.Restored = &Restoration{From: o.From, Index: index, At: now}
 	s.t.meta.Term, s.t.meta.Pause, s.t.meta.ColdStart = "", nil, nil
-	s.t.meta.Shutdown = nil
+	s.t.meta.Shutdown, s.t.meta.DueStarts = nil, nil
 	s.backup().forgetUnfinishedBackups()
 	for _, n := range collect(values(&s.t.nodes)) {
 		s.takeOut(nodeChange{kind: nodeLeaving, node: n, restoring: true})

@@ -102,10 +102,13 @@ func (s nodeState) shutDownCluster(o *ShutDownCluster) ([]string, *Error) {
 	if s.t.meta.Shutdown != nil {
 		d = *s.t.meta.Shutdown
 	}
-	if o.Force && !d.Force { // The nodes report the problems again that this does not solve.
-		d.Nodes = slices.Clone(d.Nodes)
-		for i := range d.Nodes {
+	d.Nodes = slices.Clone(d.Nodes)
+	for i := range d.Nodes {
+		if o.Force && !d.Force { // The node reports its problem again if this does not solve it.
 			d.Nodes[i].Problem = ""
+		}
+		if o.PowerOff && !d.PowerOff { // A host that has rebooted powers off too.
+			d.Nodes[i].Returned = false
 		}
 	}
 	d.PowerOff, d.Force = d.PowerOff || o.PowerOff, d.Force || o.Force
@@ -145,27 +148,44 @@ func (s nodeState) reportShutdown(o *ReportShutdown) ([]string, *Error) {
 	d.Nodes = append(slices.DeleteFunc(slices.Clone(d.Nodes), func(n NodeShutdown) bool { return n.Node == p.Node }), p)
 	d.Forced = slices.Concat(d.Forced, o.Forced)
 	s.t.meta.Shutdown = &d
-	if p.Returned && s.t.hostsHaveReturned(&d) {
-		s.event().announceNode("node.ended_shutdown", p.Node, false, "The hosts have returned, so the servers start again.")
-		return s.startCluster(&StartCluster{By: By{Request: "req-" + d.ID, User: d.By.User, Project: d.By.Project}})
-	}
 	return nil, nil
 }
 
-// hostsHaveReturned reports whether most hosts have booted since a shutdown began, so that the
-// reboot of one does not end it. One is enough after all have completed a shutdown with PowerOff.
-// Hosts that were dead before it do not count.
+// endShutdownOnReturn starts the cluster when its hosts are back, and begins the wait for the rest.
+func (s nodeState) endShutdownOnReturn() {
+	d := s.t.meta.Shutdown
+	if d == nil {
+		return
+	}
+	first := slices.IndexFunc(d.Nodes, func(n NodeShutdown) bool { return n.Returned })
+	if first < 0 || !s.t.hostsHaveReturned(d) {
+		return
+	}
+	s.event().announceNode("node.ended_shutdown", d.Nodes[first].Node, false, "The hosts have returned, so the servers start again.")
+	s.beginColdStart("")
+	s.t.meta.Shutdown = nil
+	s.instance().startHalted(d, By{Request: "req-" + d.ID, User: d.By.User, Project: d.By.Project})
+}
+
+// hostsHaveReturned reports whether most hosts, or all that are up, have booted since a shutdown
+// began. So the reboot of one does not end it, unless all have completed it with PowerOff. Hosts that
+// were dead before it do not count.
 func (t *tables) hostsHaveReturned(d *Shutdown) bool {
-	hosts, returned, complete := 0, 0, true
+	hosts, up, returned, complete := 0, 0, 0, true
 	for n := range values(&t.nodes) {
-		p := d.Progress(n.ID)
-		if n.Witness || n.Lost != nil && n.Lost.At < d.Since && !p.Returned {
+		if n.Witness || n.Lost != nil && n.Lost.At < d.Since {
 			continue
 		}
-		if hosts++; p.Returned {
-			returned++
+		p := d.Progress(n.ID)
+		hosts, complete = hosts+1, complete && p.Done
+		if n.Lost == nil {
+			if up++; p.Returned {
+				returned++
+			}
 		}
-		complete = complete && p.Done
 	}
-	return 2*returned > hosts || d.PowerOff && complete && returned > 0
+	return returned > 0 && (2*returned > hosts || returned == up || d.PowerOff && complete)
 }
+
+// TroubleGoingDown is the HostFacts.Trouble of a node that shuts its guests down with its host.
+const TroubleGoingDown = "the host is going down; if it should stay up, restart its daemon"

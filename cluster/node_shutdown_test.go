@@ -25,7 +25,7 @@ func TestShutdown_EndsWhenMostHostsHaveReturned(t *testing.T) {
 		w.do(&ReportShutdown{ID: "s1", Progress: NodeShutdown{Node: n.ID, Done: true, Returned: true}})
 	}
 	w.wantState("ran", VMStopped, TaskPoweringOn, PowerShutdown)
-	if w.wantState("off", VMStopped, TaskNone, PowerShutdown); w.s.t.failoverHeld(ran.Node) {
-		t.Error("failover is still held")
+	if w.wantState("off", VMStopped, TaskNone, PowerShutdown); w.s.t.meta.Shutdown != nil || !w.s.t.meta.ColdStart.Awaits(nodes[len(nodes)-1].ID) {
+		t.Error("the shutdown has not given way to the wait for the other hosts")
 	}
 }

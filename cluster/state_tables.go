@@ -79,6 +79,8 @@ type tables struct {
 }
 
 // meta is what belongs to no table.
+//
+// tidy: it is one stored record, whose fields cannot move.
 type meta struct {
 	Index         uint64 `json:"index"` // of the last applied entry
 	Time          Time   `json:"time"`  // the newest command's time; never runs backwards
@@ -101,7 +103,8 @@ type meta struct {
 	Restored  *Restoration `json:"restored,omitempty"`  // the cluster was made of another one's backup
 	Recovered *Recovery    `json:"recovered,omitempty"` // it lost its quorum, and goes on
 
-	Shutdown *Shutdown `json:"shutdown,omitempty"` // see View.Shutdown
+	Shutdown  *Shutdown  `json:"shutdown,omitempty"` // see View.Shutdown
+	DueStarts *dueStarts `json:"due_starts,omitempty"`
 
 	SharedDir string `json:"shared_dir,omitempty"` // see RecordSharedDir
 	VNI       uint32 `json:"vni,omitempty"`        // the last one that nextVNI returned

@@ -50,6 +50,8 @@ type inventory struct {
 	customCert   *apicert.Source
 	log          *slog.Logger
 	caughtUp     bool // it has read a current view
+	leaves       <-chan struct{}
+	goingDown    bool // leaves has said so
 }
 
 var errNotInState = errors.New("this node is not in the state yet")
@@ -82,6 +84,9 @@ func (i *inventory) tell(ctx context.Context) error {
 		return errNotInState
 	}
 	want := i.observe(ctx, view, have)
+	if i.goingDown {
+		want.Host.Ready, want.Host.Trouble = false, cluster.TroubleGoingDown
+	}
 	if reflect.DeepEqual(have, want) {
 		return nil
 	}

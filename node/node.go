@@ -280,7 +280,7 @@ func (n *node) openHost() error {
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
 		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
 		shortage:  diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
-		skew: n.clocks.Ahead, customCert: n.customCert,
+		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
 		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(), cephPools: pools,
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/events"
 	"github.com/kilonova/kilonova/node/internal/guestio"
 	"github.com/kilonova/kilonova/node/internal/localguests"
@@ -20,7 +19,7 @@ func (n *node) newQuorumWatch() *events.QuorumWatch {
 	w := &events.QuorumWatch{
 		Self: n.id.Node, Cluster: n.state, Members: n.members, DialMail: n.webhookClient().DialMail,
 		File: n.dir.file(outageFile), Log: n.cfg.Log,
-		Planned: func(v *cluster.View) bool { return v.Shutdown() != nil },
+		Planned: n.host.power.ExpectsOutage,
 	}
 	w.Reaches = func(ctx context.Context) bool {
 		// A healthy node sends nothing. Only a barrier ends an outage, because a vote counts as contact too.

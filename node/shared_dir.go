@@ -25,6 +25,8 @@ func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
+	case <-i.leaves:
+		i.goingDown = true
 	case <-timer.C:
 	case <-i.sharedDir.Changed():
 	case <-i.cephPools.Changed():

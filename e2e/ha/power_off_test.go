@@ -69,6 +69,9 @@ func TestPowerOff_ASiteReturnsAsItWas(t *testing.T) {
 	})
 	s.Run("all hosts power off by themselves", func(s *harness.Cluster) {
 		before := db.On(s).Report()
+		var watcher sync.WaitGroup
+		watcher.Go(func() { reportsGoingDown(s, first) })
+		defer watcher.Wait()
 		onAllHosts(s, func(n *cloud.Node) error {
 			out, err := n.Kilonova(s.Ctx, "node", "prepare-poweroff")
 			s.T.Logf("%s: %s", n.Name(), out)
@@ -99,6 +102,15 @@ func shutDownSite(s *harness.Cluster, hooks string) {
 		return nil
 	})
 	onAllHosts(s, func(n *cloud.Node) error { return switchOff(s, n) })
+}
+
+func reportsGoingDown(s *harness.Cluster, n *cloud.Node) {
+	for ; n.Host.IsOn() && s.Ctx.Err() == nil; time.Sleep(time.Second) {
+		if out, _ := n.Kilonova(s.Ctx, "node", "show", n.Name()); strings.Contains(out, "the host is going down") {
+			return
+		}
+	}
+	s.T.Errorf("%s did not report that it was going down", n.Name())
 }
 
 // switchOff does what systemd does once the guests are off.

@@ -98,6 +98,7 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 		return nil, bad("The current driver does not support preserving ephemeral partitions.")
 	}
 	if body.Metadata != nil {
+		c.keepReservedKeys(in.Spec.Metadata, *body.Metadata)
 		if err := c.checkPowerSettings(in.Spec.Metadata, *body.Metadata); err != nil {
 			return nil, err
 		}

@@ -57,6 +57,7 @@ func (c *call) setMetadata(replace bool) error {
 	}
 	err = c.changeMetadata("update metadata", func(m map[string]string) error {
 		if replace {
+			c.keepReservedKeys(m, body.Metadata)
 			clear(m)
 		}
 		for k, v := range body.Metadata {

@@ -6,18 +6,32 @@ import "github.com/kilonova/kilonova/cluster"
 // order and delay hold up the servers of other projects, so only administrators may set them.
 func (c *call) checkPowerSettings(old, next map[string]string) error {
 	for _, key := range []string{cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout} {
-		if next[key] == old[key] || next[key] == "" {
+		if next[key] == old[key] {
 			continue
 		}
 		if err := cluster.CheckPowerSetting(key, next[key]); err != nil {
 			return err
 		}
-		if (key == cluster.KeyStartOrder || key == cluster.KeyStartDelay) && !c.Caller.Admin() {
-			return cluster.Errorf(cluster.Forbidden, "Only administrators can set %s, because it holds up other projects' servers.", key)
+		if c.reservedKey(key) {
+			return cluster.Errorf(cluster.Forbidden, "Only administrators can change %s, because it holds up other projects' servers.", key)
 		}
-		if !c.View.AllKnow(cluster.ShutdownCommands) {
+		if next[key] != "" && !c.View.AllKnow(cluster.ShutdownCommands) {
 			return cluster.Errorf(cluster.Conflict, "%s cannot be set until all nodes are upgraded.", key)
 		}
 	}
 	return nil
+}
+
+// reservedKey reports whether the caller may not change a metadata key.
+func (c *call) reservedKey(key string) bool {
+	return (key == cluster.KeyStartOrder || key == cluster.KeyStartDelay) && !c.Caller.Admin()
+}
+
+// keepReservedKeys adds the reserved keys of old that are missing from the metadata that replaces it.
+func (c *call) keepReservedKeys(old, next map[string]string) {
+	for key, value := range old {
+		if _, given := next[key]; !given && c.reservedKey(key) {
+			next[key] = value
+		}
+	}
 }

@@ -89,6 +89,9 @@ func (l *clusterClient) printShutdown(d clusterapi.Shutdown) error {
 		printLine(l.text, "These servers did not shut down in time, so their power was cut: %s", strings.Join(d.ForcedOff, ", "))
 	}
 	for _, n := range d.Nodes {
+		if n.Step == "returned" && d.PowerOff {
+			printLine(l.text, "%s has booted again, so it stays on.", n.Name)
+		}
 		if n.Problem != "" {
 			printLine(l.text, "%s: %s", n.Name, n.Problem)
 		}

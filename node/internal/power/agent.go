@@ -45,6 +45,7 @@ type Agent struct {
 	Config
 	peers peers
 	wake  chan struct{}
+	left  chan struct{} // see Leaving
 	calls sync.WaitGroup
 
 	mu       sync.Mutex
@@ -61,7 +62,7 @@ type Agent struct {
 
 // New returns an agent that continues from its record.
 func New(c Config) *Agent {
-	a := &Agent{Config: c, peers: peers{ask: c.Ask, answers: map[cluster.NodeID]answer{}}, wake: make(chan struct{}, 1)}
+	a := &Agent{Config: c, peers: peers{ask: c.Ask, answers: map[cluster.NodeID]answer{}}, wake: make(chan struct{}, 1), left: make(chan struct{}, 1)}
 	a.load()
 	return a
 }
@@ -104,10 +105,16 @@ func (a *Agent) poke() {
 func (a *Agent) ShutDownHost() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.leaving = true
+	if !a.leaving {
+		a.leaving = true
+		a.left <- struct{}{}
+	}
 	a.switchMode()
 	return a.stop.waitsFor
 }
+
+// Leaving returns a channel that gets one value when the host begins to go down.
+func (a *Agent) Leaving() <-chan struct{} { return a.left }
 
 // switchMode begins or ends the node's shutdown. The caller holds mu.
 func (a *Agent) switchMode() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/loop"
 )
 
 // Guests stop in reverse order across hosts, although a daemon restarts. The hosts power off once.
@@ -97,5 +98,78 @@ func TestAgent_DoesNotHangOnAFrozenGuest(t *testing.T) {
 		s.after(60, "db")
 		s.after(60)
 		s.wantMayGo(0, true)
+	})
+}
+
+// A guest with an hour's limit hangs in a forced shutdown. Lower orders wait for only a minute.
+func TestAgent_ALongLimitDoesNotHoldUpAForcedShutdown(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.create("app", 0, map[string]string{cluster.KeyStartOrder: "5", cluster.KeyShutdownTimeout: "3600"})
+		s.create("dns", 1, map[string]string{cluster.KeyStartOrder: "1"})
+		s.hosts[0].deaf.Store(true)
+		s.Must(&cluster.ShutDownCluster{ID: "s", Force: true})
+		s.after(75, "app", "dns")
+		s.after(10, "app")
+	})
+}
+
+// One host reboots during a shutdown, which does not end it. A later order to power off includes it.
+func TestAgent_PowersOffAHostThatHasRebooted(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.create("web", 0, nil)
+		s.Must(&cluster.ShutDownCluster{ID: "s"})
+		s.after(25)
+		s.run("second", 0)
+		s.after(10)
+		s.Must(&cluster.ShutDownCluster{ID: "again", PowerOff: true})
+		s.after(10)
+		s.wantPowerOffs(1)
+	})
+}
+
+// Only one host returns. It would report a lost quorum, and starts its guest once the others are dead.
+func TestAgent_StartsWhenTheOtherHostsStayAway(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.create("web", 0, nil)
+		s.Must(&cluster.ShutDownCluster{ID: "s"})
+		s.after(25)
+		if s.run("second", 0); s.hosts[0].agent.Load().ExpectsOutage(s.Local()) {
+			s.t.Error("an outage is still expected after the boot")
+		}
+		s.Must(&cluster.BeginTerm{Term: "t", Leader: s.Node.ID})
+		for _, h := range s.hosts[1:] {
+			s.after(10)
+			h.stop()
+			s.Must(&cluster.LoseNode{Node: h.id, Term: "t"})
+		}
+		if s.after(5, "web"); !s.Local().FailoverHeld(s.hosts[2].id) {
+			s.t.Error("the cluster does not wait for the other hosts")
+		}
+	})
+}
+
+// A stopped server has a task when the cluster starts. It starts when that has ended.
+func TestAgent_StartsABusyServerLater(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.create("web", 0, nil)
+		s.Must(&cluster.ShutDownCluster{ID: "s"})
+		s.after(25)
+		s.Must(&cluster.BeginMove{ID: s.ids["web"], Operation: "o", What: cluster.OpMigrate})
+		s.Must(&cluster.StartCluster{})
+		s.after(10)
+		s.Must(&cluster.PlaceMove{ID: s.ids["web"], Operation: "o"}) // No node takes it.
+		s.after(5, "web")
+	})
+}
+
+func TestGoingDown_RefusesLiveMigrations(t *testing.T) {
+	onSite(t, func(s *site) {
+		s.create("web", 0, nil)
+		s.Node.Host.Trouble = cluster.TroubleGoingDown
+		s.Must(&cluster.UpdateNode{Node: s.Node})
+		err := loop.Propose(s.t.Context(), s, &cluster.BeginMove{ID: s.ids["web"], Operation: "o", What: cluster.OpLive})
+		if err == nil || !strings.Contains(err.Error(), "shutting down with its host") {
+			s.t.Errorf("the migration gives %v", err)
+		}
 	})
 }

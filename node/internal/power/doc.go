@@ -11,7 +11,7 @@
 //   - No guest starts while the node shuts down, and a start that had begun is awaited.
 //   - A host is not ready to go while a peer that answers is still shutting guests down, because
 //     those may need its vote, its replicas or its routers.
-//   - A host is never powered off for a shutdown that began before it booted.
+//   - A host is never powered off by an order from before it booted.
 //
 // # Concurrency
 //

@@ -59,10 +59,20 @@ func (a *Agent) adopt(view *cluster.View) {
 		a.site, a.record.Boot, a.unsaved = nil, a.Boot, true
 		a.switchMode()
 	}
+	if a.site != nil && !a.site.PowerOff && view.Shutdown().PowerOff { // That order is newer than this boot.
+		a.record.Boot, a.unsaved = a.Boot, true
+	}
 	if a.site = view.Shutdown(); a.site == nil {
 		a.record.Boot = a.Boot
 	}
 	a.switchMode()
+}
+
+// ExpectsOutage reports whether the cluster is shut down, and this host has not booted since.
+func (a *Agent) ExpectsOutage(view *cluster.View) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return view.Shutdown() != nil && !a.rebooted()
 }
 
 func (a *Agent) rebooted() bool { return a.record.Boot != a.Boot }

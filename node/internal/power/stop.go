@@ -129,9 +129,9 @@ func (a *Agent) summarize(s *shutdown) {
 			continue
 		}
 		running = append(running, g.in.Spec.Name)
-		// Any member can choose a long time limit, which must not use up the battery of ordered servers.
-		if order := g.in.StartOrder(); order != cluster.Unordered || time.Since(s.began) < a.Timeout {
-			s.status.StopOrder = max(s.status.StopOrder, order)
+		// Any member can choose a long time limit, which must not use up the battery of lower orders.
+		if !s.force || g.turn.IsZero() || time.Since(g.turn) < a.Timeout {
+			s.status.StopOrder = max(s.status.StopOrder, g.in.StartOrder())
 		}
 	}
 	if s.unsettled {
