@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -14,28 +16,27 @@ import (
 func SocketPath(dataDir string) string { return filepath.Join(dataDir, socketFile) }
 
 // listenLocal opens the socket for root alone. A socket that an earlier process left is replaced: the directory's lock
-// says that it does not run any more. It is made in a directory that nobody else can enter, so that at no time anybody else can
-// connect, whatever the umask.
+// says that it does not run any more. Linux gives the file the mode that the socket had before it was bound, so at no time
+// can anybody else connect, whatever the umask. It needs no block of the disk, which may be full.
 func (d *dataDir) listenLocal() (net.Listener, error) {
-	path := d.file(socketFile)
-	private := d.file(".socket")
-	name := filepath.Join(private, "s")
-	if len(path) > virt.MaxSocketPath || len(name) > virt.MaxSocketPath {
+	path, name := d.file(socketFile), d.file(".socket")
+	if len(path) > virt.MaxSocketPath {
 		return nil, fmt.Errorf("open the local socket: %s is too long for a socket path: choose a shorter --data-dir", path)
 	}
-	if err := os.RemoveAll(private); err != nil {
+	if err := os.RemoveAll(name); err != nil {
 		return nil, fmt.Errorf("open the local socket: %w", err)
 	}
-	if err := os.Mkdir(private, 0o700); err != nil {
-		return nil, fmt.Errorf("open the local socket: %w", err)
-	}
-	defer os.RemoveAll(private)
-	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: name, Net: "unix"})
+	private := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		failed := c.Control(func(fd uintptr) { err = syscall.Fchmod(int(fd), 0o600) })
+		return errors.Join(failed, err)
+	}}
+	opened, err := private.Listen(context.Background(), "unix", name)
 	if err != nil {
 		return nil, fmt.Errorf("open the local socket: %w", err)
 	}
+	l := opened.(*net.UnixListener)
 	l.SetUnlinkOnClose(false) // it has another name by then, and the next process replaces it
-	if err := errors.Join(os.Chmod(name, 0o600), os.Rename(name, path)); err != nil {
+	if err := os.Rename(name, path); err != nil {
 		l.Close()
 		return nil, fmt.Errorf("open the local socket: %w", err)
 	}

@@ -24,7 +24,8 @@ func TestCrash_AnHAGuestIsRestarted(t *testing.T) {
 	l.Via = s.Nodes[0]
 	leaseFor(l, "--lease-stop", "2m", "--lease-kill", "5s") // It must outlast the daemon's restart.
 	l.AwaitReplica("")
-	for i, step := range []struct {
+	count := 0
+	for _, step := range []struct {
 		name string
 		do   func(l *harness.Guest, pid int) error
 	}{
@@ -40,16 +41,24 @@ func TestCrash_AnHAGuestIsRestarted(t *testing.T) {
 	} {
 		s.Run(step.name, func(s *harness.Cluster) {
 			l := l.On(s)
+			count++
 			crashes(l, func(pid int) error { return step.do(l, pid) })
 			l.AwaitReplica("")
-			if events := s.Kilonova(l.Via, "events", "--limit", "500"); strings.Count(events, "server.crashed") != i+1 {
-				s.T.Errorf("want %d crashes in the events:\n%s", i+1, events)
+			if events := s.Kilonova(l.Via, "events", "--limit", "500"); strings.Count(events, "server.crashed") != count {
+				s.T.Errorf("want %d crashes in the events:\n%s", count, events)
 			}
 		})
 	}
 	s.Run("it powers itself off", func(s *harness.Cluster) {
 		l.On(s).Command("(sleep 2; echo o >/proc/sysrq-trigger) </dev/null >/dev/null 2>&1 &")
 		s.WaitStatus(l.Via, l.ID, "SHUTOFF", harness.ActLimit)
+	})
+	s.Run("its daemon starts on a full disk", func(s *harness.Cluster) {
+		const fill = `for n in 1G 32M 1M 4K; do while fallocate -l $n "$(mktemp -p "$0")"; do :; done; done`
+		_, err := home.Host.Run(s.Ctx, "sh", "-c", fill, home.Host.DataDir())
+		s.Must(err)
+		s.RestartWith(home, "")
+		s.Remove(home, l.ID)
 	})
 }
 

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -181,12 +182,9 @@ func (s store) remove(dir string) error {
 		}
 		return nil
 	}
-	gone, err := os.MkdirTemp(s.root, removedPrefix)
-	if err != nil {
+	gone := filepath.Join(s.root, removedPrefix+rand.Text()) // A new directory would not fit on a full disk.
+	if err := os.Rename(dir, gone); err != nil {
 		return err
-	}
-	if err := os.Rename(dir, filepath.Join(gone, "x")); err != nil {
-		return errors.Join(err, os.Remove(gone))
 	}
 	return errors.Join(durable.SyncDir(filepath.Dir(dir)), os.RemoveAll(gone))
 }
