@@ -22,7 +22,8 @@ func TestLead_FailsOverOnlyIfTheNodeAloneHasLostItsStorage(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := sharing(t)
-			in, _ := b.View().Instance(guardedOn(t, b, 50)[0])
+			ids := guardedOn(t, b, 50)
+			in, _ := b.View().Instance(ids[0])
 			b.apply(&cluster.ReportInstances{Node: soleNode, Reports: []cluster.InstanceReport{{
 				ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerRunning, Boot: in.Boot}}})
 			for id, outage := range map[cluster.NodeID][2]time.Duration{soleNode: c.own, otherNode: c.other} {

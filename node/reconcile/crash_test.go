@@ -1,11 +1,13 @@
 package reconcile
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/sim"
 )
 
 func (w *world) createHA() {
@@ -49,6 +51,22 @@ func TestLoop_RestartsACrashedHAGuestWithBackOff(t *testing.T) {
 		if s := w.instance(one).Status; s.VM != cluster.VMStopped || s.Task != cluster.TaskNone {
 			t.Errorf("its status is %+v", s)
 		}
+	})
+}
+
+// The host cannot start the crashed guest, as when it is out of memory. The server must not go to
+// error, from which it would neither recover nor fail over.
+func TestLoop_RetriesARefusedRestart(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.createHA()
+		w.sim.SetFault(sim.OpStart, sim.Fault{FailRate: 1})
+		w.crashGuest()
+		w.runsAfter(5*time.Minute, false)
+		if s := w.instance(one).Status; s.VM != cluster.VMActive || !strings.Contains(s.Note, "restart failed") {
+			t.Errorf("its status is %+v", s)
+		}
+		w.sim.SetFault(sim.OpStart, sim.Fault{})
+		w.runsAfter(time.Minute, true)
 	})
 }
 

@@ -148,6 +148,11 @@ func (l *Loop) failed(o outcome, m *memory) {
 	if m.refusals < maxAttempts {
 		return
 	}
+	if o.in.RestartsAfterCrash() { // In error it would no longer fail over, and its host may be about to die.
+		l.outbox.put(cluster.InstanceReport{ID: o.id, Generation: o.in.Generation, Epoch: o.in.Epoch,
+			Step: "The guest crashed. Its restart failed and is retried: " + o.err.Error()})
+		return
+	}
 	m.attempts, m.refusals = 0, 0
 	why := fmt.Sprintf("Build of instance %s aborted: the hypervisor could not %s it.", o.id, o.failed)
 	if lost := new(virt.HardwareError); errors.As(o.err, &lost) {
