@@ -150,5 +150,5 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 			printLine(to, "%s: %s", n.Name, lack)
 		}
 	}
-	return nil
+	return l.printMissingOverhead(ctx, to, res.Nodes)
 }

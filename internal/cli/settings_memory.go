@@ -1,13 +1,18 @@
 package cli
 
 import (
+	"context"
 	"errors"
+	"io"
+	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"syscall"
 
 	"github.com/spf13/pflag"
 
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -31,15 +36,18 @@ func hostMemoryMiB() int64 {
 	return int64(info.Totalram) * int64(info.Unit) >> 20
 }
 
-// sizeMemoryReserve chooses the reserves of a large host that is about to be enrolled, unless any source
-// sets --reserved-memory-mib. It returns the flags to save. An enrolled node keeps its capacity.
+// sizeMemoryReserve chooses the reserves of a large host that is about to be enrolled. It keeps an explicit
+// --reserved-memory-mib, and returns the flags to save. An enrolled node keeps its capacity.
 func sizeMemoryReserve(flags *pflag.FlagSet, cfg *node.Config, memoryMiB int64) []string {
 	_, err := os.Stat(node.IdentityFile(cfg.DataDir))
-	if !errors.Is(err, os.ErrNotExist) || flags.Changed(reservedMemoryFlag) || memoryMiB <= largeHostMiB ||
-		cfg.Witness || cfg.Hypervisor.Driver == "sim" {
+	if !errors.Is(err, os.ErrNotExist) || memoryMiB <= largeHostMiB || cfg.Witness || cfg.Hypervisor.Driver == "sim" {
 		return nil
 	}
-	cfg.Capacity.ReservedMemoryMiB, cfg.Capacity.GuestOverheadMiB = memoryMiB*hostReservePercent/100, guestOverheadMiB
+	cfg.Capacity.GuestOverheadMiB = guestOverheadMiB
+	if flags.Changed(reservedMemoryFlag) {
+		return nil
+	}
+	cfg.Capacity.ReservedMemoryMiB = memoryMiB * hostReservePercent / 100
 	_ = flags.Set(reservedMemoryFlag, strconv.FormatInt(cfg.Capacity.ReservedMemoryMiB, 10)) // It takes any number.
 	return []string{reservedMemoryFlag}
 }
@@ -50,4 +58,17 @@ func changedInt64(flags *pflag.FlagSet, name string) *int64 {
 		return &n
 	}
 	return nil
+}
+
+// printMissingOverhead warns if a cluster with large hosts reserves no memory for QEMU.
+func (l *clusterClient) printMissingOverhead(ctx context.Context, to io.Writer, nodes []clusterapi.Node) error {
+	if !slices.ContainsFunc(nodes, func(n clusterapi.Node) bool { return n.KVM && n.Limit.MemoryMiB > largeHostMiB }) {
+		return nil
+	}
+	var res struct{ Settings clusterapi.Settings }
+	err := l.call(ctx, http.MethodGet, "/settings", nil, &res)
+	if mib := res.Settings.GuestOverheadMiB; mib != nil && *mib == 0 {
+		printLine(to, "Servers reserve no memory for QEMU, so a full host may kill guests. Run: kilonova cluster settings --guest-overhead-mib %d", guestOverheadMiB)
+	}
+	return err
 }

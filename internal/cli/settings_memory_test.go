@@ -19,7 +19,7 @@ func TestMemoryReserve_IsSizedOnlyForNewLargeHosts(t *testing.T) {
 		"new":      {gib: 100, host: 3072, guests: 128},
 		"small":    {gib: 16, host: 512},
 		"enrolled": {enrolled: true, gib: 100, host: 512},
-		"explicit": {file: "reserved-memory-mib: 512", gib: 100, host: 512},
+		"explicit": {file: "reserved-memory-mib: 512", gib: 100, host: 512, guests: 128},
 	} {
 		var s settings
 		cmd, dir := &cobra.Command{}, t.TempDir()
@@ -35,7 +35,7 @@ func TestMemoryReserve_IsSizedOnlyForNewLargeHosts(t *testing.T) {
 			t.Fatal(err)
 		}
 		saved := sizeMemoryReserve(cmd.Flags(), &s.cfg, c.gib<<10)
-		if r := s.cfg.Capacity; r.ReservedMemoryMiB != c.host || r.GuestOverheadMiB != c.guests || (saved != nil) != (c.guests > 0) {
+		if r := s.cfg.Capacity; r.ReservedMemoryMiB != c.host || r.GuestOverheadMiB != c.guests || (saved != nil) != (c.host != 512) {
 			t.Errorf("%s: got %+v, and saves %v", name, r, saved)
 		}
 	}

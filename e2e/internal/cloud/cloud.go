@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -142,7 +143,25 @@ func (c *Cloud) initFirst(ctx context.Context) error {
 	if err := c.export(first); err != nil {
 		return err
 	}
-	return first.WaitReady(ctx)
+	if err := first.WaitReady(ctx); err != nil || c.opts.Driver != driverLibvirt {
+		return err
+	}
+	return c.clearGuestOverhead(ctx, first)
+}
+
+// clearGuestOverhead makes a cluster on a large test machine count memory as one on a small machine does.
+func (c *Cloud) clearGuestOverhead(ctx context.Context, via *Node) error {
+	const path = "/cluster/v1/settings"
+	var body struct {
+		Settings struct {
+			MiB int64 `json:"guest_overhead_mib"`
+		} `json:"settings"`
+	}
+	if err := c.Get(ctx, via, path, &body); err != nil || body.Settings.MiB == 0 {
+		return err
+	}
+	body.Settings.MiB = 0
+	return c.Do(ctx, via, Request{Method: http.MethodPut, Path: path, Body: body}, nil, http.StatusOK)
 }
 
 // joinOthers lets all others join at once, each with a token of its own, as a hasty operator would.
