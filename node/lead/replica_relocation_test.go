@@ -73,7 +73,8 @@ func TestDrain_TheCopyOfWhatIsDownStays(t *testing.T) {
 			b.leadMoves(3*time.Second, Lifecycle{}, nil)
 			b.replicaIs(id, cluster.ReplicaCurrent)
 			b.enrolThird()
-			if lost { // nobody has said that the server is guarded, so it is not started elsewhere
+			if lost { // Without HA, the server is not started elsewhere.
+				b.apply(&cluster.UpdateInstance{ID: id, Metadata: &map[string]string{cluster.KeyReplicas: "2"}})
 				b.apply(&cluster.LoseNode{Node: soleNode})
 			}
 			b.setDraining(otherNode, true)
