@@ -85,6 +85,9 @@ func (s nodeState) endWaitFor(node NodeID) {
 }
 
 func (s nodeState) endColdStartWait(o *EndColdStartWait) ([]string, *Error) {
+	if err := s.t.checkFailoverHolds(); err != nil {
+		return nil, err
+	}
 	c := s.t.meta.ColdStart
 	if c == nil || c.Index != o.Index {
 		return nil, Errorf(Stale, "That cold start is over")

@@ -93,11 +93,15 @@ func (v *View) ProtectsAny(node NodeID) bool {
 	return false
 }
 
-func (s nodeState) pauseFailover(o *PauseFailover) ([]string, *Error) {
-	if !s.t.allKnow(FailoverHoldCommands) {
-		return nil, Errorf(Conflict, "Failover cannot be paused until all nodes are upgraded.")
+func (t *tables) checkFailoverHolds() *Error {
+	if !t.allKnow(FailoverHoldCommands) {
+		return Errorf(Conflict, "Failover cannot be paused until all nodes are upgraded.")
 	}
-	if err := checkText("The reason", o.Reason); err != nil {
+	return nil
+}
+
+func (s nodeState) pauseFailover(o *PauseFailover) ([]string, *Error) {
+	if err := firstOf(s.t.checkFailoverHolds(), checkText("The reason", o.Reason)); err != nil {
 		return nil, err
 	}
 	p := FailoverPause{Index: s.t.meta.Index, Since: s.t.meta.Time}
@@ -120,6 +124,9 @@ func (s nodeState) pauseFailover(o *PauseFailover) ([]string, *Error) {
 // resumeFailover protects stopped instances at once, so that they can leave a node that has not
 // come back. Their node cannot start them before it has seen this entry.
 func (s nodeState) resumeFailover(*ResumeFailover) ([]string, *Error) {
+	if err := s.t.checkFailoverHolds(); err != nil {
+		return nil, err
+	}
 	if s.t.meta.Pause == nil {
 		return nil, nil
 	}
@@ -137,6 +144,9 @@ func (s nodeState) resumeFailover(*ResumeFailover) ([]string, *Error) {
 }
 
 func (s nodeState) confirmFailoverPause(o *ConfirmFailoverPause) ([]string, *Error) {
+	if err := s.t.checkFailoverHolds(); err != nil {
+		return nil, err
+	}
 	if s.t.meta.Pause == nil || s.t.meta.Pause.Index != o.Index {
 		return nil, Errorf(Stale, "That pause of failover is over")
 	}

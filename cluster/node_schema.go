@@ -77,9 +77,9 @@ func (nodeTables) commands() []commandDef {
 		op(KindReturnNode, "ReturnNode", nodeState.returnNode).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
-			guards(FreezeCommands, keepsCopies, noServer),
+			guards(FreezeCommands, keepsCopies, ignoresLock),
 		op(KindKeepInstances, "KeepInstances", nodeState.keepInstances).
-			guards(FreezeCommands, keepsCopies, noServer),
+			guards(FreezeCommands, keepsCopies, ignoresLock),
 		op(KindPutSettings, "PutSettings", nodeState.saveSettings).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances).

@@ -193,14 +193,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/", handle(s.show))
 		r.Get("/quorum", handle(s.showQuorum))
 		r.Get("/state", handle(s.showState))
-		r.Get("/nodes", handle(s.listNodes))
-		r.Get("/nodes/{node}", handle(s.showNode))
-		r.Post("/nodes/{node}/drain", handle(s.drain(true)))
-		r.Post("/nodes/{node}/undrain", handle(s.drain(false)))
-		r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
-		r.Delete("/nodes/{node}", handle(s.removeNode))
-		r.Get("/nodes/{node}/removal", handle(s.removal))
-		r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
+		s.nodeRoutes(r)
 		r.Get("/usage", handle(s.clusterUsage))
 		r.Get("/settings", handle(s.showSettings))
 		r.Put("/settings", handle(s.changeSettings))
@@ -250,4 +243,15 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 			rest.Reply(w, status, body)
 		}
 	}
+}
+
+func (s *server) nodeRoutes(r chi.Router) {
+	r.Get("/nodes", handle(s.listNodes))
+	r.Get("/nodes/{node}", handle(s.showNode))
+	r.Post("/nodes/{node}/drain", handle(s.drain(true)))
+	r.Post("/nodes/{node}/undrain", handle(s.drain(false)))
+	r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
+	r.Delete("/nodes/{node}", handle(s.removeNode))
+	r.Get("/nodes/{node}/removal", handle(s.removal))
+	r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
 }
