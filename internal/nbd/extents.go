@@ -5,15 +5,13 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
-const (
-	// statusStep is the length of one block status request. It is a multiple of any block size.
-	statusStep = 1 << 30
+// statusStep is the length of one block status request. It is a multiple of any block size.
+const statusStep = 1 << 30
 
-	// maxExtents limits a list of extents to 4 MiB of memory.
-	maxExtents = 1 << 18
-)
+type extentList = disk.ExtentList[virt.Extent]
 
 // Data returns the ranges that may hold data, ascending. The rest reads as zeros. If ctx ends first,
 // the client is closed.
@@ -26,24 +24,24 @@ func (c *Client) Data(ctx context.Context) ([]virt.Extent, error) {
 func (c *Client) OverlayData(ctx context.Context, backing []virt.Extent) ([]virt.Extent, error) {
 	var list extentList
 	if _, ok := c.contexts[contextAllocation]; !ok {
-		list.add(0, c.size)
-		return list.extents, nil
+		list.Add(0, c.size)
+		return list.Extents, nil
 	}
 	err := c.walk(ctx, contextAllocation, func(start, end int64, flags uint32) {
 		switch flags & (stateHole | stateZero) {
 		case 0:
-			list.add(start, end-start)
+			list.Add(start, end-start)
 		case stateHole:
 			for len(backing) > 0 && backing[0].Offset+backing[0].Length <= start {
 				backing = backing[1:]
 			}
 			for i := 0; i < len(backing) && backing[i].Offset < end; i++ {
 				from := max(start, backing[i].Offset)
-				list.add(from, min(end, backing[i].Offset+backing[i].Length)-from)
+				list.Add(from, min(end, backing[i].Offset+backing[i].Length)-from)
 			}
 		}
 	})
-	return list.extents, err
+	return list.Extents, err
 }
 
 // Changed returns the ranges that are marked in the dirty bitmap that was given to Dial, ascending.
@@ -52,10 +50,10 @@ func (c *Client) Changed(ctx context.Context, bitmap string) ([]virt.Extent, err
 	var list extentList
 	err := c.walk(ctx, contextBitmap+bitmap, func(start, end int64, flags uint32) {
 		if flags&stateDirty != 0 {
-			list.add(start, end-start)
+			list.Add(start, end-start)
 		}
 	})
-	return list.extents, err
+	return list.Extents, err
 }
 
 // walk visits the extents of a metadata context in ascending order.
@@ -84,35 +82,4 @@ func (c *Client) walk(ctx context.Context, name string, visit func(start, end in
 		}
 	}
 	return nil
-}
-
-// extentList collects ascending ranges. It stays within maxExtents by merging the closest ones, so
-// it may cover more than was added.
-type extentList struct {
-	extents []virt.Extent
-	gap     int64 // ranges that are at most this far apart are merged
-}
-
-func (l *extentList) add(offset, length int64) {
-	if length <= 0 {
-		return
-	}
-	l.merge(virt.Extent{Offset: offset, Length: length})
-	for len(l.extents) > maxExtents {
-		old := l.extents
-		l.extents, l.gap = old[:0], max(2*l.gap, 4096)
-		for _, e := range old {
-			l.merge(e)
-		}
-	}
-}
-
-func (l *extentList) merge(e virt.Extent) {
-	if n := len(l.extents); n > 0 {
-		if last := &l.extents[n-1]; e.Offset <= last.Offset+last.Length+l.gap {
-			last.Length = max(last.Length, e.Offset+e.Length-last.Offset)
-			return
-		}
-	}
-	l.extents = append(l.extents, e)
 }

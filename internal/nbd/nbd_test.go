@@ -168,29 +168,6 @@ func TestOpen_ReadFailsOnceTheFileIsModified(t *testing.T) {
 	}
 }
 
-func TestExtentList_StaysWithinItsLimitAndCoversEverything(t *testing.T) {
-	var l extentList
-	offsets := make([]int64, maxExtents+1000)
-	for i := 1; i < len(offsets); i++ {
-		offsets[i] = offsets[i-1] + 1024 + int64(i%7)*2048
-	}
-	for _, at := range offsets {
-		l.add(at, 512)
-	}
-	if len(l.extents) > maxExtents || len(l.extents) < maxExtents/8 {
-		t.Fatalf("the list has %d extents", len(l.extents))
-	}
-	rest := l.extents
-	for _, at := range offsets {
-		if rest[0].Offset+rest[0].Length <= at {
-			rest = rest[1:]
-		}
-		if at < rest[0].Offset || at+512 > rest[0].Offset+rest[0].Length {
-			t.Fatalf("offset %d is not covered", at)
-		}
-	}
-}
-
 // scriptedConn is a peer that sends fixed bytes.
 type scriptedConn struct {
 	net.Conn

@@ -54,13 +54,13 @@ func Serve(disk io.ReaderAt, size int64, data []virt.Extent) (*Server, error) {
 		}
 		end = e.Offset + e.Length
 		start := e.Offset &^ (sectorBytes - 1)
-		aligned.add(start, min((end+sectorBytes-1)&^(sectorBytes-1), size)-start)
+		aligned.Add(start, min((end+sectorBytes-1)&^(sectorBytes-1), size)-start)
 	}
 	dir, err := socketDir()
 	if err != nil {
 		return nil, fmt.Errorf("serve a disk: %w", err)
 	}
-	s := &Server{disk: disk, size: size, data: aligned.extents, socket: filepath.Join(dir, "s")}
+	s := &Server{disk: disk, size: size, data: aligned.Extents, socket: filepath.Join(dir, "s")}
 	if s.listener, err = net.Listen("unix", s.socket); err != nil {
 		return nil, errors.Join(fmt.Errorf("serve a disk: %w", err), os.RemoveAll(dir))
 	}

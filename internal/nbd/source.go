@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -65,7 +63,9 @@ func (d *Disk) open(ctx context.Context, s Source) (err error) {
 		}
 		if driver == "raw" && s.Length == 0 && d.initial.Mode().IsRegular() {
 			d.reader, d.Size = d.file, d.initial.Size()
-			d.Data, err = fileExtents(ctx, d.file, d.Size)
+			var list extentList
+			err = list.AddFile(ctx, d.file, d.Size)
+			d.Data = list.Extents
 			return err
 		}
 	}
@@ -115,26 +115,4 @@ func (d *Disk) Close() error {
 		d.file.Close()
 	}
 	return d.close()
-}
-
-// fileExtents lists the ranges of a file that are not holes.
-func fileExtents(ctx context.Context, f *os.File, size int64) ([]virt.Extent, error) {
-	var list extentList
-	for at := int64(0); at < size; {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		start, err := f.Seek(at, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			break
-		}
-		if err == nil {
-			at, err = f.Seek(start, unix.SEEK_HOLE)
-		}
-		if err != nil {
-			return nil, err
-		}
-		list.add(start, min(at, size)-start)
-	}
-	return list.extents, nil
 }

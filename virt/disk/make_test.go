@@ -137,14 +137,6 @@ func TestWriteSparse_BadExtentsLeaveNothing(t *testing.T) {
 	nothingLeft(t, dir)
 }
 
-// A file that is torn into very many parts gives a list of bounded length that still covers all of them.
-func TestPairs_CoverWhatTheyJoin(t *testing.T) {
-	got := pairs([]Extent{{0, 1}, {10, 2}, {20, 1}, {30, 5}})
-	if len(got) != 2 || got[0] != (Extent{0, 12}) || got[1] != (Extent{20, 15}) {
-		t.Errorf("%v", got)
-	}
-}
-
 func TestRebase_NamesTheNewBase(t *testing.T) {
 	needQemuImg(t)
 	path, other := filepath.Join(t.TempDir(), "d.qcow2"), base(t)

@@ -10,51 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Extent is a range of a file that holds data, in bytes.
-type Extent struct{ Offset, Length int64 }
-
-// maxExtents bounds the list of Extents: of a file that is torn into more, neighbours are taken together, and the
-// holes between them count as data.
-const maxExtents = 1 << 16
-
-// Extents lists the parts of an open file that may hold data, ascending; the rest reads as zeros. The position in
-// the file moves.
-func Extents(f *os.File) ([]Extent, error) {
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	list := []Extent{}
-	for at := int64(0); at < info.Size(); {
-		from, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
-		if errors.Is(err, unix.ENXIO) {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("find data in %s: %w", f.Name(), err)
-		}
-		to, err := unix.Seek(int(f.Fd()), from, unix.SEEK_HOLE)
-		if err != nil {
-			return nil, fmt.Errorf("find holes in %s: %w", f.Name(), err)
-		}
-		list = append(list, Extent{from, to - from})
-		if len(list) == maxExtents {
-			list = pairs(list)
-		}
-		at = to
-	}
-	return list, nil
-}
-
-// pairs joins every two neighbours.
-func pairs(l []Extent) []Extent {
-	out := l[:0]
-	for i := 0; i+1 < len(l); i += 2 {
-		out = append(out, Extent{l[i].Offset, l[i+1].Offset + l[i+1].Length - l[i].Offset})
-	}
-	return out
-}
-
 // copyBlock is how much is copied between two looks at the context, in bytes.
 const copyBlock = 1 << 20
 
@@ -152,7 +107,7 @@ func (w *flusher) fill(ctx context.Context, from io.ReaderAt, extents []Extent) 
 			if n, err := from.ReadAt(part, e.Offset+done); n < len(part) {
 				return errors.Join(err, io.ErrUnexpectedEOF)
 			}
-			if _, err := w.file.WriteAt(part, e.Offset+done); err != nil {
+			if err := w.writeData(part, e.Offset+done); err != nil {
 				return err
 			}
 			if written += int64(len(part)); written < flushEvery {
@@ -167,6 +122,31 @@ func (w *flusher) fill(ctx context.Context, from io.ReaderAt, extents []Extent) 
 		}
 	}
 	return nil
+}
+
+// minHole is the shortest run of zeros that a copy leaves unallocated. Shorter holes would only
+// fragment the file.
+const minHole = 64 << 10
+
+// writeData writes p to a part of the file that is still a hole, and skips its long runs of zeros.
+func (w *flusher) writeData(p []byte, offset int64) error {
+	const page = 4096
+	start := 0 // of what is neither written nor skipped
+	for at := 0; at < len(p); at += page {
+		zeros := at
+		for at+page <= len(p) && *(*[page]byte)(p[at:]) == [page]byte{} {
+			at += page
+		}
+		if at-zeros < minHole {
+			continue
+		}
+		if _, err := w.file.WriteAt(p[start:zeros], offset+int64(start)); err != nil {
+			return err
+		}
+		start = at
+	}
+	_, err := w.file.WriteAt(p[start:], offset+int64(start))
+	return err
 }
 
 // flushEvery is after how many bytes a step of writing them to disk is due.
