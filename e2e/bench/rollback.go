@@ -77,35 +77,47 @@ func (b *bench) rollbacks(ctx context.Context, t *labCluster, n *cloud.Node, ser
 	return nil
 }
 
-func (t *labCluster) snapshotAndRollBack(ctx context.Context, server, name string) (create, rollback time.Duration, err error) {
-	const path = "/cluster/v1/server-snapshots"
-	var shown struct {
-		Snapshot struct{ ID, Status, Fault string } `json:"server_snapshot"`
+const snapshotsPath = "/cluster/v1/server-snapshots"
+
+type shownSnapshot struct {
+	Snapshot struct{ ID, Status, Fault string } `json:"server_snapshot"`
+}
+
+// snapshotServer returns the ID of a new snapshot once that is available.
+func (t *labCluster) snapshotServer(ctx context.Context, server, name string) (string, error) {
+	var shown shownSnapshot
+	body := map[string]any{"server_snapshot": map[string]any{"server": server, "name": name}}
+	if err := t.admin.post(ctx, snapshotsPath, body, &shown); err != nil {
+		return "", err
 	}
-	awaitAvailable := func() error {
-		for {
-			switch err := t.admin.get(ctx, path+"/"+shown.Snapshot.ID, &shown); {
-			case err != nil:
-				return err
-			case shown.Snapshot.Fault != "":
-				return errors.New(shown.Snapshot.Fault)
-			case shown.Snapshot.Status == "available":
-				return nil
-			}
-			if err := sleep(ctx, snapshotPoll); err != nil {
-				return err
-			}
+	return shown.Snapshot.ID, t.awaitSnapshot(ctx, shown.Snapshot.ID)
+}
+
+func (t *labCluster) awaitSnapshot(ctx context.Context, id string) error {
+	for {
+		var shown shownSnapshot
+		switch err := t.admin.get(ctx, snapshotsPath+"/"+id, &shown); {
+		case err != nil:
+			return err
+		case shown.Snapshot.Fault != "":
+			return errors.New(shown.Snapshot.Fault)
+		case shown.Snapshot.Status == "available":
+			return nil
+		}
+		if err := sleep(ctx, snapshotPoll); err != nil {
+			return err
 		}
 	}
+}
+
+func (t *labCluster) snapshotAndRollBack(ctx context.Context, server, name string) (create, rollback time.Duration, err error) {
 	began := time.Now()
-	if err = t.admin.post(ctx, path, map[string]any{"server_snapshot": map[string]any{"server": server, "name": name}}, &shown); err == nil {
-		err = awaitAvailable()
-	}
+	id, err := t.snapshotServer(ctx, server, name)
 	if create, began = time.Since(began), time.Now(); err != nil {
 		return 0, 0, err
 	}
-	if err = t.admin.post(ctx, path+"/"+shown.Snapshot.ID+"/rollback", nil, nil); err == nil {
-		err = awaitAvailable()
+	if err = t.admin.post(ctx, snapshotsPath+"/"+id+"/rollback", nil, nil); err == nil {
+		err = t.awaitSnapshot(ctx, id)
 	}
 	if err == nil {
 		_, err = t.settled(ctx, server, "ACTIVE")

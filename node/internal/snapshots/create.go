@@ -117,9 +117,9 @@ func (t *capture) run(ctx context.Context) error {
 
 // prepareInstantCopy returns nil if disk number i has to be read through the hypervisor.
 func (t *capture) prepareInstantCopy(ctx context.Context, i int) (*volumes.InstantCopy, error) {
-	id := virt.DiskID(t.snapshot.Disks[i].Name)
+	id, running := virt.DiskID(t.snapshot.Disks[i].Name), t.server.Status.Power == cluster.PowerRunning
 	if vol, ok := t.view.Volume(cluster.VolumeID(id)); ok {
-		return t.Volumes.PrepareInstantCopy(ctx, vol, t.name(i))
+		return t.Volumes.PrepareInstantCopy(ctx, vol, t.name(i), running)
 	}
 	files, ok := t.Driver.(virt.DiskFiles)
 	if !ok {
@@ -129,7 +129,7 @@ func (t *capture) prepareInstantCopy(ctx context.Context, i int) (*volumes.Insta
 	if err != nil {
 		return nil, err
 	}
-	instant := t.Volumes.PrepareReflink(path, t.name(i))
+	instant := t.Volumes.PrepareReflink(path, t.name(i), running)
 	if instant == nil || id != virt.DiskRoot {
 		return instant, nil
 	}

@@ -144,3 +144,23 @@ func TestReflink_ShowsOneMomentUnderDirectWrites(t *testing.T) {
 		}
 	}
 }
+
+// A file of many extents is reflinked only while no guest would wait for that.
+func TestReflink_IsDeclinedForAFragmentedFileInUse(t *testing.T) {
+	s, l := subject{T: t}, &Loop{}
+	f, err := os.Create(filepath.Join(mountXFS(t, "reflink=1"), "disk"))
+	s.must(err)
+	defer f.Close()
+	s.must(f.Truncate(1 << 30))
+	for _, extents := range []int64{100, 5000} {
+		for i := range extents {
+			_, err := f.WriteAt([]byte{1}, i<<17)
+			s.must(err)
+		}
+		s.must(f.Sync())
+		inUse, idle := l.PrepareReflink(f.Name(), "copy", true), l.PrepareReflink(f.Name(), "copy", false)
+		if (inUse != nil) != (extents == 100) || idle == nil {
+			t.Errorf("%d extents: a reflink in use: %t; when idle: %t", extents, inUse != nil, idle != nil)
+		}
+	}
+}

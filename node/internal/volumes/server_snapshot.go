@@ -26,8 +26,8 @@ type InstantCopy struct {
 
 func (l *Loop) local() *directory { return l.cfg.Backends.builtIn[cluster.BackendLocal].(*directory) }
 
-// PrepareInstantCopy returns nil if the volume has neither an RBD image nor a file with reflinks.
-func (l *Loop) PrepareInstantCopy(ctx context.Context, vol *cluster.Volume, name string) (*InstantCopy, error) {
+// PrepareInstantCopy returns nil if the volume has neither an RBD image nor a file that PrepareReflink takes.
+func (l *Loop) PrepareInstantCopy(ctx context.Context, vol *cluster.Volume, name string, inUse bool) (*InstantCopy, error) {
 	backend, err := l.cfg.Backends.of(vol)
 	if err != nil {
 		return nil, err
@@ -50,12 +50,13 @@ func (l *Loop) PrepareInstantCopy(ctx context.Context, vol *cluster.Volume, name
 	if err != nil {
 		return nil, err
 	}
-	return l.PrepareReflink(file.Path, name), nil
+	return l.PrepareReflink(file.Path, name, inUse), nil
 }
 
-// PrepareReflink copies a file as it is. It returns nil if the file system has no reflinks.
-func (l *Loop) PrepareReflink(path, name string) *InstantCopy {
-	if !disk.Reflinks(filepath.Dir(path)) {
+// PrepareReflink copies a file as it is. It returns nil if the file system has no reflinks, or
+// if the file is so fragmented that a reflink would stall the guest that uses it.
+func (l *Loop) PrepareReflink(path, name string, inUse bool) *InstantCopy {
+	if !disk.Reflinks(filepath.Dir(path)) || inUse && disk.Fragmented(path) {
 		return nil
 	}
 	var f *os.File
