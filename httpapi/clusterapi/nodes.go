@@ -123,6 +123,7 @@ type Terms struct {
 	Kill    string `json:"kill"`
 	Dead    string `json:"dead"`
 	Formula string `json:"formula"`
+	Freeze  string `json:"freeze,omitempty"` // Stop for the guests that are frozen; "": none is
 }
 
 // Loss is that a node was taken for dead.
@@ -233,7 +234,10 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
 	out.Warnings, out.HAProtected, out.Replicated, out.AwaitingFencing = out.Exposed, out.Guarded, out.Mirrors, out.Awaited
 	l := view.Settings().Lease
-	out.Terms = Terms{l.Stop.String(), l.Kill.String(), l.Dead.String(), "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}
+	out.Terms = Terms{Stop: l.Stop.String(), Kill: l.Kill.String(), Dead: l.Dead.String(), Formula: "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}
+	if !l.PowerOff && view.AllKnow(cluster.FreezeCommands) {
+		out.Terms.Freeze = l.Short().Stop.String()
+	}
 	if n.Lost != nil {
 		out.Lost = &Loss{n.Lost.At.Std(), n.Lost.Confirmed}
 	}

@@ -170,7 +170,7 @@ function Summary({ host }: { host: Host }) {
               ["Zone", printable(host.zone)],
               [
                 "Lease",
-                `Stops HA servers after ${lease.stop} without renewal; declared dead after ${lease.dead}`,
+                `${lease.freeze ? `Freezes HA servers after ${lease.freeze}, or stops them` : "Stops HA servers"} after ${lease.stop} without renewal; declared dead after ${lease.dead}`,
               ],
               hypervisor && [
                 "Platform",

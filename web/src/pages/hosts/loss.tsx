@@ -45,7 +45,7 @@ export function describeLoss(f: Forecast): string {
   const when = (n: number, noun: string, rest: string) => (n > 0 ? [`${count(n, noun)} ${rest}.`] : []);
   if (!f.quorum) {
     return [
-      "The cluster would lose its quorum. Until the host returns, nothing could be changed and all HA servers would be stopped.",
+      "The cluster would lose its quorum. Until the host returns, nothing could be changed and HA servers could be frozen or stopped.",
       ...when(servers, "server", "on this host would be down"),
     ].join("\n");
   }
