@@ -14,6 +14,23 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
+// A client that sets only the long lease, as those of earlier releases do, sets it for all guests.
+func TestSettings_TheShortLeaseFollowsTheLongOne(t *testing.T) {
+	a := newAPI(t)
+	for _, step := range [][2]string{
+		{`"lease_freeze":"5s"`, "freeze 5s 6.8s"},
+		{`"lease_expiry":"poweroff"`, "poweroff 12s 19.05s"},
+		{`"lease_expiry":"freeze"`, "freeze 5s 6.8s"},
+		{`"lease_stop":"20s"`, "freeze 20s 28.25s"},
+	} {
+		var got struct{ Settings clusterapi.Settings }
+		a.want(http.StatusOK, "PUT", "/settings", `{"settings":{`+step[0]+`}}`, &got)
+		if s := got.Settings; s.Expiry+" "+s.Freeze+" "+s.FrozenDead != step[1] {
+			t.Errorf("after %s: %+v, want %s", step[0], s, step[1])
+		}
+	}
+}
+
 // The lease is shown with the shortest time that would be safe. A change of its parts moves that with it, unless told; what is not safe, or not
 // a time, is refused, and nothing changes.
 func TestSettings_AreShownAndChanged(t *testing.T) {
@@ -79,6 +96,8 @@ func TestSettings_AreShownAndChanged(t *testing.T) {
 		`{"settings":{"lease_stop":"2.9s"}}`:  "a leader election can take that long",
 		`{"settings":{"lease_kill":"soon"}}`:  "want a duration such as 12s",
 		`{"settings":{"lease_stop":"-5s"}}`:   "want a duration such as 12s",
+		`{"settings":{"lease_freeze":"1s"}}`:  "at least 3s",
+		`{"settings":{"lease_expiry":"off"}}`: "want freeze or poweroff",
 		`{"settings":{"restarts":-1}}`:        "restarts",
 		`{"settings":{"reserve_nodes":-1}}`:   "reserve failover capacity for",
 		`{"settings":{"reserve_nodes":101}}`:  "reserve failover capacity for",
