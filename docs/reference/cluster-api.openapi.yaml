@@ -4914,6 +4914,8 @@ components:
           type: string
         formula:
           type: string
+        freeze:
+          type: string
         kill:
           type: string
         stop:

@@ -140,7 +140,10 @@ function Group({ title, description, settings, keys, shown, children }: GroupPro
 }
 
 const expiries: Choices = {
-  freeze: { label: "Freeze", hint: "Servers with a replica or in Ceph resume unless another host has taken them over." },
+  freeze: {
+    label: "Freeze",
+    hint: "Servers with a replica or in Ceph resume unless another host has taken them over.",
+  },
   poweroff: { label: "Power off", hint: "All HA servers boot again." },
 };
 
