@@ -98,3 +98,15 @@ func (w *World) writeToView(id cluster.InstanceID) {
 		in.Node = w.machines[0].id
 	}
 }
+
+// promiseAndForget is a planted bug: the node gives the promises that its Holder would, and the
+// Holder does not know of them.
+func (d *daemon) promiseAndForget(to cluster.NodeID, asked []cluster.Protection) (given []cluster.Protection) {
+	view, _ := d.replica.latest()
+	for _, a := range asked {
+		if in, ok := view.Instance(a.ID); ok && in.Node == to && in.Epoch == a.Epoch && moveOf(in) == nil {
+			given = append(given, a)
+		}
+	}
+	return given
+}

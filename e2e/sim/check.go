@@ -30,7 +30,8 @@ type committedPeriod struct {
 	boot   uint64
 	known  bool // false: it is gone
 
-	unclaimed bool // the leader may still give it to another node, so it must not be started
+	failedOver bool // it got this node because the lease of its last one had expired
+	unclaimed  bool // the leader may still give it to another node, so it must not be started
 
 	to      cluster.NodeID // where its running guest goes; "": nowhere
 	toEpoch uint64         // and the epoch that it has there
@@ -50,6 +51,7 @@ type records struct {
 	starts           int
 	dedicated        int // starts with dedicated hardware
 	handovers        int
+	resumes          int
 }
 
 // place is a node and an instance.
@@ -69,6 +71,9 @@ func (w *World) committed(v *cluster.View, commands []cluster.Command, results [
 	w.index.Store(v.Index())
 	for i := range commands {
 		w.trace("entry %d: %s %s: %v %v", v.Index(), commands[i].ID, opName(commands[i].Op), results[i].IDs, refusal(results[i]))
+		if err := v.CheckVersion(commands[i].Op); err != nil {
+			w.broken(CheckReplicas, "a node of the former release cannot read entry %d: %v", v.Index(), err)
+		}
 	}
 	if w.asleep.Load() {
 		w.broken(CheckIdle, "%s %s", commands[0].ID, opName(commands[0].Op))
@@ -130,10 +135,14 @@ func (w *World) follow(v *cluster.View, id cluster.InstanceID, anew bool) {
 		r.diskHistories.lineage(in, anew)
 		w.promises.exists(w, in)
 		r.was(id, in.Node)
+		if in.Replica != nil {
+			r.was(id, in.Replica.Node)
+		}
 		if m := moveOf(in); m != nil {
 			if in.Op.Step == cluster.StepMigrating || in.Op.Step == cluster.StepAsking {
 				s.to, s.toEpoch = m.To, m.Epoch
 			}
+			s.failedOver = m.Auto && !m.SourceRuns && in.Op.Step == cluster.StepFinishing
 			r.was(id, m.From)
 			r.was(id, m.To)
 		}
@@ -214,7 +223,7 @@ func (w *World) started(m *machine, h sim.Held, asked time.Time, goesOn bool) {
 			continue
 		}
 		o, _ := other.driver.Look(s.Instance)
-		if o.Domain.Power == virt.PowerRunning || o.Domain.Power == virt.PowerPaused && !w.departed(other, o) && !w.landed(other, o) {
+		if runs(o) || o.Domain.Power == virt.PowerPaused && !o.Frozen && !w.departed(other, o) && !w.landed(other, o) {
 			w.broken(CheckOne, "instance %s runs on machines %d and %d", s.Instance, m.number, other.number)
 		}
 	}

@@ -70,6 +70,7 @@ func (c *client) create(ctx context.Context) {
 	flavors := c.w.flavors()
 	key, size := c.key(), 1+c.dice.IntN(len(flavors))
 	guarded := c.w.leased() && c.dice.IntN(3) == 0
+	replicated := c.w.cfg.Replicas && c.dice.IntN(3) == 0
 	names := make([]string, n)
 	for i := range names {
 		names[i] = fmt.Sprintf("%s-%d", key, i)
@@ -80,6 +81,9 @@ func (c *client) create(ctx context.Context) {
 		attempt++ // whoever serves a retry draws new IDs
 		draw := func(i int) uint64 { return c.w.dice.draw(names[i], attempt) }
 		op := createOp(names, flavors[size-1], draw)
+		if replicated {
+			return replicate(op)
+		}
 		if guarded {
 			return guard(op, draw)
 		}

@@ -24,6 +24,8 @@ type Config struct {
 	Bug      Bug           // planted, to see that it is found
 	NoLeases bool          // nodes do without, as those of large clusters do
 	Hardware bool          // most hosts have dedicated CPUs, huge pages and GPUs, and hosts are drained
+	Replicas bool          // some HA guests have a replica, so they are frozen at the end of a short lease
+	Upgrade  bool          // one node has the command set of 0.3.0 until some time in the last round
 	Trace    io.Writer     // gets a line for each thing that happens; nil: nobody asks
 
 	scenario func(context.Context, *World) // what happens instead of the rounds; nil: those
@@ -55,6 +57,7 @@ type Report struct {
 	Acknowledged int           // requests of clients
 	Starts       int           // of domains
 	Dedicated    int           // of those starts, with dedicated hardware
+	Resumes      int           // of frozen guests
 	Handovers    int           // of volumes from one writer to another
 	Judged       int           // operations of clients that were put into an order
 	Faults       int           // begun
@@ -82,6 +85,8 @@ const (
 	CheckMemory   Check = "a guest's memory goes on, once, until it may go"          // at every start and stop, soon after every change
 	CheckLease    Check = "no node is taken for dead that may hold a lease"          // whenever one is
 	CheckRestart  Check = "what a lost node guarded runs elsewhere in time"          // when one is lost at rest
+	CheckResume   Check = "a frozen guest does not resume after a failover"          // at every resume
+	CheckOutage   Check = "a lost quorum reboots no replicated guest"                // in an outage at rest
 	CheckIdle     Check = "nothing is written when nothing happens"                  // at every index in idle hours
 	CheckSettled  Check = "everything comes to rest when faults end"                 // settleTime after the last fault
 )
@@ -129,5 +134,8 @@ const (
 	BugLeakedDisks      Bug = "a node says that the disks are gone before it has removed them"
 	BugHastyDetach      Bug = "a volume counts as detached when its guest was asked to let go of it"
 	BugDoubleClaim      Bug = "a node builds a guest with the hardware claim of another"
+	BugWrongResume      Bug = "a node resumes its guests before it has caught up with the log"
+	BugBrokenPromise    Bug = "the node of a replica forgets its promises"
+	BugKillFrozen       Bug = "the watchdog kills frozen guests"
 	BugStaleRead        Bug = "a node answers reads from its own copy, without a barrier"
 )

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )
 
@@ -185,12 +184,12 @@ func (w *World) look() {
 	for i, m := range w.machines {
 		seen[i] = m.driver.LookAll()
 		for _, h := range seen[i] {
-			if h.Domain.Power != virt.PowerRunning {
+			if !runs(h) {
 				continue
 			}
 			id := h.Domain.ID
 			if other := at[id]; other != nil {
-				if again, _ := other.driver.Look(id); again.Domain.Power == virt.PowerRunning {
+				if again, _ := other.driver.Look(id); runs(again) {
 					w.broken(CheckOne, "instance %s runs on machines %d and %d", id, other.number, m.number)
 				}
 			}
@@ -212,8 +211,11 @@ func (w *World) scribble(line int) {
 		return
 	}
 	h := all[w.dice.below(len(all), "scribble in", w.now())]
-	if h.Domain.Power != virt.PowerRunning || h.Rescued {
+	if !runs(h) || h.Rescued {
 		return
+	}
+	if in, ok := w.ledger.latest().Instance(h.Domain.ID); w.cfg.Replicas && (!ok || in.Spec.AsksReplica()) {
+		return // Its write could wait for the replica, and a history has no unacknowledged writes.
 	}
 	w.records.mu.Lock()
 	defer w.records.mu.Unlock()

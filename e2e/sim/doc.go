@@ -11,7 +11,9 @@
 //
 // # What is modelled
 //
-//   - The watchdog (lease.go), which reads the same lease notices as the real one.
+//   - The watchdog (lease.go), which reads the same lease notices as the real one, and has its
+//     lease.Freezer.
+//   - A node of 0.3.0 (upgrade.go): today's code, which reports command set 15 and freezes nothing.
 //   - Raft (ledger.go, election.go): one ordered log, a leader with a term, replicas that lag, are
 //     partitioned or restore a snapshot, and proposals that are lost, or committed but not
 //     answered.
@@ -37,6 +39,11 @@
 //
 // With Config.Hardware, which the tests set for even seeds, most hosts have dedicated CPUs, huge pages
 // and GPUs, and half of the flavors ask for them (hardware.go). The nemesis then drains hosts, too.
+//
+// With Config.Replicas, which the tests set for odd seeds, a third of the instances are HA servers
+// with a replica, kept by the real mirror.Sender and Receiver (mirrors.go). Their guests write
+// nothing but their boots. They are frozen at the end of a short lease, and then count as not running
+// (freeze.go). After each round they meet two outages (outage.go).
 //
 // Then all faults end, and the cluster has settleTime to settle. After that, the machine with the
 // most HA-protected guests loses its power, daemon or network (loss.go), and those guests must run

@@ -95,6 +95,9 @@ func (d *driver) call(ctx context.Context, op sim.Op, id cluster.InstanceID, f f
 	if !pause(ctx, d.w.dice.between(leastCall, mostCall, string(op), key...)) {
 		return unavailable(op)
 	}
+	if slices.Contains(needQEMU, op) && d.frozen(id) {
+		return virt.ErrFrozen
+	}
 	d.mu.Lock()
 	conn := d.conn
 	d.calls.Add(1)
@@ -194,7 +197,7 @@ func (d *driver) running(id cluster.InstanceID, asked time.Time, goesOn bool, do
 	was, _ := d.Look(id)
 	err := do()
 	d.machine.bark()
-	if now, _ := d.Look(id); now.Domain.Power == virt.PowerRunning && (err == nil || was.Domain.Power != virt.PowerRunning) {
+	if now, _ := d.Look(id); runs(now) && (err == nil || was.Domain.Power != virt.PowerRunning) {
 		d.w.started(d.machine, now, asked, goesOn)
 	}
 	return err
@@ -209,6 +212,9 @@ func (d *driver) Stop(ctx context.Context, id cluster.InstanceID, how virt.StopM
 // stop looks whether memory that goes may go.
 func (d *driver) stop(ctx context.Context, id cluster.InstanceID, how virt.StopMode, asked time.Time) error {
 	was, _ := d.Look(id)
+	if was.Frozen && how == virt.Shutdown {
+		return virt.ErrFrozen
+	}
 	err := d.Driver.Stop(ctx, id, how)
 	if now, _ := d.Look(id); was.Boot > 0 && now.Boot == 0 {
 		d.w.forgotten(d.machine, was, asked)

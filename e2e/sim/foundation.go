@@ -39,7 +39,7 @@ func (w *World) nodeRecord(m *machine) cluster.Node {
 	}
 	n := cluster.Node{
 		ID: m.id, Name: fmt.Sprintf("n%d", m.number), Address: fmt.Sprintf("10.9.%d.%d", m.number/250, 1+m.number%250),
-		Zone: "nova", Voter: cluster.VoterAuto, Commands: cluster.CommandVersion, Capacity: c,
+		Zone: "nova", Voter: cluster.VoterAuto, Commands: m.commands(), Capacity: c,
 		Host: cluster.HostFacts{Type: "fake", Arch: "x86_64", Ready: true, Traits: []string{cluster.TraitSharedVolumes}}, Bridges: map[string]string{"lan": "br0"},
 	}
 	m.addHardware(&n)
@@ -74,7 +74,7 @@ func (w *World) found() {
 		&cluster.PutQuota{Quota: cluster.Quota{Project: someProject, Limits: map[cluster.QuotaName]int64{
 			cluster.QuotaInstances: w.quota(), cluster.QuotaCores: cluster.Unlimited, cluster.QuotaRAM: cluster.Unlimited,
 			cluster.QuotaPorts: cluster.Unlimited, cluster.QuotaVolumes: cluster.Unlimited, cluster.QuotaGigabytes: cluster.Unlimited}}},
-		&cluster.PutSettings{Settings: cluster.Settings{Lease: quickLease}},
+		&cluster.PutSettings{Settings: w.firstSettings()},
 	)
 	ops = append(ops, createSpares()...)
 	ops = append(ops, w.offerGPUs()...)

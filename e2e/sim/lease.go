@@ -29,6 +29,7 @@ type leaseState struct {
 	booted    time.Time
 	speed     float64 // of the clock
 	leaseFile *leaseFile
+	freezer   *watchdogFreezer
 }
 
 // uptime is the machine's clock. It begins anew with each boot.
@@ -48,7 +49,9 @@ func (m *machine) boot() string {
 // powerUp begins a boot of the host: what it had in memory is gone, the lease file with it.
 func (m *machine) powerUp() {
 	speed := 1 + float64(m.w.dice.below(2*mostDrift+1, "speed", uint64(m.number))-mostDrift)/1000
-	m.set(func(m *machine) { m.leaseState = leaseState{time.Now(), speed, &leaseFile{posted: m.posted}} })
+	file := &leaseFile{posted: m.posted}
+	freezer := &watchdogFreezer{Freezer: lease.Freezer{Guests: m.driver, Store: file}}
+	m.set(func(m *machine) { m.leaseState = leaseState{time.Now(), speed, file, freezer} })
 }
 
 // hold makes the daemon's side of its lease. A large cluster does without: nodes by the thousand would renew theirs all the time.
@@ -57,9 +60,13 @@ func (d *daemon) hold(reach *access, boot string) reconcile.Lease {
 	if !m.w.leased() {
 		return nil
 	}
-	holder, err := lease.NewHolder(lease.Config{
+	cfg := lease.Config{
 		Node: m.id, Cluster: reach, Driver: m.driver, Board: m.meeting(), Boot: boot, Clock: m.uptime, Log: slog.New(slog.DiscardHandler),
-	})
+	}
+	if m.w.cfg.Replicas && !m.former.Load() {
+		cfg.Guests, cfg.Peers = m.driver, &wire{w: m.w, d: d}
+	}
+	holder, err := lease.NewHolder(cfg)
 	if err != nil {
 		panic("sim: the board cannot be read: " + err.Error())
 	}
@@ -104,30 +111,34 @@ func (m *machine) watch(ctx context.Context) {
 // patience is how long the watchdog can wait for the next notice.
 func (m *machine) patience() time.Duration {
 	n, err := m.meeting().Read()
-	if err != nil || len(n.Instances)+len(n.Barred) == 0 {
+	if err != nil || len(n.Instances)+len(n.Barred)+len(n.Deadlines) == 0 {
 		return time.Hour
 	}
-	left := n.Until + n.Grace - m.uptime()
+	left := firstExpiry(&n) - m.uptime()
 	if len(n.Barred) > 0 {
 		left = 0
 	}
 	return max(left, barkEvery)
 }
 
-// bark ends what is barred, and what is guarded when the lease is over and the daemon's grace, too, if there is any such thing.
+// bark enforces the deadlines. It ends what is barred, and what is guarded when the lease is over and the daemon's grace, too, if there is any such thing.
 func (m *machine) bark() {
 	n, err := m.meeting().Read()
 	if err != nil || n.Boot != m.boot() || m.w.cfg.Bug == BugNoWatchdog {
 		return
 	}
+	m.enforceDeadlines(n)
+	if m.w.cfg.Bug == BugKillFrozen {
+		n.Deadlines = nil
+	}
 	prey := slices.Clone(n.Barred)
 	if m.uptime() >= n.Until+n.Grace {
-		for _, id := range n.Instances {
+		for _, id := range n.PoweredOff() {
 			if h, _ := m.driver.Look(id); up(h) {
 				_ = m.meeting().Fence([]cluster.InstanceID{id}) // it is ended all the same
 			}
 		}
-		prey = append(prey, n.Instances...)
+		prey = append(prey, n.PoweredOff()...)
 	}
 	for _, id := range prey {
 		if h, _ := m.driver.Look(id); up(h) {
@@ -143,7 +154,14 @@ func up(h sim.Held) bool {
 
 // WaitApplied implements lease.Cluster.
 func (a *access) WaitApplied(ctx context.Context, index uint64) error {
-	return a.d.replica.wait(ctx, index)
+	if a.w.cfg.Bug == BugWrongResume {
+		return nil
+	}
+	err := a.d.replica.wait(ctx, index)
+	if err == nil {
+		a.d.caughtUp.Store(true)
+	}
+	return err
 }
 
 // RenewLease implements lease.Cluster.
@@ -158,7 +176,9 @@ func (a *access) RenewLease(ctx context.Context) (cluster.Grant, error) {
 		err = errLost
 	}
 	if err == nil {
-		a.w.records.renewed(a.d.machine.id, asked, grant.Stop)
+		view, _ := a.Latest()
+		usable := view.Index() >= grant.Index || a.d.caughtUp.Load() && a.d.lease.Held()
+		a.w.records.renewed(a.d.machine.id, asked, grant.Stop, usable)
 	}
 	return grant, err
 }
@@ -191,13 +211,18 @@ func (w *World) grantLeases(ctx context.Context, d *daemon) {
 		return err
 	}
 	term := cluster.TermID(uuid(5, w.dice.draw("term", w.now())))
+	afterOutage := !d.lease.Held()
 	for ctx.Err() == nil {
 		began := time.Now()
 		if w.cfg.Bug == BugYoungLeader {
 			began = began.Add(-time.Hour)
 		}
 		if propose(ctx, &cluster.BeginTerm{Term: term, Leader: d.machine.id}) == nil {
-			d.warden.Store(lease.NewMonitor(term, began, propose))
+			monitor := lease.NewMonitor(term, began, propose)
+			if afterOutage {
+				monitor.FollowsOutage()
+			}
+			d.warden.Store(monitor)
 			break
 		}
 		pause(ctx, retryPause)
@@ -219,19 +244,28 @@ type leaseExpiry struct {
 	fence time.Time // before, it ends nothing for want of a lease, however fast its clock runs
 	over  time.Time // from then on it holds none, however slow
 	dead  time.Time // before, nobody may take it for dead
+	early time.Time // before, nobody may fail its frozen guests over
 }
 
-// renewed takes down when a node asked that was granted its lease.
-func (r *records) renewed(node cluster.NodeID, asked time.Time, stop time.Duration) {
-	l := quickLease
-	if stop != l.Stop {
-		l = cluster.DefaultLease()
+// renewed takes down when a node asked that was granted its lease. Unless the lease is usable, the
+// node must catch up with the log first, and may end its guests before it has.
+func (r *records) renewed(node cluster.NodeID, asked time.Time, stop time.Duration, usable bool) {
+	l := cluster.DefaultLease()
+	switch stop {
+	case quickLease.Stop:
+		l = quickLease
+	case freezingLease.Stop:
+		l = freezingLease
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.leaseExpiries[node]
-	r.leaseExpiries[node] = leaseExpiry{latest(t.asked, asked), latest(t.fence, asked.Add(stop*(1000-mostDrift)/1000)),
-		latest(t.over, asked.Add(stop*1000/(1000-mostDrift))), latest(t.dead, asked.Add(l.Dead))}
+	if usable {
+		t.fence = latest(t.fence, asked.Add(stop*(1000-mostDrift)/1000))
+	}
+	r.leaseExpiries[node] = leaseExpiry{latest(t.asked, asked), t.fence,
+		latest(t.over, asked.Add(stop*1000/(1000-mostDrift))), latest(t.dead, asked.Add(l.Dead)),
+		latest(t.early, asked.Add(l.Short().Dead))}
 }
 
 func latest(a, b time.Time) time.Time {
@@ -243,6 +277,9 @@ func latest(a, b time.Time) time.Time {
 
 // lost looks at a node that a leader took for dead: nobody may have granted it a lease that it asked for since. Records are locked.
 func (w *World) lost(op cluster.Op, refusal *cluster.Error) {
+	if o, ok := op.(*cluster.FailOverFrozen); ok && refusal == nil && time.Now().Before(w.records.leaseExpiries[o.Node].early) {
+		w.broken(CheckLease, "the guests of node %s fail over while it may hold a short lease", o.Node)
+	}
 	o, ok := op.(*cluster.LoseNode)
 	if !ok || o.Term == "" || refusal != nil {
 		return

@@ -23,9 +23,10 @@ type leaseFile struct {
 // Post implements lease.Notices.
 func (b *leaseFile) Post(n lease.Notice) error {
 	n.Instances, n.Barred, n.Orders = slices.Clone(n.Instances), slices.Clone(n.Barred), slices.Clone(n.Orders)
+	n.Deadlines = slices.Clone(n.Deadlines)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	news := len(n.Barred) > 0 || len(n.Instances) > 0 && (b.notice == nil || len(b.notice.Instances) == 0)
+	news := len(n.Barred) > 0 || len(n.Instances) > 0 && (b.notice == nil || len(b.notice.Instances) == 0 || firstExpiry(&n) < firstExpiry(b.notice))
 	b.notice = &n
 	if news {
 		select {

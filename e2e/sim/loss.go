@@ -7,7 +7,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/placement"
-	"github.com/kilonova/kilonova/virt"
 )
 
 // restartLimit is how long after its node could be taken for dead, and the leader, if that was it, has a successor, a guarded instance may take to run elsewhere.
@@ -107,7 +106,7 @@ func (w *World) guardian(view *cluster.View) (most *machine, guests []cluster.In
 // runsBeside tells whether an instance runs on another machine.
 func (w *World) runsBeside(not *machine, id cluster.InstanceID) bool {
 	for _, m := range w.machines {
-		if h, ok := m.driver.Look(id); ok && m != not && h.Domain.Power == virt.PowerRunning {
+		if h, ok := m.driver.Look(id); ok && m != not && runs(h) {
 			return true
 		}
 	}

@@ -27,6 +27,7 @@ type machine struct {
 	driver     *driver
 	imageCache *imageCache
 	posted     chan struct{} // filled when its watchdog has a new reason to look
+	former     atomic.Bool   // its program is the former release
 
 	mu         sync.Mutex // guards what follows
 	daemon     *daemon    // nil: none runs
@@ -49,10 +50,12 @@ type daemon struct {
 	moves       *operate.Loop
 	source      *operate.Source
 	destination *operate.Destination
+	mirrors     mirrors
 	chooser     *lead.Chooser
 	handed      *handed
 	lease       *lease.Holder                 // nil: large clusters do without leases
 	warden      atomic.Pointer[lease.Monitor] // of its term; nil: it grants no leases
+	caughtUp    atomic.Bool                   // it has seen the state of a grant
 	kill        func()                        // returns when nothing of it is left
 }
 
@@ -106,8 +109,9 @@ func (m *machine) start(ctx context.Context) {
 	quiet := slog.New(slog.DiscardHandler)
 	view := func() *cluster.View { v, _ := d.replica.latest(); return v }
 	d.chooser = lead.NewChooser(m.w.cfg.Seed, view, m.w.gossip.hints, nil)
+	d.mirrors = newMirrors(reach, quiet)
 	d.loop = reconcile.New(reconcile.Config{
-		Lease: d.hold(reach, boot), Volumes: sharedFiles{m.w.blobs.dir}, Fitted: d.handed.fitted,
+		Lease: d.hold(reach, boot), Volumes: sharedFiles{m.w.blobs.dir}, Fitted: d.handed.fitted, Replicas: d.startGate(),
 		Node: m.id, Cluster: reach, Driver: m.driver, Images: m.imageCache, Busy: d.busy, Log: quiet,
 		Starts: 2 + m.w.dice.below(3, "starts"), Incarnation: boot, LastKnown: settled,
 		Settled: func() { m.set(func(m *machine) { m.settled = boot }) },
@@ -115,11 +119,12 @@ func (m *machine) start(ctx context.Context) {
 	d.source = operate.NewSource(m.id, reach, m.driver, nil, quiet)
 	d.destination = operate.NewDestination(operate.DestinationConfig{
 		Node: m.id, Cluster: reach, Driver: m.driver, Images: m.imageCache, Volumes: sharedFiles{m.w.blobs.dir}, Orders: d.orders(),
-		Sockets: m.driver.sockets, Log: quiet,
+		Sockets: m.driver.sockets, Replicas: d.mirrors, Log: quiet,
 	})
 	d.moves = operate.New(operate.Config{
 		Node: m.id, Cluster: reach, Driver: m.driver, Images: m.imageCache, Sources: &wire{w: m.w, d: d}, Store: &imageStore{w: m.w, d: d},
 		Scratch: m.scratch(), Landings: &wire{w: m.w, d: d}, Arrivals: d.destination, Sockets: m.driver.sockets, Log: quiet,
+		Replicas: d.mirrors,
 	})
 	var cancel func()
 	d.ctx, cancel = context.WithCancel(ctx)
@@ -129,6 +134,7 @@ func (m *machine) start(ctx context.Context) {
 	all.Go(func() { d.moves.Run(d.ctx) })
 	all.Go(func() { d.tellReady(d.ctx) })
 	all.Go(func() { d.tendVolumes(d.ctx) })
+	d.runMirrors(&all)
 	if d.lease != nil {
 		all.Go(func() { d.lease.Run(d.ctx) })
 	}
@@ -139,7 +145,9 @@ func (m *machine) start(ctx context.Context) {
 }
 
 // busy tells whether disks of an instance are being made here.
-func (d *daemon) busy(id cluster.InstanceID) bool { return d.moves.Busy(id) || d.destination.Busy(id) }
+func (d *daemon) busy(id cluster.InstanceID) bool {
+	return d.moves.Busy(id) || d.destination.Busy(id) || d.mirrors.Busy(id)
+}
 
 // stop kills the daemon, if one runs.
 func (m *machine) stop() {

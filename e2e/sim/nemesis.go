@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )
 
@@ -17,8 +16,8 @@ const (
 	faultsGrow            = 100
 )
 
-// faultKinds is how many cases inject has.
-const faultKinds = 16
+// faultKinds is how many cases inject has. A run with replicas draws from replicaFaults more.
+const faultKinds, replicaFaults = 16, 2
 
 // mostSkew bounds how far a clock is turned. The state takes the time of the fastest leader, and remembers requests for
 // cluster.RequestMemory of it.
@@ -86,7 +85,11 @@ func (n *nemesis) victim() *machine { return n.w.machines[n.dice.IntN(len(n.w.ma
 // inject injects one fault. Daemons that it restarts run until ctx ends.
 func (n *nemesis) inject(ctx context.Context) {
 	m := n.victim()
-	kind := n.dice.IntN(faultKinds)
+	kinds := faultKinds
+	if n.w.cfg.Replicas {
+		kinds += replicaFaults
+	}
+	kind := n.dice.IntN(kinds)
 	if n.w.slandering.Load() {
 		return // what is said of the living is not to come true by chance
 	}
@@ -133,6 +136,8 @@ func (n *nemesis) inject(ctx context.Context) {
 		})
 	case 15:
 		n.side.Go(func() { n.w.slander(ctx, m) })
+	default:
+		n.cutAroundReplica()
 	}
 }
 
@@ -194,7 +199,7 @@ func (n *nemesis) breakCalls(m *machine) {
 func (n *nemesis) breakGuest(m *machine) {
 	crash := n.dice.IntN(2) == 0
 	for _, h := range m.driver.LookAll() {
-		if h.Domain.Power != virt.PowerRunning {
+		if !runs(h) {
 			continue
 		}
 		if crash {

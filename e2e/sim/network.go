@@ -12,10 +12,14 @@ import (
 
 // network says which machines reach each other.
 type network struct {
-	mu    sync.Mutex
-	group map[int]int // of each machine; absent: 0
-	open  map[*spanned]struct{}
+	mu     sync.Mutex
+	group  map[int]int // of each machine; absent: 0
+	spared link        // works although its ends are in different groups
+	open   map[*spanned]struct{}
 }
+
+// link is the path between two machines.
+type link [2]*machine
 
 // spanned is a connection between two machines. It ends when they are parted.
 type spanned struct {
@@ -44,7 +48,12 @@ func (s *spanned) Close() error {
 func (n *network) reaches(a, b *machine) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return a == b || n.group[a.number] == n.group[b.number]
+	return n.joins(a, b)
+}
+
+// joins is reaches for a caller that holds the lock.
+func (n *network) joins(a, b *machine) bool {
+	return n.group[a.number] == n.group[b.number] || n.spared == link{a, b} || n.spared == link{b, a}
 }
 
 // whole tells whether everybody reaches everybody.
@@ -60,12 +69,15 @@ func (n *network) whole() bool {
 }
 
 // part puts every machine into a group.
-func (n *network) part(group map[int]int) {
+func (n *network) part(group map[int]int) { n.partBut(group, link{}) }
+
+// partBut is like part, but spares one link.
+func (n *network) partBut(group map[int]int, spared link) {
 	n.mu.Lock()
-	n.group = group
+	n.group, n.spared = group, spared
 	var cut []*spanned
 	for s := range n.open {
-		if group[s.a.number] != group[s.b.number] {
+		if !n.joins(s.a, s.b) {
 			cut = append(cut, s)
 		}
 	}

@@ -27,9 +27,9 @@ func (d *daemon) tellReady(ctx context.Context) {
 		look, cancel := context.WithTimeout(ctx, inventoryTimeout)
 		_, err := m.driver.Host(look)
 		cancel()
-		if ready := err == nil; (ready != have.Host.Ready || m.w.cfg.Bug == BugRestless) && ctx.Err() == nil {
+		if ready := err == nil; (ready != have.Host.Ready || have.Commands != m.commands() || m.w.cfg.Bug == BugRestless) && ctx.Err() == nil {
 			n := have.Clone()
-			n.Host.Ready = ready
+			n.Host.Ready, n.Commands = ready, m.commands()
 			_, _ = a.Propose(ctx, cluster.Command{Time: cluster.At(time.Now()), Op: &cluster.UpdateNode{Node: *n}}) // else the next look does
 		}
 	}

@@ -100,7 +100,14 @@ func (w *World) leftOn(m *machine, v *cluster.View) []string {
 	}
 	for _, h := range m.driver.LookAll() {
 		in, ok := v.Instance(h.Domain.ID)
+		replica := ok && in.Replica != nil && in.Replica.Node == m.id
+		if replica { // After an evacuation, a stale one can be on the instance's own node.
+			h.Epochs = without(h.Epochs, []uint64{in.Replica.Epoch})
+		}
 		switch {
+		case h.Frozen:
+			add("keeps %s frozen", h.Domain.ID)
+		case replica && in.Node != m.id && !h.Defined && len(h.Epochs) == 0:
 		case !ok || in.Node != m.id:
 			add("still has %s (defined %t, power %d)", h.Domain.ID, h.Defined, h.Domain.Power)
 		case !in.Spec.Boot.Volume && (len(h.Epochs) != 1 || h.Epochs[0] != in.DiskEpoch()):

@@ -21,7 +21,7 @@ var (
 	seeds = flag.Int("seeds", 0, "run this many seeds, and nothing else")
 	trace = flag.String("trace", "", "write a trace of all events to this file")
 	first = flag.Uint64("first-seed", 1, "first seed for -seeds")
-	calm  = flag.Duration("calm", 24*time.Hour, "length of the nearly idle period after each seed's faults, in virtual time")
+	calm  = flag.Duration("calm", 24*time.Hour, "length of the nearly idle period after each seed's faults, in virtual time (with replicas at most 1h)")
 	free  = flag.Bool("no-leases", false, "run without leases")
 )
 
@@ -53,8 +53,8 @@ func hold(t *testing.T, r Report) {
 }
 
 func (r Report) String() string {
-	return fmt.Sprintf("seed %d: %d nodes, %v virtual, %d rounds, %d faults, %d entries, %d acknowledgements, %d starts (%d with dedicated hardware), %d handovers, %d operations judged",
-		r.Seed, r.Nodes, r.Virtual.Round(time.Second), r.Rounds, r.Faults, r.Entries, r.Acknowledged, r.Starts, r.Dedicated, r.Handovers, r.Judged)
+	return fmt.Sprintf("seed %d: %d nodes, %v virtual, %d rounds, %d faults, %d entries, %d acknowledgements, %d starts (%d with dedicated hardware), %d resumes, %d handovers, %d operations judged",
+		r.Seed, r.Nodes, r.Virtual.Round(time.Second), r.Rounds, r.Faults, r.Entries, r.Acknowledged, r.Starts, r.Dedicated, r.Resumes, r.Handovers, r.Judged)
 }
 
 // traceFile is where a run tells what happens; nil: nobody asked.
@@ -100,7 +100,12 @@ const smallGarbage = 1000
 // config is the run of a seed.
 func config(t *testing.T, seed uint64) Config {
 	t.Helper()
-	return Config{Seed: seed, Calm: *calm, NoLeases: *free, Hardware: seed%2 == 0, Trace: traceFile(t)}
+	cfg := Config{Seed: seed, Calm: *calm, NoLeases: *free, Hardware: seed%2 == 0, Trace: traceFile(t)}
+	if !cfg.Hardware && !cfg.NoLeases {
+		cfg.Replicas, cfg.Upgrade = true, seed%6 == 3
+		cfg.Calm = min(cfg.Calm, shortCalm) // Mirrors poll, so their idle hours are not free.
+	}
+	return cfg
 }
 
 // Whatever happens to a small cluster, it keeps its promises, and comes to rest when it is left alone.

@@ -103,6 +103,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	report.Entries, report.Hash = v.Index(), v.Hash()
 	report.Acknowledged, report.Starts, report.Broken = w.promises.acks, w.records.starts, w.violation
 	report.Handovers, report.Judged, report.Dedicated = w.records.handovers, len(w.history.operations), w.records.dedicated
+	report.Resumes = w.records.resumes
 	return report, nil
 }
 
@@ -114,6 +115,7 @@ func (w *World) equip() error {
 		if m.driver, err = newDriver(w, m); err != nil {
 			return err
 		}
+		m.former.Store(w.cfg.Upgrade && i == w.dice.below(w.cfg.Nodes, "former"))
 		m.powerUp()
 		w.machines = append(w.machines, m)
 		w.byID[m.id] = m
@@ -138,6 +140,9 @@ func (w *World) round(ctx context.Context, number int, long time.Duration) int {
 		clients.Go(func() { c.lookOn(busy, ctx) })
 	}
 	n := newNemesis(w, number)
+	if w.cfg.Upgrade && number == w.cfg.Rounds-1 {
+		n.scheduleUpgrade(ctx, long/2)
+	}
 	n.run(busy, ctx)
 	w.peaceful.Store(true)
 	w.heal(ctx)
@@ -145,6 +150,7 @@ func (w *World) round(ctx context.Context, number int, long time.Duration) int {
 	w.judge()
 	n.side.Wait()
 	w.rest(ctx)
+	w.outages(ctx, number)
 	w.loss(ctx, number)
 	return n.faults
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )
 
@@ -26,7 +25,7 @@ func volumesOf(h sim.Held) []string {
 
 func (x writer) writes(volume string) bool {
 	h, _ := x.machine.driver.Look(x.id)
-	return h.Domain.Power == virt.PowerRunning && slices.Contains(volumesOf(h), volume)
+	return runs(h) && slices.Contains(volumesOf(h), volume)
 }
 
 // watchWriters looks at a machine's guests whenever its hypervisor has changed anything, whoever made it. No virtual time passes before that, so two writers
@@ -41,7 +40,7 @@ func (m *machine) watchWriters(ctx context.Context) {
 		all := m.driver.LookAll()
 		m.checkHardware(all)
 		for _, h := range all {
-			if h.Domain.Power != virt.PowerRunning {
+			if !runs(h) {
 				continue
 			}
 			for _, volume := range volumesOf(h) {
