@@ -22,6 +22,7 @@ var (
 	long     = flag.Bool("long", false, "let faults last up to two minutes")
 	only     = flag.String("only", "", "comma-separated faults to inject, in turn (default: all)")
 	last     = flag.Duration("last", 0, "inject one fault at a time, each for this long")
+	former   = flag.String("former", "", "absolute path of an earlier release, which one node runs for half of the faults")
 	keep     = flag.Bool("keep", false, "keep the history and the fault log of a successful run")
 )
 
@@ -30,7 +31,8 @@ func TestMain(m *testing.M) { harness.Main(m) }
 // Five hosts get random faults of all kinds, while clients use them. Then they have a minute, and everything is as it was promised.
 func TestChaos(t *testing.T) {
 	testenv.OnlyLong(t)
-	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, networks: *networks, long: *long, only: *only, last: *last}
+	p := plan{seed: *seed, nodes: *nodes, driver: *driver, duration: *duration, clients: *clients, networks: *networks, long: *long, only: *only, last: *last,
+		former: *former}
 	for _, name := range p.chosen() {
 		if !slices.Contains(faultNames(p.driver), name) {
 			t.Fatalf("unknown fault %q: choose from %q", name, faultNames(p.driver))

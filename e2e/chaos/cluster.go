@@ -39,13 +39,19 @@ type testCluster struct {
 
 	losses
 	runHistory *audit.RunHistory
-	told       guestLogs // by the guests of hypervisors that are real
-	watch      sync.WaitGroup
-	unwatch    context.CancelFunc
+	realGuests
+	watch   sync.WaitGroup
+	unwatch context.CancelFunc
 
 	mu      sync.Mutex
 	unheard silences
 	findings
+}
+
+// realGuests is what is seen of the guests of hypervisors that are real.
+type realGuests struct {
+	told      guestLogs
+	takeovers takeovers
 }
 
 // losses records the data that faults were allowed to destroy.
@@ -87,7 +93,8 @@ func openTestCluster(ctx context.Context, p plan, binary, dir string) (_ *testCl
 	if p.networks && p.driver == simulated {
 		flags = append(flags, "--sim-networks")
 	}
-	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: p.nodes, Driver: p.driver, DiskMiB: diskFor(p.driver), Flags: flags, Outside: p.networks})
+	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: p.nodes, Driver: p.driver, DiskMiB: diskFor(p.driver), Flags: flags, Outside: p.networks,
+		Prepare: p.installFormer})
 	if err != nil {
 		return nil, err
 	}
@@ -118,13 +125,16 @@ func (t *testCluster) prepare(ctx context.Context, p plan) error {
 	if t.said, err = newJournal(filepath.Join(t.dir, "nemesis.log"), t.history.begun); err != nil {
 		return err
 	}
-	if err := t.WaitVoters(ctx, min(p.nodes, 5)); err != nil {
+	if err := t.WaitVoters(ctx, min((p.nodes-1)|1, 5)); err != nil { // Their number is odd.
 		return err
 	}
 	if t.token, err = t.Login(ctx, t.Nodes[0]); err != nil {
 		return err
 	}
 	if err := t.createResources(ctx); err != nil {
+		return err
+	}
+	if err := t.upgradeAllBut(ctx, 1); err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(context.Background())

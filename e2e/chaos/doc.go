@@ -32,7 +32,9 @@
 //     histories, such as a stale read and a lost write. Simulation: BugStaleRead.
 //   - No instance runs twice at any instant. Input: a skipped epoch check, a guest that wakes after
 //     it moved, an early restart. Simulation: BugHastyEvacuation, BugDeafLeader, BugHastyLanding,
-//     BugNoWatchdog.
+//     BugNoWatchdog, BugBrokenPromise.
+//   - A frozen guest, which counts as not running, never resumes after a takeover and is not left
+//     frozen. Input: seven series of process lists, five lease files. Simulation: BugWrongResume.
 //   - No volume has two writers. Input: a second guest on the same or another host. Simulation:
 //     BugHastyDetach.
 //   - All nodes have the same, self-consistent state at the same log index. Input: diverging
@@ -73,8 +75,10 @@
 //     Input: lists of copies without a good one.
 //   - Kept copies match the files in kept-copies/ and the reserved space. Input: eight cases, such
 //     as a copy without files, or files without a copy.
-//   - No instance has two QEMU processes, except a migration's target. Input: six process lists.
-//   - Each running server ends with one QEMU process, on its own host. Input: nine process lists.
+//   - A cut of all links freezes a replicated guest and does not reboot it. Input: a reboot, a guest
+//     that is never frozen or stays so. Simulation: BugKillFrozen.
+//   - No instance has two running QEMUs, except a migration's target. Input: six process lists.
+//   - Each running server ends with one QEMU process, on its own host. Input: ten process lists.
 //   - No host opens a disk that another has open. The test hosts share a kernel, whose locks would
 //     stop it, so the logs are searched for lock errors. Input: logs with a second writer or
 //     reader.

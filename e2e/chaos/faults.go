@@ -49,6 +49,8 @@ func init() { // a variable that names functions which read it would be a loop
 		{name: "damage a replica", do: onReplicated((*replicatedServer).damageReplica), real: true},
 		{name: "fail disk writes", do: onReplicated((*replicatedServer).failWrites), real: true},
 		{name: "cut the power of both copies", do: onReplicated((*replicatedServer).loseBothHosts), real: true},
+		{name: "cut all links", do: onServer(freezable, (*replicatedServer).cutAllLinks), real: true},
+		{name: "reach only the replica", do: onServer(freezable, (*replicatedServer).leaveOnlyTheReplica), real: true},
 	}
 }
 

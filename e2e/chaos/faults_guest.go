@@ -35,12 +35,15 @@ func shot(_ context.Context, _ *nemesis, p *peer, c choice) (*activeFault, error
 }
 
 // frozen stops the QEMU of a guest: it answers neither libvirt nor its console.
-func frozen(_ context.Context, _ *nemesis, p *peer, c choice) (*activeFault, error) {
+func frozen(_ context.Context, n *nemesis, p *peer, c choice) (*activeFault, error) {
 	id, process, err := p.guest(c.dice)
 	if process == nil || err != nil {
 		return nil, err
 	}
 	return &activeFault{what: fmt.Sprintf("stop QEMU %s of %s", id, p.Name()), peers: []*peer{p}, heal: func(context.Context) error {
+		if n.takeovers.took(qemuID{id, process.Pid}) { // Its node has frozen it, too, and must kill it.
+			return process.Release()
+		}
 		return errors.Join(signal(process, syscall.SIGCONT), process.Release())
 	}}, signal(process, syscall.SIGSTOP)
 }

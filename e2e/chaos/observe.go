@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -116,7 +117,8 @@ func (t *testCluster) countQEMUs(ctx context.Context) {
 			failed++ // a host went while it was looked at
 			continue
 		}
-		for _, f := range doubled(all) {
+		all = slices.DeleteFunc(all, func(q lab.QEMU) bool { return q.Killed })
+		for _, f := range append(doubled(all), t.takeovers.observe(all)...) {
 			t.violation("%s", f)
 		}
 	}
@@ -125,12 +127,15 @@ func (t *testCluster) countQEMUs(ctx context.Context) {
 	}
 }
 
-// doubled lists the instances that have more than one QEMU. While one migrates live, it has a second, which waits for its memory: that both count is for the guest to tell.
+// doubled lists the instances that have more than one QEMU that is not frozen. While one migrates live, it has a second, which waits for its memory: that both count is for the guest to tell.
 func doubled(all []lab.QEMU) []string {
 	var violations []string
 	first := map[string]lab.QEMU{}
 	count := map[string]int{}
 	for _, q := range all {
+		if q.Frozen {
+			continue
+		}
 		one, known := first[q.UUID]
 		if count[q.UUID]++; !known {
 			first[q.UUID] = q

@@ -37,7 +37,7 @@ type peer struct {
 
 	reading sync.Mutex // guards what follows, and is held while the host's disk goes
 	records audit.Tail
-	ended   map[cluster.InstanceID]bool // guests that a watchdog would have killed
+	ended   map[cluster.InstanceID]time.Duration // guests that a watchdog would have frozen or killed, with their slack
 }
 
 // keep starts the daemon again whenever it ends.
@@ -219,8 +219,7 @@ func (p *peer) read() error {
 	return p.records.Read(func(e audit.Entry) { p.cluster.runHistory.Take(p.Name(), e) })
 }
 
-// guard does what the host's watchdog would do, which simulated guests, not being processes, have none of: it takes those that are guarded for ended when
-// the lease on the node's board is over, and the daemon's grace, too, until there is a new lease.
+// guard stands in for the host's watchdog, which cannot reach simulated guests.
 func (p *peer) guard() error {
 	dir, err := p.file("lease")
 	if err != nil {
@@ -240,24 +239,33 @@ func (p *peer) guard() error {
 	if err != nil {
 		return err
 	}
-	over := lease.BootTime() - (n.Until + n.Grace)
-	if over < 0 {
-		for id := range p.ended {
-			p.cluster.runHistory.MayRun(p.Name(), string(id), time.Now().Add(leaseSlack))
-		}
-		p.ended = nil
-		return nil
-	}
-	if p.ended == nil {
-		p.ended = map[cluster.InstanceID]bool{}
-	}
-	for _, id := range n.Instances {
-		if !p.ended[id] {
-			p.ended[id] = true
-			p.cluster.runHistory.Ended(p.Name(), string(id), time.Now().Add(-over))
-		}
-	}
+	now := lease.BootTime()
+	p.enforce(n, time.Now().Add(-now), now)
 	return nil
+}
+
+// enforce records which guests a watchdog would have frozen or killed by now, which counts from boot.
+// A frozen guest gets no slack: it runs as soon as its deadline is extended or dropped.
+func (p *peer) enforce(n lease.Notice, boot time.Time, now time.Duration) {
+	ended := map[cluster.InstanceID]time.Duration{}
+	end := func(id cluster.InstanceID, at, slack time.Duration) {
+		if now >= at {
+			ended[id] = slack
+			p.cluster.runHistory.Ended(p.Name(), string(id), boot.Add(at))
+		}
+	}
+	for _, d := range n.Deadlines {
+		end(d.ID, d.Until, 0)
+	}
+	for _, id := range n.PoweredOff() {
+		end(id, n.Until+n.Grace, leaseSlack)
+	}
+	for id, slack := range p.ended {
+		if _, still := ended[id]; !still {
+			p.cluster.runHistory.MayRun(p.Name(), string(id), boot.Add(now+slack))
+		}
+	}
+	p.ended = ended
 }
 
 // points is the file that says where the daemon is to fail.

@@ -21,12 +21,13 @@ type plan struct {
 	long     bool          // faults may last for minutes
 	only     string        // names of the only faults, with commas between them, which are done in turn; "": all
 	last     time.Duration // of every fault, and then no two are at the same time; 0: the dice say
+	former   string        // the program of an earlier release, which one node runs for half of the faults; "": none
 }
 
 // again is how to run it again.
 func (p plan) again() string {
-	return fmt.Sprintf("make chaos SEED=%d DURATION=%s CHAOS='-nodes %d -driver %s -clients %d -networks=%t -long=%t -last %s -only \"%s\"'",
-		p.seed, p.duration, p.nodes, p.driver, p.clients, p.networks, p.long, p.last, p.only)
+	return fmt.Sprintf("make chaos SEED=%d DURATION=%s CHAOS='-nodes %d -driver %s -clients %d -networks=%t -long=%t -last %s -former=%s -only \"%s\"'",
+		p.seed, p.duration, p.nodes, p.driver, p.clients, p.networks, p.long, p.last, p.former, p.only)
 }
 
 // choice is one fault as the dice have it.

@@ -27,17 +27,26 @@ type replicatedServer struct {
 	home, replica *peer        // before the fault
 	disks         []audit.Twin
 	dice          *rand.Rand
+	last          time.Duration // of the fault, as the plan has it
 }
 
 // onReplicated injects a fault into the copies of a server, and waits until the server has two equal
 // ones again. No other fault is active meanwhile, because it could destroy the remaining copy.
 func onReplicated(do func(*replicatedServer, context.Context, *activeFault) error) func(context.Context, *nemesis, choice) (*activeFault, error) {
+	return onServer((*audit.Account).Replicated, do)
+}
+
+// serverFilter reports whether a fault can use a server.
+type serverFilter func(*audit.Account, *audit.Server) bool
+
+// onServer is onReplicated for only some of the replicated servers.
+func onServer(suits serverFilter, do func(*replicatedServer, context.Context, *activeFault) error) func(context.Context, *nemesis, choice) (*activeFault, error) {
 	return func(ctx context.Context, n *nemesis, c choice) (*activeFault, error) {
 		if len(n.agenda) > 0 || len(n.disagreed(ctx)) > 0 {
 			return nil, nil
 		}
-		r := &replicatedServer{testCluster: n.testCluster, dice: rand.New(rand.NewPCG(c.dice, 0))}
-		known := n.reserveReplicated(ctx, r.dice)
+		r := &replicatedServer{testCluster: n.testCluster, dice: rand.New(rand.NewPCG(c.dice, 0)), last: c.last}
+		known := n.reserveReplicated(ctx, r.dice, suits)
 		if known == nil {
 			return nil, nil
 		}
@@ -67,12 +76,12 @@ func onReplicated(do func(*replicatedServer, context.Context, *activeFault) erro
 }
 
 // reserveReplicated takes a replicated server from the clients, or returns nil.
-func (n *nemesis) reserveReplicated(ctx context.Context, dice *rand.Rand) *knownServer {
+func (n *nemesis) reserveReplicated(ctx context.Context, dice *rand.Rand, suits serverFilter) *knownServer {
 	a, err := audit.Ask(ctx, n.get, n.project)
 	if err != nil {
 		return nil
 	}
-	all := slices.DeleteFunc(a.Servers, func(s audit.Server) bool { return !a.Replicated(&s) || s.OfVolume() || s.Status == "ERROR" })
+	all := slices.DeleteFunc(a.Servers, func(s audit.Server) bool { return !suits(a, &s) || s.OfVolume() || s.Status == "ERROR" })
 	if len(all) == 0 {
 		n.client.createAs(ctx, replicated)
 	}

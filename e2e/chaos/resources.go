@@ -12,8 +12,13 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/lab"
 )
 
-// leaseDead is after how long a silent node is taken for dead.
-const leaseDead = 7 * time.Second
+// The leases of a run. Frozen guests fail over after 5.65 s, before their node is declared dead.
+const (
+	leaseFreeze = 4 * time.Second
+	leaseStop   = 5 * time.Second
+	leaseKill   = 2 * time.Second
+	leaseDead   = 8 * time.Second
+)
 
 // hostMemoryMiB is the memory of a simulated host. A server of the wide flavor has more than half of what is left of it.
 const (
@@ -94,7 +99,7 @@ func (t *testCluster) createResources(ctx context.Context) error {
 			return put("/volume/v3/"+t.project+"/os-quota-sets/"+t.project, map[string]any{"quota_set": map[string]int{"volumes": -1, "gigabytes": -1}}, http.StatusOK)
 		},
 		func() error {
-			return t.SetLease(ctx, t.Nodes[0], 4*time.Second, 2*time.Second, leaseDead)
+			return t.SetLease(ctx, t.Nodes[0], leaseStop, leaseKill, leaseDead)
 		},
 	} {
 		if err := do(); err != nil {

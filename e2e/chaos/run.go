@@ -116,6 +116,9 @@ func (t *testCluster) runFaults(ctx context.Context, p plan) (*nemesis, error) {
 	}
 	n := newNemesis(t, p)
 	n.client = &client{testCluster: t, number: nemesisClient, inventory: inventory, dice: rand.New(rand.NewPCG(p.seed, nemesisClient))}
+	if p.former != "" {
+		n.runUntilUpgrade(ctx)
+	}
 	n.run(hurting, ctx)
 	rest()
 	all.Wait()

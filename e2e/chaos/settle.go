@@ -60,7 +60,7 @@ func (t *testCluster) unhealthy(ctx context.Context) []string {
 	}
 	t.forgive(a)
 	if t.sim {
-		return slices.Concat(a.Violations(), t.forgetful(a), t.networkViolations(ctx, a.Servers))
+		return slices.Concat(a.Violations(), t.forgetful(a), leftFrozen(a.Hosts), t.networkViolations(ctx, a.Servers))
 	}
 	qemus, err := t.Lab.QEMUs()
 	if err != nil {

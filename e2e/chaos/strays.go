@@ -19,6 +19,9 @@ func strays(servers []audit.Server, qemus []lab.QEMU) []string {
 	count := map[spot]int{}
 	for _, q := range qemus {
 		count[spot{q.Host, q.UUID}]++
+		if q.Frozen {
+			all = append(all, fmt.Sprintf("%s keeps %s frozen", q.Host, q.UUID))
+		}
 	}
 	for _, s := range servers {
 		at, want := spot{s.Host, s.ID}, 0

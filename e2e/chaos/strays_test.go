@@ -22,6 +22,7 @@ func TestStrays_FindWhatRunsWhereItShouldNot(t *testing.T) {
 		"it runs and should not":       append(slices.Clone(healthy), lab.QEMU{Host: "n1", UUID: "o"}),
 		"it does not run and should":   {paused},
 		"it runs twice on its host":    append(slices.Clone(healthy), active),
+		"it is left frozen":            {{Host: "n1", UUID: "a", Frozen: true}, paused},
 		"nobody knows it":              append(slices.Clone(healthy), lab.QEMU{Host: "n1", UUID: "x"}),
 		"what was put away runs":       append(slices.Clone(healthy), lab.QEMU{Host: "n1", UUID: "s"}),
 		"what has no place runs":       append(slices.Clone(healthy), lab.QEMU{Host: "n1", UUID: "e"}),

@@ -28,6 +28,7 @@ type Held struct {
 	Stamp   virt.Stamp `json:"stamp"`
 	Power   virt.Power `json:"power"`
 	Saved   bool       `json:"saved"`
+	Frozen  bool       `json:"frozen"`
 	Boots   []Boot     `json:"boots"`
 	Machine struct {
 		Dedicated []string `json:"dedicated"` // see sim.Driver.Dedicated
