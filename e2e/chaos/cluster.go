@@ -179,6 +179,9 @@ func (t *testCluster) violation(format string, args ...any) {
 		return
 	}
 	t.known[text] = true
+	if t.said != nil { // A run that times out prints no report.
+		t.said.say("violation: %s", text)
+	}
 	t.violations = append(t.violations, fmt.Sprintf("at %s: %s", t.history.now().Round(time.Millisecond), text))
 }
 
