@@ -38,12 +38,8 @@ func (*PauseFailover) Kind() Kind        { return KindPauseFailover }
 func (*ResumeFailover) Kind() Kind       { return KindResumeFailover }
 func (*ConfirmFailoverPause) Kind() Kind { return KindConfirmFailoverPause }
 
-// failoverHoldTables declares the commands for pauses and cold starts, whose records are in meta.
-type failoverHoldTables struct{}
-
-func (failoverHoldTables) tables() []tableDef { return nil }
-
-func (failoverHoldTables) commands() []commandDef {
+// failoverHoldCommands declares the commands for pauses and cold starts, whose records are in meta.
+func failoverHoldCommands() []commandDef {
 	return []commandDef{
 		op(KindPauseFailover, "PauseFailover", nodeState.pauseFailover).
 			guards(FailoverHoldCommands, keepsCopies, noServer),

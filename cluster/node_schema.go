@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/tidwall/btree"
+import (
+	"slices"
+
+	"github.com/tidwall/btree"
+)
 
 // The kinds of the commands for nodes, join tokens, leases, keys and cluster settings.
 const (
@@ -41,7 +45,7 @@ type nodeTables struct {
 }
 
 func (nodeTables) commands() []commandDef {
-	return []commandDef{
+	return slices.Concat(failoverHoldCommands(), shutdownCommands(), []commandDef{
 		op(KindInitCluster, "InitCluster", nodeState.initCluster).
 			guards(ungated, keepsCopies, noServer),
 		op(KindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
@@ -98,7 +102,7 @@ func (nodeTables) commands() []commandDef {
 			guards(KeyRotationCommands, keepsCopies, noServer),
 		op(KindRelocateNode, "RelocateNode", nodeState.relocateNode).
 			guards(RelocateCommands, keepsCopies, noServer),
-	}
+	})
 }
 
 func (nodeTables) tables() []tableDef {

@@ -58,12 +58,8 @@ func (*ShutDownCluster) Kind() Kind { return KindShutDownCluster }
 func (*StartCluster) Kind() Kind    { return KindStartCluster }
 func (*ReportShutdown) Kind() Kind  { return KindReportShutdown }
 
-// shutdownTables declares the commands for planned shutdowns, whose record is in meta.
-type shutdownTables struct{}
-
-func (shutdownTables) tables() []tableDef { return nil }
-
-func (shutdownTables) commands() []commandDef {
+// shutdownCommands declares the commands for planned shutdowns, whose record is in meta.
+func shutdownCommands() []commandDef {
 	return []commandDef{
 		op(KindShutDownCluster, "ShutDownCluster", nodeState.shutDownCluster).
 			guards(ShutdownCommands, keepsCopies, noServer),

@@ -25,9 +25,7 @@ type tables struct {
 
 	nodeTables
 	nodeLinkTables
-	failoverHoldTables
 	apiAddressTables
-	shutdownTables
 	identityTables
 	serviceCatalogTables
 	trustTables

@@ -16,7 +16,7 @@ import (
 
 const (
 	silent   cluster.NodeID = "0b5f"
-	hostUUID                = "00112233-4455-6677-8899-aabbccddeeff"
+	hostUUID string         = "00112233-4455-6677-8899-aabbccddeeff"
 )
 
 // fakeBMC is the BMC of the silent node.
