@@ -31,7 +31,7 @@ func (t *labCluster) newScattered(ctx context.Context, gib int64) (id string, n 
 	if err != nil {
 		return "", nil, err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0) // The file system on it would count as allocated.
 	if err != nil {
 		return "", nil, err
 	}
@@ -39,7 +39,7 @@ func (t *labCluster) newScattered(ctx context.Context, gib int64) (id string, n 
 	for i := int64(0); i < scatteredExtents && err == nil; i++ {
 		_, err = f.WriteAt(piece, i*stride)
 	}
-	return v.ID, n, errors.Join(err, f.Sync(), f.Close())
+	return v.ID, n, errors.Join(err, f.Truncate(gib<<30), f.Sync(), f.Close())
 }
 
 // ephemeralFile returns the path of a server's ephemeral disk, and the bytes that it has allocated.
@@ -55,7 +55,7 @@ func ephemeralFile(n *cloud.Node, server string) (path string, allocated float64
 }
 
 func measureScatteredMove(ctx context.Context, b *bench) error {
-	return b.withLabOptions(ctx, cloud.Options{Nodes: 2, Flags: []string{"--disk-ratio", "100"}}, func(t *labCluster) error {
+	return b.withLabOptions(ctx, cloud.Options{Nodes: 2, Flags: []string{"--disk-ratio", "1000"}}, func(t *labCluster) error {
 		id, from, err := t.newScattered(ctx, 1024)
 		if err != nil {
 			return err
