@@ -57,9 +57,10 @@ type RestoredVolume struct {
 	Attach AttachmentID `json:"attach,omitempty"` // its server gets it at the end
 
 	// These give the storage of Place, even after the volume is deleted.
-	SizeGiB int64  `json:"size_gib"`
-	Shared  bool   `json:"shared,omitempty"`
-	Pool    string `json:"pool,omitempty"`
+	SizeGiB int64   `json:"size_gib"`
+	Shared  bool    `json:"shared,omitempty"`
+	Pool    string  `json:"pool,omitempty"`
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 }
 
 // RestoredServer is the server that a restore writes. It is zero in the restore of a volume.
@@ -326,7 +327,7 @@ func (s backupState) abandonRestore(old *BackupRestore, why, detail string) {
 		if r.Node == "" {
 			continue
 		}
-		backend := recordedBackend(d.Pool, d.Shared, "")
+		backend := d.Backend()
 		s.volume().orphanFile(&Volume{ID: d.Volume, SizeGiB: d.SizeGiB}, VolumePlace{r.Node, d.Place}, backend)
 		if !backend.ClusterWide() { // The orphaned file reserves the space from here on.
 			r.RoomGiB = max(0, r.RoomGiB-d.SizeGiB)

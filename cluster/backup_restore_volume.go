@@ -125,7 +125,8 @@ func (s backupState) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeI
 func (s backupState) markRestored(r *BackupRestore, v *Volume, d RestoredVolume) {
 	backend := v.Backend()
 	d.Volume, d.Place, d.Lost = v.ID, v.newPlace(), v.Status == VolumeError
-	d.SizeGiB, d.Shared, d.Pool = v.SizeGiB, backend.Name() == BackendShared, backend.Pool()
+	d.SizeGiB = v.SizeGiB
+	d.setBackend(backend)
 	r.Volumes = append(r.Volumes, d)
 	if d.New {
 		v.Source = &VolumeSource{Backup: r.Backup}

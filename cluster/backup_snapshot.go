@@ -48,6 +48,8 @@ type ServerSnapshotDisk struct {
 	Type    string `json:"type,omitempty"`   // as Volume.Type; empty for a server's own disk
 	Pool    string `json:"pool,omitempty"`   // the Ceph pool that holds it; empty for a file
 	Secret  []byte `json:"secret,omitempty"` // as Volume.Secret
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 }
 
 // ServerSnapshotFiles says where the data of a ServerSnapshot is. Each copy has a location number

@@ -108,7 +108,8 @@ func (s backupState) createServerSnapshot(o *CreateServerSnapshot) ([]string, *E
 			if s.t.backingUp(v.ID, "") {
 				return nil, Errorf(Conflict, "Volume %s is being backed up. Take the snapshot when that has ended.", v.ID)
 			}
-			disk.Type, disk.Pool, disk.Secret = v.Type, v.Backend().Pool(), v.Secret
+			disk.Type, disk.Secret = v.Type, v.Secret
+			disk.setBackend(v.Backend())
 		}
 		n.Disks = append(n.Disks, disk)
 	}

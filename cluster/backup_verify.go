@@ -121,7 +121,7 @@ func (c *verifier) restoredVolume(r *BackupRestore, d RestoredVolume) {
 		c.fail("restore %s writes to volume %s, which does not wait for it", r.ID, d.Volume)
 	case d.Place == v.File.Place || d.Place > v.File.Given || orphaned:
 		c.fail("restore %s writes to place %d of volume %s, which is not reserved for it", r.ID, d.Place, d.Volume)
-	case d.SizeGiB != v.SizeGiB || d.Pool != v.Backend().Pool() || d.Shared != (v.Backend().Name() == BackendShared):
+	case d.SizeGiB != v.SizeGiB || d.Backend() != v.Backend():
 		c.fail("restore %s writes to another size or backend than volume %s has", r.ID, d.Volume)
 	}
 }

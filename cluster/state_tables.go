@@ -56,6 +56,7 @@ type tables struct {
 	aggregateTables
 	volumeTables
 	qosTables
+	storagePoolTables
 	cephPoolTables
 	cephClientTables
 	volumeNoteTables

@@ -352,6 +352,9 @@ const (
 	// BalancerOptionCommands gates the options of load balancers that are only stored, listeners with
 	// only SNI certificates, and setting the QoS policy of a virtual IP.
 	BalancerOptionCommands uint32 = 16
+
+	// StoragePoolCommands gates named directory pools, and the nodes' reports about all pools.
+	StoragePoolCommands uint32 = 16
 )
 
 // AllKnow reports whether every node knows the given version of the command set. A node stops when

@@ -87,6 +87,8 @@ type VolumeTraits struct {
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	Shared      bool   `json:"shared,omitempty"` // in the directory that nodes share
 	Pool        string `json:"pool,omitempty"`   // name of the CephPool that holds it; see CephCommands
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // the StoragePool that holds it
 }
 
 // VolumeSource is the initial content of a volume. Root, if set, is the image blob that provides
@@ -290,6 +292,8 @@ type SnapshotFile struct {
 	Remove bool   `json:"remove,omitempty"` // as VolumeFile.Remove
 	Shared bool   `json:"shared,omitempty"` // in the directory that nodes share
 	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 
 	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
 	RevertPlace uint64 `json:"revert_place,omitempty"`

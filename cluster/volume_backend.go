@@ -6,43 +6,70 @@ import (
 )
 
 // The names of the built-in storage backends, as the SpecBackend extra spec of a volume type gives
-// them. Each CephPool is another backend, under its own name.
+// them. Each StoragePool and CephPool is another backend, under its own name.
 const (
 	BackendLocal  = "local"  // a file on one node
 	BackendShared = "shared" // a file in the directory that nodes share
 )
 
+// PoolKind says how a pool stores disks.
+type PoolKind string
+
+// The kinds of pools.
+const (
+	PoolDir       PoolKind = "dir"        // a directory of its own on each node
+	PoolSharedDir PoolKind = "shared-dir" // one directory that all nodes mount
+	PoolCeph      PoolKind = "ceph"
+)
+
+// PoolRef is the kind and the name of a StoragePool as records store them, such as "dir:fast". It is
+// empty for every other backend. Read it through the record's Backend method.
+type PoolRef string
+
 // VolumeBackend describes the storage that holds a volume or a snapshot. Callers ask for the
 // property that they depend on instead of comparing names, so that a new backend does not add a
 // branch to each of them. Values are comparable.
 type VolumeBackend struct {
-	name        string
-	clusterWide bool
-	needsOwner  bool
-	pool        bool
+	name string
+	kind PoolKind
 }
 
 // volumeBackends declares the built-in backends. The first one is the default.
 var volumeBackends = []VolumeBackend{
-	{name: BackendLocal},
-	{name: BackendShared, clusterWide: true, needsOwner: true},
+	{BackendLocal, PoolDir},
+	{BackendShared, PoolSharedDir},
 }
 
-// Name returns the backend's name, such as BackendLocal.
+// DefaultBackend returns the pool in each node's data directory.
+func DefaultBackend() VolumeBackend { return volumeBackends[0] }
+
+// Default reports whether this is the pool in the data directory, which holds the servers' own disks
+// and whose space is Resources.DiskGiB.
+func (b VolumeBackend) Default() bool { return b == volumeBackends[0] }
+
+func (b VolumeBackend) builtIn() bool { return slices.Contains(volumeBackends, b) }
+
+// Kind returns the pool's kind, for display and for choosing its implementation.
+func (b VolumeBackend) Kind() PoolKind { return b.kind }
+
+// Files reports whether each disk is a file in a directory that the host has mounted.
+func (b VolumeBackend) Files() bool { return b.kind == PoolDir || b.kind == PoolSharedDir }
+
+// Name returns the pool's name, such as BackendLocal.
 func (b VolumeBackend) Name() string { return b.name }
 
 // ClusterWide reports whether every node that has the backend can reach the data. Such data
 // survives the loss of a node, uses no node's disk capacity, and is never moved or replicated.
 // Otherwise the data is on the one node that its record names.
-func (b VolumeBackend) ClusterWide() bool { return b.clusterWide }
+func (b VolumeBackend) ClusterWide() bool { return b.kind == PoolSharedDir || b.kind == PoolCeph }
 
 // NeedsOwner reports whether the cluster has to choose one node, the owner, to create, extend, copy
 // and delete the data. The record names the owner, and another node can take over from it.
-func (b VolumeBackend) NeedsOwner() bool { return b.needsOwner }
+func (b VolumeBackend) NeedsOwner() bool { return b.ClusterWide() }
 
-// Pool returns the name of the CephPool that the backend is, or "" for a built-in backend.
+// Pool returns the name of the CephPool that the backend is, or "" for any other backend.
 func (b VolumeBackend) Pool() string {
-	if b.pool {
+	if b.kind == PoolCeph {
 		return b.name
 	}
 	return ""
@@ -51,9 +78,11 @@ func (b VolumeBackend) Pool() string {
 // Trait returns the trait of the nodes that can use the backend, or "" if every node can.
 func (b VolumeBackend) Trait() string {
 	switch {
-	case b.pool:
-		return traitCephPrefix + strings.ToUpper(strings.ReplaceAll(b.name, "-", "_"))
-	case b.clusterWide:
+	case b.kind == PoolCeph:
+		return traitCephPrefix + traitName(b.name)
+	case b.named():
+		return traitPoolPrefix + traitName(b.name)
+	case b.ClusterWide():
 		return TraitSharedVolumes
 	}
 	return ""
@@ -61,14 +90,39 @@ func (b VolumeBackend) Trait() string {
 
 // Protocol returns the backend's value of the SpecProtocol capability.
 func (b VolumeBackend) Protocol() string {
-	if b.pool {
+	if b.kind == PoolCeph {
 		return CephProtocol
 	}
 	return StorageProtocol
 }
 
-// traitCephPrefix begins the trait of the nodes that can use a Ceph pool.
-const traitCephPrefix = "CUSTOM_KILONOVA_CEPH_"
+// These begin the trait of the nodes that can use a CephPool or a StoragePool.
+const (
+	traitCephPrefix = "CUSTOM_KILONOVA_CEPH_"
+	traitPoolPrefix = "CUSTOM_KILONOVA_POOL_"
+)
+
+func traitName(pool string) string { return strings.ToUpper(strings.ReplaceAll(pool, "-", "_")) }
+
+// named reports whether the backend is a StoragePool.
+func (b VolumeBackend) named() bool { return b.Files() && !b.builtIn() }
+
+func (b VolumeBackend) ref() PoolRef {
+	if !b.named() {
+		return ""
+	}
+	return PoolRef(string(b.kind) + ":" + b.name)
+}
+
+func (r PoolRef) backend() VolumeBackend {
+	kind, name, _ := strings.Cut(string(r), ":")
+	return VolumeBackend{name, PoolKind(kind)}
+}
+
+// recorded returns the three fields in which a record stores the backend.
+func (b VolumeBackend) recorded() (storage PoolRef, pool string, shared bool) {
+	return b.ref(), b.Pool(), b.name == BackendShared
+}
 
 // ReachesBackend reports whether the node can use a backend.
 func (n *Node) ReachesBackend(b VolumeBackend) bool {
@@ -78,14 +132,17 @@ func (n *Node) ReachesBackend(b VolumeBackend) bool {
 
 // unreachable is the refusal to use a backend on a node that does not reach it.
 func unreachable(n *Node, b VolumeBackend) *Error {
-	if b.pool {
+	if b.kind == PoolCeph {
 		return Errorf(Conflict, "The node %s cannot reach the Ceph pool %s", n.Name, b.name)
+	}
+	if b.named() {
+		return Errorf(Conflict, "The pool %s is not available on node %s", b.name, n.Name)
 	}
 	return Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
 }
 
 func poolBackend(name string) VolumeBackend {
-	return VolumeBackend{name: name, clusterWide: true, needsOwner: true, pool: true}
+	return VolumeBackend{name, PoolCeph}
 }
 
 // backendNamed returns the backend with the given name, or the default one if there is none.
@@ -109,8 +166,8 @@ func backendNames() []string {
 // Backend returns the storage that holds volumes of the type. A type that names an unknown backend
 // reports the default one; Trouble explains that no volume of it can be created.
 func (t *VolumeType) Backend() VolumeBackend {
-	if t.Pool != "" {
-		return poolBackend(t.Pool)
+	if t.Storage != "" || t.Pool != "" {
+		return recordedBackend(t.Storage, t.Pool, false, "")
 	}
 	name, _ := t.capability(SpecBackend)
 	return backendNamed(name)
@@ -118,28 +175,58 @@ func (t *VolumeType) Backend() VolumeBackend {
 
 // Backend returns the storage that holds the volume.
 func (v *Volume) Backend() VolumeBackend {
-	return recordedBackend(v.Traits.Pool, v.Traits.Shared, v.Type)
+	return recordedBackend(v.Traits.Storage, v.Traits.Pool, v.Traits.Shared, v.Type)
 }
 
 // Backend returns the storage that holds the snapshot.
 func (n *VolumeSnapshot) Backend() VolumeBackend {
-	return recordedBackend(n.File.Pool, n.File.Shared, n.Type)
+	return recordedBackend(n.File.Storage, n.File.Pool, n.File.Shared, n.Type)
 }
 
 // SetBackend records the storage that holds a volume that is being created.
 func (v *Volume) SetBackend(b VolumeBackend) {
-	v.Traits.Shared, v.Traits.Pool = b.name == BackendShared, b.Pool()
+	v.Traits.Storage, v.Traits.Pool, v.Traits.Shared = b.recorded()
 }
 
 func (n *VolumeSnapshot) setBackend(b VolumeBackend) {
-	n.File.Shared, n.File.Pool = b.name == BackendShared, b.Pool()
+	n.File.Storage, n.File.Pool, n.File.Shared = b.recorded()
 }
 
 // Backend returns the storage that holds the file.
-func (r *OrphanedFile) Backend() VolumeBackend { return recordedBackend(r.Pool, r.Shared, "") }
+func (r *OrphanedFile) Backend() VolumeBackend {
+	return recordedBackend(r.Storage, r.Pool, r.Shared, "")
+}
 
-// recordedBackend reads the backend from a record that may name a Ceph pool.
-func recordedBackend(pool string, shared bool, typeName string) VolumeBackend {
+func (r *OrphanedFile) setBackend(b VolumeBackend) { r.Storage, r.Pool, r.Shared = b.recorded() }
+
+func (r *VolumeRetype) setBackend(b VolumeBackend) { r.Storage, r.Pool, r.Shared = b.recorded() }
+
+// Backend returns the storage into which the volume is restored.
+func (d RestoredVolume) Backend() VolumeBackend {
+	return recordedBackend(d.Storage, d.Pool, d.Shared, "")
+}
+
+func (d *RestoredVolume) setBackend(b VolumeBackend) { d.Storage, d.Pool, d.Shared = b.recorded() }
+
+// Backend returns the storage that holds the snapshot of the disk.
+func (d ServerSnapshotDisk) Backend() VolumeBackend {
+	return recordedBackend(d.Storage, d.Pool, false, "")
+}
+
+// setBackend records where the snapshot of a disk in b lies. That is b itself, except that the
+// snapshot of a disk in a shared directory is a file in the default pool.
+func (d *ServerSnapshotDisk) setBackend(b VolumeBackend) {
+	if b.kind == PoolSharedDir {
+		b = DefaultBackend()
+	}
+	d.Storage, d.Pool, _ = b.recorded()
+}
+
+// recordedBackend reads the backend from a record that may name a pool.
+func recordedBackend(storage PoolRef, pool string, shared bool, typeName string) VolumeBackend {
+	if storage != "" {
+		return storage.backend()
+	}
 	if pool != "" {
 		return poolBackend(pool)
 	}

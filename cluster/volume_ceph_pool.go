@@ -205,7 +205,10 @@ func (s volumeState) saveCephPool(o *PutCephPool) ([]string, *Error) {
 		return nil, err
 	}
 	_, taken := s.t.cephPool(p.Name)
+	_, directory := s.t.storagePools.Get(p.Name)
 	switch {
+	case directory:
+		return nil, Errorf(Conflict, "The pool %s exists already.", p.Name)
 	case exists && (p.Name != old.Name || p.Pool != old.Pool || p.Namespace != old.Namespace || p.DataPool != old.DataPool):
 		return nil, Errorf(Invalid, "Only the monitors, the user and the key of Ceph pool %s can be changed.", old.Name)
 	case !exists && taken:
@@ -257,22 +260,4 @@ func (t *tables) poolUser(name string) string {
 		}
 	}
 	return t.serverSnapshotIn(name)
-}
-
-// poolOf returns the name of the registered pool that a volume type asks for, or "".
-func (t *tables) poolOf(vt *VolumeType) string {
-	name, _ := vt.capability(SpecBackend)
-	if p, ok := t.cephPool(name); ok && p.Name == name {
-		return name
-	}
-	return ""
-}
-
-// linkTypesToPools updates VolumeType.Pool after a pool was added or removed.
-func (s volumeState) linkTypesToPools() {
-	for _, old := range chosen(&s.t.volumeTypes, func(t *VolumeType) bool { return t.Pool != s.t.poolOf(t) }) {
-		t := old.Clone()
-		t.Pool, t.Revision = s.t.poolOf(t), s.t.meta.Index
-		s.putVolumeType(t)
-	}
 }

@@ -55,6 +55,8 @@ type OrphanedFile struct {
 	Created Time     `json:"created"`
 	Shared  bool     `json:"shared,omitempty"` // it is in the shared directory; see VolumeRetypeCommands
 	Pool    string   `json:"pool,omitempty"`   // as VolumeTraits.Pool
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 }
 
 // Folder names the directory that the node removes.

@@ -7,6 +7,10 @@ package cluster
 
 // reflinks reports whether a node copies a volume with a reflink.
 func (t *tables) reflinks(v *Volume, at NodeID) bool {
+	if b := v.Backend(); b.named() {
+		status, ok := t.poolStatus(b, at)
+		return ok && status.Reflinks && !b.ClusterWide()
+	}
 	n, ok := t.nodes.Get(at)
 	return ok && n.Host.Reflinks && !v.Backend().ClusterWide() && t.allKnow(SnapshotCommands)
 }

@@ -41,10 +41,14 @@ type VolumeRetype struct {
 	Secret []byte `json:"secret,omitempty"` // of the copy; nil: it is not encrypted
 	Place  uint64 `json:"place"`            // of the copy
 	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 }
 
 // Backend returns the storage that holds the copy.
-func (r *VolumeRetype) Backend() VolumeBackend { return recordedBackend(r.Pool, r.Shared, "") }
+func (r *VolumeRetype) Backend() VolumeBackend {
+	return recordedBackend(r.Storage, r.Pool, r.Shared, "")
+}
 
 // retypeTaken is the room that the copy of a retype takes on the node of the volume's file.
 func (v *Volume) retypeTaken() Resources {
@@ -63,7 +67,8 @@ func (s volumeState) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 	if !ok {
 		return nil, missingType(o.Type)
 	}
-	r := &VolumeRetype{Type: t.reference(), Shared: t.Backend().Name() == BackendShared, Pool: t.Pool}
+	r := &VolumeRetype{Type: t.reference()}
+	r.setBackend(t.Backend())
 	if t.Encrypted() {
 		if r.Secret = old.Secret; len(r.Secret) == 0 {
 			r.Secret = o.Secret
@@ -279,7 +284,8 @@ func (s volumeState) cancelRetype(v *Volume, node NodeID, why string) {
 
 // orphanFile permits a node to remove a volume's file at a place in a backend.
 func (s volumeState) orphanFile(v *Volume, at VolumePlace, b VolumeBackend) {
-	r := &OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, Shared: b.Name() == BackendShared, Pool: b.Pool(), Created: s.t.meta.Time}
+	r := &OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, Created: s.t.meta.Time}
+	r.setBackend(b)
 	if !b.ClusterWide() {
 		r.SizeGiB = v.SizeGiB
 	}

@@ -27,6 +27,8 @@ type VolumeType struct {
 
 	// Pool is the name of the CephPool that SpecBackend names, if that is registered. Apply sets it.
 	Pool string `json:"pool,omitempty"`
+
+	Storage PoolRef `json:"storage,omitempty" since:"16"` // as Pool, for a StoragePool
 }
 
 // TypeEncryption is how volumes of a type are encrypted, as Cinder describes it.
@@ -41,7 +43,7 @@ type TypeEncryption struct {
 // The extra specs that select a volume's backend. Others are stored but ignored. As with Cinder's
 // capabilities filter, a spec that asks for storage that does not exist matches no backend.
 const (
-	SpecBackend     = "volume_backend_name" // BackendLocal, BackendShared or the name of a CephPool
+	SpecBackend     = "volume_backend_name" // BackendLocal, BackendShared or the name of another pool
 	SpecMultiattach = "multiattach"         // SpecTrue: several instances may have such a volume at once
 	SpecProtocol    = "storage_protocol"    // StorageProtocol or CephProtocol
 	SpecVendor      = "vendor_name"         // StorageVendor
@@ -91,7 +93,7 @@ func (t *VolumeType) capability(key string) (value string, asked bool) {
 func (t *VolumeType) MissingCapability() string {
 	for _, s := range capabilities {
 		switch {
-		case t.Pool != "" && s.key == SpecBackend:
+		case (t.Pool != "" || t.Storage != "") && s.key == SpecBackend:
 			continue
 		case t.Pool != "" && s.key == SpecProtocol:
 			s.fits = []string{CephProtocol}

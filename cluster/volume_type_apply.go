@@ -49,7 +49,7 @@ func (s volumeState) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 	}
 	t.Created = s.t.meta.Time
 	t.ScopedSpecs = before.ScopedSpecs || s.t.allKnow(RequestFieldCommands) && !s.t.typeInUse(t.ID)
-	t.Pool = s.t.poolOf(t)
+	t.Storage, t.Pool, _ = s.t.poolOf(t).recorded()
 	if exists {
 		t.Created, t.Updated = before.Created, s.t.meta.Time
 		kind := before.Backend() != t.Backend() || before.Multiattach() != t.Multiattach() || !sameEncryption(before.Encryption, t.Encryption)

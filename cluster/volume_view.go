@@ -84,10 +84,11 @@ type VolumeNeeds struct {
 	Bound   bool
 	ComeGiB int64
 
-	Pools NameList // the Ceph pools that the node must reach
+	Pools   NameList // the Ceph pools that the node must reach
+	Storage NameList // the PoolRef of each StoragePool that the node must reach
 }
 
-// Backends returns the cluster-wide backends that the node must reach.
+// Backends returns the backends that the node must reach, other than the default one.
 func (n VolumeNeeds) Backends() []VolumeBackend {
 	var all []VolumeBackend
 	if n.Shared {
@@ -95,6 +96,9 @@ func (n VolumeNeeds) Backends() []VolumeBackend {
 	}
 	for _, name := range n.Pools.Names() {
 		all = append(all, poolBackend(name))
+	}
+	for _, ref := range n.Storage.Names() {
+		all = append(all, PoolRef(ref).backend())
 	}
 	return all
 }
@@ -104,13 +108,16 @@ func (t *tables) add(n *VolumeNeeds, v *Volume) {
 		n.ComeGiB += v.SizeGiB
 		n.Bound = n.Bound || len(v.Attachments) > 1 || t.isDead(v.File.Node)
 	}
+	if ref := string(v.Traits.Storage); ref != "" && !n.Storage.Has(ref) {
+		n.Storage = NewNameList(append(n.Storage.Names(), ref)...)
+	}
 	switch pool := v.Backend().Pool(); {
 	case pool != "":
 		if !n.Pools.Has(pool) {
 			n.Pools = NewNameList(append(n.Pools.Names(), pool)...)
 		}
 	case v.Backend().ClusterWide():
-		n.Shared = true
+		n.Shared = n.Shared || v.Backend().builtIn()
 	case v.File.Node == "":
 		n.DiskGiB += v.SizeGiB
 	case n.Node == "" || n.Node == v.Home():
