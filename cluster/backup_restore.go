@@ -38,6 +38,8 @@ type BackupRestore struct {
 	RoomGiB int64            `json:"room_gib,omitempty"` // reserved on Node
 	Attempt int              `json:"attempt,omitempty"`  // the highest that Node has reported
 
+	PoolRoom PoolSpace `json:"pool_room,omitempty"` // as RoomGiB, in named pools
+
 	// FromSnapshot says that Backup is the ID of a ServerSnapshot. It needs ServerSnapshotCommands.
 	FromSnapshot bool `json:"from_snapshot,omitempty"`
 
@@ -158,19 +160,23 @@ func (v *View) BackupRestoresOn(node NodeID) iter.Seq[*BackupRestore] {
 	return resolved(&tablesOf(v).restoresOn, &tablesOf(v).backupRestores, string(node)+sep)
 }
 
+func (r *BackupRestore) space() Space { return Space{r.RoomGiB, r.PoolRoom} }
+
+func (r *BackupRestore) setSpace(s Space) { r.RoomGiB, r.PoolRoom = s.DiskGiB, s.Pools }
+
 func (s backupState) putBackupRestore(r *BackupRestore) {
 	if old, had := s.t.backupRestores.Get(r.ID); had {
 		s.dropBackupRestore(old)
 	}
 	s.t.backupRestores.Set(r.ID, r)
 	s.t.restoresOn.Set(key(string(r.Node), r.ID), r.ID)
-	s.instance().allocate(r.Node, Resources{DiskGiB: r.RoomGiB})
+	s.volume().reserve(r.Node, r.space(), 1)
 }
 
 func (s backupState) dropBackupRestore(r *BackupRestore) {
 	s.t.backupRestores.Delete(r.ID)
 	s.t.restoresOn.Delete(key(string(r.Node), r.ID))
-	s.instance().allocate(r.Node, Resources{DiskGiB: -r.RoomGiB})
+	s.volume().reserve(r.Node, r.space(), -1)
 }
 
 // isRestored reports whether a restore reads the backup.
@@ -329,9 +335,7 @@ func (s backupState) abandonRestore(old *BackupRestore, why, detail string) {
 		}
 		backend := d.Backend()
 		s.volume().orphanFile(&Volume{ID: d.Volume, SizeGiB: d.SizeGiB}, VolumePlace{r.Node, d.Place}, backend)
-		if !backend.ClusterWide() { // The orphaned file reserves the space from here on.
-			r.RoomGiB = max(0, r.RoomGiB-d.SizeGiB)
-		}
+		r.setSpace(r.space().Beyond(SpaceIn(backend, d.SizeGiB))) // The orphaned file reserves it from here on.
 	}
 	if s.dropBackupRestore(old); s.node().hasNode(r.Node) {
 		s.putBackupRestore(&r)

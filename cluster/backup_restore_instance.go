@@ -38,7 +38,7 @@ func (s backupState) followPlacement(old *BackupRestore) {
 	r.Node, r.Server.Epoch = in.Node, in.Epoch
 	for _, d := range r.Volumes { // A volume without a file has its space on the node already.
 		if v, _ := s.t.volumes.Get(d.Volume); !v.Backend().ClusterWide() && (v.File.SizeGiB > 0 || v.File.Node != r.Node) {
-			r.RoomGiB += v.SizeGiB
+			r.setSpace(r.space().Add(SpaceIn(v.Backend(), v.SizeGiB)))
 		}
 	}
 	s.putBackupRestore(&r)

@@ -220,7 +220,8 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 		return nil, err
 	}
 	if in.Node != "" {
-		if r.RoomGiB, err = s.replacementRoom(b, after, volumes); err != nil {
+		r.setSpace(s.t.replacementSpace(b, after, volumes))
+		if err := s.checkReplacementFits(b, after, volumes, r.space()); err != nil {
 			return nil, err
 		}
 		r.Server.Replaces, r.Server.Epoch = in.Epoch, in.newEpoch()
@@ -328,25 +329,24 @@ func (t *tables) checkReplacedVolume(v *Volume, in *Instance) *Error {
 	return t.checkOverwritable(v)
 }
 
-// replacementRoom returns the space that a server's node needs for the new disks beside the old ones.
-func (s backupState) replacementRoom(b *Backup, in *Instance, volumes []*Volume) (int64, *Error) {
+// checkReplacementFits refuses new disks that a server's node cannot hold beside the old ones.
+func (s backupState) checkReplacementFits(b *Backup, in *Instance, volumes []*Volume, need Space) *Error {
 	n, _ := s.t.nodes.Get(in.Node)
-	room := in.Resources().DiskGiB
 	for _, v := range volumes {
 		if !n.ReachesBackend(v.Backend()) {
-			return 0, Errorf(Conflict, "The host of server %s does not reach the backend %s.", in.ID, v.Backend().Name())
-		}
-		if !v.Backend().ClusterWide() {
-			room += v.SizeGiB
+			return Errorf(Conflict, "The host of server %s does not reach the backend %s.", in.ID, v.Backend().Name())
 		}
 	}
-	if s.volume().checkDisk(n, false, room) != nil {
+	if why := s.t.poolShortage(n.ID, need); why != "" {
+		return Errorf(Conflict, "The %s's disks do not fit beside the present ones: the host of server %s %s.", b.noun(), in.ID, why)
+	}
+	if s.t.checkSpace(n, need) != nil {
 		if b.Kind == backupOfSnapshot {
-			return 0, Errorf(Conflict, "The host of server %s does not have %d GiB free for the snapshot's disks beside the "+
-				"present ones. Delete another snapshot, or move the server.", in.ID, room)
+			return Errorf(Conflict, "The host of server %s does not have %d GiB free for the snapshot's disks beside the "+
+				"present ones. Delete another snapshot, or move the server.", in.ID, need.DiskGiB)
 		}
-		return 0, Errorf(Conflict, "The host of server %s does not have %d GiB free for the restored disks beside the "+
-			"present ones. Restore the backup as a new server.", in.ID, room)
+		return Errorf(Conflict, "The host of server %s does not have %d GiB free for the restored disks beside the "+
+			"present ones. Restore the backup as a new server.", in.ID, need.DiskGiB)
 	}
-	return room, nil
+	return nil
 }

@@ -50,9 +50,7 @@ func (s backupState) restoreVolumeBackup(o *RestoreVolumeBackup) ([]string, *Err
 	if r.Node, err = s.chooseRestoreNode(v, o); err != nil {
 		return nil, err
 	}
-	if !v.Backend().ClusterWide() {
-		r.RoomGiB = v.SizeGiB
-	}
+	r.setSpace(SpaceIn(v.Backend(), v.SizeGiB))
 	s.markRestored(r, v, RestoredVolume{Disk: string(saved.ID), New: o.New != nil})
 	s.beginRestore(r, b)
 	return []string{string(v.ID)}, nil
@@ -109,12 +107,12 @@ func (s backupState) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeI
 			return placed.File.Node, err
 		}
 	}
-	nodes := s.volume().volumeNodes(o.Silent)
+	nodes := s.volume().volumeNodes(v.Backend(), o.Silent)
 	if i := slices.IndexFunc(nodes, func(n *Node) bool { return n.ID == v.File.Node }); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
 	for _, n := range nodes {
-		if plan := (hintPlan{state: s.state, added: map[NodeID]int64{}}); plan.reserve(v, n) {
+		if plan := (hintPlan{state: s.state, added: map[NodeID]Space{}}); plan.reserve(v, n) {
 			return n.ID, nil
 		}
 	}

@@ -42,12 +42,13 @@ const (
 
 // ServerSnapshotDisk is one disk of a ServerSnapshot.
 type ServerSnapshotDisk struct {
-	Name    string `json:"name"`             // of a server's own disk, or the ID of a volume
-	Bytes   int64  `json:"bytes"`            // as the guest sees it
-	SizeGiB int64  `json:"size_gib"`         // that counts towards quotas and the node's capacity
-	Type    string `json:"type,omitempty"`   // as Volume.Type; empty for a server's own disk
-	Pool    string `json:"pool,omitempty"`   // the Ceph pool that holds it; empty for a file
-	Secret  []byte `json:"secret,omitempty"` // as Volume.Secret
+	Name    string `json:"name"`               // of a server's own disk, or the ID of a volume
+	Bytes   int64  `json:"bytes"`              // as the guest sees it
+	SizeGiB int64  `json:"size_gib"`           // that counts towards quotas
+	UsedGiB int64  `json:"used_gib,omitempty"` // as SnapshotFile.UsedGiB
+	Type    string `json:"type,omitempty"`     // as Volume.Type; empty for a server's own disk
+	Pool    string `json:"pool,omitempty"`     // the Ceph pool that holds it; empty for a file
+	Secret  []byte `json:"secret,omitempty"`   // as Volume.Secret
 
 	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
 }
@@ -172,6 +173,8 @@ func (serverSnapshotTables) commands() []commandDef {
 			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
 		op(KindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
 			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+		op(KindChargeServerSnapshot, "ChargeServerSnapshot", backupState.chargeServerSnapshot).
+			guards(SnapshotSpaceCommands, keepsCopies, ignoresLock),
 		op(KindRollBackServer, "RollBackServer", backupState.rollBackServer).
 			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
 		op(KindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
@@ -273,9 +276,8 @@ func (n *ServerSnapshot) charges() (volumes []charge, rest Usage) {
 // accountServerSnapshot adds a snapshot to its project's usage and its nodes' allocations, or
 // subtracts it if sign is -1.
 func (s backupState) accountServerSnapshot(n *ServerSnapshot, sign int64) {
-	_, local := n.SizeGiB()
 	for _, p := range n.copies() {
-		s.instance().allocate(p.Node, Resources{DiskGiB: sign * local})
+		s.volume().reserve(p.Node, n.Space(), sign)
 	}
 	if !n.hasData() {
 		return

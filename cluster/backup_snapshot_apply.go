@@ -155,15 +155,12 @@ func (s backupState) checkNewServerSnapshot(o *CreateServerSnapshot, in *Instanc
 
 func (s backupState) checkServerSnapshotFits(n *ServerSnapshot) *Error {
 	volumes, _ := n.charges()
-	total, local := n.SizeGiB()
+	total, _ := n.SizeGiB()
 	if err := firstOf(s.quota().checkStorageOf(n.Project, "", s.t.storageOf(n.Project, ""), Usage{Snapshots: 1, GiB: total}),
 		s.quota().checkStorage(n.Project, volumes...)); err != nil {
 		return err
 	}
-	if node, _ := s.t.nodes.Get(n.Files.At.Node); s.volume().checkDisk(node, local == 0, local) != nil {
-		return Errorf(Conflict, "The host of server %s does not have %d GiB free for the snapshot.", n.Server, local)
-	}
-	return nil
+	return s.t.admitServerSnapshot(n)
 }
 
 func (s backupState) deleteServerSnapshot(o *DeleteServerSnapshot) ([]string, *Error) {

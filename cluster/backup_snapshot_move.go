@@ -38,8 +38,8 @@ func (s backupState) settleServerSnapshot(old *ServerSnapshot) {
 		}
 	case old.Status != ServerSnapshotAvailable, in.Node == "", in.Op != nil, in.Node == old.Files.Next.Node:
 	case in.Node != old.Files.At.Node || old.Files.Next.Node != "" || old.awaitsSpace():
-		if _, size := old.SizeGiB(); in.Node != old.Files.At.Node && size > max(0, s.t.freeDiskGiB(in.Node)) && s.t.allKnow(SnapshotSpaceCommands) {
-			s.postponeSnapshotMove(old)
+		if why := s.t.snapshotMoveShortage(old, in.Node); why != "" {
+			s.postponeSnapshotMove(old, why)
 			return
 		}
 		n := old.clone()
@@ -59,13 +59,13 @@ func (n *ServerSnapshot) awaitsSpace() bool {
 	return n.Status == ServerSnapshotAvailable && n.Files.Next.Node == "" && n.Files.MoveFault != ""
 }
 
-func (s backupState) postponeSnapshotMove(old *ServerSnapshot) {
+func (s backupState) postponeSnapshotMove(old *ServerSnapshot, shortage string) {
 	if old.awaitsSpace() {
 		return
 	}
 	n := old.clone()
 	n.Files.cancelMove()
-	n.Files.MoveFault = "the server's host has no disk space for the snapshot"
+	n.Files.MoveFault = "the server's host " + shortage
 	s.saveServerSnapshot(n)
 	s.announceServerSnapshot(n, "server_snapshot.moved", true, "The snapshot could not follow its server yet: "+n.Files.MoveFault)
 }

@@ -191,7 +191,7 @@ func (w wording) takesNone(n *Node) *Error {
 // fits tells why a node has no room for so much; nil: it has.
 func (s instanceState) fits(id NodeID, r Resources) *Error {
 	n, ok := s.t.nodes.Get(id)
-	if used, _ := s.t.allocated.Get(id); ok && !used.Add(r).Fits(n.Capacity.Limit()) {
+	if ok && !s.t.reservedOn(id).Add(r).Fits(n.Capacity.Limit()) {
 		return s.t.wording.errorf(NoRoom, "The node %s has no capacity for %d vCPUs, %d MiB of memory and %d GiB of disk",
 			n.Name, r.VCPUs, r.MemoryMiB, r.DiskGiB)
 	}
@@ -202,8 +202,7 @@ func (s instanceState) fits(id NodeID, r Resources) *Error {
 // overcommitted, as after its disk became smaller.
 func (t *tables) freeDiskGiB(id NodeID) int64 {
 	n, _ := lookup(&t.nodes, id)
-	used, _ := t.allocated.Get(id)
-	return n.Capacity.Limit().DiskGiB - used.DiskGiB
+	return n.Capacity.Limit().DiskGiB - t.reservedOn(id).DiskGiB
 }
 
 // portOwner is the device owner of an instance's ports.

@@ -22,7 +22,7 @@ func (s instanceState) checkRootExtension(in *Instance, f *Flavor, to NodeID) *E
 		return invalidVolume("The root volume %s must be in-use to be extended, but it is %s.", v.ID, v.Status)
 	}
 	if n, ok := s.t.nodes.Get(to); ok {
-		if err := s.volume().checkDisk(n, v.Backend().ClusterWide(), f.DiskGiB-v.SizeGiB); err != nil {
+		if err := s.t.checkPoolSpace(v.Backend(), n, f.DiskGiB-v.SizeGiB); err != nil {
 			return err
 		}
 	}

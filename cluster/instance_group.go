@@ -67,6 +67,8 @@ type Members struct {
 
 	Following Resources // what the others take that are about to be started elsewhere, or drained, too: the first to go chooses a node for all
 	Copies    []NodeID  // that have replicas of others: those may be theirs next. Of an affinity group only where somebody will go on
+
+	FollowingPools PoolSpace // as Following, in named pools
 }
 
 // MembersOf returns where the members of a group are, not counting asks, which may be nil. It reads
@@ -104,6 +106,7 @@ func (t *tables) membersOf(id GroupID, asks *Instance) Members {
 			if asks.Drained() { // its volumes go along
 				n := t.volumeNeeds(in.ID, nil)
 				m.Following.DiskGiB += n.DiskGiB + n.ComeGiB
+				m.FollowingPools = m.FollowingPools.Add(n.NewInPools).Add(n.ComeToPools)
 			}
 		}
 	}

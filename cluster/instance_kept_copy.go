@@ -151,7 +151,7 @@ func (s instanceState) keepPrimary(in *Instance) {
 	}
 	for v := range s.t.local(in.ID) {
 		if v.File.Node == in.Node && v.File.SizeGiB > 0 {
-			c.Volumes = append(c.Volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB})
+			c.Volumes = append(c.Volumes, v.copyAt(v.File.Place))
 		}
 	}
 	s.keepCopy(in, c)
@@ -174,7 +174,7 @@ func (s instanceState) keepSource(in *Instance, op *Operation) {
 			}
 		}
 		if newest != nil {
-			c.Volumes = append(c.Volumes, ReplicaVolume{ID: v.ID, Place: newest.Place, SizeGiB: newest.SizeGiB})
+			c.Volumes = append(c.Volumes, ReplicaVolume{ID: v.ID, Place: newest.Place, SizeGiB: newest.SizeGiB, Storage: newest.Storage})
 		}
 	}
 	s.keepCopy(in, c)
@@ -228,13 +228,19 @@ func (s instanceState) settleCopies(in *Instance) {
 }
 
 // reserveCopies adds the space of an instance's pinned copies to their nodes, or with -1 frees it.
+// It does the same for the part of its replica that is in named pools, which claims leaves out.
 func (s instanceState) reserveCopies(in *Instance, sign int64) {
 	if in == nil {
 		return
 	}
 	for _, c := range in.Copies.Kept {
 		if c.Pinned {
-			s.allocate(c.Node, Resources{DiskGiB: sign * c.RoomGiB()})
+			s.volume().reserve(c.Node, c.replica().Space(), sign)
+		}
+	}
+	if r := in.Replica; r != nil && !in.Swaps() {
+		if pools := r.Space().Pools; pools != "" {
+			s.volume().reserve(r.Node, Space{Pools: pools}, sign)
 		}
 	}
 }

@@ -151,7 +151,7 @@ func (r *Replica) RoomGiB() int64 {
 	return all
 }
 
-func (r *Replica) room() Resources { return Resources{DiskGiB: r.RoomGiB()} }
+func (r *Replica) room() Resources { return Resources{DiskGiB: r.Space().DiskGiB} }
 
 // PlaceReplica assigns a node to a new replica of an instance. An empty Node only drops the
 // existing replica. The previous replica is removed by its node. It is refused with Stale if the

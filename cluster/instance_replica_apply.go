@@ -30,17 +30,17 @@ func (s instanceState) placeReplica(o *PlaceReplica) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Invalid,
 			"The replica of instance %s cannot be on the same node as the instance", o.ID)
 	}
-	room, old := Resources{DiskGiB: s.t.replicaGiB(in)}, s.t.oldCopiesOn(in.ID, o.Node)
+	room, old := s.t.newReplica(in).Space(), s.t.oldCopiesOn(in.ID, o.Node)
 	replaces := in.Replica != nil && in.Replica.Node == o.Node && s.t.allKnow(ReplicaSwapCommands)
 	if replaces {
-		room.DiskGiB = max(0, room.DiskGiB-in.Replica.RoomGiB())
+		room = room.Beyond(in.Replica.Space())
 	}
-	if len(old) > 0 && s.accepts(o.Node, room) != nil { // it has room for the replica in place of those
-		room.DiskGiB = max(0, room.DiskGiB-takenBy(old))
+	if len(old) > 0 && s.volume().acceptsSpace(o.Node, room) != nil { // it has room for the replica in place of those
+		room = room.Beyond(spaceOf(old))
 	} else {
 		old = nil
 	}
-	if err := firstOf(s.accepts(o.Node, room), checkText("The note", o.Note)); err != nil { // the replica before holds its room until it is gone
+	if err := firstOf(s.volume().acceptsSpace(o.Node, room), checkText("The note", o.Note)); err != nil { // the replica before holds its room until it is gone
 		return nil, err
 	}
 	if replaces {

@@ -14,14 +14,14 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	kept, dropped := s.t.splitCopies(old)
 	r.Volumes = kept
 	var added []*Volume
-	var room Resources
+	var room Space
 	for v := range s.t.local(old.ID) {
 		if _, copied := r.Copy(v.ID); !copied && s.t.copyable(v, old) {
-			added, room.DiskGiB = append(added, v), room.DiskGiB+v.File.SizeGiB
+			added, room = append(added, v), room.Add(SpaceIn(v.Backend(), v.File.SizeGiB))
 		}
 	}
 	// QEMU cannot end a mirror before its first copy is complete.
-	if slices.ContainsFunc(dropped, func(c ReplicaVolume) bool { return c.New }) || len(added) > 0 && s.accepts(r.Node, room) != nil {
+	if slices.ContainsFunc(dropped, func(c ReplicaVolume) bool { return c.New }) || len(added) > 0 && s.volume().acceptsSpace(r.Node, room) != nil {
 		return false
 	}
 	if r.Changing && len(added)+len(dropped) == 0 {
@@ -32,7 +32,7 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	}
 	for _, v := range added {
 		v = v.Clone()
-		r.Volumes = append(r.Volumes, ReplicaVolume{ID: v.ID, Place: v.newPlace(), SizeGiB: v.File.SizeGiB, Slot: r.freeSlot(), New: true})
+		r.Volumes = append(r.Volumes, ReplicaVolume{ID: v.ID, Place: v.newPlace(), SizeGiB: v.File.SizeGiB, Slot: r.freeSlot(), New: true, Storage: v.Traits.Storage})
 		v.Revision = s.t.meta.Index
 		s.volume().putVolume(v)
 	}
@@ -52,7 +52,7 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 // follow, with their slots fixed, and the others.
 func (t *tables) splitCopies(in *Instance) (kept, dropped []ReplicaVolume) {
 	for i, c := range in.Replica.Volumes {
-		if v, ok := t.volumes.Get(c.ID); ok && c.SizeGiB == v.File.SizeGiB && t.copyable(v, in) {
+		if v, ok := t.volumes.Get(c.ID); ok && c.SizeGiB == v.File.SizeGiB && c.Storage == v.Traits.Storage && t.copyable(v, in) {
 			c.Slot = in.Replica.SlotOf(i)
 			kept = append(kept, c)
 		} else {

@@ -86,7 +86,7 @@ func (s instanceState) releaseReplica(in *Instance) {
 	r := *in.Replica
 	r.DiskGiB, r.Volumes = 0, nil
 	for _, c := range in.Replica.Volumes {
-		r.Volumes = append(r.Volumes, ReplicaVolume{ID: c.ID, Place: c.Place})
+		r.Volumes = append(r.Volumes, ReplicaVolume{ID: c.ID, Place: c.Place, Storage: c.Storage})
 	}
 	in.Replica = &r
 	s.dropReplica(in)
@@ -112,7 +112,7 @@ func (s instanceState) completeMigration(in *Instance) {
 	for _, v := range s.volume().volumesOf(in.ID) {
 		if in.takesAlong(v) {
 			former, _ := in.Replica.Copy(v.ID) // The destination's mirrors use its socket.
-			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB, Slot: former.Slot})
+			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB, Slot: former.Slot, Storage: v.Traits.Storage})
 		}
 	}
 	s.arriveWithDisks(in)

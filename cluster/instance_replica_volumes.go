@@ -14,6 +14,8 @@ type ReplicaVolume struct {
 	SizeGiB int64    `json:"size_gib"`
 	Slot    int      `json:"slot,omitempty"` // see Replica.SlotOf
 	New     bool     `json:"new,omitempty"`  // it was added under the running guest, and is being filled
+
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
 // Copy finds the copy that a replica has of a volume. A nil replica has none.
@@ -120,7 +122,7 @@ func (t *tables) misses(in *Instance) string {
 			return "" // it was made without any
 		case !ok:
 			return t.wording.sprintf("the replica does not include volume %s", v.ID)
-		case c.SizeGiB != v.File.SizeGiB, t.unreplicable(v) != "", !t.copyable(v, in):
+		case c.SizeGiB != v.File.SizeGiB, c.Storage != v.Traits.Storage, t.unreplicable(v) != "", !t.copyable(v, in):
 			return t.wording.sprintf("volume %s is being detached, changed or copied", v.ID)
 		}
 	}
@@ -137,21 +139,6 @@ func (v *View) ReplicaMisses(in *Instance) string {
 		return ""
 	}
 	return tablesOf(v).misses(in)
-}
-
-// ReplicaGiB returns the disk space that a new replica of the instance needs.
-func (v *View) ReplicaGiB(in *Instance) int64 { return tablesOf(v).replicaGiB(in) }
-
-func (t *tables) replicaGiB(in *Instance) int64 {
-	own := in.Resources().DiskGiB
-	volumes := int64(0)
-	for v := range t.local(in.ID) {
-		volumes += v.File.SizeGiB
-	}
-	if volumes == 0 || !t.allKnow(VolumeReplicaCommands) {
-		return own
-	}
-	return own + volumes
 }
 
 // OldCopies returns the node with the most data in outdated copies of the instance's volumes, and
@@ -176,7 +163,7 @@ func (s instanceState) placeCopies(in *Instance) []ReplicaVolume {
 			continue
 		}
 		v := old.Clone()
-		all = append(all, ReplicaVolume{ID: v.ID, Place: v.newPlace(), SizeGiB: v.File.SizeGiB})
+		all = append(all, v.copyAt(v.newPlace()))
 		v.Revision = s.t.meta.Index
 		s.volume().putVolume(v)
 	}
@@ -186,7 +173,7 @@ func (s instanceState) placeCopies(in *Instance) []ReplicaVolume {
 // leaveCopy lets a node remove the copy of a volume that no replica has any more. A node that is gone has nothing.
 func (s instanceState) leaveCopy(node NodeID, c ReplicaVolume) {
 	if s.node().hasNode(node) {
-		s.volume().putOrphanedFile(&OrphanedFile{Volume: c.ID, Node: node, Place: c.Place, SizeGiB: c.SizeGiB, Created: s.t.meta.Time})
+		s.volume().putOrphanedFile(&OrphanedFile{Volume: c.ID, Node: node, Place: c.Place, SizeGiB: c.SizeGiB, Storage: c.Storage, Created: s.t.meta.Time})
 	}
 }
 

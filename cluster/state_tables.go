@@ -55,6 +55,7 @@ type tables struct {
 	groupTables
 	aggregateTables
 	volumeTables
+	spaceTables
 	qosTables
 	storagePoolTables
 	cephPoolTables

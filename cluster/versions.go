@@ -316,8 +316,8 @@ const (
 	// backup again, leaving drills out of schedules, and the QoS policies of saved ports.
 	BackupSafeguardCommands uint32 = 16
 
-	// SnapshotSpaceCommands gates reserving space for each server snapshot only when it fits, and
-	// failing over to a node whose disk is overcommitted.
+	// SnapshotSpaceCommands gates reserving space for each server snapshot only when it fits, charging
+	// snapshots by use, and failing over to a node whose disk is overcommitted.
 	SnapshotSpaceCommands uint32 = 16
 
 	// FailoverHoldCommands gates pausing failover, waiting for nodes after a cold start, and failing

@@ -298,6 +298,11 @@ type SnapshotFile struct {
 	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
 	RevertPlace uint64 `json:"revert_place,omitempty"`
 
+	// UsedGiB is what the file is charged, and RevertGiB what the copy at RevertPlace is. 0 stands for
+	// the snapshot's full size. See ChargeVolumeSnapshot.
+	UsedGiB   int64 `json:"used_gib,omitempty" since:"16"`
+	RevertGiB int64 `json:"revert_gib,omitempty" since:"16"`
+
 	// Next is the node to which the file is being moved; see MoveSnapshot.
 	Next NodeID `json:"next,omitempty"`
 

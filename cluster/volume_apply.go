@@ -50,7 +50,7 @@ func (s volumeState) makeVolume(asked *Volume) (*Volume, *Error) {
 	v.Generation, v.Revision = 1, s.t.meta.Index
 	v.Attachments, v.Upload, v.Transfer, v.Fault, v.Times = nil, nil, nil, "", VolumeTimes{Created: s.t.meta.Time}
 	v.Retype, v.MigrationStatus, v.Restore, v.Import = nil, "", "", nil
-	if err := s.checkVolumeFits(v, v.File.Node); err != nil {
+	if err := firstOf(s.t.checkPoolTakes(v.Backend(), v.SizeGiB), s.checkVolumeFits(v, v.File.Node)); err != nil {
 		return nil, err
 	}
 	v.Status = v.flow()
@@ -93,17 +93,10 @@ func (s volumeState) checkVolumeFits(v *Volume, id NodeID) *Error {
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
 	case !n.ReachesBackend(v.Backend()):
 		return unreachable(n, v.Backend())
+	case v.Backend().ClusterWide():
+		return nil
 	}
-	return s.checkDisk(n, v.Backend().ClusterWide(), v.SizeGiB)
-}
-
-// checkDisk refuses more on a node's disk than it has room for.
-func (s volumeState) checkDisk(n *Node, shared bool, more int64) *Error {
-	used, _ := s.t.allocated.Get(n.ID)
-	if limit := n.Capacity.Limit().DiskGiB; !shared && used.DiskGiB+more > limit {
-		return s.t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", n.Name, more)
-	}
-	return nil
+	return s.t.checkPoolSpace(v.Backend(), n, v.SizeGiB)
 }
 
 // SharesVolumes reports whether the node has the shared volume directory.
@@ -229,7 +222,7 @@ func (s volumeState) extendVolume(o *ExtendVolume) ([]string, *Error) {
 			old.SizeGiB, o.SizeGiB)
 	}
 	more := o.SizeGiB - old.SizeGiB
-	if err := s.checkExtension(old, o.SizeGiB); err != nil {
+	if err := firstOf(s.checkExtension(old, o.SizeGiB), s.t.checkPoolTakes(old.Backend(), more)); err != nil {
 		return nil, err
 	}
 	places := []NodeID{old.File.Node, old.File.Next.Node}
@@ -238,7 +231,7 @@ func (s volumeState) extendVolume(o *ExtendVolume) ([]string, *Error) {
 	}
 	for _, id := range places {
 		if n, ok := s.t.nodes.Get(id); ok && (id == old.File.Node || s.t.allKnow(Version8Commands)) {
-			if err := s.checkDisk(n, old.Backend().ClusterWide(), more); err != nil {
+			if err := s.t.checkPoolSpace(old.Backend(), n, more); err != nil {
 				return nil, err
 			}
 		}

@@ -13,9 +13,9 @@ func (s volumeState) copyVolume(o *CopyVolume) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Invalid,
 			"The replica of volume %s cannot be on a node that already holds the volume or its replica", o.ID)
 	}
-	room, both := s.comes(old, o.Node), old.taken().DiskGiB
-	replaces := o.Node == old.File.Copy.Node && s.instance().accepts(o.Node, Resources{DiskGiB: room + both}) != nil // an old copy goes first where there is no room for two
-	if err := s.instance().accepts(o.Node, Resources{DiskGiB: room}); err != nil {
+	room, both := s.comes(old, o.Node), old.takenGiB()
+	replaces := o.Node == old.File.Copy.Node && s.acceptsSpace(o.Node, SpaceIn(old.Backend(), room+both)) != nil // an old copy goes first where there is no room for two
+	if err := s.acceptsSpace(o.Node, SpaceIn(old.Backend(), room)); err != nil {
 		return nil, err
 	}
 	v := old.Clone()
@@ -32,13 +32,15 @@ func (s volumeState) copyVolume(o *CopyVolume) ([]string, *Error) {
 
 // comes is the room that a volume's file needs on a node besides what is there of it, if that goes first.
 func (s volumeState) comes(v *Volume, to NodeID) int64 {
-	more := v.taken().DiskGiB
+	more := v.takenGiB()
 	for r := range prefixed(&s.t.orphanedFiles, key(string(to), string(v.ID), "")) {
-		more -= r.SizeGiB
+		if r.Storage == v.Traits.Storage {
+			more -= r.SizeGiB
+		}
 	}
 	for _, at := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
 		if at == to {
-			more -= v.taken().DiskGiB
+			more -= v.takenGiB()
 		}
 	}
 	return max(0, more)
@@ -47,9 +49,11 @@ func (s volumeState) comes(v *Volume, to NodeID) int64 {
 // makeWay has what is left of a volume on a node hold no room: it goes before the file comes.
 func (s volumeState) makeWay(v *Volume, to NodeID) {
 	for _, r := range collect(prefixed(&s.t.orphanedFiles, key(string(to), string(v.ID), ""))) {
-		c := *r
-		c.SizeGiB = 0
-		s.putOrphanedFile(&c)
+		if r.Storage == v.Traits.Storage {
+			c := *r
+			c.SizeGiB = 0
+			s.putOrphanedFile(&c)
+		}
 	}
 }
 
@@ -57,7 +61,7 @@ func (s volumeState) makeWay(v *Volume, to NodeID) {
 func (s volumeState) makeRoom(v *Volume, more int64) {
 	lacks := func(id NodeID, more int64) bool {
 		n, ok := s.t.nodes.Get(id)
-		return ok && s.checkDisk(n, false, more) != nil
+		return ok && s.t.checkPoolSpace(v.Backend(), n, more) != nil
 	}
 	c := &v.File.Copy
 	both := more
@@ -118,7 +122,7 @@ func (t *tables) oldCopiesOn(id InstanceID, node NodeID) (all []*Volume) {
 
 func takenBy(volumes []*Volume) (gib int64) {
 	for _, v := range volumes {
-		gib += v.taken().DiskGiB
+		gib += v.takenGiB()
 	}
 	return gib
 }

@@ -135,7 +135,7 @@ func (s volumeState) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 		same = nil
 	}
 	for _, n := range nodes {
-		plan := hintPlan{state: s.state, silent: o.Silent, added: map[NodeID]int64{}}
+		plan := hintPlan{state: s.state, silent: o.Silent, added: map[NodeID]Space{}}
 		if plan.try(v, n, same, different) {
 			plan.commit()
 			v.File.Node = n.ID
@@ -148,7 +148,7 @@ func (s volumeState) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 
 // hintedNodes returns the nodes that the volume's source and the hint about an instance leave.
 func (s volumeState) hintedNodes(v *Volume, o *ScheduleVolume) ([]*Node, *Error) {
-	nodes := s.volumeNodes(o.Silent)
+	nodes := s.volumeNodes(v.Backend(), o.Silent)
 	only := func(id NodeID) { nodes = slices.DeleteFunc(nodes, func(n *Node) bool { return n.ID != id }) }
 	if v.File.Node != "" { // a copy is made where its original is
 		only(v.File.Node)
@@ -166,26 +166,24 @@ func (s volumeState) hintedNodes(v *Volume, o *ScheduleVolume) ([]*Node, *Error)
 	return nodes, nil
 }
 
-// volumeNodes returns the nodes that take new volumes, those with the most free space first.
-func (s volumeState) volumeNodes(silent []NodeID) []*Node {
+// volumeNodes returns the nodes that take new volumes, those with the most free space in a pool first.
+func (s volumeState) volumeNodes(pool VolumeBackend, silent []NodeID) []*Node {
 	nodes := chosen(&s.t.nodes, func(n *Node) bool {
 		return !n.Witness && n.Host.Ready && !n.Service.Disabled && !n.Service.Draining &&
 			!s.t.isDead(n.ID) && !slices.Contains(silent, n.ID)
 	})
-	slices.SortStableFunc(nodes, func(a, b *Node) int { return cmp.Compare(s.freeDiskGiB(b), s.freeDiskGiB(a)) })
+	if pool.ClusterWide() {
+		pool = DefaultBackend()
+	}
+	slices.SortStableFunc(nodes, func(a, b *Node) int { return cmp.Compare(s.t.poolFreeGiB(pool, b.ID), s.t.poolFreeGiB(pool, a.ID)) })
 	return nodes
-}
-
-func (s volumeState) freeDiskGiB(n *Node) int64 {
-	used, _ := s.t.allocated.Get(n.ID)
-	return n.Capacity.Limit().DiskGiB - used.DiskGiB
 }
 
 // hintPlan is one attempt to satisfy the hints, with the new volume on a given node.
 type hintPlan struct {
 	state  *state
 	silent []NodeID
-	added  map[NodeID]int64 // GiB that the plan puts on each node
+	added  map[NodeID]Space // what the plan puts on each node
 	placed []*Volume        // copies of the existing volumes that get a node
 }
 
@@ -205,7 +203,7 @@ func (p *hintPlan) try(v *Volume, n *Node, same, different []*Volume) bool {
 	}
 	for _, peer := range different {
 		elsewhere := func(other *Node) bool { return other.ID != n.ID && p.place(peer, other) }
-		if peer.Home() == "" && !slices.ContainsFunc(p.state.volume().volumeNodes(p.silent), elsewhere) {
+		if peer.Home() == "" && !slices.ContainsFunc(p.state.volume().volumeNodes(peer.Backend(), p.silent), elsewhere) {
 			return false
 		}
 	}
@@ -218,10 +216,11 @@ func (p *hintPlan) reserve(v *Volume, n *Node) bool {
 		return n.ReachesBackend(v.Backend())
 	}
 	inZone := v.Traits.Zone == "" || v.Traits.Zone == p.state.t.zoneOf(n)
-	if !inZone || p.added[n.ID]+v.SizeGiB > p.state.volume().freeDiskGiB(n) {
+	all := p.added[n.ID].Add(SpaceIn(v.Backend(), v.SizeGiB))
+	if !inZone || p.state.t.checkSpace(n, all) != nil {
 		return false
 	}
-	p.added[n.ID] += v.SizeGiB
+	p.added[n.ID] = all
 	return true
 }
 

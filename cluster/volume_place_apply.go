@@ -89,11 +89,25 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 			"Volume %s cannot leave node %s while it is attached to several instances", v.ID, from.Name)
 	case s.t.isDead(v.File.Node):
 		return Errorf(Conflict, "Volume %s is on node %s, which is dead", v.ID, from.Name)
+	case !n.ReachesBackend(v.Backend()):
+		return unreachable(n, v.Backend())
+	case v.Backend().named() && s.t.replicatedTo(v, to): // volumesAccept knows whether that copy becomes the file.
+		return nil
 	}
 	if more := s.comes(v, to); more > 0 {
-		return s.checkDisk(n, false, more)
+		return s.t.checkPoolSpace(v.Backend(), n, more)
 	}
 	return nil
+}
+
+// replicatedTo reports whether a volume's instance is moving, and has its current replica on a node.
+func (t *tables) replicatedTo(v *Volume, node NodeID) bool {
+	if len(v.Attachments) != 1 {
+		return false
+	}
+	in, _ := lookup(&t.instances, v.Attachments[0].Instance)
+	_, copied := in.CurrentReplica().Copy(v.ID)
+	return copied && in.Op != nil && in.Replica.Node == node
 }
 
 // DeclaredDead reports whether a node has lost its lease, was declared dead by an operator, or was
@@ -143,7 +157,7 @@ func (s volumeState) resumeFiles(in *Instance) {
 	m := in.Op.Move
 	for _, old := range s.volumesOf(in.ID) {
 		for _, r := range collect(prefixed(&s.t.orphanedFiles, key(string(m.From), string(old.ID), ""))) {
-			if old.File.Node != m.To || !r.Whole || !s.t.reserved(r) {
+			if old.File.Node != m.To || !r.Whole || r.Storage != old.Traits.Storage || !s.t.reserved(r) {
 				continue
 			}
 			v := old.Clone()
@@ -152,7 +166,7 @@ func (s volumeState) resumeFiles(in *Instance) {
 			v.File.Node, v.File.Place, v.File.SizeGiB = r.Node, r.Place, min(v.File.SizeGiB, r.SizeGiB)
 			v.Generation++
 			s.leaveFile(v, was)
-			if n, ok := s.t.nodes.Get(r.Node); ok && s.checkDisk(n, false, v.taken().DiskGiB) != nil && s.t.allKnow(Version8Commands) {
+			if n, ok := s.t.nodes.Get(r.Node); ok && s.t.checkPoolSpace(v.Backend(), n, v.takenGiB()) != nil && s.t.allKnow(Version8Commands) {
 				s.t.forgetExtension(v) // it was made larger since, and here is no room for that
 				v.proceed()
 			}
@@ -165,7 +179,7 @@ func (s volumeState) resumeFiles(in *Instance) {
 // leaveFile lets a node remove what it has of a volume at a place. A node that is gone has nothing.
 func (s volumeState) leaveFile(v *Volume, at VolumePlace) {
 	if s.node().hasNode(at.Node) {
-		s.putOrphanedFile(&OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, SizeGiB: v.taken().DiskGiB, Created: s.t.meta.Time})
+		s.putOrphanedFile(&OrphanedFile{Volume: v.ID, Node: at.Node, Place: at.Place, SizeGiB: v.takenGiB(), Storage: v.Traits.Storage, Created: s.t.meta.Time})
 	}
 }
 

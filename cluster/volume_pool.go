@@ -87,10 +87,16 @@ func (storagePoolTables) tables() []tableDef {
 	}
 }
 
-func (s volumeState) putStoragePool(p *StoragePool) { s.t.storagePools.Set(p.Name, p) }
+func (s volumeState) putStoragePool(p *StoragePool) {
+	s.t.storagePools.Set(p.Name, p)
+	for status := range prefixed(&s.t.poolStatuses, p.Name+sep) {
+		s.t.nodeFeed.note(s.t.meta.Index, status.Node)
+	}
+}
 
 func (s volumeState) putPoolStatus(p *PoolStatus) {
 	s.t.poolStatuses.Set(key(p.Pool, string(p.Node)), p)
+	s.t.nodeFeed.note(s.t.meta.Index, p.Node)
 }
 
 // StoragePool finds the record of a named directory pool.

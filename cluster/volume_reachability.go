@@ -8,12 +8,16 @@ func (s volumeState) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
 	if err := s.volumesReach(in, id, r); err != nil {
 		return err
 	}
-	more := s.t.volumeNeeds(in.ID, r).DiskGiB + s.comingTo(in, id, r) + in.Resources().DiskGiB
+	needs := s.t.volumeNeeds(in.ID, r)
+	more := Space{needs.DiskGiB + in.Resources().DiskGiB, needs.NewInPools}.Add(s.comingTo(in, id, r))
+	if in.Op != nil && in.Op.Move != nil && in.Op.Move.Swap && in.Replica != nil {
+		more.Pools = more.Pools.Beyond(in.Replica.Space().Pools)
+	}
 	if r != nil && s.t.allKnow(VolumeReplicaCommands) {
-		more -= r.DiskGiB // earlier builds wanted that room twice
+		more.DiskGiB -= r.DiskGiB // earlier builds wanted that room twice
 	}
 	n, _ := s.t.nodes.Get(id)
-	return s.checkDisk(n, false, more)
+	return s.t.checkSpace(n, more)
 }
 
 // volumesReach is volumesAccept for a node that has the room.
@@ -71,13 +75,13 @@ func (t *tables) onlyOn(node NodeID, in *Instance, r *Replica) *Volume {
 }
 
 // comingTo is the room that those of an instance's volumes take on a node which have to be brought there. What the replica there has does not.
-func (s volumeState) comingTo(in *Instance, id NodeID, r *Replica) (gib int64) {
+func (s volumeState) comingTo(in *Instance, id NodeID, r *Replica) (all Space) {
 	for _, v := range s.volumesOf(in.ID) {
 		if _, copied := r.Copy(v.ID); !copied && !v.Backend().ClusterWide() && v.File.Node != "" && v.File.Node != id && v.Home() != id {
-			gib += v.taken().DiskGiB
+			all = all.Add(v.space())
 		}
 	}
-	return gib
+	return all
 }
 
 // bringVolumes has the volumes of an instance be on the node that it was just given, which volumesAccept found fit.

@@ -51,11 +51,11 @@ func (r *VolumeRetype) Backend() VolumeBackend {
 }
 
 // retypeTaken is the room that the copy of a retype takes on the node of the volume's file.
-func (v *Volume) retypeTaken() Resources {
-	if v.Retype == nil || v.Retype.Backend().ClusterWide() {
-		return Resources{}
+func (v *Volume) retypeTaken() Space {
+	if v.Retype == nil {
+		return Space{}
 	}
-	return Resources{DiskGiB: v.SizeGiB}
+	return SpaceIn(v.Retype.Backend(), v.SizeGiB)
 }
 
 func (s volumeState) retypeVolume(o *RetypeVolume) ([]string, *Error) {
@@ -225,7 +225,9 @@ func (s volumeState) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Err
 		return invalidVolume("The node that has volume %s cannot reach the Ceph pool %s.", v.ID, r.Pool)
 	case !n.ReachesBackend(v.Backend()) || !n.ReachesBackend(r.Backend()):
 		return invalidVolume("The node that has volume %s does not have the directory for shared volumes.", v.ID)
-	case s.checkDisk(n, r.Backend().ClusterWide(), v.SizeGiB) != nil:
+	case r.Backend().named():
+		return s.t.checkPoolSpace(r.Backend(), n, v.SizeGiB)
+	case s.t.checkPoolSpace(r.Backend(), n, v.SizeGiB) != nil:
 		return invalidVolume("The node that has volume %s does not have %d GiB of free disk space for the copy.", v.ID, v.SizeGiB)
 	}
 	return nil

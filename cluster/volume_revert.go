@@ -1,6 +1,9 @@
 package cluster
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+)
 
 // KindRevertVolume is the kind of RevertVolume.
 const KindRevertVolume Kind = 420
@@ -49,7 +52,8 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	if !ok || s.t.isDead(node.ID) {
 		return nil, Errorf(Conflict, "Volume %s cannot be reverted now: no node that can read snapshot %s is up.", v.ID, n.ID)
 	}
-	if err := s.checkDisk(node, v.Backend().ClusterWide(), v.SizeGiB); err != nil {
+	n.File.RevertGiB = v.rewrittenGiB(node.ID, n.File.UsedGiB)
+	if err := s.t.checkPoolSpace(v.Backend(), node, cmp.Or(n.File.RevertGiB, v.SizeGiB)); err != nil {
 		return nil, err
 	}
 	n.Status, n.File.RevertPlace = SnapshotRestoring, v.newPlace()

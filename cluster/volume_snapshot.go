@@ -46,7 +46,7 @@ func (s volumeState) createSnapshot(o *CreateVolumeSnapshot) ([]string, *Error) 
 		return []string{string(n.ID)}, nil
 	}
 	if node, ok := s.t.nodes.Get(at); ok {
-		if err := s.checkDisk(node, v.Backend().ClusterWide(), v.SizeGiB); err != nil {
+		if err := s.t.admitSnapshot(n, node); err != nil {
 			return nil, err
 		}
 	}

@@ -57,7 +57,7 @@ func (v *View) SnapshotHome(n *VolumeSnapshot) NodeID {
 // SnapshotAsVolume returns a volume that asks of placement what the snapshot does.
 func (v *View) SnapshotAsVolume(n *VolumeSnapshot) *Volume {
 	vol, _ := lookup(&tablesOf(v).volumes, n.Volume)
-	return &Volume{ID: VolumeID(n.ID), SizeGiB: n.SizeGiB, Traits: VolumeTraits{Zone: vol.Traits.Zone},
+	return &Volume{ID: VolumeID(n.ID), SizeGiB: n.ChargedGiB(), Traits: VolumeTraits{Zone: vol.Traits.Zone, Storage: n.File.Storage},
 		File: VolumeFile{Node: n.File.Node, Next: VolumePlace{Node: n.File.Next}}}
 }
 
@@ -75,7 +75,7 @@ func (s volumeState) moveSnapshot(o *MoveSnapshot) ([]string, *Error) {
 	case s.t.crowded(o.Node, VolumeID(o.ID)):
 		return nil, Errorf(NoRoom, "The node %s has not deleted an earlier copy of snapshot %s yet", s.node().nodeName(o.Node), o.ID)
 	}
-	if err := s.instance().accepts(o.Node, Resources{DiskGiB: old.SizeGiB}); err != nil {
+	if err := s.acceptsSpace(o.Node, old.space()); err != nil {
 		return nil, err
 	}
 	n := old.Clone()
@@ -97,7 +97,7 @@ func (s volumeState) recallSnapshot(n *VolumeSnapshot) {
 
 // orphanSnapshotFile permits a node to remove what it has of a local snapshot.
 func (s volumeState) orphanSnapshotFile(n *VolumeSnapshot, node NodeID) {
-	s.orphanFile(&Volume{ID: VolumeID(n.ID), SizeGiB: n.SizeGiB}, VolumePlace{Node: node}, n.Backend())
+	s.orphanFile(&Volume{ID: VolumeID(n.ID), SizeGiB: n.ChargedGiB()}, VolumePlace{Node: node}, n.Backend())
 }
 
 // snapshotMoveReported handles the report of the node that a snapshot is moving to. A report of an

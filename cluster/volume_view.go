@@ -84,6 +84,9 @@ type VolumeNeeds struct {
 	Bound   bool
 	ComeGiB int64
 
+	// DiskGiB and ComeGiB are in the default pool. These are the same for the node's named pools.
+	NewInPools, ComeToPools PoolSpace
+
 	Pools   NameList // the Ceph pools that the node must reach
 	Storage NameList // the PoolRef of each StoragePool that the node must reach
 }
@@ -104,8 +107,9 @@ func (n VolumeNeeds) Backends() []VolumeBackend {
 }
 
 func (t *tables) add(n *VolumeNeeds, v *Volume) {
+	size := SpaceIn(v.Backend(), v.SizeGiB)
 	if !v.Backend().ClusterWide() && v.File.Node != "" {
-		n.ComeGiB += v.SizeGiB
+		n.ComeGiB, n.ComeToPools = n.ComeGiB+size.DiskGiB, n.ComeToPools.Add(size.Pools)
 		n.Bound = n.Bound || len(v.Attachments) > 1 || t.isDead(v.File.Node)
 	}
 	if ref := string(v.Traits.Storage); ref != "" && !n.Storage.Has(ref) {
@@ -119,7 +123,7 @@ func (t *tables) add(n *VolumeNeeds, v *Volume) {
 	case v.Backend().ClusterWide():
 		n.Shared = n.Shared || v.Backend().builtIn()
 	case v.File.Node == "":
-		n.DiskGiB += v.SizeGiB
+		n.DiskGiB, n.NewInPools = n.DiskGiB+size.DiskGiB, n.NewInPools.Add(size.Pools)
 	case n.Node == "" || n.Node == v.Home():
 		n.Node = v.Home()
 	default:
@@ -166,6 +170,7 @@ func (v *View) NewVolumeNeeds(volumes []NewVolume) VolumeNeeds {
 func (t *tables) volumeNeeds(id InstanceID, r *Replica) VolumeNeeds {
 	var n VolumeNeeds
 	for vol := range resolved(&t.volumesOf, &t.volumes, string(id)+sep) {
+		n.NewInPools = n.NewInPools.Add(SpaceIn(vol.Backend(), 0).Pools) // Even a copy needs its pool.
 		if _, copied := r.Copy(vol.ID); !copied {
 			t.add(&n, vol)
 		}

@@ -1,6 +1,9 @@
 package cluster
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // bornKey sorts what a project has newest first, then by ID downwards, as projectKey does instances.
 func bornKey(p ProjectID, created Time, id string) string {
@@ -9,13 +12,15 @@ func bornKey(p ProjectID, created Time, id string) string {
 
 func attachmentKey(a *Attachment) string { return key(string(a.Instance), sortable(uint64(a.Number))) }
 
-// taken is the room that a volume takes on the node of its file, on the one that it is being brought to, and on that of its copy. What is shared takes none of a node's own.
-func (v *Volume) taken() Resources {
+// takenGiB is the room that a volume takes on the node of its file, on the one that it is being brought to, and on that of its copy. What is shared takes none of a node's own.
+func (v *Volume) takenGiB() int64 {
 	if v.Backend().ClusterWide() || v.File.Node == "" {
-		return Resources{}
+		return 0
 	}
-	return Resources{DiskGiB: max(v.SizeGiB, v.File.SizeGiB)}
+	return max(v.SizeGiB, v.File.SizeGiB)
 }
+
+func (v *Volume) space() Space { return SpaceIn(v.Backend(), v.takenGiB()) }
 
 // putVolume stores a volume. Its ID and time of creation never change.
 func (s volumeState) putVolume(v *Volume) {
@@ -40,7 +45,7 @@ func (s volumeState) putVolume(v *Volume) {
 		if to != "" {
 			s.t.copiesOn.Set(key(string(to), string(v.ID)), v.ID)
 		}
-		s.instance().allocate(to, v.taken())
+		s.reserve(to, v.space(), 1)
 	}
 	s.touchCopy(v)
 	if v.Traits.Multiattach {
@@ -62,8 +67,8 @@ func (s volumeState) putVolume(v *Volume) {
 		s.t.groupVolumes.Set(key(string(v.Group), string(v.ID)), v.ID)
 	}
 	s.quota().store(v.Project, v.charge(), 1)
-	s.instance().allocate(v.File.Node, v.taken().Add(v.retypeTaken()))
-	s.instance().allocate(v.File.Next.Node, v.taken())
+	s.reserve(v.File.Node, v.space().Add(v.retypeTaken()), 1)
+	s.reserve(v.File.Next.Node, v.space(), 1)
 }
 
 func (s volumeState) dropVolume(v *Volume) {
@@ -85,7 +90,7 @@ func (s volumeState) unindexVolume(v *Volume) {
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
 		s.t.copiesOn.Delete(key(string(to), string(v.ID)))
-		s.instance().allocate(to, Resources{}.Sub(v.taken()))
+		s.reserve(to, v.space(), -1)
 	}
 	for i := range v.Attachments {
 		s.t.volumesOf.Delete(attachmentKey(&v.Attachments[i]))
@@ -96,8 +101,8 @@ func (s volumeState) unindexVolume(v *Volume) {
 		s.t.transfers.Delete(string(v.Transfer.ID))
 	}
 	s.quota().store(v.Project, v.charge(), -1)
-	s.instance().allocate(v.File.Node, Resources{}.Sub(v.taken().Add(v.retypeTaken())))
-	s.instance().allocate(v.File.Next.Node, Resources{}.Sub(v.taken()))
+	s.reserve(v.File.Node, v.space().Add(v.retypeTaken()), -1)
+	s.reserve(v.File.Next.Node, v.space(), -1)
 }
 
 // saveVolume stores a changed volume.
@@ -112,29 +117,26 @@ func (s volumeState) saveVolume(v *Volume) {
 	s.settleVolumeGroup(v.Group)
 }
 
-func (r *OrphanedFile) taken() Resources { return Resources{DiskGiB: r.SizeGiB} }
+func (r *OrphanedFile) space() Space { return SpaceIn(r.Backend(), r.SizeGiB) }
 
 func (s volumeState) putOrphanedFile(r *OrphanedFile) {
 	if old, had := s.t.orphanedFiles.Set(orphanedFileKey(r), r); had {
-		s.instance().allocate(old.Node, Resources{}.Sub(old.taken()))
+		s.reserve(old.Node, old.space(), -1)
 	}
-	s.instance().allocate(r.Node, r.taken())
+	s.reserve(r.Node, r.space(), 1)
 }
 
 func (s volumeState) dropOrphanedFile(r *OrphanedFile) {
 	s.t.orphanedFiles.Delete(orphanedFileKey(r))
-	s.instance().allocate(r.Node, Resources{}.Sub(r.taken()))
+	s.reserve(r.Node, r.space(), -1)
 }
 
 // taken is the room that a snapshot takes on the node of its file.
-func (n *VolumeSnapshot) taken() Resources {
-	if n.Backend().ClusterWide() || n.File.Node == "" {
-		return Resources{}
-	}
+func (n *VolumeSnapshot) taken() Space {
 	if n.File.RevertPlace != 0 { // The volume's new file is beside it.
-		return Resources{DiskGiB: 2 * n.SizeGiB}
+		return n.space().Add(SpaceIn(n.Backend(), cmp.Or(n.File.RevertGiB, n.SizeGiB)))
 	}
-	return Resources{DiskGiB: n.SizeGiB}
+	return n.space()
 }
 
 func (s volumeState) putSnapshot(n *VolumeSnapshot) {
@@ -152,13 +154,13 @@ func (s volumeState) putSnapshot(n *VolumeSnapshot) {
 	s.t.snapshotsOf.Set(key(string(n.Volume), string(n.ID)), n.ID)
 	if n.File.Next != "" {
 		s.t.snapshotsTo.Set(key(string(n.File.Next), string(n.ID)), n.ID)
-		s.instance().allocate(n.File.Next, Resources{DiskGiB: n.SizeGiB})
+		s.reserve(n.File.Next, n.space(), 1)
 	}
 	if id := n.GroupSnapshot(); id != "" {
 		s.t.groupedSnapshots.Set(key(string(id), string(n.ID)), n.ID)
 	}
 	s.quota().store(n.Project, n.charge(), 1)
-	s.instance().allocate(n.File.Node, n.taken())
+	s.reserve(n.File.Node, n.taken(), 1)
 }
 
 func (s volumeState) dropSnapshot(n *VolumeSnapshot) {
@@ -177,11 +179,11 @@ func (s volumeState) unindexSnapshot(n *VolumeSnapshot) {
 	s.t.snapshotsOf.Delete(key(string(n.Volume), string(n.ID)))
 	if n.File.Next != "" {
 		s.t.snapshotsTo.Delete(key(string(n.File.Next), string(n.ID)))
-		s.instance().allocate(n.File.Next, Resources{DiskGiB: -n.SizeGiB})
+		s.reserve(n.File.Next, n.space(), -1)
 	}
 	s.t.groupedSnapshots.Delete(key(string(n.GroupSnapshot()), string(n.ID)))
 	s.quota().store(n.Project, n.charge(), -1)
-	s.instance().allocate(n.File.Node, Resources{}.Sub(n.taken()))
+	s.reserve(n.File.Node, n.taken(), -1)
 }
 
 func (s volumeState) saveSnapshot(n *VolumeSnapshot) {

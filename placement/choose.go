@@ -150,8 +150,8 @@ func (s *search) reach(from corner, first int32) uint64 {
 	if !from.exists() {
 		return 0
 	}
-	if s.r.hardware != nil && first > mixedClass {
-		return 0 // No cell says for sure that a node has the hardware.
+	if (s.r.hardware != nil || s.r.pools != "") && first > mixedClass {
+		return 0 // No cell says for sure that a node has the hardware, or space in a pool.
 	}
 	cell, union := from.cell(), uint64(0)
 	for _, n := range s.match.classes {
@@ -224,6 +224,9 @@ func (s *search) admits(slot int32) bool {
 	if s.r.hardware != nil && !(*h)[slot].hardware.freeFor(s.r).Fits(s.r.hardware) {
 		return false
 	}
+	if s.r.pools != "" && whyPools(s.r, s.x.subject(slot)) != "" {
+		return false
+	}
 	return len(s.x.classes) < maxClasses || (*h)[slot].class != mixedClass ||
 		removedBy(s.r, subject{facts: (*h)[slot].facts}, onFacts) == 0
 }
@@ -262,6 +265,7 @@ type failure struct {
 	forced    bool
 	resources cluster.Resources
 	wishes    *wishes
+	pools     cluster.PoolSpace
 }
 
 // ChooseMany decides a burst of requests in one pass, in order, claiming each choice before the next one is made, and
@@ -281,7 +285,7 @@ func (x *Index) ChooseMany(rs []Request) []Decision {
 			x.claimFor(c.slot, r)
 			continue
 		}
-		f := failure{r.key, r.Host, r.Forced, r.Resources, r.wishes}
+		f := failure{r.key, r.Host, r.Forced, r.Resources, r.wishes, r.pools}
 		e, known := failed[f]
 		if !known || len(r.Avoid) > 0 || r.hardware != nil && !reflect.DeepEqual(r.hardware, rs[i-1].hardware) {
 			e = x.Explain(r)

@@ -29,6 +29,7 @@ const (
 	FilterLive         = "live_migration"
 	FilterCapacity     = "capacity"
 	FilterHardware     = "dedicated_hardware"
+	FilterPools        = "pool_space"
 )
 
 // scope is what a filter looks at, and so when it has to run.
@@ -50,6 +51,7 @@ type subject struct {
 
 	claims   *groupClaims
 	hardware *hostHardware
+	pools    *hostPools
 }
 
 // filter removes nodes. Its why gives the reason in words that follow the node's name ("short of 2 vCPU"), or "" when the
@@ -80,6 +82,7 @@ var filters = []filter{
 	{FilterHardware, onNode, whyHardware}, // It comes first, because its reasons say more.
 	{FilterHardware, onFacts, whyNoneFree},
 	{FilterCapacity, onRoom, whyCapacity},
+	{FilterPools, onRoom, whyPools},
 }
 
 // applies tells whether a filter is asked for a request at all: a forced host only needs the room, and to keep the policy
@@ -143,6 +146,9 @@ func whyZone(r *Request, s subject) string {
 func whyTraits(r *Request, s subject) string {
 	for _, t := range r.needs.traits {
 		if !has(s.facts.traits, t) {
+			if pool, ok := cluster.PoolWithTrait(t); ok {
+				return "has no usable pool " + pool
+			}
 			return "lacks trait " + t
 		}
 	}

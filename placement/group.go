@@ -187,6 +187,7 @@ func (x *Index) claimFor(slot int32, r *Request) {
 		x.groups.join(r.Instance, w.group.of.ID, x.hosts[slot].node.ID)
 	}
 	x.claimHardware(slot, r)
+	x.hosts[slot].pools.claim(r.pools)
 	x.claim(slot, r.Resources)
 }
 
@@ -194,6 +195,7 @@ func (x *Index) claimFor(slot int32, r *Request) {
 func (x *Index) ReleaseRequest(id cluster.NodeID, r *Request) bool {
 	x.groups.leave(r.Instance)
 	x.releaseHardware(id, r)
+	x.releasePools(id, r.pools)
 	return x.Release(id, r.Resources)
 }
 
@@ -206,9 +208,11 @@ func (x *Index) gather(rs []Request) (Choice, bool) {
 	}
 	all := *r
 	all.Resources = all.Resources.Add(r.wishes.group.members.Following)
+	all.pools = all.pools.Add(r.wishes.group.members.FollowingPools)
 	for i := 1; i < len(rs); i++ {
 		if rs[i].wishes == r.wishes {
 			all.Resources = all.Resources.Add(rs[i].Resources)
+			all.pools = all.pools.Add(rs[i].pools)
 		}
 	}
 	return x.Choose(&all)

@@ -75,13 +75,20 @@ type host struct {
 	open      bool // takes instances
 	pass      uint64
 	hardware  hostHardware
+	pools     *hostPools // nil until the node has named pools
 }
 
-func (h *host) free() cluster.Resources { return h.limit.Sub(h.allocated).Sub(h.claimed) }
+func (h *host) free() cluster.Resources {
+	free := h.limit.Sub(h.allocated).Sub(h.claimed)
+	if h.pools != nil {
+		free.DiskGiB -= h.pools.claimedDefaultGiB
+	}
+	return free
+}
 
 func (x *Index) subject(slot int32) subject {
 	h := &x.hosts[slot]
-	return subject{node: h.node, hint: h.hint, facts: h.facts, free: h.free(), claims: &x.groups, hardware: &h.hardware}
+	return subject{node: h.node, hint: h.hint, facts: h.facts, free: h.free(), claims: &x.groups, hardware: &h.hardware, pools: h.pools}
 }
 
 // room is what is free on a node, at most maxSize of each, and its score.
@@ -142,7 +149,8 @@ func (x *Index) Update(v *cluster.View) {
 		x.shuffle(nodes)
 	}
 	for _, n := range nodes {
-		x.hosts[x.set(n, v.Allocated(n.ID))].pass = x.pass
+		x.hosts[x.set(n, v.Reserved(n.ID))].pass = x.pass
+		x.SetPools(n.ID, v.NodePools(n.ID))
 		x.SetClaims(n.ID, v.HardwareClaimsOn(n.ID))
 	}
 	for slot := len(x.hosts) - 1; slot >= 0; slot-- { // from the end: a removal moves the last one into the gap
@@ -157,7 +165,8 @@ func (x *Index) Refresh(v *cluster.View, nodes ...cluster.NodeID) {
 	x.Follow(v)
 	for _, id := range nodes {
 		if n, ok := v.Node(id); ok {
-			x.SetNode(n, v.Allocated(id))
+			x.SetNode(n, v.Reserved(id))
+			x.SetPools(id, v.NodePools(id))
 			x.SetClaims(id, v.HardwareClaimsOn(id))
 		} else {
 			x.RemoveNode(id)

@@ -35,6 +35,10 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 	}
 	if w := r.wishes; in.Drained() && w != nil && w.group != nil && w.group.of.Policy == cluster.Affinity && len(w.group.members.Home) == 0 {
 		r.Resources, w.group.members.Following = r.Resources.Add(w.group.members.Following), cluster.Resources{}
+		r.pools, w.group.members.FollowingPools = w.group.members.FollowingPools, ""
+	}
+	if moved.Spec.Flavor.DiskGiB > in.Spec.Flavor.DiskGiB {
+		r.pools = r.pools.Add(rootGrowth(v, &moved))
 	}
 	r = r.withVolumes(v, needs)
 	if o := r.Otherwise; o != nil && in.Node != "" && slices.Contains(exclude, in.Node) { // it leaves its volumes' node, and takes them along
@@ -76,7 +80,7 @@ func ForReplica(v *cluster.View, in *cluster.Instance) Request {
 	copied := *in
 	copied.Spec.Scheduling.Host, copied.Spec.Scheduling.Forced = "", false
 	r := withoutVolumes(v, &copied)
-	r.Resources.DiskGiB = v.ReplicaGiB(in)
+	r.setSpace(v.ReplicaSpace(in))
 	r.requireBackends(v.VolumeNeeds(in.ID))
 	r.Avoid = []cluster.NodeID{in.Node}
 	if w := r.wishes; w != nil {
@@ -92,10 +96,11 @@ func ForReplica(v *cluster.View, in *cluster.Instance) Request {
 		capable := disks
 		capable.ifEmpty, capable.Otherwise, r.Otherwise, disks.hardware = true, &disks, &capable, nil
 	}
-	old, gib := v.OldCopies(in)
+	old, _ := v.OldCopies(in)
 	if n, ok := v.Node(old); ok {
 		instead := disks
-		instead.Host, instead.Resources.DiskGiB = n.Name, max(0, r.Resources.DiskGiB-gib)
+		instead.Host = n.Name
+		instead.setSpace(r.space().Beyond(v.OldCopySpace(in.ID, old)))
 		disks.Otherwise = &instead
 	}
 	if n, ok := v.Node(v.CopiesBeside(in)); ok {

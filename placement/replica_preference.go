@@ -15,6 +15,6 @@ func (r Request) PreferringReplica(v *cluster.View, in *cluster.Instance) Reques
 	}
 	first := r
 	first.Host, first.Otherwise = n.Name, &r
-	first.Resources.DiskGiB = max(0, r.Resources.DiskGiB-in.Replica.RoomGiB())
+	first.setSpace(r.space().Beyond(in.Replica.Space()))
 	return first
 }

@@ -15,8 +15,8 @@ func (r Request) WithSnapshots(v *cluster.View, id cluster.InstanceID) Request {
 func (r Request) addingSnapshots(v *cluster.View, id cluster.InstanceID, last *Request) Request {
 	for n := range v.ServerSnapshots(id) {
 		reserved := isNamed(v, n.Files.At.Node, r.Host) || isNamed(v, n.Files.Next.Node, r.Host)
-		if _, size := n.SizeGiB(); n.Status == cluster.ServerSnapshotAvailable && !reserved {
-			r.Resources.DiskGiB += size
+		if n.Status == cluster.ServerSnapshotAvailable && !reserved {
+			r.addSpace(n.Space())
 		}
 	}
 	if r.Otherwise != nil {

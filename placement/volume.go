@@ -12,7 +12,7 @@ func (r Request) withVolumes(v *cluster.View, n cluster.VolumeNeeds) Request {
 	if n == (cluster.VolumeNeeds{}) {
 		return r
 	}
-	r.Resources.DiskGiB += n.DiskGiB
+	r.addSpace(cluster.Space{DiskGiB: n.DiskGiB, Pools: n.NewInPools})
 	r.requireBackends(n)
 	if !n.Split && n.Node == "" {
 		return r
@@ -21,7 +21,7 @@ func (r Request) withVolumes(v *cluster.View, n cluster.VolumeNeeds) Request {
 	there := ok && !n.Split && (r.Host == "" || r.Host == node.Name)
 	if !n.Bound {
 		elsewhere := r
-		elsewhere.Resources.DiskGiB += n.ComeGiB
+		elsewhere.addSpace(cluster.Space{DiskGiB: n.ComeGiB, Pools: n.ComeToPools})
 		if !there {
 			return elsewhere
 		}
@@ -35,7 +35,7 @@ func (r Request) withVolumes(v *cluster.View, n cluster.VolumeNeeds) Request {
 	return r
 }
 
-// requireBackends asks for a node that reaches the cluster-wide backends of an instance's volumes.
+// requireBackends asks for a node that reaches the backends of an instance's volumes.
 func (r *Request) requireBackends(n cluster.VolumeNeeds) {
 	for _, b := range n.Backends() {
 		r.require(b.Trait())
@@ -49,11 +49,12 @@ func (r *Request) require(trait string) {
 	r.key = r.needs.encode()
 }
 
-// ForVolume makes the request of a volume's file that shall leave its node, or be copied: room on a disk, in the zone that the volume was made for. A node that has a copy
+// ForVolume makes the request of a volume's file that shall leave its node, or be copied: room in its pool, in the zone that the volume was made for. A node that has a copy
 // will not do as long as that is of use.
 func ForVolume(vol *cluster.Volume) Request {
-	spec := cluster.Spec{Flavor: cluster.Flavor{DiskGiB: vol.SizeGiB}, Scheduling: cluster.Scheduling{Zone: vol.Traits.Zone}}
+	spec := cluster.Spec{Scheduling: cluster.Scheduling{Zone: vol.Traits.Zone}}
 	r := NewRequest(&spec, nil, nil).demanding(nil, func(n *needs) { n.arch = "" })
+	r.setSpace(cluster.SpaceIn(vol.Backend(), vol.SizeGiB))
 	r.Avoid = []cluster.NodeID{vol.File.Node, vol.File.Next.Node, vol.File.Copy.Next.Node}
 	if vol.File.Copy.Serves() {
 		r.Avoid = append(r.Avoid, vol.File.Copy.Node)

@@ -8,5 +8,8 @@ func ForWithdrawal(v *cluster.View, in *cluster.Instance) Request {
 	free := *in
 	free.Spec.Scheduling.Host, free.Spec.Scheduling.Forced = "", false
 	needs := v.VolumeNeeds(in.ID)
-	return withoutVolumes(v, &free).withVolumes(v, cluster.VolumeNeeds{Shared: needs.Shared, Pools: needs.Pools, Storage: needs.Storage, DiskGiB: needs.DiskGiB + needs.ComeGiB})
+	return withoutVolumes(v, &free).withVolumes(v, cluster.VolumeNeeds{
+		Shared: needs.Shared, Pools: needs.Pools, Storage: needs.Storage,
+		DiskGiB: needs.DiskGiB + needs.ComeGiB, NewInPools: needs.NewInPools.Add(needs.ComeToPools),
+	})
 }

@@ -189,7 +189,7 @@ func weights(view *cluster.View) placement.Weights {
 // bring tells the index of one node, if it is not as the index was told last.
 func (c *Chooser) bring(view *cluster.View, id cluster.NodeID) {
 	n, there := view.Node(id)
-	now := nodeAt{n, view.Allocated(id)}
+	now := nodeAt{n, view.Reserved(id)}
 	switch was, known := c.allocated[id]; {
 	case there && was != now:
 		c.allocated[id] = now
@@ -199,6 +199,7 @@ func (c *Chooser) bring(view *cluster.View, id cluster.NodeID) {
 		c.index.RemoveNode(id)
 	}
 	c.index.SetClaims(id, view.HardwareClaimsOn(id))
+	c.index.SetPools(id, view.NodePools(id))
 }
 
 // ExpireHints makes the next choice read the hints again, however recently they were read.
