@@ -7,6 +7,9 @@ func (nodeState) verify(c *verifier) {
 	for l := range values(&t.nodeLinks) {
 		c.optionalNode("a record of links", l.Node)
 	}
+	for a := range values(&t.storageAlerts) {
+		c.optionalNode("a storage alert", a.Node)
+	}
 	c.unique("aggregate names", t.aggregates.Len(), t.aggregateByName.Len())
 	for b := range values(&t.bmcs) {
 		if _, ok := t.nodes.Get(b.Node); !ok && !c.saved {
@@ -21,6 +24,7 @@ func (s nodeState) nodeChanged(c nodeChange) {
 	}
 	if c.kind == nodeLeaving {
 		s.t.nodeLinks.Delete(c.node.ID)
+		s.dropStorageAlerts(c.node.ID)
 		s.withdrawHost(c.node.ID)
 		s.t.bmcs.Delete(c.node.ID)
 	}

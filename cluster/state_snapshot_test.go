@@ -18,6 +18,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.enrol("n3", "192.0.2.3")
 	w.do(&RemoveNode{ID: "n3"})
 	w.fillEventTables()
+	w.do(&ReportStorageAlert{Alert: StorageAlert{Node: "n2", Kind: AlertDisk, Subject: "S1", Message: "disk S1 is failing"}})
 	w.do(&ReportLinks{NodeLinks{Node: "n2", DataAddress: "198.51.100.2"}})
 	w.do(someBMC(first))
 	w.do(someBMC("n2"))

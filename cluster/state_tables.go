@@ -25,6 +25,7 @@ type tables struct {
 
 	nodeTables
 	nodeLinkTables
+	storageAlertTables
 	apiAddressTables
 	identityTables
 	serviceCatalogTables

@@ -57,6 +57,7 @@ func (*healthCollector) Describe(out chan<- *prometheus.Desc) {
 		nodeUpDesc, nodeDeadDesc, quorumDesc, outcomeDesc, reserveDesc, replicasDesc, replicasReadyDesc,
 		scheduleFailuresDesc, scheduleLastRunDesc,
 		cephFencesDesc, cephProblemsDesc,
+		poolUsedDesc, poolFreeDesc, storageAlertDesc,
 	} {
 		out <- d
 	}
@@ -93,6 +94,7 @@ func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
 	w.number(protectedDesc, float64(protected))
 	self, ok := view.Node(n.id.Node)
 	w.flag(readyDesc, ok && (self.Witness || self.Host.Ready))
+	collectPoolSpace(w, view, n.id.Node)
 	if n.state.raft.IsLeader() {
 		c.collectCluster(w, view)
 		collectSchedules(w, view)
@@ -114,6 +116,7 @@ func (c *healthCollector) collectCluster(w gaugeWriter, view *cluster.View) {
 		w.number(outcomeDesc, float64(f.CannotFailOver.Count), f.Node, "pinned")
 		w.number(outcomeDesc, float64(f.Waiting), f.Node, "waiting")
 	}
+	collectStorageAlerts(w, check.Storage)
 	w.flag(reserveDesc, check.Reserve.Nodes > 0 && !check.Reserve.Kept)
 	w.number(replicasDesc, float64(check.Replicas.Asked), "instances")
 	w.number(replicasReadyDesc, float64(check.Replicas.Current), "instances")

@@ -301,6 +301,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.grantLeases(ctx) })
 	wg.Go(func() { n.yieldWhenFull(ctx) })
 	wg.Go(func() { n.leadEvents(ctx) })
+	wg.Go(func() { n.leadPoolAlerts(ctx) })
 	wg.Go(func() { n.leadBackups(ctx) })
 	wg.Go(func() { n.leadCephFences(ctx) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })

@@ -103,7 +103,7 @@ func (n *node) serve() (*servers, error) {
 	peers := &http.Server{Handler: peer.Router(peer.Services{
 		Agreement: n.state, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
-		Promiser: n.host.lease, Power: n.host.power,
+		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s),
 		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)

@@ -258,6 +258,8 @@ type Check struct {
 	Damaged Named `json:"damaged"` // replicated instances with a damaged disk, each with the reason
 
 	Failover Failover `json:"failover"`
+
+	Storage []StorageAlert `json:"storage"`
 }
 
 // maxNamed bounds how many instances a forecast names of each sort.
@@ -276,7 +278,7 @@ func (s *server) check(r *http.Request) (any, error) {
 func CheckCluster(c Config, view *cluster.View) Check {
 	s := &server{Config: c}
 	keepsQuorum := quorumWithout(s.Members.Members())
-	res := Check{Nodes: []Forecast{}, Damaged: Named{First: []string{}}, Failover: failoverOf(view)}
+	res := Check{Nodes: []Forecast{}, Damaged: Named{First: []string{}}, Failover: failoverOf(view), Storage: storageAlertsOf(view)}
 	kept := map[cluster.NodeID]int{}
 	for in := range view.InstancesLackingReplica() {
 		if view.AsksReplica(in) {

@@ -38,6 +38,7 @@ func Router(s Services) http.Handler {
 	h.recoveryRoutes(r)
 	h.moveRoutes(r)
 	h.replicaRoutes(r)
+	h.hostDiskRoutes(r)
 	h.importRoutes(r)
 	h.usageRoutes(r)
 	h.trafficRoutes(r)

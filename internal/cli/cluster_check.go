@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,7 @@ type checkReport struct {
 func (l *clusterClient) printCheckJSON(ctx context.Context, report *checkReport) error {
 	var problems strings.Builder
 	printFailoverHolds(&problems, report.Failover)
+	printStorageAlerts(&problems, report.Storage)
 	if err := l.printNodeProblems(ctx, &problems); err != nil {
 		return err
 	}
@@ -95,6 +97,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 		printNamed(to, f.Node+": requests HA but cannot fail over: ", f.Tied)
 	}
 	printFailoverHolds(to, res.Failover)
+	printStorageAlerts(to, res.Storage)
 	if c := res.Replicas; c.Asked > 0 {
 		fmt.Fprintf(to, "Of %d servers that request a replica, %d have a current one.\n", c.Asked, c.Current)
 	}
@@ -112,6 +115,12 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 		fmt.Fprintln(to, "The reserve counts only vCPUs, memory and disk. It ignores zones, traits, server groups and replica locations.")
 	}
 	return err
+}
+
+func printStorageAlerts(to io.Writer, alerts []clusterapi.StorageAlert) {
+	for _, a := range alerts {
+		printLine(to, "%s: %s", cmp.Or(a.Node, "Shared storage"), a.Message)
+	}
 }
 
 // printNamed prints a line for each listed item, and the number of items that are not listed.

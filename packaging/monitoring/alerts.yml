@@ -249,3 +249,21 @@ groups:
         annotations:
           summary: "Events cannot be delivered to a webhook."
           description: Run kilonova webhook list, and read its last error.
+
+      - alert: KilonovaPoolLowOnSpace
+        expr: max by (job, node, kind, subject) (kilonova_storage_alert) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A pool is low on space."
+          description: Run kilonova cluster check.
+
+      - alert: KilonovaStorageCritical
+        expr: max by (job, node, kind, subject) (kilonova_storage_alert) == 2
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A pool is almost full or unavailable, or a disk or mirror is failing."
+          description: Run kilonova cluster check.

@@ -448,3 +448,33 @@ tests:
     alert_rule_test:
       - {alertname: KilonovaQuorumAtRisk, eval_time: 30m}
       - {alertname: KilonovaLeaseExpired, eval_time: 30m}
+
+  - name: A storage alert of level 1 lasts
+    interval: 1m
+    input_series:
+      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="space",subject="a"}'
+        values: 1x10
+    alert_rule_test:
+      - {alertname: KilonovaPoolLowOnSpace, eval_time: 2m}
+      - alertname: KilonovaPoolLowOnSpace
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", node: "n2", kind: "space", subject: "a", severity: "warning"}
+            exp_annotations:
+              summary: A pool is low on space.
+              description: Run kilonova cluster check.
+
+  - name: A storage alert of level 2 lasts
+    interval: 1m
+    input_series:
+      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="disk",subject="a"}'
+        values: 2x10
+    alert_rule_test:
+      - {alertname: KilonovaStorageCritical, eval_time: 2m}
+      - alertname: KilonovaStorageCritical
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", node: "n2", kind: "disk", subject: "a", severity: "critical"}
+            exp_annotations:
+              summary: A pool is almost full or unavailable, or a disk or mirror is failing.
+              description: Run kilonova cluster check.

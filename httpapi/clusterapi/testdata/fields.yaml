@@ -31,6 +31,11 @@ Check:
   replicas: '`asked`: servers that ask for a replica. `current`: those that have a current one.'
   volumes: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those
     whose copy failed, with the reasons.'
+  storage: The present [storage alerts](../operations/host-disks.md#alerts).
+StorageAlert:
+  kind: '`space`, `unavailable`, `disk` or `mirror`.'
+  node: The node's name; empty for a pool that the nodes share.
+  subject: A pool's name, a disk's serial number or an array's UUID.
 Failover:
   unconfirmed: The nodes that have yet to confirm the [pause](../operations/pause-failover.md).
   awaited: The nodes that are awaited after a cold start, until `wait_ends`.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,10 +30,10 @@ func isAlert(e *cluster.LogEvent) bool {
 	}
 	objectType, _, _ := strings.Cut(e.Action, ".")
 	switch objectType {
-	case "backup", "backup_schedule", "backup_target", "certificate":
+	case "backup", "backup_schedule", "backup_target", "certificate", "storage_pool":
 		return e.Failed && e.Request == "" && e.User == "" && e.UserName == "" // not a refused request
 	}
-	return e.Action == actionNodeDown || e.Action == "node.declared_dead" || e.Action == "node.link_down"
+	return slices.Contains([]string{actionNodeDown, "node.declared_dead", "node.link_down", "node.disk_failing", "node.mirror_degraded"}, e.Action)
 }
 
 // isCreation reports whether an event is that of the webhook's own creation, which makes the first mail.

@@ -58,6 +58,16 @@ var predicates = map[string][2]string{
 	actionQuorumLost: {"lost the quorum"}, actionQuorumRegained: {"has a quorum again"},
 	"server.stopped_on_host": {"was stopped on its host"}, "server.replaced": {"was replaced by a restored server"},
 
+	"storage_pool.space_low":       {"is low on space"},
+	"storage_pool.space_critical":  {"is almost full"},
+	"storage_pool.space_recovered": {"is no longer low on space"},
+	"storage_pool.unavailable":     {"cannot be used"},
+	"storage_pool.recovered":       {"is no longer unavailable"},
+	"node.disk_failing":            {"has a failing disk"},
+	"node.disk_recovered":          {"no longer reports a disk as failing"},
+	"node.mirror_degraded":         {"has a degraded mirror"},
+	"node.mirror_recovered":        {"no longer reports a mirror as degraded"},
+
 	"certificate.expiring": {"expires soon"}, "certificate.expired": {"has expired"},
 
 	"webhook.failed": {"is losing events"}, "webhook.recovered": {"receives events again"},
