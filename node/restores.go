@@ -10,7 +10,7 @@ import (
 func (n *node) openRestores(h *host) *restores.Loop {
 	return restores.New(restores.Config{
 		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Volumes: h.volumes, RootBase: h.images.RootBase,
-		DataDir: n.dir.path, Log: n.cfg.Log,
+		Log: n.cfg.Log,
 	})
 }
 

@@ -2,16 +2,70 @@ package nbd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // statusStep is the length of one block status request. It is a multiple of any block size.
 const statusStep = 1 << 30
 
-type extentList = disk.ExtentList[virt.Extent]
+// maxExtents limits a list of extents to 4 MiB of memory.
+const maxExtents = 1 << 18
+
+// ExtentList collects ascending ranges. It bounds their number by merging the closest ones, so it
+// may cover more than was added. The zero value is an empty list.
+type ExtentList struct {
+	Extents []virt.Extent
+	gap     int64 // ranges that are at most this far apart are merged
+}
+
+// Add adds a range that does not begin before the last one.
+func (l *ExtentList) Add(offset, length int64) {
+	if length <= 0 {
+		return
+	}
+	l.merge(virt.Extent{Offset: offset, Length: length})
+	for len(l.Extents) > maxExtents {
+		old := l.Extents
+		l.Extents, l.gap = old[:0], max(2*l.gap, 4096)
+		for _, e := range old {
+			l.merge(e)
+		}
+	}
+}
+
+func (l *ExtentList) merge(e virt.Extent) {
+	if n := len(l.Extents); n > 0 {
+		if last := &l.Extents[n-1]; e.Offset <= last.Offset+last.Length+l.gap {
+			last.Length = max(last.Length, e.Offset+e.Length-last.Offset)
+			return
+		}
+	}
+	l.Extents = append(l.Extents, e)
+}
+
+// AddFile adds the ranges of a file's first size bytes that are not holes. It moves the file's position.
+func (l *ExtentList) AddFile(ctx context.Context, f *os.File, size int64) error {
+	for at := int64(0); at < size && ctx.Err() == nil; {
+		start, err := f.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			break
+		}
+		if err == nil {
+			at, err = f.Seek(start, unix.SEEK_HOLE)
+		}
+		if err != nil {
+			return fmt.Errorf("find data and holes: %w", err)
+		}
+		l.Add(start, min(at, size)-start)
+	}
+	return ctx.Err()
+}
 
 // Data returns the ranges that may hold data, ascending. The rest reads as zeros. If ctx ends first,
 // the client is closed.
@@ -22,7 +76,7 @@ func (c *Client) Data(ctx context.Context) ([]virt.Extent, error) {
 // OverlayData is Data for a server that describes only the top layer of an image. A hole that is
 // not known to be zero then shows the backing file, whose data ranges the caller gives.
 func (c *Client) OverlayData(ctx context.Context, backing []virt.Extent) ([]virt.Extent, error) {
-	var list extentList
+	var list ExtentList
 	if _, ok := c.contexts[contextAllocation]; !ok {
 		list.Add(0, c.size)
 		return list.Extents, nil
@@ -47,7 +101,7 @@ func (c *Client) OverlayData(ctx context.Context, backing []virt.Extent) ([]virt
 // Changed returns the ranges that are marked in the dirty bitmap that was given to Dial, ascending.
 // If ctx ends first, the client is closed.
 func (c *Client) Changed(ctx context.Context, bitmap string) ([]virt.Extent, error) {
-	var list extentList
+	var list ExtentList
 	err := c.walk(ctx, contextBitmap+bitmap, func(start, end int64, flags uint32) {
 		if flags&stateDirty != 0 {
 			list.Add(start, end-start)

@@ -20,7 +20,6 @@ import (
 
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const mib = 1 << 20
@@ -129,6 +128,9 @@ func TestServe_RefusesRangesOutOfOrderOrPastTheEnd(t *testing.T) {
 	}
 }
 
+// Encrypt is set by the external test package, because package disk imports this one.
+var Encrypt func(ctx context.Context, from, to string, bytes int64, secret []byte) error
+
 func TestOpen_DecryptsLUKSWithoutShowingThePassphrase(t *testing.T) {
 	testenv.Slow(t)
 	content := sample()
@@ -137,7 +139,7 @@ func TestOpen_DecryptsLUKSWithoutShowingThePassphrase(t *testing.T) {
 	plain, err := convert(t, s, "-O", "raw")
 	check(t, errors.Join(err, s.Close()))
 	path := plain + ".luks"
-	check(t, disk.ConvertToLUKS(t.Context(), plain, disk.Raw, path, int64(len(content)), []byte("sesame")))
+	check(t, Encrypt(t.Context(), plain, path, int64(len(content)), []byte("sesame")))
 
 	d, err := Open(t.Context(), Source{Path: path, Format: "raw", Secret: []byte("sesame")})
 	check(t, err)
@@ -145,7 +147,7 @@ func TestOpen_DecryptsLUKSWithoutShowingThePassphrase(t *testing.T) {
 	if !bytes.Equal(readAll(t, d, d.Size), content) {
 		t.Error("the contents differ")
 	}
-	line, err := os.ReadFile("/proc/" + strconv.Itoa(d.reader.(*qemuNBD).cmd.Process.Pid) + "/cmdline")
+	line, err := os.ReadFile("/proc/" + strconv.Itoa(d.reader.(*Process).cmd.Process.Pid) + "/cmdline")
 	if err != nil || bytes.Contains(line, []byte("sesame")) {
 		t.Errorf("the command line is %q, %v", line, err)
 	}
@@ -196,4 +198,27 @@ func FuzzPeer(f *testing.F) {
 			_ = r.decodeChunk(bytes.NewReader(input[20:]), chunkHeader{Type: be.Uint16(input[6:]), Length: be.Uint32(input[16:])})
 		}
 	})
+}
+
+func TestExtentList_StaysWithinItsLimitAndCoversEverything(t *testing.T) {
+	var l ExtentList
+	offsets := make([]int64, maxExtents+1000)
+	for i := 1; i < len(offsets); i++ {
+		offsets[i] = offsets[i-1] + 1024 + int64(i%7)*2048
+	}
+	for _, at := range offsets {
+		l.Add(at, 512)
+	}
+	if len(l.Extents) > maxExtents || len(l.Extents) < maxExtents/8 {
+		t.Fatalf("the list has %d extents", len(l.Extents))
+	}
+	rest := l.Extents
+	for _, at := range offsets {
+		if rest[0].Offset+rest[0].Length <= at {
+			rest = rest[1:]
+		}
+		if at < rest[0].Offset || at+512 > rest[0].Offset+rest[0].Length {
+			t.Fatalf("offset %d is not covered", at)
+		}
+	}
 }

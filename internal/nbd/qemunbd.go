@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const (
@@ -29,9 +27,9 @@ const (
 	maxTempDir = 64
 )
 
-// qemuNBD is a qemu-nbd process with its only client.
-type qemuNBD struct {
-	client *Client
+// Process is a qemu-nbd process with its only client.
+type Process struct {
+	*Client
 	cmd    *exec.Cmd
 	stderr stderrHead
 	exited chan struct{}
@@ -47,7 +45,12 @@ func socketDir() (string, error) {
 	return os.MkdirTemp(parent, "kilonova-nbd-")
 }
 
-func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error) {
+// Start runs qemu-nbd for a disk until Close, or until this process ends. ctx limits only the call.
+func Start(ctx context.Context, s Source, writable bool) (*Process, error) {
+	driver, err := s.driver()
+	if err != nil {
+		return nil, err
+	}
 	program, err := exec.LookPath("qemu-nbd")
 	if err != nil {
 		return nil, errors.New("qemu-nbd is not installed: install the Debian package qemu-utils")
@@ -59,10 +62,18 @@ func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error
 	defer os.RemoveAll(dir) // the connection outlives the socket's name
 	socket := filepath.Join(dir, "s")
 
-	p := &qemuNBD{exited: make(chan struct{}), cmd: exec.Command(program, "--read-only", "--socket="+socket)}
-	options := "driver=" + driver + "," + disk.FileOptions(s.Path)
+	p := &Process{exited: make(chan struct{}), cmd: exec.Command(program, "--socket="+socket)}
+	if !writable {
+		p.cmd.Args = append(p.cmd.Args, "--read-only")
+	} else if IsRBD(s.Path) { // With a cache, a write could still reach Ceph after its answer.
+		p.cmd.Args = append(p.cmd.Args, "--cache=none")
+	}
+	options := "driver=" + driver + "," + FileOptions(s.Path)
 	if s.Length > 0 {
-		options = fmt.Sprintf("driver=%s,file.driver=raw,file.offset=%d,file.size=%d,file.%s", driver, s.Offset, (s.Length+511)&^511, disk.FileOptions(s.Path))
+		options = fmt.Sprintf("driver=%s,file.driver=raw,file.offset=%d,file.size=%d,file.%s", driver, s.Offset, (s.Length+511)&^511, FileOptions(s.Path))
+	}
+	if s.Base.Base != "" {
+		options += ",backing.driver=" + s.Base.BaseFormat + ",backing." + FileOptions(s.Base.Base)
 	}
 	if len(s.Secret) > 0 {
 		secret, err := secretFile(s.Secret)
@@ -79,7 +90,7 @@ func startQEMUNBD(ctx context.Context, driver string, s Source) (*qemuNBD, error
 		return nil, err
 	}
 	if err := p.connect(ctx, socket); err != nil {
-		p.close()
+		p.Close()
 		return nil, p.explain(err)
 	}
 	return p, nil
@@ -99,7 +110,7 @@ func secretFile(secret []byte) (*os.File, error) {
 	return f, nil
 }
 
-func (p *qemuNBD) start() error {
+func (p *Process) start() error {
 	p.cmd.Env = append(os.Environ(), "LC_ALL=C", "MALLOC_ARENA_MAX=2")
 	p.cmd.Stderr = &p.stderr
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -119,9 +130,9 @@ func (p *qemuNBD) start() error {
 }
 
 // connect waits until the process listens, and connects.
-func (p *qemuNBD) connect(ctx context.Context, socket string) (err error) {
+func (p *Process) connect(ctx context.Context, socket string) (err error) {
 	for {
-		p.client, err = Dial(ctx, socket, "", "")
+		p.Client, err = Dial(ctx, socket, "", "")
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) {
 			return err
 		}
@@ -136,8 +147,8 @@ func (p *qemuNBD) connect(ctx context.Context, socket string) (err error) {
 }
 
 // ReadAt implements io.ReaderAt.
-func (p *qemuNBD) ReadAt(b []byte, offset int64) (int, error) {
-	n, err := p.client.ReadAt(b, offset)
+func (p *Process) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := p.Client.ReadAt(b, offset)
 	if err != nil && err != io.EOF {
 		err = p.explain(err)
 	}
@@ -145,19 +156,19 @@ func (p *qemuNBD) ReadAt(b []byte, offset int64) (int, error) {
 }
 
 // explain adds what the process has printed to an error.
-func (p *qemuNBD) explain(err error) error {
+func (p *Process) explain(err error) error {
 	if text := p.stderr.String(); text != "" {
 		return fmt.Errorf("%s (%w)", text, err)
 	}
 	return err
 }
 
-// close returns when the process has exited, and so has released its lock on the image.
-func (p *qemuNBD) close() error {
-	if p.client != nil {
+// Close returns when the process has exited, and so has released its lock on the image.
+func (p *Process) Close() error {
+	if p.Client != nil {
 		// qemu-nbd exits when its client leaves. If it were killed, Ceph would count it as a user of an
 		// RBD image for 30 s, and each snapshot of that image would wait for it.
-		p.client.Close()
+		p.Client.Close()
 		select {
 		case <-p.exited:
 		case <-time.After(exitWithin):

@@ -45,7 +45,7 @@ type Server struct {
 // Serve offers size bytes of disk until Close. data lists the ranges that may hold data, ascending.
 // The rest must read as zeros, and qemu-img skips it. disk is read concurrently.
 func Serve(disk io.ReaderAt, size int64, data []virt.Extent) (*Server, error) {
-	var aligned extentList // qemu-img counts in sectors
+	var aligned ExtentList // qemu-img counts in sectors
 	end := int64(0)
 	for _, e := range data {
 		if e.Offset < end || e.Length < 0 || e.Length > size-e.Offset {

@@ -7,9 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -25,6 +25,8 @@ type Source struct {
 
 	Format string // "raw", "qcow2", "vmdk", "vdi", "vpc" or "vhdx"; it is never probed
 	Secret []byte // the passphrase if the disk is a LUKS container; Format is then "raw" or "luks"
+
+	Base virt.RootDisk // if set, its Base replaces the backing file that a qcow2 image names
 }
 
 // Disk reads the bytes that a guest would see of a Source.
@@ -50,10 +52,6 @@ func Open(ctx context.Context, s Source) (*Disk, error) {
 }
 
 func (d *Disk) open(ctx context.Context, s Source) (err error) {
-	driver, err := s.driver()
-	if err != nil {
-		return err
-	}
 	if filepath.IsAbs(s.Path) {
 		if d.file, err = os.Open(s.Path); err != nil {
 			return err
@@ -61,20 +59,20 @@ func (d *Disk) open(ctx context.Context, s Source) (err error) {
 		if d.initial, err = d.file.Stat(); err != nil {
 			return err
 		}
-		if driver == "raw" && s.Length == 0 && d.initial.Mode().IsRegular() {
+		if s.Format == "raw" && len(s.Secret) == 0 && s.Length == 0 && d.initial.Mode().IsRegular() {
 			d.reader, d.Size = d.file, d.initial.Size()
-			var list extentList
+			var list ExtentList
 			err = list.AddFile(ctx, d.file, d.Size)
 			d.Data = list.Extents
 			return err
 		}
 	}
-	p, err := startQEMUNBD(ctx, driver, s)
+	p, err := Start(ctx, s, false)
 	if err != nil {
 		return err
 	}
-	d.reader, d.Size, d.close = p, p.client.Size(), sync.OnceValue(p.close)
-	d.Data, err = p.client.Data(ctx)
+	d.reader, d.Size, d.close = p, p.Size(), p.Close
+	d.Data, err = p.Data(ctx)
 	return err
 }
 
@@ -116,3 +114,32 @@ func (d *Disk) Close() error {
 	}
 	return d.close()
 }
+
+// rbdURI matches the URIs of Ceph RBD images that this package accepts: a pool, optionally a
+// namespace, an image, optionally a snapshot, a user, and a configuration file in which a backslash
+// escapes the next character.
+var rbdURI = regexp.MustCompile(`^rbd:([\w.-]+)/(?:([\w.-]+)/)?([\w.-]+)(?:@([\w.-]+))?:id=([\w.-]+):conf=(/(?:[^\\:]|\\.)+)$`)
+
+// IsRBD reports whether a location is the URI of a Ceph RBD image.
+func IsRBD(location string) bool { return rbdURI.MatchString(location) }
+
+// FileOptions returns the image options that name the file or the RBD image under a format driver.
+// In image options, QEMU does not take a file name for a URI.
+func FileOptions(location string) string {
+	m := rbdURI.FindStringSubmatch(location)
+	if m == nil {
+		return "file.filename=" + EscapeOption(location)
+	}
+	options := fmt.Sprintf("file.driver=rbd,file.pool=%s,file.image=%s,file.user=%s,file.conf=%s",
+		m[1], m[3], m[5], EscapeOption(strings.ReplaceAll(m[6], `\`, "")))
+	if m[2] != "" {
+		options += ",file.namespace=" + m[2]
+	}
+	if m[4] != "" {
+		options += ",file.snapshot=" + m[4]
+	}
+	return options
+}
+
+// EscapeOption writes a path as a value among QEMU's comma-separated options.
+func EscapeOption(path string) string { return strings.ReplaceAll(path, ",", ",,") }

@@ -25,3 +25,6 @@ func (c *Client) WriteZeroes(offset, length int64) error {
 	}
 	return nil
 }
+
+// Sync makes the writes that have returned durable.
+func (c *Client) Sync() error { return c.do(cmdFlush, 0, &request{}) }

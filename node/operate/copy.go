@@ -9,6 +9,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // maxDisks is how many disks of its own an instance can have.
@@ -46,15 +47,11 @@ func (w *work) copy(ctx context.Context, view *cluster.View, in *cluster.Instanc
 		return err
 	}
 	for _, d := range disks {
-		bounded, cancel := withCopyLimit(ctx, dataBytes(d))
-		err := w.Driver.Import(bounded, in.ID, in.Op.Move.Epoch, d, base, leastBytes(d.ID, in))
-		err = overLimit(bounded, err)
-		cancel()
-		if err != nil {
-			return err
+		if err := w.Driver.Import(ctx, in.ID, in.Op.Move.Epoch, d, base, leastBytes(d.ID, in)); err != nil {
+			return overLimit(ctx, err)
 		}
 		w.progressed()
-		w.log.Info("copied a disk", "disk", d.ID, "bytes", dataBytes(d))
+		w.log.Info("copied a disk", "disk", d.ID, "bytes", disk.Length(d.Extents))
 		if err := failpoint.Hit(ctx, PointCopyImported); err != nil {
 			return err
 		}
@@ -164,7 +161,7 @@ func (w *work) remoteDisks(ctx context.Context, in *cluster.Instance) ([]virt.Ex
 		if err != nil {
 			return out, err
 		}
-		progress.total += dataBytes(e)
+		progress.total += disk.Length(e.Extents)
 		out = append(out, e)
 	}
 	return out, nil
@@ -194,11 +191,4 @@ func leastBytes(id virt.DiskID, in *cluster.Instance) int64 {
 		}
 	}
 	return 0
-}
-
-func dataBytes(d virt.ExportedDisk) (n int64) {
-	for _, x := range d.Extents {
-		n += x.Length
-	}
-	return n
 }

@@ -20,7 +20,7 @@ func withCopyLimit(ctx context.Context, bytes int64) (context.Context, context.C
 }
 
 // overLimit makes the error of a copy permanent if the copy exceeded its time limit, because another
-// attempt would take as long. ctx is from withCopyLimit.
+// attempt would take as long.
 func overLimit(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, disk.ErrTimeLimit) {
 		err = cause

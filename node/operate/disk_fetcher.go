@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -34,15 +35,47 @@ func (l *diskFetcher) open(ctx context.Context, d peer.Disk, told func(ctx conte
 		}
 		e.Extents = append(e.Extents, virt.Extent(x))
 	}
-	r := newRemoteFile(ctx, e.Bytes, d.Extents, func(ctx context.Context, parts []peer.Extent, into []byte) error {
+	e.File = remoteFile{ctx, d.Bytes, func(ctx context.Context, parts []peer.Extent, into []byte) error {
 		err := l.block(ctx, d.ID, parts, into)
 		if err == nil {
 			told(ctx, int64(len(into)))
 		}
 		return err
-	})
-	e.File, e.Close = r, r.Close
+	}}
+	e.Close = func() error { return nil }
 	return e, nil
+}
+
+// remoteFile is a file on another node. Each read is a request, and a copy keeps several in flight.
+type remoteFile struct {
+	ctx   context.Context // of the copy that it is a part of; io.ReaderAt has no other way to it
+	size  int64
+	fetch func(ctx context.Context, parts []peer.Extent, into []byte) error
+}
+
+// ReadBlock implements disk.BlockReader.
+func (f remoteFile) ReadBlock(ctx context.Context, extents []virt.Extent, into []byte) error {
+	parts := make([]peer.Extent, len(extents))
+	for i, e := range extents {
+		parts[i] = peer.Extent(e)
+	}
+	return f.fetch(ctx, parts, into)
+}
+
+// ReadAt implements io.ReaderAt.
+func (f remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
+	const most = 4 << 20 // in one request
+	for n < len(p) {
+		part := peer.Extent{Offset: offset + int64(n)}
+		if part.Length = min(int64(len(p)-n), f.size-part.Offset, most); part.Length <= 0 {
+			return n, io.EOF
+		}
+		if err := f.fetch(f.ctx, []peer.Extent{part}, p[n:][:part.Length]); err != nil {
+			return n, err
+		}
+		n += int(part.Length)
+	}
+	return n, nil
 }
 
 // block asks for a block until it comes, or until nothing at all came for too long.

@@ -3,25 +3,28 @@ package operate
 import (
 	"bytes"
 	"context"
-	"errors"
-	"io"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // Any sparse file, read in any pieces and any order, is what it is at its source.
 func TestRemoteFile_IsTheFile(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		content, extents := drawSparse(t)
-		f := &remoteFile{ctx: context.Background(), size: int64(len(content)),
-			blocks: cut(extents, int64(rapid.IntRange(1, 64).Draw(t, "block")), rapid.IntRange(1, 5).Draw(t, "parts")),
-			fetch:  from(content)}
-		defer f.Close()
+		f := remoteFile{context.Background(), int64(len(content)), from(content)}
+		var block []virt.Extent
+		for _, e := range extents {
+			block = append(block, virt.Extent(e))
+		}
+		data := make([]byte, disk.Length(block))
+		if err := disk.BlockReader(f).ReadBlock(f.ctx, block, data); err != nil || !bytes.Equal(data, bytes.ReplaceAll(content, []byte{0}, nil)) {
+			t.Fatalf("the block is %v, %v", data, err)
+		}
 		for range rapid.IntRange(1, 20).Draw(t, "reads") {
 			off := rapid.IntRange(0, len(content)).Draw(t, "offset")
 			p := bytes.Repeat([]byte{0xee}, rapid.IntRange(0, 200).Draw(t, "length"))
@@ -53,77 +56,11 @@ func drawSparse(t *rapid.T) ([]byte, []peer.Extent) {
 }
 
 // from fetches out of memory, through a buffer that is as large as a real one.
-func from(content []byte) fetchFunc {
+func from(content []byte) func(context.Context, []peer.Extent, []byte) error {
 	return func(_ context.Context, parts []peer.Extent, into []byte) error {
 		for _, p := range parts {
 			into = into[copy(into, content[p.Offset:p.Offset+p.Length]):]
 		}
 		return nil
-	}
-}
-
-// Blocks are bounded in bytes and in parts, and hold every byte once, in order.
-func TestCut_CoversEveryByteOnce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		_, extents := drawSparse(t)
-		size, parts := int64(rapid.IntRange(1, 100).Draw(t, "size")), rapid.IntRange(1, 4).Draw(t, "parts")
-		var all []peer.Extent
-		for _, b := range cut(extents, size, parts) {
-			var n int64
-			for _, p := range b.parts {
-				n += p.Length
-				if last := len(all) - 1; last >= 0 && all[last].Offset+all[last].Length == p.Offset {
-					all[last].Length += p.Length
-				} else {
-					all = append(all, p)
-				}
-			}
-			if n != b.length || n > size || len(b.parts) > parts {
-				t.Fatalf("a block of %d bytes in %d parts says it has %d", n, len(b.parts), b.length)
-			}
-		}
-		var total, want int64
-		for _, p := range all {
-			total += p.Length
-		}
-		for _, x := range extents {
-			want += x.Length
-		}
-		if total != want {
-			t.Fatalf("%d bytes of %d", total, want)
-		}
-	})
-}
-
-// A block that cannot be had ends the read, and closing ends what is still on its way.
-func TestRemoteFile_FailsWithItsSource(t *testing.T) {
-	broken := errors.New("the source is on fire")
-	var asked atomic.Int32
-	f := newRemoteFile(t.Context(), 100*blockBytes, []peer.Extent{{Offset: 0, Length: 100 * blockBytes}}, func(ctx context.Context, parts []peer.Extent, _ []byte) error {
-		switch asked.Add(1); parts[0].Offset / blockBytes {
-		case 0:
-			return nil
-		case 1:
-			return broken
-		}
-		<-ctx.Done()
-		return ctx.Err()
-	})
-	n, err := io.Copy(io.Discard, io.NewSectionReader(f, 0, 100*blockBytes))
-	if n != blockBytes || !errors.Is(err, broken) {
-		t.Errorf("read %d bytes, %v", n, err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if n := asked.Load(); n > blocksAhead+2 {
-		t.Errorf("%d blocks were asked for at once", n)
-	}
-	if _, err := f.ReadAt(make([]byte, 1), 0); err == nil {
-		t.Error("a closed file was read")
-	}
-	select {
-	case <-t.Context().Done():
-	case <-time.After(time.Millisecond):
 	}
 }

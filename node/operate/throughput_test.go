@@ -132,12 +132,12 @@ func copyOnce(b *testing.B, client *peer.Client, m peer.Move, sink func(*testing
 	fetch := func(ctx context.Context, parts []peer.Extent, into []byte) error {
 		return client.Block(ctx, n1, m, list[0].ID, parts, into)
 	}
-	r := newRemoteFile(b.Context(), list[0].Bytes, list[0].Extents, fetch)
+	r := remoteFile{b.Context(), list[0].Bytes, fetch}
 	d := virt.ExportedDisk{Bytes: list[0].Bytes, File: r}
 	for _, x := range list[0].Extents {
 		d.Extents = append(d.Extents, virt.Extent(x))
 	}
-	return errors.Join(sink(b, d), r.Close())
+	return sink(b, d)
 }
 
 func fillFile(path string, mib int) error {

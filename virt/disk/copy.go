@@ -1,81 +1,145 @@
 package disk
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
-	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/kilonova/kilonova/virt"
 )
 
-// What a copy may take for each GiB, in addition to the limits of a small one. The slowest accepted
-// rate is about 5 MiB/s. Encryption, the most expensive conversion, takes about 7 s of CPU per GiB.
-const (
-	wallPerGiB = 200 * time.Second
-	cpuPerGiB  = time.Minute
-)
+// Target is the raw disk that a copy creates.
+type Target struct {
+	Location string // a path, or the URI of an RBD image
+	Bytes    int64  // the least size; it does not apply to a LUKS container that is copied as it is
+	Secret   []byte // the passphrase if the disk is encrypted
 
-// ErrTimeLimit means that a program was killed because it exceeded its own time limit. Unlike the
-// deadline of a caller, that is a failure of the work and is likely to repeat.
-var ErrTimeLimit = errors.New("time limit exceeded")
+	// Create creates Location so that it reads as zeros. The caller then commits or removes it. If
+	// Create is nil, Location is a file that appears complete or not at all.
+	Create func(bytes int64) error
 
-// CopyTime returns how long one copy of so many bytes may take before it counts as failed.
-func CopyTime(bytes int64) time.Duration { return copyLimits(bytes).wall }
-
-// copyLimits returns the limits for a run that reads and writes a disk of the given size.
-func copyLimits(bytes int64) limits {
-	gib := time.Duration(min(max(bytes, 0), MaxSize) >> 30)
-	return limits{cpu: long.cpu + gib*cpuPerGiB, wall: long.wall + gib*wallPerGiB, space: long.space}
+	// BeforeCommit, if not nil, may change such a file while it still has its temporary name.
+	BeforeCommit func(temp string) error
 }
 
-// runConvert runs "qemu-img convert" with limits that follow the size of the image at from. args
-// are the options and the file names; target is the file that it writes.
-//
-// The copy bypasses the page cache where the target's file system allows that. Otherwise it would
-// fill the cache, and the sync at its end would stall every other writer on the disk.
-func runConvert(ctx context.Context, from string, as Format, target string, args ...string) error {
-	options := []string{"convert", "-q"}
-	if DirectIO(filepath.Dir(target)) {
-		options = append(options, "-t", "none")
+// Verbatim reports whether a disk with the given passphrase stores the same bytes as the source.
+func (s Source) Verbatim(secret []byte) bool {
+	return s.Encrypted == (secret != nil) && (s.Secret == nil || bytes.Equal(s.Secret, secret))
+}
+
+// Copy durably creates a disk with the content of another. It makes a reflink where it can. The copy
+// is as thin as its source, unless Copy encrypts or decrypts it: a hole in a LUKS container reads as
+// noise, not as zeros. If the file exists, the error wraps fs.ErrExist. See also Writer.Fill.
+func Copy(ctx context.Context, from Source, to Target) error {
+	if from.Encrypted && from.Verbatim(to.Secret) {
+		from.Format, from.Secret, to.Secret, to.Bytes = string(Raw), nil, nil, 0
+	} else if from.Encrypted && len(from.Secret) == 0 {
+		return errors.New("decrypt disk: the passphrase is missing")
 	}
-	_, err := run(ctx, copyLimits(workSize(ctx, from, as)), append(options, args...)...)
-	return err
+	write := func(t Target) error {
+		return from.read(ctx, func(r virt.ExportedDisk) error { return t.write(ctx, r) })
+	}
+	if to.Create != nil {
+		return write(to)
+	}
+	err := checkPaths(to.Location)
+	if err == nil {
+		err = whole(to.Location, func(temp string) error {
+			create := func(bytes int64) error { return createSparse(temp, bytes) }
+			if err := write(Target{Location: temp, Bytes: to.Bytes, Secret: to.Secret, Create: create}); err != nil || to.BeforeCommit == nil {
+				return err
+			}
+			return to.BeforeCommit(temp)
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("copy disk to %s: %w", to.Location, err)
+	}
+	return nil
 }
 
-// workSize returns the most that a conversion of the image has to process, in bytes. It returns 0 for
-// an image that cannot be read; the conversion then says why.
-func workSize(ctx context.Context, path string, format Format) int64 {
-	if writable(format) { // The header is read without starting a process.
-		if size, err := baseSize(path, format); err == nil {
-			return size
+// write creates the target and fills it.
+func (t Target) write(ctx context.Context, from virt.ExportedDisk) error {
+	size := max(t.Bytes, from.Bytes)
+	err := checkExtents(size, from.Extents)
+	if err == nil && t.Secret != nil {
+		err = t.createLUKS(ctx, divideUp(size, sector)*sector)
+	} else if err == nil {
+		err = t.Create(size)
+	}
+	if err != nil || from.Bytes == 0 {
+		return err
+	}
+	return t.fill(ctx, from)
+}
+
+// createLUKS creates the target as an empty container. A LUKS header does not record a size, so that
+// of a tiny container serves for any storage.
+func (t Target) createLUKS(ctx context.Context, size int64) error {
+	dir, err := os.MkdirTemp(secretDir(), "kilonova-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	tiny := Source{Location: filepath.Join(dir, "luks"), Format: string(Raw)}
+	if err := formatLUKS(ctx, tiny.Location, sector, t.Secret); err != nil {
+		return err
+	}
+	return tiny.read(ctx, func(header virt.ExportedDisk) error {
+		if err := t.Create(header.Bytes - sector + size); err != nil {
+			return err
 		}
-	}
-	info, _ := stat(ctx, path, format)
-	return info.VirtualSize
+		return Target{Location: t.Location}.fill(context.WithValue(ctx, optionsKey{}, nil), header) // It is no progress.
+	})
 }
 
-// DirectIO reports whether files in dir can be written with O_DIRECT. It writes a temporary file there.
-func DirectIO(dir string) bool {
-	probe, err := os.CreateTemp(dir, ".direct-io-*")
+func (t Target) fill(ctx context.Context, from virt.ExportedDisk) error {
+	w, err := OpenWriter(ctx, t.Location, t.Secret)
 	if err != nil {
-		return false
+		return err
 	}
-	defer os.Remove(probe.Name())
-	if probe.Close() != nil {
-		return false
+	return errors.Join(w.Fill(ctx, from), w.Close())
+}
+
+// WriteSparse creates a sparse file of the given size at path, and copies the extents of from into
+// it. It is atomic: path is either complete or absent. If path exists, the error wraps fs.ErrExist
+// and the file is left alone. If then is not nil, it may change the temporary file before that gets
+// its final name.
+func WriteSparse(ctx context.Context, path string, bytes int64, from io.ReaderAt, extents []Extent, then func(temp string) error) error {
+	r := virt.ExportedDisk{File: from, Bytes: bytes, Extents: extents}
+	return Copy(ctx, Source{Reader: r}, Target{Location: path, BeforeCommit: then})
+}
+
+// CopyOptions control the copies that run under a context.
+type CopyOptions struct {
+	BytesPerSecond int64 // limits each copy; 0: no limit
+	Gentle         bool  // rest as long as each flush took, which leaves half of the disk's time to guests
+
+	// Progress is called with 0 before the first write, and then after each one, but never
+	// concurrently for one copy. It must be quick. Its error aborts the copy.
+	Progress func(done, total int64) error
+}
+
+type optionsKey struct{}
+
+// WithCopyOptions adds to the options that ctx has. They travel with the context so that they also
+// reach the copies that a hypervisor driver makes.
+func WithCopyOptions(ctx context.Context, o CopyOptions) context.Context {
+	outer, _ := ctx.Value(optionsKey{}).(CopyOptions)
+	return context.WithValue(ctx, optionsKey{}, CopyOptions{
+		BytesPerSecond: cmp.Or(o.BytesPerSecond, outer.BytesPerSecond), Gentle: o.Gentle || outer.Gentle,
+		Progress: func(done, total int64) error { return errors.Join(o.report(done, total), outer.report(done, total)) },
+	})
+}
+
+func (o CopyOptions) report(done, total int64) error {
+	if o.Progress == nil {
+		return nil
 	}
-	f, err := os.OpenFile(probe.Name(), os.O_WRONLY|unix.O_DIRECT, 0)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	block, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
-	if err != nil {
-		return false
-	}
-	defer unix.Munmap(block)
-	_, err = f.Write(block)
-	return err == nil || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	return o.Progress(done, total)
 }

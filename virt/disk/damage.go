@@ -36,7 +36,7 @@ func FindDamage(ctx context.Context, path string, format Format, minBytes int64)
 	if least := max(minBytes, 1); info.Size() < least {
 		return fmt.Sprintf("its file is truncated to %d bytes", info.Size()), nil
 	}
-	if _, err := f.Read(make([]byte, sectorBytes)); err != nil || format != QCOW2 {
+	if _, err := f.Read(make([]byte, sector)); err != nil || format != QCOW2 {
 		return fileDamage(err)
 	}
 	_, err = run(ctx, long, "check", "-q", "-U", "-f", string(QCOW2), "--", path)
@@ -67,13 +67,13 @@ func FindUnreadable(ctx context.Context, path string) (string, error) {
 	if err != nil {
 		return fileDamage(err)
 	}
-	block := make([]byte, copyBlock)
+	block := make([]byte, blockBytes)
 	for _, e := range extents {
-		for at := e.Offset; at < e.Offset+e.Length && ctx.Err() == nil; at += copyBlock {
-			if _, err := f.ReadAt(block[:min(copyBlock, e.Offset+e.Length-at)], at); err != nil && err != io.EOF {
+		for at := e.Offset; at < e.Offset+e.Length && ctx.Err() == nil; at += blockBytes {
+			if _, err := f.ReadAt(block[:min(blockBytes, e.Offset+e.Length-at)], at); err != nil && err != io.EOF {
 				return fileDamage(err)
 			}
-			_ = unix.Fadvise(int(f.Fd()), at, copyBlock, unix.FADV_DONTNEED) // It only spares the page cache.
+			_ = unix.Fadvise(int(f.Fd()), at, blockBytes, unix.FADV_DONTNEED) // It only spares the page cache.
 		}
 	}
 	return "", ctx.Err()

@@ -105,11 +105,10 @@ func Convert(ctx context.Context, from string, as Format, path string, to Format
 	case err != nil:
 	case !readable(as) || !writable(to):
 		err = fmt.Errorf("conversion from %q to %q is not supported", as, to)
+	case as == Raw && to == Raw && filepath.IsAbs(from):
+		return Copy(ctx, Source{Location: from, Format: string(Raw)}, Target{Location: path})
 	default:
 		err = whole(path, func(temp string) error {
-			if as == Raw && to == Raw && reflinkIdle(from, temp) {
-				return nil
-			}
 			return runConvert(ctx, from, as, temp, "-f", string(as), "-O", string(to), "--", from, temp)
 		})
 	}
@@ -217,4 +216,20 @@ func readable(f Format) bool {
 		return true
 	}
 	return false
+}
+
+// Rebase changes the backing file of a qcow2 file, which must not be in use. It rewrites only the
+// header, so the new base must have the same content as the old one.
+func Rebase(ctx context.Context, path, base string, baseFormat Format) error {
+	err := checkPaths(path, base)
+	if err == nil && !writable(baseFormat) {
+		err = fmt.Errorf("a base image in format %q is not supported", baseFormat)
+	}
+	if err == nil && !liesOn(path, base, baseFormat) {
+		_, err = run(ctx, quick, "rebase", "-q", "-u", "-f", string(QCOW2), "-F", string(baseFormat), "-b", base, "--", path)
+	}
+	if err != nil {
+		return fmt.Errorf("rebase %s: %w", path, err)
+	}
+	return nil
 }

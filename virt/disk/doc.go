@@ -1,5 +1,6 @@
 // Package disk creates and modifies the disk files of guests. It writes empty disks and overlays
-// itself, and uses qemu-img for the rest.
+// itself. Copy copies a disk between any two kinds of storage, through qemu-nbd where it is not a raw
+// file. qemu-img does the rest.
 //
 // A file appears under its final name complete and synced, or not at all. An existing file is never
 // overwritten. Formats are always given explicitly, never probed. Every qemu-img process has a

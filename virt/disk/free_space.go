@@ -26,8 +26,8 @@ func CheckFreeSpace(dir string, bytes int64) error {
 	}
 	block := uint64(disk.Bsize)
 	free, reserve := disk.Bavail*block, min(disk.Blocks*block/reserveShare, reserveMost)
-	if free < reserve+uint64(bytes) {
-		return fmt.Errorf("%w: %d MiB are free, %d are needed, and %d are reserved for the node's Raft log", ErrFull, free>>20, uint64(bytes)>>20, reserve>>20)
+	if disk.Blocks > 0 && free < reserve+uint64(bytes) { // Some network file systems report no size.
+		return fmt.Errorf("%w: %d MiB are free, %d are needed, and %d are kept in reserve", ErrFull, free>>20, uint64(bytes)>>20, reserve>>20)
 	}
 	return nil
 }

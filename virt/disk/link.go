@@ -41,11 +41,7 @@ func CopyFile(ctx context.Context, from, path string) error {
 		return err
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	extents, err := Extents(f)
+	r, err := FileReader(f)
 	if err != nil {
 		return err
 	}
@@ -53,7 +49,7 @@ func CopyFile(ctx context.Context, from, path string) error {
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := WriteSparse(ctx, temp, info.Size(), f, extents, nil); err != nil {
+	if err := Copy(ctx, Source{Reader: r}, Target{Location: temp}); err != nil {
 		return err
 	}
 	return durable.Rename(temp, path)

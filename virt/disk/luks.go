@@ -7,6 +7,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/nbd"
 )
 
 // LUKS is the format of an encrypted disk: LUKS version 1, which QEMU's block layer reads without
@@ -60,25 +62,16 @@ func formatLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []
 // The disk holds sizeBytes, which must be at least the size of the image. If path exists, the error
 // wraps fs.ErrExist and the file is left alone.
 func ConvertToLUKS(ctx context.Context, from string, as Format, path string, sizeBytes int64, passphrase []byte) error {
-	err := errors.Join(checkSource(from), checkPaths(path), checkSize(sizeBytes))
-	if err == nil && !readable(as) {
-		err = fmt.Errorf("source format %q is not supported", as)
+	if len(passphrase) == 0 {
+		return fmt.Errorf("encrypt %s: the passphrase is empty", from)
 	}
-	if err == nil {
-		err = whole(path, func(temp string) error {
-			if err := formatLUKS(ctx, temp, sizeBytes, passphrase); err != nil {
-				return err
-			}
-			return withSecret(passphrase, func(object string) error {
-				return runConvert(ctx, from, as, temp, "-n", "--object", object, "-f", string(as), "--target-image-opts", "--",
-					from, "driver=luks,key-secret=sec0,file.filename="+escapeOption(temp))
-			})
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("encrypt %s to %s: %w", from, path, err)
-	}
-	return nil
+	return Copy(ctx, Source{Location: from, Format: string(as)}, Target{Location: path, Bytes: sizeBytes, Secret: passphrase})
+}
+
+// ConvertFromLUKS writes the content of the encrypted disk at from to a raw file at path. If path
+// exists, the error wraps fs.ErrExist and the file is left alone.
+func ConvertFromLUKS(ctx context.Context, from, path string, passphrase []byte) error {
+	return Copy(ctx, Source{Location: from, Format: string(Raw), Encrypted: true, Secret: passphrase}, Target{Location: path})
 }
 
 // ResizeLUKS grows an encrypted disk of a guest that is off. Resizing to the current size is not an
@@ -92,7 +85,7 @@ func ResizeLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []
 	case sizeBytes > now:
 		err = withSecret(passphrase, func(object string) error {
 			_, err := run(ctx, quick, "resize", "-q", "--object", object, "--image-opts", "--",
-				"driver=luks,key-secret=sec0,file.filename="+escapeOption(path), strconv.FormatInt(sizeBytes, 10))
+				"driver=luks,key-secret=sec0,file.filename="+nbd.EscapeOption(path), strconv.FormatInt(sizeBytes, 10))
 			return err
 		})
 		if err == nil {
@@ -135,7 +128,7 @@ func withSecret(passphrase []byte, f func(object string) error) error {
 	if err = errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("pass passphrase to qemu-img: %w", err)
 	}
-	return f("secret,id=sec0,file=" + escapeOption(file.Name()))
+	return f("secret,id=sec0,file=" + nbd.EscapeOption(file.Name()))
 }
 
 // secretDir is in memory where the host has such a place; "" is the usual one for temporary files.
@@ -145,16 +138,4 @@ func secretDir() string {
 		return memory
 	}
 	return ""
-}
-
-// escapeOption writes a path as a value among QEMU's comma-separated options.
-func escapeOption(path string) string {
-	out := make([]byte, 0, len(path))
-	for i := range len(path) {
-		if path[i] == ',' {
-			out = append(out, ',')
-		}
-		out = append(out, path[i])
-	}
-	return string(out)
 }

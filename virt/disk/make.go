@@ -47,15 +47,19 @@ func createRaw(path string, sizeBytes int64, format func(temp string) error) err
 		return err
 	}
 	return whole(path, func(temp string) error {
-		f, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, diskMode)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Truncate(sizeBytes), f.Close()); err != nil {
+		if err := createSparse(temp, sizeBytes); err != nil {
 			return err
 		}
 		return format(temp)
 	})
+}
+
+func createSparse(path string, sizeBytes int64) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, diskMode)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(sizeBytes), f.Close())
 }
 
 // The swap header of Linux (union swap_header in include/linux/swap.h), in the byte order and page size of the

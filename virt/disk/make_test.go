@@ -124,14 +124,14 @@ func TestWriteSparse_BadExtentsLeaveNothing(t *testing.T) {
 	dir := t.TempDir()
 	from := strings.NewReader("0123456789")
 	for name, list := range map[string][]Extent{
-		"beyond the end": {{0, 11}}, "negative": {{-1, 2}}, "empty": {{0, 0}}, "overlapping": {{0, 5}, {4, 2}},
-		"descending": {{5, 1}, {0, 1}}, "overflow": {{1, 1<<63 - 1}},
+		"beyond the end": {{Offset: 0, Length: 11}}, "negative": {{Offset: -1, Length: 2}}, "empty": {{Offset: 0, Length: 0}}, "overlapping": {{Offset: 0, Length: 5}, {Offset: 4, Length: 2}},
+		"descending": {{Offset: 5, Length: 1}, {Offset: 0, Length: 1}}, "overflow": {{Offset: 1, Length: 1<<63 - 1}},
 	} {
 		if err := WriteSparse(t.Context(), filepath.Join(dir, "to"), 10, from, list, nil); err == nil {
 			t.Errorf("%s: was accepted", name)
 		}
 	}
-	if err := WriteSparse(t.Context(), filepath.Join(dir, "to"), 20, from, []Extent{{0, 20}}, nil); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if err := WriteSparse(t.Context(), filepath.Join(dir, "to"), 20, from, []Extent{{Offset: 0, Length: 20}}, nil); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("data that ends early: %v", err)
 	}
 	nothingLeft(t, dir)

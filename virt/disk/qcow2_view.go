@@ -1,10 +1,14 @@
 package disk
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"sort"
+
+	"github.com/kilonova/kilonova/virt"
 )
 
 const (
@@ -165,4 +169,49 @@ func (v *QCOW2View) writeHeader(b []byte) {
 	u32(b[56:], uint32(v.refBlocks-qcow2RefTableStart))
 	u32(b[96:], qcow2RefOrder)
 	u32(b[100:], qcow2HeadV3)
+}
+
+// PushTo implements Pusher if the raw disk does.
+func (v *QCOW2View) PushTo(ctx context.Context, w io.WriterAt) error {
+	raw, ok := v.raw.(Pusher)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	err := raw.PushTo(ctx, writerFunc(func(p []byte, off int64) error {
+		at, ok := v.place(Extent{Offset: off, Length: int64(len(p))})
+		if !ok {
+			return fmt.Errorf("%d bytes at offset %d are outside the disk's extents", len(p), off)
+		}
+		_, err := w.WriteAt(p, at)
+		return err
+	}))
+	for cluster := int64(0); cluster < v.data && err == nil; cluster++ {
+		_, err = w.WriteAt(v.metadata(cluster), cluster*qcow2Cluster)
+	}
+	return err
+}
+
+// place returns the offset in the image of a range of the raw disk, if the image has all of it.
+func (v *QCOW2View) place(e Extent) (int64, bool) {
+	i := sort.Search(len(v.runs), func(i int) bool { return v.runs[i].guest*qcow2Cluster > e.Offset }) - 1
+	if i < 0 || e.Offset+e.Length > (v.runs[i].guest+v.runs[i].count)*qcow2Cluster {
+		return 0, false
+	}
+	return e.Offset + (v.data+v.runs[i].before-v.runs[i].guest)*qcow2Cluster, true
+}
+
+// AsQCOW2 returns a raw disk as a qcow2 image. A copy of it reads and allocates only the tables and
+// the disk's extents, not the rest of their clusters.
+func AsQCOW2(raw virt.ExportedDisk) (virt.ExportedDisk, error) {
+	v, err := NewQCOW2View(raw.File, raw.Bytes, raw.Extents)
+	if err != nil {
+		return raw, err
+	}
+	extents := []Extent{{Length: v.data * qcow2Cluster}}
+	for _, e := range raw.Extents {
+		e.Offset, _ = v.place(e)
+		extents = append(extents, e)
+	}
+	raw.Format, raw.File, raw.Bytes, raw.Extents = string(QCOW2), v, v.Size(), extents
+	return raw, nil
 }

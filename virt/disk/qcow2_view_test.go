@@ -37,10 +37,10 @@ func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
 		extents []Extent
 	}{
 		"empty":              {1 << 30, nil},
-		"partial cluster":    {100 << 10, []Extent{{512, 512}, {2048, 100<<10 - 2048}}},
-		"across L2 tables":   {2 << 30, []Extent{{0, 4096}, {qcow2PerL1 - 70000, 200000}, {2<<30 - 512, 512}}},
-		"second L1 cluster":  {5 << 40, []Extent{{1 << 20, 1 << 20}, {5<<40 - 1<<20, 4096}}},
-		"extents that touch": {8 << 20, []Extent{{0, 1000}, {1000, 65536}, {2 * 65536, 10}}},
+		"partial cluster":    {100 << 10, []Extent{{Offset: 512, Length: 512}, {Offset: 2048, Length: 100<<10 - 2048}}},
+		"across L2 tables":   {2 << 30, []Extent{{Offset: 0, Length: 4096}, {Offset: qcow2PerL1 - 70000, Length: 200000}, {Offset: 2<<30 - 512, Length: 512}}},
+		"second L1 cluster":  {5 << 40, []Extent{{Offset: 1 << 20, Length: 1 << 20}, {Offset: 5<<40 - 1<<20, Length: 4096}}},
+		"extents that touch": {8 << 20, []Extent{{Offset: 0, Length: 1000}, {Offset: 1000, Length: 65536}, {Offset: 2 * 65536, Length: 10}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			raw, err := os.Create(filepath.Join(t.TempDir(), "raw"))
@@ -60,7 +60,7 @@ func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
 			for path, source := range map[string]io.ReaderAt{image: raw, pushed: backwards{raw, c.extents}} {
 				view, err := NewQCOW2View(source, c.size, c.extents)
 				if err == nil {
-					err = WriteSparse(t.Context(), path, view.Size(), view, []Extent{{0, view.Size()}}, nil)
+					err = WriteSparse(t.Context(), path, view.Size(), view, []Extent{{Offset: 0, Length: view.Size()}}, nil)
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -81,12 +81,12 @@ func TestQCOW2View_EqualsTheRawDisk(t *testing.T) {
 // An image with more than 2 GiB of data needs several refcount blocks. Only its tables are written.
 func TestQCOW2View_CountsEveryClusterOfALargeImage(t *testing.T) {
 	testenv.NeedPrograms(t, "qemu-img")
-	view, err := NewQCOW2View(bytes.NewReader(nil), 8<<30, []Extent{{1 << 20, 5 << 30}})
+	view, err := NewQCOW2View(bytes.NewReader(nil), 8<<30, []Extent{{Offset: 1 << 20, Length: 5 << 30}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	image := filepath.Join(t.TempDir(), "image")
-	if err := WriteSparse(t.Context(), image, view.Size(), view, []Extent{{0, view.data * qcow2Cluster}}, nil); err != nil {
+	if err := WriteSparse(t.Context(), image, view.Size(), view, []Extent{{Offset: 0, Length: view.data * qcow2Cluster}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("qemu-img", "check", image).CombinedOutput(); err != nil {

@@ -18,9 +18,13 @@ var ErrNoTool = errors.New("program is not installed")
 // inUse is what QEMU and its tools say when another program holds a lock on a disk (QEMU, block/file-posix.c).
 const inUse = "Is another process using the image"
 
+var errWritten = errors.New("a guest has it open for writing")
+
 // IsInUse reports whether err means that QEMU or one of its tools could not open a disk because
 // another process has it locked.
-func IsInUse(err error) bool { return err != nil && strings.Contains(err.Error(), inUse) }
+func IsInUse(err error) bool {
+	return errors.Is(err, errWritten) || err != nil && strings.Contains(err.Error(), inUse)
+}
 
 // limits bound one run of qemu-img.
 type limits struct {

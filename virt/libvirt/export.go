@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -69,30 +68,16 @@ func (d *Driver) export(ctx context.Context, id cluster.InstanceID, epoch uint64
 	return list, nil
 }
 
-func exportDisk(path string, id virt.DiskID) (virt.ExportedDisk, error) {
-	out := virt.ExportedDisk{ID: id, Format: formatOf(id)}
-	var err error
-	if out.Format == "qcow2" {
-		if _, out.Overlay, err = disk.Inspect(path); err != nil {
+func exportDisk(path string, id virt.DiskID) (out virt.ExportedDisk, err error) {
+	overlay := false
+	if formatOf(id) == "qcow2" {
+		if _, overlay, err = disk.Inspect(path); err != nil {
 			return out, err
 		}
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return out, err
-	}
-	found, err := disk.Extents(f)
-	if err == nil {
-		out.Bytes, err = f.Seek(0, io.SeekEnd)
-	}
-	if err != nil {
-		return out, errors.Join(err, f.Close())
-	}
-	for _, e := range found {
-		out.Extents = append(out.Extents, virt.Extent(e))
-	}
-	out.File, out.Close = f, f.Close
-	return out, nil
+	out, err = disk.OpenIdle(path, false)
+	out.ID, out.Format, out.Overlay = id, formatOf(id), overlay
+	return out, err
 }
 
 // DiskFile implements virt.DiskFiles.
@@ -154,11 +139,7 @@ func (d *Driver) importDisk(ctx context.Context, id cluster.InstanceID, epoch ui
 	if err := errors.Join(at.make(epoch), removeDisk(path)); err != nil {
 		return err
 	}
-	extents := make([]disk.Extent, len(e.Extents))
-	for i, x := range e.Extents {
-		extents[i] = disk.Extent(x)
-	}
-	return disk.WriteSparse(ctx, path, e.Bytes, e.File, extents, func(temp string) error {
+	return disk.WriteSparse(ctx, path, e.Bytes, e.File, e.Extents, func(temp string) error {
 		return settle(ctx, temp, e, onto)
 	})
 }

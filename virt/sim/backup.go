@@ -148,26 +148,13 @@ func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.
 
 // openCopy opens a copy of a volume's file that has no name.
 func openCopy(ctx context.Context, v volume, secret []byte) (*nbd.Disk, error) {
-	f, err := os.Open(v.Path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	extents, err := disk.Extents(f)
-	if err != nil {
-		return nil, err
-	}
-	size, err := f.Seek(0, io.SeekEnd)
-	if err != nil {
-		return nil, err
-	}
 	dir, err := os.MkdirTemp("", "kilonova-sim-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "copy")
-	if err := disk.WriteSparse(ctx, path, size, f, extents, nil); err != nil {
+	if err := disk.CopyFile(ctx, v.Path, path); err != nil {
 		return nil, err
 	}
 	return nbd.Open(ctx, nbd.Source{Path: path, Format: v.Format, Secret: secret})

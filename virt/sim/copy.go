@@ -141,6 +141,7 @@ func fetch(ctx context.Context, e virt.ExportedDisk) (sparse, error) {
 			return sparse{}, fmt.Errorf("%w: %w", virt.ErrUnavailable, ctx.Err())
 		}
 		end = x.Offset + x.Length
+		got.Grow(int(x.Length) + bytes.MinRead) // Each read may be a request to another node.
 		if n, err := io.Copy(&got, io.NewSectionReader(e.File, x.Offset, x.Length)); err != nil || n < x.Length {
 			return sparse{}, fmt.Errorf("read %d bytes at %d, got %d: %w", x.Length, x.Offset, n, errors.Join(err, io.ErrUnexpectedEOF))
 		}

@@ -25,18 +25,23 @@ type Origin struct {
 // shrinks one. It then deletes the files of the volume's earlier editions. A guest that still has
 // one of those open can use it until it stops.
 func (s *Store) Make(ctx context.Context, v Volume, from Origin, bytes int64) error {
+	return s.Write(ctx, v, disk.Source{Location: from.Path, Format: from.Format, Encrypted: from.Encrypted && v.Secret != nil}, bytes)
+}
+
+// Convert is Make from the file of another volume. secret is the passphrase of that file, or nil if
+// it is not encrypted.
+func (s *Store) Convert(ctx context.Context, v Volume, from string, secret []byte, bytes int64) error {
+	return s.Write(ctx, v, disk.Source{Location: from, Format: string(disk.Raw), Encrypted: secret != nil, Secret: secret}, bytes)
+}
+
+// Write is Make for any source.
+func (s *Store) Write(ctx context.Context, v Volume, from disk.Source, bytes int64) error {
 	path, err := s.Path(v)
 	if err == nil {
-		err = prepare(path)
+		err = v.By.write(ctx, from, disk.Target{Location: path, Bytes: bytes, Secret: v.Secret})
 	}
-	if err == nil {
-		err = v.By.produce(ctx, path, workMode, func(temp string) error { return fill(ctx, temp, v.Secret, from, bytes) })
-	}
-	if err == nil || errors.Is(err, fs.ErrExist) {
+	if err == nil && bytes > 0 {
 		err = s.Grow(ctx, v, bytes)
-	}
-	if err == nil {
-		err = finish(path)
 	}
 	if err == nil {
 		err = s.removeFormer(v)
@@ -73,28 +78,20 @@ func (s *Store) removeFormer(v Volume) error {
 // workMode keeps everybody out of what is not finished.
 const workMode = 0o700
 
-// fill makes the file.
-func fill(ctx context.Context, path string, secret []byte, from Origin, bytes int64) error {
-	switch {
-	case secret == nil && from.Path == "":
-		return empty(path, bytes)
-	case secret == nil:
-		return disk.Convert(ctx, from.Path, disk.Format(from.Format), path, disk.Raw)
-	case from.Path == "":
-		return disk.CreateLUKS(ctx, path, bytes, secret)
-	case from.Encrypted: // the container itself is copied
-		return disk.Convert(ctx, from.Path, disk.Raw, path, disk.Raw)
+// write copies a source to a file in the store, unless that exists.
+func (o Ownership) write(ctx context.Context, from disk.Source, to disk.Target) error {
+	path := to.Location
+	err := prepare(path)
+	if err == nil {
+		err = o.produce(ctx, path, workMode, func(temp string) error {
+			to.Location = temp
+			return disk.Copy(ctx, from, to)
+		})
 	}
-	return disk.ConvertToLUKS(ctx, from.Path, disk.Format(from.Format), path, bytes, secret)
-}
-
-// empty makes a sparse file.
-func empty(path string, bytes int64) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return errors.Join(f.Truncate(bytes), f.Sync(), f.Close())
+	return finish(path)
 }
 
 // Grow extends a volume that no guest uses. It does nothing if the volume is already large enough.
@@ -130,18 +127,17 @@ func (s *Store) Snapshot(ctx context.Context, v Volume, n Snapshot) error {
 	if err != nil {
 		return err
 	}
+	return s.WriteSnapshot(ctx, n, disk.Source{Location: from, Format: n.Format}, nil)
+}
+
+// WriteSnapshot creates a snapshot's file unless it exists. secret is its passphrase, or nil.
+func (s *Store) WriteSnapshot(ctx context.Context, n Snapshot, from disk.Source, secret []byte) error {
 	path, err := s.SnapshotPath(n)
 	if err == nil {
-		err = prepare(path)
-	}
-	if err == nil {
-		err = n.By.produce(ctx, path, workMode, func(temp string) error { return disk.Convert(ctx, from, disk.Raw, temp, disk.Raw) })
-	}
-	if err == nil || errors.Is(err, fs.ErrExist) {
-		err = finish(path)
+		err = n.By.write(ctx, from, disk.Target{Location: path, Secret: secret})
 	}
 	if err != nil {
-		return fmt.Errorf("snapshot volume %s: %w", v.ID, err)
+		return fmt.Errorf("create snapshot %s: %w", n.ID, err)
 	}
 	return nil
 }

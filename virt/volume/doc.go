@@ -18,7 +18,7 @@
 // may call only for a committed deletion. Make deletes earlier editions of the volume, and Await
 // replaces the target of a copy.
 //
-// Copies are made with a reflink or with qemu-img, and respect QEMU's locks: they do not read a file
+// Copies are made by disk.Copy, and respect QEMU's locks: they do not read a file
 // that a guest writes to, and QEMU does not write to a file that is being copied. A disk that a guest
 // has open is copied by the hypervisor driver instead.
 //

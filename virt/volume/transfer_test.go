@@ -49,6 +49,7 @@ func TestOpen_RefusesWhatAGuestWritesTo(t *testing.T) {
 	must(t, s.Make(t.Context(), Volume{ID: "v"}, Origin{}, mib))
 	path, err := s.Path(Volume{ID: "v"})
 	must(t, err)
+	const writeLock = 101 // the byte that a writing QEMU locks
 	guest, err := os.OpenFile(path, os.O_RDWR, 0)
 	must(t, err)
 	must(t, unix.FcntlFlock(guest.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Whence: io.SeekStart, Start: writeLock, Len: 1}))
@@ -86,7 +87,7 @@ func TestTake_LeavesRoomForTheLog(t *testing.T) {
 
 func TestTake_NeedsSpaceOnlyForAMissingFile(t *testing.T) {
 	s := openAs(t, t.TempDir(), "", "c1")
-	huge := virt.ExportedDisk{Bytes: 1 << 60, Extents: []virt.Extent{{Length: 1 << 60}}}
+	huge := virt.ExportedDisk{Bytes: 1 << 43, Extents: []virt.Extent{{Length: 1 << 43}}}
 	if err := s.Take(t.Context(), Volume{ID: "v"}, huge); !errors.Is(err, disk.ErrFull) {
 		t.Fatalf("a volume that does not fit gives %v", err)
 	}

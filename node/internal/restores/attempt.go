@@ -163,8 +163,8 @@ func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err 
 	defer a.reportProgress(ctx)()
 	for _, d := range r.Volumes {
 		vol, _ := view.Volume(d.Volume)
-		err := a.copyDisk(ctx, d.Disk, a.needsSpace(vol, d.Place), vol.Secret != nil, func(from virt.ExportedDisk) error {
-			return a.cfg.Volumes.Restore(ctx, vol, d.Place, from, a.ownership())
+		err := a.copyDisk(ctx, d.Disk, func(ctx context.Context, from virt.ExportedDisk) error {
+			return a.cfg.Volumes.Restore(ctx, vol, d.Place, disk.Source{Reader: from}, a.ownership())
 		})
 		if err != nil {
 			return firmware, err
@@ -175,7 +175,8 @@ func (a *attempt) run(ctx context.Context) (firmware cluster.FirmwareState, err 
 		return firmware, nil
 	}
 	for _, d := range r.RestoredDisks(in, b) {
-		if err := a.copyDisk(ctx, d.Name, true, false, func(from virt.ExportedDisk) error { return a.importDisk(ctx, r, d, from) }); err != nil {
+		write := func(ctx context.Context, from virt.ExportedDisk) error { return a.importDisk(ctx, r, d, from) }
+		if err := a.copyDisk(ctx, d.Name, write); err != nil {
 			return firmware, err
 		}
 	}
@@ -192,12 +193,6 @@ func (a *attempt) clearEarlier(ctx context.Context, r *cluster.BackupRestore) er
 	err := driver.DiscardDisks(ctx, r.Server.ID, r.Server.Epoch)
 	a.cleared = err == nil
 	return err
-}
-
-// needsSpace reports whether copyDisk must check the free space for a volume. The backend checks it
-// for one that is not encrypted, and one that an earlier daemon completed is not written again.
-func (a *attempt) needsSpace(vol *cluster.Volume, place uint64) bool {
-	return !vol.Backend().ClusterWide() && vol.Secret != nil && !a.cfg.Volumes.HasRestored(vol, place)
 }
 
 // begin confirms the restore with the cluster, and commits the attempt if that is still to do.
@@ -251,8 +246,7 @@ func (a *attempt) reportProgress(ctx context.Context) (stop func()) {
 }
 
 // copyDisk opens a disk of the backup and passes it to write, unless an earlier run has completed it.
-// local says that it needs space on this node's own disk, and dense that its holes are written too.
-func (a *attempt) copyDisk(ctx context.Context, name string, local, dense bool, write func(virt.ExportedDisk) error) error {
+func (a *attempt) copyDisk(ctx context.Context, name string, write func(context.Context, virt.ExportedDisk) error) error {
 	if a.written[name] {
 		return nil
 	}
@@ -265,27 +259,17 @@ func (a *attempt) copyDisk(ctx context.Context, name string, local, dense bool, 
 	if err != nil {
 		return err
 	}
-	counted := &countingReader{from: reader, count: &a.done}
-	from := virt.ExportedDisk{ID: virt.DiskID(name), Format: string(disk.Raw), Bytes: reader.Size(), File: counted}
-	var needed int64
+	from := virt.ExportedDisk{ID: virt.DiskID(name), Format: string(disk.Raw), Bytes: reader.Size(), File: pusher{reader}}
 	for _, r := range ranges {
 		from.Extents = append(from.Extents, virt.Extent(r))
-		needed += r.Length
 	}
-	if dense {
-		needed = from.Bytes
-	}
-	if local {
-		if err := disk.CheckFreeSpace(a.cfg.DataDir, needed); err != nil {
-			return err
-		}
-	}
-	before := a.done.Load()
-	if err := write(from); err != nil {
+	before, share := a.done.Load(), float64(disk.Length(from.Extents))
+	ctx = disk.WithCopyOptions(ctx, disk.CopyOptions{Progress: func(done, total int64) error {
+		a.done.Store(before + int64(share*float64(done)/float64(max(1, total))))
+		return nil
+	}})
+	if err := write(ctx, from); err != nil {
 		a.done.Store(before)
-		if failure := counted.failure.Load(); failure != nil { // The writer may not have passed it on.
-			return *failure
-		}
 		return err
 	}
 	a.written[name] = true
@@ -293,22 +277,16 @@ func (a *attempt) copyDisk(ctx context.Context, name string, local, dense bool, 
 }
 
 // importDisk creates one of a server's own disks with the size to.Bytes.
-func (a *attempt) importDisk(ctx context.Context, r *cluster.BackupRestore, to cluster.BackupDisk, from virt.ExportedDisk) error {
+func (a *attempt) importDisk(ctx context.Context, r *cluster.BackupRestore, to cluster.BackupDisk, from virt.ExportedDisk) (err error) {
 	if from.Bytes > to.Bytes {
 		return fmt.Errorf("the manifest is %w: disk %s has %d bytes, and the catalog expects at most %d",
 			repository.ErrDamaged, to.Name, from.Bytes, to.Bytes)
 	}
 	if from.ID == virt.DiskRoot {
-		extents := make([]disk.Extent, len(from.Extents))
-		for i, e := range from.Extents {
-			extents[i] = disk.Extent(e)
-		}
-		image, err := disk.NewQCOW2View(from.File, to.Bytes, extents)
-		if err != nil {
+		from.Bytes = to.Bytes
+		if from, err = disk.AsQCOW2(from); err != nil {
 			return err
 		}
-		from.Format, from.File, from.Bytes = string(disk.QCOW2), image, image.Size()
-		from.Extents = []virt.Extent{{Length: image.Size()}}
 	}
 	return a.cfg.Driver.Import(ctx, r.Server.ID, r.Server.Epoch, from, virt.RootDisk{}, to.Bytes)
 }
@@ -330,27 +308,8 @@ func (a *attempt) readFirmware(ctx context.Context) (state cluster.FirmwareState
 	return state, err
 }
 
-// countingReader reads a disk of a backup as if zeros followed it. It counts the bytes, and keeps the
-// first error.
-type countingReader struct {
-	from    *repository.DiskReader
-	count   *atomic.Int64
-	failure atomic.Pointer[error]
-}
+// pusher lets a disk of a backup write its chunks as they arrive.
+type pusher struct{ *repository.DiskReader }
 
 // PushTo implements disk.Pusher.
-func (c *countingReader) PushTo(ctx context.Context, w io.WriterAt) error {
-	before := c.count.Load()
-	return c.from.CopyTo(ctx, w, func(p repository.Progress) { c.count.Store(before + p.Done) })
-}
-
-func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
-	n, err := c.from.ReadAt(p, offset)
-	c.count.Add(int64(n))
-	if err == nil || err == io.EOF {
-		clear(p[n:])
-		return len(p), nil
-	}
-	c.failure.CompareAndSwap(nil, &err)
-	return n, err
-}
+func (p pusher) PushTo(ctx context.Context, w io.WriterAt) error { return p.CopyTo(ctx, w, nil) }

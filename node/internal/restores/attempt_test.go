@@ -11,14 +11,12 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
 
-// restartedHost has what an earlier daemon wrote: a complete volume at place 1, and a server's disks.
+// restartedHost has what an earlier daemon wrote: a server's disks.
 type restartedHost struct {
 	Driver
 	Volumes
 	discarded []uint64 // epochs
 }
-
-func (*restartedHost) HasRestored(_ *cluster.Volume, place uint64) bool { return place == 1 }
 
 func (h *restartedHost) DiscardDisks(_ context.Context, _ cluster.InstanceID, epoch uint64) error {
 	h.discarded = append(h.discarded, epoch)
@@ -28,10 +26,6 @@ func (h *restartedHost) DiscardDisks(_ context.Context, _ cluster.InstanceID, ep
 func TestAttempt_DoesNotNeedSpaceTwiceAfterARestart(t *testing.T) {
 	h := &restartedHost{}
 	a := &attempt{Loop: New(Config{Driver: h, Volumes: h}), number: 2}
-	encrypted := &cluster.Volume{Secret: []byte("passphrase")}
-	if complete, missing := a.needsSpace(encrypted, 1), a.needsSpace(encrypted, 2); complete || !missing {
-		t.Errorf("a complete volume needs space: %v, and a missing one: %v", complete, missing)
-	}
 	for range 2 { // The second run must keep what the first one wrote.
 		if err := a.clearEarlier(t.Context(), &cluster.BackupRestore{Server: cluster.RestoredServer{ID: "a", Epoch: 7}}); err != nil {
 			t.Fatal(err)

@@ -33,10 +33,8 @@ type Driver interface {
 
 // Volumes creates the data of volumes. See volumes.Loop.Restore.
 type Volumes interface {
-	Restore(ctx context.Context, vol *cluster.Volume, place uint64, from virt.ExportedDisk, owner volumes.Ownership) error
-	HasRestored(vol *cluster.Volume, place uint64) bool
-	RestoreSnapshotDisk(ctx context.Context, vol *cluster.Volume, place uint64, name string, owner volumes.Ownership) error
-	OpenSnapshotDisk(name string) (virt.ExportedDisk, error)
+	Restore(ctx context.Context, vol *cluster.Volume, place uint64, from volumes.Source, owner volumes.Ownership) error
+	SnapshotSource(n *cluster.ServerSnapshot, i int) (volumes.Source, error)
 }
 
 // Config holds the dependencies of a Loop.
@@ -45,7 +43,6 @@ type Config struct {
 	Cluster loop.Cluster
 	Driver  Driver
 	Volumes Volumes
-	DataDir string // whose file system holds the local disks
 	Log     *slog.Logger
 
 	// RootBase provides the base image of a snapshot's root disk.

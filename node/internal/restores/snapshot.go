@@ -21,8 +21,11 @@ func (a *attempt) runFromSnapshot(ctx context.Context, view *cluster.View, r *cl
 	n, _ := view.ServerSnapshot(string(r.Backup)) // Apply abandons a restore whose snapshot is gone.
 	for _, d := range r.Volumes {
 		vol, _ := view.Volume(d.Volume)
-		name := n.DiskName(n.DiskIndex(d.Disk), n.Files.At.Place)
-		if err := a.cfg.Volumes.RestoreSnapshotDisk(ctx, vol, d.Place, name, a.ownership()); err != nil {
+		from, err := a.snapshotSource(ctx, n, d.Disk)
+		if err == nil {
+			err = a.cfg.Volumes.Restore(ctx, vol, d.Place, from, a.ownership())
+		}
+		if err != nil {
 			return cluster.FirmwareState{}, err
 		}
 	}
@@ -35,29 +38,28 @@ func (a *attempt) runFromSnapshot(ctx context.Context, view *cluster.View, r *cl
 	return n.Firmware, failpoint.Hit(failpoint.Within(ctx, string(in.ID)), PointWritten)
 }
 
+// snapshotSource returns a disk of a snapshot. A root disk is a qcow2 file, perhaps on a base image.
+func (a *attempt) snapshotSource(ctx context.Context, n *cluster.ServerSnapshot, name string) (disk.Source, error) {
+	from, err := a.cfg.Volumes.SnapshotSource(n, n.DiskIndex(name))
+	if err == nil && name == cluster.RootDiskID {
+		from.Format = string(disk.QCOW2)
+		if img, ok := n.Base(); ok {
+			from.Base, err = a.cfg.RootBase(ctx, img)
+		}
+	}
+	return from, err
+}
+
 // importSnapshotDisk creates one of a server's own disks, as a reflink if the file system can.
-func (a *attempt) importSnapshotDisk(ctx context.Context, r *cluster.BackupRestore, n *cluster.ServerSnapshot, to cluster.BackupDisk) (err error) {
-	from, err := a.cfg.Volumes.OpenSnapshotDisk(n.DiskName(n.DiskIndex(to.Name), n.Files.At.Place))
+func (a *attempt) importSnapshotDisk(ctx context.Context, r *cluster.BackupRestore, n *cluster.ServerSnapshot, to cluster.BackupDisk) error {
+	from, err := a.snapshotSource(ctx, n, to.Name)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, from.Close()) }()
-	if from.ID = virt.DiskID(to.Name); from.ID == virt.DiskRoot {
-		from.Format = string(disk.QCOW2)
-	}
-	var base virt.RootDisk
-	if img, ok := n.Base(); ok && from.ID == virt.DiskRoot {
-		from.Overlay = true
-		if base, err = a.cfg.RootBase(ctx, img); err != nil {
-			return err
-		}
-	}
-	var needed int64
-	for _, e := range from.Extents {
-		needed += e.Length
-	}
-	if err := disk.CheckFreeSpace(a.cfg.DataDir, needed); err != nil {
+	file, err := disk.OpenIdle(from.Location, false)
+	if err != nil {
 		return err
 	}
-	return a.cfg.Driver.Import(ctx, r.Server.ID, r.Server.Epoch, from, base, to.Bytes)
+	file.ID, file.Format, file.Overlay = virt.DiskID(to.Name), from.Format, from.Base.Base != ""
+	return errors.Join(a.cfg.Driver.Import(ctx, r.Server.ID, r.Server.Epoch, file, from.Base, to.Bytes), file.Close())
 }

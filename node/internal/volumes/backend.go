@@ -6,7 +6,9 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // Backend stores the data of volumes and their snapshots. The data need not be in files: a caller
@@ -18,13 +20,10 @@ import (
 // concurrently for different volumes. testBackend in backend_test.go checks this contract.
 type Backend interface {
 	// Create creates a volume of the given size with the content of from. If the volume exists, it
-	// keeps its content and only grows. Older editions of the volume are deleted.
+	// keeps its content and only grows. Older editions of the volume are deleted. The backend lets
+	// disk.Copy write under a temporary name, which it then commits or removes, or it shares the
+	// source's data. Either of the two survives the removal of the other. Call it through Copy.
 	Create(ctx context.Context, v Ref, from Source, bytes int64) error
-
-	// Convert creates a volume of the given size from what Read returned for a volume that no guest
-	// has, on this backend or another. secret is that volume's passphrase, or nil. The data is
-	// encrypted or decrypted as v requires. If the volume exists, it is left alone.
-	Convert(ctx context.Context, v Ref, from Source, secret []byte, bytes int64) error
 
 	// Grow extends a volume to the given size. It never shrinks one.
 	Grow(ctx context.Context, v Ref, bytes int64) error
@@ -42,13 +41,6 @@ type Backend interface {
 	// returns their formats. It fails if a member is on a backend that it cannot include.
 	SnapshotGroup(ctx context.Context, g Group) (formats []string, err error)
 
-	// Revert creates the volume to, of the given size, with the content of a snapshot on this backend.
-	// to is a new name for the volume of which the snapshot was taken, and has the same passphrase. If
-	// it exists, it is left alone. The data under the old name must not change, because the revert may
-	// still be cancelled. The caller later removes one of the two names, and every snapshot must
-	// survive that. The new volume must in turn survive the removal of the snapshot.
-	Revert(ctx context.Context, to Ref, n SnapshotRef, bytes int64) error
-
 	// Read returns the content of a volume at one point in time. purpose tells concurrent readers
 	// apart. After a success the caller calls release when it has finished.
 	Read(ctx context.Context, v Ref, purpose string, live LiveCopy) (from Source, release func(), err error)
@@ -56,9 +48,9 @@ type Backend interface {
 	// ReadSnapshot returns the content of a snapshot.
 	ReadSnapshot(n SnapshotRef) (Source, error)
 
-	// Export converts the result of this backend's Read to a temporary image file on this node. After
+	// Export converts the content of the volume v to a temporary image file on this node. After
 	// a success the caller calls release, which deletes the file.
-	Export(ctx context.Context, from Source, purpose, format string) (path string, release func(), err error)
+	Export(ctx context.Context, v Ref, from Source, purpose, format string) (path string, release func(), err error)
 
 	// RemoveTemporary deletes what this node's calls of Read and Export left behind in a crash. No
 	// such call may be in progress.
@@ -75,15 +67,14 @@ type ImageCloner interface {
 // Movable is a Backend whose volumes can be copied between nodes, to follow an instance or as a
 // replica. A backend that is not cluster-wide must implement it.
 type Movable interface {
+	Backend
+
 	// Open opens a volume for another node to copy. It fails while a guest may write to the volume,
 	// and with fs.ErrNotExist if the volume is not on this node.
 	Open(v Ref) (virt.ExportedDisk, error)
 
 	// Has reports whether this node has the complete volume.
 	Has(v Ref) bool
-
-	// Receive stores a volume that another node has opened. If Has is true, from is not read.
-	Receive(ctx context.Context, v Ref, from virt.ExportedDisk) error
 
 	// Reset replaces the volume with an empty one, into which a hypervisor mirrors the data.
 	Reset(ctx context.Context, v Ref, bytes int64) error
@@ -136,11 +127,21 @@ type Ownership struct {
 	Check func(context.Context) error
 }
 
-// Source is content that qemu-img can read. The zero value is an empty disk.
-type Source struct {
-	Location  string // a path, or a URI of a protocol that QEMU supports
-	Format    string
-	Encrypted bool // a LUKS container with the passphrase of the volume that is created from it
+// Source is the content that a copy reads.
+type Source = disk.Source
+
+// Copy creates a volume on any backend from any source: a disk on this backend, on another one, on
+// another node or in a backup. See Backend.Create, and disk.WithCopyOptions for progress and speed.
+func Copy(ctx context.Context, to Backend, v Ref, from Source, bytes int64) error {
+	return to.Create(disk.WithCopyOptions(ctx, disk.CopyOptions{Progress: func(done, total int64) (err error) {
+		if done == 0 {
+			err = failpoint.Hit(ctx, pointCopyStarted)
+		}
+		if done == total && err == nil {
+			err = failpoint.Hit(ctx, pointCopyWritten)
+		}
+		return err
+	}}), v, from, bytes)
 }
 
 // LiveCopy has the hypervisor copy volumes that a guest has open, one to each of the given paths,

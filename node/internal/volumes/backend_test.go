@@ -239,14 +239,14 @@ func testRevert(s subject) {
 	rewrite("third")
 
 	late := Ref{Name: "v-1", Edition: v.Edition, Owner: Ownership{Token: "n1-1", Check: func(context.Context) error { return errSuperseded }}}
-	if err := s.b.Revert(s.Context(), late, second, mib); !errors.Is(err, errSuperseded) {
+	if err := s.revert(late, second, mib); !errors.Is(err, errSuperseded) {
 		s.Errorf("revert by a former owner: %v", err)
 	}
 	s.wantMissing(late)
 
 	reverted := Ref{Name: "v-2", Edition: v.Edition}
 	for range 2 {
-		s.must(s.b.Revert(s.Context(), reverted, second, mib))
+		s.must(s.revert(reverted, second, mib))
 	}
 	s.want(v, "third", mib)
 	s.must(s.b.Remove(s.Context(), v.Name, Ownership{}))
@@ -255,7 +255,7 @@ func testRevert(s subject) {
 	s.want(reverted, "second", mib)
 
 	again := Ref{Name: "v-3", Edition: v.Edition}
-	s.must(s.b.Revert(s.Context(), again, first, mib))
+	s.must(s.revert(again, first, mib))
 	s.must(s.b.Remove(s.Context(), reverted.Name, Ownership{}))
 	s.want(again, "first", mib)
 	s.wantSnapshot(first.Name, first.Format, "first")
@@ -308,7 +308,7 @@ func testExport(s subject) {
 	from, release, err := s.b.Read(s.Context(), s.create("v", "data"), "upload", notInUse)
 	s.must(err)
 	defer release()
-	path, remove, err := s.b.Export(s.Context(), from, "image", "qcow2")
+	path, remove, err := s.b.Export(s.Context(), Ref{Name: "v"}, from, "image", "qcow2")
 	s.must(err)
 	if got, _, err := s.content(Source{Location: path, Format: "qcow2"}); err != nil || got != "data" {
 		s.Errorf("the image holds %q, %v", got, err)
@@ -330,11 +330,11 @@ func testMove(s, to subject) {
 	}
 	from, err := source.Open(v)
 	s.must(err)
-	s.must(errors.Join(target.Receive(s.Context(), v, from), from.Close()))
+	s.must(errors.Join(Copy(s.Context(), target, v, Source{Reader: from}, 0), from.Close()))
 	if !target.Has(v) {
 		s.Error("the other node does not have the volume after the move")
 	}
-	s.must(target.Receive(s.Context(), v, virt.ExportedDisk{}))
+	s.must(Copy(s.Context(), target, v, Source{}, 0))
 	to.want(v, "data", mib)
 
 	format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse)

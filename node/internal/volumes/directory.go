@@ -69,13 +69,7 @@ func liveFormat(v Ref) string {
 
 // Create implements Backend.
 func (d *directory) Create(ctx context.Context, v Ref, from Source, bytes int64) error {
-	origin := volume.Origin{Path: from.Location, Format: from.Format, Encrypted: from.Encrypted}
-	return storeError(d.store.Make(ctx, d.file(v), origin, bytes))
-}
-
-// Convert implements Backend.
-func (d *directory) Convert(ctx context.Context, v Ref, from Source, secret []byte, bytes int64) error {
-	return storeError(d.store.Convert(ctx, d.file(v), from.Location, secret, bytes))
+	return storeError(d.store.Write(ctx, d.file(v), from, bytes))
 }
 
 // Grow implements Backend.
@@ -165,10 +159,14 @@ func (d *directory) ReadSnapshot(n SnapshotRef) (Source, error) {
 }
 
 // Export implements Backend.
-func (d *directory) Export(ctx context.Context, from Source, purpose, format string) (string, func(), error) {
-	out := d.temporary(from.Location, exportPrefix, purpose)
+func (d *directory) Export(ctx context.Context, v Ref, from Source, purpose, format string) (string, func(), error) {
+	path, err := d.store.Path(d.file(v))
+	if err != nil {
+		return "", nil, storeError(err)
+	}
+	out := d.temporary(path, exportPrefix, purpose)
 	d.discard(out) // An earlier attempt may have left it.
-	if err := disk.Export(ctx, from.Location, disk.Format(from.Format), out, disk.FormatOf(format)); err != nil {
+	if err := from.Export(ctx, out, disk.FormatOf(format)); err != nil {
 		d.discard(out)
 		return "", nil, err
 	}
@@ -209,11 +207,6 @@ func (d *directory) Open(v Ref) (virt.ExportedDisk, error) {
 
 // Has implements Movable.
 func (d *directory) Has(v Ref) bool { return d.store.Has(d.file(v)) }
-
-// Receive implements Movable.
-func (d *directory) Receive(ctx context.Context, v Ref, from virt.ExportedDisk) error {
-	return storeError(d.store.Take(ctx, d.file(v), from))
-}
 
 // Reset implements Movable.
 func (d *directory) Reset(ctx context.Context, v Ref, bytes int64) error {

@@ -14,9 +14,15 @@ const (
 	PointAttachmentsTold = "volumes/attachments/after"
 )
 
+// The failpoints of Copy. At both, the new disk has a temporary name.
+const (
+	pointCopyStarted = "volumes/copy/started"
+	pointCopyWritten = "volumes/copy/written"
+)
+
 // Points lists the failpoints of this package.
 func Points() []string {
-	all := []string{PointAttachments, PointAttachmentsTold}
+	all := []string{PointAttachments, PointAttachmentsTold, pointCopyStarted, pointCopyWritten}
 	for _, k := range []taskKind{
 		createVolume, growVolume, uploadVolume, retypeVolume, removeVolume, moveVolume, replicateVolume, removeObsoleteCopy,
 		createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot,

@@ -122,14 +122,17 @@ func poolOfSource(view *cluster.View, s *cluster.VolumeSource) pool {
 	return localPool
 }
 
-// within runs do with a time limit. Exceeding it is a failure with disk.ErrTimeLimit.
+// within runs do with a time limit, which the progress of a copy renews. Exceeding it is a failure
+// with disk.ErrTimeLimit.
 func within(ctx context.Context, limit time.Duration, do func(context.Context) error) error {
 	if limit == 0 {
 		return do(ctx)
 	}
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
-	err := do(limited)
+	timer := time.AfterFunc(limit, cancel)
+	defer timer.Stop()
+	err := do(disk.WithCopyOptions(limited, disk.CopyOptions{Progress: func(_, _ int64) error { timer.Reset(limit); return nil }}))
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: the operation did not finish within %s", disk.ErrTimeLimit, limit)
 	}

@@ -23,7 +23,7 @@ func (l *Loop) create(ctx context.Context, view *cluster.View, b Backend, vol *c
 		return err
 	}
 	defer release()
-	return b.Create(ctx, l.ownedRef(vol), from, vol.SizeGiB*bytesPerGiB)
+	return Copy(ctx, b, l.ownedRef(vol), from, vol.SizeGiB*bytesPerGiB)
 }
 
 // source makes the initial content of a volume readable on this node. The content may be on another
@@ -179,7 +179,7 @@ func (l *Loop) upload(ctx context.Context, b Backend, vol *cluster.Volume) error
 		return err
 	}
 	defer release()
-	out, remove, err := b.Export(ctx, from, string(vol.Upload.Image), vol.Upload.Format)
+	out, remove, err := b.Export(ctx, l.localRef(vol), from, string(vol.Upload.Image), vol.Upload.Format)
 	if err != nil {
 		return err
 	}

@@ -124,29 +124,6 @@ func (b *rbdBackend) Create(ctx context.Context, v Ref, from Source, bytes int64
 	return b.ensure(ctx, v, bytes, func(temp string) error { return b.fill(ctx, temp, v.Secret, from, bytes) })
 }
 
-// Convert implements Backend.
-func (b *rbdBackend) Convert(ctx context.Context, v Ref, from Source, secret []byte, bytes int64) error {
-	if from.Encrypted = secret != nil; secret == nil || v.Secret != nil {
-		return b.Create(ctx, v, from, bytes)
-	}
-	return b.ensure(ctx, v, bytes, func(temp string) error {
-		if err := b.client.Create(ctx, temp, bytes); err != nil {
-			return err
-		}
-		return disk.CopyToRBD(ctx, disk.Transfer{From: from.Location, As: disk.Raw, To: b.client.URI(temp), Passphrase: secret, Decrypt: true})
-	})
-}
-
-// Revert implements Backend. The reverted volume is a clone of the snapshot.
-func (b *rbdBackend) Revert(ctx context.Context, to Ref, n SnapshotRef, bytes int64) error {
-	from, err := b.ReadSnapshot(n)
-	if err != nil {
-		return err
-	}
-	from.Encrypted = to.Secret != nil
-	return b.Create(ctx, to, from, bytes)
-}
-
 // Grow implements Backend.
 func (b *rbdBackend) Grow(ctx context.Context, v Ref, bytes int64) error {
 	return b.explain(b.grow(ctx, imageOf(v), v, bytes))

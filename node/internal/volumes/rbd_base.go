@@ -125,26 +125,22 @@ func (b *rbdBackend) importBase(ctx context.Context, base string, fetch func() (
 	if err != nil {
 		return err
 	}
-	info, err := disk.Stat(ctx, from.Location, disk.Format(from.Format))
-	if err != nil {
-		return err
-	}
 	return b.produce(ctx, base, Ownership{}, func(temp string) error {
-		if err := b.client.Create(ctx, temp, info.VirtualSize); err != nil {
+		create := func(bytes int64) error {
+			if err := b.client.Create(ctx, temp, bytes); err != nil {
+				return err
+			}
+			images, err := b.client.List(ctx)
+			earlier := func(other string) bool { _, idle := known[other]; return other < temp && !idle }
+			if slices.Contains(images, base) || slices.ContainsFunc(importsOf(base, images), earlier) {
+				return errOtherImport
+			}
 			return err
 		}
-		images, err := b.client.List(ctx)
-		if err != nil {
+		if err := disk.Copy(ctx, from, disk.Target{Location: b.client.URI(temp), Create: create}); err != nil {
 			return err
 		}
-		earlier := func(other string) bool { _, idle := known[other]; return other < temp && !idle }
-		if slices.Contains(images, base) || slices.ContainsFunc(importsOf(base, images), earlier) {
-			return errOtherImport
-		}
-		if err := disk.CopyToRBD(ctx, disk.Transfer{From: from.Location, As: info.Format, To: b.client.URI(temp)}); err != nil {
-			return err
-		}
-		b.pools.log.Info("imported image into Ceph pool", "pool", b.pool.Record.Name, "base", base, "bytes", info.VirtualSize)
+		b.pools.log.Info("imported image into Ceph pool", "pool", b.pool.Record.Name, "base", base)
 		return b.client.CreateSnapshot(ctx, temp+contentSnapshot)
 	})
 }

@@ -17,35 +17,15 @@ const (
 
 	// maxDepth limits that count. A read may visit each ancestor, and a deleted ancestor keeps its space.
 	maxDepth = 5
-
-	// luksProbeBytes is the size of the container that is formatted to get a LUKS header.
-	luksProbeBytes = 512
 )
 
 // fill creates an image with the content of a source. The image may be smaller than bytes.
 func (b *rbdBackend) fill(ctx context.Context, image string, secret []byte, from Source, bytes int64) error {
-	copied := disk.Transfer{From: from.Location, As: disk.Format(from.Format), To: b.client.URI(image)}
-	if secret != nil && !from.Encrypted {
-		if err := b.formatLUKS(ctx, image, secret, bytes); err != nil || from.Location == "" {
-			return err
-		}
-		copied.Passphrase = secret
-		return disk.CopyToRBD(ctx, copied)
-	}
-	if snapshot, ok := b.snapshotAt(from.Location); ok {
+	if snapshot, ok := b.snapshotAt(from.Location); ok && from.Verbatim(secret) {
 		return b.clone(ctx, snapshot, image)
 	}
-	if from.Encrypted { // The container itself is copied, with its header.
-		info, err := disk.Stat(ctx, from.Location, disk.Raw)
-		if err != nil {
-			return err
-		}
-		bytes, copied.As = info.VirtualSize, disk.Raw
-	}
-	if err := b.client.Create(ctx, image, bytes); err != nil || from.Location == "" {
-		return err
-	}
-	return disk.CopyToRBD(ctx, copied)
+	create := func(bytes int64) error { return b.client.Create(ctx, image, bytes) }
+	return disk.Copy(ctx, from, disk.Target{Location: b.client.URI(image), Bytes: bytes, Secret: secret, Create: create})
 }
 
 // snapshotAt returns "image@snapshot" if a location is an RBD snapshot in this pool.
@@ -75,27 +55,6 @@ func (b *rbdBackend) clone(ctx context.Context, snapshot, image string) error {
 	return b.client.SetMetadata(ctx, image, depthKey, strconv.Itoa(depth))
 }
 
-// formatLUKS creates an image that is a LUKS container for so many bytes. A LUKS header does not
-// record a size, so that of a tiny container in a file is copied.
-func (b *rbdBackend) formatLUKS(ctx context.Context, image string, secret []byte, bytes int64) error {
-	path, release, err := b.scratchFile()
-	if err != nil {
-		return err
-	}
-	defer release()
-	if err := disk.CreateLUKS(ctx, path, luksProbeBytes, secret); err != nil {
-		return err
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
-	if err := b.client.Create(ctx, image, info.Size()-luksProbeBytes+bytes); err != nil {
-		return err
-	}
-	return disk.CopyToRBD(ctx, disk.Transfer{From: path, As: disk.Raw, To: b.client.URI(image)})
-}
-
 // scratchFile returns the path for a temporary file on this node, and a function that deletes it.
 func (b *rbdBackend) scratchFile() (path string, release func(), err error) {
 	dir := filepath.Join(b.pool.Dir, temporaryName())
@@ -112,24 +71,12 @@ func (b *rbdBackend) scratchFile() (path string, release func(), err error) {
 }
 
 // Export implements Backend.
-func (b *rbdBackend) Export(ctx context.Context, from Source, _, format string) (string, func(), error) {
+func (b *rbdBackend) Export(ctx context.Context, _ Ref, from Source, _, format string) (string, func(), error) {
 	path, release, err := b.scratchFile()
 	if err != nil {
 		return "", nil, err
 	}
-	snapshot, _ := b.snapshotAt(from.Location)
-	allocated, err := b.client.Allocated(ctx, snapshot)
-	var needed int64
-	for _, e := range allocated {
-		needed += e.Length
-	}
-	if err == nil {
-		err = disk.CheckFreeSpace(b.pool.Dir, needed)
-	}
-	if err == nil {
-		err = disk.Export(ctx, from.Location, disk.Format(from.Format), path, disk.FormatOf(format))
-	}
-	if err != nil {
+	if err := from.Export(ctx, path, disk.FormatOf(format)); err != nil {
 		release()
 		return "", nil, b.explain(err)
 	}

@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"syscall"
 
+	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/internal/rbd"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
 )
@@ -51,6 +53,7 @@ func (b *rbdBackend) explain(err error) error {
 	b.pool.Recheck()
 	text := strings.ToLower(err.Error()) // qemu-img has no exit status for these.
 	if errors.Is(err, rbd.ErrUnavailable) || errors.Is(err, rbd.ErrBlocklisted) || errors.Is(err, rbd.ErrBusy) ||
+		errors.Is(err, nbd.ErrServer) && errors.Is(err, syscall.EINVAL) || // NBD has no code for a timeout.
 		strings.Contains(text, "connection timed out") || strings.Contains(text, "transport endpoint shutdown") {
 		return fmt.Errorf("%w: Ceph pool %s: %w", ErrBackendUnavailable, b.pool.Record.Name, err)
 	}

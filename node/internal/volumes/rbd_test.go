@@ -189,7 +189,7 @@ func testRetypes(s subject, b *rbdBackend) {
 		from, release, err := at.Read(s.Context(), v, "retype", notInUse)
 		s.must(err)
 		next := Ref{Name: fmt.Sprint("v", i+1), Secret: step.secret}
-		s.must(step.to.Convert(s.Context(), next, from, v.Secret, size))
+		s.must(Copy(s.Context(), step.to, next, withSecret(from, v.Secret), size))
 		release()
 		at, v, size = step.to, next, size+mib
 		s.must(at.Grow(s.Context(), v, size))

@@ -68,7 +68,7 @@ func TestDirectory_SharesBlocksWhereItCan(t *testing.T) {
 			from, _, err := s.b.Read(t.Context(), v, "clone", notInUse)
 			s.must(err)
 			s.must(s.b.Create(t.Context(), clone, from, size))
-			s.must(s.b.Revert(t.Context(), reverted, SnapshotRef{Name: "n", Format: format}, size))
+			s.must(s.revert(reverted, SnapshotRef{Name: "n", Format: format}, size))
 			if more := s.usedBytes(dir) - before; shares && more > mib || !shares && more < 3*size-mib {
 				t.Errorf("three copies of %d bytes take %d", size, more)
 			}

@@ -19,7 +19,7 @@ func testRestore(s subject) {
 		Bytes: 3 * mib, File: bytes.NewReader(data), Extents: []virt.Extent{{Length: mib}, {Offset: 2 * mib, Length: mib}},
 	}
 	restore := func(s subject, v Ref) {
-		s.must(createFromDisk(s.Context(), s.b, v, from, 4*mib))
+		s.must(Copy(s.Context(), s.b, v, Source{Reader: from}, 4*mib))
 		content, release, err := s.b.Read(s.Context(), v, "test", notInUse)
 		s.must(err)
 		if got := s.plain(content, v.Secret); len(got) != 4*mib || !bytes.HasPrefix(got, data) {

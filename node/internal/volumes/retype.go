@@ -29,7 +29,8 @@ func (l *Loop) retype(ctx context.Context, from Backend, vol *cluster.Volume) er
 		vol, ok := now.Volume(vol.ID)
 		return ok && vol.Retype != nil && vol.Retype.Place == r.Place
 	})
-	return to.Convert(ctx, target, source, vol.Secret, vol.File.SizeGiB*bytesPerGiB)
+	source.Secret = vol.Secret
+	return Copy(ctx, to, target, source, vol.File.SizeGiB*bytesPerGiB)
 }
 
 // checkDefinitions returns a temporary error while the domain of a server still names the file that

@@ -23,7 +23,7 @@ func TestConvert_KeepsTheContent(t *testing.T) {
 		from, _, err := on.b.Read(t.Context(), v, "test", notInUse)
 		on.must(err)
 		for range 2 {
-			on.must(next.on.b.Convert(t.Context(), next.v, from, v.Secret, mib))
+			on.must(Copy(t.Context(), next.on.b, next.v, withSecret(from, v.Secret), mib))
 		}
 		on, v = next.on, next.v
 		if stored, _, err := on.read(v); err != nil || bytes.Contains([]byte(stored), []byte(text)) != (v.Secret == nil) {

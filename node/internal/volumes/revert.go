@@ -15,21 +15,17 @@ func (l *Loop) revert(ctx context.Context, view *cluster.View, b Backend, n *clu
 		return fmt.Errorf("volume %s no longer exists", n.Volume)
 	}
 	to := refAt(vol, n.File.RevertPlace)
-	to.Owner = l.ownership(n.Backend(), n.Generation, func(now *cluster.View) bool {
+	to.Owner = l.ownership(vol.Backend(), n.Generation, func(now *cluster.View) bool {
 		current, ok := now.Snapshot(n.ID)
 		return ok && current.File.Node == l.cfg.Node && current.File.RevertPlace == n.File.RevertPlace
 	})
-	from := l.snapshotRef(n)
-	from.Format = n.File.Format
-	return b.Revert(ctx, to, from, n.SizeGiB*bytesPerGiB)
-}
-
-// Revert implements Backend.
-func (d *directory) Revert(ctx context.Context, to Ref, n SnapshotRef, bytes int64) error {
-	from, err := d.ReadSnapshot(n)
+	from, err := b.ReadSnapshot(SnapshotRef{Name: string(n.ID), Format: n.File.Format})
+	if err == nil {
+		b, err = l.cfg.Backends.of(vol) // It may have moved to another pool since the snapshot.
+	}
 	if err != nil {
 		return err
 	}
-	from.Encrypted = to.Secret != nil
-	return d.Create(ctx, to, from, bytes)
+	from.Encrypted, from.Secret = n.Secret != nil, n.Secret
+	return Copy(ctx, b, to, from, n.SizeGiB*bytesPerGiB)
 }

@@ -79,9 +79,9 @@ func TestRevert_KeepsTheEncryption(t *testing.T) {
 	s.must(s.b.Create(t.Context(), v, s.image("before"), mib))
 	format, err := s.b.Snapshot(t.Context(), v, SnapshotRef{Name: "n"}, notInUse)
 	s.must(err)
-	s.must(s.b.Revert(t.Context(), reverted, SnapshotRef{Name: "n", Format: format}, mib))
+	s.must(s.revert(reverted, SnapshotRef{Name: "n", Format: format}, mib))
 	from, _, err := s.b.Read(t.Context(), reverted, "test", notInUse)
 	s.must(err)
-	s.must(s.b.Convert(t.Context(), Ref{Name: "plain"}, from, v.Secret, mib))
+	s.must(Copy(t.Context(), s.b, Ref{Name: "plain"}, withSecret(from, v.Secret), mib))
 	s.want(Ref{Name: "plain"}, "before", mib)
 }

@@ -83,7 +83,7 @@ func (l *Loop) PrepareReflink(path, name string, inUse bool) *InstantCopy {
 
 // StoreSnapshotDisk writes a snapshot's file unless it exists. With a secret, it encrypts the data.
 func (l *Loop) StoreSnapshotDisk(ctx context.Context, name string, secret []byte, from virt.ExportedDisk) error {
-	return createFromDisk(ctx, l.local(), Ref{Name: name, Secret: secret}, from, from.Bytes)
+	return Copy(ctx, l.local(), Ref{Name: name, Secret: secret}, Source{Reader: from}, 0)
 }
 
 // OpenSnapshotDisk implements operate.ServerSnapshotFiles.
@@ -103,25 +103,18 @@ func (l *Loop) RemoveSnapshotDisk(ctx context.Context, pool, name string) error 
 	return b.Remove(ctx, name, Ownership{})
 }
 
-// RestoreSnapshotDisk is Restore from a snapshot's disk, which has the volume's pool and passphrase.
-func (l *Loop) RestoreSnapshotDisk(ctx context.Context, vol *cluster.Volume, place uint64, name string, owner Ownership) error {
-	b, err := l.cfg.Backends.of(vol)
+// SnapshotSource returns the content of a snapshot's disk.
+func (l *Loop) SnapshotSource(n *cluster.ServerSnapshot, i int) (Source, error) {
+	d, name := n.Disks[i], n.DiskName(i, n.Files.At.Place)
+	b, err := l.cfg.Backends.named(d.Backend().Name())
 	if err != nil {
-		return err
+		return Source{}, err
 	}
-	to, bytes := refAt(vol, place), vol.SizeGiB*bytesPerGiB
-	if vol.Backend().NeedsOwner() {
-		to.Owner = owner
+	file, err := b.Disk(Ref{Name: name})
+	from := Source{Location: file.Path, Format: file.Format}
+	if !d.Backend().Files() {
+		from, err = b.ReadSnapshot(SnapshotRef{Name: name})
 	}
-	if vol.Backend().Pool() != "" {
-		return b.Revert(ctx, to, SnapshotRef{Name: name}, bytes)
-	}
-	file, err := l.local().Disk(Ref{Name: name})
-	if err != nil {
-		return err
-	}
-	if err := b.Convert(ctx, to, Source{Location: file.Path, Format: file.Format}, vol.Secret, bytes); err != nil {
-		return err
-	}
-	return b.Grow(ctx, to, bytes)
+	from.Encrypted, from.Secret = d.Secret != nil, d.Secret
+	return from, err
 }

@@ -40,13 +40,13 @@ func (l *Loop) receive(ctx context.Context, vol *cluster.Volume, place uint64, t
 	}
 	ref := refAt(vol, place)
 	if m.Has(ref) {
-		return m.Receive(ctx, ref, virt.ExportedDisk{})
+		return Copy(ctx, m, ref, Source{}, 0) // A crash may have left its permissions unset.
 	}
 	from, err := operate.OpenVolume(ctx, l.cfg.Sources, vol, place, l.cfg.Log, told)
 	if err != nil {
 		return err
 	}
-	err = operate.Passing(m.Receive(ctx, ref, from))
+	err = operate.Passing(Copy(ctx, m, ref, Source{Reader: from, Encrypted: vol.Secret != nil}, 0))
 	return errors.Join(err, from.Close())
 }
 

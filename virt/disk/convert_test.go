@@ -21,7 +21,7 @@ func recordedConversion(t *testing.T, bytes int64) string {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	if err := Convert(t.Context(), from, Raw, filepath.Join(dir, "to"), Raw); err != nil {
+	if err := Convert(t.Context(), from, Raw, filepath.Join(dir, "to"), QCOW2); err != nil {
 		t.Fatal(err)
 	}
 	args, err := os.ReadFile(filepath.Join(dir, "args"))

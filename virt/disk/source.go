@@ -1,0 +1,152 @@
+package disk
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// Extent is a range of a file that holds data, in bytes.
+type Extent = virt.Extent
+
+// Length returns the bytes in a list of extents.
+func Length(extents []Extent) (bytes int64) {
+	for _, e := range extents {
+		bytes += e.Length
+	}
+	return bytes
+}
+
+// checkExtents refuses what is no ascending list within the file: it may come from another node.
+func checkExtents(bytes int64, extents []Extent) error {
+	const most = MaxSize + MaxSize>>10 // with a LUKS header or the tables of qcow2
+	if bytes <= 0 || bytes > most {
+		return fmt.Errorf("a file of %d bytes: want 1 to %d", bytes, int64(most))
+	}
+	at := int64(0)
+	for _, e := range extents {
+		if e.Offset < at || e.Length <= 0 || e.Length > bytes || e.Offset > bytes-e.Length {
+			return fmt.Errorf("extent of %d bytes at %d of %d is out of order or range", e.Length, e.Offset, bytes)
+		}
+		at = e.Offset + e.Length
+	}
+	return nil
+}
+
+// Source is what a copy reads: a stored disk, or one that is open. The zero value is an empty disk.
+type Source struct {
+	Location string // a path, or the URI of an RBD image
+	Format   string
+	Base     virt.RootDisk // if set, its Base replaces the backing file that a qcow2 image names
+
+	// Reader is read in place of Location if it has a File, which must allow concurrent reads.
+	Reader virt.ExportedDisk
+
+	// Encrypted marks a LUKS container. It is copied as it is, and so stays thin, unless Secret gives
+	// a passphrase that is not the target's. Only a Location can be decrypted.
+	Encrypted bool
+	Secret    []byte
+}
+
+// read calls use with the open source, decrypted if it has a Secret. It locks a file as QEMU does,
+// so it fails if a guest may write to the file, and no guest opens it meanwhile.
+func (s Source) read(ctx context.Context, use func(virt.ExportedDisk) error) error {
+	if s.Secret == nil && (s.Reader.File != nil || s.Location == "") {
+		return use(s.Reader)
+	}
+	if !IsRBD(s.Location) {
+		r, err := OpenIdle(s.Location, true)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		if s.Format == string(Raw) && s.Secret == nil {
+			r.Bytes = divideUp(r.Bytes, sector) * sector
+			return use(r)
+		}
+	}
+	p, err := nbd.Start(ctx, nbd.Source{Path: s.Location, Format: s.Format, Secret: s.Secret, Base: s.Base}, false)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	extents, err := p.Data(ctx)
+	if err != nil {
+		return err
+	}
+	return use(virt.ExportedDisk{File: p, Bytes: p.Size(), Extents: extents})
+}
+
+// Export writes the source to a new image file in any format.
+func (s Source) Export(ctx context.Context, path string, to Format) error {
+	return s.read(ctx, func(r virt.ExportedDisk) error {
+		if to == Raw {
+			return Copy(ctx, Source{Reader: r}, Target{Location: path})
+		}
+		server, err := nbd.Serve(r.File, r.Bytes, r.Extents)
+		if err != nil {
+			return err
+		}
+		err = whileFreeSpace(ctx, filepath.Dir(path), func(ctx context.Context) error { return Export(ctx, server.URI(), Raw, path, to) })
+		return cmp.Or(server.Close(), err) // qemu-img does not learn why a read failed.
+	})
+}
+
+// The bytes of an image file on which QEMU holds a shared lock while it may write to the file, and
+// while it lets no other process write to it (QEMU, block/file-posix.c).
+const (
+	writerLock   = 100 + 1
+	noWriterLock = 200 + 1
+)
+
+// OpenIdle is FileReader for a path. It fails with virt.ErrUnavailable while QEMU may write to the
+// file. With lock, QEMU cannot open the file for writing until the reader is closed.
+func OpenIdle(path string, lock bool) (r virt.ExportedDisk, err error) {
+	if err := checkPaths(path); err != nil {
+		return r, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return r, err
+	}
+	if lock {
+		err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: noWriterLock, Len: 1})
+	}
+	writer := unix.Flock_t{Type: unix.F_WRLCK, Start: writerLock, Len: 1}
+	if err = cmp.Or(err, unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &writer)); err == nil && writer.Type != unix.F_UNLCK {
+		err = fmt.Errorf("%w: %w", errWritten, virt.ErrUnavailable)
+	}
+	if err == nil {
+		r, err = FileReader(f)
+	}
+	if err != nil {
+		return r, fmt.Errorf("open %s: %w", path, errors.Join(err, f.Close()))
+	}
+	return r, nil
+}
+
+// FileReader returns the bytes of an open file as a raw disk, whose Close closes the file.
+func FileReader(f *os.File) (virt.ExportedDisk, error) {
+	list := nbd.ExtentList{Extents: []Extent{}}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err == nil {
+		err = list.AddFile(context.Background(), f, size)
+	}
+	return virt.ExportedDisk{Format: string(Raw), Bytes: size, File: f, Extents: list.Extents, Close: f.Close}, err
+}
+
+// Extents lists the parts of an open file that may hold data, ascending; the rest reads as zeros. The position in
+// the file moves.
+func Extents(f *os.File) ([]Extent, error) {
+	r, err := FileReader(f)
+	return r.Extents, err
+}
