@@ -155,6 +155,7 @@ func (p *backupPlanner) planServer(b *Backup) {
 		if local.SwapMiB > 0 && !slices.Contains(b.Excluded, SwapDiskID) {
 			p.Disks = append(p.Disks, PlannedDisk{Name: SwapDiskID, Bytes: local.SwapMiB << 20})
 		}
+		p.Disks = slices.DeleteFunc(p.Disks, func(d PlannedDisk) bool { return in.Spec.Boot.IsMoved(d.Name) })
 	}
 	for v := range resolved(&p.t.volumesOf, &p.t.volumes, string(in.ID)+sep) {
 		if b.excludes(v) {
@@ -181,6 +182,9 @@ func (p *backupPlanner) noteInstance(in *Instance) {
 	p.note(in.ID, in.Node, in.Epoch, in.DiskEpoch(), in.Boot, in.MayWrite(), in.Mode.Rescue != nil, in.Mode.Await)
 	if in.Op != nil {
 		p.note(in.Op.ID, in.Op.Step)
+	}
+	if p.t.movesDisks(in.ID) {
+		p.waitFor("the disks of server %s are being moved to another pool", in.ID)
 	}
 	settled := in.Op == nil || in.Op.Step == StepWaiting
 	if !settled || in.Status.Task != TaskNone || in.Status.VM == VMBuilding || in.Mode.Await != "" || in.Wanted == WantDeleted {

@@ -121,7 +121,7 @@ func (v *SavedVolume) NewAttachment(id AttachmentID) Attachment {
 	a := cmp.Or(v.Attachment, &Attachment{})
 	return Attachment{
 		ID: id, Tag: a.Tag, Boot: a.Boot, BootIndex: a.BootIndex, Bus: a.Bus, CDROM: a.CDROM, DeleteOnTermination: a.DeleteOnTermination,
-		FlavorRoot: a.FlavorRoot,
+		FlavorRoot: a.FlavorRoot, Replaces: a.Replaces,
 	}
 }
 

@@ -131,7 +131,7 @@ func (r *BackupRestore) RestoredDisks(in *Instance, b *Backup) []BackupDisk {
 	if swap, ok := b.Disk(SwapDiskID); ok && swap.Bytes == local.SwapMiB<<20 {
 		disks = append(disks, swap)
 	}
-	return disks
+	return slices.DeleteFunc(disks, func(d BackupDisk) bool { return spec.Boot.IsMoved(d.Name) })
 }
 
 func (s backupState) restoreServerBackup(o *RestoreServerBackup) ([]string, *Error) {
@@ -214,6 +214,11 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 	if err != nil {
 		return nil, err
 	}
+	moved, ownDisks, err := s.t.followMovedDisks(b, in, &r.Server)
+	if err != nil {
+		return nil, err
+	}
+	volumes, disks = append(volumes, moved...), append(disks, ownDisks...)
 	after := in.Clone()
 	r.Server.applyTo(after)
 	if err := in.Spec.checkSameHardware(&after.Spec.Boot); err != nil {
@@ -266,7 +271,7 @@ func (s backupState) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) 
 	case in.Node != "" && s.instance().serves(in.Node) != nil:
 		err = Errorf(Conflict, "The host of server %s is down. Restore the backup as a new server, or have an administrator "+
 			"remove the host first.", in.ID)
-	case in.Spec.Boot.Volume != b.Saved.Server.Spec.Boot.Volume:
+	case in.Spec.Boot.Volume != b.Saved.Server.Spec.Boot.Volume && !s.t.movedRoot(in.ID):
 		err = Errorf(Conflict, "Only one of server %s and its backup boots from a volume. Restore the backup as a new server.", in.ID)
 	}
 	for range s.t.creatingFrom(string(in.ID)) {

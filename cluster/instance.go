@@ -50,6 +50,8 @@ type Instance struct {
 type Epochs struct {
 	Given uint64 `json:"given,omitempty"` // the highest ever given, also to a move that failed; 0: the present one is
 	Disk  uint64 `json:"disk,omitempty"`  // the one that its disks were made for; 0: the present one
+
+	RootMoved uint64 `json:"root_moved,omitempty" since:"16"` // the one in which its root disk became a volume
 }
 
 // Mode holds the special conditions of an instance, such as being rescued, shelved or soft-deleted.
@@ -162,6 +164,10 @@ type BootSource struct {
 
 	// Layout is nil for instances that were created before DiskLayoutCommands.
 	Layout *DiskLayout `json:"layout,omitempty"`
+
+	// Moved has the IDs of the ephemeral and swap disks that have become volumes. Clones of an
+	// instance share it: replace it, never write into it.
+	Moved []string `json:"moved,omitempty" since:"16"`
 }
 
 // BootPart is the role of an image in booting an instance.

@@ -214,7 +214,7 @@ func (s instanceState) carriesDisks(in *Instance) bool {
 	if in.Op == nil || in.Op.Step != StepMigrating && in.Op.Step != StepAsking {
 		return false
 	}
-	own := !in.Spec.Boot.Volume || in.Spec.Flavor.Ephemeral > 0 || slices.ContainsFunc(s.volume().volumesOf(in.ID), in.takesAlong)
+	own := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || slices.ContainsFunc(s.volume().volumesOf(in.ID), in.takesAlong)
 	return in.Op.Move.Hurried || own && s.t.allKnow(Version9Commands)
 }
 

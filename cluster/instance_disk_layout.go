@@ -125,6 +125,7 @@ type GuestDisk struct {
 	CDROM     bool
 	BootOrder int // the firmware tries the disks from 1 upwards; 0 means that it skips this one
 	Tag       string
+	Replaces  string // as Attachment.Replaces
 }
 
 // DisksOf returns the disks of an instance, without the volumes that are being detached. It returns
@@ -177,7 +178,7 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 	}
 	volume := func(a attachedDisk, order int) {
 		add(GuestDisk{ID: string(a.volume), Volume: true, Device: a.Device, Bus: a.Bus, CDROM: a.CDROM, Tag: a.Tag,
-			BootOrder: order}, a.BootIndex)
+			BootOrder: order, Replaces: a.Replaces}, a.BootIndex)
 	}
 	if !in.Spec.Boot.Volume {
 		local(RootDiskID, GuestDisk{BootOrder: 1})
@@ -193,12 +194,13 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 			local(id, GuestDisk{Bus: l.driveBus(), CDROM: true})
 		}
 	}
-	own := in.Spec.LocalDisks(&in.Spec.Flavor)
-	for i := range own.EphemeralGiB {
-		local(EphemeralDiskID(i), GuestDisk{})
-	}
-	if own.SwapMiB > 0 {
-		local(SwapDiskID, GuestDisk{})
+	for _, d := range in.Spec.flavorDisks(&in.Spec.Flavor)[1:] {
+		if i := slices.IndexFunc(volumes, func(a attachedDisk) bool { return a.Replaces == d.id }); i >= 0 {
+			volume(volumes[i], 0)
+			volumes = slices.Concat(volumes[:i], volumes[i+1:])
+		} else if !in.Spec.Boot.IsMoved(d.id) {
+			local(d.id, GuestDisk{})
+		}
 	}
 	for _, a := range volumes {
 		if !a.Boot {

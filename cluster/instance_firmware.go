@@ -78,7 +78,7 @@ func (i *Instance) HasFirmwareState() bool { return i.Spec.UEFI() || i.Spec.Hard
 // stays the same, those files are at least as new as the committed state. The state belongs to the
 // root disk, so a revert takes it back only if the root disk is not a volume.
 func (i *Instance) FirmwareEpoch() uint64 {
-	if i.Spec.Boot.Volume {
+	if i.Spec.Boot.Volume && (i.Epochs.RootMoved == 0 || i.Epochs.RootMoved != i.Epoch) {
 		return i.Epoch
 	}
 	return i.DiskEpoch()

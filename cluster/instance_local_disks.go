@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // MaxEphemeral is how many ephemeral disks an instance may have.
 const MaxEphemeral = 8
 
@@ -11,7 +13,8 @@ type LocalDisks struct {
 
 // LocalDisks returns the local disks that an instance has with a flavor: the requested ones, if the
 // flavor provides that kind of disk. The default is one ephemeral disk and swap space of the
-// flavor's sizes. A requested size never removes a disk that the flavor provides.
+// flavor's sizes. A requested size never removes a disk that the flavor provides. The result includes
+// the disks that have become volumes; see BootSource.IsMoved.
 func (p *Spec) LocalDisks(f *Flavor) LocalDisks {
 	d := LocalDisks{EphemeralGiB: p.Boot.EphemeralGiB, SwapMiB: f.SwapMiB}
 	if p.Boot.SwapMiB > 0 {
@@ -46,4 +49,45 @@ func checkLocalDisks(p *Spec) *Error {
 		checkAmount("The size of the ephemeral disks", p.EphemeralGiB(), 0, p.Flavor.Ephemeral),
 		checkAmount("The size of the swap space", p.Boot.SwapMiB, 0, p.Flavor.SwapMiB),
 	)
+}
+
+// flavorDisk is a root, ephemeral or swap disk, with the size that it has as a volume.
+type flavorDisk struct {
+	id      string
+	sizeGiB int64
+}
+
+// flavorDisks returns the disks that a flavor gives an instance, whether or not they are volumes.
+func (p *Spec) flavorDisks(f *Flavor) []flavorDisk {
+	all, local := []flavorDisk{{RootDiskID, max(1, p.rootGiB(f))}}, p.LocalDisks(f)
+	for i, size := range local.EphemeralGiB {
+		all = append(all, flavorDisk{EphemeralDiskID(i), size})
+	}
+	if local.SwapMiB > 0 {
+		all = append(all, flavorDisk{SwapDiskID, giBFor(local.SwapMiB << 20)})
+	}
+	return all
+}
+
+// IsMoved reports whether a volume takes the place of the root, ephemeral or swap disk with an ID.
+func (b *BootSource) IsMoved(id string) bool {
+	return id == RootDiskID && b.Volume || slices.Contains(b.Moved, id)
+}
+
+func (b *BootSource) markMoved(id string) {
+	if id == RootDiskID {
+		b.Volume, b.MinDiskGiB = true, 0
+	} else {
+		b.Moved = append(slices.Clip(b.Moved), id)
+	}
+}
+
+// HasOwnEphemeral reports whether the instance has an ephemeral disk that is not a volume.
+func (p *Spec) HasOwnEphemeral() bool {
+	for i := range p.LocalDisks(&p.Flavor).EphemeralGiB {
+		if !p.Boot.IsMoved(EphemeralDiskID(i)) {
+			return true
+		}
+	}
+	return false
 }

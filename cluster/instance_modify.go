@@ -21,7 +21,7 @@ func (s instanceState) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	in := old.Clone()
 	in.Spec.Image, in.Spec.Boot = o.Image, o.Boot
 	in.Spec.Boot.EphemeralGiB, in.Spec.Boot.SwapMiB = old.Spec.Boot.EphemeralGiB, old.Spec.Boot.SwapMiB
-	in.Spec.Boot.Hardware = old.Spec.Boot.Hardware
+	in.Spec.Boot.Hardware, in.Spec.Boot.Moved = old.Spec.Boot.Hardware, old.Spec.Boot.Moved
 	in.renewGenerationID()
 	o.Change.apply(&in.Spec)
 	if err := firstOf(

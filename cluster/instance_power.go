@@ -137,6 +137,9 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 	case in.Node == "" && !t.unplaced:
 		return nil, Errorf(Conflict, "Instance %s is not ready", id)
 	}
+	if err := s.t.checkNoDiskMove(id, t); err != nil {
+		return nil, err
+	}
 	return in, nil
 }
 

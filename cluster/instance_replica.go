@@ -60,7 +60,7 @@ func (t *tables) asksReplica(in *Instance) bool {
 	case !asks && !t.volumeAsks(in.ID):
 		return false
 	}
-	return t.allKnow(VolumeReplicaCommands) && (!in.Spec.Boot.Volume || in.Spec.Flavor.Ephemeral > 0 || t.hasLocal(in.ID))
+	return t.allKnow(VolumeReplicaCommands) && (!in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || t.hasLocal(in.ID))
 }
 
 // CurrentReplica returns the replica that the instance can fail over to, or nil.

@@ -97,6 +97,9 @@ func (t *tables) barred(in *Instance) bool {
 
 // uncopiedVolume says which of an instance's volumes keeps its replica from being begun, and why; "": none does. In a cluster with older nodes volumes do not matter.
 func (t *tables) uncopiedVolume(in *Instance) string {
+	if t.movesDisks(in.ID) {
+		return "its disks are being moved to another pool"
+	}
 	for v := range t.local(in.ID) {
 		why := t.unreplicable(v)
 		if why == "" && !t.copyable(v, in) {

@@ -30,6 +30,13 @@ func (s *Spec) sizeAs(f *Flavor) Resources {
 	case f.DiskGiB == 0:
 		r.DiskGiB += s.Boot.MinDiskGiB
 	}
+	if len(s.Boot.Moved) > 0 {
+		for _, d := range s.flavorDisks(f)[1:] {
+			if s.Boot.IsMoved(d.id) {
+				r.DiskGiB -= d.sizeGiB
+			}
+		}
+	}
 	return r
 }
 

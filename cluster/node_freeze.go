@@ -56,7 +56,8 @@ func (t *tables) freezable(in *Instance) bool {
 			return false // Nothing shuts a host out of a shared directory, and QEMU keeps its locks.
 		}
 	}
-	return true
+	// The node must know that before the guest depends on such a directory.
+	return !slices.ContainsFunc(t.diskMovesOf(in.ID), func(m *DiskMove) bool { return m.Backend().ClusterWide() && m.Backend().Files() })
 }
 
 // FailsOverEarly returns the instances of a node that FailOverFrozen accepts.

@@ -177,7 +177,7 @@ func (t *tables) tied(in *Instance) string {
 	switch {
 	case !in.Spec.Boot.Volume && in.CurrentReplica() == nil:
 		return t.wording.text("its root disk is only on its node") + t.uselessCopy(in)
-	case in.Spec.Flavor.Ephemeral > 0 && (in.CurrentReplica() == nil || !in.Replica.Whole):
+	case in.Spec.HasOwnEphemeral() && (in.CurrentReplica() == nil || !in.Replica.Whole):
 		return t.wording.text("its ephemeral disk is only on its node")
 	case in.Wanted == WantSaved || in.Status.VM == VMSuspended:
 		return t.wording.text("its saved memory is only on its node")

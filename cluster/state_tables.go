@@ -77,6 +77,7 @@ type tables struct {
 	backupRestoreTables
 	backupScheduleTables
 	serverSnapshotTables
+	diskMoveTables
 }
 
 // meta is what belongs to no table.

@@ -340,6 +340,9 @@ const (
 	// DataLinkCommands gates data addresses and the reported state of links.
 	DataLinkCommands uint32 = 16
 
+	// DiskMoveCommands gates moving disks between pools, and draining pools.
+	DiskMoveCommands uint32 = 16
+
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 

@@ -48,6 +48,8 @@ type Volume struct {
 	Restore string        `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
 	Group   VolumeGroupID `json:"group,omitempty"`   // see VolumeGroupCommands
 	Import  *VolumeImport `json:"import,omitempty"`  // see VolumeImportCommands
+
+	Move string `json:"move,omitempty" since:"16"` // the ID of the DiskMove that is copying it
 }
 
 // VolumeFile locates a volume's data, and always refers to the newest version. A copy that is being
@@ -172,6 +174,10 @@ type Attachment struct {
 	// FlavorRoot marks a boot volume that stands for the root disk of the instance's flavor. A resize
 	// extends it. It is gated by CephCommands.
 	FlavorRoot bool `json:"flavor_root,omitempty"`
+
+	// Replaces is the ID of the server's own disk that a DiskMove has turned into this volume. The
+	// guest sees the volume in that disk's position, and with its serial number.
+	Replaces string `json:"replaces,omitempty" since:"16"`
 }
 
 // Shown returns the state that the API shows. An attachment that was refused is shown as Attaching.
@@ -221,7 +227,7 @@ func (v *Volume) flow() VolumeStatus {
 		return VolumeErrorRestoring
 	case v.File.Old != 0: // whatever becomes of it: that is for an administrator
 		return VolumeError
-	case v.Retype != nil:
+	case v.Retype != nil, v.Move != "":
 		return VolumeRetyping
 	case v.Upload != nil:
 		return VolumeUploading

@@ -49,7 +49,7 @@ func (s volumeState) makeVolume(asked *Volume) (*Volume, *Error) {
 	v.Traits.ReadOnly, v.Traits.ModeSaid = false, false
 	v.Generation, v.Revision = 1, s.t.meta.Index
 	v.Attachments, v.Upload, v.Transfer, v.Fault, v.Times = nil, nil, nil, "", VolumeTimes{Created: s.t.meta.Time}
-	v.Retype, v.MigrationStatus, v.Restore, v.Import = nil, "", "", nil
+	v.Retype, v.MigrationStatus, v.Restore, v.Import, v.Move = nil, "", "", nil, ""
 	if err := firstOf(s.t.checkPoolTakes(v.Backend(), v.SizeGiB), s.checkVolumeFits(v, v.File.Node)); err != nil {
 		return nil, err
 	}
@@ -163,6 +163,9 @@ func (s volumeState) resetVolume(v *Volume, to VolumeStatus) *Error {
 	}
 	if v.File.Remove {
 		return invalidVolume("Volume %s is being deleted by its node.", v.ID)
+	}
+	if m, ok := s.t.diskMoves.Get(v.Move); ok && m.State == DiskMoveSwitching {
+		return invalidVolume("Volume %s is switching to another pool.", v.ID)
 	}
 	if v.Importing() && to != VolumeError {
 		return invalidVolume("Volume %s has only a part of its data. Finish its import, or delete it.", v.ID)

@@ -126,7 +126,7 @@ func (s volumeState) chooseDevice(in *Instance, volume VolumeID, have []*Volume,
 	used := map[string]bool{}
 	local := in.Spec.LocalDisks(&in.Spec.Flavor)
 	own := len(local.EphemeralGiB)
-	if !in.Spec.Boot.Volume {
+	if !in.Spec.Boot.Volume || s.t.movedRoot(in.ID) {
 		own++
 	}
 	if local.SwapMiB > 0 {
@@ -207,7 +207,7 @@ func (s volumeState) detachVolume(o *DetachVolume) ([]string, *Error) {
 	if a.Boot {
 		return nil, Errorf(Invalid, "Cannot detach a root device volume")
 	}
-	if err := s.t.checkReleasable(old, v); err != nil {
+	if err := firstOf(v.checkDetachable(), s.t.checkReleasable(old, v)); err != nil {
 		return nil, err
 	}
 	if _, copied := old.CurrentReplica().Copy(v.ID); copied {

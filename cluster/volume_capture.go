@@ -52,7 +52,9 @@ func (s volumeState) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
 	}
 	var have, named []VolumeID
 	for _, v := range s.volumesOf(in.ID) {
-		have = append(have, v.ID)
+		if v.InImages() {
+			have = append(have, v.ID)
+		}
 	}
 	for _, n := range o.Snapshots {
 		named = append(named, n.Volume)

@@ -9,7 +9,11 @@ func (volumeState) verify(c *verifier) {
 }
 
 func (volumeState) settleSteps() []settleStep {
-	return []settleStep{settleAt(stageConverge, volumeState.settleCopies)}
+	return []settleStep{
+		settleAt(stageCascade, volumeState.settleDiskMoves),
+		settleAt(stageCascade, volumeState.settlePoolDrains),
+		settleAt(stageConverge, volumeState.settleCopies),
+	}
 }
 
 func (s volumeState) nodeChanged(c nodeChange) {
@@ -21,6 +25,8 @@ func (s volumeState) nodeChanged(c nodeChange) {
 		s.touchCopies(n.ID)
 	case nodeReturned:
 		s.touchCopies(n.ID)
+	case nodeRemoved:
+		s.endDiskMovesOn(n.ID)
 	case nodeLeaving:
 		s.removeVolumesFrom(n)
 	}
@@ -35,6 +41,7 @@ func (s volumeState) checkProjectEmpty(p ProjectID) *Error {
 
 func (s volumeState) dropProjects(gone deletedProjects) {
 	s.withdrawProjects(gone.has)
+	s.forgetDiskMoves(func(m *DiskMove) bool { return gone.has[m.Project] })
 }
 
 func (volumeState) eventObjects() map[string]eventObjectType {

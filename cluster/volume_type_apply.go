@@ -137,6 +137,9 @@ func (s volumeState) withdrawProjects(gone map[ProjectID]bool) {
 
 // typeInUse tells whether a volume, a snapshot or a volume group has a type. It looks at all of them: types seldom change.
 func (t *tables) typeInUse(id string) bool {
+	if slices.ContainsFunc(t.allPendingDiskMoves(), func(m *DiskMove) bool { return m.To.Type == id }) {
+		return true
+	}
 	for v := range values(&t.volumes) {
 		if v.Type == id || v.Retype != nil && v.Retype.Type == id {
 			return true

@@ -19,7 +19,7 @@ func (c *verifier) volumes() {
 		if v.File.Remove && len(v.Attachments) > 0 {
 			c.fail("volume %s is to be removed and is attached", v.ID)
 		}
-		if (v.Retype != nil) != (v.Status == VolumeRetyping) || v.Retype != nil && (v.Retype.Place > v.File.Given || v.Retype.Place == v.File.Place) {
+		if (v.Retype != nil || v.Move != "") != (v.Status == VolumeRetyping) || v.Retype != nil && (v.Retype.Place > v.File.Given || v.Retype.Place == v.File.Place) {
 			c.fail("volume %s is %s at %v, and its retype does not match that", v.ID, v.Status, v.File.At())
 		}
 		c.places(v)
@@ -42,6 +42,7 @@ func (c *verifier) volumes() {
 		}
 	}
 	c.reverts()
+	c.diskMoves()
 	c.volumeGroups()
 	for n := range values(&t.snapshots) {
 		c.snapshotPlaces(n)

@@ -69,6 +69,7 @@ func goOnFrom(v *cluster.View, r *cluster.Replica, in *cluster.Instance) {
 	more := max(0, in.Resources().DiskGiB-r.DiskGiB)
 	f := &in.Spec.Flavor
 	f.DiskGiB, f.Ephemeral, f.SwapMiB, in.Spec.Boot.MinDiskGiB = 0, more, 0, 0
+	in.Spec.Boot.Moved = nil
 }
 
 // ForReplica makes the request of a copy of an instance's disks: a node that the instance could be on, other than its own, with room for them and for the

@@ -171,11 +171,10 @@ func outlookOf(view *cluster.View, api *server, in *cluster.Instance, n *cluster
 // evacuationOf says what an evacuation would do to a server's data.
 func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node) string {
 	possible := []cluster.VMState{cluster.VMActive, cluster.VMStopped, cluster.VMError}
-	flavor := &in.Spec.Flavor
 	switch {
 	case in.Node != n.ID || !slices.Contains(possible, in.Status.VM) || view.LeftBehind(in) != nil || view.CheckEvacuation(in) != nil:
 		return "impossible"
-	case in.CurrentReplica() != nil, in.Spec.Boot.Volume && flavor.Ephemeral == 0 && len(in.Spec.Boot.EphemeralGiB) == 0:
+	case in.CurrentReplica() != nil, in.Spec.Boot.Volume && !in.Spec.HasOwnEphemeral():
 		return "keeps_data"
 	}
 	return "loses_data"

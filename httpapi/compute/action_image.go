@@ -100,7 +100,9 @@ func (c *call) capture(in *cluster.Instance, o *cluster.BeginCapture) (cluster.R
 	op := &cluster.CaptureVolumes{ID: in.ID, By: c.by(), What: o.What, Image: o.Image, Backup: o.Backup, Rotation: o.Rotation,
 		Together: c.View.AllKnow(cluster.ConsistentSnapshotCommands)}
 	for v := range c.View.VolumesOf(in.ID) {
-		op.Snapshots = append(op.Snapshots, cluster.NamedSnapshot{Volume: v.ID, ID: cluster.SnapshotID(rest.NewUUID())})
+		if v.InImages() {
+			op.Snapshots = append(op.Snapshots, cluster.NamedSnapshot{Volume: v.ID, ID: cluster.SnapshotID(rest.NewUUID())})
+		}
 	}
 	return c.Change(op)
 }

@@ -158,7 +158,7 @@ func (p *planner) candidates(from *plannedHost, resource int) (all []candidate) 
 			continue
 		}
 		demand, replica := p.model.guests[in.ID].value(), in.CurrentReplica()
-		local := !in.Spec.Boot.Volume || in.Spec.Flavor.Ephemeral > 0 || p.view.VolumeNeeds(in.ID).Node != ""
+		local := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || p.view.VolumeNeeds(in.ID).Node != ""
 		for i, to := range lower {
 			swaps := replica != nil && replica.Node == to.ID
 			gain := min(demand[resource]/from.size[resource], ceiling-to.share(resource, demand))

@@ -64,7 +64,8 @@ func withoutCephHarm(view *cluster.View, node cluster.NodeID, early []*cluster.I
 				return true
 			}
 		}
-		return false
+		m, moving := view.MovingDisk(in.ID)
+		return moving && !m.Backend().Files()
 	}
 	if !slices.ContainsFunc(early, inCeph) {
 		return early

@@ -79,7 +79,7 @@ func (w *work) takeVolumes(ctx context.Context, view *cluster.View, in *cluster.
 
 // ownDisks tells whether an instance has disks besides its volumes.
 func ownDisks(in *cluster.Instance) bool {
-	return !in.Spec.Boot.Volume || in.Spec.Flavor.Ephemeral > 0 || in.Spec.Flavor.SwapMiB > 0
+	return !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || in.Spec.Flavor.SwapMiB > 0 && !in.Spec.Boot.IsMoved(cluster.SwapDiskID)
 }
 
 // base brings the images here that the instance needs, and gives the one that its root disk lies on.

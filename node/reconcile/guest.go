@@ -124,7 +124,7 @@ func OwnDisks(in *cluster.Instance) []virt.Disk {
 	if local.SwapMiB > 0 {
 		disks = append(disks, virt.Disk{ID: virt.DiskSwap, Make: virt.MadeDisk{SizeMiB: local.SwapMiB, Use: "swap"}})
 	}
-	return disks
+	return slices.DeleteFunc(disks, func(d virt.Disk) bool { return in.Spec.Boot.IsMoved(string(d.ID)) })
 }
 
 // NICs describes the network interfaces of an instance for the hypervisor of node self.
