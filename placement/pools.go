@@ -77,6 +77,14 @@ func (r *Request) NeedsPools() bool {
 	return r.pools != ""
 }
 
+// PoolsElsewhere returns a request for only the pools of r, on a suitable node other than the given one.
+func (r *Request) PoolsElsewhere(node cluster.NodeID) Request {
+	for r.Otherwise != nil { // The last one counts the volumes that would have to be copied.
+		r = r.Otherwise
+	}
+	return Request{Avoid: []cluster.NodeID{node}, needs: r.needs, key: r.key, pools: r.pools}
+}
+
 // rootGrowth returns what a root disk in a named pool needs to grow to the instance's flavor.
 func rootGrowth(v *cluster.View, in *cluster.Instance) cluster.PoolSpace {
 	for vol, a := range v.VolumesOf(in.ID) {

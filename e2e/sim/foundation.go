@@ -40,7 +40,7 @@ func (w *World) nodeRecord(m *machine) cluster.Node {
 	n := cluster.Node{
 		ID: m.id, Name: fmt.Sprintf("n%d", m.number), Address: fmt.Sprintf("10.9.%d.%d", m.number/250, 1+m.number%250),
 		Zone: "nova", Voter: cluster.VoterAuto, Commands: m.commands(), Capacity: c,
-		Host: cluster.HostFacts{Type: "fake", Arch: "x86_64", Ready: true, Traits: []string{cluster.TraitSharedVolumes}}, Bridges: map[string]string{"lan": "br0"},
+		Host: cluster.HostFacts{Type: "fake", Arch: "x86_64", Ready: true, Traits: w.volumeTraits()}, Bridges: map[string]string{"lan": "br0"},
 	}
 	m.addHardware(&n)
 	return n
@@ -76,7 +76,7 @@ func (w *World) found() {
 			cluster.QuotaPorts: cluster.Unlimited, cluster.QuotaVolumes: cluster.Unlimited, cluster.QuotaGigabytes: cluster.Unlimited}}},
 		&cluster.PutSettings{Settings: w.firstSettings()},
 	)
-	ops = append(ops, createSpares()...)
+	ops = append(ops, w.createVolumes()...)
 	ops = append(ops, w.offerGPUs()...)
 	for _, f := range w.flavors() {
 		ops = append(ops, &cluster.PutFlavor{Flavor: f})

@@ -304,6 +304,9 @@ func (c *Chooser) withinReserve(view *cluster.View, requests []placement.Request
 	if r.follow(view); r.nodes == 0 {
 		return
 	}
+	if asks {
+		c.withinPoolReserve(view, requests, decisions)
+	}
 	for i := range decisions {
 		d := &decisions[i]
 		r.touch(d.Node)
@@ -331,5 +334,5 @@ func (c *Chooser) Reserve() (nodes int, kept bool) {
 	defer c.mu.Unlock()
 	view := c.refresh()
 	c.reserve.follow(view)
-	return c.reserve.nodes, c.reserve.kept() && c.withoutHardware(c.hardwareLosses(view)) == 0
+	return c.reserve.nodes, c.reserve.kept() && c.unplaced(c.hardwareLosses(view)) == 0 && c.unplaced(c.poolLosses(view)) == 0
 }

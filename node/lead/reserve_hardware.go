@@ -27,8 +27,8 @@ func (c *Chooser) hardwareLosses(view *cluster.View) losses {
 	return all
 }
 
-// withoutHardware counts the instances that would find no node.
-func (c *Chooser) withoutHardware(all losses) (count int) {
+// unplaced counts the instances that would find no node.
+func (c *Chooser) unplaced(all losses) (count int) {
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		requests := all[node]
 		for i, d := range c.index.ChooseMany(requests) {
@@ -57,7 +57,7 @@ func (c *Chooser) sparesHardware(view *cluster.View, requests []placement.Reques
 				all[d.Node] = append(all[d.Node], r)
 			}
 		}
-		return c.withoutHardware(all)
+		return c.unplaced(all)
 	}
 	with := missing(last + 1)
 	if with == 0 {
