@@ -16,6 +16,10 @@ type RestoreServerBackup struct {
 
 	// Server has a new volume for each of the backup's, in the same order, and no node.
 	Server NewInstance `json:"server"`
+
+	// Root, if set, is a new volume that takes the place of the server's own root disk. Apply chooses
+	// its size, and of its attachment only the ID counts.
+	Root *NewVolume `json:"root,omitempty" since:"16"`
 }
 
 // ReplaceServer gives the server that a backup saved the disks of that backup. Its flavor, ports and
@@ -147,11 +151,16 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	if err != nil {
 		return nil, err
 	}
+	root, err := s.t.planRootVolume(b, o, &plan)
+	if err != nil {
+		return nil, err
+	}
 	by := o.Restore.By
 	create := &CreateInstances{Request: by.Request, Project: o.Project, User: by.User, Spec: o.Spec, Items: []NewInstance{o.Server}}
 	create.Spec.Image, create.Spec.Boot = "", *plan.Boot // The images may be gone.
 	create.Spec.Boot.Kernel, create.Spec.Boot.Ramdisk = "", ""
 	create.Spec.Boot.SwapMiB = min(plan.Boot.SwapMiB, o.Spec.Flavor.SwapMiB)
+	create.Items[0].Volumes = append(root, o.Server.Volumes...)
 	create.Items[0].Node, create.Items[0].Explanation = "", nil
 	if len(o.Server.Volumes) != len(b.Saved.Volumes) {
 		return nil, Errorf(Invalid, "The server needs one new volume for each of the backup's %d.", len(b.Saved.Volumes))
@@ -165,6 +174,10 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 		return nil, err
 	}
 	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Server: plan}
+	for _, nv := range root {
+		made, _ := s.t.volumes.Get(nv.New.ID)
+		s.markRestored(r, made.Clone(), RestoredVolume{Disk: RootDiskID, New: true})
+	}
 	for i, nv := range o.Server.Volumes {
 		made, _ := s.t.volumes.Get(nv.New.ID)
 		v, saved := made.Clone(), &b.Saved.Volumes[i]

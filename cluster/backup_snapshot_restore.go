@@ -139,7 +139,7 @@ func (t *tables) checkRollbackVolumes(n *ServerSnapshot, in *Instance) *Error {
 			return Errorf(Conflict, "Volume %s was detached or deleted after snapshot %q was taken. "+
 				"Attach it again, or clone the snapshot to a new server.", cmp.Or(saved.Name, string(saved.ID)), n.Name)
 		}
-		if !n.fits(saved.ID, v) {
+		if !t.fitsSnapshot(n, saved.ID, v) {
 			return Errorf(Conflict, "Volume %s was retyped to another backend or encryption after snapshot %q was taken. "+
 				"Clone the snapshot to a new server instead.", v.ID, n.Name)
 		}
@@ -147,10 +147,11 @@ func (t *tables) checkRollbackVolumes(n *ServerSnapshot, in *Instance) *Error {
 	return nil
 }
 
-// fits reports whether the data of a saved volume can become that of v as it is.
-func (n *ServerSnapshot) fits(saved VolumeID, v *Volume) bool {
+// fitsSnapshot reports whether the data of a saved volume can become that of v as it is. Older nodes
+// cannot copy it into or out of Ceph.
+func (t *tables) fitsSnapshot(n *ServerSnapshot, saved VolumeID, v *Volume) bool {
 	d := n.Disks[n.DiskIndex(string(saved))]
-	return d.Pool == v.Backend().Pool() && bytes.Equal(d.Secret, v.Secret)
+	return (t.allKnow(StoragePoolCommands) || d.Pool == v.Backend().Pool()) && bytes.Equal(d.Secret, v.Secret)
 }
 
 func (s backupState) cloneServer(o *CloneServer) ([]string, *Error) {
@@ -179,7 +180,7 @@ func (s backupState) cloneServer(o *CloneServer) ([]string, *Error) {
 		return nil, err
 	}
 	for i, saved := range n.Saved.Volumes {
-		if v, _ := s.t.volumes.Get(as.Server.Volumes[i].New.ID); !n.fits(saved.ID, v) {
+		if v, _ := s.t.volumes.Get(as.Server.Volumes[i].New.ID); !s.t.fitsSnapshot(n, saved.ID, v) {
 			return nil, Errorf(Conflict, "The volume type %q no longer has the backend that volume %s had.", saved.Type.Name, saved.ID)
 		}
 	}

@@ -1,5 +1,7 @@
 package cluster
 
+import "cmp"
+
 // VolumeImporting is the status of a volume that a client is filling. Cinder uses the word for a
 // volume that is being filled from an image.
 const VolumeImporting VolumeStatus = "downloading"
@@ -22,9 +24,9 @@ func (v *Volume) checkNotImporting() *Error {
 	return nil
 }
 
-// ImportVolume begins the import into a new, empty volume on Node, or records its progress. It is
-// refused with Conflict if the volume's import has another source. Before the proposer sets Done,
-// the volume's node has to refuse further writes.
+// ImportVolume begins the import into a new, empty volume, or records its progress. Node writes the
+// data, unless the volume has an owner already. The command is refused with Conflict if the volume's
+// import has another source. Before the proposer sets Done, the volume's node has to refuse further writes.
 type ImportVolume struct {
 	ID     VolumeID     `json:"id"`
 	Node   NodeID       `json:"node,omitempty"`
@@ -53,7 +55,7 @@ func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
 		if err := s.checkImport(old, o); err != nil {
 			return nil, err
 		}
-		v.File.Node = o.Node
+		v.File.Node = cmp.Or(v.File.Node, o.Node)
 		v.Generation++
 	case old.Import.Source != o.Import.Source:
 		return nil, Errorf(Conflict, "Volume %s holds the data of another source.", o.ID)
@@ -69,10 +71,19 @@ func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
 }
 
 func (s volumeState) checkImport(v *Volume, o *ImportVolume) *Error {
+	anyPool := s.t.allKnow(StoragePoolCommands)
+	// Some pools create a volume's data at once. Whatever could write to it raises its generation.
+	created := anyPool && v.Backend().NeedsOwner() && v.File.Node != "" && v.Generation == 1 &&
+		(v.Status == VolumeAvailable || v.Status == VolumeCreating)
 	switch {
-	case v.Status != VolumeAvailable || v.File.Node != "" || v.Source != nil || len(v.Attachments) > 0 || o.Import.Written != 0 || o.Import.Done:
+	case !created && (v.Status != VolumeAvailable || v.File.Node != ""), anyPool && v.File.SizeGiB > 0 && !created,
+		v.Source != nil || len(v.Attachments) > 0 || o.Import.Written != 0 || o.Import.Done:
 		return invalidVolume("An import needs a new, empty volume, and volume %s is not one.", v.ID)
-	case v.Backend().ClusterWide() || v.Traits.Encrypted:
+	case anyPool && v.Traits.Encrypted:
+		return invalidVolume("An import needs a volume without encryption. Change the type of volume %s afterwards.", v.ID)
+	case created:
+		return nil
+	case !anyPool && (v.Backend().ClusterWide() || v.Traits.Encrypted):
 		return invalidVolume("An import needs a local volume without encryption. Change the type of volume %s afterwards.", v.ID)
 	case o.Node == "":
 		return Errorf(NoRoom, "No node can take a volume of %d GiB.", v.SizeGiB)

@@ -33,3 +33,22 @@ func TestImportVolume_FailedVolumeGetsNoOtherContent(t *testing.T) {
 	w.refuse(&RestoreVolumeBackup{Restore: restoreOf("b"), Volume: "new"}, Invalid, "has not ended")
 	w.refuse(&ReimageVolume{ID: "new", Image: "img"}, Invalid, "has not ended")
 }
+
+// A volume in Ceph gets its image at once. It takes an import only until a guest could have written to it.
+func TestImportVolume_WritesIntoAnUnusedVolumeInCeph(t *testing.T) {
+	w := backedUpServer(t)
+	w.cephPool("fast", first)
+	for _, id := range []VolumeID{"new", "used"} {
+		w.do(poolVolume(string(id), "fast"))
+		w.do(&ReportVolumes{Node: first, Volumes: []VolumeReport{{ID: id, Generation: 1, SizeGiB: 1}}})
+	}
+	w.do(&ImportVolume{ID: "new", Node: "n2", Import: VolumeImport{Source: "s"}})
+	if v := w.status("new", VolumeImporting); v.File.Node != first {
+		t.Errorf("the volume has the owner %s", v.File.Node)
+	}
+	w.do(attach("used", "a"))
+	w.do(&DetachVolume{Volume: "used", Instance: "a"})
+	w.do(&ReportVolumes{Node: first, Attachments: []AttachmentReport{w.s.View().ReportOn("used", w.instance("a"))}})
+	w.status("used", VolumeAvailable)
+	w.refuse(&ImportVolume{ID: "used", Node: first, Import: VolumeImport{Source: "s"}}, Invalid, "new, empty volume")
+}

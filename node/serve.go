@@ -88,7 +88,7 @@ func (n *node) serve() (*servers, error) {
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
 	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.bulk, Path: func(v *cluster.Volume) (string, error) {
-		return n.host.volumes.CopyPath(v, cluster.ReplicaVolume{Place: v.File.Place})
+		return n.host.volumes.Location(v)
 	}}
 	clusterCfg.Recoverer, clusterCfg.Guests, clusterCfg.Volumes = rescue, s.guests, importer
 	s.usage = n.newUsageRecorder()

@@ -23,6 +23,7 @@ type NewRestore struct {
 	Name       string `json:"name,omitempty"`
 	Project    string `json:"project,omitempty"` // only administrators can name another
 	VolumeType string `json:"volume_type,omitempty"`
+	Pool       string `json:"pool,omitempty"`
 
 	// These are for a new server. An empty list means none.
 	Flavor         string           `json:"flavor,omitempty"`
@@ -76,7 +77,7 @@ func (c *backupCall) restoreBackup() (any, error) {
 	if err := body.Restore.check(b.Kind); err != nil {
 		return nil, err
 	}
-	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(c.r), Admin: c.admin}
+	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(c.r), Admin: c.admin, Pool: body.Restore.Pool}
 	planner.By.User = cmp.Or(planner.By.User, b.User, socketUser)
 	if planner.Project, err = c.restoreProject(b, body.Restore); err != nil {
 		return nil, err
@@ -135,6 +136,8 @@ func (req *NewRestore) check(kind cluster.BackupKind) error {
 		return cluster.Errorf(cluster.Invalid, "Only a new server can take a server's place, and it keeps the project, networks and security groups.")
 	case req.Replace && (forServer || req.Name != "" || req.Project != "" || req.VolumeType != "" && kind == cluster.BackupOfVolume):
 		return cluster.Errorf(cluster.Invalid, "What is replaced keeps its name, project, flavor, type, networks and security groups.")
+	case req.Replace && req.Pool != "":
+		return cluster.Errorf(cluster.Invalid, "What is replaced stays in its pool.")
 	case forServer && kind == cluster.BackupOfVolume:
 		return cluster.Errorf(cluster.Invalid, "A flavor, networks and security groups are only for the backup of a server.")
 	case max(len(req.Networks), len(req.SecurityGroups)) > maxRestoreReferences:

@@ -37,6 +37,7 @@ type NewServerSnapshot struct {
 // NewClone is the body of a request to create a server from a snapshot, below the key "clone".
 type NewClone struct {
 	Name string `json:"name"`
+	Pool string `json:"pool,omitempty"`
 }
 
 func (s *server) serverSnapshotRoutes(r chi.Router) {
@@ -159,11 +160,16 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 	case n.Status != cluster.ServerSnapshotAvailable:
 		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
 	}
-	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true}
+	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: body.Clone.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
 	as, err := planner.ToNewServer(restore.ServerChanges{Name: body.Clone.Name})
 	if err != nil {
 		return nil, err
+	}
+	// The clone is built where the snapshot is.
+	pool, asked := c.view.Pool(body.Clone.Pool)
+	if host, ok := c.view.Node(n.Files.At.Node); ok && asked && n.DependsOn(host.ID) && !host.ReachesBackend(pool) {
+		return nil, cluster.Errorf(cluster.Conflict, "The host of snapshot %q does not have the pool %s.", n.Name, pool.Name())
 	}
 	id, err := c.change(&cluster.CloneServer{As: *as})
 	return map[string]Restore{"restore": {ServerID: id}}, err

@@ -112,9 +112,10 @@ func (c *backupCall) importNode(v *cluster.Volume, beside string) (best cluster.
 	neighbour, ok := c.view.Volume(cluster.VolumeID(beside))
 	members, most := c.Members.Members(), int64(-1)
 	for n := range c.view.Hypervisors() {
-		left := n.Capacity.Limit().DiskGiB - c.view.Allocated(n.ID).DiskGiB - v.SizeGiB
+		left := max(0, c.view.PoolFreeGiB(v.Backend(), n.ID))
 		switch {
-		case left < 0 || !n.Host.Ready || !members[n.ID].Up || n.Service.Disabled || n.Service.Draining || v.Traits.Zone != "" && c.view.ZoneOf(n) != v.Traits.Zone:
+		case !n.ReachesBackend(v.Backend()) || c.view.CheckPoolSpace(v.Backend(), n, v.SizeGiB) != nil:
+		case !n.Host.Ready || !members[n.ID].Up || n.Service.Disabled || n.Service.Draining || v.Traits.Zone != "" && c.view.ZoneOf(n) != v.Traits.Zone:
 		case ok && neighbour.Project == v.Project && neighbour.File.Node == n.ID:
 			return n.ID
 		case left > most:

@@ -13,7 +13,7 @@ import (
 type restoreFlags struct {
 	name, project, flavor, volumeType string
 	networks, groups                  []string
-	lostServer                        string
+	lostServer, pool                  string
 	replace, takePlace                bool
 	wait                              backupWait
 	confirm                           confirmation
@@ -39,7 +39,8 @@ and stays off as NAME-replaced until you delete it.`
 	f.StringArrayVar(&r.groups, "security-group", nil, "security group of the new server; may be given more than once (default: the saved ones)")
 	f.StringVar(&r.project, "project", "", "for administrators: project of the new server or volume (default: the backup's)")
 	f.StringVar(&r.volumeType, "volume-type", "", "type of the new volumes (default: the saved ones)")
-	for _, flag := range []string{"name", "project", "flavor", "network", "security-group"} {
+	f.StringVar(&r.pool, "pool", "", "pool of the root disk and the volumes (default: the saved ones)")
+	for _, flag := range []string{"name", "pool", "project", "flavor", "network", "security-group"} {
 		cmd.MarkFlagsMutuallyExclusive("replace", flag)
 	}
 	f.BoolVar(&r.takePlace, "take-place", false, "give the new server the addresses of the lost one")
@@ -61,7 +62,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 			return err
 		}
 	}
-	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups,
+	req := clusterapi.NewRestore{Name: r.name, Project: r.project, SecurityGroups: r.groups, Pool: r.pool,
 		Flavor: r.flavor, VolumeType: r.volumeType, Replace: r.replace, TakePlace: r.takePlace, LostServer: r.lostServer}
 	for _, network := range r.networks {
 		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})

@@ -32,10 +32,10 @@ type importFlags struct {
 	timeout                        time.Duration
 	tempDir                        string
 
-	name, flavor, volumeType, network, keyName string
-	networkMap, addresses                      []string
-	groups, properties                         []string
-	noPortSecurity                             bool
+	name, flavor, volumeType, pool, network, keyName string
+	networkMap, addresses                            []string
+	groups, properties                               []string
+	noPortSecurity                                   bool
 }
 
 func newImportCommand() *cobra.Command {
@@ -122,7 +122,9 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
   kilonova import ` + verb + ` https://root@esxi.example.org 'web-*' --network-map 'VM Network=lan'
   kilonova import ` + verb + ` /etc/pve/qemu-server/100.conf --ip BC:24:11:00:00:01=192.0.2.50`
 	fl.StringVar(&q.flavor, "flavor", "", "flavor, in place of each machine's own number of CPUs and memory")
-	fl.StringVar(&q.volumeType, "volume-type", "", "type to which the volumes are changed after the copy (default: local)")
+	fl.StringVar(&q.volumeType, "volume-type", "", "type of the volumes (default: local)")
+	fl.StringVar(&q.pool, "pool", "", "pool of the volumes (default: local)")
+	cmd.MarkFlagsMutuallyExclusive("pool", "volume-type")
 	fl.StringVar(&q.network, "network", "", "network for NICs that --network-map does not cover (default: the one with the same name, or the only one)")
 	fl.StringArrayVar(&q.networkMap, "network-map", nil, "SOURCE=NETWORK: the network for NICs on a network of the source; may be given more than once")
 	fl.StringArrayVar(&q.addresses, "ip", nil, "MAC=ADDRESS: the fixed address of a NIC; may be given more than once")

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
@@ -81,10 +83,7 @@ func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
 	var filled []volumes.Volume
 	var devices []attributes
 	for i, d := range p.Disks {
-		v, err := b.importVolume(ctx, p, i)
-		if err == nil {
-			err = b.fillVolume(ctx, v, d, filled)
-		}
+		v, err := b.importDisk(ctx, p, i, cmp.Or(b.flags.volumeType, cluster.DefaultVolumeType), filled)
 		if err != nil {
 			return fmt.Errorf("disk %s: %w", oneLine(d.Name), err)
 		}
@@ -143,8 +142,30 @@ func (b *importBatch) createPorts(ctx context.Context, p *importPlan) (nics []at
 	return nics, nil
 }
 
+// importDisk writes a disk into a volume of a type. The cluster refuses that for an encrypted type,
+// and before its upgrade for shared storage. The disk then goes to a local volume, and is retyped later.
+func (b *importBatch) importDisk(ctx context.Context, p *importPlan, i int, volumeType string, earlier []volumes.Volume) (volumes.Volume, error) {
+	v, err := b.importVolume(ctx, p, i, volumeType)
+	if err != nil {
+		return v, err
+	}
+	err = b.fillVolume(ctx, v, p.Disks[i], earlier)
+	resumed := slices.ContainsFunc(p.volumes, func(old volumes.Volume) bool { return old.ID == v.ID })
+	if err == nil || resumed && !v.Encrypted || volumeType == cluster.DefaultVolumeType || !strings.Contains(err.Error(), "An import needs a ") {
+		return v, err
+	}
+	if _, err = b.awaitVolume(ctx, v, importWait, nil); err == nil {
+		err = b.deleteImportVolume(ctx, v)
+	}
+	if err != nil {
+		return v, err
+	}
+	p.volumes = slices.DeleteFunc(p.volumes, func(v volumes.Volume) bool { return v.Metadata[importKey] == p.tag(i) })
+	return b.importDisk(ctx, p, i, cluster.DefaultVolumeType, earlier)
+}
+
 // importVolume returns the volume of a disk. It replaces one that has failed or holds another version.
-func (b *importBatch) importVolume(ctx context.Context, p *importPlan, i int) (v volumes.Volume, err error) {
+func (b *importBatch) importVolume(ctx context.Context, p *importPlan, i int, volumeType string) (v volumes.Volume, err error) {
 	d := p.Disks[i]
 	version := shortHash(d.Version, fmt.Sprint(d.Bytes))
 	for _, v := range p.volumes {
@@ -159,7 +180,7 @@ func (b *importBatch) importVolume(ctx context.Context, p *importPlan, i int) (v
 			return v, err
 		}
 	}
-	body := attributes{"name": p.volumeName(i), "size": diskGiB(d), "volume_type": cluster.DefaultVolumeType,
+	body := attributes{"name": p.volumeName(i), "size": diskGiB(d), "volume_type": volumeType,
 		"metadata": map[string]string{importKey: p.tag(i), importVersionKey: version}}
 	err = service(b.volume).call(ctx, http.MethodPost, "volumes", attributes{"volume": body}, "volume", &v)
 	return v, doing("create its volume", err)

@@ -144,9 +144,9 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 }
 
 func newServerCloneCommand() *cobra.Command {
-	var name string
+	var name, pool string
 	cmd := clusterCommand("clone SERVER NEW", "Create a server from a copy of another", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clusterapi.NewClone{Name: args[1]}}
+		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clusterapi.NewClone{Name: args[1], Pool: pool}}
 		if name != "" {
 			n, err := l.findServerSnapshot(ctx, args[0], name)
 			if err != nil {
@@ -168,6 +168,7 @@ func newServerCloneCommand() *cobra.Command {
 		}
 		return err
 	})
+	cmd.Flags().StringVar(&pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
 	cmd.Flags().StringVar(&name, "from-snapshot", "", "clone this snapshot of the server (default: a temporary one that is taken now)")
 	return cmd
 }

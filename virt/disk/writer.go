@@ -35,6 +35,8 @@ const (
 
 // Writer writes to a new raw disk that no guest has. It is safe for concurrent use.
 type Writer struct {
+	KeepZeros bool // write zeros too, because they may replace earlier data
+
 	disk interface {
 		io.WriterAt
 		io.Closer
@@ -47,7 +49,7 @@ type Writer struct {
 // OpenWriter opens a file or an RBD image, which is a LUKS container if secret is not nil. ctx
 // limits only the call.
 func OpenWriter(ctx context.Context, location string, secret []byte) (w *Writer, err error) {
-	w = &Writer{location: location, encrypted: secret != nil}
+	w = &Writer{KeepZeros: secret != nil, location: location, encrypted: secret != nil}
 	if w.encrypted || IsRBD(location) {
 		w.disk, err = nbd.Start(ctx, nbd.Source{Path: location, Format: string(Raw), Secret: secret}, true)
 	} else {
@@ -170,11 +172,11 @@ func (f *filling) advance(ctx context.Context, bytes int64) (time.Duration, erro
 	return wait, f.options.report(f.done, f.total)
 }
 
-// write writes to a part of the disk that is still a hole, and skips runs of zeros.
+// write skips runs of zeros unless they are to be kept.
 func (f *filling) write(ctx context.Context, p []byte, offset int64) error {
 	const page = 4096
 	start := 0 // of what is neither written nor skipped
-	for at := 0; at < len(p) && !f.encrypted; at += page {
+	for at := 0; at < len(p) && !f.KeepZeros; at += page {
 		zeros := at
 		for at+page <= len(p) && *(*[page]byte)(p[at:]) == [page]byte{} {
 			at += page

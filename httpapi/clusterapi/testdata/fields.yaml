@@ -278,6 +278,9 @@ NewRestore:
   security_groups: The security groups of the new server.
   networks: 'The networks of the new server. An entry is a network, `{"uuid": NETWORK}` or `{"port": ID}`.'
   volume_type: The type of new volumes.
+  pool: The pool of the new volumes and of a new server's root disk. By default each disk stays in its pool.
+NewClone:
+  pool: The pool of the clone's root disk and volumes. By default each disk stays in its pool.
 BackupSchedule:
   name: Unique in the project.
   project_id: The default is the server's project, or else the token's. It is empty for all projects and for the

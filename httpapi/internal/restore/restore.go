@@ -24,7 +24,8 @@ type Planner struct {
 	Project cluster.ProjectID // that gets what is created
 	By      cluster.By
 	Admin   bool
-	Clone   bool // the saved server still exists, and keeps its ports, MACs and addresses
+	Clone   bool   // the saved server still exists, and keeps its ports, MACs and addresses
+	Pool    string // of the new volumes and of a new server's root disk; empty: each stays in its pool
 }
 
 func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }
@@ -72,6 +73,12 @@ func (p *Planner) Volume(saved *cluster.SavedVolume, typeName string) (*cluster.
 }
 
 func (p *Planner) volumeType(saved *cluster.SavedVolume, asked string) (*cluster.VolumeType, error) {
+	if p.Pool != "" {
+		return p.typeInPool(p.Pool, saved, asked)
+	}
+	if t, err := p.typeInPool(saved.Backend, saved, asked); err == nil {
+		return t, nil
+	}
 	names := []string{asked}
 	if asked == "" {
 		names = []string{saved.Type.ID, saved.Type.Name, p.View.DefaultVolumeTypeOf(p.Project)}
@@ -79,7 +86,7 @@ func (p *Planner) volumeType(saved *cluster.SavedVolume, asked string) (*cluster
 	for _, name := range names {
 		t, ok := p.View.VolumeType(name)
 		// Data that was encrypted is stored in the clear only on request.
-		if ok && name != "" && (p.Admin || t.OpenTo(p.Project)) && (asked != "" || t.Encrypted() || !saved.Traits.Encrypted) {
+		if ok && name != "" && (p.Admin || t.OpenTo(p.Project)) && (asked != "" || t.Trouble() == "" && (t.Encrypted() || !saved.Traits.Encrypted)) {
 			return t, nil
 		}
 	}

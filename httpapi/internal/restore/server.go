@@ -59,7 +59,7 @@ func (p *Planner) ToNewServer(changes ServerChanges) (*cluster.RestoreServerBack
 	if original, ok := p.View.Instance(saved.ID); p.Clone || ok && original.Wanted != cluster.WantDeleted {
 		p.distinguish(op)
 	}
-	return op, nil
+	return op, p.placeRoot(op, changes.VolumeType)
 }
 
 // originKeys are the metadata by which a repeated import or restore of a project finds its results.

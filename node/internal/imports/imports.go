@@ -10,11 +10,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"sync"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
@@ -39,10 +36,9 @@ type Writer struct {
 	Node    cluster.NodeID
 	Cluster loop.Cluster
 	Peers   *peer.Client
-	Path    func(*cluster.Volume) (string, error) // of a volume's file on this node
+	Path    func(*cluster.Volume) (string, error) // of a volume's file, or the URI of its image
 
-	mu     sync.RWMutex // held for reading during each write to a file
-	sealed map[cluster.VolumeID]bool
+	targets sync.Map // from a volume's ID to its *target
 }
 
 // WriteVolume stores a stream of package sparse in a volume on any node.
@@ -75,21 +71,15 @@ func (w *Writer) Write(ctx context.Context, id cluster.VolumeID, stream io.Reade
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	ctx = failpoint.Within(ctx, string(id))
-	err = sparse.Read(stream, v.SizeGiB<<30, func(data []byte, offset int64) error {
-		if err := w.writeFrame(f, id, data, offset); err != nil {
-			return err
-		}
-		return failpoint.Hit(ctx, pointWritten)
-	})
-	if err == nil {
-		err = unix.Fdatasync(int(f.Fd()))
-	}
+	to, ctx := w.target(id), failpoint.Within(ctx, string(id))
+	err = to.fill(ctx, path, !v.Backend().Files(), frames{push: func(out io.WriterAt) error {
+		return sparse.Read(stream, v.SizeGiB<<30, func(data []byte, offset int64) error {
+			if err := w.writeFrame(id, out, data, offset); err != nil {
+				return err
+			}
+			return failpoint.Hit(ctx, pointWritten)
+		})
+	}})
 	if err == nil {
 		err = failpoint.Hit(ctx, pointSynced)
 	}
@@ -97,26 +87,28 @@ func (w *Writer) Write(ctx context.Context, id cluster.VolumeID, stream io.Reade
 	case errors.Is(err, sparse.ErrInvalid):
 		return cluster.Errorf(cluster.Invalid, "%v", err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, disk.ErrFull):
-		return cluster.Errorf(cluster.Conflict, "The host of volume %s does not have enough free space.", id)
+		return cluster.Errorf(cluster.Conflict, "The pool of volume %s does not have enough free space.", id)
 	}
 	return err
 }
 
-func (w *Writer) writeFrame(f *os.File, id cluster.VolumeID, data []byte, offset int64) error {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
+func (w *Writer) target(id cluster.VolumeID) *target {
+	t, _ := w.targets.LoadOrStore(id, &target{})
+	return t.(*target)
+}
+
+func (w *Writer) writeFrame(id cluster.VolumeID, out io.WriterAt, data []byte, offset int64) error {
+	t := w.target(id)
+	t.writing.RLock()
+	defer t.writing.RUnlock()
 	view, _ := w.Cluster.Latest()
 	if _, err := w.writable(view, id); err != nil {
 		return err
 	}
-	if w.sealed[id] {
+	if t.sealed {
 		return cluster.Errorf(cluster.Conflict, "The import into volume %s has ended.", id)
 	}
-	if err := disk.CheckFreeSpace(f.Name(), int64(len(data))); err != nil {
-		return err
-	}
-	_, err := f.WriteAt(data, offset)
-	_ = unix.SyncFileRange(int(f.Fd()), offset, int64(len(data)), unix.SYNC_FILE_RANGE_WRITE) // It only shortens the sync.
+	_, err := out.WriteAt(data, offset)
 	return err
 }
 
@@ -130,20 +122,16 @@ func (w *Writer) writable(view *cluster.View, id cluster.VolumeID) (*cluster.Vol
 
 // Seal implements peer.Imports.
 func (w *Writer) Seal(ctx context.Context, id cluster.VolumeID) error {
-	w.seal(id)
-	return failpoint.Hit(failpoint.Within(ctx, string(id)), pointSealed)
-}
-
-func (w *Writer) seal(id cluster.VolumeID) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	view, _ := w.Cluster.Latest()
-	sealed := map[cluster.VolumeID]bool{id: true}
-	for other := range w.sealed {
-		if v, ok := view.Volume(other); !ok || !v.Importing() {
-			continue // The state refuses its writes by now.
+	for other := range w.targets.Range {
+		view, _ := w.Cluster.Latest()
+		if v, ok := view.Volume(other.(cluster.VolumeID)); !ok || !v.Importing() {
+			w.targets.Delete(other) // The state refuses its writes by now.
 		}
-		sealed[other] = true
 	}
-	w.sealed = sealed
+	t := w.target(id)
+	t.writing.Lock()
+	t.sealed = true
+	t.writing.Unlock()
+	t.closeIdle()
+	return failpoint.Hit(failpoint.Within(ctx, string(id)), pointSealed)
 }

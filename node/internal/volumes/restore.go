@@ -33,3 +33,9 @@ func (l *Loop) CheckRestored(ctx context.Context, in *cluster.Instance) error {
 	}
 	return l.checkDomain(ctx, in, func(d virt.Domain) bool { return d.Stamp.Epoch < in.Mode.Restored })
 }
+
+// Location returns the path or the URI of a volume's data, for an import.
+func (l *Loop) Location(vol *cluster.Volume) (string, error) {
+	d, err := l.disk(vol, refOf(vol))
+	return d.Path, err
+}
