@@ -91,6 +91,9 @@ func (s *backupSession) interrupt(why string) {
 // new ones from opening until allow is called. If disks are given, a backup of only other disks
 // continues.
 func (d *Driver) excludeBackups(ctx context.Context, id cluster.InstanceID, why string, disks ...virt.DiskID) (allow func(), err error) {
+	if err := d.store.checkNotSwitching(id); err != nil { // The same operations conflict with a pivot.
+		return nil, err
+	}
 	b := &d.backups
 	b.mu.Lock()
 	if b.excluded == nil {

@@ -138,6 +138,9 @@ func (s *backupSession) prepareFilters(ctx context.Context, filters []*backupFil
 }
 
 func (s *backupSession) prepareFilter(ctx context.Context, f *backupFilter, at place) error {
+	if err := s.driver.store.checkNotMoving(s.id, f.ID); err != nil {
+		return err
+	}
 	if f.device.node != f.base.Name && f.device.node != nodeOf(mirrorFilter, f.ID) {
 		return fmt.Errorf("its top block node %q is not one that Kilonova knows", f.device.node)
 	}

@@ -34,7 +34,7 @@ func (d *Driver) Build(ctx context.Context, g virt.Guest) error {
 }
 
 func (d *Driver) build(ctx context.Context, g virt.Guest) error {
-	if err := d.checkGuest(g); err != nil {
+	if err := errors.Join(d.checkGuest(g), d.store.checkNotSwitching(g.Stamp.Instance)); err != nil {
 		return err
 	}
 	at, err := d.store.at(g.Stamp.Instance)
@@ -94,7 +94,7 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err := d.define(ctx, definition); err != nil {
 		return err
 	}
-	return at.dropFormerNames(g.DiskEpoch) // the definition that had them is gone
+	return errors.Join(removeFile(at.pivoted()), at.dropFormerNames(g.DiskEpoch)) // the definition that had them is gone
 }
 
 // define gives libvirt the definition, and makes sure that the domain does not start by itself.

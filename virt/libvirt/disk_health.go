@@ -73,11 +73,15 @@ func (d *Driver) failedDisks(ctx context.Context, dom rpc.Domain) (failed []virt
 			Flushes int64 `json:"failed_flush_operations"`
 		} `json:"stats"`
 	}
+	moved, err := d.movedDisks(ctx, dom)
+	if err != nil {
+		return nil, err
+	}
 	err = d.qmp(ctx, dom, "query-blockstats", nil, &disks)
 	for _, one := range disks {
 		if one.Stats.Reads+one.Stats.Writes+one.Stats.Flushes > 0 {
 			alias, _, _ := strings.Cut(strings.TrimPrefix(one.Device, peripherals+"/"), "/")
-			failed = append(failed, diskOfAlias(alias))
+			failed = append(failed, moved.diskOf(alias))
 		}
 	}
 	return failed, err

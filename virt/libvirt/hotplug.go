@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"libvirt.org/go/libvirtxml"
@@ -155,7 +154,7 @@ func (d *Driver) AttachedVolumes(ctx context.Context, id cluster.InstanceID) ([]
 	}
 	var ids []virt.DiskID
 	for _, disk := range f.live.Disks {
-		if _, defined := f.defined.disk(disk.id()); defined && strings.HasPrefix(disk.Alias.Name, volumePrefix) {
+		if _, defined := f.defined.disk(disk.id()); defined && disk.isVolume() {
 			ids = append(ids, disk.id())
 		}
 	}

@@ -75,6 +75,9 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 				dom.Stamp.Generation = 0
 			}
 		}
+		if (dom.Power == virt.PowerOff || dom.Power == virt.PowerCrashed) && !dom.Saved && d.store.needsBuild(dom.ID) {
+			dom.Stamp.Generation = 0
+		}
 		list = append(list, dom)
 	}
 	return list, nil

@@ -196,7 +196,12 @@ func landingXML(text string, l virt.Landing) (string, error) {
 		return "", errors.New("the destination has not claimed the guest's NUMA cells")
 	}
 	setPinning(&dom, l.Pinning)
-	if err := landDevices(dom.Devices, l); err != nil {
+	view, err := parseView(text)
+	if err != nil {
+		return "", err
+	}
+	dom.Metadata.XML += view.Metadata.Moved.element()
+	if err := landDevices(dom.Devices, l, view.Metadata.Moved); err != nil {
 		return "", err
 	}
 	out, err := dom.Marshal()
@@ -207,9 +212,9 @@ func landingXML(text string, l virt.Landing) (string, error) {
 }
 
 // landDevices gives devices the files and bridges of the host that the domain goes to.
-func landDevices(devices *libvirtxml.DomainDeviceList, l virt.Landing) error {
+func landDevices(devices *libvirtxml.DomainDeviceList, l virt.Landing, moved movedDisks) error {
 	for i := range devices.Disks {
-		if err := landDisk(&devices.Disks[i], l); err != nil {
+		if err := landDisk(&devices.Disks[i], l, moved); err != nil {
 			return err
 		}
 	}
@@ -241,14 +246,14 @@ func landDevices(devices *libvirtxml.DomainDeviceList, l virt.Landing) error {
 	return nil
 }
 
-func landDisk(d *libvirtxml.DomainDisk, l virt.Landing) error {
+func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error {
 	if isEmptyDrive(d) {
 		return nil
 	}
 	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil {
 		return errors.New("the domain has a disk that Kilonova does not manage")
 	}
-	path, id := l.Config, virt.DiskID(strings.TrimPrefix(strings.TrimPrefix(d.Alias.Name, madePrefix), volumePrefix))
+	path, id := l.Config, moved.diskOf(d.Alias.Name)
 	if d.Alias.Name != configAlias {
 		path = l.Disks[id]
 	}

@@ -141,6 +141,9 @@ type mirroring struct {
 }
 
 func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) error {
+	if err := d.store.checkNotMoving(instanceID(dom.UUID), m.disk); err != nil {
+		return err
+	}
 	target := nodeOf(mirrorTarget, m.disk)
 	if err := d.dropTarget(ctx, dom, m.disk); err != nil { // an earlier daemon may have left one
 		return err

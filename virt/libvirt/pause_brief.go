@@ -17,8 +17,9 @@ import (
 // briefPauses is the state of the pauses in which backups and snapshots fix several disks at one
 // moment. A marker file outlives the daemon, so that the next one resumes the guest.
 type briefPauses struct {
-	locks   instanceLocks // held while a guest is paused or resumed, for any reason
-	resumed sync.Map      // time.Time by cluster.InstanceID: when the last brief pause ended
+	locks    instanceLocks // held while a guest is paused or resumed, for any reason
+	resumed  sync.Map      // time.Time by cluster.InstanceID: when the last brief pause ended
+	switched sync.Map      // time.Time by cluster.InstanceID: when PivotDisk paused the guest
 }
 
 // whilePaused runs do while the guest does not run. QEMU completes the writes in flight when it
@@ -107,7 +108,10 @@ func (d *Driver) takeOverPause(ctx context.Context, dom rpc.Domain) (unlock func
 	if err != nil {
 		return nil, fmt.Errorf("%w: wait for a backup or snapshot of the server: %w", virt.ErrUnavailable, err)
 	}
-	if err := d.endBriefPause(ctx, dom); err != nil {
+	if err = d.store.checkNotSwitching(instanceID(dom.UUID)); err == nil {
+		err = d.endBriefPause(ctx, dom)
+	}
+	if err != nil {
 		unlock()
 		return nil, err
 	}
@@ -125,6 +129,9 @@ func (d *Driver) pausedBriefly(id cluster.InstanceID, state rpc.DomainState, rea
 		if marked, _ := exists(at.paused()); marked {
 			return true
 		}
+	}
+	if move, _ := d.store.moveOf(id); move.Resume {
+		return true
 	}
 	resumed, ok := d.pauses.resumed.Load(id)
 	return ok && resumed.(time.Time).After(requested)

@@ -80,6 +80,11 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 
 // createDomain asks libvirt to start the domain's QEMU, from saved memory if restores is set.
 func (d *Driver) createDomain(ctx context.Context, id cluster.InstanceID, dom rpc.Domain, flags rpc.DomainCreateFlags, restores bool) error {
+	if !restores && d.store.needsBuild(id) {
+		if on, err := d.active(ctx, dom); err != nil || !on {
+			return fmt.Errorf("%w: its definition must be built again after a disk move", virt.ErrUnavailable)
+		}
+	}
 	create := func(l *rpc.Libvirt) error {
 		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
 		return err

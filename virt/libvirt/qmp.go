@@ -72,11 +72,15 @@ func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.Dis
 	if err := d.qmp(ctx, dom, "query-block", nil, &all); err != nil {
 		return nil, err
 	}
+	moved, err := d.movedDisks(ctx, dom)
+	if err != nil {
+		return nil, err
+	}
 	devices := map[virt.DiskID]blockDevice{}
 	for _, b := range all {
 		below := strings.TrimPrefix(b.Device, peripherals+"/")
 		alias, _, _ := strings.Cut(below, "/")
-		if id := diskOfAlias(alias); id != "" {
+		if id := moved.diskOf(alias); id != "" {
 			devices[id] = blockDevice{peripherals + "/" + below, b.Inserted.Node, b.Inserted.Image.Size, keySecretOf(b.Inserted.File)}
 		}
 	}

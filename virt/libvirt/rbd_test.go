@@ -17,7 +17,7 @@ func TestRenderDisk_RBD(t *testing.T) {
 		t.Fatal(err)
 	}
 	element := renderDisk(laidDisk{Disk: d, path: d.Path, format: d.Format, alias: diskAlias(d)}, platform{})
-	if err := landDisk(&element, virt.Landing{Disks: map[virt.DiskID]string{"v": "rbd:p/i:id=u:conf=/other"}}); err != nil {
+	if err := landDisk(&element, virt.Landing{Disks: map[virt.DiskID]string{"v": "rbd:p/i:id=u:conf=/other"}}, movedDisks{}); err != nil {
 		t.Fatal(err)
 	}
 	text, err := xml.Marshal(&element)
@@ -55,7 +55,7 @@ func TestLandDisk_TakesTheDestinationsCephUserAndMonitors(t *testing.T) {
 	if err != nil || len(sources) != 1 || strings.Contains(sources["v"], d.RBD.Key) {
 		t.Fatalf("the sources are %v, %v", sources, err)
 	}
-	if err := landDisk(&element, virt.Landing{Disks: map[virt.DiskID]string{"v": d.Path}, Sources: sources}); err != nil {
+	if err := landDisk(&element, virt.Landing{Disks: map[virt.DiskID]string{"v": d.Path}, Sources: sources}, movedDisks{}); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := xml.Marshal(&element)

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -27,6 +28,7 @@ type domainView struct {
 			Stamp metadataStamp `xml:"stamp"`
 		} `xml:"https://github.com/kilonova/kilonova/domain/1 instance"`
 		Claim claimRecord
+		Moved movedDisks
 	} `xml:"metadata"`
 	Cells       []struct{} `xml:"cpu>numa>cell"`
 	Disks       []diskView `xml:"devices>disk"`
@@ -51,7 +53,9 @@ type diskView struct {
 		Name string `xml:"name,attr"`
 	} `xml:"alias"`
 	Driver struct {
-		Type string `xml:"type,attr"`
+		Type  string `xml:"type,attr"`
+		Cache string `xml:"cache,attr"`
+		IO    string `xml:"io,attr"`
 	} `xml:"driver"`
 	Source struct {
 		File       string      `xml:"file,attr"`
@@ -75,6 +79,13 @@ type diskView struct {
 	} `xml:"backingStore"`
 	ReadOnly  *struct{} `xml:"readonly"`
 	Shareable *struct{} `xml:"shareable"`
+	Mirror    *struct {
+		Source struct {
+			Index string `xml:"index,attr"`
+		} `xml:"source"`
+	} `xml:"mirror"`
+
+	movedTo virt.DiskID // see movedDisks
 }
 
 type encryption struct {
@@ -166,7 +177,11 @@ func diskAlias(d virt.Disk) string {
 }
 
 // id gives the ID of the disk, or "" for one that is not of the guest's list.
-func (d diskView) id() virt.DiskID { return diskOfAlias(d.Alias.Name) }
+func (d diskView) id() virt.DiskID { return cmp.Or(d.movedTo, diskOfAlias(d.Alias.Name)) }
+
+func (d diskView) isVolume() bool {
+	return d.movedTo != "" || strings.HasPrefix(d.Alias.Name, volumePrefix)
+}
 
 func diskOfAlias(alias string) virt.DiskID {
 	for _, prefix := range []string{madePrefix, volumePrefix} {
@@ -220,8 +235,8 @@ func (v domainView) stamp(id cluster.InstanceID) virt.Stamp {
 func (v domainView) fill(dom *virt.Domain) {
 	var disks, macs []string
 	for _, d := range v.Disks {
-		if id, volume := strings.CutPrefix(d.Alias.Name, volumePrefix); volume {
-			disks = append(disks, id)
+		if d.isVolume() {
+			disks = append(disks, string(d.id()))
 		}
 	}
 	for _, n := range v.NICs {
@@ -248,7 +263,7 @@ func parseView(text string) (domainView, error) {
 	if err := xml.Unmarshal([]byte(text), &v); err != nil {
 		return v, fmt.Errorf("read definition: %w", err)
 	}
-	return v, nil
+	return v.withMoves(), nil
 }
 
 // viewLife is how long a view is believed without a look. What this driver changes and what libvirt tells of are

@@ -31,7 +31,7 @@ func (d *Driver) busyView(ctx context.Context, dom rpc.Domain) (domainView, bool
 	if err != nil || xml.Unmarshal(text, &status) != nil || status.Domain == nil {
 		return domainView{}, false
 	}
-	return *status.Domain, true
+	return status.Domain.withMoves(), true
 }
 
 // controlState tells what libvirt is doing with an active domain. It waits for no job.

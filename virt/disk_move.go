@@ -1,0 +1,50 @@
+package virt
+
+import (
+	"context"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// DiskMover is an optional interface of a Driver that moves a disk of a running or paused guest to
+// other storage. A guest has one move at a time. Every method can be repeated, also by the next
+// process, and must be after ErrUnavailable.
+type DiskMover interface {
+	// CopyDisk mirrors a disk into its target, and returns when PivotDisk would need only a short
+	// pause. The mirror continues until EndDiskMove, which must follow even after an error.
+	CopyDisk(ctx context.Context, id cluster.InstanceID, m DiskMove) error
+
+	// PivotDisk pauses the guest and switches it to the target. After a success, both the source and
+	// the target durably hold every acknowledged write, and the disk has the target's ID. Until
+	// EndDiskMove, the driver refuses to resume, start or build the domain, and Domains does not show
+	// the pause. Once the domain is off, it must be built before it starts again.
+	PivotDisk(ctx context.Context, id cluster.InstanceID) error
+
+	// EndDiskMove ends the mirror, and resumes the guest if PivotDisk has paused it. switched says
+	// whether the cluster has committed the target as the disk's location, and must be final. A guest
+	// that has the target open although it has not is powered off.
+	EndDiskMove(ctx context.Context, id cluster.InstanceID, switched bool) error
+
+	// DiskMoves returns the ID of each move that still needs EndDiskMove.
+	DiskMoves(ctx context.Context) (map[cluster.InstanceID]string, error)
+
+	// RemoveMovedDisk deletes a disk that Build made, unless a running guest uses it. The cluster must
+	// have committed a volume in its place. A missing disk is not an error.
+	RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, disk DiskID) error
+}
+
+// DiskMove describes the move of one disk.
+type DiskMove struct {
+	ID   string
+	Disk DiskID
+	To   Disk // a raw volume; an encrypted disk keeps its ID and its passphrase
+
+	Bytes          int64 // the volume's size; a smaller disk grows to it at the pivot
+	BytesPerSecond int64 // limits the copy of the existing data, not the guest's writes; 0: no limit
+
+	// Create replaces the target with an empty one of exactly the given size.
+	Create func(ctx context.Context, bytes int64) error
+
+	// Progress is called whenever the copy has advanced. The total grows as the guest writes.
+	Progress func(done, total int64)
+}
