@@ -25,6 +25,9 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 	if !exists {
 		return errNotOurs // it went away; the next pass sees it
 	}
+	if now, _ := j.loop.Cluster.Latest(); j.disksMoved(now) {
+		return errNotOurs // A disk that has just become a volume would be detached.
+	}
 	if have.Power == virt.PowerRunning || have.Power == virt.PowerPaused {
 		g, err := j.guest()
 		if err != nil {

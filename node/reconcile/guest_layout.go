@@ -61,10 +61,7 @@ func describeDisks(l *virt.Layout, in *cluster.Instance, view *cluster.View) ([]
 	mapping := map[string]string{}
 	volumes := 0
 	for _, d := range l.Disks {
-		serial := d.ID
-		if !d.Volume {
-			serial = virt.LocalSerial(in.ID, virt.DiskID(d.ID))
-		}
+		serial, id := serialOf(in.ID, d), cmp.Or(d.Replaces, d.ID)
 		if d.Tag != "" {
 			tagged = append(tagged, configdrive.Disk{Serial: serial, Bus: cmp.Or(buses[d.Bus], d.Bus), Tag: d.Tag, Path: d.Device})
 		}
@@ -72,10 +69,10 @@ func describeDisks(l *virt.Layout, in *cluster.Instance, view *cluster.View) ([]
 			mapping["root"], mapping["ami"] = d.Device, strings.TrimPrefix(d.Device, "/dev/")
 		}
 		switch {
-		case d.Volume:
+		case d.Volume && d.Replaces == "":
 			mapping["ebs"+strconv.Itoa(volumes)] = d.Device
 			volumes++
-		case d.ID == cluster.SwapDiskID || strings.HasPrefix(d.ID, string(virt.DiskEphemeral)):
+		case id == cluster.SwapDiskID || strings.HasPrefix(id, string(virt.DiskEphemeral)):
 			mapping[serial] = d.Device
 		}
 	}

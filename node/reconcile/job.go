@@ -299,7 +299,7 @@ func (j *job) confirm(ctx context.Context) error {
 		return fmt.Errorf("confirm instance %s before starting it: %w", j.id, err)
 	}
 	in, ok := view.Instance(j.id)
-	if !ok || in.Node != j.loop.Node || in.Epoch != j.in.Epoch || j.loop.stopPending(view, j.id) {
+	if !ok || in.Node != j.loop.Node || in.Epoch != j.in.Epoch || j.loop.stopPending(view, j.id) || j.disksMoved(view) {
 		return errNotOurs
 	}
 	now, hold := in.Desired()

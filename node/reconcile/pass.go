@@ -34,7 +34,7 @@ func (l *Loop) pass(ctx context.Context, view *cluster.View) time.Duration {
 			wake = min(wake, wait)
 			continue
 		}
-		if _, dead := view.Tombstone(l.Node, id); dead && l.Busy != nil && l.Busy(id) || l.stopPending(view, id) {
+		if _, dead := view.Tombstone(l.Node, id); dead && l.Busy != nil && l.Busy(id) || l.stopPending(view, id) || switchesDisk(view, id) {
 			m.retryAt, wake = now.Add(busyPause), min(wake, busyPause)
 			continue
 		}

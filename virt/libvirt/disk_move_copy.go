@@ -182,8 +182,8 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 		return err
 	}
 	source, there := f.live.disk(want.Disk)
-	if !there || source.Shareable != nil {
-		return fmt.Errorf("%w: the guest does not have the disk, or shares it with others", virt.ErrUnsupported)
+	if !there {
+		return fmt.Errorf("%w: the guest does not have the disk", virt.ErrUnsupported)
 	}
 	size, err := d.capacity(ctx, m.dom, source.Target.Dev)
 	if err != nil {
@@ -227,6 +227,9 @@ func (m *diskMove) blockCopy(ctx context.Context, want virt.DiskMove) error {
 		return err
 	}
 	to := renderDisk(laidDisk{Disk: want.To, path: want.To.Path}, p)
+	if e := to.Source.Encryption; e != nil {
+		e.Engine = "qemu" // libvirt 11.3 ignores the encryption of a target that names no engine.
+	}
 	text, err := xml.Marshal(&libvirtxml.DomainDisk{Source: to.Source, Driver: &libvirtxml.DomainDiskDriver{Type: want.To.Format}})
 	if err != nil {
 		return err

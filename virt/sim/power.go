@@ -17,6 +17,9 @@ func (d *Driver) change(ctx context.Context, op Op, id cluster.InstanceID, f fun
 		if !ok || !r.Defined {
 			return fmt.Errorf("%s %s: %w", op, id, virt.ErrNotFound)
 		}
+		if err := r.checkMove(op); err != nil {
+			return fmt.Errorf("%s %s: %w", op, id, err)
+		}
 		keep, err := f(&r, d.cfg.Now())
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", op, id, err)

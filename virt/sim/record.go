@@ -44,6 +44,9 @@ type record struct {
 
 	Platform platformState `json:"platform,omitzero"`
 
+	Move       diskMove `json:"move,omitzero"`
+	NeedsBuild bool     `json:"needs_build,omitempty"` // a disk has pivoted since the last Build
+
 	migrationState
 	legacyFields
 
@@ -138,8 +141,8 @@ func (r *record) domain(id cluster.InstanceID) virt.Domain {
 	}
 	slices.Sort(disks)
 	slices.Sort(cards)
-	return virt.Domain{ID: id, Name: r.Domain, Stamp: r.Stamp, Power: r.Power, Reason: r.Reason, Saved: r.Saved, Moving: r.Leaving != virt.PowerUnknown || r.Half, Torn: r.Torn,
-		Disks: strings.Join(disks, ","), NICs: strings.Join(cards, ",")}
+	return r.withMove(virt.Domain{ID: id, Name: r.Domain, Stamp: r.Stamp, Power: r.Power, Reason: r.Reason, Saved: r.Saved, Moving: r.Leaving != virt.PowerUnknown || r.Half, Torn: r.Torn,
+		Disks: strings.Join(disks, ","), NICs: strings.Join(cards, ",")})
 }
 
 func (r *record) define(g virt.Guest) error {
@@ -148,7 +151,7 @@ func (r *record) define(g virt.Guest) error {
 		return err
 	}
 	r.Format, r.Storage, r.Arriving = recordFormat, store, nil
-	r.Defined, r.Stamp = true, g.Stamp
+	r.Defined, r.Stamp, r.NeedsBuild = true, g.Stamp, false
 	r.Domain = string(g.Stamp.Instance)
 	r.Machine = machine{Name: g.Name, VCPUs: g.VCPUs, MemoryMiB: g.MemoryMiB, Agent: g.Properties[agentProperty] == "yes"}
 	r.Machine.Dedicated = dedicated(g.Claim)
@@ -218,7 +221,7 @@ func (r *record) end(p virt.Power, reason string, now time.Time) {
 		r.Power, r.Reason = p, reason
 	}
 	r.Saved, r.Leaving, r.Half = false, virt.PowerUnknown, false
-	r.Mirrors, r.Frozen = nil, false
+	r.Mirrors, r.Frozen, r.Move.Mirrored = nil, false, false
 	r.plan(now, 0, virt.PowerUnknown, "")
 }
 

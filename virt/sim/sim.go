@@ -215,8 +215,8 @@ func (d *Driver) Build(ctx context.Context, g virt.Guest) error {
 		if exists && r.Defined && r.Stamp.Cluster != g.Stamp.Cluster {
 			return fmt.Errorf("build %s: a domain with this UUID exists and does not belong to this cluster", id)
 		}
-		if exists && r.up() {
-			return nil
+		if err := r.checkMove(OpBuild); err != nil || exists && r.up() {
+			return err
 		}
 		if err := r.define(g); err != nil {
 			return fmt.Errorf("build %s: %w", id, err)

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -48,6 +49,10 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		d.Device, d.Bus, d.CDROM, d.Boot = strings.TrimPrefix(a.Device, "/dev/"), a.Bus, a.CDROM, a.Boot
 		d.ReadOnly, d.Shared, d.Secret = v.Traits.ReadOnly, v.Traits.Multiattach, v.Secret
 		d.Bounds = view.VolumeTuning(v)
+		if a.Replaces != "" { // It keeps the serial number and the limits that it had as the server's own disk.
+			flavor, _ := cluster.ReadTuning(in.Spec.Flavor.ExtraSpecs)
+			d.Serial, d.Bounds = virt.LocalSerial(in.ID, virt.DiskID(a.Replaces)), cmp.Or(d.Bounds, flavor.Disk)
+		}
 		disks = append(disks, d)
 	}
 	return disks, nil

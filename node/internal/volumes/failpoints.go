@@ -29,7 +29,8 @@ func Points() []string {
 	} {
 		all = append(all, volumePoint(k, "before"), volumePoint(k, "after"))
 	}
-	return all
+	return append(all, pointMoveBegun, pointMoveCreated, pointMoveCopied, pointMoveSwitching, pointMovePivoted, pointMoveCommitted,
+		pointMoveEnded, pointMoveCleaned)
 }
 
 // volumePoint names the failpoint before a task, or the one after it and before its report.

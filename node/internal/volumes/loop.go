@@ -41,6 +41,7 @@ type Loop struct {
 
 	guestChanged chan struct{} // signalled when a guest may have attached or detached a volume
 	hotplugs     *hotplugQueue
+	moveTargets  sync.Map // the names of the targets that disk moves are creating
 
 	// Owned by Run.
 	tasks map[string]*taskState // by task ID
@@ -84,6 +85,7 @@ func (l *Loop) Run(ctx context.Context) {
 	defer l.awaitShared(&sharedWorkers)
 	defer workers.Wait()
 	workers.Go(func() { l.watchGuests(ctx) })
+	sharedWorkers.Go(func() { l.moveDisks(ctx) })
 	if l.cfg.Backends.pools != nil {
 		sharedWorkers.Go(func() { l.sweepPools(ctx) })
 	}

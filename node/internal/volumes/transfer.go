@@ -172,6 +172,9 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 		return err
 	}
 	err = failpoint.Hit(ctx, volumePoint(removeObsoleteCopy, "before"))
+	if _, busy := l.moveTargets.Load(folder); busy {
+		err = errors.Join(err, cluster.Errorf(cluster.Unavailable, "a disk move is still writing to %s", folder))
+	}
 	if l.cfg.Replicating != nil && l.cfg.Replicating(all[at].Volume) {
 		err = errors.Join(err, cluster.Errorf(cluster.Unavailable, "a replica of volume %s is being created", all[at].Volume)) // perhaps here
 	}
