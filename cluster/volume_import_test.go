@@ -47,8 +47,9 @@ func TestImportVolume_WritesIntoAnUnusedVolumeInCeph(t *testing.T) {
 		t.Errorf("the volume has the owner %s", v.File.Node)
 	}
 	w.do(attach("used", "a"))
+	w.guestSays("used", "a", func(r *AttachmentReport) { r.Attached = true })
 	w.do(&DetachVolume{Volume: "used", Instance: "a"})
-	w.do(&ReportVolumes{Node: first, Attachments: []AttachmentReport{w.s.View().ReportOn("used", w.instance("a"))}})
+	w.guestSays("used", "a", func(r *AttachmentReport) { r.Detached = true })
 	w.status("used", VolumeAvailable)
 	w.refuse(&ImportVolume{ID: "used", Node: first, Import: VolumeImport{Source: "s"}}, Invalid, "new, empty volume")
 }

@@ -42,18 +42,19 @@ func directories(t *testing.T, shared string) Backends {
 // qemu-img, so it does not depend on how a backend stores it.
 func testBackend(t *testing.T, open func(*testing.T) Backend) {
 	for name, test := range map[string]func(subject){
-		"create is idempotent":       testCreate,
-		"grow never shrinks":         testGrow,
-		"reimage replaces content":   testReimage,
-		"remove is idempotent":       testRemove,
-		"former owner is refused":    testFormerOwner,
-		"snapshot is independent":    testSnapshot,
-		"revert keeps snapshots":     testRevert,
-		"restore keeps holes empty":  testRestore,
-		"volume in use is copied":    testInUse,
-		"group is all or nothing":    testGroup,
-		"export writes image file":   testExport,
-		"volume moves between nodes": func(s subject) { testMove(s, subject{s.T, open(s.T)}) },
+		"create is idempotent":        testCreate,
+		"aborted copy leaves nothing": testAbortedCopy,
+		"grow never shrinks":          testGrow,
+		"reimage replaces content":    testReimage,
+		"remove is idempotent":        testRemove,
+		"former owner is refused":     testFormerOwner,
+		"snapshot is independent":     testSnapshot,
+		"revert keeps snapshots":      testRevert,
+		"restore keeps holes empty":   testRestore,
+		"volume in use is copied":     testInUse,
+		"group is all or nothing":     testGroup,
+		"export writes image file":    testExport,
+		"volume moves between nodes":  func(s subject) { testMove(s, subject{s.T, open(s.T)}) },
 	} {
 		t.Run(name, func(t *testing.T) { test(subject{t, open(t)}) })
 	}

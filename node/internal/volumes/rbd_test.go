@@ -111,6 +111,13 @@ func TestRBD(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { b := r.open(t); test(subject{t, b}, b) })
 	}
+	for name, secret := range map[string][]byte{"every pair": nil, "every pair, encrypted": []byte("passphrase")} {
+		t.Run(name, func(t *testing.T) {
+			pools := filePools(t)
+			pools["ceph"] = r.open(t)
+			testPairs(t, pools, secret)
+		})
+	}
 	t.Run("Ceph hangs", r.testHang)
 }
 
