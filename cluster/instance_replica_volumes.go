@@ -102,7 +102,7 @@ func (t *tables) uncopiedVolume(in *Instance) string {
 	}
 	for v := range t.local(in.ID) {
 		why := t.unreplicable(v)
-		if why == "" && !t.copyable(v, in) {
+		if why == "" && (!t.copyable(v, in) || !in.copyCounts() && t.hypervisorReads(v)) {
 			why = "is being attached, detached, changed or copied"
 		}
 		if why != "" && t.allKnow(VolumeReplicaCommands) {

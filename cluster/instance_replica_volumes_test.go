@@ -74,7 +74,7 @@ func TestLoseNode_VolumesGoOnFromTheReplica(t *testing.T) {
 	}
 }
 
-// What changes the volumes of an instance, or reads one, goes by its replica: that is stale in the entry in which it begins, and the next is made when it is over.
+// What changes the volumes of an instance, or reads one in an older cluster, goes by its replica: that is stale in the entry in which it begins, and the next is made when it is over.
 func TestReplica_IsStaleWhenAVolumeChanges(t *testing.T) {
 	for what, do := range map[string]struct {
 		begin, end func(*testCluster)
@@ -89,11 +89,13 @@ func TestReplica_IsStaleWhenAVolumeChanges(t *testing.T) {
 			func(w *testCluster) { w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true }) }, "volume v"},
 		"one grows": {func(w *testCluster) { w.do(&ExtendVolume{ID: "v", SizeGiB: 9, InUse: true}) }, func(w *testCluster) { w.made("v") }, "volume v"},
 		"one is saved": {func(w *testCluster) {
+			w.beforeMirroredSnapshots()
 			w.do(&CreateVolumeSnapshot{Force: true, Snapshot: VolumeSnapshot{ID: "s", Volume: "v", Project: home, User: root}})
 		}, func(w *testCluster) {
 			w.do(&ReportVolumes{Node: first, Snapshots: []SnapshotReport{{ID: "s", Generation: 1, Format: "raw"}}})
 		}, "volume v"},
 		"one becomes an image": {func(w *testCluster) {
+			w.beforeMirroredSnapshots()
 			w.do(&UploadVolume{ID: "v", Force: true, Image: Image{ID: "i", Owner: home, Name: "i", Status: ImageQueued, Visibility: Private, Format: ImageFormat{Disk: "raw", Container: "bare"}}})
 		}, func(w *testCluster) {
 			w.do(&ReportVolumes{Node: first, Volumes: []VolumeReport{{ID: "v", Generation: w.volume("v").Generation, Uploaded: true}}})

@@ -327,6 +327,9 @@ const (
 	// ReinstateImageCommands gates withdrawing the image of a failed task, which nodes can reinstate.
 	ReinstateImageCommands uint32 = 16
 
+	// MirroredSnapshotCommands gates keeping a replica current while one of its volumes is copied.
+	MirroredSnapshotCommands uint32 = 16
+
 	// FreezeCommands gates freezing guests at the end of their lease, and the short lease.
 	FreezeCommands uint32 = 16
 

@@ -173,8 +173,8 @@ func (t *tables) momentOf(v *Volume) SnapshotPurpose {
 		return SnapshotPurpose{}
 	}
 	p := SnapshotPurpose{Instance: candidates[0].ID, Together: true}
-	if name := v.Backend().Name(); name != BackendLocal && name != BackendShared {
-		p.Backend = name
+	if b := v.Backend(); !b.Files() {
+		p.Backend = b.Name()
 	}
 	return p
 }

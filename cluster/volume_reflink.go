@@ -1,9 +1,8 @@
 package cluster
 
-// A hypervisor ends the mirror of a disk before it copies the disk, so a snapshot or a clone makes
-// the instance's replica stale. A reflink leaves the mirror alone. Apply decides which of the two
-// the node uses and records that in the snapshot or the clone, because the replica may stay current
-// only if the node has no other choice.
+// Before MirroredSnapshotCommands, a node ends the mirror of a volume to copy it, unless Apply has
+// recorded in the snapshot or the clone that it must use a reflink. Newer nodes choose the method
+// themselves, and neither method ends a mirror.
 
 // reflinks reports whether a node copies a volume with a reflink.
 func (t *tables) reflinks(v *Volume, at NodeID) bool {
@@ -18,7 +17,13 @@ func (t *tables) reflinks(v *Volume, at NodeID) bool {
 // mirrorable is atRest for a volume that only has to be left to its guest's mirror.
 func (t *tables) mirrorable(v *Volume) bool {
 	whole := v.File.SizeGiB == v.SizeGiB || v.Status == VolumeErrorExtending
-	return whole && v.File.SizeGiB > 0 && v.Upload == nil && !v.File.Remove && !t.isCopiedBy(v.ID, "", false)
+	return whole && v.File.SizeGiB > 0 && !v.File.Remove && (t.allKnow(MirroredSnapshotCommands) || !t.hypervisorReads(v))
+}
+
+// hypervisorReads reports whether a volume is being read for an image, or for a snapshot or a clone
+// on a node without reflinks. The start of a new mirror would interrupt that.
+func (t *tables) hypervisorReads(v *Volume) bool {
+	return v.Upload != nil || t.isCopiedBy(v.ID, "", false)
 }
 
 // alignReflinks clears Reflink in snapshots that are taken together with one that does not have it.

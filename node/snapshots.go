@@ -13,6 +13,6 @@ func (n *node) runSnapshots(ctx context.Context) {
 	firmware, _ := n.host.driver.(virt.FirmwareFiles)
 	snapshots.Run(ctx, snapshots.Config{
 		Node: n.id.Node, Cluster: n.state, Driver: driver, Firmware: firmware, Volumes: n.host.volumes,
-		Images: n.host.images, Sources: n.transport.bulk, DataDir: n.dir.path, Log: n.cfg.Log,
+		Images: n.host.images, Sources: n.transport.bulk, Log: n.cfg.Log,
 	})
 }

@@ -17,9 +17,9 @@ var ErrBackupInterrupted = errors.New("the backup was interrupted")
 // point in time. Unlike most calls of a Driver, OpenBackup may be called while another call for the
 // instance is in progress.
 //
-// An open backup never blocks another operation. A start, stop, save, removal, migration or
-// capture, a detach or resize of one of its disks, and a new mirror interrupt it instead. A mirror
-// that is already running is not affected.
+// An open backup never blocks another operation. A start, stop, save, removal or migration, a detach
+// or resize of one of its disks, and a new mirror interrupt it instead; see also
+// BackupRequest.Snapshot. A mirror that is already running is not affected.
 type Backups interface {
 	// OpenBackup opens disks of a domain that is running, paused, saved or off. An instance has one
 	// open backup at a time, so the call waits until the previous one is closed. ctx limits only the
@@ -63,6 +63,15 @@ type BackupRequest struct {
 	// Checkpoints is the number of disks of which AtMoment takes a snapshot. If those and Disks are
 	// more than one together, a running guest is paused for all of them even if it is frozen.
 	Checkpoints int
+
+	// Atomic says that AtMoment only takes snapshots, each of which shows one moment even while the
+	// guest writes. A single one then needs no pause.
+	Atomic bool
+
+	// Snapshot says that a user is waiting for the moment, so the request does not wait for a backup.
+	// With Disks, it interrupts an open backup unless that is a snapshot too. Without Disks, it
+	// neither waits for anything that is open nor disturbs it.
+	Snapshot bool
 }
 
 // BackupDisk is one disk of a BackupRequest.

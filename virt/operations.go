@@ -122,12 +122,11 @@ type Copy struct {
 	// cannot be, nothing is copied. The error is ErrUnsupported if the guest has no agent.
 	Quiesced bool
 
-	// Reflink makes the copy a reflink of the disk's raw file instead of an image in qcow2, which leaves the disk's mirror running. It
-	// is set for all copies of a capture or for none, and only where disk.Reflinks holds for the disk and the path.
+	// Reflink makes the copy a reflink of the disk's raw file instead of an image in qcow2.
+	// It is set only where disk.Reflinks holds for the disk and the path.
 	Reflink bool
 
-	// KeepMirror leaves the disk's mirror running. It is only for the single, unencrypted copy of a
-	// capture.
+	// KeepMirror has no effect, because every capture leaves mirrors running.
 	KeepMirror bool
 }
 

@@ -82,6 +82,7 @@ func measureScatteredMove(ctx context.Context, b *bench) error {
 }
 
 func measureFragmentedSnapshot(ctx context.Context, b *bench) error {
+	const snapshots = 5
 	dir, err := os.MkdirTemp(b.dir, "kn-xfs")
 	if err != nil {
 		return err
@@ -96,14 +97,21 @@ func measureFragmentedSnapshot(ctx context.Context, b *bench) error {
 		if err == nil {
 			_, err = awaitBoot(ctx, n, id, "")
 		}
-		for run := 0; run < b.runs && err == nil; run++ {
+		for run := 0; run < max(b.runs, snapshots) && err == nil; run++ {
 			_, err = t.snapshotServer(ctx, id, fmt.Sprint("run-", run))
 		}
 		if err != nil {
 			return err
 		}
 		paused, err := briefPauses(n)
-		b.add(figure{Name: "disk of 100,000 extents on XFS, pause for a snapshot", Unit: "ms", Values: paused, Limit: maxStillMillis})
-		return err
+		if err != nil || len(paused) < snapshots {
+			return errors.Join(err, fmt.Errorf("the log has %d pauses for %d snapshots", len(paused), snapshots))
+		}
+		const name = "disk of 100,000 extents on XFS, pause for "
+		b.add(
+			figure{Name: name + "a snapshot", Unit: "ms", Values: paused, Limit: maxStillMillis},
+			figure{Name: name + "the fifth snapshot", Unit: "ms", Values: paused[snapshots-1 : snapshots], Limit: maxStillMillis},
+		)
+		return nil
 	})
 }

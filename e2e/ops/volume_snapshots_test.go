@@ -16,7 +16,7 @@ import (
 
 // A guest with a replica and two volumes runs on the only host that has reflinks. Its volumes are
 // snapshotted while it runs, and reverted. The host is drained and leaves the cluster. The snapshots
-// still work afterwards, and so does a snapshot that QEMU has to copy.
+// still work afterwards, and so does a snapshot that QEMU has to copy, which keeps the replica too.
 func TestOperations_VolumeSnapshots(t *testing.T) {
 	t.Parallel()
 	testenv.NeedPrograms(t, "mkfs.xfs")
@@ -36,7 +36,17 @@ func TestOperations_VolumeSnapshots(t *testing.T) {
 	s.Run("a volume is reverted to a snapshot that was copied", func(s *harness.Cluster) {
 		l, volume := p.l.On(s), p.volumes[1]
 		writeVolume(l, volume, "copied")
-		p.revert(l, volume, takeSnapshot(l, volume), "copied")
+		l.AwaitReplica("")
+		replica, err := l.ShowReplica()
+		s.Must(err)
+		snapshot := takeSnapshot(l, volume)
+		clone := s.MakeVolume("copied-clone", harness.Object{"source_volid": volume})
+		if now, err := l.ShowReplica(); err != nil || now != replica {
+			s.T.Errorf("the replica was %+v, and is %+v, %v", replica, now, err)
+		}
+		p.revert(l, volume, snapshot, "copied")
+		l.Attach(clone)
+		wantVolume(l, clone, "copied")
 	})
 }
 

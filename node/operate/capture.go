@@ -82,8 +82,7 @@ func (w *work) save(ctx context.Context, in *cluster.Instance, path string) erro
 	ctx, cancel := withCopyLimit(ctx, in.Resources().DiskGiB<<30)
 	defer cancel()
 	gone := false
-	mirrored := in.Replica != nil && in.Replica.State != cluster.ReplicaStale
-	err := w.Driver.Capture(ctx, in.ID, []virt.Copy{{Disk: virt.DiskRoot, Path: path, Quiesced: in.Spec.MustQuiesce(), KeepMirror: mirrored}}, true, func(percent int) {
+	err := w.Driver.Capture(ctx, in.ID, []virt.Copy{{Disk: virt.DiskRoot, Path: path, Quiesced: in.Spec.MustQuiesce()}}, true, func(percent int) {
 		w.progressed()
 		w.note(ctx, fmt.Sprintf("saving the disk: %d %%", percent), nil)
 		view, _ := w.Cluster.Latest()

@@ -53,6 +53,10 @@ func (d *Driver) openBackup(ctx context.Context, id cluster.InstanceID, r virt.B
 		return nil, fmt.Errorf("the series %q contains a slash", r.Series)
 	}
 	s := &backupSession{driver: d, id: id, request: r, opened: make(chan struct{}), released: make(chan struct{})}
+	if r.Snapshot && len(r.Disks) == 0 {
+		s.result.Close = func() error { return nil }
+		return &s.result, s.takeOnlyMoment(ctx)
+	}
 	s.ctx, s.cancel = context.WithCancelCause(d.lifetime)
 	if err := d.registerBackup(ctx, s); err != nil {
 		s.cancel(err)
@@ -91,6 +95,9 @@ func (s *backupSession) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if at, err := d.store.at(s.id); err == nil {
+		_ = at.clearCaptures() // A file that stays only takes space.
+	}
 	s.result.Disks = make([]virt.DiskReader, len(s.request.Disks))
 	var filters []*backupFilter
 	for i, want := range s.request.Disks {
@@ -126,18 +133,18 @@ func (s *backupSession) open(ctx context.Context) (err error) {
 	return removeFile(d.seen(backupSocket(s.id, exportSocket))) // Nobody else may connect.
 }
 
-// checkIdle refuses a guest that libvirt is migrating, saving or copying, for example at the
-// request of an earlier daemon.
+// checkIdle refuses a guest that libvirt is migrating or saving, for example at the request of an
+// earlier daemon. It ends the backup job of such a daemon.
 func (s *backupSession) checkIdle(ctx context.Context) error {
 	if s.driver.cfg.mock() {
 		return virt.ErrUnsupported
 	}
 	j, err := s.driver.jobOf(ctx, s.domain.dom, false)
 	switch {
-	case j.lost:
-		return errLostBackup
+	case j.kind != rpc.DomainJobNone && j.op == rpc.DomainJobOperationStrBackup:
+		return s.driver.endBackup(ctx, s.domain.dom)
 	case err == nil && j.kind != rpc.DomainJobNone:
-		return fmt.Errorf("%w: the server is being migrated, suspended or copied", virt.ErrBackupInterrupted)
+		return fmt.Errorf("%w: the server is being migrated or suspended", virt.ErrBackupInterrupted)
 	}
 	return err
 }

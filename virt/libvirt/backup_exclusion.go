@@ -45,6 +45,8 @@ func (d *Driver) registerBackup(ctx context.Context, s *backupSession) error {
 			}
 			b.open[s.id] = s
 			d.wg.Go(s.end)
+		} else if other := b.open[s.id]; other != nil && s.request.Snapshot && !other.request.Snapshot {
+			other.interrupt("a snapshot of the server was started")
 		}
 		b.mu.Unlock()
 		switch {

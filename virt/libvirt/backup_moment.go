@@ -8,6 +8,26 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
+// takeOnlyMoment is takeMoment for a session that is not registered, so nothing interrupts it or
+// cleans up after it.
+func (s *backupSession) takeOnlyMoment(ctx context.Context) (err error) {
+	d := s.driver
+	if s.domain, err = d.fit(ctx, s.id); err != nil {
+		return err
+	}
+	if err := s.takeMoment(ctx, nil); err != nil {
+		if d.lifetime.Err() == nil { // The guest may still be paused.
+			d.wg.Go(func() { d.retryBackupCleanup(s.id) })
+		}
+		return err
+	}
+	on, err := d.active(ctx, s.domain.dom)
+	if err == nil && on != s.domain.on {
+		err = fmt.Errorf("%w: the server was started or stopped", virt.ErrBackupInterrupted)
+	}
+	return err
+}
+
 // takeMoment inserts the filters and calls AtMoment, with no write of the guest in between.
 func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter) (err error) {
 	d, r := s.driver, s.request
@@ -28,7 +48,11 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, thaw()) }()
+	defer func() {
+		if err = errors.Join(err, thaw()); s.result.Paused > 0 {
+			d.clocks.behind(s.id)
+		}
+	}()
 
 	atMoment := func() error {
 		if r.AtMoment == nil {
@@ -77,7 +101,7 @@ const (
 // writes to a disk without a mounted file system, so several disks always need a pause.
 func pauseFor(r virt.BackupRequest, filters int, frozen bool) pauseScope {
 	switch {
-	case r.AtMoment != nil && !frozen, r.Checkpoints > 0 && filters+r.Checkpoints > 1:
+	case r.AtMoment != nil && !frozen && !r.Atomic, r.Checkpoints > 0 && filters+r.Checkpoints > 1:
 		return pauseAll
 	case filters > 1:
 		return pauseFilters
@@ -100,10 +124,13 @@ func (s *backupSession) quiesce(ctx context.Context, running bool) (thaw func() 
 	}
 	switch {
 	case err != nil && r.RequireQuiesce:
+		if !errors.Is(err, virt.ErrUnsupported) {
+			err = errors.New(err.Error()) // A silent agent is no outage that callers should wait out.
+		}
 		return nil, fmt.Errorf("quiesce the guest: %w", err)
 	case err != nil:
 		if running && s.domain.live.agent() {
-			d.log.Warn("failed to quiesce guest, backing up its disks without freezing file systems", "domain", name, "err", err)
+			d.log.Warn("failed to quiesce guest, copying its disks without freezing file systems", "domain", name, "err", err)
 		}
 		return nothing, nil
 	}

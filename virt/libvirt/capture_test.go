@@ -69,9 +69,7 @@ func TestQEMU_CaptureIsTheWholeDiskOfAMoment(t *testing.T) {
 	b.must("capture one that is off", b.driver.Capture(b.ctx, b.id, []virt.Copy{{Disk: virt.DiskRoot, Path: path}}, true, nil))
 	b.captured(path)
 	b.is("capture what is not there", b.driver.Capture(b.ctx, b.id, []virt.Copy{{Disk: virt.DiskSwap, Path: path}}, false, nil), virt.ErrNotFound)
-	if there, _ := exists(b.place().capture(0)); there {
-		t.Error("half a capture is left")
-	}
+	b.noBackupNodes()
 }
 
 // A guest is switched on while a volume of it is being copied for a snapshot. QEMU does not open the volume, which says nothing about the guest: it starts when
@@ -169,14 +167,6 @@ func TestQEMU_CaptureOfAnEncryptedDiskStaysEncrypted(t *testing.T) {
 	}
 }
 
-// libvirt is told that QEMU encrypts a copy: from some version on it does not assume so, and hands QEMU the bare file.
-func TestOrder_NamesWhoEncrypts(t *testing.T) {
-	c := copying{Copy: virt.Copy{Disk: "55555555-0000-4000-8000-000000000005", Secret: []byte("s")}}
-	if e := c.order().Target.Encryption; e == nil || e.Engine != "qemu" || e.Format != "luks" {
-		t.Errorf("the copy is encrypted by %+v", e)
-	}
-}
-
 // iterations is how often the passphrase of a LUKS 1 disk is hashed to open it (LUKS On-Disk Format Specification 1.2.3, the first key slot).
 func iterations(header []byte) uint32 { return binary.BigEndian.Uint32(header[212:]) }
 
@@ -225,7 +215,7 @@ func (b *bench) longestHalt(act func()) time.Duration {
 	return <-result
 }
 
-// libvirtd is killed just when it has begun a copy, and knows nothing of it afterwards. It is said what helps, a migration that cannot begin can be given up, and a power
+// libvirtd is killed just when it has begun an older daemon's copy, and knows nothing of it afterwards. It is said what helps, a migration that cannot begin can be given up, and a power
 // cycle helps indeed.
 func TestQEMU_LibvirtForgetsACopyThatItBegan(t *testing.T) {
 	b := newBench(t, nil)

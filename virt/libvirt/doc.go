@@ -23,7 +23,8 @@
 //     disk, and unused files from an interrupted Import or Receive are replaced. Only RemoveDisks
 //     deletes disks, and never one that is in use.
 //   - The driver finds a disk copy, save or migration that libvirt continued after this daemon
-//     exited. The next Capture aborts such a copy, and the next Migrate waits for such a migration.
+//     exited. The next Capture or OpenBackup aborts such a copy, which only releases up to 0.3.0
+//     start, and the next Migrate waits for such a migration.
 //   - If libvirtd dies while attaching a device, the driver removes the orphaned device from QEMU
 //     before the next device change and before the next Stamp.
 //   - A backup never fails a guest's write. After a crash of this daemon or of libvirtd, the driver

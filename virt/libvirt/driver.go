@@ -83,8 +83,8 @@ type Driver struct {
 	caps          hostCaps
 	crash         crashes
 	views         views
-	forceRequests sync.Map // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
-	captures      captureLocks
+	forceRequests sync.Map      // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
+	freezes       instanceLocks // held while a guest's file systems are frozen, or may be
 	backups       backupState
 	pauses        briefPauses
 	clocks        guestClocks

@@ -382,9 +382,8 @@ func TestQEMU_MirrorWhoseReplicaCannotWriteHoldsBack(t *testing.T) {
 	p.has(virt.DiskRoot, "14", "700k")
 }
 
-// A volume of a guest is copied while its own disks are mirrored: the mirror goes on, because nobody has said that its replica is stale. A copy of a
-// mirrored disk ends the mirror of that one.
-func TestQEMU_CaptureOfAnotherDiskLeavesTheMirror(t *testing.T) {
+// Mirrors continue while a disk is captured, whether or not that disk has one.
+func TestQEMU_CaptureLeavesTheMirrors(t *testing.T) {
 	p := newPair(t)
 	volume := virt.Disk{ID: "7c9e6679-7425-40de-944b-e07fc1f90ae7", Format: "raw", Path: filepath.Join(p.config.DataDir, "volume")}
 	p.must("make a volume", disk.CreateRaw(volume.Path, 8*mib))
@@ -399,7 +398,7 @@ func TestQEMU_CaptureOfAnotherDiskLeavesTheMirror(t *testing.T) {
 		t.Errorf("after the capture of a volume the mirror is %v", s)
 	}
 	capture(virt.DiskRoot)
-	if s, err := p.driver.Mirrored(p.ctx, p.id); err != nil || len(s) != 1 || s[virt.DiskEphemeral] != virt.MirrorReady {
+	if s, err := p.driver.Mirrored(p.ctx, p.id); err != nil || s[virt.DiskRoot] != virt.MirrorReady || s[virt.DiskEphemeral] != virt.MirrorReady {
 		t.Errorf("after the capture of the root disk the mirrors are %v, %v", s, err)
 	}
 }

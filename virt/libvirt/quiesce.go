@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -47,7 +46,7 @@ func (d *Driver) freeze(ctx context.Context, id cluster.InstanceID, f deviceChan
 	// The limit is ours: an agent that hangs must not hold up the capture.
 	limited, cancel := context.WithTimeout(ctx, freezeTimeout(memory))
 	defer cancel()
-	done, err := d.captures.freezes.take(limited, id)
+	done, err := d.freezes.take(limited, id)
 	if err != nil {
 		return nil, err
 	}
@@ -78,22 +77,14 @@ func (d *Driver) freeze(ctx context.Context, id cluster.InstanceID, f deviceChan
 	return nil, unquiesced
 }
 
-// quiet freezes a guest for copies, and gives what thaws it. One that cannot be frozen is copied all the same, if the copies are good for something then.
-func (d *Driver) quiet(ctx context.Context, id cluster.InstanceID, f deviceChange, all []copying) (thaw func() error, err error) {
-	thaw, err = d.freeze(ctx, id, f)
-	if err == nil {
-		return thaw, nil
-	}
-	if slices.ContainsFunc(all, func(c copying) bool { return c.Quiesced }) {
-		if !errors.Is(err, virt.ErrUnsupported) {
-			err = errors.New(err.Error()) // that an agent does not answer is no reason to try for ever
+// agent tells whether a guest agent listens.
+func (v domainView) agent() bool {
+	for _, c := range v.Channels {
+		if c.Target.Name == agentChannel && c.Target.State == "connected" {
+			return true
 		}
-		return nil, fmt.Errorf("quiesce the guest: %w", err)
 	}
-	if f.live.agent() {
-		d.log.Warn("failed to quiesce guest, capturing its disks without freezing file systems", "domain", f.dom.Name, "err", err)
-	}
-	return func() error { return nil }, nil
+	return false
 }
 
 func (d *Driver) noteFrozen(id cluster.InstanceID) error {
@@ -159,7 +150,7 @@ func (d *Driver) thawForgotten(ctx context.Context) {
 func (d *Driver) thawLeft(ctx context.Context, id cluster.InstanceID, note string) error {
 	soon, cancel := context.WithTimeout(ctx, thawEvery)
 	defer cancel()
-	done, err := d.captures.freezes.take(soon, id)
+	done, err := d.freezes.take(soon, id)
 	if err != nil {
 		return nil // whoever has the turn thaws it
 	}

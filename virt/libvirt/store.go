@@ -100,9 +100,7 @@ func (p place) backup() string    { return filepath.Join(p.dir, backupFile) }
 func (p place) scanning() string  { return filepath.Join(p.dir, scanningFile) }
 func (p place) paused() string    { return filepath.Join(p.dir, pausedFile) }
 
-func (p place) capture(n int) string { return filepath.Join(p.dir, capturePrefix+strconv.Itoa(n)) }
-
-// clearCaptures removes what is left of copies that were not finished, by earlier daemons, too.
+// clearCaptures removes the files of a backup job of libvirt. See endBackup.
 func (p place) clearCaptures() error {
 	left, err := filepath.Glob(filepath.Join(p.dir, capturePrefix+"*"))
 	for _, path := range left {

@@ -37,10 +37,15 @@ type openBackup struct {
 	disks     []virt.BackupDisk
 	copies    []*nbd.Disk
 	closed    chan struct{}
+	snapshot  bool
 }
 
 // OpenBackup implements virt.Backups. The data of a volume is what its file holds.
 func (d *Driver) OpenBackup(ctx context.Context, id cluster.InstanceID, r virt.BackupRequest) (*virt.Backup, error) {
+	if r.Snapshot && len(r.Disks) == 0 {
+		out := &virt.Backup{Close: func() error { return nil }}
+		return out, d.copyDisks(ctx, id, r, nil, out)
+	}
 	b, err := d.claimBackup(ctx, id, r)
 	if err != nil {
 		return nil, fmt.Errorf("open disks of %s for a backup: %w", id, err)
@@ -52,7 +57,9 @@ func (d *Driver) OpenBackup(ctx context.Context, id cluster.InstanceID, r virt.B
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		delete(d.backups.open, id)
+		if d.backups.open[id] == b {
+			delete(d.backups.open, id)
+		}
 		close(b.closed)
 		return nil
 	})}
@@ -74,9 +81,12 @@ func (d *Driver) claimBackup(ctx context.Context, id cluster.InstanceID, r virt.
 	}
 	for {
 		d.mu.Lock()
+		if r.Snapshot {
+			d.yieldToSnapshot(id)
+		}
 		b, taken := d.backups.open[id]
 		if !taken {
-			b = &openBackup{disks: r.Disks, closed: make(chan struct{})}
+			b = &openBackup{disks: r.Disks, snapshot: r.Snapshot, closed: make(chan struct{})}
 			b.ctx, b.interrupt = context.WithCancelCause(context.Background())
 			if d.backups.open == nil {
 				d.backups.open = map[cluster.InstanceID]*openBackup{}
@@ -106,7 +116,7 @@ func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.
 		switch {
 		case !r.Defined:
 			return r, virt.ErrNotFound
-		case d.jobs[id] != nil:
+		case d.jobs[id] != nil && b != nil:
 			return r, fmt.Errorf("%w: the server is being migrated", virt.ErrBackupInterrupted)
 		case req.RequireQuiesce && r.up() && !out.Quiesced:
 			return r, fmt.Errorf("no guest agent is responding: %w", virt.ErrUnsupported)
@@ -190,6 +200,14 @@ func (r backupReader) ReadAt(p []byte, offset int64) (int, error) {
 func (d *Driver) interruptBackup(id cluster.InstanceID, why string) {
 	if b := d.backups.open[id]; b != nil {
 		b.interrupt(fmt.Errorf("%w: %s", virt.ErrBackupInterrupted, why))
+	}
+}
+
+// yieldToSnapshot interrupts an open backup that is not a snapshot itself. The lock is held.
+func (d *Driver) yieldToSnapshot(id cluster.InstanceID) {
+	if b := d.backups.open[id]; b != nil && !b.snapshot {
+		d.interruptBackup(id, "a snapshot of the server was started")
+		delete(d.backups.open, id)
 	}
 }
 

@@ -104,12 +104,7 @@ func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce boo
 		}
 		from[i] = r.Storage.Volumes[n].Path
 	}
-	if !slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Reflink || c.KeepMirror }) {
-		if err := d.endMirror(id, &r); err != nil {
-			return nil, err
-		}
-	}
-	d.interruptBackup(id, "a snapshot of the server was started")
+	d.yieldToSnapshot(id)
 	runs := r.Power == virt.PowerRunning || r.Power == virt.PowerPaused
 	if quiet := r.Machine.Agent && r.Power == virt.PowerRunning; runs && !quiet && slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Quiesced }) {
 		return nil, fmt.Errorf("capture %s: no guest agent is responding: %w", id, virt.ErrUnsupported)

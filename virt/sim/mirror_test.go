@@ -385,12 +385,18 @@ func TestReplica_IsNeverADiskInUse(t *testing.T) {
 	})
 }
 
-// A migration, a snapshot and a suspend of the guest end its mirror: whoever asks for them has said before that the copy does not count any more.
+func TestMirror_ContinuesDuringACapture(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTwins(t, "")
+		w.mirror()
+		must(t, w.from.Capture(t.Context(), vm, []virt.Copy{{Disk: virt.DiskRoot, Path: filepath.Join(t.TempDir(), "image")}}, false, nil))
+		w.is(virt.MirrorReady)
+	})
+}
+
+// A migration and a suspend of the guest end its mirror: whoever asks for them has said before that the copy does not count any more.
 func TestMirror_EndsBeforeItsDiskIsCopiedOtherwise(t *testing.T) {
 	for name, do := range map[string]func(*twins) error{
-		"snapshot": func(w *twins) error {
-			return w.from.Capture(w.t.Context(), vm, []virt.Copy{{Disk: virt.DiskRoot, Path: filepath.Join(w.t.TempDir(), "image")}}, false, nil)
-		},
 		"suspend": func(w *twins) error {
 			return errors.Join(w.from.Save(w.t.Context(), vm), w.from.Start(w.t.Context(), vm))
 		},

@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
@@ -16,6 +17,7 @@ var backups = []testCase{
 	{"Backup_ShowsOneMomentWhileTheGuestWrites", backupOfOneMoment},
 	{"Backup_KnowsChangesOnlyWhileNothingIsInDoubt", backupChanges},
 	{"Backup_IsInterruptedByOtherOperations", backupInterrupted},
+	{"Backup_YieldsToASnapshotButASnapshotDoesNot", backupAndSnapshots},
 	{"Backup_LeavesThePowerStateAlone", backupKeepsPower},
 }
 
@@ -198,6 +200,29 @@ func backupInterrupted(s *scenario) {
 		s.errorIs("read after "+op.name, err, virt.ErrBackupInterrupted)
 		s.must("close after "+op.name, b.Close())
 	}
+}
+
+// A snapshot that reads no disk runs beside a backup, and one that does interrupts it. A second
+// snapshot waits for the first.
+func backupAndSnapshots(s *scenario) {
+	g := s.backedUp()
+	backup := g.open("x", "first", "")
+	_, err := g.tryOpen(virt.BackupRequest{Snapshot: true, AtMoment: func(context.Context) error { return nil }})
+	s.must("take a moment beside the backup", err)
+	g.heads(backup)
+
+	request := virt.BackupRequest{Snapshot: true, Disks: []virt.BackupDisk{{ID: g.volume}}}
+	first, err := g.tryOpen(request)
+	s.must("open a snapshot during the backup", err)
+	_, err = backup.Disks[0].ReadAt(make([]byte, 512), 0)
+	s.errorIs("read the backup", err, virt.ErrBackupInterrupted)
+	s.must("close the backup", backup.Close())
+
+	brief, cancel := context.WithTimeout(s.ctx, 20*time.Millisecond)
+	defer cancel()
+	_, err = s.Driver.(virt.Backups).OpenBackup(brief, g.id, request)
+	s.errorIs("a second snapshot", err, context.DeadlineExceeded)
+	g.heads(first)
 }
 
 // The callback runs once, also without disks, and its error fails the backup. A running guest counts

@@ -16,9 +16,9 @@ import (
 // recoverableWithin bounds the wait for a moment at which libvirtd may be killed.
 const recoverableWithin = 2 * time.Minute
 
-// KillLibvirt kills the host's libvirtd. It waits while libvirtd is starting a backup job or is
-// about to launch QEMU, because libvirt recovers from neither without an operator. Those known
-// limits have their own tests in package virt/libvirt.
+// KillLibvirt kills the host's libvirtd. It waits while libvirtd is about to launch QEMU, because
+// libvirt does not recover from that without an operator. That known limit has its own test in
+// package virt/libvirt.
 func (n *Node) KillLibvirt(ctx context.Context) error {
 	dir, err := n.Host.Path("/run/libvirt/qemu")
 	if err != nil {
@@ -45,6 +45,5 @@ func (n *Node) KillLibvirt(ctx context.Context) error {
 
 func isUnrecoverable(statusFile string) bool {
 	status, _ := os.ReadFile(statusFile) // A guest may have ended since the listing.
-	has := func(text string) bool { return bytes.Contains(status, []byte(text)) }
-	return has("async='backup'") && !has("<domainbackup") || has("reason='starting up' pid='0'")
+	return bytes.Contains(status, []byte("reason='starting up' pid='0'"))
 }

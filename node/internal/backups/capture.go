@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -20,9 +19,6 @@ import (
 
 // pruneTimeout limits the removal of a backup's checkpoints.
 const pruneTimeout = time.Minute
-
-// errSlowMoment fails a backup without another attempt, which would stop the guest again.
-var errSlowMoment = errors.New("the storage backend did not take its snapshots")
 
 // capture opens the disks of one attempt at one moment.
 type capture struct {
@@ -75,7 +71,7 @@ func (c *capture) open(ctx context.Context) error {
 		return nil
 	}
 	err := c.openDisks(ctx)
-	if err != nil && !errors.Is(err, virt.ErrUnsupported) && !errors.Is(err, errSlowMoment) {
+	if err != nil && !errors.Is(err, virt.ErrUnsupported) && !errors.Is(err, volumes.ErrSlowMoment) { // A retry would stall the guest again.
 		return retryable{err}
 	}
 	return err
@@ -144,79 +140,35 @@ func (c *capture) attachedDisk(d cluster.PlannedDisk) virt.BackupDisk {
 
 // takeMoment fixes the content of the attached disks, the checkpoints and the firmware together.
 func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) error {
-	in, ok := c.view.Instance(c.plan.Instance)
-	if !ok {
-		return c.atMoment(ctx)
-	}
-	if c.cfg.Driver == nil {
-		return fmt.Errorf("read the disks of a server: %w", virt.ErrUnsupported)
-	}
-	if err := c.cfg.Volumes.CheckRestored(ctx, in); err != nil {
-		return err
-	}
-	request := virt.BackupRequest{
-		Disks: attached, Series: c.series, Name: c.backup.Run.Manifest, Checkpoints: len(c.checkpoints),
-		Quiesce: true, RequireQuiesce: in.Spec.MustQuiesce(),
-	}
-	if len(c.checkpoints) > 0 || c.backup.Kind == cluster.BackupOfServer && in.HasFirmwareState() {
-		request.AtMoment = c.atGuestMoment
-	}
-	opened, err := c.cfg.Driver.OpenBackup(ctx, in.ID, request)
-	if err != nil {
-		return err
-	}
-	c.onClose(func() {
-		if err := opened.Close(); err != nil {
-			c.cfg.Log.Warn("failed to clean up after a backup, will retry", "backup", c.backup.ID, "instance", in.ID, "err", err)
+	name := c.backup.Run.Manifest
+	m := &volumes.Moment{Driver: c.cfg.Driver, Limit: c.momentLimit, Request: virt.BackupRequest{Series: c.series, Name: name}}
+	var files virt.FirmwareFiles
+	if in, ok := c.view.Instance(c.plan.Instance); ok {
+		if err := c.cfg.Volumes.CheckRestored(ctx, in); err != nil {
+			return err
 		}
-	})
-	c.quiesced = opened.Quiesced
-	for _, d := range opened.Disks {
+		m.Server, m.Request.RequireQuiesce, files = in.ID, in.Spec.MustQuiesce(), c.cfg.Firmware
+	}
+	if in, ok := c.view.Instance(cluster.InstanceID(c.backup.Source.ID)); ok && c.backup.Kind == cluster.BackupOfServer && in.HasFirmwareState() {
+		m.Also = func(ctx context.Context) (err error) {
+			c.firmware, err = volumes.ReadFirmware(ctx, c.view, files, in)
+			return err
+		}
+	}
+	for _, d := range attached {
+		m.Add(d, nil) // A reflink would not tell what has changed.
+	}
+	for _, p := range c.checkpoints { // They outlive the moment; see openCheckpoint and prune.
+		take := func(ctx context.Context) error { return p.Checkpoint(ctx, p.ref, c.series, name) }
+		m.Add(virt.BackupDisk{}, &volumes.InstantCopy{Take: take, Release: func() {}})
+	}
+	err := m.Take(ctx)
+	c.onClose(m.Close)
+	c.quiesced = m.Opened.Quiesced
+	for _, d := range m.Opened.Disks {
 		c.add(string(d.ID), d)
 	}
-	return nil
-}
-
-// atGuestMoment is atMoment with a deadline, because a running guest is frozen or paused meanwhile.
-func (c *capture) atGuestMoment(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.momentLimit, errSlowMoment)
-	defer cancel()
-	err := c.atMoment(ctx)
-	if err != nil && context.Cause(ctx) == errSlowMoment {
-		return fmt.Errorf("%w within %v: %w", errSlowMoment, c.momentLimit, err)
-	}
 	return err
-}
-
-// atMoment keeps what the hypervisor does not read.
-func (c *capture) atMoment(ctx context.Context) error {
-	errs := make([]error, len(c.checkpoints))
-	var wg sync.WaitGroup
-	for i, p := range c.checkpoints {
-		wg.Go(func() { errs[i] = p.Checkpoint(ctx, p.ref, c.series, c.backup.Run.Manifest) })
-	}
-	err := c.readFirmware(ctx)
-	wg.Wait()
-	return errors.Join(append(errs, err)...)
-}
-
-// readFirmware takes the UEFI variables and the TPM from the node's files, which are newer than the
-// committed state, or else from that state.
-func (c *capture) readFirmware(ctx context.Context) error {
-	in, ok := c.view.Instance(cluster.InstanceID(c.backup.Source.ID))
-	if !ok || c.backup.Kind != cluster.BackupOfServer || !in.HasFirmwareState() {
-		return nil
-	}
-	c.firmware, _ = c.view.FirmwareState(in.ID)
-	if c.plan.Instance == "" || c.cfg.Firmware == nil {
-		return nil
-	}
-	files, err := c.cfg.Firmware.FirmwareState(ctx, in.ID, in.Epoch, in.FirmwareEpoch())
-	if err != nil && !errors.Is(err, virt.ErrNotFound) {
-		return fmt.Errorf("read the UEFI variables and the TPM: %w", err)
-	}
-	c.firmware = c.firmware.Update(files)
-	return nil
 }
 
 func (c *capture) openCheckpoint(ctx context.Context, p checkpoint) error {

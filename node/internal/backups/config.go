@@ -73,7 +73,7 @@ const day = 24 * time.Hour
 
 var defaultTiming = timing{
 	pace: 20 * time.Millisecond, tick: time.Second, open: 30 * time.Second, stall: 10 * time.Minute,
-	moment: 20 * time.Second, progress: 2 * time.Second, linger: 3 * time.Second,
+	moment: volumes.MomentLimit, progress: 2 * time.Second, linger: 3 * time.Second,
 	retryFor: 5 * time.Minute, outage: 10 * time.Minute,
 	attempts: backoff.Policy{Min: 3 * time.Second, Max: time.Minute},
 	retries:  backoff.Policy{Min: time.Second, Max: time.Hour},

@@ -49,7 +49,6 @@ type Config struct {
 	Volumes  *volumes.Loop
 	Images   *images.Store
 	Sources  operate.DiskSources
-	DataDir  string
 	Log      *slog.Logger
 
 	fetching chan struct{} // Copies take turns, so that each one checks the space that is really left.
@@ -176,8 +175,8 @@ func (c *Config) attempt(ctx context.Context, id string, t task) error {
 
 func (c *Config) remove(ctx context.Context, n *cluster.ServerSnapshot, t task) (err error) {
 	for i, d := range n.Disks {
-		if d.Pool == "" || t.pools {
-			err = errors.Join(err, c.Volumes.RemoveSnapshotDisk(ctx, d.Pool, n.DiskName(i, t.at.Place)))
+		if !d.Backend().ClusterWide() || t.pools {
+			err = errors.Join(err, c.Volumes.RemoveSnapshotDisk(ctx, n, i, t.at.Place))
 		}
 	}
 	return err
@@ -203,14 +202,15 @@ func (c *Config) fetch(ctx context.Context, n *cluster.ServerSnapshot) error {
 		}
 	}
 	for i, d := range n.Disks {
-		if d.Pool != "" {
+		if d.Backend().ClusterWide() {
 			continue
 		}
 		from, err := operate.OpenSnapshotDisk(ctx, c.Sources, n, i, c.Log)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(c.Volumes.StoreSnapshotDisk(ctx, n.DiskName(i, n.Files.Next.Place), nil, from), from.Close()); err != nil {
+		err = c.Volumes.StoreSnapshotDisk(ctx, n, i, n.Files.Next.Place, disk.Source{Reader: from, Encrypted: d.Secret != nil})
+		if err := errors.Join(err, from.Close()); err != nil {
 			return err
 		}
 	}

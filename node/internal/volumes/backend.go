@@ -34,16 +34,16 @@ type Backend interface {
 	// Disk returns a disk with only the fields set that tell the hypervisor where the data is.
 	Disk(v Ref) (virt.Disk, error)
 
-	// Snapshot takes a snapshot of a volume and returns the format to record for it.
-	Snapshot(ctx context.Context, of Ref, n SnapshotRef, live LiveCopy) (format string, err error)
+	// InstantCopy prepares a copy of a volume for a Moment. It returns nil if the volume is in use and
+	// only its guest's hypervisor can read it at one point in time.
+	InstantCopy(ctx context.Context, v Ref, inUse bool) (*InstantCopy, error)
 
-	// SnapshotGroup takes snapshots of several volumes at one point in time, either all or none, and
-	// returns their formats. It fails if a member is on a backend that it cannot include.
-	SnapshotGroup(ctx context.Context, g Group) (formats []string, err error)
+	// KeepSnapshot stores what a Moment has of one of this backend's volumes as a raw snapshot, unless
+	// that exists. secret is the volume's passphrase, or nil.
+	KeepSnapshot(ctx context.Context, n SnapshotRef, from Source, secret []byte) error
 
-	// Read returns the content of a volume at one point in time. purpose tells concurrent readers
-	// apart. After a success the caller calls release when it has finished.
-	Read(ctx context.Context, v Ref, purpose string, live LiveCopy) (from Source, release func(), err error)
+	// FindSnapshot returns the format of a complete snapshot, or "" if there is none.
+	FindSnapshot(ctx context.Context, name string) (format string, err error)
 
 	// ReadSnapshot returns the content of a snapshot.
 	ReadSnapshot(n SnapshotRef) (Source, error)
@@ -52,7 +52,7 @@ type Backend interface {
 	// a success the caller calls release, which deletes the file.
 	Export(ctx context.Context, v Ref, from Source, purpose, format string) (path string, release func(), err error)
 
-	// RemoveTemporary deletes what this node's calls of Read and Export left behind in a crash. No
+	// RemoveTemporary deletes what this node's calls of Export left behind in a crash. No
 	// such call may be in progress.
 	RemoveTemporary(v Ref)
 }
@@ -87,14 +87,9 @@ type Movable interface {
 	ReceiveSnapshot(ctx context.Context, n SnapshotRef, from virt.ExportedDisk) error
 }
 
-var (
-	// ErrBackendUnavailable means that the storage cannot be reached for the moment. The loop retries
-	// for an hour before it marks the volume as failed.
-	ErrBackendUnavailable = errors.New("volume storage is unavailable")
-
-	// ErrNotInUse is what a LiveCopy returns when no guest has the volumes open.
-	ErrNotInUse = errors.New("no guest is using the volume")
-)
+// ErrBackendUnavailable means that the storage cannot be reached for the moment. The loop retries
+// for an hour before it marks the volume as failed.
+var ErrBackendUnavailable = errors.New("volume storage is unavailable")
 
 // Ref identifies one copy of a volume's data in a backend.
 type Ref struct {
@@ -102,11 +97,6 @@ type Ref struct {
 	Edition uint64 // increases each time the volume is reimaged
 	Secret  []byte // LUKS passphrase; nil if the volume is not encrypted
 	Owner   Ownership
-	Reflink bool // the LiveCopy that is passed with it makes a reflink; see virt.Copy
-
-	// Quiesce calls take while the file systems of the volume's guest are frozen, if they can be. It
-	// is for a backend that takes a snapshot without a LiveCopy, and may be nil.
-	Quiesce func(ctx context.Context, take func(context.Context) error) error
 }
 
 // SnapshotRef identifies a snapshot in a backend.
@@ -142,32 +132,6 @@ func Copy(ctx context.Context, to Backend, v Ref, from Source, bytes int64) erro
 		}
 		return err
 	}}), v, from, bytes)
-}
-
-// LiveCopy has the hypervisor copy volumes that a guest has open, one to each of the given paths,
-// at one point in time. The copies have the format that virt.Copy describes. It returns ErrNotInUse
-// if no guest has the volumes. A backend that can snapshot a volume in use need not call it.
-type LiveCopy func(paths []string) error
-
-// Group is a set of snapshots that must show one point in time.
-type Group struct {
-	Members []GroupMember
-	Live    LiveCopy // takes one path for each member, in order
-
-	// LiveAt is Live for a group with members whose backend takes the snapshots itself. Their paths
-	// are empty. It calls take at the moment of the copies, unless it returns ErrNotInUse.
-	LiveAt func(paths []string, take func(context.Context) error) error
-
-	// Unchanged returns an error if a volume was attached elsewhere since the group was formed. A
-	// backend that copies idle volumes one after the other calls it before it keeps the copies.
-	Unchanged func() error
-}
-
-// GroupMember is one snapshot of a Group.
-type GroupMember struct {
-	Backend  Backend
-	Volume   Ref
-	Snapshot SnapshotRef
 }
 
 // Backends has the implementation of each cluster.VolumeBackend on this node.

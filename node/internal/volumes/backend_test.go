@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -66,10 +65,6 @@ type subject struct {
 	b Backend
 }
 
-func notInUse([]string) error { return ErrNotInUse }
-
-func notInUseAt([]string, func(context.Context) error) error { return ErrNotInUse }
-
 func (s subject) must(err error) {
 	s.Helper()
 	if err != nil {
@@ -103,7 +98,7 @@ func (s subject) content(from Source) (string, int, error) {
 }
 
 func (s subject) read(v Ref) (string, int, error) {
-	from, release, err := s.b.Read(s.Context(), v, "test", notInUse)
+	from, release, err := readIdle(s.Context(), s.b, v)
 	if err != nil {
 		return "", 0, err
 	}
@@ -186,7 +181,7 @@ func testFormerOwner(s subject) {
 	former := Ownership{Token: "n1-1", Check: func(context.Context) error { return errSuperseded }}
 	v := s.create("v", "data")
 	late, fresh := Ref{Name: v.Name, Owner: former}, Ref{Name: "fresh", Owner: former}
-	_, snapshotErr := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n", Owner: former}, notInUse)
+	_, snapshotErr := snapshotIdle(s.Context(), s.b, v, SnapshotRef{Name: "n", Owner: former})
 	for what, err := range map[string]error{
 		"create":   s.b.Create(s.Context(), fresh, Source{}, mib),
 		"grow":     s.b.Grow(s.Context(), late, 2*mib),
@@ -203,11 +198,11 @@ func testFormerOwner(s subject) {
 
 func testSnapshot(s subject) {
 	v := s.create("v", "before")
-	format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+	format, err := snapshotIdle(s.Context(), s.b, v, SnapshotRef{Name: "n"})
 	s.must(err)
 	v.Edition++
 	s.must(s.b.Create(s.Context(), v, s.image("after"), mib))
-	if again, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse); err != nil || again != format {
+	if again, err := snapshotIdle(s.Context(), s.b, v, SnapshotRef{Name: "n"}); err != nil || again != format {
 		s.Errorf("the repeated snapshot has format %q, %v; want %q", again, err, format)
 	}
 	from, err := s.b.ReadSnapshot(SnapshotRef{Name: "n", Format: format})
@@ -226,7 +221,7 @@ func testSnapshot(s subject) {
 func testRevert(s subject) {
 	v := s.create("v", "first")
 	snapshot := func(name string) SnapshotRef {
-		format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: name}, notInUse)
+		format, err := snapshotIdle(s.Context(), s.b, v, SnapshotRef{Name: name})
 		s.must(err)
 		return SnapshotRef{Name: name, Format: format}
 	}
@@ -264,49 +259,48 @@ func testRevert(s subject) {
 
 func testInUse(s subject) {
 	v := s.create("v", "data")
-	hypervisor := func(paths []string) error {
-		return disk.Convert(s.Context(), s.image("data").Location, disk.Raw, paths[0], disk.QCOW2)
-	}
-	format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, hypervisor)
+	guest, one := hypervisor{text: "data"}, member{s.b, v, SnapshotRef{Name: "n"}}
+	format, err := snapshotAll(s.Context(), guest, one)
 	s.must(err)
 	s.wantSnapshot("n", format, "data")
 
-	from, release, err := s.b.Read(s.Context(), v, "clone", hypervisor)
+	m, err := momentOf(s.Context(), guest, one)
+	s.must(err)
+	from, err := m.Source(0)
 	s.must(err)
 	clone := Ref{Name: "clone"}
 	s.must(s.b.Create(s.Context(), clone, from, mib))
-	release()
+	m.Close()
 	s.want(clone, "data", mib)
 	s.want(v, "data", mib)
 }
 
 func testGroup(s subject) {
-	changed := errors.New("a volume changed")
-	g := Group{Live: notInUse, LiveAt: notInUseAt, Unchanged: func() error { return nil }}
-	for _, name := range []string{"a", "b"} {
-		g.Members = append(g.Members, GroupMember{s.b, s.create(name, name), SnapshotRef{Name: "n-" + name}})
-	}
-	refused := g
-	refused.Members = slices.Clone(g.Members)
-	for i := range refused.Members {
-		refused.Members[i].Snapshot.Name += "-refused"
-	}
-	refused.Members[1].Snapshot.Owner = Ownership{Token: "n1-1", Check: func(context.Context) error { return changed }}
-
-	formats, err := s.b.SnapshotGroup(s.Context(), g)
+	a, b := member{s.b, s.create("a", "a"), SnapshotRef{Name: "n-a"}}, member{s.b, s.create("b", "b"), SnapshotRef{Name: "n-b"}}
+	_, err := snapshotIdle(s.Context(), s.b, s.create("c", "an interrupted attempt"), a.n)
 	s.must(err)
-	s.wantSnapshot("n-a", formats[0], "a")
-	s.wantSnapshot("n-b", formats[1], "b")
-	if _, err := s.b.SnapshotGroup(s.Context(), refused); !errors.Is(err, changed) {
+	format, err := snapshotAll(s.Context(), nil, a, b)
+	s.must(err)
+	s.wantSnapshot("n-a", format, "a")
+	s.wantSnapshot("n-b", format, "b")
+
+	a.n.Name, b.n.Name = "n-a-refused", "n-b-refused"
+	b.n.Owner = Ownership{Token: "n1-1", Check: func(ctx context.Context) error { // It ends once the first is stored.
+		if format, err := s.b.FindSnapshot(ctx, a.n.Name); format == "" {
+			return err
+		}
+		return errSuperseded
+	}}
+	if _, err := snapshotAll(s.Context(), nil, a, b); !errors.Is(err, errSuperseded) {
 		s.Errorf("a group with a member that is not owned: %v", err)
 	}
-	if got, err := s.readSnapshot("n-a-refused", formats[0]); err == nil {
+	if got, err := s.readSnapshot("n-a-refused", format); err == nil {
 		s.Errorf("a part of the failed group exists and holds %q", got)
 	}
 }
 
 func testExport(s subject) {
-	from, release, err := s.b.Read(s.Context(), s.create("v", "data"), "upload", notInUse)
+	from, release, err := readIdle(s.Context(), s.b, s.create("v", "data"))
 	s.must(err)
 	defer release()
 	path, remove, err := s.b.Export(s.Context(), Ref{Name: "v"}, from, "image", "qcow2")
@@ -338,7 +332,7 @@ func testMove(s, to subject) {
 	s.must(Copy(s.Context(), target, v, Source{}, 0))
 	to.want(v, "data", mib)
 
-	format, err := s.b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+	format, err := snapshotIdle(s.Context(), s.b, v, SnapshotRef{Name: "n"})
 	s.must(err)
 	n := SnapshotRef{Name: "n", Format: format}
 	if _, err := target.OpenSnapshot(n); !errors.Is(err, fs.ErrNotExist) {
@@ -354,23 +348,16 @@ func testMove(s, to subject) {
 	to.want(v, "", 2*mib)
 }
 
-// An idle instance has one volume in each directory. Both are in one snapshot group, which is kept
-// only if neither volume changed while they were copied.
+// An idle instance has one volume in each directory. Both are in one snapshot group.
 func TestDirectories_GroupSpansBoth(t *testing.T) {
-	all, changed := directories(t, t.TempDir()), errors.New("a volume changed")
+	all := directories(t, t.TempDir())
 	local, shared := subject{t, all.builtIn[cluster.BackendLocal]}, subject{t, all.builtIn[cluster.BackendShared]}
-	g := Group{Live: notInUse, Unchanged: func() error { return changed }, Members: []GroupMember{
-		{local.b, local.create("a", "local"), SnapshotRef{Name: "n-a"}},
-		{shared.b, shared.create("b", "shared"), SnapshotRef{Name: "n-b"}},
-	}}
-	if _, err := local.b.SnapshotGroup(t.Context(), g); !errors.Is(err, changed) {
-		t.Errorf("a group whose volume changed: %v", err)
-	}
-	g.Unchanged = func() error { return nil }
-	formats, err := local.b.SnapshotGroup(t.Context(), g)
+	format, err := snapshotAll(t.Context(), nil,
+		member{local.b, local.create("a", "local"), SnapshotRef{Name: "n-a"}},
+		member{shared.b, shared.create("b", "shared"), SnapshotRef{Name: "n-b"}})
 	local.must(err)
-	local.wantSnapshot("n-a", formats[0], "local")
-	shared.wantSnapshot("n-b", formats[1], "shared")
+	local.wantSnapshot("n-a", format, "local")
+	shared.wantSnapshot("n-b", format, "shared")
 }
 
 // Storage that this node lacks is a temporary error, so the volume is not marked as failed.

@@ -79,5 +79,5 @@ func (l *Loop) ReadIdle(ctx context.Context, view *cluster.View, d cluster.Plann
 	if b, err = l.cfg.Backends.of(d.Volume); err != nil {
 		return from, release, err
 	}
-	return b.Read(ctx, refOf(d.Volume), "backup", func([]string) error { return ErrNotInUse })
+	return readIdle(ctx, b, refOf(d.Volume))
 }

@@ -11,10 +11,10 @@ import (
 )
 
 // Driver is the part of the hypervisor driver that deals with attached volumes. See virt.Driver.
+// It must also implement virt.Backups for volumes in use to be copied.
 type Driver interface {
 	Domains(ctx context.Context) ([]virt.Domain, error)
 	ResizeDisk(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, bytes int64) error
-	Capture(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool, progress func(percent int)) error
 }
 
 // Images provides the images that volumes are created from.

@@ -16,7 +16,7 @@ import (
 
 // Prefixes of the temporary files beside a volume's file. The purpose and this node's ID follow.
 const (
-	copyPrefix   = "copy-"
+	copyPrefix   = "copy-" // of releases up to 0.3.0
 	exportPrefix = "export-"
 )
 
@@ -59,14 +59,6 @@ func storeError(err error) error {
 	return err
 }
 
-// liveFormat is the format of the hypervisor's copy of a volume. See virt.Copy.
-func liveFormat(v Ref) string {
-	if v.Secret != nil || v.Reflink {
-		return string(disk.Raw)
-	}
-	return string(disk.QCOW2)
-}
-
 // Create implements Backend.
 func (d *directory) Create(ctx context.Context, v Ref, from Source, bytes int64) error {
 	return storeError(d.store.Write(ctx, d.file(v), from, bytes))
@@ -86,70 +78,6 @@ func (d *directory) Remove(ctx context.Context, name string, owner Ownership) er
 func (d *directory) Disk(v Ref) (virt.Disk, error) {
 	path, err := d.store.Path(d.file(v))
 	return virt.Disk{Path: path, Format: string(disk.Raw), SharedStorage: d.shared, Buffered: d.shared && d.store.ShareBuffered()}, storeError(err)
-}
-
-// Snapshot implements Backend. The snapshot is a reflink or a full copy.
-func (d *directory) Snapshot(ctx context.Context, of Ref, n SnapshotRef, live LiveCopy) (string, error) {
-	file := d.snapshotFile(n, liveFormat(of))
-	if path, err := d.store.SnapshotPath(file); err == nil {
-		if _, err := os.Stat(path); err == nil {
-			return file.Format, nil // It was taken, and the report was lost.
-		}
-	}
-	if err := d.store.Capture(ctx, []volume.Snapshot{file}, live); !errors.Is(err, ErrNotInUse) {
-		return file.Format, storeError(err)
-	}
-	return string(disk.Raw), storeError(d.store.Snapshot(ctx, d.file(of), file))
-}
-
-// SnapshotGroup implements Backend. A group may mix the local and the shared directory.
-func (d *directory) SnapshotGroup(ctx context.Context, g Group) ([]string, error) {
-	var (
-		formats   []string
-		originals []volume.Volume
-		files     []volume.Snapshot
-	)
-	for _, m := range g.Members {
-		dir, ok := m.Backend.(*directory)
-		if !ok {
-			return m.Backend.SnapshotGroup(ctx, g) // It passes the files back to this method.
-		}
-		formats = append(formats, liveFormat(m.Volume))
-		originals = append(originals, dir.file(m.Volume))
-		files = append(files, dir.snapshotFile(m.Snapshot, liveFormat(m.Volume)))
-	}
-	return formats, storeError(d.store.Capture(ctx, files, func(paths []string) error {
-		if err := g.Live(paths); !errors.Is(err, ErrNotInUse) {
-			return err
-		}
-		for i, original := range originals {
-			path, err := d.store.Path(original)
-			if err == nil {
-				err = disk.Convert(ctx, path, disk.Raw, paths[i], disk.Format(formats[i]))
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return g.Unchanged()
-	}))
-}
-
-// Read implements Backend. It returns the hypervisor's copy if a guest has the volume. Otherwise it
-// returns the volume's own file, and QEMU's locks keep guests from opening it while it is read.
-func (d *directory) Read(_ context.Context, v Ref, purpose string, live LiveCopy) (Source, func(), error) {
-	path, err := d.store.Path(d.file(v))
-	if err != nil {
-		return Source{}, nil, storeError(err)
-	}
-	temp := d.temporary(path, copyPrefix, purpose)
-	switch err := live([]string{temp}); {
-	case errors.Is(err, ErrNotInUse):
-		return Source{Location: path, Format: string(disk.Raw), Encrypted: v.Secret != nil}, func() {}, nil
-	case err != nil:
-		return Source{}, nil, err
-	}
-	return Source{Location: temp, Format: liveFormat(v), Encrypted: v.Secret != nil}, func() { d.discard(temp) }, nil
 }
 
 // ReadSnapshot implements Backend.

@@ -304,7 +304,7 @@ func TestErrands_AVolumeGrowsAfterItsSnapshotIsMade(t *testing.T) {
 func TestVolumes_AreDetachedWhenTheirSnapshotIsMade(t *testing.T) {
 	h := newVolumeHost(t)
 	v, in := h.attached()
-	h.sim.SetFault(sim.OpCapture, sim.Fault{Slow: 2 * time.Second})
+	h.sim.SetFault(sim.OpOpenBackup, sim.Fault{Slow: 2 * time.Second})
 	n := h.snapshot(v)
 	h.Must(&cluster.DetachVolume{Volume: v, Instance: in})
 	h.until("the guest has let go of the volume", func(*cluster.View) bool { return h.disks(in) == "" })

@@ -8,7 +8,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// withSingleWriter runs do, which copies the volumes. It returns an error if more than one instance
+// withSingleWriter runs do, which fixes the content of the volumes. It returns an error if more than one instance
 // may have written to a multiattach volume meanwhile, because the copy could then be inconsistent.
 func (l *Loop) withSingleWriter(ctx context.Context, all []*cluster.Volume, do func() error) error {
 	if err := l.checkDefinitions(ctx, all...); err != nil {

@@ -23,7 +23,7 @@ func (l *Loop) create(ctx context.Context, view *cluster.View, b Backend, vol *c
 		return err
 	}
 	defer release()
-	return Copy(ctx, b, l.ownedRef(vol), from, vol.SizeGiB*bytesPerGiB)
+	return Copy(gently(ctx, from), b, l.ownedRef(vol), from, vol.SizeGiB*bytesPerGiB)
 }
 
 // source makes the initial content of a volume readable on this node. The content may be on another
@@ -60,28 +60,7 @@ func (l *Loop) source(ctx context.Context, view *cluster.View, vol *cluster.Volu
 	if original.Secret != nil && !slices.Equal(original.Secret, vol.Secret) {
 		return from, release, fmt.Errorf("volume %s is encrypted with another passphrase", s.Volume)
 	}
-	b, err := l.cfg.Backends.of(original)
-	if err != nil {
-		return from, release, err
-	}
-	return l.read(ctx, b, original, string(vol.ID), s.Reflink)
-}
-
-// read returns the content of a volume at one point in time, whether or not a guest has it.
-func (l *Loop) read(ctx context.Context, b Backend, vol *cluster.Volume, purpose string, reflink bool) (Source, func(), error) {
-	ref := l.localRef(vol)
-	ref.Reflink = reflink
-	return b.Read(ctx, ref, purpose, func(paths []string) error {
-		var captured bool
-		err := l.withSingleWriter(ctx, []*cluster.Volume{vol}, func() (err error) {
-			captured, err = l.capture(ctx, vol, paths[0], reflink)
-			return err
-		})
-		if err == nil && !captured {
-			return ErrNotInUse
-		}
-		return err
-	})
+	return l.read(ctx, original)
 }
 
 // removeTemporary deletes the temporary copies that a killed daemon left behind on shared or on local
@@ -119,36 +98,6 @@ func (l *Loop) removeTemporaryOf(view *cluster.View, shared bool) (reached bool)
 	return true
 }
 
-// capture has the hypervisor copy a volume that a guest has. It is false when no guest here has it: then the file may be read, and QEMU's
-// own locks see to it that none gets it meanwhile. Of several servers that have it, the one is asked first whose guest may write to it.
-func (l *Loop) capture(ctx context.Context, vol *cluster.Volume, path string, reflink bool) (bool, error) {
-	view, err := l.cfg.Cluster.Read(ctx)
-	if err != nil {
-		return false, err
-	}
-	asked := slices.Clone(vol.Attachments)
-	slices.SortStableFunc(asked, func(a, b cluster.Attachment) int { return idle(view, a) - idle(view, b) })
-	for _, a := range asked {
-		err := l.cfg.Driver.Capture(ctx, a.Instance, []virt.Copy{{Disk: virt.DiskID(vol.ID), Path: path, Secret: vol.Secret, Reflink: reflink}}, true, nil)
-		switch {
-		case err == nil:
-			return true, nil
-		case errors.Is(err, virt.ErrNotFound), errors.Is(err, virt.ErrNotRunning):
-		default:
-			return false, fmt.Errorf("capture volume %s of %s: %w", vol.ID, a.Instance, err)
-		}
-	}
-	return false, nil
-}
-
-// idle is 0 for an attachment whose guest may write, and 1 for another.
-func idle(view *cluster.View, a cluster.Attachment) int {
-	if in, ok := view.Instance(a.Instance); ok && in.MayWrite() {
-		return 0
-	}
-	return 1
-}
-
 // grow makes a volume larger, and tells its guest.
 func (l *Loop) grow(ctx context.Context, view *cluster.View, b Backend, vol *cluster.Volume) error {
 	if err := l.checkDefinitions(ctx, vol); err != nil {
@@ -174,12 +123,12 @@ func (l *Loop) grow(ctx context.Context, view *cluster.View, b Backend, vol *clu
 
 // upload makes an image of a volume.
 func (l *Loop) upload(ctx context.Context, b Backend, vol *cluster.Volume) error {
-	from, release, err := l.read(ctx, b, vol, string(vol.ID)+"-upload", false)
+	from, release, err := l.read(ctx, vol)
 	if err != nil {
 		return err
 	}
-	defer release()
-	out, remove, err := b.Export(ctx, l.localRef(vol), from, string(vol.Upload.Image), vol.Upload.Format)
+	out, remove, err := b.Export(gently(ctx, from), l.localRef(vol), from, string(vol.Upload.Image), vol.Upload.Format)
+	release()
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (r *cephRig) testTrial(s subject) {
 // A volume and its clone both have their data in the data pool, and nothing is outside the namespace.
 func (r *cephRig) testDataPool(s subject, b *rbdBackend) {
 	v, clone := s.create("v", "data"), Ref{Name: "clone"}
-	from, release, err := b.Read(s.Context(), v, "clone", notInUse)
+	from, release, err := readIdle(s.Context(), b, v)
 	s.must(err)
 	s.must(b.Create(s.Context(), clone, from, mib))
 	release()
@@ -88,7 +88,7 @@ func (r *cephRig) testFull(t *testing.T, pool string) {
 	v, file := s.create("v", "data"), s.image("system")
 	s.must(b.Checkpoint(t.Context(), v, "s", "one"))
 	for _, name := range []string{"first", "kept"} {
-		_, err := b.Snapshot(t.Context(), v, SnapshotRef{Name: name}, notInUse)
+		_, err := snapshotIdle(t.Context(), b, v, SnapshotRef{Name: name})
 		s.must(err)
 	}
 	s.must(b.CreateFromImage(t.Context(), Ref{Name: "root"}, cluster.BootImage{Root: cluster.Hash{3}}, func() (Source, error) { return file, nil }, mib))
@@ -125,7 +125,7 @@ func (r *cephRig) testTrashedByMistake(s subject, b *rbdBackend) {
 		s.must(err)
 	}
 	v := s.create(id, "data")
-	_, err := b.Snapshot(s.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+	_, err := snapshotIdle(s.Context(), b, v, SnapshotRef{Name: "n"})
 	s.must(err)
 	info, err := b.client.Info(s.Context(), imageOf(v))
 	s.must(err)

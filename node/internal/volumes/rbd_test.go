@@ -193,7 +193,7 @@ func testRetypes(s subject, b *rbdBackend) {
 		to     Backend
 		secret []byte
 	}{{b, nil}, {b, secret}, {local, secret}, {b, secret}, {b, nil}, {local, secret}, {b, secret}, {local, nil}} {
-		from, release, err := at.Read(s.Context(), v, "retype", notInUse)
+		from, release, err := readIdle(s.Context(), at, v)
 		s.must(err)
 		next := Ref{Name: fmt.Sprint("v", i+1), Secret: step.secret}
 		s.must(Copy(s.Context(), step.to, next, withSecret(from, v.Secret), size))
@@ -213,7 +213,7 @@ func testRetypes(s subject, b *rbdBackend) {
 func testLongChain(s subject, b *rbdBackend) {
 	v := s.create("v0", "data")
 	for i := 1; i <= maxDepth+1; i++ {
-		from, release, err := b.Read(s.Context(), v, "clone", notInUse)
+		from, release, err := readIdle(s.Context(), b, v)
 		s.must(err)
 		v = Ref{Name: fmt.Sprint("v", i)}
 		s.must(b.Create(s.Context(), v, from, mib))
@@ -230,17 +230,17 @@ func testLongChain(s subject, b *rbdBackend) {
 func testMixedGroup(s subject, b *rbdBackend) {
 	local := subject{s.T, directories(s.T, "").builtIn[cluster.BackendLocal]}
 	v := s.create("b", "")
-	g := Group{Members: []GroupMember{{local.b, local.create("a", "old"), SnapshotRef{Name: "n-a"}}, {b, v, SnapshotRef{Name: "n-b"}}}}
-	g.LiveAt = func(paths []string, take func(context.Context) error) error {
+	group := []member{{local.b, local.create("a", "moment"), SnapshotRef{Name: "n-a"}}, {b, v, SnapshotRef{Name: "n-b"}}}
+	guest := hypervisor{text: "moment", around: func(take func() error) error {
 		s.write(b, v, "write -P 0x41 0 1")
 		defer s.write(b, v, "write -P 0x42 0 2")
-		return errors.Join(take(s.Context()), disk.Convert(s.Context(), s.image("moment").Location, disk.Raw, paths[0], disk.QCOW2))
-	}
+		return take()
+	}}
 	for range 2 {
-		formats, err := local.b.SnapshotGroup(s.Context(), g)
+		format, err := snapshotAll(s.Context(), guest, group...)
 		s.must(err)
-		local.wantSnapshot("n-a", formats[0], "moment")
-		s.wantSnapshot("n-b", formats[1], "A")
+		local.wantSnapshot("n-a", format, "moment")
+		s.wantSnapshot("n-b", format, "A")
 	}
 }
 
@@ -293,10 +293,10 @@ func testCheckpoints(s subject, b *rbdBackend) {
 // and neither recent work nor an image of another program.
 func (r *cephRig) testSweep(s subject, b *rbdBackend) {
 	v := s.create("v", "data")
-	_, _, err := b.Read(s.Context(), v, "upload", notInUse)
+	_, _, err := readIdle(s.Context(), b, v)
 	s.must(err)
 	b.pools.active.Clear()
-	_, release, err := b.Read(s.Context(), v, "clone", notInUse)
+	_, release, err := readIdle(s.Context(), b, v)
 	s.must(err)
 	defer release()
 	recent := imagePrefix + "x." + temporaryName()

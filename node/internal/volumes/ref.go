@@ -35,16 +35,7 @@ func (l *Loop) localRef(vol *cluster.Volume) Ref {
 	if c := &vol.File.Copy; c.Node == l.cfg.Node && c.Serves() {
 		return refAt(vol, c.Place)
 	}
-	ref := refOf(vol)
-	ref.Quiesce = l.quiescer(vol)
-	return ref
-}
-
-// originalRef is localRef for the volume of a snapshot that is being taken.
-func (l *Loop) originalRef(vol *cluster.Volume, n *cluster.VolumeSnapshot) Ref {
-	ref := l.localRef(vol)
-	ref.Reflink = n.File.Reflink
-	return ref
+	return refOf(vol)
 }
 
 // snapshotRef identifies a snapshot for an operation that creates or deletes it.

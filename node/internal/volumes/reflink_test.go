@@ -63,9 +63,9 @@ func TestDirectory_SharesBlocksWhereItCan(t *testing.T) {
 			s.must(s.b.Create(t.Context(), v, Source{Location: image, Format: "raw"}, size))
 
 			before := s.usedBytes(dir)
-			format, err := s.b.Snapshot(t.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+			format, err := snapshotIdle(t.Context(), s.b, v, SnapshotRef{Name: "n"})
 			s.must(err)
-			from, _, err := s.b.Read(t.Context(), v, "clone", notInUse)
+			from, _, err := readIdle(t.Context(), s.b, v)
 			s.must(err)
 			s.must(s.b.Create(t.Context(), clone, from, size))
 			s.must(s.revert(reverted, SnapshotRef{Name: "n", Format: format}, size))
@@ -147,7 +147,7 @@ func TestReflink_ShowsOneMomentUnderDirectWrites(t *testing.T) {
 
 // A file of many extents is reflinked only while no guest would wait for that.
 func TestReflink_IsDeclinedForAFragmentedFileInUse(t *testing.T) {
-	s, l := subject{T: t}, &Loop{}
+	s := subject{T: t}
 	f, err := os.Create(filepath.Join(mountXFS(t, "reflink=1"), "disk"))
 	s.must(err)
 	defer f.Close()
@@ -158,7 +158,7 @@ func TestReflink_IsDeclinedForAFragmentedFileInUse(t *testing.T) {
 			s.must(err)
 		}
 		s.must(f.Sync())
-		inUse, idle := l.PrepareReflink(f.Name(), "copy", true), l.PrepareReflink(f.Name(), "copy", false)
+		inUse, idle := Reflink(Source{Location: f.Name()}, true), Reflink(Source{Location: f.Name()}, false)
 		if (inUse != nil) != (extents == 100) || idle == nil {
 			t.Errorf("%d extents: a reflink in use: %t; when idle: %t", extents, inUse != nil, idle != nil)
 		}

@@ -20,7 +20,7 @@ func testRestore(s subject) {
 	}
 	restore := func(s subject, v Ref) {
 		s.must(Copy(s.Context(), s.b, v, Source{Reader: from}, 4*mib))
-		content, release, err := s.b.Read(s.Context(), v, "test", notInUse)
+		content, release, err := readIdle(s.Context(), s.b, v)
 		s.must(err)
 		if got := s.plain(content, v.Secret); len(got) != 4*mib || !bytes.HasPrefix(got, data) {
 			s.Errorf("the %s volume has %d bytes, or other data", v.Name, len(got))

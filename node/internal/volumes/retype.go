@@ -19,7 +19,7 @@ func (l *Loop) retype(ctx context.Context, from Backend, vol *cluster.Volume) er
 		return err
 	}
 	// The state allows a retype only while no guest runs with the volume, and QEMU's locks enforce that.
-	source, release, err := from.Read(ctx, refOf(vol), "retype", func([]string) error { return ErrNotInUse })
+	source, release, err := readIdle(ctx, from, refOf(vol))
 	if err != nil {
 		return err
 	}

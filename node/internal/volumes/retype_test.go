@@ -20,7 +20,7 @@ func TestConvert_KeepsTheContent(t *testing.T) {
 		on subject
 		v  Ref
 	}{{shared, Ref{Name: "v-1", Secret: []byte("key")}}, {local, Ref{Name: "v-2", Secret: []byte("key")}}, {shared, Ref{Name: "v-3"}}} {
-		from, _, err := on.b.Read(t.Context(), v, "test", notInUse)
+		from, _, err := readIdle(t.Context(), on.b, v)
 		on.must(err)
 		for range 2 {
 			on.must(Copy(t.Context(), next.on.b, next.v, withSecret(from, v.Secret), mib))

@@ -77,10 +77,10 @@ func TestRevert_KeepsTheEncryption(t *testing.T) {
 	s := subject{t, directories(t, "").builtIn[cluster.BackendLocal]}
 	v, reverted := Ref{Name: "v", Secret: []byte("key")}, Ref{Name: "v-1", Secret: []byte("key")}
 	s.must(s.b.Create(t.Context(), v, s.image("before"), mib))
-	format, err := s.b.Snapshot(t.Context(), v, SnapshotRef{Name: "n"}, notInUse)
+	format, err := snapshotIdle(t.Context(), s.b, v, SnapshotRef{Name: "n"})
 	s.must(err)
 	s.must(s.revert(reverted, SnapshotRef{Name: "n", Format: format}, mib))
-	from, _, err := s.b.Read(t.Context(), reverted, "test", notInUse)
+	from, _, err := readIdle(t.Context(), s.b, reverted)
 	s.must(err)
 	s.must(Copy(t.Context(), s.b, Ref{Name: "plain"}, withSecret(from, v.Secret), mib))
 	s.want(Ref{Name: "plain"}, "before", mib)

@@ -2,9 +2,9 @@ package volumes
 
 import (
 	"context"
-	"io"
-	"os"
-	"path/filepath"
+	"fmt"
+	"io/fs"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/operate"
@@ -13,94 +13,49 @@ import (
 )
 
 // This file stores the disks of server snapshots, under the names that ServerSnapshot.DiskName gives.
-// One in Ceph is stored like a volume's snapshot, and any other like a local volume.
+// A file is stored like a volume of its pool, and any other disk like a volume's snapshot.
 
 var _ operate.ServerSnapshotFiles = (*Loop)(nil)
 
-// InstantCopy copies a volume in a time that does not depend on its size.
-type InstantCopy struct {
-	Take    func(context.Context) error // fixes the content, while the guest is frozen or paused
-	Keep    func(context.Context) error // stores that content under its name
-	Release func()                      // removes the temporary data
-}
-
-func (l *Loop) local() *directory { return l.cfg.Backends.builtIn[cluster.BackendLocal].(*directory) }
-
-// PrepareInstantCopy returns nil if the volume has neither an RBD image nor a file that PrepareReflink takes.
-func (l *Loop) PrepareInstantCopy(ctx context.Context, vol *cluster.Volume, name string, inUse bool) (*InstantCopy, error) {
-	backend, err := l.cfg.Backends.of(vol)
+// StoreSnapshotDisk stores disk number i of a snapshot in its pool, unless it exists at that location.
+func (l *Loop) StoreSnapshotDisk(ctx context.Context, n *cluster.ServerSnapshot, i int, place uint64, from Source) error {
+	d, name := n.Disks[i], n.DiskName(i, place)
+	b, err := l.cfg.Backends.named(d.Backend().Name())
 	if err != nil {
-		return nil, err
-	}
-	if b, ok := backend.(*rbdBackend); ok {
-		snapshot, release, err := b.temporarySnapshot(ctx, refOf(vol))
-		if err != nil {
-			return nil, err
-		}
-		return &InstantCopy{
-			Take:    func(ctx context.Context) error { return b.explain(b.client.CreateSnapshot(ctx, snapshot)) },
-			Keep:    func(ctx context.Context) error { return b.explain(b.keep(ctx, snapshot, SnapshotRef{Name: name})) },
-			Release: release,
-		}, nil
-	}
-	if vol.Backend().ClusterWide() {
-		return nil, nil
-	}
-	file, err := l.local().Disk(refOf(vol))
-	if err != nil {
-		return nil, err
-	}
-	return l.PrepareReflink(file.Path, name, inUse), nil
-}
-
-// PrepareReflink copies a file as it is. It returns nil if the file system has no reflinks, or
-// if the file is so fragmented that a reflink would stall the guest that uses it.
-func (l *Loop) PrepareReflink(path, name string, inUse bool) *InstantCopy {
-	if !disk.Reflinks(filepath.Dir(path)) || inUse && disk.Fragmented(path) {
-		return nil
-	}
-	var f *os.File
-	take := func(context.Context) (err error) {
-		f, err = disk.ReflinkUnnamed(path)
 		return err
 	}
-	keep := func(ctx context.Context) error {
-		from := virt.ExportedDisk{File: f}
-		extents, err := disk.Extents(f)
-		if err != nil {
-			return err
-		}
-		for _, e := range extents {
-			from.Extents = append(from.Extents, virt.Extent(e))
-		}
-		if from.Bytes, err = f.Seek(0, io.SeekEnd); err != nil {
-			return err
-		}
-		return l.StoreSnapshotDisk(ctx, name, nil, from)
+	if !d.Backend().Files() {
+		return b.KeepSnapshot(ctx, SnapshotRef{Name: name}, from, d.Secret)
 	}
-	return &InstantCopy{Take: take, Keep: keep, Release: func() { _ = f.Close() }} // A nil file only fails.
-}
-
-// StoreSnapshotDisk writes a snapshot's file unless it exists. With a secret, it encrypts the data.
-func (l *Loop) StoreSnapshotDisk(ctx context.Context, name string, secret []byte, from virt.ExportedDisk) error {
-	return Copy(ctx, l.local(), Ref{Name: name, Secret: secret}, Source{Reader: from}, 0)
+	return Copy(ctx, b, Ref{Name: name, Secret: d.Secret}, from, 0)
 }
 
 // OpenSnapshotDisk implements operate.ServerSnapshotFiles.
 func (l *Loop) OpenSnapshotDisk(name string) (virt.ExportedDisk, error) {
-	return l.local().Open(Ref{Name: name})
+	view, _ := l.cfg.Cluster.Latest()
+	id, _, _ := strings.Cut(name, "-disk")
+	n, ok := view.ServerSnapshot(id)
+	for i := 0; ok && i < len(n.Disks); i++ {
+		if n.DiskName(i, n.Files.At.Place) == name {
+			from, err := l.SnapshotSource(n, i)
+			if err != nil {
+				return virt.ExportedDisk{}, err
+			}
+			file, err := disk.OpenIdle(from.Location, false)
+			file.ID = virt.DiskID(name)
+			return file, err
+		}
+	}
+	return virt.ExportedDisk{}, fmt.Errorf("open snapshot disk %s: %w", name, fs.ErrNotExist)
 }
 
-// RemoveSnapshotDisk deletes a snapshot's disk in a Ceph pool, or its file if pool is empty.
-func (l *Loop) RemoveSnapshotDisk(ctx context.Context, pool, name string) error {
-	if pool == "" {
-		return l.local().Remove(ctx, name, Ownership{})
-	}
-	b, err := l.cfg.Backends.named(pool)
+// RemoveSnapshotDisk deletes disk number i of a snapshot at a location.
+func (l *Loop) RemoveSnapshotDisk(ctx context.Context, n *cluster.ServerSnapshot, i int, place uint64) error {
+	b, err := l.cfg.Backends.named(n.Disks[i].Backend().Name())
 	if err != nil {
 		return err
 	}
-	return b.Remove(ctx, name, Ownership{})
+	return b.Remove(ctx, n.DiskName(i, place), Ownership{})
 }
 
 // SnapshotSource returns the content of a snapshot's disk.

@@ -4,43 +4,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
-// snapshot takes a snapshot of a volume and returns its format.
-func (l *Loop) snapshot(ctx context.Context, view *cluster.View, b Backend, n *cluster.VolumeSnapshot) (string, error) {
-	vol, ok := view.Volume(n.Volume)
-	if !ok {
-		return "", fmt.Errorf("volume %s no longer exists", n.Volume)
-	}
-	return b.Snapshot(ctx, l.originalRef(vol, n), l.snapshotRef(n), func(paths []string) error {
-		return l.withSingleWriter(ctx, []*cluster.Volume{vol}, func() error {
-			captured, err := l.capture(ctx, vol, paths[0], n.File.Reflink)
-			if err == nil && !captured {
-				return ErrNotInUse
-			}
-			return err
-		})
-	})
+// newSnapshot is a snapshot that is being taken.
+type newSnapshot struct {
+	SnapshotRef
+	backend Backend
+	secret  []byte
 }
 
-// snapshotGroup takes the snapshots of an instance's volumes at one point in time. The snapshot one
-// represents the group.
-func (l *Loop) snapshotGroup(ctx context.Context, view *cluster.View, b Backend, one *cluster.VolumeSnapshot) ([]cluster.SnapshotReport, error) {
-	var (
-		reports []cluster.SnapshotReport
-		group   Group
-		copies  []virt.Copy
-		all     []*cluster.Volume
-	)
-	in, ok := view.Instance(one.For.Instance)
-	quiesced := ok && in.Spec.MustQuiesce()
-	for n := range view.SnapshotsIn(one.Project) {
-		if n.For == nil || *n.For != *one.For || dueSnapshot(view, n) != createSnapshotGroup {
-			continue
-		}
+// snapshot takes a snapshot, and at the same moment all others that belong together with it.
+func (l *Loop) snapshot(ctx context.Context, view *cluster.View, one *cluster.VolumeSnapshot) ([]cluster.SnapshotReport, error) {
+	members, server := []*cluster.VolumeSnapshot{one}, cluster.InstanceID("")
+	if one.For != nil && one.For.Together {
+		server = one.For.Instance
+		members = slices.DeleteFunc(slices.Collect(view.SnapshotsIn(one.Project)), func(n *cluster.VolumeSnapshot) bool {
+			return dueSnapshot(view, n) != createSnapshotGroup || *n.For != *one.For
+		})
+	}
+	var group []newSnapshot
+	var all []*cluster.Volume
+	for _, n := range members {
 		vol, ok := view.Volume(n.Volume)
 		switch {
 		case !ok:
@@ -48,43 +36,65 @@ func (l *Loop) snapshotGroup(ctx context.Context, view *cluster.View, b Backend,
 		case n.File.Node != l.cfg.Node:
 			return nil, fmt.Errorf("the server's volumes %s and %s are no longer on the same node", one.Volume, n.Volume)
 		}
-		if a, ok := vol.AttachmentTo(n.For.Instance); ok && a.State == cluster.Attaching {
+		if a, ok := vol.AttachmentTo(server); ok && server != "" && a.State == cluster.Attaching {
 			return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not attached to the server yet", vol.ID)
 		}
 		backend, err := l.cfg.Backends.ofSnapshot(n)
 		if err != nil {
 			return nil, err
 		}
-		reports = append(reports, cluster.SnapshotReport{ID: n.ID, Generation: n.Generation})
-		all = append(all, vol)
-		group.Members = append(group.Members, GroupMember{backend, l.originalRef(vol, n), l.snapshotRef(n)})
-		copies = append(copies, virt.Copy{Disk: virt.DiskID(vol.ID), Secret: vol.Secret, Quiesced: quiesced, Reflink: n.File.Reflink})
+		all, group = append(all, vol), append(group, newSnapshot{l.snapshotRef(n), backend, vol.Secret})
 	}
-	group.Unchanged = func() error { return l.checkUnchanged(ctx, all) }
-	live := func(capture func() error) error {
-		err := l.withSingleWriter(ctx, all, capture)
-		if in, there := view.Instance(one.For.Instance); errors.Is(err, virt.ErrNotFound) && (!there || in.Node == "") {
-			return ErrNotInUse
+	err := keepTogether(ctx, group, func() (*Moment, error) { return l.takeMoment(ctx, server, all...) })
+	reports := make([]cluster.SnapshotReport, len(members))
+	for i, n := range members {
+		reports[i] = cluster.SnapshotReport{ID: n.ID, Generation: n.Generation, Format: group[i].Format}
+	}
+	return reports, err
+}
+
+// keepTogether stores each disk of a moment as a snapshot, either all or none, and sets the formats.
+// If all exist, their report may still be applied, so they stay. If only some exist, they were never
+// reported and show another moment, so they are replaced.
+func keepTogether(ctx context.Context, group []newSnapshot, take func() (*Moment, error)) (err error) {
+	whole := true
+	for i, n := range group {
+		if group[i].Format, err = n.backend.FindSnapshot(ctx, n.Name); err != nil {
+			return err
 		}
+		whole = whole && group[i].Format != ""
+	}
+	if whole {
+		return nil
+	}
+	if len(group) > 1 { // This also removes the unfinished files of a former owner.
+		if err := removeSnapshots(ctx, group); err != nil {
+			return err
+		}
+	}
+	m, err := take()
+	if err != nil {
 		return err
 	}
-	group.Live = func(paths []string) error {
-		for i := range copies {
-			copies[i].Path = paths[i]
+	defer m.Close()
+	for i, n := range group {
+		from, err := m.Source(i)
+		if err == nil {
+			err = n.backend.KeepSnapshot(gently(ctx, from), n.SnapshotRef, from, n.secret)
 		}
-		return live(func() error { return l.cfg.Driver.Capture(ctx, one.For.Instance, copies, true, nil) })
+		if err != nil {
+			return errors.Join(err, removeSnapshots(ctx, group[:i]))
+		}
+		group[i].Format = string(disk.Raw)
 	}
-	group.LiveAt = func(paths []string, take func(context.Context) error) error {
-		return live(func() error { return l.captureAt(ctx, one.For.Instance, copies, paths, take) })
+	return nil
+}
+
+func removeSnapshots(ctx context.Context, all []newSnapshot) (err error) {
+	for _, n := range all {
+		err = errors.Join(err, n.backend.Remove(ctx, n.Name, n.Owner))
 	}
-	formats, err := b.SnapshotGroup(ctx, group)
-	if err != nil {
-		return nil, err
-	}
-	for i, format := range formats {
-		reports[i].Format = format
-	}
-	return reports, nil
+	return err
 }
 
 // checkUnchanged returns an error if one of the volumes has a newer generation in the current state.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -41,20 +40,16 @@ func (h *volumeHost) save(in cluster.InstanceID, volumes []cluster.VolumeID) (im
 	for _, v := range volumes {
 		id := rest.NewUUID()
 		o.Snapshots = append(o.Snapshots, cluster.NamedSnapshot{Volume: v, ID: cluster.SnapshotID(id)})
-		files = append(files, filepath.Join(h.dir, "volumes", id, "snapshot.qcow2"))
+		files = append(files, filepath.Join(h.dir, "volumes", id, "snapshot.raw"))
 	}
 	h.Must(o)
 	return image, files
 }
 
-// lastLine reads what a simulated guest put at the beginning of the disk in an image.
+// lastLine reads what a simulated guest put at the beginning of a raw disk.
 func lastLine(t *testing.T, path string) string {
 	t.Helper()
-	raw := filepath.Join(t.TempDir(), "raw")
-	if out, err := exec.Command("qemu-img", "convert", "-f", "qcow2", "-O", "raw", path, raw).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	f, err := os.Open(raw)
+	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,11 +90,16 @@ func TestVolumes_OfOneServerAreCopiedAtOneMoment(t *testing.T) {
 	}
 }
 
-// The node lost its power when one of two snapshots had its name and the other did not. What would be copied now is of another moment, so there is no
-// image, nothing is left of it, and the server's owner finds out.
+// The node lost its power when one of two snapshots had its name and the other did not. What would be copied now is of another moment, so both
+// are taken again.
 func TestVolumes_HalfAMomentIsNone(t *testing.T) {
 	h := newVolumeHost(t)
 	in, volumes := h.database()
+	for _, v := range volumes {
+		if err := h.sim.GuestPut(in, virt.DiskID(v), "now"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	h.stop()
 	image, files := h.save(in, volumes)
 	if err := os.MkdirAll(filepath.Dir(files[1]), 0o700); err != nil {
@@ -109,21 +109,10 @@ func TestVolumes_HalfAMomentIsNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.run()
-	h.until("image and snapshots are gone", func(v *cluster.View) bool {
-		_, there := v.Image(image)
-		for range v.SnapshotsIn(h.Projs["demo"]) {
-			there = true
-		}
-		return !there
-	})
+	h.until("the image is whole", func(v *cluster.View) bool { img, ok := v.Image(image); return ok && img.Status == cluster.ImageActive })
 	for _, path := range files {
-		if _, err := os.Stat(filepath.Dir(path)); err == nil {
-			t.Errorf("%s is left", path)
-		}
-	}
-	for a := range h.Local().Actions(in) {
-		if a.Kind == "createImage" && !strings.Contains(a.Events[0].Details, "missing") {
-			t.Errorf("the action says %+v", a)
+		if got := lastLine(t, path); got != "now" {
+			t.Errorf("%s holds %q", path, got)
 		}
 	}
 	h.status(volumes[0], cluster.VolumeInUse)

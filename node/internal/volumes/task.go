@@ -238,10 +238,8 @@ func (l *Loop) runSnapshotTask(ctx context.Context, view *cluster.View, n *clust
 		err, r[0].Gone = b.Remove(ctx, ref.Name, ref.Owner), true
 	case revertVolume:
 		err, r[0].Reverted = l.revert(ctx, view, b, n), n.File.RevertPlace
-	case createSnapshotGroup:
-		r, err = l.snapshotGroup(ctx, view, b, n)
 	default:
-		r[0].Format, err = l.snapshot(ctx, view, b, n)
+		r, err = l.snapshot(ctx, view, n)
 	}
 	if errors.Is(err, errSuperseded) {
 		return nil
