@@ -76,9 +76,11 @@ func (b *bench) backupPauses(ctx context.Context, t *labCluster, n *cloud.Node, 
 }
 
 // briefPauses returns the pauses that a node has logged, in milliseconds.
-func briefPauses(n *cloud.Node) (paused []float64, err error) {
+func briefPauses(n *cloud.Node) ([]float64, error) { return loggedPauses(n, briefPause) }
+
+func loggedPauses(n *cloud.Node, line *regexp.Regexp) (paused []float64, err error) {
 	log, err := n.Daemon.Log()
-	for _, m := range briefPause.FindAllStringSubmatch(log, -1) {
+	for _, m := range line.FindAllStringSubmatch(log, -1) {
 		took, parseErr := time.ParseDuration(m[1])
 		paused, err = append(paused, millis(took)), errors.Join(err, parseErr)
 	}

@@ -176,6 +176,7 @@ func measurements() []measurement {
 		{"cold", "resizes and cold migrations of a stopped server, compared with virsh", measureCold},
 		{"live", "live migration, compared with virsh", measureLive},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
+		{"disk-move", "a running guest's disk moves to another pool", measureDiskMove},
 		{"scattered/snapshot", "snapshots of a guest whose disk has 100,000 extents", measureFragmentedSnapshot},
 		{"scattered/move", "a cold move of 400 MiB that are scattered over 1 TiB", measureScatteredMove},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},

@@ -51,6 +51,7 @@ func init() { // a variable that names functions which read it would be a loop
 		{name: "cut the power of both copies", do: onReplicated((*replicatedServer).loseBothHosts), real: true},
 		{name: "cut all links", do: onServer(freezable, (*replicatedServer).cutAllLinks), real: true},
 		{name: "reach only the replica", do: onServer(freezable, (*replicatedServer).leaveOnlyTheReplica), real: true},
+		{name: "cut the power during a disk move", do: cutDuringMove, real: true},
 	}
 }
 

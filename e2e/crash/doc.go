@@ -1,5 +1,5 @@
 // Package crash injects a fault at every step of every operation on an instance, and of retypes,
-// snapshot moves, disk imports and rolling upgrades.
+// disk and snapshot moves, disk imports and rolling upgrades.
 //
 // A cluster is three kilonova processes with simulated hypervisors, on a free subnet of loopback
 // addresses. Each has a failpoint file (package node/failpoint) that can change while it runs.

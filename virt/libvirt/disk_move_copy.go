@@ -22,8 +22,8 @@ import (
 )
 
 // A move is libvirt's block copy. Its first pass runs in the background, and the guest's writes become
-// synchronous only afterwards. A target that hangs would otherwise hang the guest, and one that fails
-// could crash it: see endMirror. No write is lost either way, because the pivot copies what is left.
+// synchronous only afterwards. Each write would otherwise wait for a slow target, and one that fails
+// could crash QEMU: see endMirror. No write is lost either way, because the pivot copies what is left.
 //
 // Before 8.2, QEMU cannot change the mode of a job. There the copy stays in the background, and starts
 // again with synchronous writes only if the guest outruns it.

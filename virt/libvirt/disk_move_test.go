@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -180,7 +181,7 @@ func (b *moveBench) onlyTheMoveResumes(m virt.DiskMove) {
 	}
 }
 
-// failedMovesKeepTheSource cancels a slow move, and has one fill its target.
+// failedMovesKeepTheSource cancels a slow move, and has a target fill and hang.
 func (b *moveBench) failedMovesKeepTheSource() {
 	slow := b.plan(virt.DiskEphemeral, b.config.DataDir)
 	ctx, cancel := context.WithTimeout(b.ctx, 2*time.Second)
@@ -193,11 +194,26 @@ func (b *moveBench) failedMovesKeepTheSource() {
 	// The small file system exists only in libvirtd's mount namespace.
 	dir, pid := shortDir(b.T), fmt.Sprint(strict.daemon.pid.Load())
 	full := b.plan(virt.DiskEphemeral, dir)
-	run(b.T, "nsenter", "-m", "-t", pid, "sh", "-c", `mount -t tmpfs -o size=8m none "$0" && truncate -s 64M "$1"`, dir, full.To.Path)
+	run(b.T, "nsenter", "-m", "-t", pid, "sh", "-c",
+		`truncate -s 16M "$0/fs" && mkfs.ext4 -q "$0/fs" && mount -o loop "$0/fs" "$0" && truncate -s 64M "$1"`, dir, full.To.Path)
 	if err := b.driver.CopyDisk(b.ctx, b.id, full); !errors.Is(err, errCopyEnded) {
 		b.Errorf("copy to a full target: %v", err)
 	}
 	b.must("end", b.driver.EndDiskMove(b.ctx, b.id, false))
+	b.writes()
+
+	ctx, cancel = context.WithCancel(b.ctx)
+	defer cancel()
+	hang := exec.Command("nsenter", "-m", "-t", pid, "sh", "-ec", `fsfreeze -f "$0"; sleep 3; fsfreeze -u "$0"`, dir)
+	full.BytesPerSecond, full.Progress = mib, func(done, _ int64) {
+		if done > 0 && hang.Process == nil {
+			b.must("freeze the target", hang.Start())
+			time.AfterFunc(2*time.Second, cancel)
+		}
+	}
+	b.is("copy to a target that hangs", b.driver.CopyDisk(ctx, b.id, full), context.Canceled)
+	b.eventually("the move ends", func() bool { return b.driver.EndDiskMove(b.ctx, b.id, false) == nil })
+	b.must("thaw the target", hang.Wait())
 	b.writes()
 }
 

@@ -20,8 +20,8 @@
 //   - The driver changes only domains that carry this cluster's stamp. It lists other domains, and
 //     refuses to change them with ErrForeign.
 //   - An existing disk is never overwritten, with two exceptions: each Build recreates the rescue
-//     disk, and unused files from an interrupted Import or Receive are replaced. Only RemoveDisks
-//     deletes disks, and never one that is in use.
+//     disk, and unused files from an interrupted Import or Receive are replaced. Only RemoveDisks and
+//     RemoveMovedDisk delete disks, and never one that is in use.
 //   - The driver finds a disk copy, save or migration that libvirt continued after this daemon
 //     exited. The next Capture or OpenBackup aborts such a copy, which only releases up to 0.3.0
 //     start, and the next Migrate waits for such a migration.

@@ -1,0 +1,20 @@
+package audit
+
+// DiskMovesPath is where disk moves are created and listed.
+const DiskMovesPath = "/cluster/v1/disk-moves"
+
+// DiskMove is what the API shows of a disk's move to another pool.
+type DiskMove struct {
+	ID, Disk, To, Status, Fault string
+	Volume                      string `json:"volume_id"`
+}
+
+// DiskMoves is the response at DiskMovesPath.
+type DiskMoves struct {
+	Moves []DiskMove `json:"disk_moves"`
+}
+
+// Ended reports whether the outcome of the move is known.
+func (m DiskMove) Ended() bool {
+	return m.Status == "done" || m.Status == "failed" || m.Status == "cancelled"
+}
