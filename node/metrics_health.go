@@ -116,7 +116,7 @@ func (c *healthCollector) collectCluster(w gaugeWriter, view *cluster.View) {
 		w.number(outcomeDesc, float64(f.CannotFailOver.Count), f.Node, "pinned")
 		w.number(outcomeDesc, float64(f.Waiting), f.Node, "waiting")
 	}
-	collectStorageAlerts(w, check.Storage)
+	collectStorageAlerts(w, view)
 	w.flag(reserveDesc, check.Reserve.Nodes > 0 && !check.Reserve.Kept)
 	w.number(replicasDesc, float64(check.Replicas.Asked), "instances")
 	w.number(replicasReadyDesc, float64(check.Replicas.Current), "instances")

@@ -7,7 +7,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/hostdisk"
 	"github.com/kilonova/kilonova/node/internal/storagewatch"
 )
@@ -16,7 +15,8 @@ var (
 	poolUsedDesc     = prometheus.NewDesc("kilonova_pool_used_bytes", "Used space of a pool, as this node last reported it.", []string{"pool"}, nil)
 	poolFreeDesc     = prometheus.NewDesc("kilonova_pool_free_bytes", "Free space of a pool, as this node last reported it.", []string{"pool"}, nil)
 	storageAlertDesc = prometheus.NewDesc("kilonova_storage_alert",
-		"1 for a warning and 2 for a critical alert of the kind space, unavailable, disk or mirror. Leader only.", []string{"node", "kind", "subject"}, nil)
+		"The worst alert of the kind space, unavailable, disk or mirror: 0 for none, 1 for a warning, 2 if critical. Shared pools have no node. Leader only.",
+		[]string{"node", "kind"}, nil)
 )
 
 // watchDisks manages the host's disks only in a systemd service, since systemd makes the mounts.
@@ -44,12 +44,22 @@ func collectPoolSpace(w gaugeWriter, view *cluster.View, self cluster.NodeID) {
 	}
 }
 
-func collectStorageAlerts(w gaugeWriter, alerts []clusterapi.StorageAlert) {
-	for _, a := range alerts {
-		level := 1.0
-		if a.Critical {
-			level = 2
+func collectStorageAlerts(w gaugeWriter, view *cluster.View) {
+	names := map[cluster.NodeID]string{"": ""}
+	for n := range view.Nodes() {
+		names[n.ID] = n.Name
+	}
+	for _, kind := range []cluster.StorageAlertKind{cluster.AlertSpace, cluster.AlertUnavailable, cluster.AlertDisk, cluster.AlertMirror} {
+		levels := map[cluster.NodeID]float64{}
+		for a := range view.StorageAlerts() {
+			if a.Kind == kind && a.Critical {
+				levels[a.Node] = 2
+			} else if a.Kind == kind {
+				levels[a.Node] = max(levels[a.Node], 1)
+			}
 		}
-		w.number(storageAlertDesc, level, a.Node, a.Kind, a.Subject)
+		for id, name := range names {
+			w.number(storageAlertDesc, levels[id], name, string(kind))
+		}
 	}
 }

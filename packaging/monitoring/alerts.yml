@@ -251,7 +251,7 @@ groups:
           description: Run kilonova webhook list, and read its last error.
 
       - alert: KilonovaPoolLowOnSpace
-        expr: max by (job, node, kind, subject) (kilonova_storage_alert) == 1
+        expr: max by (job, node, kind) (kilonova_storage_alert) == 1
         for: 5m
         labels:
           severity: warning
@@ -260,7 +260,7 @@ groups:
           description: Run kilonova cluster check.
 
       - alert: KilonovaStorageCritical
-        expr: max by (job, node, kind, subject) (kilonova_storage_alert) == 2
+        expr: max by (job, node, kind) (kilonova_storage_alert) == 2
         for: 5m
         labels:
           severity: critical

@@ -452,14 +452,14 @@ tests:
   - name: A storage alert of level 1 lasts
     interval: 1m
     input_series:
-      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="space",subject="a"}'
+      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="space"}'
         values: 1x10
     alert_rule_test:
       - {alertname: KilonovaPoolLowOnSpace, eval_time: 2m}
       - alertname: KilonovaPoolLowOnSpace
         eval_time: 6m
         exp_alerts:
-          - exp_labels: {job: "kilonova", node: "n2", kind: "space", subject: "a", severity: "warning"}
+          - exp_labels: {job: "kilonova", node: "n2", kind: "space", severity: "warning"}
             exp_annotations:
               summary: A pool is low on space.
               description: Run kilonova cluster check.
@@ -467,14 +467,14 @@ tests:
   - name: A storage alert of level 2 lasts
     interval: 1m
     input_series:
-      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="disk",subject="a"}'
+      - series: 'kilonova_storage_alert{job="kilonova",instance="n1:8774",node="n2",kind="disk"}'
         values: 2x10
     alert_rule_test:
       - {alertname: KilonovaStorageCritical, eval_time: 2m}
       - alertname: KilonovaStorageCritical
         eval_time: 6m
         exp_alerts:
-          - exp_labels: {job: "kilonova", node: "n2", kind: "disk", subject: "a", severity: "critical"}
+          - exp_labels: {job: "kilonova", node: "n2", kind: "disk", severity: "critical"}
             exp_annotations:
               summary: A pool is almost full or unavailable, or a disk or mirror is failing.
               description: Run kilonova cluster check.

@@ -112,6 +112,23 @@ func TestMail_SkipsEventsOnlyAfterPermanentRefusals(t *testing.T) {
 	}
 }
 
+func TestMail_SendsStorageAlertsByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &mailServer{}
+		c := startMail(t, server.dial)
+		for kind, want := range map[cluster.StorageAlertKind]string{
+			cluster.AlertSpace: "is low on space", cluster.AlertUnavailable: "cannot be used",
+			cluster.AlertDisk: "has a failing disk", cluster.AlertMirror: "has a degraded mirror",
+		} {
+			c.Must(&cluster.ReportStorageAlert{Alert: cluster.StorageAlert{Node: c.Node.ID, Kind: kind, Subject: "fast"}})
+			time.Sleep(2 * mailPause)
+			if mails, _ := server.take(); !strings.Contains(strings.Join(mails, ""), want) {
+				t.Errorf("the mails lack %q: %s", want, mails)
+			}
+		}
+	})
+}
+
 func TestMail_GivesUpOnASilentServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startMail(t, func(context.Context, string) (net.Conn, error) { conn, _ := net.Pipe(); return conn, nil })
