@@ -160,6 +160,7 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	n.Token, n.Key, n.Enrolled, n.Lost, n.Roll = old.Token, old.Key, old.Enrolled, old.Lost, old.Roll
 	n.Offers = old.Offers
 	n.followEncryption(old)
+	s.volume().dropStalePoolTraits(&n)
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(&n)
 	s.instance().heardOf(n.ID)

@@ -52,7 +52,7 @@ func (t *tables) freezable(in *Instance) bool {
 		return false
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
-		if b := v.Backend(); b.ClusterWide() && b.Pool() == "" {
+		if b := v.Backend(); b.ClusterWide() && b.Files() {
 			return false // Nothing shuts a host out of a shared directory, and QEMU keeps its locks.
 		}
 	}

@@ -58,6 +58,8 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&BeginRotation{Keys: KeysGossip, GossipKey: []byte("new")})
 	w.do(&PutQos{Qos: Qos{ID: "slow", Name: "slow", Consumer: FrontEnd}})
 	w.volumeExtras()
+	w.do(dirPool("spare", first, "/spare"))
+	w.do(emptyPool("spare", first, 10, ""))
 	w.do(someCephPool("ceph"))
 	w.do(&RecordCephAddresses{Ceph: "pool-ceph", Node: first, Addresses: []string{"192.0.2.1"}})
 	w.do(&PutMetadefs{Metadefs: Metadefs{Name: "words"}})

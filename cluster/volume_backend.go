@@ -47,7 +47,8 @@ func DefaultBackend() VolumeBackend { return volumeBackends[0] }
 // and whose space is Resources.DiskGiB.
 func (b VolumeBackend) Default() bool { return b == volumeBackends[0] }
 
-func (b VolumeBackend) builtIn() bool { return slices.Contains(volumeBackends, b) }
+// BuiltIn reports whether the pool follows from the nodes' settings, and so cannot be removed.
+func (b VolumeBackend) BuiltIn() bool { return slices.Contains(volumeBackends, b) }
 
 // Kind returns the pool's kind, for display and for choosing its implementation.
 func (b VolumeBackend) Kind() PoolKind { return b.kind }
@@ -105,7 +106,7 @@ const (
 func traitName(pool string) string { return strings.ToUpper(strings.ReplaceAll(pool, "-", "_")) }
 
 // named reports whether the backend is a StoragePool.
-func (b VolumeBackend) named() bool { return b.Files() && !b.builtIn() }
+func (b VolumeBackend) named() bool { return b.Files() && !b.BuiltIn() }
 
 func (b VolumeBackend) ref() PoolRef {
 	if !b.named() {

@@ -237,7 +237,7 @@ func (s volumeState) deleteCephPool(o *DeleteCephPool) ([]string, *Error) {
 		return nil, err
 	}
 	s.t.cephPools.Delete(p.ID)
-	s.linkTypesToPools()
+	s.forgetPool(p.Name)
 	return []string{p.ID}, nil
 }
 

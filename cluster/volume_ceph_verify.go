@@ -31,8 +31,8 @@ func (c *verifier) cephPools() {
 		inPool("an orphaned file of volume", string(f.Volume), f.Pool)
 	}
 	for vt := range values(&t.volumeTypes) {
-		if vt.Backend() != t.poolOf(vt) {
-			c.fail("volume type %s is linked to the pool %q, but selects %q", vt.ID, vt.Backend().name, t.poolOf(vt).name)
+		if vt.Pool != t.poolOf(vt).Pool() {
+			c.fail("volume type %s is linked to the Ceph pool %q, but selects %q", vt.ID, vt.Pool, t.poolOf(vt).name)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func (t *tables) isCopiedBy(id VolumeID, snapshot SnapshotID, reflinks bool) boo
 		return node != "" && t.isCopiedOn(node, id, snapshot, reflinks)
 	}
 	for n := range values(&t.nodes) { // whoever tends the copy
-		if (b.Pool() != "" || n.SharesVolumes()) && t.isCopiedOn(n.ID, id, snapshot, reflinks) {
+		if (!b.BuiltIn() || n.SharesVolumes()) && t.isCopiedOn(n.ID, id, snapshot, reflinks) {
 			return true
 		}
 	}

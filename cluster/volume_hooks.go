@@ -3,6 +3,7 @@ package cluster
 func (volumeState) verify(c *verifier) {
 	c.volumes()
 	if !c.saved {
+		c.storagePools()
 		c.cephPools()
 		c.cephClients()
 	}
@@ -29,6 +30,9 @@ func (s volumeState) nodeChanged(c nodeChange) {
 		s.endDiskMovesOn(n.ID)
 	case nodeLeaving:
 		s.removeVolumesFrom(n)
+		for _, b := range s.t.backends() {
+			s.leavePool(b, n.ID)
+		}
 	}
 }
 
@@ -60,6 +64,8 @@ func (volumeState) eventObjects() map[string]eventObjectType {
 			func(x *VolumeGroupType) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 		"qos_spec": objectType(false, func(t *tables, id string) (*Qos, bool) { return t.qos.Get(id) },
 			func(x *Qos) (string, string, ProjectID) { return x.ID, x.Name, "" }),
+		"storage_pool": objectType(false, func(t *tables, name string) (*VolumeBackend, bool) { b, ok := t.backend(name); return &b, ok },
+			func(x *VolumeBackend) (string, string, ProjectID) { return x.name, x.name, "" }).since(StoragePoolCommands),
 		"ceph_pool": objectType(false, (*tables).cephPool,
 			func(x *CephPool) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 		"volume_transfer":   {owned: true, find: (*tables).describeTransfer},

@@ -9,7 +9,7 @@ import (
 // and a fault of the pool shows at once. Volumes are spread over the nodes by their IDs.
 func (s volumeState) assignPoolOwner(v *Volume, silent []NodeID) *Error {
 	b := v.Backend()
-	if b.Pool() == "" || v.File.Node != "" {
+	if b.Files() || v.File.Node != "" {
 		return nil
 	}
 	able := chosen(&s.t.nodes, func(n *Node) bool { return n.Host.Ready && n.ReachesBackend(b) && !s.t.isDead(n.ID) })
@@ -53,11 +53,11 @@ func (s volumeState) adoptOwnerless(n *Node) {
 	}
 }
 
-// poolReader returns the node that copies idle data: its owner, unless the data is in a Ceph pool
-// and another node has to stand in because the owner is dead or does not reach the pool.
+// poolReader returns the node that copies idle data: its owner, unless the data is in a named
+// cluster-wide pool and another node has to stand in because the owner is dead or does not reach it.
 func (t *tables) poolReader(b VolumeBackend, owner NodeID) NodeID {
 	able := func(n *Node) bool { return n.ReachesBackend(b) && !t.isDead(n.ID) }
-	if n, ok := t.nodes.Get(owner); !ok || b.Pool() == "" || able(n) {
+	if n, ok := t.nodes.Get(owner); !ok || b.BuiltIn() || !b.ClusterWide() || able(n) {
 		return owner
 	}
 	for n := range values(&t.nodes) {
@@ -82,7 +82,7 @@ func (t *tables) canTakeOver(n *Node, v *Volume) bool {
 		return false
 	}
 	source, copies := t.sourceBackend(v)
-	if !copies || v.File.Remove || source.Pool() == "" && v.Backend().Pool() == "" {
+	if !copies || v.File.Remove || source.BuiltIn() && v.Backend().BuiltIn() {
 		return true
 	}
 	return source.ClusterWide() && n.ReachesBackend(source)

@@ -7,6 +7,9 @@ import (
 	"github.com/tidwall/btree"
 )
 
+// KeyPool is the flavor extra spec, and the scheduler hint, that names the pool of a root disk.
+const KeyPool = "kilonova:pool"
+
 // StoragePool is a named directory for volumes. It is a volume backend: a volume type selects it by
 // giving Name as its SpecBackend. The built-in backends and Ceph pools have no such record. See
 // StoragePoolCommands.
@@ -74,6 +77,8 @@ type storagePoolTables struct {
 func (storagePoolTables) commands() []commandDef {
 	return []commandDef{
 		op(KindAddStoragePool, "AddStoragePool", volumeState.addStoragePool).
+			guards(StoragePoolCommands, keepsCopies, noServer),
+		op(KindRemoveStoragePool, "RemoveStoragePool", volumeState.removeStoragePool).
 			guards(StoragePoolCommands, keepsCopies, noServer),
 		op(KindReportPool, "ReportPool", volumeState.reportPool).
 			guards(StoragePoolCommands, keepsCopies, noServer),
@@ -167,6 +172,15 @@ func (t *tables) poolStatus(b VolumeBackend, node NodeID) (*PoolStatus, bool) {
 // PoolStatuses yields the reports about a pool, by node ID.
 func (v *View) PoolStatuses(b VolumeBackend) iter.Seq[*PoolStatus] {
 	return prefixed(&tablesOf(v).poolStatuses, b.name+sep)
+}
+
+// HasPool reports whether a node is set up to have a pool, even if it cannot use that now.
+func (v *View) HasPool(n *Node, b VolumeBackend) bool {
+	if !b.BuiltIn() {
+		return tablesOf(v).poolIsOn(b.name, n.ID)
+	}
+	status, ok := v.PoolStatus(b, n.ID)
+	return n.ReachesBackend(b) || ok && status.Problem != ""
 }
 
 // poolIsOn reports whether a pool exists and a node is meant to have it.

@@ -10,8 +10,9 @@ import (
 
 // The kinds of the commands for storage pools.
 const (
-	KindAddStoragePool Kind = 680
-	KindReportPool     Kind = 681
+	KindAddStoragePool    Kind = 680
+	KindReportPool        Kind = 681
+	KindRemoveStoragePool Kind = 682
 )
 
 const (
@@ -65,7 +66,7 @@ func (o *AddStoragePool) check(t *tables) *Error {
 	switch {
 	case !cephBackendName.MatchString(o.Name):
 		return Errorf(Invalid, "The name of a pool must begin with a lower-case letter, and have at most 32 lower-case letters, digits and hyphens.")
-	case b.builtIn():
+	case b.BuiltIn():
 		return Errorf(Invalid, "The name %s belongs to a built-in pool.", o.Name)
 	case exists && (b.kind != PoolDir || o.PoolKind != PoolDir):
 		return Errorf(Conflict, "The pool %s exists already, and is of kind %s.", o.Name, b.kind)

@@ -121,7 +121,7 @@ func (t *tables) add(n *VolumeNeeds, v *Volume) {
 			n.Pools = NewNameList(append(n.Pools.Names(), pool)...)
 		}
 	case v.Backend().ClusterWide():
-		n.Shared = n.Shared || v.Backend().builtIn()
+		n.Shared = n.Shared || v.Backend().BuiltIn()
 	case v.File.Node == "":
 		n.DiskGiB, n.NewInPools = n.DiskGiB+size.DiskGiB, n.NewInPools.Add(size.Pools)
 	case n.Node == "" || n.Node == v.Home():

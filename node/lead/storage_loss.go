@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,8 +38,10 @@ type storageLosses struct {
 // due updates the record, and returns the instances that have been without storage for storageGrace.
 func (s *storageLosses) due(view *cluster.View, now time.Time) (due []*cluster.Instance) {
 	since, backends := map[storagePath]time.Time{}, map[cluster.VolumeBackend]bool{}
+	pools := view.Pools()
 	for n := range view.Nodes() {
-		if n.Host.Trouble == "" {
+		lacks := func(b cluster.VolumeBackend) bool { return !n.ReachesBackend(b) && view.HasPool(n, b) }
+		if n.Host.Trouble == "" && !slices.ContainsFunc(pools, lacks) {
 			continue
 		}
 		for in := range view.ProtectedOn(n.ID) {
@@ -80,7 +83,7 @@ func (s *storageLosses) unsettled(backend cluster.VolumeBackend) (nodes []cluste
 	return nodes
 }
 
-// failOverFromLostStorage moves HA instances off living nodes that have lost their shared storage.
+// failOverFromLostStorage moves HA instances off living nodes that have lost their pool.
 func (l *Leader) failOverFromLostStorage(ctx context.Context, view *cluster.View) {
 	if time.Since(l.storage.looked) < leadEvery || !view.AllKnow(cluster.StorageFailoverCommands) {
 		return

@@ -37,13 +37,9 @@ func (l *Leader) transferOwnership(ctx context.Context, view *cluster.View) {
 
 // reachedBackends returns the cluster-wide backends that at least one node reaches.
 func reachedBackends(view *cluster.View) []cluster.VolumeBackend {
-	all := cluster.VolumeNeeds{Shared: true}.Backends()
-	for p := range view.CephPools() {
-		all = append(all, p.Backend())
-	}
-	return slices.DeleteFunc(all, func(b cluster.VolumeBackend) bool {
+	return slices.DeleteFunc(view.Pools(), func(b cluster.VolumeBackend) bool {
 		for n := range view.Nodes() {
-			if n.ReachesBackend(b) {
+			if b.ClusterWide() && n.ReachesBackend(b) {
 				return false
 			}
 		}
