@@ -45,6 +45,7 @@ type inventory struct {
 	unfed        func() bool          // the hardware watchdog is another program's
 	reflinks     bool                 // local volumes can be copied with reflinks
 	sharedDir    *shareddir.Monitor
+	pools        *shareddir.Pools
 	cephPools    *cephpools.Monitor
 	networking   *networking
 	customCert   *apicert.Source
@@ -140,6 +141,7 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 		n.Host.Traits = slices.Sorted(slices.Values(append(n.Host.Traits, cluster.TraitSharedVolumes)))
 	}
 	pools, unreached := i.cephPoolFacts(view, have)
+	pools = append(pools, i.pools.Traits(view, have)...)
 	n.Host.Traits = orNil(slices.Compact(slices.Sorted(slices.Values(append(n.Host.Traits, pools...)))))
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string

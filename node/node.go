@@ -28,7 +28,6 @@ import (
 	"github.com/kilonova/kilonova/node/internal/lognames"
 	"github.com/kilonova/kilonova/node/internal/power"
 	"github.com/kilonova/kilonova/node/internal/restores"
-	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/node/lead"
@@ -244,8 +243,10 @@ func (n *node) openHost() error {
 	}
 	n.openImages(h)
 	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log, CheckNamespaces: n.checkRBDNamespaces})
+	shared, named := n.openDirectories(files)
+	backends := volumes.Directories(files, n.id.Node, n.cfg.Log).WithDirectories(named.Store, n.id.Node, n.cfg.Log)
 	h.volumes = volumes.New(volumes.Config{
-		Node: n.id.Node, Cluster: n.state, Backends: volumes.Directories(files, n.id.Node, n.cfg.Log).WithPools(pools, n.cfg.Log),
+		Node: n.id.Node, Cluster: n.state, Backends: backends.WithPools(pools, n.cfg.Log),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.bulk, Log: n.cfg.Log,
 		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
 		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange,
@@ -278,8 +279,8 @@ func (n *node) openHost() error {
 	h.operations, h.backups, h.restores = n.openOperations(h), n.openBackups(h), n.openRestores(h)
 	h.inventory = &inventory{
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
-		sharedDir: shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log}),
-		shortage:  diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
+		sharedDir: shared, pools: named,
+		shortage: diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
 		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
 		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(), cephPools: pools,
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
@@ -342,8 +343,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.operations.loop.Run(ctx) })
 	wg.Go(func() { n.host.replicas.run(ctx) })
 	wg.Go(func() { n.host.inventory.run(ctx) })
-	wg.Go(func() { n.host.inventory.sharedDir.Run(ctx) })
-	wg.Go(func() { n.host.inventory.cephPools.Run(ctx) })
+	wg.Go(func() { n.host.inventory.monitorPools(ctx) })
 	wg.Go(func() { n.host.volumes.Run(ctx) })
 	wg.Go(func() { n.host.backups.Run(ctx) })
 	wg.Go(func() { n.runSnapshots(ctx) })

@@ -20,7 +20,7 @@ func (i *inventory) sharedDirFacts(ctx context.Context, have *cluster.Node) (usa
 	return s.Usable, s.Trouble
 }
 
-// wait is pause, but also ends when the state of the shared directory or of a Ceph pool changes.
+// wait is pause, but also ends when the state of the shared directory or of a pool changes.
 func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -29,6 +29,7 @@ func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 		i.goingDown = true
 	case <-timer.C:
 	case <-i.sharedDir.Changed():
+	case <-i.pools.Changed():
 	case <-i.cephPools.Changed():
 	case <-i.networking.changed:
 	case <-ctx.Done():

@@ -206,6 +206,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	}
 	config, r := e.config(), chi.NewRouter()
 	config.Space, config.Files, config.Stopper = &fixedSpace{}, fakeFiles{}, idleHost{}
+	config.Pools = goodDirectories{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))
@@ -234,6 +235,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
 	e.exchangeImports()
+	e.exchangeStoragePools()
 	e.exchangeBMCs()
 	e.exchangeShutdown()
 	e.do("POST /roll", `{"roll":{"kind":"upgrade"}}`)

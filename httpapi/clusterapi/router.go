@@ -45,6 +45,7 @@ type Config struct {
 	Files        BackupBrowser      // nil: files cannot be read from backups
 	Volumes      VolumeWriter       // for the data of imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
+	Pools        PoolAdder          // nil: directory pools cannot be added
 	BMCs         BMCClient          // nil: BMCs cannot be used
 	Space        SpaceReader        // nil: shared storage cannot be measured
 
@@ -183,6 +184,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/names", s.scoped(listNames))
 		r.Get("/tasks", s.scoped(s.listTasks))
 		r.Get("/incidents", s.scoped(s.listIncidents))
+		s.storagePoolRoutes(r)
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)
 		s.volumeImportRoutes(r)

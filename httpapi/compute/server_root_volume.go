@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -11,15 +12,19 @@ import (
 // that boots from an image then gets a boot volume instead of a local disk: its flavor root.
 const specRootVolumeType = "kilonova:root_volume_type"
 
-// withFlavorRoot replaces the local root disk of a request with a volume, if the flavor asks for it.
+// withFlavorRoot replaces the local root disk of a request with a volume, if it is to be in a pool.
 // requested are the request's own devices, and devices includes those that its image names.
 func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice, error) {
 	f, err := o.usableFlavor(string(o.want.Flavor))
-	if err != nil || f.ExtraSpecs[specRootVolumeType] == "" {
+	if err != nil {
 		return devices, nil // chooseFlavor refuses a flavor that cannot be used.
 	}
 	if slices.ContainsFunc(requested, func(d blockDevice) bool { return d.boots() && d.Destination == "volume" }) {
 		return devices, nil
+	}
+	volumeType, err := o.rootVolumeType(f)
+	if volumeType == "" {
+		return devices, err
 	}
 	if !o.View.AllKnow(cluster.CephCommands) {
 		return nil, conflict("A flavor with the extra spec " + specRootVolumeType + " cannot be used until all nodes are upgraded.")
@@ -32,7 +37,13 @@ func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice,
 		return devices, nil
 	}
 	root := &devices[at]
-	if root.Source == "snapshot" { // The image of a volume-backed server keeps its own type.
+	if root.Source == "snapshot" { // The image of a volume-backed server keeps its own type, unless a pool is named.
+		if n, ok := o.View.Snapshot(cluster.SnapshotID(root.UUID)); ok && o.rootPool(f) != "" && o.rootPool(f) != n.Backend().Name() {
+			if t, ok := o.View.VolumeType(n.Type); ok && t.Encrypted() {
+				return nil, bad("The image's root disk is encrypted, so it must be created in the pool of its snapshot. Move it afterwards.")
+			}
+			root.Type = volumeType
+		}
 		root.Size, root.Delete, root.flavorRoot = max(root.Size, osapi.OptionalInt(f.DiskGiB)), true, true
 	}
 	if root.Source != "image" || root.Destination != "local" || o.want.Image != "" && o.want.Image != root.UUID {
@@ -41,19 +52,54 @@ func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice,
 	if err := root.checkFields(); err != nil {
 		return nil, err
 	}
-	return devices, o.makeFlavorRoot(root, f)
+	return devices, o.makeFlavorRoot(root, f, volumeType)
+}
+
+// rootPool returns the pool that the request names for the root disk, or else that of its flavor. A
+// flavor's volume type says more than its pool, and so comes first.
+func (o *order) rootPool(f *cluster.Flavor) string {
+	for _, hints := range []map[string]json.RawMessage{o.body.Hints, o.body.OldHints} {
+		if raw, ok := hints[cluster.KeyPool]; ok {
+			return hintText(raw)
+		}
+	}
+	if f.ExtraSpecs[specRootVolumeType] != "" {
+		return ""
+	}
+	return f.ExtraSpecs[cluster.KeyPool]
+}
+
+// rootVolumeType returns the volume type of the root disk, or "" if that is the server's own disk.
+func (o *order) rootVolumeType(f *cluster.Flavor) (string, error) {
+	name, ofFlavor := o.rootPool(f), f.ExtraSpecs[specRootVolumeType]
+	own, has := o.View.VolumeType(ofFlavor)
+	b, exists := o.View.Pool(name)
+	switch t, typed := o.View.PoolVolumeType(b); {
+	case name == "" || has && own.Backend() == b:
+		return ofFlavor, nil
+	case !exists || !typed || !o.Caller.Admin() && !t.OpenTo(o.Caller.ProjectID()):
+		return "", bad("The pool %.64q for the root disk could not be found.", name)
+	case has && own.Encrypted():
+		return "", bad("Flavor %s encrypts root disks with a volume type that is not in the pool %s.", f.Name, name)
+	case b.Default():
+		return "", nil
+	default:
+		return t.ID, nil
+	}
 }
 
 // makeFlavorRoot turns a local disk from an image into a volume.
-func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor) error {
+func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor, volumeType string) error {
 	image, boot, err := o.bootImage(root.UUID)
 	if err != nil {
 		return err
 	}
-	t, ok := o.View.VolumeType(f.ExtraSpecs[specRootVolumeType])
+	t, ok := o.View.VolumeType(volumeType)
 	switch {
 	case !ok || !o.Caller.Admin() && !t.OpenTo(o.Caller.ProjectID()):
 		return bad("Flavor %s cannot be used: the volume type in its extra spec %s could not be found.", f.Name, specRootVolumeType)
+	case isISO(image) && o.rootPool(f) != "":
+		return bad("A root disk in the pool %s cannot be made from an ISO image. Map the image to a cdrom volume, as --boot-from-volume does.", o.rootPool(f))
 	case isISO(image):
 		return bad("Flavor %s keeps root disks in volumes, and cannot boot an ISO image. Use another flavor, or map the image to a cdrom volume.", f.Name)
 	case f.DiskGiB > 0:
@@ -92,7 +138,14 @@ func imageOfServer(view *cluster.View, in *cluster.Instance) cluster.ImageID {
 // The cluster extends a flavor root during the resize.
 func (c *call) checkFlavorRoot(in *cluster.Instance, f *cluster.Flavor) error {
 	root, wanted := flavorRoot(c.View, in), f.ExtraSpecs[specRootVolumeType]
+	pool, now := f.ExtraSpecs[cluster.KeyPool], cluster.DefaultBackend()
+	if root != nil {
+		now = root.Backend()
+	}
+	otherPool := wanted == "" && pool != "" && pool != now.Name() && pool != in.Spec.Flavor.ExtraSpecs[cluster.KeyPool]
 	switch {
+	case otherPool && c.first() && (root != nil || !in.Spec.Boot.Volume):
+		return bad("Server disk was unable to be resized because: flavor %s names the pool %s, and a resize does not move the root disk. Move it first.", f.Name, pool)
 	case !c.first() || root == nil && (in.Spec.Boot.Volume || wanted == ""):
 		return nil
 	case root == nil || c.View.VolumeTypeName(wanted) != c.View.VolumeTypeName(in.Spec.Flavor.ExtraSpecs[specRootVolumeType]):

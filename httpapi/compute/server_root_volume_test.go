@@ -127,3 +127,31 @@ func TestFlavorRoot_IsMarkedOnARestoredServer(t *testing.T) {
 		t.Errorf("the attachment %+v is restored without its mark", a)
 	}
 }
+
+// A flavor names the pool of root disks, and a scheduler hint overrides it.
+func TestFlavorRoot_IsInTheNamedPool(t *testing.T) {
+	l := newLab(t)
+	l.Must(&cluster.AddStoragePool{Name: "nas", PoolKind: cluster.PoolSharedDir, TypeID: "t", Directories: []cluster.PoolDirectory{{Path: "/nas", ID: "d"}}})
+	l.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: "pooled", Name: "pooled", VCPUs: 1, MemoryMiB: 64, DiskGiB: 2, RxTxFactor: 1,
+		ExtraSpecs: map[string]string{cluster.KeyPool: "nas"}}})
+	l.rootVolumeFlavor("secret", 2, "local-encrypted")
+	request := func(flavor any, pool string) object {
+		return object{"server": object{"name": "s", "imageRef": l.image, "flavorRef": flavor, "networks": "none"}, "os:scheduler_hints": object{cluster.KeyPool: pool}}
+	}
+	create := func(flavor any, pool string) cluster.InstanceID {
+		return cluster.InstanceID(l.do("demo", "2.37", "POST", "/servers", request(flavor, pool)).want(202).text("server", "id"))
+	}
+	local := create(nano, "local")
+	l.settle()
+	l.act("demo", "2.1", local, object{"resize": object{"flavorRef": "pooled"}}).fails(400, "names the pool nas")
+	for _, id := range []cluster.InstanceID{create(nano, "nas"), l.server("demo", "s", object{"flavorRef": "pooled"})} {
+		if v, a := l.bootVolume(id); v.Backend().Name() != "nas" || !a.FlavorRoot {
+			t.Errorf("the root disk is %+v, attached as %+v", v, a)
+		}
+	}
+	if in, _ := l.Local().Instance(create("pooled", "local")); in.Spec.Boot.Volume {
+		t.Error("the hint did not override the flavor")
+	}
+	l.do("demo", "2.37", "POST", "/servers", request(nano, "none")).fails(400, "could not be found")
+	l.do("demo", "2.37", "POST", "/servers", request("secret", "nas")).fails(400, "encrypts")
+}

@@ -41,6 +41,7 @@ func Router(s Services) http.Handler {
 	h.hostDiskRoutes(r)
 	h.importRoutes(r)
 	h.usageRoutes(r)
+	h.poolRoutes(r)
 	h.trafficRoutes(r)
 	h.powerRoutes(r)
 	return r

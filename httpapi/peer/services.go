@@ -24,6 +24,7 @@ type Services struct {
 	Replicas   Replicas
 	Promiser   Promiser
 	Imports    Imports
+	Pools      PoolProber
 	HostDisks  HostDisks
 	Survivor   Survivor
 	Usage      UsageStore

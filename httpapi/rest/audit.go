@@ -155,7 +155,7 @@ func (x *exchange) describe() *cluster.Audit {
 	case x.caller != nil:
 		a.User, a.UserName, a.Project, a.Admin = x.caller.User.ID, "", x.caller.ProjectID(), x.caller.Admin()
 	}
-	if !a.Admin && (a.ObjectType == "node" || a.ObjectType == "webhook" || a.ObjectType == "ceph_pool" || a.ObjectType == "aggregate") {
+	if !a.Admin && (a.ObjectType == "node" || a.ObjectType == "webhook" || a.ObjectType == "ceph_pool" || a.ObjectType == "storage_pool" || a.ObjectType == "aggregate") {
 		a.Object = "" // Apply would turn a guessed name into the ID, which shows that it exists
 	}
 	a.Source = r.RemoteAddr

@@ -49,30 +49,26 @@ func (c *call) listServices() error {
 	return c.reply(http.StatusOK, map[string]any{"services": all})
 }
 
-// backendsOf returns the names of the backends that a node has. Every node has each Ceph pool.
-func (c *call) backendsOf(n *cluster.Node) []string {
-	all := []string{cluster.BackendLocal}
-	if n.SharesVolumes() {
-		all = append(all, cluster.BackendShared)
-	}
-	for p := range c.View.CephPools() {
-		all = append(all, p.Name)
+// backendsOf returns the names of the pools that a node has.
+func (c *call) backendsOf(n *cluster.Node) (all []string) {
+	for _, b := range c.View.Pools() {
+		if c.View.HasPool(n, b) {
+			all = append(all, b.Name())
+		}
 	}
 	return all
 }
 
 // reaches reports whether a node can use one of its backends at the moment.
 func (c *call) reaches(n *cluster.Node, backend string) bool {
-	p, isPool := c.View.CephPool(backend)
-	return !isPool || n.ReachesBackend(p.Backend())
+	b, isPool := c.View.Pool(backend)
+	return !isPool || n.ReachesBackend(b)
 }
 
 // protocolOf returns the storage protocol of a backend.
 func (c *call) protocolOf(backend string) string {
-	if p, isPool := c.View.CephPool(backend); isPool {
-		return p.Backend().Protocol()
-	}
-	return cluster.StorageProtocol
+	b, _ := c.View.Pool(backend)
+	return b.Protocol()
 }
 
 // backends returns the names of a node's volume services.

@@ -6,8 +6,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// listPools shows the storage of each node. The capacity of the shared directory and of a Ceph pool
-// is not in the state, and Cinder's word for that is "unknown".
+// listPools shows the storage of each node. A capacity that the node has not reported is "unknown".
 func (c *call) listPools() error {
 	if err := c.admin("scheduler_extension:scheduler_stats:get_pools"); err != nil {
 		return err
@@ -44,9 +43,18 @@ func (c *call) poolCapabilities(n *cluster.Node, backend string) map[string]any 
 		"storage_protocol": c.protocolOf(backend), "driver_version": n.Version, "vendor_name": vendor,
 		"QoS_support": false, "multiattach": true, "thin_provisioning_support": true, "reserved_percentage": 0,
 	}
-	if backend == cluster.BackendLocal {
-		limit, used := n.Capacity.Limit().DiskGiB, c.View.Allocated(n.ID).DiskGiB
-		out["total_capacity_gb"], out["free_capacity_gb"], out["allocated_capacity_gb"] = limit, max(0, limit-used), used
+	b, _ := c.View.Pool(backend)
+	switch status, reported := c.View.PoolStatus(b, n.ID); {
+	case b.Default():
+		out["total_capacity_gb"] = n.Capacity.Limit().DiskGiB
+	case !reported || status.CapacityBytes == 0:
+		return out
+	case b.ClusterWide():
+		out["total_capacity_gb"], out["free_capacity_gb"] = status.CapacityBytes>>30, status.FreeBytes>>30
+		return out
+	default:
+		out["total_capacity_gb"] = status.CapacityBytes >> 30
 	}
+	out["free_capacity_gb"], out["allocated_capacity_gb"] = max(0, c.View.PoolFreeGiB(b, n.ID)), c.View.PoolAllocatedGiB(b, n.ID)
 	return out
 }

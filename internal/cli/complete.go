@@ -31,6 +31,7 @@ var listers = map[string]lister{
 	"GROUP":    securityGroupResource.names,
 	"BALANCER": balancerResource.names,
 	"MEMBER":   serverResource.names,
+	"POOL":     poolNames,
 	"PORT":     portResource.names,
 	"USER":     userResource.names,
 	"PROJECT":  projectResource.names,
@@ -46,7 +47,7 @@ type clusterLister func(ctx context.Context, get getter) ([]string, error)
 var clusterListers = map[string]clusterLister{
 	"NODE":     clusterResource[clusterapi.Node]{key: "node", name: func(n clusterapi.Node) string { return n.Name }}.names,
 	"ID":       tokenResource.names,
-	"POOL":     cephPoolResource.names,
+	"POOL":     poolResource.names,
 	"WEBHOOK":  webhookResource.names,
 	"BACKUP":   backupResource.names,
 	"TARGET":   targetResource.names,

@@ -14,7 +14,7 @@ const ownPrefix = "kilonova:"
 var ownProperties = map[string][]string{
 	"server": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd,
 		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
-	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, ownPrefix + "root_volume_type",
+	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, cluster.KeyPool, ownPrefix + "root_volume_type",
 		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
 	"volume": {cluster.KeyReplicas},
 }

@@ -40,7 +40,7 @@ On another machine:   kilonova login 192.0.2.11`,
 	whole.GroupID = "node"
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
-	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newMailCommand(), newBackupsCommand(), newSnapshotsCommand(), newCephCommand(), newDeviceCommand())
+	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newMailCommand(), newBackupsCommand(), newSnapshotsCommand(), newPoolCommand(), newCephCommand(), newDeviceCommand())
 	root.AddCommand(newLoginCommand(), newLogoutCommand(), newVersionCommand())
 	eachCommand(root, explainLocalOnly)
 	eachCommand(root, addListFlags)

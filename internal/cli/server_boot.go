@@ -11,7 +11,7 @@ import (
 type bootFlags struct {
 	image, volume    string
 	sizeGiB          int
-	volumeType       string
+	volumeType, pool string
 	deleteWithServer bool
 }
 
@@ -20,11 +20,14 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl.StringVar(&b.image, "image", "", "image to boot, by name or ID")
 	fl.StringVar(&b.volume, "volume", "", "existing volume to boot from instead of an image, by name or ID")
 	fl.IntVar(&b.sizeGiB, "boot-from-volume", 0, "copy the image to a new volume of this many GiB, and boot from that; with an ISO image, the volume is empty and the image is a CD-ROM")
-	fl.StringVar(&b.volumeType, "volume-type", "", "type of the volume that --boot-from-volume creates, e.g. shared or the name of a Ceph pool")
+	fl.StringVar(&b.volumeType, "volume-type", "", "type of the volume that --boot-from-volume creates, e.g. shared or the name of a pool")
+	fl.StringVar(&b.pool, "pool", "", "storage pool of the root disk (default: that of the flavor, or local)")
 	fl.BoolVar(&b.deleteWithServer, "delete-volume", false, "delete the boot volume when the server is deleted")
 	cmd.MarkFlagsOneRequired("image", "volume")
 	cmd.MarkFlagsMutuallyExclusive("image", "volume")
 	cmd.MarkFlagsMutuallyExclusive("boot-from-volume", "volume")
+	cmd.MarkFlagsMutuallyExclusive("pool", "volume")
+	cmd.MarkFlagsMutuallyExclusive("pool", "volume-type")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case cmd.Flags().Changed("boot-from-volume") && b.sizeGiB < 1:
@@ -36,7 +39,7 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 		}
 		return nil
 	}
-	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "volume": "VOLUME"})
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "volume": "VOLUME", "pool": "POOL"})
 }
 
 // apply finds the image or the volume, and adds it to opts.
@@ -49,6 +52,9 @@ func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpt
 		return err
 	}
 	image, err := imageResource.find(ctx, c, b.image)
+	if err == nil && b.pool != "" { // This also fails in an older cluster, which would ignore the hint.
+		b.volumeType, err = c.poolVolumeType(ctx, b.pool)
+	}
 	if b.sizeGiB == 0 {
 		opts.ImageRef = image.ID
 		return err

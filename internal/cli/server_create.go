@@ -13,6 +13,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/keypairs"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // maxUserData is Nova's limit, in bytes before they are encoded.
@@ -85,7 +87,7 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 	if err != nil {
 		return err
 	}
-	list, err := c.startServers(ctx, s, opts, q.keyName)
+	list, err := c.startServers(ctx, s, opts, q)
 	if err != nil {
 		return err
 	}
@@ -114,10 +116,14 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 }
 
 // startServers asks for the servers, and gives them as they are at once.
-func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, opts servers.CreateOpts, key string) ([]servers.Server, error) {
-	request := keypairs.CreateOptsExt{CreateOptsBuilder: opts, KeyName: key}
+func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, opts servers.CreateOpts, q serverRequest) ([]servers.Server, error) {
+	request := keypairs.CreateOptsExt{CreateOptsBuilder: opts, KeyName: q.keyName}
+	var hints servers.SchedulerHintOptsBuilder
+	if q.boot.pool != "" {
+		hints = servers.SchedulerHintOpts{AdditionalProperties: map[string]any{cluster.KeyPool: q.boot.pool}}
+	}
 	if opts.Max > 1 {
-		res := servers.Create(ctx, s, reserved{request}, nil)
+		res := servers.Create(ctx, s, reserved{request}, hints)
 		if res.Err != nil {
 			return nil, doing("create servers "+opts.Name, res.Err)
 		}
@@ -128,7 +134,7 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 		}
 		return serverResource.list(ctx, c, url.Values{"reservation_id": {id}, "sort_key": {"display_name"}, "sort_dir": {"asc"}})
 	}
-	made, err := servers.Create(ctx, s, request, nil).Extract()
+	made, err := servers.Create(ctx, s, request, hints).Extract()
 	if err != nil {
 		return nil, doing("create server "+opts.Name, err)
 	}

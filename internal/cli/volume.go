@@ -74,13 +74,18 @@ func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
 
 func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 	var opts volumes.CreateOpts
-	var image, snapshot string
+	var image, snapshot, pool string
 	var properties []string
 	var w waitFlags
 	cmd := f.command("create NAME --size GIB", "Create a volume", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		s, err := c.volume()
 		if err != nil {
 			return err
+		}
+		if pool != "" {
+			if opts.VolumeType, err = c.poolVolumeType(cmd.Context(), pool); err != nil {
+				return err
+			}
 		}
 		if image != "" {
 			found, err := imageResource.find(cmd.Context(), c, image)
@@ -117,13 +122,15 @@ created on the node of the first server that it is attached to.`
 	cmd.Example = `  kilonova volume create data --size 10
   kilonova volume create root --size 10 --image debian-12 --type shared`
 	cmd.Flags().IntVar(&opts.Size, "size", 0, "size in GiB; required, except with --snapshot")
-	cmd.Flags().StringVar(&opts.VolumeType, "type", "", "volume type: the name of a Ceph pool, or local (default) or shared, which may have the suffix -encrypted or -multiattach")
+	cmd.Flags().StringVar(&opts.VolumeType, "type", "", "volume type: the name of a pool, or local (default) or shared, which may have the suffix -encrypted or -multiattach")
+	cmd.Flags().StringVar(&pool, "pool", "", "storage pool, instead of --type")
 	cmd.Flags().StringVar(&image, "image", "", "image to copy into the volume, by name or ID")
 	cmd.Flags().StringVar(&snapshot, "snapshot", "", "volume snapshot to copy into the volume, by name or ID")
 	cmd.Flags().StringArrayVar(&properties, "property", nil, "property KEY=VALUE, e.g. kilonova:replicas=2; may be given more than once")
 	w.add(cmd)
 	cmd.MarkFlagsOneRequired("size", "snapshot")
+	cmd.MarkFlagsMutuallyExclusive("pool", "type")
 	cmd.MarkFlagsMutuallyExclusive("image", "snapshot")
-	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "snapshot": "SNAPSHOT"})
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "snapshot": "SNAPSHOT", "pool": "POOL"})
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // oldCopiesDir is beside instancesDir. It has one directory for each instance, in which a file is
-// named as its disk.
+// named as its disk. A volume on another file system stays there, and has a symbolic link here.
 const oldCopiesDir = "old-copies"
 
 var _ virt.Resyncer = (*Driver)(nil)
@@ -61,7 +61,7 @@ func (d *Driver) KeepOldVolume(id cluster.InstanceID, volume virt.DiskID, path s
 	}
 	var next, kept unix.Stat_t
 	to := filepath.Join(at.dir, filepath.Base(string(volume)))
-	if unix.Lstat(path, &next) != nil || unix.Lstat(to, &kept) == nil && kept.Blocks >= next.Blocks {
+	if unix.Lstat(path, &next) != nil || unix.Stat(to, &kept) == nil && kept.Blocks >= next.Blocks {
 		return nil
 	}
 	for _, dir := range []string{d.oldCopies().root, at.dir} {
@@ -69,7 +69,39 @@ func (d *Driver) KeepOldVolume(id cluster.InstanceID, volume virt.DiskID, path s
 			return err
 		}
 	}
-	return os.Rename(path, to)
+	if err := removeOldCopy(to); err != nil {
+		return err
+	}
+	if err := os.Rename(path, to); !errors.Is(err, unix.EXDEV) {
+		return err
+	}
+	beside := filepath.Dir(path) + ".old-copy" // The volume's own directory is about to be removed.
+	if err := errors.Join(os.Symlink(beside, to), durable.SyncDir(at.dir)); err != nil {
+		return err
+	}
+	return os.Rename(path, beside)
+}
+
+// removeOldCopy deletes an old copy, or a directory of them. A link stays for as long as the file
+// system that it leads to is not mounted.
+func removeOldCopy(path string) (err error) {
+	if target, notLink := os.Readlink(path); notLink == nil {
+		if _, err := os.Stat(filepath.Dir(target)); err != nil {
+			return nil
+		}
+		err = removeFile(target)
+	}
+	entries, _ := os.ReadDir(path)
+	for _, e := range entries {
+		err = errors.Join(err, removeOldCopy(filepath.Join(path, e.Name())))
+	}
+	if err == nil {
+		err = removeFile(path)
+	}
+	if errors.Is(err, unix.ENOTEMPTY) {
+		return nil
+	}
+	return err
 }
 
 // OldCopies implements virt.Resyncer.
@@ -100,7 +132,7 @@ func (d *Driver) DropOldCopy(id cluster.InstanceID, which virt.DiskID) error {
 	if err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join(at.dir, filepath.Clean("/"+string(which))))
+	return removeOldCopy(filepath.Join(at.dir, filepath.Clean("/"+string(which))))
 }
 
 // ReuseOldCopy implements virt.Resyncer.
@@ -122,7 +154,10 @@ func (d *Driver) reuseOldCopy(ctx context.Context, id cluster.InstanceID, r virt
 		return false, err
 	}
 	old := filepath.Join(at.dir, filepath.Base(string(r.ID)))
-	defer os.Remove(old)
+	defer removeOldCopy(old)
+	if target, err := os.Readlink(old); err == nil {
+		old = target
+	}
 	var st unix.Stat_t
 	if unix.Lstat(old, &st) != nil || st.Nlink != 1 { // A file with another name may still be in use.
 		return false, nil
@@ -145,7 +180,10 @@ func (d *Driver) reuseOldCopy(ctx context.Context, id cluster.InstanceID, r virt
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return false, err
 	}
-	return true, durable.Rename(old, empty)
+	if err = durable.Rename(old, empty); errors.Is(err, unix.EXDEV) { // The volume has moved to another pool.
+		return false, nil
+	}
+	return true, err
 }
 
 // fitOldCopy gives an old copy the size of an empty disk, and reports whether it can replace that.

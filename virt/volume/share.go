@@ -21,12 +21,13 @@ const (
 	maxOwner   = 128                  // bytes of an ID
 )
 
-// share is a directory that other nodes have, too. A marker in it says of which cluster, so that two clusters never take each other's
+// share is a directory outside the data directory. A marker in it says of which cluster, so that two clusters never take each other's
 // volumes for their own, and one that is not mounted is noticed: it has no marker.
 type share struct {
 	dir     string // "": there is none
 	cluster string
 	dataDir string
+	pool    string // the name of the pool; "": it is the built-in shared directory
 
 	state    shareState
 	buffered atomic.Bool // the file system has no direct I/O
@@ -57,6 +58,9 @@ func (s *share) markIfNew() error {
 
 // seen reports whether this node has used the directory before.
 func (s *share) seen() bool {
+	if s.pool != "" {
+		return true // Only Adopt marks the directory of a named pool.
+	}
 	seen, err := os.ReadFile(filepath.Join(s.dataDir, seenBefore))
 	return string(seen) == s.dir || err != nil && !errors.Is(err, fs.ErrNotExist)
 }
@@ -90,11 +94,11 @@ func (s *share) read(name string) (string, error) {
 func (s *share) trouble() error {
 	switch owner, err := s.owner(); {
 	case errors.Is(err, fs.ErrNotExist):
-		return unmarkedError{fmt.Errorf("the shared directory %s has no file %s: is its file system mounted? If it is a new and empty one, write %s into that file", s.dir, marker, s.cluster)}
+		return unmarkedError{fmt.Errorf("%s has no file %s: is its file system mounted? If it is a new and empty one, write %s into that file", s, marker, s.cluster)}
 	case err != nil:
 		return s.failed("read "+marker, err)
 	case owner != s.cluster:
-		return fmt.Errorf("the shared directory %s belongs to cluster %q, not to this one, %s", s.dir, owner, s.cluster)
+		return fmt.Errorf("%s belongs to cluster %q, not to this one, %s", s, owner, s.cluster)
 	}
 	return nil
 }
@@ -119,7 +123,7 @@ func (s *Store) TakeOver(former string) error {
 		return fmt.Errorf("take over the shared directory: %w", err)
 	}
 	if other := strings.TrimSpace(string(b)); other != s.share.cluster {
-		return fmt.Errorf("the shared directory %s was taken over from cluster %q by another cluster, %q", s.share.dir, former, other)
+		return fmt.Errorf("%s was taken over from cluster %q by another cluster, %q", s.share, former, other)
 	}
 	if err := replace(filepath.Join(s.share.dir, marker), s.share.cluster+"\n"); err != nil {
 		return fmt.Errorf("take over the shared directory: %w", err)

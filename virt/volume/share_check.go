@@ -33,27 +33,27 @@ func (unmarkedError) Unwrap() error { return ErrUnmarked }
 // It only reads. A write could have to wait for a dead client's locks, and would then take a healthy
 // node out of service during a failover.
 func (s *Store) CheckShare(want string) (id string, err error) {
-	dir := s.share.dir
+	dir := s.share
 	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil { // No client answers this from its cache.
-		return "", fmt.Errorf("the shared directory %s cannot be reached (%w): is its file system mounted?", dir, err)
+	if err := unix.Statfs(dir.dir, &st); err != nil { // No client answers this from its cache.
+		return "", fmt.Errorf("%s cannot be reached (%w): is its file system mounted?", dir, err)
 	}
 	if err := s.share.trouble(); err != nil {
 		return "", err
 	}
 	if st.Flags&unix.ST_RDONLY != 0 {
-		return "", fmt.Errorf("the shared directory %s is mounted read-only", dir)
+		return "", fmt.Errorf("%s is mounted read-only", dir)
 	}
 	switch id, err = s.share.read(idFile); {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", unmarkedError{fmt.Errorf("the shared directory %s has no file %s", dir, idFile)}
+		return "", unmarkedError{fmt.Errorf("%s has no file %s", dir, idFile)}
 	case err != nil:
 		return "", s.share.failed("read "+idFile, err)
 	case uuid.Validate(id) != nil:
-		return "", fmt.Errorf("the file %s in the shared directory %s is damaged: delete it", idFile, dir)
+		return "", fmt.Errorf("the file %s in %s is damaged: delete it", idFile, dir)
 	case want != "" && id != want:
-		return "", fmt.Errorf("the shared directory %s is not the one that the cluster uses (its ID is %s, not %s): "+
-			"is the same file system mounted on all hosts? If this is the right one, delete the file %s in it", dir, id, want, idFile)
+		return "", fmt.Errorf("%s is not the one that the cluster uses (its ID is %s, not %s): "+
+			"is the right file system mounted there? If this is the right one, delete the file %s in it", dir, id, want, idFile)
 	}
 	return id, nil
 }
@@ -66,39 +66,58 @@ func (s *Store) MarkShare(id string, first bool) error {
 	if err != nil && !(errors.Is(err, ErrUnmarked) && first && !s.share.seen()) {
 		return err
 	}
-	if point := unmounted(s.share.dir); err != nil && point != "" {
-		return fmt.Errorf("the shared directory %s is not mounted: %s is listed in %s, but nothing is mounted there", s.share.dir, point, fstab)
+	if notMounted := s.share.checkMounted(); err != nil && notMounted != nil {
+		return notMounted
 	}
 	if err := s.share.tryWriting(); err != nil { // Otherwise the files might belong to the anonymous user.
 		return err
 	}
-	if err := claim(filepath.Join(s.share.dir, marker), s.share.cluster); err != nil && !errors.Is(err, fs.ErrExist) {
-		return s.share.failed("write "+marker, err)
-	}
-	if err := s.share.trouble(); err != nil { // Another cluster may have been faster.
+	if err := s.share.claim(); err != nil {
 		return err
 	}
 	if id == "" {
 		id = uuid.NewString()
 	}
-	path := filepath.Join(s.share.dir, idFile)
-	err = written(path, id+"\n", func(temp string) error {
+	if err := writeID(filepath.Join(s.share.dir, idFile), id); err != nil {
+		return s.share.failed("write "+idFile, err)
+	}
+	return nil
+}
+
+func (s *share) checkMounted() error {
+	if point := unmounted(s.dir); point != "" {
+		return fmt.Errorf("%s is not mounted: %s is listed in %s, but nothing is mounted there", s, point, fstab)
+	}
+	return nil
+}
+
+// claim writes the cluster's marker, unless there is one.
+func (s *share) claim() error {
+	if err := claim(filepath.Join(s.dir, marker), s.cluster); err != nil && !errors.Is(err, fs.ErrExist) {
+		return s.failed("write "+marker, err)
+	}
+	return s.trouble() // Another cluster may have been faster.
+}
+
+// writeID writes a directory's ID into a file, unless that exists.
+func writeID(path, id string) error {
+	err := written(path, id+"\n", func(temp string) error {
 		// Only root may read it, so that CheckShare notices an export that begins to squash root.
 		if err := os.Chmod(temp, 0o600); err != nil {
 			return err
 		}
 		return os.Link(temp, path)
 	})
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return s.share.failed("write "+idFile, err)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
 	}
-	return nil
+	return err
 }
 
 // PrepareShare verifies that volumes can be created in the shared directory, which CheckShare has
 // accepted, and creates the directory for them.
 func (s *Store) PrepareShare() error {
-	if err := s.share.tryWriting(); err != nil {
+	if err := s.share.tryWriting(); err != nil && !isFull(err) { // A full pool must still delete volumes.
 		return err
 	}
 	if err := makePassable(s.sharedFolder()); err != nil {
@@ -150,9 +169,9 @@ func (s *share) failed(action string, err error) error {
 		err = errno
 	}
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() == 0 {
-		return fmt.Errorf("root cannot %s in the shared directory %s (%w): the server probably squashes root, export it with no_root_squash", action, s.dir, err)
+		return fmt.Errorf("root cannot %s in %s (%w): the server probably squashes root, export it with no_root_squash", action, s, err)
 	}
-	return fmt.Errorf("cannot %s in the shared directory %s: %w", action, s.dir, err)
+	return fmt.Errorf("cannot %s in %s: %w", action, s, err)
 }
 
 // The tables of the file systems that should be mounted and that are. Tests replace them.

@@ -22,10 +22,15 @@ type shareState struct {
 
 // errUnusable is ErrNoShare for a node that has a shared directory. Users may read it, so it leaves
 // the cause to ShareTrouble.
-type errUnusable struct{}
+type errUnusable struct{ pool string }
 
 // Error implements error.
-func (errUnusable) Error() string { return "the shared directory is unusable on this node" }
+func (e errUnusable) Error() string {
+	if e.pool != "" {
+		return "the pool " + e.pool + " is unusable on this node"
+	}
+	return "the shared directory is unusable on this node"
+}
 
 // Unwrap returns ErrNoShare.
 func (errUnusable) Unwrap() error { return ErrNoShare }
@@ -66,7 +71,7 @@ func (s *Store) ShareTrouble() error {
 // ShareBuffered reports whether PrepareShare found that the shared directory has no direct I/O.
 func (s *Store) ShareBuffered() bool { return s.share.buffered.Load() }
 
-func (s *share) hangs() error { return fmt.Errorf("the shared directory %s does not answer", s.dir) }
+func (s *share) hangs() error { return fmt.Errorf("%s does not answer", s) }
 
 // confirm reads the marker files again, because the file system may have been unmounted since the
 // last check.
@@ -86,7 +91,7 @@ func (s *share) confirm(id string) error {
 			return err
 		}
 		if found, err := s.read(idFile); err != nil || found != id {
-			return fmt.Errorf("the shared directory %s does not have the ID %s any more", s.dir, id)
+			return fmt.Errorf("%s does not have the ID %s any more", s, id)
 		}
 		return nil
 	})

@@ -127,14 +127,14 @@ func (s *Store) dir(id string, shared bool) (string, error) {
 	if id == "" || id == "." || id == ".." || strings.ContainsAny(id, "/\x00") {
 		return "", fmt.Errorf("%q is not a valid volume ID", id)
 	}
-	if !shared {
+	if !shared && s.share.pool == "" {
 		return filepath.Join(s.local, id), nil
 	}
 	if s.share.dir == "" {
 		return "", ErrNoShare
 	}
 	if !s.Shares() {
-		return "", errUnusable{}
+		return "", errUnusable{s.share.pool}
 	}
 	return filepath.Join(s.sharedFolder(), id), nil
 }

@@ -15,6 +15,18 @@ Overview:
 Shutdown:
   status: '`none`, `stopping`, `failed` or `stopped`.'
   forced_off: The names of the servers whose power was cut.
+StoragePool:
+  kind: '`dir`, `shared-dir` or `ceph`.'
+  status: '`ready`, `degraded` (some nodes cannot use it), `unavailable` or `draining`.'
+  space: The total of all nodes; null for members, or if unknown.
+  nodes: The nodes that have the pool; empty for members.
+StoragePoolSpace:
+  allocated_gib: The space that is promised to disks.
+StoragePoolNode:
+  path: Empty for Ceph and for built-in pools.
+  space: Null if unknown, or if the pool is shared.
+StoragePoolChange:
+  nodes: With `dir`, names or IDs of nodes. The default is all that lack the pool.
 ShutdownNode:
   step: '`stopping`, `failed`, `stopped`, `down` or `returned`.'
   running: The names of its servers that are still on.

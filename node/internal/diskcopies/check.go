@@ -92,7 +92,7 @@ func (g *Guard) BeforeChange(ctx context.Context, id cluster.InstanceID, grows c
 	var volumes []cluster.ReplicaVolume
 	for v, a := range view.VolumesOf(id) {
 		if !v.Backend().ClusterWide() && v.File.Node == g.Node && a.State == cluster.Attached {
-			volumes = append(volumes, cluster.ReplicaVolume{ID: v.ID, Place: v.File.Place})
+			volumes = append(volumes, cluster.ReplicaVolume{ID: v.ID, Place: v.File.Place, Storage: v.Traits.Storage})
 		}
 	}
 	files, err := g.filesAt(view, in, in.DiskEpoch(), volumes)
@@ -172,7 +172,10 @@ func (g *Guard) findFailure(ctx context.Context, view *cluster.View, in *cluster
 	if len(failed) == 0 {
 		return "", err
 	}
-	files, err := g.primaryFiles(view, in)
+	files, err := g.filesAt(view, in, in.DiskEpoch(), nil)
+	for _, v := range view.SettledVolumes(in) { // A pool whose disk has failed gives no paths.
+		files = append(files, file{id: virt.DiskID(v.ID), volume: v})
+	}
 	for _, f := range files {
 		if slices.Contains(failed, f.id) && (f.volume == nil || !f.volume.Traits.ReadOnly) {
 			return f.name() + " is damaged: the guest has had an I/O error on it", nil

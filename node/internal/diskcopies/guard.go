@@ -38,6 +38,9 @@ type Config struct {
 	Driver  Driver
 	Volumes mirror.Volumes
 	Log     *slog.Logger
+
+	// PoolDir returns the directory of a named pool that only this node uses, while that is usable.
+	PoolDir func(cluster.VolumeBackend) (string, error)
 }
 
 // Guard is one node's part in protecting the copies of disks. Create it with New, then call Run.
@@ -52,7 +55,7 @@ type Guard struct {
 	replicas map[cluster.InstanceID][]string // see markReplicas
 
 	marks sync.Mutex // held while marks are read or changed
-	files sync.Mutex // held while a saved file gets or loses its name
+	files sync.Map   // see lock
 }
 
 // New returns a Guard.
@@ -144,7 +147,7 @@ func (g *Guard) filesAt(view *cluster.View, in *cluster.Instance, epoch uint64, 
 func (g *Guard) primaryFiles(view *cluster.View, in *cluster.Instance) ([]file, error) {
 	var volumes []cluster.ReplicaVolume
 	for _, v := range view.SettledVolumes(in) {
-		volumes = append(volumes, cluster.ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB})
+		volumes = append(volumes, cluster.ReplicaVolume{ID: v.ID, Place: v.File.Place, Storage: v.Traits.Storage, SizeGiB: v.File.SizeGiB})
 	}
 	return g.filesAt(view, in, in.DiskEpoch(), volumes)
 }

@@ -190,11 +190,11 @@ func TestKeptCopy_OutlastsOverwritingAndRemoval(t *testing.T) {
 			p.must(p.opens())
 		}
 		p.replica.sweep(t.Context(), p.Local())
-		if text, err := os.ReadFile(p.replica.keptFile("a", 1, virt.DiskRoot)); string(text) != "good" {
+		if text, err := os.ReadFile(keptFile(p.replica.Dir, "a", 1, virt.DiskRoot)); string(text) != "good" {
 			t.Errorf("the kept copy has %q (%v)", text, err)
 		}
 		p.replicaIs(cluster.ReplicaCurrent)
-		if p.replica.sweep(t.Context(), p.Local()); !missing(p.replica.instanceDir("a")) {
+		if p.replica.sweep(t.Context(), p.Local()); !missing(instanceDir(p.replica.Dir, "a")) {
 			t.Error("the kept copy is not deleted")
 		}
 	}

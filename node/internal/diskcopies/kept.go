@@ -8,17 +8,20 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
-// keptDir has the saved files of kept copies, as INSTANCE/NUMBER/DISK.
+// keptDir has the saved files of kept copies, as INSTANCE/NUMBER/DISK. Each pool has its own, because a
+// file is saved as a hard link.
 const keptDir = "kept-copies"
 
 // maxCatchUpCopy is the most data of one disk that is copied before a catch-up where the file system has
@@ -28,20 +31,40 @@ const maxCatchUpCopy = 2 << 30
 // copyWait is how long a peer's request waits for a copy before it is told to ask again.
 const copyWait = 3 * time.Second
 
-func (g *Guard) instanceDir(id cluster.InstanceID) string {
-	return filepath.Join(g.Dir, keptDir, filepath.Base(string(id)))
+func instanceDir(root string, id cluster.InstanceID) string {
+	return filepath.Join(root, keptDir, filepath.Base(string(id)))
 }
 
-func (g *Guard) keptFile(id cluster.InstanceID, number uint64, disk virt.DiskID) string {
-	return filepath.Join(g.instanceDir(id), strconv.FormatUint(number, 10), filepath.Base(string(disk)))
+func keptFile(root string, id cluster.InstanceID, number uint64, disk virt.DiskID) string {
+	return filepath.Join(instanceDir(root, id), strconv.FormatUint(number, 10), filepath.Base(string(disk)))
+}
+
+// root returns the directory that has a pool's keptDir. The zero ReplicaVolume, which stands for an
+// instance's own disks, is in the default pool.
+func (g *Guard) root(pool cluster.VolumeBackend) (string, error) {
+	if pool.Default() {
+		return g.Dir, nil
+	}
+	return g.PoolDir(pool)
+}
+
+// lock returns the mutex that is held while a saved file below root gets or loses its name.
+func (g *Guard) lock(root string) *sync.Mutex {
+	mu, _ := g.files.LoadOrStore(root, new(sync.Mutex))
+	return mu.(*sync.Mutex)
 }
 
 // save gives a disk of a kept copy its name in keptDir, unless it has one. The error wraps
 // fs.ErrNotExist if the copy has no such disk.
 func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCopy, which virt.DiskID) (path string, err error) {
-	g.files.Lock()
-	defer g.files.Unlock()
-	if path = g.keptFile(id, c.Number, which); !missing(path) {
+	at, ok := c.Volume(cluster.VolumeID(which))
+	root, err := g.root(at.Backend())
+	if err != nil {
+		return "", err
+	}
+	g.lock(root).Lock()
+	defer g.lock(root).Unlock()
+	if path = keptFile(root, id, c.Number, which); !missing(path) {
 		return path, nil
 	}
 	if err := makeDir(filepath.Dir(path)); err != nil {
@@ -51,7 +74,6 @@ func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCo
 	if !isVolume {
 		return path, g.Driver.SaveDisk(id, c.Epoch, which, path)
 	}
-	at, ok := c.Volume(v.ID)
 	if !ok {
 		return "", fs.ErrNotExist
 	}
@@ -115,7 +137,12 @@ func (g *Guard) BeforeWrite(ctx context.Context, view *cluster.View, in *cluster
 	if err := g.checkReplica(ctx, view, in, which); err != nil || !rebuild && !in.Replica.Behind {
 		return err
 	}
-	if err := g.dropUnlisted(view, in); err != nil {
+	at, _ := in.Replica.Copy(cluster.VolumeID(which))
+	root, err := g.root(at.Backend())
+	if err == nil {
+		err = g.dropUnlisted(root, view, in)
+	}
+	if err != nil {
 		return err
 	}
 	for _, c := range in.Copies.Kept {
@@ -200,14 +227,25 @@ func (g *Guard) copyIfShared(ctx context.Context, path string, anySize bool) err
 
 // sweep deletes the files of copies that the state has dropped.
 func (g *Guard) sweep(ctx context.Context, view *cluster.View) {
-	entries, _ := os.ReadDir(filepath.Join(g.Dir, keptDir))
+	g.sweepIn(ctx, g.Dir, view)
+	for p := range view.StoragePools() {
+		if root, err := g.root(p.Backend()); err == nil {
+			bounded, cancel := context.WithTimeout(ctx, callTimeout) // The pool may begin to hang.
+			_ = abandon.On(bounded, func() error { g.sweepIn(bounded, root, view); return nil })
+			cancel()
+		}
+	}
+}
+
+func (g *Guard) sweepIn(ctx context.Context, root string, view *cluster.View) {
+	entries, _ := os.ReadDir(filepath.Join(root, keptDir))
 	for _, e := range entries {
 		id := cluster.InstanceID(e.Name())
 		var err error
 		if in, ok := view.Instance(id); ok {
-			err = g.dropUnlisted(view, in)
+			err = g.dropUnlisted(root, view, in)
 		} else if g.isDeleted(ctx, id) {
-			err = g.remove(g.instanceDir(id))
+			err = g.remove(instanceDir(root, id))
 		}
 		if err != nil {
 			g.Log.Warn("failed to delete a copy of disks that is no longer needed, will retry", "instance", id, "err", err)
@@ -229,23 +267,23 @@ func (g *Guard) isDeleted(ctx context.Context, id cluster.InstanceID) bool {
 
 // dropUnlisted deletes the copies that an instance has had and no longer has, and the files of deleted
 // volumes. The view may be old.
-func (g *Guard) dropUnlisted(view *cluster.View, in *cluster.Instance) (err error) {
-	entries, _ := os.ReadDir(g.instanceDir(in.ID))
+func (g *Guard) dropUnlisted(root string, view *cluster.View, in *cluster.Instance) (err error) {
+	entries, _ := os.ReadDir(instanceDir(root, in.ID))
 	for _, e := range entries {
 		number, notOurs := strconv.ParseUint(e.Name(), 10, 64)
 		c, listed := in.KeptCopy(number)
 		if notOurs == nil && !listed && number <= in.Copies.Count {
-			err = errors.Join(err, g.remove(filepath.Join(g.instanceDir(in.ID), e.Name())))
+			err = errors.Join(err, g.remove(filepath.Join(instanceDir(root, in.ID), e.Name())))
 		}
 		for _, v := range c.Volumes {
 			if _, ok := view.Volume(v.ID); !ok {
-				err = errors.Join(err, g.remove(g.keptFile(in.ID, number, virt.DiskID(v.ID))))
+				err = errors.Join(err, g.remove(keptFile(root, in.ID, number, virt.DiskID(v.ID))))
 			}
 		}
 	}
-	g.files.Lock()
-	defer g.files.Unlock()
-	_ = os.Remove(g.instanceDir(in.ID)) // It fails unless the directory is empty.
+	g.lock(root).Lock()
+	defer g.lock(root).Unlock()
+	_ = os.Remove(instanceDir(root, in.ID)) // It fails unless the directory is empty.
 	return err
 }
 

@@ -1,6 +1,7 @@
 package shareddir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,16 +26,24 @@ func (m *Monitor) check(ctx context.Context, prepared bool) (string, error) {
 			id, err = m.verify(ctx, view)
 		}
 	}
+	if err == nil && m.cfg.exclusive() {
+		err = m.watch(ctx, m.cfg.Store.CheckDevice)
+	}
 	if err == nil && !prepared {
 		err = m.watch(ctx, m.cfg.Store.PrepareShare)
 	}
 	if err == nil {
-		err = m.watch(ctx, m.measure)
+		err = m.watch(ctx, func() error { m.measure(!prepared); return nil })
 	}
-	if err == nil && view.SharedDirID() == "" && view.AllKnow(cluster.SharedDirCommands) {
+	if err == nil && m.wantedID(view) == "" && view.AllKnow(cluster.SharedDirCommands) {
 		err = m.record(ctx, view, id)
 	}
 	return id, err
+}
+
+// wantedID returns the ID that the directory must have, or "" if none is recorded yet.
+func (m *Monitor) wantedID(view *cluster.View) string {
+	return cmp.Or(m.cfg.pool.ID, view.SharedDirID())
 }
 
 // verify reads the directory's marker files. The directory of the cluster that this one was restored
@@ -47,7 +56,12 @@ func (m *Monitor) verify(ctx context.Context, view *cluster.View) (string, error
 				m.cfg.Log.Warn("failed to take over the shared directory from the original cluster, will retry", "err", err)
 			}
 		}
-		id, err = m.cfg.Store.CheckShare(view.SharedDirID())
+		if id, err = m.cfg.Store.CheckShare(m.wantedID(view)); err == nil || m.cfg.pool.ID == "" {
+			return err
+		}
+		if err = m.cfg.Store.Adopt(m.cfg.pool.ID); err == nil {
+			id, err = m.cfg.Store.CheckShare(m.cfg.pool.ID)
+		}
 		return err
 	})
 	if err != nil {
@@ -58,6 +72,9 @@ func (m *Monitor) verify(ctx context.Context, view *cluster.View) (string, error
 
 // mark writes the marker files that the current state allows, and returns that state.
 func (m *Monitor) mark(ctx context.Context) (*cluster.View, error) {
+	if id := m.cfg.pool.ID; id != "" { // An operator may have written the marker on a new disk.
+		return m.cfg.Cluster.Local(), m.watch(ctx, func() error { return m.cfg.Store.MarkShare(id, false) })
+	}
 	bounded, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
 	view, err := m.cfg.Cluster.Read(bounded)
@@ -71,6 +88,9 @@ func (m *Monitor) mark(ctx context.Context) (*cluster.View, error) {
 // marked its empty mount point long ago, so only a directory that holds all shared volumes is proposed.
 // Any other stays in use until one is recorded.
 func (m *Monitor) record(ctx context.Context, view *cluster.View, id string) error {
+	if pool := poolWithID(view, id); pool != "" {
+		return fmt.Errorf("the shared directory %s is already the directory of %s", m.cfg.Dir, pool)
+	}
 	complete := true
 	for v := range view.Volumes() {
 		if v.Backend().Name() != cluster.BackendShared || v.File.SizeGiB == 0 || v.File.Remove {

@@ -1,4 +1,5 @@
-// Package shareddir monitors a node's directory for shared volumes.
+// Package shareddir monitors a node's directories for volumes: the shared directory, and those of
+// named pools. Pools runs one Monitor for each of the latter, and checks the directories of new pools.
 //
 // The Monitor decides whether the directory is usable: it is mounted, answers, is the cluster's, and
 // lets root create files and change their owner. It gives the result to the volume store and to the
@@ -6,7 +7,8 @@
 //
 // # Guarantees
 //
-// Only the first directory of a cluster is marked automatically. Its ID is recorded in the replicated
+// A named pool's directory is marked only if it has the file that was left there when it was added.
+// Only the first shared directory of a cluster is marked automatically. Its ID is recorded in the
 // state once all nodes know that command, and a directory with another ID is not used.
 //
 // # Concurrency

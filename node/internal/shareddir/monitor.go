@@ -44,7 +44,19 @@ type Config struct {
 	Cluster Cluster
 	Log     *slog.Logger
 
-	every, hung time.Duration // Tests shorten checkEvery and hungAfter.
+	pool        cluster.PoolDirectory // zero for the built-in shared directory
+	every, hung time.Duration         // Tests shorten checkEvery and hungAfter.
+}
+
+// exclusive reports whether no other node uses the directory.
+func (c *Config) exclusive() bool { return c.pool.Node != "" }
+
+// noun is what messages call the directory.
+func (c *Config) noun() string {
+	if c.pool.ID != "" {
+		return "directory"
+	}
+	return "shared directory"
 }
 
 // Status is the result of the last check.
@@ -54,15 +66,15 @@ type Status struct {
 	Trouble string // why a configured directory is not usable
 }
 
-// Monitor checks the shared directory. Its methods are safe for concurrent use.
+// Monitor checks one directory. Its methods are safe for concurrent use.
 type Monitor struct {
 	cfg     Config
 	known   chan struct{} // closed when there is a first result
 	changed chan struct{}
 
-	mu     sync.Mutex
-	status Status
-	space  *space // nil: not known
+	mu       sync.Mutex
+	status   Status
+	measured measurement
 }
 
 // New returns a Monitor. The caller calls Run.
@@ -97,8 +109,11 @@ func (m *Monitor) Run(ctx context.Context) {
 	if m.cfg.Dir == "" {
 		return
 	}
-	// A view that is behind may lack the directory's ID, and would accept any marked directory.
-	for _, err := m.cfg.Cluster.Read(ctx); err != nil; _, err = m.cfg.Cluster.Read(ctx) {
+	// A view that is behind may lack the shared directory's ID, and would accept any marked directory.
+	for m.cfg.pool.ID == "" {
+		if _, err := m.cfg.Cluster.Read(ctx); err == nil {
+			break
+		}
 		if !backoff.Sleep(ctx, retryEvery) {
 			return
 		}
@@ -141,10 +156,12 @@ func (m *Monitor) publish(id string, trouble error) {
 	switch {
 	case now == before:
 		return
+	case trouble != nil && m.cfg.pool.ID != "":
+		m.cfg.Log.Error("a pool's directory is unusable, its disks are unavailable on this node until it is fixed", "err", trouble)
 	case trouble != nil:
 		m.cfg.Log.Error("the shared directory is unusable, shared volumes are unavailable on this node until it is fixed", "err", trouble)
 	case before.Known:
-		m.cfg.Log.Info("the shared directory is usable again")
+		m.cfg.Log.Info("the " + m.cfg.noun() + " is usable again")
 	}
 	if !before.Known {
 		close(m.known)
@@ -172,7 +189,7 @@ func (m *Monitor) watch(ctx context.Context, f func() error) error {
 			return ctx.Err()
 		case <-timer.C:
 		}
-		hung := fmt.Errorf("the shared directory %s hangs: its file system has not answered for more than %s", m.cfg.Dir, m.cfg.hung)
+		hung := fmt.Errorf("the %s %s hangs: its file system has not answered for more than %s", m.cfg.noun(), m.cfg.Dir, m.cfg.hung)
 		m.publish("", hung)
 		if m.cfg.Store.ShareMounts() != mounts {
 			return hung

@@ -138,12 +138,19 @@ func Copy(ctx context.Context, to Backend, v Ref, from Source, bytes int64) erro
 type Backends struct {
 	builtIn map[string]Backend // by name
 	pools   *Pools             // may be nil
+
+	directories func(name string) (Backend, bool) // finds a named directory pool; may be nil
 }
 
 // named is the one place where a backend is chosen.
 func (all Backends) named(name string) (Backend, error) {
 	if b, ok := all.builtIn[name]; ok {
 		return b, nil
+	}
+	if all.directories != nil {
+		if b, ok := all.directories(name); ok {
+			return b, nil
+		}
 	}
 	if all.pools == nil {
 		return nil, fmt.Errorf("%w: this node has no backend %q", ErrBackendUnavailable, name)

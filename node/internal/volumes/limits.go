@@ -21,36 +21,6 @@ const (
 	maxOutage = time.Hour
 )
 
-// pool is a group of tasks that share a limit on how many run at the same time. A task that blocks
-// on shared storage, or a replica that takes days, so never delays the local volumes.
-type pool int
-
-const (
-	localPool pool = iota
-	sharedPool
-	cephPool
-	replicaPool
-)
-
-// poolOf returns the pool for the tasks on a backend. A task on two backends is in the greater one.
-func poolOf(b cluster.VolumeBackend) pool {
-	switch {
-	case b.Pool() != "":
-		return cephPool
-	case b.ClusterWide():
-		return sharedPool
-	}
-	return localPool
-}
-
-// newSlots returns a semaphore for each pool.
-func newSlots() map[pool]chan struct{} {
-	return map[pool]chan struct{}{
-		localPool: make(chan struct{}, maxTasks), sharedPool: make(chan struct{}, maxTasks), replicaPool: make(chan struct{}, maxReplicaTasks),
-		cephPool: make(chan struct{}, maxTasks),
-	}
-}
-
 // demand is what a task needs in order to run.
 type demand struct {
 	pool  pool
@@ -66,7 +36,10 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 	)
 	switch what.kind {
 	case replicateVolume: // It ends by itself when no data arrives any more.
-		return demand{pool: replicaPool}
+		if v, ok := view.Volume(cluster.VolumeID(what.id)); ok {
+			slots = poolOf(v.Backend())
+		}
+		return demand{pool: slots.and(replicaPool)}
 	case removeObsoleteCopy:
 		for r := range view.OrphanedFiles(self) {
 			if r.Folder() == what.id {
@@ -75,16 +48,16 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 		}
 	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		for _, n := range snapshotsOf(view, what) {
-			slots, sizeGiB = max(slots, poolOf(n.Backend())), sizeGiB+n.SizeGiB
+			slots, sizeGiB = slots.and(poolOf(n.Backend())), sizeGiB+n.SizeGiB
 		}
 	default:
 		if v, ok := view.Volume(cluster.VolumeID(what.id)); ok {
 			slots, sizeGiB = poolOf(v.Backend()), v.SizeGiB
 			if what.kind == createVolume {
-				slots = max(slots, poolOfSource(view, v.Source))
+				slots = slots.and(poolOfSource(view, v.Source))
 			}
 			if v.Retype != nil {
-				slots = max(slots, poolOf(v.Retype.Backend()))
+				slots = slots.and(poolOf(v.Retype.Backend()))
 			}
 		}
 	}

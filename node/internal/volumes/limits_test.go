@@ -15,7 +15,7 @@ import (
 
 func TestDemandOf_FollowsSizeAndStorage(t *testing.T) {
 	c := resttest.NewCloud(t)
-	for kind, want := range map[string]pool{"local": localPool, "shared": sharedPool} {
+	for kind, want := range map[string]pool{"local": localPool, "shared": "shared"} {
 		id := cluster.VolumeID(rest.NewUUID())
 		c.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: id, Project: c.Projs["demo"], User: c.Users["demo"], SizeGiB: 400, Type: kind}})
 		got := demandOf(c.Local(), c.Node.ID, task{kind: uploadVolume, id: string(id)})

@@ -14,7 +14,7 @@ import (
 
 // Limits and intervals of the loop.
 const (
-	maxTasks        = 4 // tasks that run at the same time on local storage, and as many on shared storage and on Ceph
+	maxTasks        = 4 // tasks that run at the same time in each storage pool
 	maxReplicaTasks = 1 // replica tasks, which have their own limit because they can take hours
 
 	// The pause after a pass is pacingFactor times the duration of the pass, but at most maxPacing.
@@ -89,29 +89,22 @@ func (l *Loop) Run(ctx context.Context) {
 	if l.cfg.Backends.pools != nil {
 		sharedWorkers.Go(func() { l.sweepPools(ctx) })
 	}
-	l.removeTemporary(ctx, false)
-	slots := newSlots()
-	for range maxTasks { // No task may use shared storage while its temporary files are being removed.
-		slots[sharedPool] <- struct{}{}
-	}
-	sharedWorkers.Go(func() {
-		l.removeTemporary(ctx, true)
-		for range maxTasks {
-			<-slots[sharedPool]
-		}
-	})
+	l.removeTemporary(ctx, cluster.DefaultBackend())
+	table := newSlots()
 	for {
 		view, changed := l.cfg.Cluster.Latest()
+		table.cleanNew(view, &sharedWorkers, func(b cluster.VolumeBackend) { l.removeTemporary(ctx, b) })
 		began := time.Now()
 		wait := l.pass(view, func(what task) context.CancelFunc {
 			bounded, cancel := context.WithCancel(ctx)
 			needs, group := demandOf(view, l.cfg.Node, what), &workers
-			if needs.pool == sharedPool || needs.pool == cephPool {
+			slots := table.of(needs.pool)
+			if needs.pool.mayHang() {
 				group = &sharedWorkers
 			}
 			group.Go(func() {
 				defer cancel()
-				err := l.runWhenFree(bounded, slots[needs.pool], what, needs.limit)
+				err := l.runWhenFree(bounded, slots, what, needs.limit)
 				select {
 				case l.done <- taskResult{what, err}:
 				case <-ctx.Done():
@@ -138,13 +131,11 @@ func (l *Loop) awaitShared(workers *sync.WaitGroup) {
 }
 
 // runWhenFree runs a task as soon as a slot is free, unless it is cancelled first.
-func (l *Loop) runWhenFree(ctx context.Context, slots chan struct{}, what task, limit time.Duration) error {
-	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
-	case <-ctx.Done():
+func (l *Loop) runWhenFree(ctx context.Context, slots *slots, what task, limit time.Duration) error {
+	if !slots.take(ctx) {
 		return nil
 	}
+	defer slots.release()
 	err := within(ctx, limit, func(ctx context.Context) error { return l.runTask(ctx, what) })
 	if ctx.Err() != nil {
 		return nil

@@ -63,15 +63,15 @@ func (l *Loop) source(ctx context.Context, view *cluster.View, vol *cluster.Volu
 	return l.read(ctx, original)
 }
 
-// removeTemporary deletes the temporary copies that a killed daemon left behind on shared or on local
-// storage, because the tasks that needed them may be gone. It runs before the first task on that
+// removeTemporary deletes the temporary copies that a killed daemon left behind in one
+// pool, because the tasks that needed them may be gone. It runs before the first task on that
 // storage, so no copy is in use.
-func (l *Loop) removeTemporary(ctx context.Context, shared bool) {
+func (l *Loop) removeTemporary(ctx context.Context, in cluster.VolumeBackend) {
 	for tries := 0; ; tries++ {
 		view, err := l.cfg.Cluster.Read(ctx)
 		// The first check of the shared directory may be under way. If the directory stays unusable,
 		// tasks have to go on without this, so that they can fail.
-		if err == nil && (l.removeTemporaryOf(view, shared) || tries >= maxAttempts) {
+		if err == nil && (l.removeTemporaryOf(view, in) || tries >= maxAttempts) {
 			return
 		}
 		if !backoff.Sleep(ctx, minRetry) {
@@ -81,9 +81,9 @@ func (l *Loop) removeTemporary(ctx context.Context, shared bool) {
 }
 
 // removeTemporaryOf reports whether the storage could be reached.
-func (l *Loop) removeTemporaryOf(view *cluster.View, shared bool) (reached bool) {
+func (l *Loop) removeTemporaryOf(view *cluster.View, in cluster.VolumeBackend) (reached bool) {
 	for vol := range view.VolumesOn(l.cfg.Node) {
-		if b, err := l.cfg.Backends.of(vol); err == nil && vol.Backend().ClusterWide() == shared {
+		if b, err := l.cfg.Backends.of(vol); err == nil && vol.Backend() == in {
 			if _, err := b.Disk(refOf(vol)); errors.Is(err, ErrBackendUnavailable) {
 				return false
 			}
@@ -91,7 +91,7 @@ func (l *Loop) removeTemporaryOf(view *cluster.View, shared bool) (reached bool)
 		}
 	}
 	for vol := range view.VolumesCopiedTo(l.cfg.Node) { // A replica may have been the primary before a failover.
-		if b, err := l.cfg.Backends.of(vol); err == nil && vol.File.Copy.Node == l.cfg.Node && !shared {
+		if b, err := l.cfg.Backends.of(vol); err == nil && vol.File.Copy.Node == l.cfg.Node && vol.Backend() == in {
 			b.RemoveTemporary(refAt(vol, vol.File.Copy.Place))
 		}
 	}

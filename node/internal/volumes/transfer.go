@@ -62,7 +62,16 @@ func (l *Loop) MakeCopy(ctx context.Context, vol *cluster.Volume, one cluster.Re
 
 // CopyPath implements mirror.Volumes.
 func (l *Loop) CopyPath(vol *cluster.Volume, one cluster.ReplicaVolume) (string, error) {
-	d, err := l.disk(vol, refAt(vol, one.Place))
+	return l.pathIn(one.Backend(), refAt(vol, one.Place))
+}
+
+// pathIn returns the path of a copy of a volume, which may have moved to another pool since.
+func (l *Loop) pathIn(pool cluster.VolumeBackend, ref Ref) (string, error) {
+	b, err := l.cfg.Backends.named(pool.Name())
+	if err != nil {
+		return "", err
+	}
+	d, err := b.Disk(ref)
 	return d.Path, err
 }
 
@@ -197,12 +206,12 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 // offerObsolete calls Config.BeforeRemove for an obsolete copy of a local volume.
 func (l *Loop) offerObsolete(view *cluster.View, file *cluster.OrphanedFile) error {
 	vol, ok := view.Volume(file.Volume)
-	if !ok || l.cfg.BeforeRemove == nil || file.Backend().ClusterWide() || vol.Backend().ClusterWide() {
+	if !ok || l.cfg.BeforeRemove == nil || file.Backend().ClusterWide() {
 		return nil
 	}
-	d, err := l.disk(vol, refAt(vol, file.Place))
+	path, err := l.pathIn(file.Backend(), refAt(vol, file.Place))
 	if err != nil {
 		return err
 	}
-	return l.cfg.BeforeRemove(vol, file.Place, d.Path)
+	return l.cfg.BeforeRemove(vol, file.Place, path)
 }

@@ -1,0 +1,290 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"path"
+	"slices"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// PoolAdder has nodes check the directories of a new pool.
+type PoolAdder interface {
+	// AddPool calls commit if all the nodes can use their directories, and then waits a short time
+	// until they do. After a refusal the directories are as they were.
+	AddPool(ctx context.Context, op *cluster.AddStoragePool, nodes []*cluster.Node, commit func() error) error
+}
+
+// StoragePool is a pool of any kind as the API shows it.
+type StoragePool struct {
+	Name       string `json:"name"`
+	Kind       string `json:"kind"`
+	BuiltIn    bool   `json:"built_in"`
+	Status     string `json:"status"`      // ready, degraded, unavailable or draining
+	VolumeType string `json:"volume_type"` // empty if it has none
+
+	// These are only for administrators.
+	Space *StoragePoolSpace `json:"space"` // nil if unknown
+	Nodes []StoragePoolNode `json:"nodes"` // by name
+}
+
+// StoragePoolSpace is how full a pool is, as its nodes last reported.
+type StoragePoolSpace struct {
+	CapacityBytes int64 `json:"capacity_bytes"`
+	UsedBytes     int64 `json:"used_bytes"`
+	FreeBytes     int64 `json:"free_bytes"`
+	AllocatedGiB  int64 `json:"allocated_gib"` // promised to disks, which may be thin
+}
+
+// StoragePoolNode is a pool on one node.
+type StoragePoolNode struct {
+	ID       cluster.NodeID    `json:"id"`
+	Name     string            `json:"name"`
+	Path     string            `json:"path"` // empty for Ceph and for built-in pools
+	Usable   bool              `json:"usable"`
+	Reflinks bool              `json:"reflinks"`
+	Problem  string            `json:"problem"`
+	Space    *StoragePoolSpace `json:"space"` // nil if unknown, or if the pool is shared
+}
+
+// StoragePoolChange is the body of a request to add a pool or nodes of it, below the key "storage_pool".
+type StoragePoolChange struct {
+	Name      string   `json:"name"`
+	Dir       string   `json:"dir,omitempty"`
+	SharedDir string   `json:"shared_dir,omitempty"`
+	Nodes     []string `json:"nodes,omitempty"` // for Dir; empty means all that lack the pool
+}
+
+// storagePoolRoutes adds the routes for pools to a router that admits members.
+func (s *server) storagePoolRoutes(r chi.Router) {
+	r.Get("/storage-pools", handle(s.listStoragePools))
+	r.Get("/storage-pools/{pool}", handle(s.showStoragePool))
+	r = r.With(s.administrators)
+	r.Post("/storage-pools", reply(http.StatusCreated, s.postStoragePool))
+	r.Delete("/storage-pools/{pool}", handle(s.removeStoragePool))
+}
+
+func missingPool(name string) error {
+	return cluster.Errorf(cluster.NotFound, "Pool %.64q could not be found.", name)
+}
+
+// poolNodes describes the nodes that are meant to have a pool.
+func poolNodes(view *cluster.View, b cluster.VolumeBackend) []StoragePoolNode {
+	all := []StoragePoolNode{}
+	for n := range view.Hypervisors() {
+		if !view.HasPool(n, b) {
+			continue
+		}
+		node := StoragePoolNode{ID: n.ID, Name: n.Name, Usable: n.ReachesBackend(b)}
+		if p, ok := view.StoragePool(b.Name()); ok {
+			d, _ := p.DirectoryOn(n.ID)
+			node.Path = d.Path
+		}
+		if status, ok := view.PoolStatus(b, n.ID); ok {
+			if node.Reflinks, node.Problem = status.Reflinks, status.Problem; status.CapacityBytes > 0 {
+				node.Space = &StoragePoolSpace{CapacityBytes: status.CapacityBytes, UsedBytes: status.UsedBytes, FreeBytes: status.FreeBytes}
+			}
+		}
+		if view.DeclaredDead(n.ID) {
+			node.Usable, node.Problem = false, "the node is down"
+		} else if !node.Usable {
+			node.Problem = cmp.Or(node.Problem, n.Host.Trouble, "the node has not checked the pool yet")
+		}
+		all = append(all, node)
+	}
+	slices.SortFunc(all, func(a, b StoragePoolNode) int { return cmp.Compare(a.Name, b.Name) })
+	return all
+}
+
+func renderStoragePool(view *cluster.View, b cluster.VolumeBackend, admin bool) StoragePool {
+	out := StoragePool{Name: b.Name(), Kind: string(b.Kind()), BuiltIn: b.BuiltIn(), Status: "ready", Nodes: poolNodes(view, b)}
+	if t, ok := view.PoolVolumeType(b); ok {
+		out.VolumeType = t.Name
+	}
+	for d := range view.PoolDrains() {
+		if d.Pool == b.Name() && d.Node == "" {
+			out.Status = "draining"
+		}
+	}
+	if !slices.ContainsFunc(out.Nodes, func(n StoragePoolNode) bool { return n.Usable }) {
+		out.Status = "unavailable"
+	} else if out.Status == "ready" && slices.ContainsFunc(out.Nodes, func(n StoragePoolNode) bool { return !n.Usable }) {
+		out.Status = "degraded"
+	}
+	if admin {
+		out.sumSpace(view, b)
+	} else {
+		out.Nodes = []StoragePoolNode{}
+	}
+	return out
+}
+
+// sumSpace adds up the nodes' space. A shared pool counts once, as a node that can use it sees it.
+func (p *StoragePool) sumSpace(view *cluster.View, b cluster.VolumeBackend) {
+	for i, n := range p.Nodes {
+		switch {
+		case n.Space == nil:
+		case b.ClusterWide():
+			if p.Nodes[i].Space = nil; p.Space == nil || n.Usable {
+				p.Space = n.Space
+			}
+		default:
+			n.Space.AllocatedGiB = view.PoolAllocatedGiB(b, n.ID)
+			p.Space = cmp.Or(p.Space, &StoragePoolSpace{})
+			p.Space.CapacityBytes += n.Space.CapacityBytes
+			p.Space.UsedBytes += n.Space.UsedBytes
+			p.Space.FreeBytes += n.Space.FreeBytes
+			p.Space.AllocatedGiB += n.Space.AllocatedGiB
+		}
+	}
+	if p.Space != nil && b.ClusterWide() {
+		p.Space.AllocatedGiB = view.PoolAllocatedGiB(b, "")
+	}
+}
+
+// visiblePools returns the pools that the caller may use: all, or only the one with a name.
+func (s *server) visiblePools(r *http.Request, name string) ([]StoragePool, error) {
+	admin, project, err := s.scope(r)
+	if err != nil {
+		return nil, err
+	}
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	all := []StoragePool{}
+	for _, b := range view.Pools() {
+		t, typed := view.PoolVolumeType(b)
+		switch {
+		case name != "" && b.Name() != name:
+		case !admin && !(typed && t.OpenTo(project)):
+		case b.BuiltIn() && b.ClusterWide() && len(poolNodes(view, b)) == 0 && !view.HasSharedDir():
+		default:
+			all = append(all, renderStoragePool(view, b, admin))
+		}
+	}
+	return all, nil
+}
+
+func (s *server) listStoragePools(r *http.Request) (any, error) {
+	all, err := s.visiblePools(r, "")
+	return map[string]any{"storage_pools": all}, err
+}
+
+func (s *server) showStoragePool(r *http.Request) (any, error) {
+	name := rest.Param(r, "pool")
+	found, err := s.visiblePools(r, name)
+	if len(found) == 0 {
+		return nil, cmp.Or(err, missingPool(name))
+	}
+	return map[string]any{"storage_pool": found[0]}, nil
+}
+
+func (s *server) postStoragePool(r *http.Request) (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Pool StoragePoolChange `json:"storage_pool"`
+	}](r)
+	if err != nil {
+		return nil, err
+	}
+	return s.addStoragePool(r, body.Pool)
+}
+
+// addStoragePool checks and adds a pool's directories, and returns the body of the reply.
+func (s *server) addStoragePool(r *http.Request, c StoragePoolChange) (any, error) {
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	op, nodes, err := planStoragePool(view, c)
+	commit := func() error { _, err := rest.Change(r, s.Backend, op); return err }
+	switch {
+	case rest.Repeats(r, view):
+		err = commit() // It returns the first result.
+	case err != nil:
+	case s.Pools == nil:
+		err = cluster.Errorf(cluster.Unsupported, "This node cannot add pools.")
+	default:
+		err = s.Pools.AddPool(r.Context(), op, nodes, commit)
+	}
+	view = s.Backend.Local()
+	b, ok := view.Pool(c.Name)
+	if err != nil || !ok {
+		return nil, cmp.Or(err, missingPool(c.Name))
+	}
+	return map[string]any{"storage_pool": renderStoragePool(view, b, true)}, nil
+}
+
+// planStoragePool returns the command for a request, and the nodes that must check it. It touches no
+// directory. The command is never nil.
+func planStoragePool(view *cluster.View, c StoragePoolChange) (*cluster.AddStoragePool, []*cluster.Node, error) {
+	op := &cluster.AddStoragePool{Name: c.Name, PoolKind: cluster.PoolDir, TypeID: rest.NewUUID(), CheckedAt: view.Index()}
+	nodes, err := nodesToAdd(view, c)
+	if err != nil {
+		return op, nil, err
+	}
+	if c.SharedDir != "" {
+		op.PoolKind, op.Directories = cluster.PoolSharedDir, []cluster.PoolDirectory{{Path: path.Clean(c.SharedDir), ID: rest.NewUUID()}}
+		return op, nodes, op.Check(view)
+	}
+	for _, n := range nodes {
+		op.Directories = append(op.Directories, cluster.PoolDirectory{Node: n.ID, Path: path.Clean(c.Dir), ID: rest.NewUUID()})
+	}
+	return op, nodes, op.Check(view)
+}
+
+func nodesToAdd(view *cluster.View, c StoragePoolChange) (nodes []*cluster.Node, err error) {
+	switch {
+	case (c.Dir == "") == (c.SharedDir == ""):
+		return nil, cluster.Errorf(cluster.Invalid, "A pool needs either dir or shared_dir.")
+	case c.SharedDir != "" && len(c.Nodes) > 0:
+		return nil, cluster.Errorf(cluster.Invalid, "A shared directory is on all nodes, so it takes no list of nodes.")
+	}
+	for _, name := range c.Nodes {
+		n, err := findNode(view, name)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(nodes, n) {
+			nodes = append(nodes, n)
+		}
+	}
+	if len(nodes) > 0 {
+		return nodes, nil
+	}
+	all := slices.SortedFunc(view.Hypervisors(), func(a, b *cluster.Node) int { return cmp.Compare(a.Name, b.Name) })
+	b, exists := view.Pool(c.Name)
+	for _, n := range all {
+		// A dead node checks a shared directory by its marker when it returns.
+		if !(exists && view.HasPool(n, b)) && !(c.SharedDir != "" && view.DeclaredDead(n.ID)) {
+			nodes = append(nodes, n)
+		}
+	}
+	switch {
+	case len(all) == 0:
+		return nil, cluster.Errorf(cluster.Conflict, "The cluster has no node that stores disks.")
+	case len(nodes) == 0:
+		return all, nil // The checks then say why none can be added.
+	}
+	return nodes, nil
+}
+
+func (s *server) removeStoragePool(r *http.Request) (any, error) {
+	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
+		op := &cluster.RemoveStoragePool{Name: rest.Param(r, "pool")}
+		if query := r.URL.Query(); query.Has("node") {
+			n, err := findNode(view, query.Get("node"))
+			if err != nil {
+				return nil, err
+			}
+			op.Node = n.ID
+		}
+		return op, nil
+	})
+	return nil, err
+}

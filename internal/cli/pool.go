@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+var poolResource = clusterResource[clusterapi.StoragePool]{
+	noun: "pool", arg: "POOL", key: "storage_pool", whole: true,
+	name: func(p clusterapi.StoragePool) string { return p.Name },
+	columns: append([]column[clusterapi.StoragePool]{
+		{"Name", "name", func(p clusterapi.StoragePool) any { return p.Name }},
+		{"Kind", "kind", func(p clusterapi.StoragePool) any { return p.Kind }},
+		{"Status", "status", func(p clusterapi.StoragePool) any { return p.Status }},
+	}, poolSpaceColumns(func(p clusterapi.StoragePool) *clusterapi.StoragePoolSpace { return p.Space })...),
+	details: []column[clusterapi.StoragePool]{
+		{"Volume type", "volume_type", func(p clusterapi.StoragePool) any { return p.VolumeType }},
+	},
+}
+
+var poolNodeColumns = slices.Concat([]column[clusterapi.StoragePoolNode]{
+	{"Node", "name", func(n clusterapi.StoragePoolNode) any { return n.Name }},
+	{"Path", "path", func(n clusterapi.StoragePoolNode) any { return n.Path }},
+}, poolSpaceColumns(func(n clusterapi.StoragePoolNode) *clusterapi.StoragePoolSpace { return n.Space }), []column[clusterapi.StoragePoolNode]{
+	{"Reflinks", "reflinks", func(n clusterapi.StoragePoolNode) any { return n.Reflinks }},
+	{"Problem", "problem", func(n clusterapi.StoragePoolNode) any { return n.Problem }},
+})
+
+func poolSpaceColumns[T any](of func(T) *clusterapi.StoragePoolSpace) []column[T] {
+	size := func(field func(*clusterapi.StoragePoolSpace) int64) func(T) any {
+		return func(x T) any {
+			if space := of(x); space != nil {
+				return bytesSize(field(space))
+			}
+			return ""
+		}
+	}
+	return []column[T]{
+		{"Size", "capacity_bytes", size(func(s *clusterapi.StoragePoolSpace) int64 { return s.CapacityBytes })},
+		{"Used", "used_bytes", size(func(s *clusterapi.StoragePoolSpace) int64 { return s.UsedBytes })},
+		{"Free", "free_bytes", size(func(s *clusterapi.StoragePoolSpace) int64 { return s.FreeBytes })},
+		{"Allocated", "allocated_bytes", size(func(s *clusterapi.StoragePoolSpace) int64 { return s.AllocatedGiB << 30 })},
+	}
+}
+
+func newPoolCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "pool", Short: "Manage the storage pools that hold disks", GroupID: "node"}
+	cmd.AddCommand(
+		newPoolAddCommand(),
+		poolResource.listCommand(),
+		clusterCommand("show POOL", "Show a pool, with its space and problems on each node", cobra.ExactArgs(1), showPool),
+		newPoolRemoveCommand(),
+	)
+	return cmd
+}
+
+func showPool(cmd *cobra.Command, l *clusterClient, args []string) error {
+	pool, err := poolResource.find(cmd.Context(), l.orStale(cmd), args[0])
+	if err != nil {
+		return err
+	}
+	return printPool(l, pool)
+}
+
+func printPool(l *clusterClient, pool clusterapi.StoragePool) error {
+	if err := poolResource.print(l, pool); err != nil || l.out.json || len(pool.Nodes) == 0 {
+		return err
+	}
+	printLine(l.text, "")
+	return printList(l.out, poolNodeColumns, pool.Nodes)
+}
+
+func newPoolAddCommand() *cobra.Command {
+	var c clusterapi.StoragePoolChange
+	cmd := clusterCommand("add NAME", "Add a pool, or add nodes to one", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			c.Name = args[0]
+			pool, err := poolResource.send(cmd.Context(), l, http.MethodPost, "", c)
+			if err != nil {
+				return err
+			}
+			l.out.say("Added pool %s.", pool.Name)
+			return printPool(l, pool)
+		})
+	cmd.Long = `Adds a pool, and a volume type with the same name. Repeat it with --dir to give more nodes the
+pool; their paths may differ. For a Ceph pool, use "kilonova ceph add".
+
+The directory must exist, with its file system mounted. Each node checks it first, and nothing
+changes unless all of them accept it.`
+	cmd.Example = `  kilonova pool add fast --dir /srv/nvme
+  kilonova pool add bulk --dir /srv/hdd --node n1 --node n2
+  kilonova pool add nas --shared-dir /mnt/nas`
+	cmd.Flags().StringVar(&c.Dir, "dir", "", "directory on each node's own disk")
+	cmd.Flags().StringVar(&c.SharedDir, "shared-dir", "", "directory on a shared file system (NFS, CephFS) that all nodes mount")
+	cmd.Flags().StringSliceVar(&c.Nodes, "node", nil, "node that gets the pool; may be given more than once (default: all that lack it)")
+	cmd.MarkFlagsOneRequired("dir", "shared-dir")
+	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir")
+	cmd.MarkFlagsMutuallyExclusive("node", "shared-dir")
+	return cmd
+}
+
+func newPoolRemoveCommand() *cobra.Command {
+	var node string
+	cmd := clusterCommand("remove POOL", "Remove an empty pool and its volume types", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			if !cmd.Flags().Changed("node") {
+				return poolResource.delete(cmd.Context(), l, args[0], "")
+			}
+			path := poolResource.path() + segment(args[0]) + "?node=" + url.QueryEscape(node)
+			if err := l.call(cmd.Context(), http.MethodDelete, path, nil, nil); err != nil {
+				return err
+			}
+			l.out.say("Removed pool %s from node %s.", args[0], node)
+			return l.out.result(map[string]any{"id": args[0], "node": node, "deleted": true})
+		})
+	cmd.Long = `Removes a pool that holds no disk, snapshot or replica. It deletes no file and unmounts nothing.`
+	cmd.Flags().StringVar(&node, "node", "", "remove the pool only from this node")
+	return cmd
+}
+
+// poolVolumeType returns the name of the volume type that stands for a pool.
+func (c *cloud) poolVolumeType(ctx context.Context, name string) (string, error) {
+	l, err := c.cluster()
+	if err != nil {
+		return "", err
+	}
+	pool, err := poolResource.find(ctx, l.get, name)
+	if err == nil && pool.VolumeType == "" {
+		err = fmt.Errorf("the pool %s has no volume type: create one with the property volume_backend_name=%[1]s", name)
+	}
+	return pool.VolumeType, err
+}
+
+// poolNames is a lister.
+func poolNames(ctx context.Context, c *cloud) ([]string, error) {
+	l, err := c.cluster()
+	if err != nil {
+		return nil, err
+	}
+	return poolResource.names(ctx, l.get)
+}

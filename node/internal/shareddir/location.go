@@ -1,0 +1,53 @@
+package shareddir
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// location says where a directory really is, whatever symbolic links and bind mounts lead to it.
+type location struct {
+	path   string // without symbolic links
+	device string // of its file system, as MAJOR:MINOR
+	inside string // its path from the root of that file system
+}
+
+func locate(dir string) (location, error) {
+	path, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return location{}, err
+	}
+	table, err := os.ReadFile("/proc/self/mountinfo")
+	return locateIn(string(table), path), err
+}
+
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// locateIn finds a path in a table of mounts (proc_pid_mountinfo(5)).
+func locateIn(table, path string) location {
+	const deviceField, rootField, pointField = 2, 3, 4
+	found, longest := location{path: path}, 0
+	for line := range strings.Lines(table) {
+		fields := strings.Split(line, " ")
+		if len(fields) <= pointField {
+			continue
+		}
+		if point := mountEscapes.Replace(fields[pointField]); within(path, point) && len(point) >= longest {
+			found.device, longest = fields[deviceField], len(point)
+			found.inside = filepath.Join(mountEscapes.Replace(fields[rootField]), strings.TrimPrefix(path, point))
+		}
+	}
+	return found
+}
+
+// within reports whether path is dir or below it.
+func within(path, dir string) bool {
+	return dir != "" && strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
+}
+
+// overlaps reports whether one of the directories is, or contains, the other.
+func (l location) overlaps(other location) bool {
+	nested := func(a, b string) bool { return within(a, b) || within(b, a) }
+	return nested(l.path, other.path) || l.device == other.device && nested(l.inside, other.inside)
+}
