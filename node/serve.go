@@ -158,7 +158,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version, Pools: n.host.inventory.pools,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{}, Stopper: n.host.power,
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
-		BMCs: n.bmcConfig().Client,
+		BMCs: n.bmcConfig().Client, Disks: n.transport.client,
 	}
 }
 

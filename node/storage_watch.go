@@ -23,7 +23,7 @@ var (
 func (n *node) watchDisks(s *servers) *storagewatch.Disks {
 	_, err := os.Stat("/run/systemd/system") // See sd_booted(3).
 	host := hostdisk.Local(err == nil && os.Getenv("NOTIFY_SOCKET") != "" && n.cfg.Hypervisor.Driver != "sim")
-	disks := &storagewatch.Disks{Host: host, Node: n.id.Node, DataDir: n.dir.path, Cluster: n.state, Log: n.cfg.Log}
+	disks := &storagewatch.Disks{Host: host, Node: n.id.Node, DataDir: n.dir.path, SharedDir: n.cfg.SharedDir, Cluster: n.state, Log: n.cfg.Log}
 	s.after.begin(disks.Run)
 	return disks
 }

@@ -28,7 +28,8 @@
 // The fifth test boots one Debian 13 host with two NUMA cells, an IOMMU and a NIC with SR-IOV, and gives
 // its guests devices, dedicated CPUs and huge pages. It runs in "make test-machine".
 //
-// The sixth test powers one Debian 13 host off under a guest. It runs in "make test-machine".
+// The sixth test powers one Debian 13 host off under a guest, and the seventh makes pools of a host's
+// disks and lets them fail. They run in "make test-machine".
 //
 // The tests of the installer boot the image that KILONOVA_ISO names, in "make test-installer". The test
 // of arm64 emulates a host of that architecture with KVM, in "make test-arm64".

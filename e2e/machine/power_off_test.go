@@ -67,8 +67,20 @@ func TestMachine_PowerOffShutsGuestsDown(t *testing.T) {
 	h.step(t, "restarts of the services leave it alone", printed+`
 		systemctl is-active kilonova-guests
 		systemctl restart kilonova-guests; restart_daemon
-		await 300 printed '^'
-		systemd-run --on-active=15 --timer-property=AccuracySec=1s poweroff`)
+		await 300 printed '^'`)
+	h.powerOff(t)
+	again := newHost(1, t.TempDir())
+	again.boot(t, filepath.Join(h.dir, "disk.qcow2"), files, "52:54:00:00:00:01", newCable(t)[0], withoutAppArmor...)
+	t.Log(again.step(t, "the daemon outlasted the guest", `
+		await 300 journalctl --boot -1 --unit kilonova-guests --grep 'The host may go down'
+		journalctl --boot -1 --unit 'kilonova*' --unit 'libvirt*.service' --lines 30`))
+	again.step(t, "the guest had shut down cleanly, and runs again", printed+`await 900 printed '^$^'; is server slow ACTIVE`)
+}
+
+// powerOff shuts the host down, and waits until its QEMU has ended.
+func (h *host) powerOff(t *testing.T) {
+	t.Helper()
+	h.step(t, "it begins to power off", `systemd-run --on-active=15 --timer-property=AccuracySec=1s poweroff`)
 	for deadline := time.Now().Add(commandLimit); ; time.Sleep(time.Second) {
 		if _, err := os.Stat(h.agent.socket); err != nil { // QEMU removes it when it exits.
 			break
@@ -76,10 +88,4 @@ func TestMachine_PowerOffShutsGuestsDown(t *testing.T) {
 			t.Fatalf("the host is still on:\n%s", h.logs())
 		}
 	}
-	again := newHost(1, t.TempDir())
-	again.boot(t, filepath.Join(h.dir, "disk.qcow2"), files, "52:54:00:00:00:01", newCable(t)[0], withoutAppArmor...)
-	t.Log(again.step(t, "the daemon outlasted the guest", `
-		await 300 journalctl --boot -1 --unit kilonova-guests --grep 'The host may go down'
-		journalctl --boot -1 --unit 'kilonova*' --unit 'libvirt*.service' --lines 30`))
-	again.step(t, "the guest had shut down cleanly, and runs again", printed+`await 900 printed '^$^'; is server slow ACTIVE`)
 }

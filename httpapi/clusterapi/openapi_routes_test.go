@@ -64,6 +64,7 @@ var operations = []operation{
 	{"POST /nodes/{node}/drain", admin, 204, clusterapi.DrainRequest{}, nil, "Start a drain", "#drain"},
 	{"POST /nodes/{node}/undrain", admin, 204, nil, nil, "End a drain", ""},
 	{"POST /nodes/{node}/confirm-dead", admin, 204, nil, nil, "Confirm that a node is off. Returns 409 if it is reachable.", ""},
+	{"GET /nodes/{node}/disks", admin, 200, nil, object{"disks": []clusterapi.HostDisk{}}, "List a host's disks", "../operations/host-disks.md"},
 	{"GET /nodes/{node}/bmc", admin, 200, nil, object{"bmc": clusterapi.BMC{}}, "Show a host's BMC", ""},
 	{"PUT /nodes/{node}/bmc", admin, 200, object{"bmc": clusterapi.NewBMC{}}, object{"bmc": clusterapi.BMC{}}, "Check and set a host's BMC", ""},
 	{"DELETE /nodes/{node}/bmc", admin, 204, nil, nil, "Forget a host's BMC", ""},

@@ -206,7 +206,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	}
 	config, r := e.config(), chi.NewRouter()
 	config.Space, config.Files, config.Stopper = &fixedSpace{}, fakeFiles{}, idleHost{}
-	config.Pools = goodDirectories{}
+	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))
@@ -254,7 +254,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /ca /addresses /state /check /cpu-models /settings /nodes /nodes/node-1
 		/nodes/node-1/removal /nodes/node-1/usage?range=day /usage /tokens /keys /instances/ID/placement /instances/ID/protection
 		/instances/ID/replica /instances/ID/usage /events?limit=5 /webhooks /ceph-pools /ceph-pools/fast /backup /recovery
-		/ceph-pools/fast/space /shared-dir/space`, "ID", webID)) {
+		/ceph-pools/fast/space /shared-dir/space /nodes/node-1/disks`, "ID", webID)) {
 		e.do("GET "+path, "")
 	}
 	for _, path := range []string{"/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {

@@ -46,6 +46,7 @@ type Config struct {
 	Volumes      VolumeWriter       // for the data of imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 	Pools        PoolAdder          // nil: directory pools cannot be added
+	Disks        HostDisks          // nil: the hosts' disks cannot be listed or formatted
 	BMCs         BMCClient          // nil: BMCs cannot be used
 	Space        SpaceReader        // nil: shared storage cannot be measured
 
@@ -255,5 +256,6 @@ func (s *server) nodeRoutes(r chi.Router) {
 	r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
 	r.Delete("/nodes/{node}", handle(s.removeNode))
 	r.Get("/nodes/{node}/removal", handle(s.removal))
+	r.Get("/nodes/{node}/disks", handle(s.listHostDisks))
 	r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
 }

@@ -57,7 +57,8 @@ type StoragePoolChange struct {
 	Name      string   `json:"name"`
 	Dir       string   `json:"dir,omitempty"`
 	SharedDir string   `json:"shared_dir,omitempty"`
-	Nodes     []string `json:"nodes,omitempty"` // for Dir; empty means all that lack the pool
+	Nodes     []string `json:"nodes,omitempty"`   // for Dir; empty means all that lack the pool
+	Devices   []string `json:"devices,omitempty"` // instead of Dir, for one node
 }
 
 // storagePoolRoutes adds the routes for pools to a router that admits members.
@@ -191,6 +192,9 @@ func (s *server) postStoragePool(r *http.Request) (any, error) {
 	}](r)
 	if err != nil {
 		return nil, err
+	}
+	if len(body.Pool.Devices) > 0 {
+		return s.addDevicePool(r, body.Pool)
 	}
 	return s.addStoragePool(r, body.Pool)
 }

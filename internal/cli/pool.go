@@ -93,15 +93,20 @@ func newPoolAddCommand() *cobra.Command {
 pool; their paths may differ. For a Ceph pool, use "kilonova ceph add".
 
 The directory must exist, with its file system mounted. Each node checks it first, and nothing
-changes unless all of them accept it.`
+changes unless all of them accept it.
+
+--device formats an empty disk of one node with XFS and mounts it; two devices become a mirror. A disk
+with any signature is refused. Repeat an interrupted command to finish it.`
 	cmd.Example = `  kilonova pool add fast --dir /srv/nvme
   kilonova pool add bulk --dir /srv/hdd --node n1 --node n2
+  kilonova pool add safe --node n1 --device /dev/sdb --device /dev/sdc
   kilonova pool add nas --shared-dir /mnt/nas`
 	cmd.Flags().StringVar(&c.Dir, "dir", "", "directory on each node's own disk")
 	cmd.Flags().StringVar(&c.SharedDir, "shared-dir", "", "directory on a shared file system (NFS, CephFS) that all nodes mount")
 	cmd.Flags().StringSliceVar(&c.Nodes, "node", nil, "node that gets the pool; may be given more than once (default: all that lack it)")
-	cmd.MarkFlagsOneRequired("dir", "shared-dir")
-	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir")
+	cmd.Flags().StringArrayVar(&c.Devices, "device", nil, "empty disk to format; give it twice for a mirror")
+	cmd.MarkFlagsOneRequired("dir", "shared-dir", "device")
+	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir", "device")
 	cmd.MarkFlagsMutuallyExclusive("node", "shared-dir")
 	return cmd
 }

@@ -27,6 +27,11 @@ StoragePoolNode:
   space: Null if unknown, or if the pool is shared.
 StoragePoolChange:
   nodes: With `dir`, names or IDs of nodes. The default is all that lack the pool.
+  devices: One empty disk of one node to format, or two for a mirror.
+HostDisk:
+  type: '`hdd`, `ssd` or `nvme`.'
+  use: '`system`, `pool`, `holder`, `partitions`, `signature` or `empty`.'
+  health: '`ok`, `warning`, `failing` or `unknown`.'
 ShutdownNode:
   step: '`stopping`, `failed`, `stopped`, `down` or `returned`.'
   running: The names of its servers that are still on.

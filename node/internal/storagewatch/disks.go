@@ -29,11 +29,12 @@ const (
 
 // Disks serves and watches the disks of this node's host.
 type Disks struct {
-	Host    *hostdisk.Host
-	Node    cluster.NodeID
-	DataDir string
-	Cluster loop.Replica
-	Log     *slog.Logger
+	Host      *hostdisk.Host
+	Node      cluster.NodeID
+	DataDir   string
+	SharedDir string
+	Cluster   loop.Replica
+	Log       *slog.Logger
 
 	latest atomic.Pointer[[]hostdisk.Disk]
 }
@@ -67,8 +68,14 @@ func resolve(ctx context.Context, path string) string {
 	return target
 }
 
-// FormatDisks is hostdisk.Host.Format.
+// FormatDisks is hostdisk.Host.Format, unless the node would refuse the mount point as a pool.
 func (d *Disks) FormatDisks(ctx context.Context, pool string, devices []string) error {
+	mount := hostdisk.MountPoint(pool)
+	for _, dir := range []string{d.DataDir, d.SharedDir} {
+		if own := resolve(ctx, dir) + "/"; dir != "" && (strings.HasPrefix(mount+"/", own) || strings.HasPrefix(own, mount+"/")) {
+			return fmt.Errorf("the mount point %s overlaps the node's directory %s", mount, dir)
+		}
+	}
 	err := d.Host.Format(ctx, pool, devices)
 	if err == nil {
 		d.Log.Info("mounted the disks of a pool", "pool", pool, "devices", devices)
