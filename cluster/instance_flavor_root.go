@@ -1,38 +1,58 @@
 package cluster
 
-// rootToExtend returns an instance's flavor root if it is smaller than the flavor's disk, or nil.
-// See Attachment.FlavorRoot.
-func (s instanceState) rootToExtend(in *Instance, f *Flavor) *Volume {
-	for _, v := range s.volume().volumesOf(in.ID) {
-		if a, _ := v.AttachmentTo(in.ID); a.FlavorRoot && v.SizeGiB < f.DiskGiB {
-			return v
-		}
-	}
-	return nil
+import "cmp"
+
+// flavorGrowth is a volume that stands for a disk of a flavor, and the larger size of that disk.
+type flavorGrowth struct {
+	volume  *Volume
+	sizeGiB int64
 }
 
-// checkRootExtension refuses a resize whose flavor root cannot be extended. to is the destination,
+// volumesToExtend returns an instance's flavor root and its moved ephemeral and swap disks, if they are
+// smaller than a flavor's. See Attachment.FlavorRoot and Attachment.Replaces.
+func (s instanceState) volumesToExtend(in *Instance, f *Flavor) (all []flavorGrowth) {
+	for _, v := range s.volume().volumesOf(in.ID) {
+		a, _ := v.AttachmentTo(in.ID)
+		if a.FlavorRoot && v.SizeGiB < f.DiskGiB {
+			all = append(all, flavorGrowth{v, f.DiskGiB})
+		}
+		for _, d := range in.Spec.flavorDisks(f)[1:] {
+			if a.Replaces == d.id && v.SizeGiB < d.sizeGiB {
+				all = append(all, flavorGrowth{v, d.sizeGiB})
+			}
+		}
+	}
+	return all
+}
+
+// checkRootExtension refuses a resize if such a volume cannot be extended. to is the destination,
 // or "" if there is none yet.
 func (s instanceState) checkRootExtension(in *Instance, f *Flavor, to NodeID) *Error {
-	v := s.rootToExtend(in, f)
-	if v == nil {
-		return nil
-	}
-	if v.Status != VolumeInUse {
-		return invalidVolume("The root volume %s must be in-use to be extended, but it is %s.", v.ID, v.Status)
-	}
-	if n, ok := s.t.nodes.Get(to); ok {
-		if err := s.t.checkPoolSpace(v.Backend(), n, f.DiskGiB-v.SizeGiB); err != nil {
+	more := map[VolumeBackend]int64{}
+	var charges []charge
+	for _, g := range s.volumesToExtend(in, f) {
+		v := g.volume
+		if v.Status != VolumeInUse {
+			return invalidVolume("The %s volume %s must be in-use to be extended, but it is %s.", cmp.Or(v.Replaces(), RootDiskID), v.ID, v.Status)
+		}
+		more[v.Backend()] += g.sizeGiB - v.SizeGiB
+		charges = append(charges, charge{v.Type, Usage{GiB: g.sizeGiB - v.SizeGiB}})
+		if n, ok := s.t.nodes.Get(to); ok {
+			if err := s.t.checkPoolSpace(v.Backend(), n, more[v.Backend()]); err != nil {
+				return err
+			}
+		}
+		if err := s.volume().checkExtension(v, g.sizeGiB); err != nil {
 			return err
 		}
 	}
-	return s.volume().checkExtension(v, f.DiskGiB)
+	return s.quota().checkStorage(in.Project, charges...)
 }
 
-// extendRoot extends the flavor root of an instance that a resize has brought to its destination.
+// extendRoot extends those volumes of an instance that a resize has brought to its destination.
 // A volume cannot shrink, so this waits until nothing can refuse the resize.
 func (s instanceState) extendRoot(in *Instance) {
-	if v := s.rootToExtend(in, &in.Spec.Flavor); v != nil {
-		s.volume().growVolume(v, in.Spec.Flavor.DiskGiB)
+	for _, g := range s.volumesToExtend(in, &in.Spec.Flavor) {
+		s.volume().growVolume(g.volume, g.sizeGiB)
 	}
 }

@@ -54,7 +54,7 @@ func (v *View) VolumesMissingFrom(in *Instance, c KeptCopy) []*Volume {
 
 func (t *tables) volumesMissingFrom(in *Instance, r *Replica) (all []*Volume) {
 	for v := range t.local(in.ID) {
-		if _, copied := r.Copy(v.ID); !copied && v.File.Node == in.Node {
+		if _, copied := r.Copy(v.ID); !copied && v.File.Node == in.Node && v.Replaces() == "" {
 			all = append(all, v)
 		}
 	}
@@ -188,6 +188,8 @@ func (s instanceState) beginRecovery(in *Instance, number uint64) *Error {
 		if had, ok := c.Volume(place.ID); ok {
 			place.SizeGiB = had.SizeGiB
 			r.Volumes = append(r.Volumes, place)
+		} else if v, _ := s.t.volumes.Get(place.ID); v.Replaces() != "" { // The copy has it as one of its own disks.
+			r.Volumes = append(r.Volumes, place)
 		}
 	}
 	in.Replica = r
@@ -250,7 +252,9 @@ func (s instanceState) switchToCopy(in *Instance, r Replica, c KeptCopy) (*Insta
 			s.volume().saveVolume(v)
 		}
 	}
-	in.Images = slices.Concat(c.Base, slices.DeleteFunc(slices.Clone(in.Images), isBootDisk))
+	if !s.t.movedRoot(in.ID) {
+		in.Images = slices.Concat(c.Base, slices.DeleteFunc(slices.Clone(in.Images), isBootDisk))
+	}
 	in.renewGenerationID()
 	s.event().announceInstance(in, "server.recovered", false, "The server starts from "+s.t.describeCopy(c)+".")
 	in.dropCopies(func(one KeptCopy) bool { return one.Number == c.Number })

@@ -86,6 +86,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.activeAsking("pinned", "n2", pinned+oneGPU)
 	w.fillLayer7Tables()
 	w.fillTrafficTables()
+	w.fillDiskMoveTables()
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

@@ -309,6 +309,9 @@ type SnapshotFile struct {
 	UsedGiB   int64 `json:"used_gib,omitempty" since:"16"`
 	RevertGiB int64 `json:"revert_gib,omitempty" since:"16"`
 
+	// RevertTo is the kind and name of the volume's pool during a revert, if the volume has left this one.
+	RevertTo PoolRef `json:"revert_to,omitempty" since:"16"`
+
 	// Next is the node to which the file is being moved; see MoveSnapshot.
 	Next NodeID `json:"next,omitempty"`
 

@@ -244,6 +244,11 @@ func (s volumeState) deleteCephPool(o *DeleteCephPool) ([]string, *Error) {
 // poolUser names something that is in a pool, or returns "". It reads all volumes, which is
 // acceptable because pools are rarely removed.
 func (t *tables) poolUser(name string) string {
+	for _, m := range t.allPendingDiskMoves() {
+		if m.To.Pool == name {
+			return "the new copy of disk " + m.Disk
+		}
+	}
 	for v := range values(&t.volumes) {
 		if v.Traits.Pool == name || v.Retype != nil && v.Retype.Pool == name {
 			return "volume " + string(v.ID)

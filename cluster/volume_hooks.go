@@ -68,6 +68,8 @@ func (volumeState) eventObjects() map[string]eventObjectType {
 			func(x *VolumeBackend) (string, string, ProjectID) { return x.name, x.name, "" }).since(StoragePoolCommands),
 		"ceph_pool": objectType(false, (*tables).cephPool,
 			func(x *CephPool) (string, string, ProjectID) { return x.ID, x.Name, "" }),
+		"disk_move": objectType(true, func(t *tables, id string) (*DiskMove, bool) { return t.diskMoves.Get(id) },
+			func(x *DiskMove) (string, string, ProjectID) { return x.ID, x.Disk + " to " + x.To.Pool, x.Project }).since(DiskMoveCommands),
 		"volume_transfer":   {owned: true, find: (*tables).describeTransfer},
 		"volume_attachment": {owned: true, find: (*tables).describeAttachment},
 	}

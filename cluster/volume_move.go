@@ -73,7 +73,7 @@ const (
 	DiskMoveCancelled DiskMoveState = "cancelled"
 )
 
-// diskMoveMemory is how long the record of a move that has ended stays at least.
+// diskMoveMemory is how long the last move of a disk is remembered.
 const diskMoveMemory = 24 * time.Hour
 
 // Own reports whether the source is one of a server's own disks, as opposed to a volume.
@@ -267,6 +267,14 @@ func (c *verifier) diskMoves() {
 		if _, ok := t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: m.Volume, Node: m.Run.Node, Place: m.Run.Place})); ok {
 			c.fail("the target of disk move %s may be removed", m.ID)
 		}
+	}
+	for m := range values(&t.diskMoves) {
+		if _, ok := t.projects.Get(m.Project); !ok && m.Pending() {
+			c.fail("disk move %s belongs to project %s, which does not exist", m.ID, m.Project)
+		}
+	}
+	for d := range values(&t.drainedPools) {
+		c.optionalNode("pool drain "+d.ID, d.Node)
 	}
 	for v := range values(&t.volumes) {
 		if m, _ := lookup(&t.diskMoves, v.Move); v.Move != "" && (!m.running() || m.Volume != v.ID) {

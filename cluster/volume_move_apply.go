@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"slices"
 )
 
 func (s volumeState) moveDisks(o *MoveDisks) ([]string, *Error) {
@@ -16,9 +17,7 @@ func (s volumeState) moveDisks(o *MoveDisks) ([]string, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	s.forgetDiskMoves(func(m *DiskMove) bool {
-		return m.Finished.Add(diskMoveMemory) < s.t.meta.Time && s.t.poolDrain(m.Drain) == nil
-	})
+	s.forgetDiskMoves(func(old *DiskMove) bool { return s.t.obsoleteDiskMove(old, moves) })
 	var ids []string
 	for _, m := range moves {
 		_, exists := s.t.diskMoves.Get(m.ID)
@@ -37,6 +36,18 @@ func (s volumeState) moveDisks(o *MoveDisks) ([]string, *Error) {
 	}
 	s.startDiskMove(*moves[0])
 	return ids, nil
+}
+
+// obsoleteDiskMove reports whether the record of a move may go when others begin. Apart from the
+// attempts of a drain, each existing disk keeps at most one.
+func (t *tables) obsoleteDiskMove(old *DiskMove, begun []*DiskMove) bool {
+	_, hasServer := t.instances.Get(old.Instance)
+	_, hasVolume := t.volumes.Get(old.Volume)
+	sameDisk := func(m *DiskMove) bool {
+		return m.ID != old.ID && (m.Volume == old.Volume || m.Instance == old.Instance && m.Disk == old.Disk)
+	}
+	gone := !hasVolume && !(hasServer && old.Own())
+	return t.poolDrain(old.Drain) == nil && (gone || old.Finished.Add(diskMoveMemory) < t.meta.Time || slices.ContainsFunc(begun, sameDisk))
 }
 
 // forgetDiskMoves drops the records of some of the moves that have ended.
@@ -289,6 +300,7 @@ func (t *tables) serverObstacleToMove(m *DiskMove) string {
 // endDiskMovesOn ends the work of a node that has been removed.
 func (s volumeState) endDiskMovesOn(node NodeID) {
 	s.settleDiskMoves()
+	s.settlePoolDrains()
 	for _, old := range chosen(&s.t.diskMoves, func(m *DiskMove) bool { return m.Run.Node == node }) {
 		if m := *old; m.State == DiskMoveCleaning {
 			m.State = DiskMoveDone

@@ -107,6 +107,9 @@ func (t *tables) hasDrainedPool(d *PoolDrain) bool {
 }
 
 func (s volumeState) markDraining(d *PoolDrain, draining bool) {
+	if d.Node != "" {
+		s.t.nodeFeed.note(s.t.meta.Index, d.Node)
+	}
 	if old, ok := s.t.storagePools.Get(d.Pool); ok && d.Node == "" {
 		p := old.Clone()
 		p.Draining, p.Revision = draining, s.t.meta.Index

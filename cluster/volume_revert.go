@@ -52,6 +52,12 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	if !ok || s.t.isDead(node.ID) {
 		return nil, Errorf(Conflict, "Volume %s cannot be reverted now: no node that can read snapshot %s is up.", v.ID, n.ID)
 	}
+	if n.File.RevertTo = ""; v.Backend() != n.Backend() {
+		if !node.ReachesBackend(v.Backend()) {
+			return nil, unreachable(node, v.Backend())
+		}
+		n.File.RevertTo = PoolRef(string(v.Backend().kind) + ":" + v.Backend().name)
+	}
 	n.File.RevertGiB = v.rewrittenGiB(node.ID, n.File.UsedGiB)
 	if err := s.t.checkPoolSpace(v.Backend(), node, cmp.Or(n.File.RevertGiB, v.SizeGiB)); err != nil {
 		return nil, err
@@ -63,6 +69,14 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	s.saveVolume(v)
 	s.saveSnapshot(n)
 	return []string{string(v.ID)}, nil
+}
+
+// revertBackend returns the storage to which a revert copies the snapshot.
+func (n *VolumeSnapshot) revertBackend() VolumeBackend {
+	if n.File.RevertTo != "" {
+		return n.File.RevertTo.backend()
+	}
+	return n.Backend()
 }
 
 // revertTarget returns the snapshot with the given ID if it is the volume's latest.
@@ -100,7 +114,7 @@ func (t *tables) checkRevert(v *Volume, n *VolumeSnapshot) *Error {
 		return Errorf(Conflict, "Invalid snapshot: Snapshot %s status must be available to revert, it is %s.", n.ID, n.Status)
 	case n.File.Format == "" && (n.File.Node != "" || n.Fault != "" || n.Source.Copies()):
 		return Errorf(Conflict, "Invalid snapshot: The data of snapshot %s is incomplete or lost.", n.ID)
-	case v.Backend() != n.Backend() || !bytes.Equal(v.Secret, n.Secret):
+	case v.Backend() != n.Backend() && !t.allKnow(DiskMoveCommands) || !bytes.Equal(v.Secret, n.Secret):
 		return Errorf(Invalid, "Volume %s was retyped to another backend or encryption after snapshot %s was taken. "+
 			"Create a volume from the snapshot instead.", v.ID, n.ID)
 	case t.backingUp(v.ID, "") || t.backingUp(v.ID, n.ID):
@@ -158,7 +172,7 @@ func (s volumeState) revertReported(old *VolumeSnapshot, r *SnapshotReport) {
 // abandonRevert ends the revert from a snapshot that is being changed, and permits the node to
 // remove what it has copied.
 func (s volumeState) abandonRevert(n *VolumeSnapshot, node NodeID) {
-	s.orphanFile(&Volume{ID: n.Volume, SizeGiB: n.SizeGiB}, VolumePlace{node, n.File.RevertPlace}, n.Backend())
+	s.orphanFile(&Volume{ID: n.Volume, SizeGiB: n.SizeGiB}, VolumePlace{node, n.File.RevertPlace}, n.revertBackend())
 	n.File.RevertPlace = 0
 	n.Generation++
 	if n.Status == SnapshotRestoring {

@@ -46,7 +46,7 @@ func (t *tables) nodePools(node NodeID) (all NodePools) {
 		all.pools = append(all.pools, nodePool{
 			name: p.Name, budget: budgets[status.FileSystem], allocatedGiB: allocated,
 			limitGiB:  Capacity{DiskGiB: status.CapacityBytes >> 30, DiskRatio: n.Capacity.DiskRatio}.Limit().DiskGiB,
-			available: n.ReachesBackend(p.Backend()), draining: t.poolDrains(p.Backend()),
+			available: n.ReachesBackend(p.Backend()), draining: p.Draining || t.poolDrained(p.Backend(), node),
 			full: status.FreeBytes < status.CapacityBytes/100,
 		})
 	}

@@ -134,7 +134,7 @@ func (s volumeState) dropOrphanedFile(r *OrphanedFile) {
 // taken is the room that a snapshot takes on the node of its file.
 func (n *VolumeSnapshot) taken() Space {
 	if n.File.RevertPlace != 0 { // The volume's new file is beside it.
-		return n.space().Add(SpaceIn(n.Backend(), cmp.Or(n.File.RevertGiB, n.SizeGiB)))
+		return n.space().Add(SpaceIn(n.revertBackend(), cmp.Or(n.File.RevertGiB, n.SizeGiB)))
 	}
 	return n.space()
 }

@@ -22,8 +22,8 @@ func TestRetype_KeepsTheData(t *testing.T) {
 	data := s.MakeVolume("data", nil)
 	l.Attach(data)
 	write(l, data, "precious")
-	s.Run("a running server's volume is refused", func(s *harness.Cluster) {
-		a, err := s.Ask(s.Ctx, l.Via, retypeRequest(data, "shared"))
+	s.Run("a running server's volume cannot be encrypted", func(s *harness.Cluster) {
+		a, err := s.Ask(s.Ctx, l.Via, retypeRequest(data, "shared-encrypted"))
 		if err != nil || a.Want(http.StatusBadRequest) != nil || !strings.Contains(string(a.Body), "stop the server or detach the volume") {
 			s.T.Errorf("the answer is %s, %v", a.Body, err)
 		}

@@ -230,6 +230,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 
 	e.exchangeBackups()
+	e.exchangeDiskMoves()
 	e.exchangeServerSnapshots()
 	e.instance("i2", e.Node.ID, &cluster.Explanation{Node: e.Node.ID})
 	e.reportRunning("i2")

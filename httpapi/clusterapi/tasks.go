@@ -62,8 +62,10 @@ func (s *server) listTasks(r *scopedRead) (any, error) {
 	l.addRecent(limit)
 	l.addBusy()
 	l.addImports()
+	l.addDiskMoves()
 	if r.admin {
 		l.addDrains(s)
+		l.addPoolDrains()
 	}
 	var running, ended []Task
 	for _, t := range l.tasks {

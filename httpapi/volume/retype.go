@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
@@ -15,6 +16,13 @@ const onDemand = "on-demand"
 var retypeSchema = schema.Loose(map[string]*schema.Schema{
 	"new_type": schema.Text(1, maxText), "migration_policy": schema.OneOf(onDemand, "never", nil),
 }, "new_type")
+
+// movesToPool reports whether a retype is a disk move, which works under a running guest: the volume
+// is attached, and only its pool changes.
+func (c *call) movesToPool(v *cluster.Volume, t *cluster.VolumeType) bool {
+	return len(v.Attachments) == 1 && t.Backend() != v.Backend() && t.Trouble() == "" && t.Encrypted() == v.Traits.Encrypted &&
+		t.Multiattach() == v.Traits.Multiattach && c.View.AllKnow(cluster.DiskMoveCommands)
+}
 
 // retype gives a volume another type. A type with another backend or another encryption needs the
 // policy on-demand.
@@ -35,6 +43,11 @@ func (c *call) retype(v *cluster.Volume, raw json.RawMessage) error {
 	}
 	if !c.View.AllKnow(cluster.VolumeRetypeCommands) {
 		return bad("Invalid volume: Retype needs volume migration, which is not available until all nodes are upgraded.")
+	}
+	if c.movesToPool(v, t) {
+		return c.then(&cluster.MoveDisks{
+			ID: rest.NewUUID(), Disks: []string{string(v.ID)}, Pool: t.Backend().Name(), Type: t.ID, User: c.Caller.User.ID,
+		}, http.StatusAccepted)
 	}
 	op := &cluster.RetypeVolume{ID: v.ID, Type: t.ID}
 	if t.Encrypted() {

@@ -52,7 +52,7 @@ func poolSpaceColumns[T any](of func(T) *clusterapi.StoragePoolSpace) []column[T
 
 func newPoolCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "pool", Short: "Manage the storage pools that hold disks", GroupID: "node"}
-	cmd.AddCommand(
+	cmd.AddCommand(newPoolDrainCommand(),
 		newPoolAddCommand(),
 		poolResource.listCommand(),
 		clusterCommand("show POOL", "Show a pool, with its space and problems on each node", cobra.ExactArgs(1), showPool),

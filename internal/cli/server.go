@@ -35,6 +35,7 @@ func newServerCommand() *cobra.Command {
 		Short: "Manage servers (virtual machines)",
 	}
 	f.add(cmd)
+	cmd.AddCommand(newServerMoveDisksCommand())
 	cmd.AddCommand(newServerCloneCommand(), newServerDevicesCommand(f), newServerCreateCommand(f), newServerListCommand(f), newServerDeleteCommand(f),
 		serverResource.command(f, "show SERVER", "Show a server, by name or ID",
 			func(ctx context.Context, c *cloud, s servers.Server, _ []string) error { return c.showServer(ctx, s) }),

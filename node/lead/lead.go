@@ -73,6 +73,8 @@ type Leader struct {
 	orphans   map[cluster.OperationID]time.Time // when this leader saw first that the node of what is started elsewhere was removed
 	starts    map[cluster.OperationID]time.Time // when it saw first that a node starts what was brought there; the state's clock is not this node's
 
+	poolsDrained time.Time // when drainPools last looked
+
 	// Views in which nothing was to be done: as long as there is no newer one, nobody has to look at all instances again.
 	allPlaced *cluster.View // no instance waits for a node
 	allCopied *cluster.View // no replica is missing, or one too many
@@ -112,6 +114,7 @@ func (l *Leader) Run(ctx context.Context) {
 		l.relocateReplicas(ctx, view)
 		l.copyVolumes(ctx, view)
 		l.drain(ctx, view)
+		l.drainPools(ctx, view)
 		l.reclaim(ctx, view)
 		l.retries.tidy()
 		if !rest(ctx, changed) {

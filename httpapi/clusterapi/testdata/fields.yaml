@@ -317,6 +317,17 @@ BackupSchedule:
   running: The last run has yet to request some of its backups.
   next_retry: When the failed backups of the last run are tried again, or null.
   last_fault: The first failure since the last run or retry began, and how many there were.
+DiskMove:
+  disk: '`root`, `ephemeral`, `swap`, or the name or ID of a volume.'
+  volume_id: The volume that has the data after the move.
+  status: '`queued`, `copying`, `switching`, `done`, `failed` or `cancelled`.'
+  progress: In per cent.
+NewDiskMove:
+  disks: Roles such as `root`, devices such as `vdb`, or volumes. The default is all disks of the server.
+  allow_no_ha: Move even if no failover or replica is possible in the pool.
+PoolDrain:
+  status: '`draining`, `blocked` while nothing that is left can move, or `drained`.'
+  remaining: What else keeps a drained pool from being removed.
 ServerSnapshot:
   status: '`creating`, `available`, `restoring` during a rollback or a clone, `moving` to its server''s new host,
     or `error`.'

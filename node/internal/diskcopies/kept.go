@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -105,13 +106,23 @@ func (g *Guard) BeforeRemove(id cluster.InstanceID, through uint64) (err error) 
 		return nil
 	}
 	for _, c := range in.Copies.Kept {
-		for _, which := range ownDisks(in) {
+		for _, which := range slices.Concat(ownDisks(in), movedDisks(view, in)) {
 			if c.Node == g.Node && c.Epoch <= through {
 				err = errors.Join(err, g.saveBeforeRemoval(view, id, c, which))
 			}
 		}
 	}
 	return err
+}
+
+// movedDisks returns the instance's own disks that have become volumes. An older copy still has them.
+func movedDisks(view *cluster.View, in *cluster.Instance) (all []virt.DiskID) {
+	for _, a := range view.VolumesOf(in.ID) {
+		if a.Replaces != "" {
+			all = append(all, virt.DiskID(a.Replaces))
+		}
+	}
+	return all
 }
 
 // BeforeRemoveVolume saves an outdated file of a volume if a kept copy includes it. The file must not

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/loop"
@@ -84,14 +85,7 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 		if f.volume == nil {
 			continue
 		}
-		path, err := g.save(view, in.ID, c, f.id)
-		if at, _ := in.Replica.Copy(f.volume.ID); err == nil && missing(f.path) {
-			err = g.Volumes.MakeCopy(ctx, f.volume, at)
-		}
-		if err == nil {
-			err = disk.LinkOrCopy(path, f.path)
-		}
-		if err != nil {
+		if err := g.stageVolume(ctx, view, in, c, f); err != nil {
 			return fmt.Errorf("restore %s: %w", f.name(), err)
 		}
 	}
@@ -103,6 +97,34 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 		return err
 	}
 	return growOwnDisks(ctx, in, files)
+}
+
+// stageVolume gives the file of a volume its data from a kept copy. A copy from before a move between
+// pools may have that data as one of the server's own disks.
+func (g *Guard) stageVolume(ctx context.Context, view *cluster.View, in *cluster.Instance, c cluster.KeptCopy, f file) error {
+	which := f.id
+	if _, isVolume := c.Volume(f.volume.ID); !isVolume {
+		which = virt.DiskID(f.volume.Replaces())
+	}
+	at, _ := in.Replica.Copy(f.volume.ID)
+	path, err := g.save(view, in.ID, c, which)
+	if err == nil && missing(f.path) {
+		err = g.Volumes.MakeCopy(ctx, f.volume, at)
+	}
+	if err != nil {
+		return err
+	}
+	if which == f.id {
+		return disk.LinkOrCopy(path, f.path)
+	}
+	from := disk.Source{Location: path, Format: string(disk.Raw)}
+	if which == virt.DiskRoot {
+		from.Format = string(disk.QCOW2)
+	}
+	if err := os.Remove(f.path); err != nil {
+		return err
+	}
+	return disk.Copy(ctx, from, disk.Target{Location: f.path, Bytes: at.SizeGiB << 30})
 }
 
 // growOwnDisks gives disks from before a resize their present sizes, which the next replica will have.

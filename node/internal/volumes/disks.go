@@ -61,7 +61,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 // awaitsExtension reports whether a resized guest must not boot yet, because its root volume is
 // still being extended. Guests grow their root file system when they boot.
 func awaitsExtension(v *cluster.Volume, a *cluster.Attachment, in *cluster.Instance) bool {
-	return a.FlavorRoot && v.Status == cluster.VolumeExtending &&
+	return (a.FlavorRoot || a.Replaces != "") && v.Status == cluster.VolumeExtending &&
 		in.Status.Task == cluster.TaskResizeFinish && in.Status.VM != cluster.VMStopped
 }
 

@@ -1,0 +1,153 @@
+package clusterapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// PoolDrain is the drain of a storage pool, as the API shows it.
+type PoolDrain struct {
+	Pool      string          `json:"pool"`
+	Node      string          `json:"node"`
+	To        string          `json:"to"`
+	Status    string          `json:"status"` // draining, blocked or drained
+	Left      []PoolDrainItem `json:"left"`
+	Remaining []string        `json:"remaining"` // what else keeps a drained pool from being removed
+}
+
+// PoolDrainItem is a server or a volume that a drain has yet to move.
+type PoolDrainItem struct {
+	Name     string   `json:"name"`
+	ServerID string   `json:"server_id"`
+	Disks    []string `json:"disks"`
+	SizeGiB  int64    `json:"size_gib"`
+	Moving   bool     `json:"moving"`
+	Progress int      `json:"progress"` // per cent of the disk that is being copied
+	Obstacle string   `json:"obstacle"`
+}
+
+// NewPoolDrain is the body of a request to drain a pool.
+type NewPoolDrain struct {
+	To             string `json:"to,omitempty"`
+	Node           string `json:"node,omitempty"`
+	BytesPerSecond int64  `json:"bytes_per_second,omitempty"`
+}
+
+func (s *server) poolDrainRoutes(r chi.Router) {
+	r.Get("/pool-drains", s.forBackups(http.StatusOK, (*backupCall).listPoolDrains))
+	r.Get("/storage-pools/{pool}/drain", s.forBackups(http.StatusOK, (*backupCall).showPoolDrain))
+	r.Post("/storage-pools/{pool}/drain", s.forBackups(http.StatusAccepted, (*backupCall).drainPool))
+	r.Post("/storage-pools/{pool}/undrain", s.forBackups(http.StatusOK, (*backupCall).undrainPool))
+}
+
+func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
+	out := PoolDrain{Pool: d.Pool, To: d.To, Status: "drained", Left: []PoolDrainItem{}, Remaining: []string{}}
+	if n, ok := view.Node(d.Node); ok {
+		out.Node = n.Name
+	}
+	if d.Finished != 0 {
+		pool, _ := view.Pool(d.Pool)
+		out.Remaining = slices.AppendSeq(out.Remaining, view.PoolContents(pool, d.Node))
+		return out
+	}
+	blocked := 0
+	for _, item := range view.PlanPoolDrain(d) {
+		left := PoolDrainItem{Name: item.Name, ServerID: string(item.Instance), Disks: item.Disks, SizeGiB: item.SizeGiB, Obstacle: item.Obstacle}
+		if item.Moving != nil {
+			left.Moving, left.Progress = true, renderDiskMove(view, item.Moving).Progress
+		} else if item.Next == nil {
+			blocked++
+		}
+		out.Left = append(out.Left, left)
+	}
+	if out.Status = "draining"; blocked > 0 && blocked == len(out.Left) {
+		out.Status = "blocked"
+	}
+	return out
+}
+
+// drainedNode returns the ID of the node with a name, or "" for all nodes.
+func drainedNode(view *cluster.View, name string) (cluster.NodeID, error) {
+	if name == "" {
+		return "", nil
+	}
+	n, err := findNode(view, name)
+	if err != nil {
+		return "", err
+	}
+	return n.ID, nil
+}
+
+func (c *backupCall) findPoolDrain(nodeName string) (*cluster.PoolDrain, error) {
+	node, err := drainedNode(c.view, nodeName)
+	if err != nil {
+		return nil, err
+	}
+	pool := rest.Param(c.r, "pool")
+	for d := range c.view.PoolDrains() {
+		if d.Pool == pool && d.Node == node {
+			return d, nil
+		}
+	}
+	return nil, cluster.Errorf(cluster.NotFound, "The pool %.64s is not being drained on %s.", pool, cmp.Or(nodeName, "all nodes"))
+}
+
+func (c *backupCall) listPoolDrains() (any, error) {
+	all := []PoolDrain{}
+	for d := range c.view.PoolDrains() {
+		all = append(all, renderPoolDrain(c.view, d))
+	}
+	return map[string]any{"pool_drains": all}, nil
+}
+
+func (c *backupCall) showPoolDrain() (any, error) {
+	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
+	if err != nil {
+		return nil, err
+	}
+	return renderPoolDrain(c.view, d), nil
+}
+
+func (c *backupCall) drainPool() (any, error) {
+	body, err := rest.DecodeStrict[NewPoolDrain](c.r)
+	if err != nil {
+		return nil, err
+	}
+	d := cluster.PoolDrain{ID: rest.NewUUID(), Pool: rest.Param(c.r, "pool"), To: body.To, BytesPerSecond: body.BytesPerSecond}
+	if d.Node, err = drainedNode(c.view, body.Node); err != nil {
+		return nil, err
+	}
+	if d.ID, err = c.change(&cluster.DrainPool{Drain: d}); err != nil {
+		return nil, err
+	}
+	return renderPoolDrain(c.view, &d), nil
+}
+
+func (c *backupCall) undrainPool() (any, error) {
+	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
+	if err != nil {
+		return nil, c.unlessRepeated(err)
+	}
+	_, err = c.change(&cluster.EndPoolDrain{ID: d.ID})
+	return nil, err
+}
+
+func (l *taskList) addPoolDrains() {
+	for d := range l.view.PoolDrains() {
+		t := Task{ID: d.ID, Action: "drain", Object: l.object("storage_pool", d.Pool, d.Pool, ""), Started: d.Created.Std()}
+		if d.Finished == 0 {
+			shown := renderPoolDrain(l.view, d)
+			if t.Message = fmt.Sprintf("Servers and volumes left to move: %d.", len(shown.Left)); shown.Status == "blocked" {
+				t.Message += " " + shown.Left[0].Name + ": " + shown.Left[0].Obstacle
+			}
+		}
+		l.add(t, "", d.Finished, false)
+	}
+}

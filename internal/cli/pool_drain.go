@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+func newPoolDrainCommand() *cobra.Command {
+	var f poolMoveFlags
+	var req clusterapi.NewPoolDrain
+	cmd := clusterCommand("drain POOL", "Move all disks out of a storage pool", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		pool, query := "/storage-pools"+segment(args[0]), "?node="+url.QueryEscape(req.Node)
+		if f.cancel {
+			if err := l.call(cmd.Context(), http.MethodPost, pool+"/undrain"+query, nil, nil); err != nil {
+				return err
+			}
+			l.out.say("Pool %s is no longer drained.", args[0])
+			return l.out.result(attributes{"pool": args[0], "status": "cancelled"})
+		}
+		var d clusterapi.PoolDrain
+		poll := func(ctx context.Context) (workState, error) {
+			err := l.get(ctx, pool+"/drain"+query, &d)
+			return poolDrainProgress(d), err
+		}
+		var err error
+		if req.BytesPerSecond = f.bytesPerSecond(); f.status {
+			_, err = poll(cmd.Context())
+		} else if err = l.call(cmd.Context(), http.MethodPost, pool+"/drain", req, &d); err == nil {
+			err = f.wait.until(cmd, "the drain of pool "+d.Pool, poll)
+		}
+		if err != nil {
+			return err
+		}
+		if err := printPoolDrain(l, d); err != nil || d.Status != "blocked" || f.status {
+			return err
+		}
+		return fmt.Errorf("pool %s has disks that cannot move now; the drain continues when they can", d.Pool)
+	})
+	cmd.Long = `Move all disks out of a storage pool, while their servers keep running. The cluster continues if this
+command is interrupted. Snapshots stay in the pool, and are listed at the end. A server with a replica
+cannot fail over from the start of its move until the replica has been rebuilt.`
+	cmd.Flags().StringVar(&req.To, "to", "", "pool to move to (default: the emptiest one that is local or shared like this one)")
+	cmd.Flags().StringVar(&req.Node, "node", "", "drain the pool only on this node")
+	return f.add(cmd, "to")
+}
+
+func poolDrainProgress(d clusterapi.PoolDrain) workState {
+	state := workState{text: fmt.Sprintf("%d left", len(d.Left)), percent: -1, done: d.Status != "draining"}
+	for _, item := range d.Left {
+		if item.Moving {
+			state.text += fmt.Sprintf(", %s at %d %%", oneLine(item.Name), item.Progress/10*10)
+		}
+	}
+	return state
+}
+
+func printPoolDrain(l *clusterClient, d clusterapi.PoolDrain) error {
+	printLine(l.text, "Pool %s on %s: %s", d.Pool, cmp.Or(d.Node, "all nodes"), d.Status)
+	for _, item := range d.Left {
+		state := cmp.Or(item.Obstacle, "waiting")
+		if item.Moving {
+			state = fmt.Sprintf("moving, %d %%", item.Progress)
+		}
+		printLine(l.text, "  %s (%d GiB): %s", item.Name, item.SizeGiB, state)
+	}
+	if len(d.Remaining) > 0 {
+		printLine(l.text, "It cannot be removed while it holds:")
+	}
+	for _, what := range d.Remaining {
+		printLine(l.text, "  %s", what)
+	}
+	return l.out.result(d)
+}
