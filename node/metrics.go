@@ -148,7 +148,7 @@ func (c stateCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(removalsDesc, removals)
 	if n, ok := view.Node(self); ok {
-		used, limit := view.Allocated(self), n.Capacity.Limit()
+		used, limit := view.Reserved(self), n.Capacity.Limit()
 		for d, r := range map[*prometheus.Desc]cluster.Resources{usedDesc: used, limitDesc: limit} {
 			gauge(d, r.VCPUs, "vcpus")
 			gauge(d, r.MemoryMiB, "memory_mib")

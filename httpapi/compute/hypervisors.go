@@ -232,7 +232,7 @@ type capacity struct {
 func (c *call) capacity(n *cluster.Node) capacity {
 	k := capacity{
 		have: cluster.Resources{VCPUs: n.Capacity.VCPUs, MemoryMiB: n.Capacity.MemoryMiB, DiskGiB: n.Capacity.DiskGiB},
-		used: c.View.Allocated(n.ID),
+		used: c.View.Reserved(n.ID),
 	}
 	k.used.MemoryMiB += n.Capacity.ReservedMemoryMiB
 	k.used.DiskGiB += n.Capacity.ReservedDiskGiB

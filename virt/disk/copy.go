@@ -120,6 +120,9 @@ type CopyOptions struct {
 	BytesPerSecond int64 // limits each copy; 0: no limit
 	Gentle         bool  // rest as long as each flush took, which leaves half of the disk's time to guests
 
+	// Floor, if not nil, raises the bytes that a copy leaves free on a file system of the given size.
+	Floor func(capacity int64) int64
+
 	// Progress is called with 0 before the first write, and then after each one, but never
 	// concurrently for one copy. It must be quick. Its error aborts the copy.
 	Progress func(done, total int64) error
@@ -131,8 +134,11 @@ type optionsKey struct{}
 // reach the copies that a hypervisor driver makes.
 func WithCopyOptions(ctx context.Context, o CopyOptions) context.Context {
 	outer, _ := ctx.Value(optionsKey{}).(CopyOptions)
+	if o.Floor == nil {
+		o.Floor = outer.Floor
+	}
 	return context.WithValue(ctx, optionsKey{}, CopyOptions{
-		BytesPerSecond: cmp.Or(o.BytesPerSecond, outer.BytesPerSecond), Gentle: o.Gentle || outer.Gentle,
+		BytesPerSecond: cmp.Or(o.BytesPerSecond, outer.BytesPerSecond), Gentle: o.Gentle || outer.Gentle, Floor: o.Floor,
 		Progress: func(done, total int64) error { return errors.Join(o.report(done, total), outer.report(done, total)) },
 	})
 }

@@ -135,11 +135,11 @@ func clone(to, from *os.File, bytes int64) bool {
 	return err == nil && info.Size() == bytes && unix.IoctlFileClone(int(to.Fd()), int(from.Fd())) == nil
 }
 
-func (w *Writer) checkSpace(bytes int64) error {
-	if IsRBD(w.location) { // Ceph refuses writes by itself before it is full.
+func (f *filling) checkSpace(bytes int64) error {
+	if IsRBD(f.location) { // Ceph refuses writes by itself before it is full.
 		return nil
 	}
-	return CheckFreeSpace(w.location, bytes)
+	return checkFloor(f.location, bytes, f.options.Floor)
 }
 
 // flush syncs the disk whenever that is due, and at the end. Others may fill the disk meanwhile.

@@ -134,7 +134,7 @@ func (p *provider) inventories(v *cluster.View) map[string]inventory {
 	for _, cell := range p.Host.Inventory.Cells {
 		dedicated, huge = dedicated+int64(len(cell.DedicatedCPUs())), huge+cell.HugeMiB()
 	}
-	otherDisk := max(0, v.Allocated(p.ID).DiskGiB-p.usages()[classDisk]) * 1000 / max(1, c.DiskRatio)
+	otherDisk := max(0, v.Reserved(p.ID).DiskGiB-p.usages()[classDisk]) * 1000 / max(1, c.DiskRatio)
 	add(classVCPU, c.VCPUs-c.ReservedVCPUs, 0, c.VCPURatio)
 	add(classPCPU, dedicated, 0, 1000)
 	add(classMemory, c.MemoryMiB, c.ReservedMemoryMiB-huge, c.MemoryRatio)

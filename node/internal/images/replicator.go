@@ -128,7 +128,7 @@ func (c *Replicator) candidates(view *cluster.View, hints map[cluster.NodeID]pla
 			continue
 		}
 		out = append(out, n.ID)
-		free[n.ID] = n.Capacity.Limit().DiskGiB - view.Allocated(n.ID).DiskGiB
+		free[n.ID] = n.Capacity.Limit().DiskGiB - view.Reserved(n.ID).DiskGiB
 		if hints[n.ID].Silent || hints[n.ID].DiskFull {
 			free[n.ID] -= 1 << 40
 		}

@@ -26,6 +26,9 @@ func (p *Pools) reportDirectories(ctx context.Context) {
 		if !p.cfg.Simulated {
 			local.read(p.cfg.DataDir)
 			p.Report(ctx, local.status(cluster.BackendLocal, ""))
+		} else if self, ok := view.Node(p.cfg.Node); ok { // Its disk has a made-up size, and never fills.
+			size := self.Capacity.DiskGiB << 30
+			p.Report(ctx, measurement{capacity: size, free: size, reflinks: local.reflinks}.status(cluster.BackendLocal, ""))
 		}
 		builtIn, _ := view.Pool(cluster.BackendShared)
 		if shared.cfg.Dir != "" {

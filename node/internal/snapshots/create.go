@@ -19,6 +19,8 @@ func explain(err error) string {
 	switch {
 	case errors.Is(err, disk.ErrFull), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return "the server's host does not have enough free space"
+	case cluster.CodeOf(err) == cluster.NoRoom:
+		return err.Error()
 	case errors.Is(err, virt.ErrUnavailable):
 		return "the hypervisor on the server's host did not answer"
 	case errors.Is(err, virt.ErrBackupInterrupted):
@@ -42,7 +44,10 @@ func (c *Config) create(ctx context.Context, n *cluster.ServerSnapshot) (*cluste
 	}
 	t := &capture{Config: c, view: view, snapshot: n, report: cluster.ReportServerSnapshot{Done: true}}
 	t.server, _ = view.Instance(n.Server) // Apply fails a snapshot whose server or volumes change.
-	if err = t.run(ctx); ctx.Err() != nil {
+	if err = t.run(ctx); err == nil {
+		err = c.Volumes.ChargeServerSnapshot(ctx, view, n)
+	}
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	} else if err != nil {
 		c.Log.Warn("failed to take a server snapshot, reporting the failure to the cluster", "snapshot", n.ID, "instance", n.Server, "err", err)
@@ -98,7 +103,7 @@ func (t *capture) run(ctx context.Context) error {
 			err = t.Volumes.StoreSnapshotDisk(ctx, t.snapshot, i, t.snapshot.Files.At.Place, from)
 		}
 		if err != nil {
-			return fmt.Errorf("copy disk %s: %w", d.Name, err)
+			return fmt.Errorf("copy disk %s to pool %s: %w", d.Name, d.Backend().Name(), err)
 		}
 	}
 	return nil

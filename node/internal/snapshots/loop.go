@@ -193,8 +193,10 @@ func (c *Config) fetch(ctx context.Context, n *cluster.ServerSnapshot) error {
 	// The disk may have shrunk since the space was reserved. A snapshot must not take space that is
 	// promised to other disks.
 	view, _ := c.Cluster.Latest()
-	if self, ok := view.Node(c.Node); ok && view.Allocated(c.Node).DiskGiB > self.Capacity.Limit().DiskGiB {
-		return fmt.Errorf("the disks and snapshots on this node exceed its capacity: %w", disk.ErrFull)
+	for _, d := range n.Disks {
+		if view.PoolFreeGiB(d.Backend(), c.Node) < 0 {
+			return fmt.Errorf("the disks and snapshots in pool %s exceed its capacity: %w", d.Backend().Name(), disk.ErrFull)
+		}
 	}
 	if img, ok := n.Base(); ok { // If the image was deleted, the old node may have its only data.
 		if _, err := c.Images.RootBase(ctx, img); err != nil {

@@ -49,7 +49,7 @@ func Reflink(file Source, inUse bool) *InstantCopy {
 
 // KeepSnapshot implements Backend. The snapshot is a reflink or a full copy.
 func (d *directory) KeepSnapshot(ctx context.Context, n SnapshotRef, from Source, secret []byte) error {
-	return storeError(d.store.WriteSnapshot(ctx, d.snapshotFile(n, string(disk.Raw)), from, secret))
+	return storeError(d.store.WriteSnapshot(aboveFloor(ctx), d.snapshotFile(n, string(disk.Raw)), from, secret))
 }
 
 // FindSnapshot implements Backend. Releases up to 0.3.0 also wrote qcow2.

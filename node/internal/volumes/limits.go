@@ -125,7 +125,7 @@ func (f *failures) add(err error, now time.Time) (report bool) {
 		f.since = now
 	}
 	switch {
-	case errors.Is(err, disk.ErrTimeLimit): // Another attempt would take as long.
+	case errors.Is(err, disk.ErrTimeLimit), cluster.CodeOf(err) == cluster.NoRoom: // Another attempt would end the same way.
 		return true
 	case temporary(err):
 		return f.attempts >= maxAttempts && now.Sub(f.since) >= maxOutage

@@ -86,6 +86,7 @@ func (l *Loop) Run(ctx context.Context) {
 	defer workers.Wait()
 	workers.Go(func() { l.watchGuests(ctx) })
 	sharedWorkers.Go(func() { l.moveDisks(ctx) })
+	sharedWorkers.Go(func() { l.measureSnapshots(ctx) })
 	if l.cfg.Backends.pools != nil {
 		sharedWorkers.Go(func() { l.sweepPools(ctx) })
 	}

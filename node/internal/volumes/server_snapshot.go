@@ -27,7 +27,7 @@ func (l *Loop) StoreSnapshotDisk(ctx context.Context, n *cluster.ServerSnapshot,
 	if !d.Backend().Files() {
 		return b.KeepSnapshot(ctx, SnapshotRef{Name: name}, from, d.Secret)
 	}
-	return Copy(ctx, b, Ref{Name: name, Secret: d.Secret}, from, 0)
+	return Copy(aboveFloor(ctx), b, Ref{Name: name, Secret: d.Secret}, from, 0)
 }
 
 // OpenSnapshotDisk implements operate.ServerSnapshotFiles.

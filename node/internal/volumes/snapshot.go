@@ -49,6 +49,12 @@ func (l *Loop) snapshot(ctx context.Context, view *cluster.View, one *cluster.Vo
 	reports := make([]cluster.SnapshotReport, len(members))
 	for i, n := range members {
 		reports[i] = cluster.SnapshotReport{ID: n.ID, Generation: n.Generation, Format: group[i].Format}
+		if err == nil {
+			err = l.chargeSnapshot(ctx, view, n, group[i].Format)
+		}
+	}
+	if cluster.CodeOf(err) == cluster.NoRoom { // They are reported only after they are charged.
+		err = errors.Join(err, removeSnapshots(ctx, group))
 	}
 	return reports, err
 }

@@ -90,5 +90,5 @@ func (d *directory) OpenSnapshot(n SnapshotRef) (virt.ExportedDisk, error) {
 
 // ReceiveSnapshot implements Movable.
 func (d *directory) ReceiveSnapshot(ctx context.Context, n SnapshotRef, from virt.ExportedDisk) error {
-	return storeError(d.store.TakeSnapshot(ctx, d.snapshotFile(n, n.Format), from))
+	return storeError(d.store.TakeSnapshot(aboveFloor(ctx), d.snapshotFile(n, n.Format), from))
 }
