@@ -34,7 +34,7 @@ type Monitor struct {
 type renewal struct {
 	at     time.Time
 	lease  cluster.Lease // what it was granted by
-	due    time.Time     // when the longest lease that it may hold is over, and it may be taken for dead
+	due    time.Time     // when the longest lease that it may hold is over, and it may be declared dead
 	frozen time.Time     // the same for its short leases
 	steady time.Time     // since when it has renewed without losing the short lease
 }
@@ -85,7 +85,7 @@ func (w *Monitor) LastHeard(node cluster.NodeID) time.Time {
 	return w.heard[node].at
 }
 
-// overdue is since when a node may be taken for dead.
+// overdue is since when a node may be declared dead.
 func (w *Monitor) overdue(node cluster.NodeID, s cluster.Settings) time.Time {
 	if last, ok := w.heard[node]; ok {
 		if longer := last.at.Add(s.Lease.Dead); longer.After(last.due) {

@@ -62,7 +62,7 @@ func (w *watchdog) watch(ctx context.Context) error {
 			return err
 		case err != nil:
 			unread = true
-		case unread: // a store that was made anew has another lock
+		case unread: // a store that was created again has another lock
 			return nil
 		case !n.watches():
 			w.freeze(n)
