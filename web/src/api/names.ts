@@ -39,6 +39,7 @@ export function pageOf(
   if (areas[type]) return `/${areas[type]}/${encodeURIComponent(id)}`;
   if (!isAdmin) return undefined;
   if (type === "node") return `/hosts/${encodeURIComponent(name || id)}`;
+  if (type === "storage_pool") return `/storage/pools/${encodeURIComponent(name || id)}`;
   if (type === "project") return `/projects/${encodeURIComponent(id)}`;
   return type === "user" ? "/users" : undefined;
 }

@@ -32,6 +32,7 @@ const verbs: Record<string, string | undefined> = {
   extend_volume: "Extend a volume of",
   attach_interface: "Attach a port to",
   detach_interface: "Detach a port from",
+  moveDisk: "Move a disk of",
   retype: "Change the type of",
 };
 

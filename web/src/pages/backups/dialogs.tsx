@@ -6,6 +6,7 @@ import { useSession } from "../../auth/session";
 import { CheckField, FieldGroup, FormDialog, SelectField, TextField, toast } from "../../components";
 import type { ApiObject } from "../../components/objects";
 import { count, nameOf, parseTime } from "../../format";
+import { PoolField } from "../pools/pool";
 import { backupsUrl, useHasTarget, type Backup } from "./backup";
 import { ExcludeField, ServerField, TargetField, VolumeField } from "./fields";
 import { ProtectionField, protectionOf } from "./protection";
@@ -92,7 +93,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
       submitLabel={replace ? `Replace the ${backup.kind}` : "Restore"}
       success="The restore has begun."
       danger={replace}
-      onSubmit={(v) => restore(how === "new" ? { name: v.text("name") } : { [how]: true })}
+      onSubmit={(v) => restore(how === "new" ? { name: v.text("name"), pool: v.optional("pool") } : { [how]: true, pool: v.optional("pool") })}
     >
       <FieldGroup label={`The backup of ${parseTime(backup.created).toLocaleString()}`}>
         <CheckField
@@ -129,6 +130,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
         </p>
       )}
       {how === "new" && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
+{!replace && <PoolField optional="As the original" />}
     </FormDialog>
   );
 }

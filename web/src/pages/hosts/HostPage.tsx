@@ -20,6 +20,7 @@ import { ServerTable } from "../servers/ServerList";
 import { UsageGraphs } from "../usage/UsageGraphs";
 import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
 import { Bmc, powerOn } from "./Bmc";
+import { Disks } from "./Disks";
 import { DrainProgress } from "./DrainProgress";
 import { Hardware } from "./Hardware";
 import { describeLoss, LossBadge, StrandedLink } from "./loss";
@@ -75,7 +76,8 @@ export function HostPage() {
                 { label: "Summary", to: path },
                 { label: `Servers (${node.instances})`, to: `${path}/servers` },
                 node.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
-                { label: "Events", to: `${path}/events` },
+                { label: "Disks", to: `${path}/disks` },
+{ label: "Events", to: `${path}/events` },
               ]}
             />
             <Routes>
@@ -90,7 +92,8 @@ export function HostPage() {
                 }
               />
               <Route path="hardware" element={<Hardware host={node} />} />
-              <Route path="events" element={<EventList filter={{ object: node.id }} />} />
+              <Route path="disks" element={<Disks host={node} />} />
+<Route path="events" element={<EventList filter={{ object: node.id }} />} />
             </Routes>
           </>
         )}

@@ -8,6 +8,7 @@ import { Badge, Button, Message, Section } from "../../components";
 import { count, nameOf, printable } from "../../format";
 import { drainStuck, hostPath, isSuspected, warningsOf, type Check, type Host } from "../hosts/nodes";
 import { HostLink, ServerLink } from "../hosts/parts";
+import { poolPath } from "../pools/pool";
 import type { ServerSummary } from "./squares";
 
 export interface Problem {
@@ -164,9 +165,23 @@ function failoverProblems({ paused, reason, awaited, wait_ends, stranded }: Chec
   ];
 }
 
+const storageLabels: Record<string, string | undefined> = {
+  space: "pool filling",
+  unavailable: "pool unavailable",
+  disk: "disk health",
+  mirror: "mirror degraded",
+};
+
+function storageProblem({ kind, node, subject, critical, message }: Check["storage"][number]): Problem {
+  const link = <Link to={node ? `${hostPath(node)}/disks` : poolPath(subject)}>{node || "Storage"}</Link>;
+  const label = storageLabels[kind] ?? kind;
+  return problem(`${node} ${subject}`, critical ? "bad" : "warn", label, link, `reports: ${message}`);
+}
+
 export function hostProblems(hosts: Host[], check?: Check): Problem[] {
   return [
     ...hosts.flatMap(problemsOf),
+    ...(check?.storage ?? []).map(storageProblem),
     ...(check?.failover ? failoverProblems(check.failover) : []),
     // Replicas go stale as soon as their host fails. The host is the news then.
     ...(check && !hosts.some(isSuspected) ? replicaProblems(hosts, check) : []),

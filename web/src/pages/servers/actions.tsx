@@ -5,6 +5,7 @@ import { useSession } from "../../auth/session";
 import { Button, openDialog, perform, type Action } from "../../components";
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
+import { MoveDialog } from "../pools/moves";
 import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
 import { ResizeDialog } from "./ResizeDialog";
@@ -79,6 +80,7 @@ const data: Lifecycle[] = [
   { label: "Back up", states: capturable, despiteLock: true, dialog: BackUpDialog },
   { label: "Clone", states: capturable, despiteLock: true, dialog: CloneDialog },
   { label: "Save as image", states: capturable, despiteLock: true, dialog: dialogs.SaveAsImage },
+  { label: "Move disks", states: "active paused stopped", dialog: MoveDialog },
   { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
   { label: "Unrescue", states: "rescued", body: { unrescue: null } },
   { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },

@@ -4,6 +4,7 @@ import { api } from "../../api/client";
 import { FormDialog, TextField, type FormValues } from "../../components";
 import type { ApiObject } from "../../components/objects";
 import { nameOf, parseTime } from "../../format";
+import { PoolField } from "../pools/pool";
 import {
   cloneServer,
   cloneSnapshot,
@@ -56,7 +57,8 @@ export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?
   const navigate = useNavigate();
   const clone = async (v: FormValues, isOpen: () => boolean) => {
     const name = v.text("name");
-    const id = await (snapshot ? cloneSnapshot(snapshot.id, name) : cloneServer(server.id, name, isOpen));
+    const pool = v.optional("pool");
+    const id = await (snapshot ? cloneSnapshot(snapshot.id, name, pool) : cloneServer(server.id, name, isOpen, pool));
     if (id && isOpen()) await navigate(`/servers/${id}`);
   };
   return (
@@ -68,6 +70,7 @@ export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?
           : "This dialog stays open while a temporary snapshot is taken."}
       </p>
       <TextField label="Name" name="name" defaultValue={`${nameOf(server)}-clone`} required maxLength={255} />
+<PoolField optional="As the original" />
     </FormDialog>
   );
 }

@@ -28,23 +28,23 @@ export async function takeSnapshot(server: string, name: string, description?: s
 }
 
 /** Starts a new server from a snapshot, and returns its ID. */
-export async function cloneSnapshot(snapshot: string, name: string): Promise<string> {
+export async function cloneSnapshot(snapshot: string, name: string, pool?: string): Promise<string> {
   const url = `${serverSnapshotsUrl}/${snapshot}/clone`;
-  return (await api.post<{ restore: { server_id: string } }>(url, { clone: { name } })).restore.server_id;
+  return (await api.post<{ restore: { server_id: string } }>(url, { clone: { name, pool } })).restore.server_id;
 }
 
 /**
  * Clones a server as it is now, through a temporary snapshot. It returns the clone's ID, or undefined
  * if the user no longer wants it when the snapshot is complete.
  */
-export async function cloneServer(server: string, name: string, wanted: () => boolean) {
+export async function cloneServer(server: string, name: string, wanted: () => boolean, pool?: string) {
   const snapshot = await takeSnapshot(server, datedName("clone"), "Temporary, for a clone");
   const url = `${serverSnapshotsUrl}/${snapshot.id}`;
   const read = async () => (await api.get<{ server_snapshot: ServerSnapshot }>(url)).server_snapshot;
   const cloning = (async () => {
     const taken = await readUntil(read, ({ status }) => status !== "creating" || !wanted());
     if (taken.status === "error") throw new Error(`The snapshot for the clone failed: ${taken.fault}`);
-    if (wanted()) return cloneSnapshot(snapshot.id, name);
+    if (wanted()) return cloneSnapshot(snapshot.id, name, pool);
     toast(
       `The clone ${printable(name)} was cancelled, because you left before its snapshot was taken.`,
       "bad",

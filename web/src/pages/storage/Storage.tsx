@@ -1,13 +1,14 @@
 import { Route, Routes } from "react-router";
 import { Page, Tabs } from "../../components";
+import { PoolPage } from "../pools/PoolPage";
+import { Pools } from "../pools/Pools";
 import { AllVolumes } from "./AllVolumes";
-import { Capacity } from "./Capacity";
 import { CephPools } from "./CephPools";
 import { GroupTypes } from "./GroupTypes";
 import { VolumeTypes } from "./VolumeTypes";
 
 const tabs = [
-  { path: "", label: "Capacity", content: <Capacity /> },
+  { path: "", label: "Pools", content: <Pools /> },
   { path: "/ceph", label: "Ceph", content: <CephPools /> },
   { path: "/volumes", label: "All volumes", content: <AllVolumes /> },
   { path: "/types", label: "Volume types", content: <VolumeTypes /> },
@@ -15,6 +16,15 @@ const tabs = [
 ];
 
 export default function Storage() {
+  return (
+    <Routes>
+      <Route path="pools/:name" element={<PoolPage />} />
+      <Route path="*" element={<StorageTabs />} />
+    </Routes>
+  );
+}
+
+function StorageTabs() {
   return (
     <Page title="Storage" description="Where the disks of all projects are kept.">
       <Tabs label="Storage" tabs={tabs.map(({ path, label }) => ({ label, to: `/storage${path}` }))} />

@@ -34,7 +34,7 @@ export const useGroupTypes = () => useList<GroupType>(groupTypesUrl, "group_type
 export const useAllVolumes = () =>
   useList<Volume>(`${volumesUrl}/detail?all_tenants=1`, "volumes", { every: poll.slow });
 
-/** Returns "local", "shared" or the name of a Ceph pool. */
+/** Returns the name of a type's pool. */
 export function storageOf({ extra_specs: specs }: VolumeType): string {
   return specs.volume_backend_name ?? specs["capabilities:volume_backend_name"] ?? "local";
 }
@@ -44,12 +44,7 @@ export function storageLabel(storage: string): string {
     ? "Local disks"
     : storage === "shared"
       ? "Shared directory"
-      : `Ceph pool ${storage}`;
-}
-
-export function volumesIn(storage: string, volumes: Volume[], types: VolumeType[]): Volume[] {
-  const names = new Set(types.filter((type) => storageOf(type) === storage).map((type) => type.name));
-  return volumes.filter((v) => names.has(v.volume_type));
+      : `Pool ${storage}`;
 }
 
 export const totalGiB = (volumes: Volume[]) => volumes.reduce((sum, v) => sum + v.size, 0);

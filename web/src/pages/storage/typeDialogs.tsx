@@ -14,7 +14,8 @@ import {
 import { keyValueChanges, KeyValueField } from "../../components/keyValues";
 import { byName, completeOrDelete, together } from "../../components/objects";
 import { MiB, nameOf } from "../../format";
-import { specTrue, storageLabel, typesUrl, useCephPools, type VolumeType } from "./model";
+import { usePools } from "../pools/pool";
+import { specTrue, storageLabel, typesUrl, type VolumeType } from "./model";
 
 export const qosUrl = `${volume}/qos-specs`;
 
@@ -44,7 +45,7 @@ async function createType(v: FormValues) {
 }
 
 export function CreateTypeDialog() {
-  const pools = useCephPools();
+  const pools = usePools();
   return (
     <FormDialog title="Create volume type" submitLabel="Create" disabled={!pools.data} onSubmit={createType}>
       <TextField label="Name" name="name" required />
@@ -54,7 +55,7 @@ export function CreateTypeDialog() {
           <SelectField
             label="Storage"
             name="storage"
-            options={["local", "shared", ...all.map((pool) => pool.name)].map((value) => ({
+            options={[...new Set(["local", "shared", ...all.map((pool) => pool.name)])].map((value) => ({
               value,
               label: storageLabel(value),
             }))}

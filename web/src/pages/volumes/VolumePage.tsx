@@ -15,6 +15,7 @@ import {
 } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import { useServerNames } from "../compute/lists";
+import { MoveNotice } from "../pools/moves";
 import { SnapshotDialog, useVolumeActions } from "./actions";
 import { SnapshotTable } from "./Snapshots";
 import { snapshotsUrl, useFaults, volumesUrl, withName, type Snapshot, type Volume } from "./volume";
@@ -84,6 +85,7 @@ function Details({ volume }: { volume: Volume }) {
   return (
     <>
       {fault && <Notice tone="bad">{fault}</Notice>}
+<MoveNotice volume={volume.id} />
       <Section title="Details" boxed>
         <Properties
           items={[

@@ -5,6 +5,7 @@ import { editAction, lookUp, optionsOf, useDeleteAction } from "../../components
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
 import { useServerNames } from "../compute/lists";
+import { MoveDialog } from "../pools/moves";
 import { snapshotsUrl, volumesUrl, type Volume } from "./volume";
 
 export function useVolumeActions(): (volume: Volume) => Actions {
@@ -24,6 +25,7 @@ export function useVolumeActions(): (volume: Volume) => Actions {
       },
       attached && { label: "Detach", disabled, run: () => openDialog(<DetachDialog volume={volume} />) },
       { label: "Extend", disabled, run: () => openDialog(<ExtendDialog volume={volume} />) },
+      { label: "Move", disabled, run: () => openDialog(<MoveDialog volume={volume} />) },
       { label: "Take snapshot", disabled, run: () => openDialog(<SnapshotDialog volume={volume} />) },
       { label: "Back up", disabled, run: () => openDialog(<BackUpDialog volume={volume} />) },
       editAction("volume", "volume", url, volume),

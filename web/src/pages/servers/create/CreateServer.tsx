@@ -25,7 +25,7 @@ import { cloneServer, cloneSnapshot } from "../snapshots";
 import { loadCatalog, offerOf, type Catalog } from "./catalog";
 import { commandOf } from "./command";
 import { useOrder } from "./draft";
-import { countOf, driversOf, gatewayOf, isCopy, requestOf, type Order } from "./order";
+import { countOf, driversOf, gatewayOf, isCopy, poolOf, requestOf, type Order } from "./order";
 import { demandsOf, exceeds, leftOf, QuotaPanel, QuotaShortage, useQuota, type QuotaSet } from "./quota";
 import { Access, Networking, Placement, Size } from "./sections";
 import { Source } from "./source";
@@ -74,9 +74,10 @@ async function insertWhenBuilt(serverId: string, image: string) {
 /** Carries out the order, and returns the ID of the first server unless the user has abandoned a clone. */
 async function place(order: Order, catalog: Catalog, wanted: () => boolean): Promise<string | undefined> {
   const name = order.name.trim();
-  if (order.intent === "backup") return (await startRestore(order.backup, { name })).server_id;
+  const pool = poolOf(order);
+  if (order.intent === "backup") return (await startRestore(order.backup, { name, pool })).server_id;
   if (order.intent === "clone")
-    return order.snapshot ? cloneSnapshot(order.snapshot, name) : cloneServer(order.original, name, wanted);
+    return order.snapshot ? cloneSnapshot(order.snapshot, name, pool) : cloneServer(order.original, name, wanted, pool);
   const { server } = await api.post<{ server: { id: string } }>(
     `${compute}/servers`,
     requestOf(order, catalog),

@@ -28,10 +28,11 @@ function lastArgument(name: string): string {
 }
 
 function copyCommand(order: Order, name: string): string {
+  const pool = order.pool && `${flag("pool", order.pool)} `;
   if (order.intent === "backup")
-    return `kilonova backup restore ${shellWord(order.backup || "BACKUP")} ${flag("name", name)}`;
+    return `kilonova backup restore ${shellWord(order.backup || "BACKUP")} ${pool}${flag("name", name)}`;
   const from = order.snapshot && `${flag("from-snapshot", order.snapshot)} `;
-  return `kilonova server clone ${from}${shellWord(order.original || "SERVER")} ${lastArgument(name)}`;
+  return `kilonova server clone ${pool}${from}${shellWord(order.original || "SERVER")} ${lastArgument(name)}`;
 }
 
 function bootFlags(order: Order, catalog: Catalog) {
@@ -96,10 +97,12 @@ export function commandOf(order: Order, catalog: Catalog): string {
   const drivers = orders.driversOf(order);
   const floating = order.floating && orders.gatewayOf(order, catalog);
   const properties = Object.entries(orders.imagePropertiesOf(order, catalog)).map((pair) => pair.join("="));
+  const pool = orders.poolOf(order);
   const create = [
     openstack ? "openstack --os-compute-api-version 2.74 server create" : "kilonova server create",
     ...bootFlags(order, catalog),
     ...sizeFlags(order, catalog, openstack),
+    pool && (openstack ? flag("hint", `${orders.poolHint}=${pool}`) : flag("pool", pool)),
     ...networkFlags(order, catalog, openstack),
     order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
     ...Object.entries(orders.metadataOf(order)).map((pair) => flag("property", pair.join("="))),

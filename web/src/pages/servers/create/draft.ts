@@ -83,7 +83,7 @@ function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
   return {
     ...{ name: "", count: "1", volume: "", original: "", snapshot: "", saved: "", backup: "" },
     ...{ size: {}, volumeType: "", drivers: "", fixedIp: "", securityGroups: [], floating: true },
-    ...{ userData: "", serverGroup: "", zone: "", host: "", tags: "" },
+    ...{ userData: "", serverGroup: "", zone: "", host: "", tags: "", pool: "" },
     storage: "local",
     volumeSize: String(Math.max(leastDiskOf(image), windows ? windowsSize.disk : 20)),
     firmware: windows && !isWindows(image) ? "secure" : "",

@@ -25,6 +25,8 @@ interface Hardware {
   flavor: string;
   size: TypedSize;
   storage: "local" | "volume";
+  /** The pool of a root disk that has the size of the flavor, or of all disks of a copy. */
+  pool: string;
   volumeSize: string;
   volumeType: string;
   windows: boolean;
@@ -69,6 +71,8 @@ export function imageIdOf(order: Pick<Order, "intent" | "image" | "iso">): strin
 
 export const makesVolume = (order: Order) => order.intent !== "volume" && order.storage === "volume";
 export const hasLocalDisk = (order: Order) => order.intent !== "volume" && order.storage === "local";
+export const poolHint = "kilonova:pool";
+export const poolOf = (order: Order) => ((isCopy(order) || hasLocalDisk(order)) && order.pool) || undefined;
 export const driversOf = (order: Order) => (order.intent === "iso" && order.windows ? order.drivers : "");
 export const fixedIpOf = (order: Order) =>
   countOf(order) === 1 && order.networks.length > 0 ? order.fixedIp.trim() : "";
@@ -181,6 +185,6 @@ export function requestOf(order: Order, catalog: Catalog) {
       min_count: countOf(order),
       max_count: countOf(order),
     },
-    ...(order.serverGroup && { "os:scheduler_hints": { group: order.serverGroup } }),
+    "os:scheduler_hints": { group: order.serverGroup || undefined, [poolHint]: poolOf(order) },
   };
 }

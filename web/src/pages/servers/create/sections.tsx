@@ -19,6 +19,7 @@ import { printable } from "../../../format";
 import { AddKeyDialog } from "../../compute/KeyPairs";
 import { useSecurityGroups } from "../../networks/securityRules";
 import { AllowDialog, allowsSsh } from "../../start/accessStep";
+import { PoolField } from "../../pools/pool";
 import { useVolumeTypeOptions } from "../../volumes/volume";
 import { flavorOptions, optionsOf } from "../choices";
 import { haKey, isTrue, takesServers } from "../server";
@@ -27,7 +28,7 @@ import { baseOf, countOf, gatewayOf, hasLocalDisk, imageIdOf, leastDiskOf, makes
 import { bind, withEmpty, type PartProps as Props } from "./part";
 
 const storages = [
-  { value: "local", label: "The host's local disk" },
+  { value: "local", label: "A disk that is deleted with the server" },
   { value: "volume", label: "A new volume" },
 ];
 
@@ -57,6 +58,7 @@ export function Size({ customSizes, ...props }: Props & { customSizes: boolean }
       {order.intent !== "volume" && (
         <SelectField label="Root disk on" {...bind(props, "storage")} options={storages} />
       )}
+{hasLocalDisk(order) && <PoolField optional="Default" {...bind(props, "pool")} />}
       {makesVolume(order) && <NewVolume {...props} leastDisk={order.intent === "iso" ? 1 : leastDisk} />}
     </Section>
   );

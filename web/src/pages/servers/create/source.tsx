@@ -11,10 +11,11 @@ import { restoreExplanation } from "../../backups/dialogs";
 import { useServerNames } from "../../compute/lists";
 import { CatalogDialog, UploadDialog } from "../../images/addDialogs";
 import { Uploads } from "../../images/uploads";
+import { PoolField } from "../../pools/pool";
 import { isInstaller, optionsOf, volumeOptions } from "../choices";
 import { cloneExplanation } from "../snapshotDialogs";
 import { useServerSnapshots } from "../snapshots";
-import { countOf, isWindows, type Order } from "./order";
+import { countOf, isCopy, isWindows, type Order } from "./order";
 import { bind, withEmpty, type PartProps } from "./part";
 
 const intents = [
@@ -59,6 +60,7 @@ export function Source(props: PartProps) {
         )}
       </div>
       <Fields {...props} />
+{isCopy(order) && <PoolField optional="As the original" {...bind(props, "pool")} />}
     </Section>
   );
 }

@@ -1,5 +1,7 @@
 import { Properties, Section } from "../../../components";
+import { DialogButton } from "../../../components/objects";
 import { bytes, MiB, printable } from "../../../format";
+import { MoveDialog } from "../../pools/moves";
 import { ActionButton } from "../actions";
 import type { Server } from "../server";
 import { Drives } from "./Drives";
@@ -8,9 +10,15 @@ import { Volumes } from "./Volumes";
 export function Hardware({ server }: { server: Server }) {
   const { vcpus, ram, disk, original_name: flavor } = server.flavor;
   const localDisk = disk ? `${disk} GiB` : "As large as its image";
+  const actions = (
+    <>
+      {server.image && <DialogButton dialog={<MoveDialog server={server} disk="root" />}>Move root disk</DialogButton>}
+      <ActionButton server={server} label="Resize" />
+    </>
+  );
   return (
     <>
-      <Section title="Size" boxed actions={<ActionButton server={server} label="Resize" />}>
+      <Section title="Size" boxed actions={actions}>
         <Properties
           items={[
             ["vCPUs", vcpus],

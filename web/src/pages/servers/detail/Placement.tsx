@@ -31,6 +31,7 @@ const exclusions: Record<string, string> = {
   live_migration: "not compatible for live migration",
   dedicated_hardware:
     "without the free devices, dedicated CPUs, huge pages or NUMA cells that the server needs",
+  pool_space: "a pool of its disks is missing, draining or too full",
   capacity: "not enough free capacity",
 };
 

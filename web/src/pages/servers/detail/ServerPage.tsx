@@ -4,6 +4,7 @@ import { poll, useGet } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
+import { MoveNotice } from "../../pools/moves";
 import { UsageGraphs } from "../../usage/UsageGraphs";
 import { ActionButton, useServerActions } from "../actions";
 import { Console } from "../console/Console";
@@ -42,6 +43,7 @@ export function ServerPage({ id }: { id: string }) {
         {({ server }) => (
           <>
             <Notices server={server} />
+<MoveNotice server={server.id} />
             <ServerTabs server={server} />
           </>
         )}

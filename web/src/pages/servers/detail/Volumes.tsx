@@ -13,6 +13,7 @@ import {
   Table,
 } from "../../../components";
 import { nameOf, printable } from "../../../format";
+import { MoveDialog } from "../../pools/moves";
 import { ExtendDialog } from "../../volumes/actions";
 import { withName, type Volume } from "../../volumes/volume";
 import { ChoiceField } from "../ChoiceField";
@@ -114,7 +115,8 @@ export function Volumes({ server }: { server: Server }) {
             ]}
             actions={(v) => [
               canWrite && { label: "Extend", run: () => openDialog(<ExtendDialog volume={v} />) },
-              canWrite && { label: "Detach", danger: true, run: () => detach(v) },
+              canWrite && { label: "Move", run: () => openDialog(<MoveDialog volume={v} />) },
+canWrite && { label: "Detach", danger: true, run: () => detach(v) },
             ]}
           />
         )}

@@ -4,6 +4,7 @@ import { api, cluster } from "../../../api/client";
 import { useSession } from "../../../auth/session";
 import { CheckField, FormDialog, Notice, SelectField, TextField, type FormValues } from "../../../components";
 import { count, messageOf, nameOf, printable } from "../../../format";
+import { PoolField, usePools } from "../../pools/pool";
 import { connectable, flavorOptions, loadFlavors, loadNetworks, optionsOf, useLoad } from "../choices";
 import { useServerOptions } from "../../volumes/volume";
 import { readOva, readVmdkHeader, type Ova } from "./ova";
@@ -29,6 +30,7 @@ async function inspect(file: File): Promise<Chosen> {
 export default function ImportDialog() {
   const navigate = useNavigate();
   const project = useSession().project.id;
+  const pools = usePools().data;
   const latest = useRef<File>(undefined);
   const [chosen, setChosen] = useState<Chosen>();
   const [index, setIndex] = useState(0);
@@ -57,6 +59,7 @@ export default function ImportDialog() {
         project,
         name: values.text("name"),
         flavor: values.text("flavor"),
+        volumeType: pools?.find(({ name }) => name === values.text("pool"))?.volume_type ?? "local",
         networks: plan.nics.map((_, i) => values.text(`network${i}`)),
         portSecurity: !values.checked("anyAddress"),
         report(step, share) {
@@ -149,6 +152,7 @@ function PlanFields({ plan }: { plan: Plan }) {
           ]}
         />
       )}
+<PoolField optional="Default" />
       {networks &&
         plan.nics.map((nic, i) => (
           <SelectField

@@ -15,6 +15,7 @@ export interface ImportOrder {
   version: string;
   name: string;
   flavor: string;
+  volumeType: string;
   project: string;
   networks: string[];
   portSecurity: boolean;
@@ -62,7 +63,7 @@ export async function runImport(order: ImportOrder): Promise<string> {
       volume = undefined;
     }
     const size = Math.max(1, Math.ceil(bytes / 2 ** 30));
-    const body = { volume: { name: `${name}-disk${i + 1}`, size, volume_type: "local", metadata } };
+    const body = { volume: { name: `${name}-disk${i + 1}`, size, volume_type: order.volumeType, metadata } };
     volume ??= (await api.post<{ volume: Tagged }>(volumesUrl, body)).volume;
     const report = (share: number) => order.report(`Copying disk ${i + 1} of ${plan.disks.length}`, share);
     if (file) await fill(volume.id, file, { source: metadata[versionKey], beside: volumes[0] }, report);
