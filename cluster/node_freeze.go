@@ -52,12 +52,12 @@ func (t *tables) freezable(in *Instance) bool {
 		return false
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
-		if b := v.Backend(); b.ClusterWide() && b.Files() {
+		if b := v.Backend(); b.ClusterWide() && !b.Fences() {
 			return false // Nothing shuts a host out of a shared directory, and QEMU keeps its locks.
 		}
 	}
 	// The node must know that before the guest depends on such a directory.
-	return !slices.ContainsFunc(t.diskMovesOf(in.ID), func(m *DiskMove) bool { return m.Backend().ClusterWide() && m.Backend().Files() })
+	return !slices.ContainsFunc(t.diskMovesOf(in.ID), func(m *DiskMove) bool { return m.Backend().ClusterWide() && !m.Backend().Fences() })
 }
 
 // FailsOverEarly returns the instances of a node that FailOverFrozen accepts.

@@ -68,6 +68,17 @@ func (b VolumeBackend) ClusterWide() bool { return b.kind == PoolSharedDir || b.
 // and delete the data. The record names the owner, and another node can take over from it.
 func (b VolumeBackend) NeedsOwner() bool { return b.ClusterWide() }
 
+// Fences reports whether the storage can shut a lost node out, which stops all its guests there.
+func (b VolumeBackend) Fences() bool { return b.kind == PoolCeph }
+
+// noun returns what errors call the pool.
+func (b VolumeBackend) noun() string {
+	if b.kind == PoolCeph {
+		return "Ceph pool"
+	}
+	return "pool"
+}
+
 // Pool returns the name of the CephPool that the backend is, or "" for any other backend.
 func (b VolumeBackend) Pool() string {
 	if b.kind == PoolCeph {
@@ -246,4 +257,46 @@ func storedBackend(shared bool, typeName string) VolumeBackend {
 		}
 	}
 	return volumeBackends[0]
+}
+
+// Backends returns the backends that the node must reach, other than the default one.
+func (n VolumeNeeds) Backends() []VolumeBackend {
+	var all []VolumeBackend
+	if n.Shared {
+		all = append(all, backendNamed(BackendShared))
+	}
+	for _, name := range n.Pools.Names() {
+		all = append(all, poolBackend(name))
+	}
+	for _, ref := range n.Storage.Names() {
+		all = append(all, PoolRef(ref).backend())
+	}
+	return all
+}
+
+// require adds a backend to those that the node must reach.
+func (n *VolumeNeeds) require(b VolumeBackend) {
+	storage, pool, shared := b.recorded()
+	if storage != "" && !n.Storage.Has(string(storage)) {
+		n.Storage = NewNameList(append(n.Storage.Names(), string(storage))...)
+	}
+	if pool != "" && !n.Pools.Has(pool) {
+		n.Pools = NewNameList(append(n.Pools.Names(), pool)...)
+	}
+	n.Shared = n.Shared || shared
+}
+
+// builtIn makes a type that follows from what nodes can do. Its ID is fixed, so that clients may keep it.
+func builtIn(number, name, about string, shared, encrypted, many bool) VolumeType {
+	t := VolumeType{ID: "6b9c9d0c-53a7-4f0e-8d1f-0a5b3e6f1a" + number, Name: name, Description: about, Specs: map[string]string{}}
+	if shared {
+		t.Specs[SpecBackend] = BackendShared
+	}
+	if many {
+		t.Specs[SpecMultiattach] = SpecTrue
+	}
+	if encrypted {
+		t.Encryption = &TypeEncryption{ID: t.ID, Provider: LUKSProvider, Cipher: LUKSCipher, KeyBits: LUKSKeyBits, Location: FrontEnd}
+	}
+	return t
 }

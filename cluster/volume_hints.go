@@ -125,8 +125,8 @@ func (s volumeState) placeByHints(v *Volume, o *ScheduleVolume) *Error {
 		return err
 	case len(o.Hints.SameHost) > 0 && len(same) == 0:
 		return unsatisfiable("no volume in same_host is on the backend %s.", v.Backend().Name())
-	case v.Backend().Pool() != "" && len(different) > 0:
-		return unsatisfiable("different_host names volume %s, which is in the same Ceph pool.", different[0].ID)
+	case v.Backend().ClusterWide() && !v.Backend().BuiltIn() && len(different) > 0:
+		return unsatisfiable("different_host names volume %s, which is in the same %s.", different[0].ID, v.Backend().noun())
 	case v.Backend().ClusterWide() && len(different) > 0:
 		return unsatisfiable("different_host names volume %s, and all shared volumes are in one directory.", different[0].ID)
 	case v.Backend().ClusterWide() && o.Hints.Instance == "":

@@ -52,13 +52,13 @@ func (t *tables) checkPoolGate() *Error {
 
 // Check returns the error with which Apply would refuse the command's name, nodes or paths.
 func (o *AddStoragePool) Check(v *View) error {
-	if err := o.check(tablesOf(v)); err != nil {
+	if err := tablesOf(v).checkNewPool(o); err != nil {
 		return err
 	}
 	return nil
 }
 
-func (o *AddStoragePool) check(t *tables) *Error {
+func (t *tables) checkNewPool(o *AddStoragePool) *Error {
 	if err := firstOf(t.checkPoolGate(), oneOf("The pool's kind", o.PoolKind, PoolDir, PoolSharedDir)); err != nil {
 		return err
 	}
@@ -86,14 +86,14 @@ func (o *AddStoragePool) check(t *tables) *Error {
 			return Errorf(Invalid, "A shared pool has one directory for all nodes, and any other pool has one for each of its nodes.")
 		}
 		seen[d.Node] = true
-		if err := o.checkDirectory(t, d); err != nil {
+		if err := t.checkPoolDirectory(o, d); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *AddStoragePool) checkDirectory(t *tables, d PoolDirectory) *Error {
+func (t *tables) checkPoolDirectory(o *AddStoragePool, d PoolDirectory) *Error {
 	if err := firstOf(checkID("Directory", d.ID), checkText("The path", d.Path)); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (o *AddStoragePool) checkDirectory(t *tables, d PoolDirectory) *Error {
 }
 
 func (s volumeState) addStoragePool(o *AddStoragePool) ([]string, *Error) {
-	if err := o.check(&s.t); err != nil {
+	if err := s.t.checkNewPool(o); err != nil {
 		return nil, err
 	}
 	p := &StoragePool{Name: o.Name, Kind: o.PoolKind, Created: s.t.meta.Time}

@@ -208,7 +208,7 @@ func (s volumeState) retypeNode(v *Volume, r *VolumeRetype) (NodeID, *Error) {
 			return n.ID, nil
 		}
 	}
-	if v.Backend().Pool() != "" || r.Pool != "" {
+	if !v.Backend().BuiltIn() || !r.Backend().BuiltIn() {
 		return "", invalidVolume("No enabled node reaches the backends %s and %s and has free space for volume %s.", v.Backend().Name(), r.Backend().Name(), v.ID)
 	}
 	return "", invalidVolume("No enabled node has both the shared directory and free space for volume %s.", v.ID)
@@ -219,10 +219,10 @@ func (s volumeState) checkRetypeNode(v *Volume, r *VolumeRetype, id NodeID) *Err
 	switch {
 	case !ok || s.t.isDead(id):
 		return invalidVolume("The node that has volume %s is down.", v.ID)
-	case v.Backend().Pool() != "" && !n.ReachesBackend(v.Backend()):
-		return invalidVolume("The node that has volume %s cannot reach the Ceph pool %s.", v.ID, v.Backend().Pool())
-	case r.Pool != "" && !n.ReachesBackend(r.Backend()):
-		return invalidVolume("The node that has volume %s cannot reach the Ceph pool %s.", v.ID, r.Pool)
+	case !v.Backend().BuiltIn() && !n.ReachesBackend(v.Backend()):
+		return invalidVolume("The node that has volume %s cannot reach the %s %s.", v.ID, v.Backend().noun(), v.Backend().Name())
+	case !r.Backend().BuiltIn() && !n.ReachesBackend(r.Backend()):
+		return invalidVolume("The node that has volume %s cannot reach the %s %s.", v.ID, r.Backend().noun(), r.Backend().Name())
 	case !n.ReachesBackend(v.Backend()) || !n.ReachesBackend(r.Backend()):
 		return invalidVolume("The node that has volume %s does not have the directory for shared volumes.", v.ID)
 	case r.Backend().named():

@@ -60,7 +60,7 @@ func (t *tables) firstCharge(b VolumeBackend, node NodeID) (gib int64, shortage 
 // chargeShortage says why a node cannot charge a new snapshot so much more, or returns "".
 func (t *tables) chargeShortage(node NodeID, more Space) string {
 	if free := max(0, t.freeDiskGiB(node)); more.DiskGiB > free {
-		return fmt.Sprintf("has only %d of the %d GiB needed in pool %s", free, more.DiskGiB, BackendLocal)
+		return fmt.Sprintf("has only %d of the %d GiB needed in pool %s", free, more.DiskGiB, DefaultBackend().name)
 	}
 	return t.poolShortage(node, more)
 }

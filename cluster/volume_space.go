@@ -147,7 +147,7 @@ func (t *tables) reservedOn(node NodeID) Resources {
 		return used
 	}
 	for _, p := range t.nodePools(node).pools {
-		if p.budget == BackendLocal {
+		if p.budget == DefaultBackend().name {
 			used.DiskGiB += p.allocatedGiB
 		}
 	}

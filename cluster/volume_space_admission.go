@@ -32,7 +32,7 @@ func (t *tables) nodePools(node NodeID) (all NodePools) {
 	n, _ := lookup(&t.nodes, node)
 	budgets := map[string]string{} // by file system
 	if status, ok := t.poolStatus(DefaultBackend(), node); ok {
-		budgets[status.FileSystem] = BackendLocal
+		budgets[status.FileSystem] = DefaultBackend().name
 	}
 	for p := range values(&t.storagePools) {
 		status, reported := t.poolStatus(p.Backend(), node)
@@ -64,7 +64,7 @@ func (ps NodePools) find(name string) nodePool {
 }
 
 // DefaultGiB returns the part of space that lies on the file system of the default pool.
-func (ps NodePools) DefaultGiB(space PoolSpace) int64 { return ps.within(BackendLocal, space) }
+func (ps NodePools) DefaultGiB(space PoolSpace) int64 { return ps.within(DefaultBackend().name, space) }
 
 func (ps NodePools) within(budget string, space PoolSpace) (sum int64) {
 	for name, gib := range space.all() {
@@ -93,7 +93,7 @@ func (ps NodePools) Shortage(need Space, claimed PoolSpace, defaultFreeGiB int64
 	for name, gib := range need.Pools.all() {
 		p := ps.find(name)
 		wanted, free := ps.within(p.budget, need.Pools), ps.freeGiB(p.budget)-ps.within(p.budget, claimed)
-		if p.budget == BackendLocal {
+		if p.budget == DefaultBackend().name {
 			wanted, free = wanted+need.DiskGiB, defaultFreeGiB
 		}
 		switch {
@@ -113,8 +113,8 @@ func (ps NodePools) Shortage(need Space, claimed PoolSpace, defaultFreeGiB int64
 
 func (ps NodePools) describeSharing(p nodePool) string {
 	var others []string
-	if p.budget == BackendLocal {
-		others = append(others, BackendLocal)
+	if p.budget == DefaultBackend().name {
+		others = append(others, DefaultBackend().name)
 	}
 	for _, o := range ps.pools {
 		if o.budget == p.budget && o.name != p.name {
@@ -153,7 +153,7 @@ func (t *tables) poolFreeGiB(b VolumeBackend, node NodeID) int64 {
 		}
 		return free
 	}
-	if pools := t.nodePools(node); !b.Default() && pools.find(b.name).budget != BackendLocal {
+	if pools := t.nodePools(node); !b.Default() && pools.find(b.name).budget != DefaultBackend().name {
 		return pools.freeGiB(pools.find(b.name).budget)
 	}
 	return t.freeDiskGiB(node)

@@ -137,21 +137,6 @@ const (
 
 var luksProviders = []string{LUKSProvider, "LuksEncryptor", "nova.volume.encryptors.luks.LuksEncryptor", "os_brick.encryptors.luks.LuksEncryptor"}
 
-// builtIn makes a type that follows from what nodes can do. Its ID is fixed, so that clients may keep it.
-func builtIn(number, name, about string, shared, encrypted, many bool) VolumeType {
-	t := VolumeType{ID: "6b9c9d0c-53a7-4f0e-8d1f-0a5b3e6f1a" + number, Name: name, Description: about, Specs: map[string]string{}}
-	if shared {
-		t.Specs[SpecBackend] = BackendShared
-	}
-	if many {
-		t.Specs[SpecMultiattach] = SpecTrue
-	}
-	if encrypted {
-		t.Encryption = &TypeEncryption{ID: t.ID, Provider: LUKSProvider, Cipher: LUKSCipher, KeyBits: LUKSKeyBits, Location: FrontEnd}
-	}
-	return t
-}
-
 var builtInTypes = []VolumeType{
 	builtIn("01", DefaultVolumeType, "A file on one node", false, false, false),
 	builtIn("02", "local-encrypted", "A LUKS-encrypted file on one node", false, true, false),

@@ -91,37 +91,15 @@ type VolumeNeeds struct {
 	Storage NameList // the PoolRef of each StoragePool that the node must reach
 }
 
-// Backends returns the backends that the node must reach, other than the default one.
-func (n VolumeNeeds) Backends() []VolumeBackend {
-	var all []VolumeBackend
-	if n.Shared {
-		all = append(all, backendNamed(BackendShared))
-	}
-	for _, name := range n.Pools.Names() {
-		all = append(all, poolBackend(name))
-	}
-	for _, ref := range n.Storage.Names() {
-		all = append(all, PoolRef(ref).backend())
-	}
-	return all
-}
-
 func (t *tables) add(n *VolumeNeeds, v *Volume) {
 	size := SpaceIn(v.Backend(), v.SizeGiB)
 	if !v.Backend().ClusterWide() && v.File.Node != "" {
 		n.ComeGiB, n.ComeToPools = n.ComeGiB+size.DiskGiB, n.ComeToPools.Add(size.Pools)
 		n.Bound = n.Bound || len(v.Attachments) > 1 || t.isDead(v.File.Node)
 	}
-	if ref := string(v.Traits.Storage); ref != "" && !n.Storage.Has(ref) {
-		n.Storage = NewNameList(append(n.Storage.Names(), ref)...)
-	}
-	switch pool := v.Backend().Pool(); {
-	case pool != "":
-		if !n.Pools.Has(pool) {
-			n.Pools = NewNameList(append(n.Pools.Names(), pool)...)
-		}
+	n.require(v.Backend())
+	switch {
 	case v.Backend().ClusterWide():
-		n.Shared = n.Shared || v.Backend().BuiltIn()
 	case v.File.Node == "":
 		n.DiskGiB, n.NewInPools = n.DiskGiB+size.DiskGiB, n.NewInPools.Add(size.Pools)
 	case n.Node == "" || n.Node == v.Home():

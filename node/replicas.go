@@ -26,7 +26,7 @@ func (n *node) openReplicas(h *host) replicas {
 	var copies mirror.Copies
 	if keeper, able := h.driver.(diskcopies.Driver); able {
 		r.guard = diskcopies.New(diskcopies.Config{
-			Node: n.id.Node, Dir: n.dir.path, Cluster: n.state, Driver: keeper, Volumes: h.volumes, PoolDir: h.volumes.PoolDir, Log: n.cfg.Log,
+			Node: n.id.Node, Dir: n.dir.path, Cluster: n.state, Driver: keeper, Volumes: h.volumes, DirectoryOf: h.volumes.DirectoryOf, Log: n.cfg.Log,
 		})
 		copies = r.guard
 	}

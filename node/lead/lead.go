@@ -74,8 +74,12 @@ type Leader struct {
 	starts    map[cluster.OperationID]time.Time // when it saw first that a node starts what was brought there; the state's clock is not this node's
 
 	poolsDrained time.Time // when drainPools last looked
+	settledViews
+}
 
-	// Views in which nothing was to be done: as long as there is no newer one, nobody has to look at all instances again.
+// settledViews are views in which nothing was to be done. Until there is a newer one, no pass reads
+// all instances again.
+type settledViews struct {
 	allPlaced *cluster.View // no instance waits for a node
 	allCopied *cluster.View // no replica is missing, or one too many
 	allStay   *cluster.View // no replica is to be made anew

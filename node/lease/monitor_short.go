@@ -60,12 +60,12 @@ func (w *Monitor) beginEarlyFailover(view *cluster.View, node cluster.NodeID, no
 func withoutCephHarm(view *cluster.View, node cluster.NodeID, early []*cluster.Instance) []*cluster.Instance {
 	inCeph := func(in *cluster.Instance) bool {
 		for v := range view.VolumesOf(in.ID) {
-			if v.Backend().Pool() != "" {
+			if v.Backend().Fences() {
 				return true
 			}
 		}
 		m, moving := view.MovingDisk(in.ID)
-		return moving && !m.Backend().Files()
+		return moving && m.Backend().Fences()
 	}
 	if !slices.ContainsFunc(early, inCeph) {
 		return early

@@ -39,8 +39,8 @@ type Config struct {
 	Volumes mirror.Volumes
 	Log     *slog.Logger
 
-	// PoolDir returns the directory of a named pool that only this node uses, while that is usable.
-	PoolDir func(cluster.VolumeBackend) (string, error)
+	// DirectoryOf returns the directory of a named pool that only this node uses, while that is usable.
+	DirectoryOf func(cluster.VolumeBackend) (string, error)
 }
 
 // Guard is one node's part in protecting the copies of disks. Create it with New, then call Run.

@@ -46,7 +46,7 @@ func (g *Guard) root(pool cluster.VolumeBackend) (string, error) {
 	if pool.Default() {
 		return g.Dir, nil
 	}
-	return g.PoolDir(pool)
+	return g.DirectoryOf(pool)
 }
 
 // lock returns the mutex that is held while a saved file below root gets or loses its name.

@@ -140,3 +140,14 @@ func (d *directory) Has(v Ref) bool { return d.store.Has(d.file(v)) }
 func (d *directory) Reset(ctx context.Context, v Ref, bytes int64) error {
 	return storeError(d.store.Await(ctx, d.file(v), bytes))
 }
+
+// OpenSnapshot implements Movable.
+func (d *directory) OpenSnapshot(n SnapshotRef) (virt.ExportedDisk, error) {
+	out, err := d.store.OpenSnapshot(d.snapshotFile(n, n.Format))
+	return out, storeError(err)
+}
+
+// ReceiveSnapshot implements Movable.
+func (d *directory) ReceiveSnapshot(ctx context.Context, n SnapshotRef, from virt.ExportedDisk) error {
+	return storeError(d.store.TakeSnapshot(aboveFloor(ctx), d.snapshotFile(n, n.Format), from))
+}

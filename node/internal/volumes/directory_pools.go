@@ -21,8 +21,8 @@ func (all Backends) WithDirectories(stores PoolStores, node cluster.NodeID, log 
 	return all
 }
 
-// PoolDir returns the directory of a pool whose disks are on this node alone, while that is usable.
-func (l *Loop) PoolDir(pool cluster.VolumeBackend) (string, error) {
+// DirectoryOf returns the directory of a pool whose disks are on this node alone, while that is usable.
+func (l *Loop) DirectoryOf(pool cluster.VolumeBackend) (string, error) {
 	b, err := l.cfg.Backends.named(pool.Name())
 	if err != nil {
 		return "", err

@@ -81,14 +81,3 @@ func (l *Loop) receiveSnapshot(ctx context.Context, n *cluster.VolumeSnapshot) e
 	}
 	return errors.Join(operate.Passing(m.ReceiveSnapshot(ctx, ref, from)), from.Close())
 }
-
-// OpenSnapshot implements Movable.
-func (d *directory) OpenSnapshot(n SnapshotRef) (virt.ExportedDisk, error) {
-	out, err := d.store.OpenSnapshot(d.snapshotFile(n, n.Format))
-	return out, storeError(err)
-}
-
-// ReceiveSnapshot implements Movable.
-func (d *directory) ReceiveSnapshot(ctx context.Context, n SnapshotRef, from virt.ExportedDisk) error {
-	return storeError(d.store.TakeSnapshot(aboveFloor(ctx), d.snapshotFile(n, n.Format), from))
-}

@@ -3,13 +3,13 @@
 import { Link } from "react-router";
 import { api } from "../../api/client";
 import { poll, useList } from "../../api/query";
-import type { Reply } from "../../api/schemas";
+import type { Schemas } from "../../api/schemas";
 import { Badge, FormDialog, Loaded, openDialog, Section, SelectField, Table, TextField, type Tone } from "../../components";
 import { bytes, printable } from "../../format";
-import { poolPath, spaceColumns, usePools } from "../pools/pool";
+import { poolPath, spaceColumns, storagePoolsUrl, usePools } from "../pools/pool";
 import { nodeRoute, type Host } from "./nodes";
 
-type Disk = Reply<"getNodesByNodeDisks">["disks"][number];
+type Disk = Schemas["HostDisk"];
 
 const healthTones: Record<string, Tone> = { ok: "good", warning: "warn", failing: "bad" };
 const uses: Record<string, string | undefined> = {
@@ -32,10 +32,10 @@ function FormatDialog({ host, disk, others }: { host: Host; disk: Disk; others: 
       danger
       success="The disk is formatted, and its pool is ready."
       onSubmit={(v) =>
-        api.post(`${nodeRoute(host.id)}/disks/format`, {
-          pool: v.text("pool"),
+        api.post(storagePoolsUrl, { storage_pool: {
+ name: v.text("pool"), nodes: [host.id],
           devices: [disk.device, v.text("mirror")].filter(Boolean),
-        })
+        }})
       }
     >
       <p>
