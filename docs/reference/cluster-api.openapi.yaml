@@ -1364,6 +1364,105 @@ paths:
           $ref: '#/components/responses/Error'
       summary: End the offer of devices
       x-access: administrator
+  /disk-moves:
+    get:
+      operationId: getDiskMoves
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: server
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: volume
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskMoves'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List pending and recent moves of disks
+      x-access: reader
+    post:
+      operationId: postDiskMoves
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/NewDiskMove'
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskMoves'
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Move a server's disks, or a volume, to another pool
+      x-access: member
+  /disk-moves/{move}:
+    get:
+      operationId: getDiskMovesByMove
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: move
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskMove'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the move of a disk
+      x-access: reader
+  /disk-moves/{move}/cancel:
+    post:
+      operationId: postDiskMovesByMoveCancel
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: move
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskMove'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Cancel a move and those that wait for it
+      x-access: member
   /events:
     get:
       externalDocs:
@@ -2197,6 +2296,36 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Confirm that a node is off. Returns 409 if it is reachable.
       x-access: administrator
+  /nodes/{node}/disks:
+    get:
+      externalDocs:
+        url: ../operations/host-disks.md
+      operationId: getNodesByNodeDisks
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  disks:
+                    items:
+                      $ref: '#/components/schemas/HostDisk'
+                    type: array
+                required:
+                  - disks
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List a host's disks
+      x-access: administrator
   /nodes/{node}/drain:
     post:
       externalDocs:
@@ -2355,6 +2484,29 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show a host's usage history
+      x-access: administrator
+  /pool-drains:
+    get:
+      operationId: getPoolDrains
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  pool_drains:
+                    items:
+                      $ref: '#/components/schemas/PoolDrain'
+                    type: array
+                required:
+                  - pool_drains
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the drains of pools
       x-access: administrator
   /quorum:
     get:
@@ -3002,6 +3154,189 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show the state's hash
+      x-access: administrator
+  /storage-pools:
+    get:
+      externalDocs:
+        url: ../operations/pools.md
+      operationId: getStoragePools
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  storage_pools:
+                    items:
+                      $ref: '#/components/schemas/StoragePool'
+                    type: array
+                required:
+                  - storage_pools
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the pools that the caller may use
+      x-access: member
+    post:
+      externalDocs:
+        url: ../operations/pools.md
+      operationId: postStoragePools
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                storage_pool:
+                  $ref: '#/components/schemas/StoragePoolChange'
+              required:
+                - storage_pool
+              type: object
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  storage_pool:
+                    $ref: '#/components/schemas/StoragePool'
+                required:
+                  - storage_pool
+                type: object
+          description: Created
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Add a pool, or nodes to one
+      x-access: administrator
+  /storage-pools/{pool}:
+    delete:
+      externalDocs:
+        url: ../operations/pools.md
+      operationId: deleteStoragePoolsByPool
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Remove an empty pool, or with `?node` only its directory on that node
+      x-access: administrator
+    get:
+      externalDocs:
+        url: ../operations/pools.md
+      operationId: getStoragePoolsByPool
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  storage_pool:
+                    $ref: '#/components/schemas/StoragePool'
+                required:
+                  - storage_pool
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a pool
+      x-access: member
+  /storage-pools/{pool}/drain:
+    get:
+      operationId: getStoragePoolsByPoolDrain
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PoolDrain'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the drain of a pool
+      x-access: administrator
+    post:
+      operationId: postStoragePoolsByPoolDrain
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/NewPoolDrain'
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PoolDrain'
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Move all disks out of a pool
+      x-access: administrator
+  /storage-pools/{pool}/undrain:
+    post:
+      operationId: postStoragePoolsByPoolUndrain
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Cancel the drain of a pool
       x-access: administrator
   /tasks:
     get:
@@ -4169,6 +4504,11 @@ components:
             - nodes
             - kept
           type: object
+        storage:
+          description: The present [storage alerts](../operations/host-disks.md#alerts).
+          items:
+            $ref: '#/components/schemas/StorageAlert'
+          type: array
         volumes:
           description: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those whose copy failed, with the reasons.'
           properties:
@@ -4192,6 +4532,7 @@ components:
         - volumes
         - damaged
         - failover
+        - storage
       type: object
     Decision:
       properties:
@@ -4307,6 +4648,79 @@ components:
         - state
         - consistent_at
         - pinned
+      type: object
+    DiskMove:
+      properties:
+        bytes_per_second:
+          format: int64
+          type: integer
+        copied_bytes:
+          format: int64
+          type: integer
+        created:
+          format: date-time
+          type: string
+        disk:
+          description: '`root`, `ephemeral`, `swap`, or the name or ID of a volume.'
+          type: string
+        fault:
+          type: string
+        finished:
+          format: date-time
+          type: string
+        from:
+          type: string
+        id:
+          type: string
+        progress:
+          description: In per cent.
+          format: int64
+          type: integer
+        server_id:
+          type: string
+        server_name:
+          type: string
+        size_gib:
+          format: int64
+          type: integer
+        status:
+          description: '`queued`, `copying`, `switching`, `done`, `failed` or `cancelled`.'
+          type: string
+        to:
+          type: string
+        total_bytes:
+          format: int64
+          type: integer
+        volume_id:
+          description: The volume that has the data after the move.
+          type: string
+      required:
+        - id
+        - server_id
+        - server_name
+        - disk
+        - volume_id
+        - from
+        - to
+        - size_gib
+        - status
+        - progress
+        - copied_bytes
+        - total_bytes
+        - bytes_per_second
+        - fault
+        - created
+      type: object
+    DiskMoves:
+      properties:
+        disk_moves:
+          items:
+            $ref: '#/components/schemas/DiskMove'
+          type: array
+        warning:
+          type: string
+      required:
+        - disk_moves
       type: object
     DownloadLink:
       properties:
@@ -4698,6 +5112,46 @@ components:
         - problem
         - servers
       type: object
+    HostDisk:
+      properties:
+        device:
+          type: string
+        health:
+          description: '`ok`, `warning`, `failing` or `unknown`.'
+          type: string
+        health_detail:
+          type: string
+        model:
+          type: string
+        pools:
+          items:
+            type: string
+          type: array
+        serial:
+          type: string
+        size_bytes:
+          format: int64
+          type: integer
+        type:
+          description: '`hdd`, `ssd` or `nvme`.'
+          type: string
+        use:
+          description: '`system`, `pool`, `holder`, `partitions`, `signature` or `empty`.'
+          type: string
+        use_detail:
+          type: string
+      required:
+        - device
+        - model
+        - serial
+        - size_bytes
+        - type
+        - use
+        - use_detail
+        - pools
+        - health
+        - health_detail
+      type: object
     HostHardware:
       properties:
         cells:
@@ -5087,8 +5541,33 @@ components:
       properties:
         name:
           type: string
+        pool:
+          description: The pool of the clone's root disk and volumes. By default each disk stays in its pool.
+          type: string
       required:
         - name
+      type: object
+    NewDiskMove:
+      properties:
+        allow_no_ha:
+          description: Move even if no failover or replica is possible in the pool.
+          type: boolean
+        bytes_per_second:
+          format: int64
+          type: integer
+        disks:
+          description: Roles such as `root`, devices such as `vdb`, or volumes. The default is all disks of the server.
+          items:
+            type: string
+          type: array
+        pool:
+          type: string
+        server:
+          type: string
+        volume:
+          type: string
+      required:
+        - pool
       type: object
     NewDownloadLink:
       properties:
@@ -5103,6 +5582,16 @@ components:
           type: string
       required:
         - descriptor
+      type: object
+    NewPoolDrain:
+      properties:
+        bytes_per_second:
+          format: int64
+          type: integer
+        node:
+          type: string
+        to:
+          type: string
       type: object
     NewProjectRestore:
       properties:
@@ -5143,6 +5632,9 @@ components:
                     type: string
                 type: object
           type: array
+        pool:
+          description: The pool of the new volumes and of a new server's root disk. By default each disk stays in its pool.
+          type: string
         project:
           description: The project of the new server or volume. Only administrators can name another project.
           type: string
@@ -5543,6 +6035,63 @@ components:
         - host_cpu
         - cpu_mode
         - machine_type
+      type: object
+    PoolDrain:
+      properties:
+        left:
+          items:
+            $ref: '#/components/schemas/PoolDrainItem'
+          type: array
+        node:
+          type: string
+        pool:
+          type: string
+        remaining:
+          description: What else keeps a drained pool from being removed.
+          items:
+            type: string
+          type: array
+        status:
+          description: '`draining`, `blocked` while nothing that is left can move, or `drained`.'
+          type: string
+        to:
+          type: string
+      required:
+        - pool
+        - node
+        - to
+        - status
+        - left
+        - remaining
+      type: object
+    PoolDrainItem:
+      properties:
+        disks:
+          items:
+            type: string
+          type: array
+        moving:
+          type: boolean
+        name:
+          type: string
+        obstacle:
+          type: string
+        progress:
+          format: int64
+          type: integer
+        server_id:
+          type: string
+        size_gib:
+          format: int64
+          type: integer
+      required:
+        - name
+        - server_id
+        - disks
+        - size_gib
+        - moving
+        - progress
+        - obstacle
       type: object
     ProjectRestore:
       properties:
@@ -6281,6 +6830,138 @@ components:
         - hash
         - broken
         - violations
+      type: object
+    StorageAlert:
+      properties:
+        critical:
+          type: boolean
+        kind:
+          description: '`space`, `unavailable`, `disk` or `mirror`.'
+          type: string
+        message:
+          type: string
+        node:
+          description: The node's name; empty for a pool that the nodes share.
+          type: string
+        subject:
+          description: A pool's name, a disk's serial number or an array's UUID.
+          type: string
+      required:
+        - kind
+        - node
+        - subject
+        - critical
+        - message
+      type: object
+    StoragePool:
+      properties:
+        built_in:
+          type: boolean
+        kind:
+          description: '`dir`, `shared-dir` or `ceph`.'
+          type: string
+        name:
+          type: string
+        nodes:
+          description: The nodes that have the pool; empty for members.
+          items:
+            $ref: '#/components/schemas/StoragePoolNode'
+          type: array
+        space:
+          anyOf:
+            - $ref: '#/components/schemas/StoragePoolSpace'
+            - enum:
+                - null
+              nullable: true
+              type: object
+          description: The total of all nodes; null for members, or if unknown.
+        status:
+          description: '`ready`, `degraded` (some nodes cannot use it), `unavailable` or `draining`.'
+          type: string
+        volume_type:
+          type: string
+      required:
+        - name
+        - kind
+        - built_in
+        - status
+        - volume_type
+        - space
+        - nodes
+      type: object
+    StoragePoolChange:
+      properties:
+        devices:
+          description: One empty disk of one node to format, or two for a mirror.
+          items:
+            type: string
+          type: array
+        dir:
+          type: string
+        name:
+          type: string
+        nodes:
+          description: With `dir`, names or IDs of nodes. The default is all that lack the pool.
+          items:
+            type: string
+          type: array
+        shared_dir:
+          type: string
+      required:
+        - name
+      type: object
+    StoragePoolNode:
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        path:
+          description: Empty for Ceph and for built-in pools.
+          type: string
+        problem:
+          type: string
+        reflinks:
+          type: boolean
+        space:
+          anyOf:
+            - $ref: '#/components/schemas/StoragePoolSpace'
+            - enum:
+                - null
+              nullable: true
+              type: object
+          description: Null if unknown, or if the pool is shared.
+        usable:
+          type: boolean
+      required:
+        - id
+        - name
+        - path
+        - usable
+        - reflinks
+        - problem
+        - space
+      type: object
+    StoragePoolSpace:
+      properties:
+        allocated_gib:
+          description: The space that is promised to disks.
+          format: int64
+          type: integer
+        capacity_bytes:
+          format: int64
+          type: integer
+        free_bytes:
+          format: int64
+          type: integer
+        used_bytes:
+          format: int64
+          type: integer
+      required:
+        - capacity_bytes
+        - used_bytes
+        - free_bytes
+        - allocated_gib
       type: object
     SuggestedMove:
       properties:
