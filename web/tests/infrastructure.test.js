@@ -36,7 +36,7 @@ suite(
       await createVolume(api, { name: "archive", size: 40 });
       const page = await login(t, browser, cluster.url, data.admin);
       await navigate(page, "Storage");
-      await row(page, "Local disks").filter({ hasText: "2 of 2 hosts" }).getByText("43 GiB").waitFor();
+      await row(page, "Local disks").filter({ hasText: "2 of 2 hosts" }).getByText("103 GiB").waitFor();
       await row(page, "Shared directory")
         .filter({ hasText: "2 of 2 hosts" })
         .getByText(/iB of .*iB/)

@@ -93,7 +93,13 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
       submitLabel={replace ? `Replace the ${backup.kind}` : "Restore"}
       success="The restore has begun."
       danger={replace}
-      onSubmit={(v) => restore(how === "new" ? { name: v.text("name"), pool: v.optional("pool") } : { [how]: true, pool: v.optional("pool") })}
+      onSubmit={(v) =>
+        restore(
+          how === "new"
+            ? { name: v.text("name"), pool: v.optional("pool") }
+            : { [how]: true, pool: v.optional("pool") },
+        )
+      }
     >
       <FieldGroup label={`The backup of ${parseTime(backup.created).toLocaleString()}`}>
         <CheckField
@@ -130,7 +136,7 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
         </p>
       )}
       {how === "new" && <TextField label="Name" name="name" required defaultValue={`${source}-restored`} />}
-{!replace && <PoolField optional="As the original" />}
+      {!replace && <PoolField optional="As the original" />}
     </FormDialog>
   );
 }

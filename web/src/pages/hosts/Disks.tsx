@@ -4,7 +4,17 @@ import { Link } from "react-router";
 import { api } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { Badge, FormDialog, Loaded, openDialog, Section, SelectField, Table, TextField, type Tone } from "../../components";
+import {
+  Badge,
+  FormDialog,
+  Loaded,
+  openDialog,
+  Section,
+  SelectField,
+  Table,
+  TextField,
+  type Tone,
+} from "../../components";
 import { bytes, printable } from "../../format";
 import { poolPath, spaceColumns, storagePoolsUrl, usePools } from "../pools/pool";
 import { nodeRoute, type Host } from "./nodes";
@@ -22,7 +32,9 @@ const uses: Record<string, string | undefined> = {
 };
 
 const describe = (disk: Disk) =>
-  printable(`${disk.device} (${[bytes(disk.size_bytes), disk.model, disk.serial].filter(Boolean).join(", ")})`);
+  printable(
+    `${disk.device} (${[bytes(disk.size_bytes), disk.model, disk.serial].filter(Boolean).join(", ")})`,
+  );
 
 function FormatDialog({ host, disk, others }: { host: Host; disk: Disk; others: Disk[] }) {
   return (
@@ -32,20 +44,31 @@ function FormatDialog({ host, disk, others }: { host: Host; disk: Disk; others: 
       danger
       success="The disk is formatted, and its pool is ready."
       onSubmit={(v) =>
-        api.post(storagePoolsUrl, { storage_pool: {
- name: v.text("pool"), nodes: [host.id],
-          devices: [disk.device, v.text("mirror")].filter(Boolean),
-        }})
+        api.post(storagePoolsUrl, {
+          storage_pool: {
+            name: v.text("pool"),
+            nodes: [host.id],
+            devices: [disk.device, v.text("mirror")].filter(Boolean),
+          },
+        })
       }
     >
       <p>
         This formats <strong>{describe(disk)}</strong> on {host.name} with XFS, and mounts it.
       </p>
-      <TextField label="Pool name" name="pool" required hint="Use the same name on each host, so that servers can migrate and have replicas." />
+      <TextField
+        label="Pool name"
+        name="pool"
+        required
+        hint="Use the same name on each host, so that servers can migrate and have replicas."
+      />
       <SelectField
         label="Mirror with"
         name="mirror"
-        options={[{ value: "", label: "No mirror" }, ...others.map((d) => ({ value: d.device, label: describe(d) }))]}
+        options={[
+          { value: "", label: "No mirror" },
+          ...others.map((d) => ({ value: d.device, label: describe(d) })),
+        ]}
       />
     </FormDialog>
   );
@@ -62,7 +85,11 @@ function DiskTable({ host, disks }: { host: Host; disks: Disk[] }) {
       rows={disks.map((disk) => ({ ...disk, id: disk.device, name: disk.device }))}
       empty="The host lists no disks."
       actions={(disk) => [
-        { label: "Use for a pool", disabled: disk.use !== "empty" && "The disk is not empty.", run: () => format(disk) },
+        {
+          label: "Use for a pool",
+          disabled: disk.use !== "empty" && "The disk is not empty.",
+          run: () => format(disk),
+        },
       ]}
       columns={[
         { title: "Device", cell: (disk) => <code>{printable(disk.device)}</code> },
@@ -111,7 +138,10 @@ export function Disks({ host }: { host: Host }) {
               empty="The host has no pools."
               columns={[
                 { title: "Pool", cell: ({ name }) => <Link to={poolPath(name)}>{name}</Link> },
-                { title: "Status", cell: (pool) => (pool.usable ? "Usable" : printable(pool.problem) || "Unusable") },
+                {
+                  title: "Status",
+                  cell: (pool) => (pool.usable ? "Usable" : printable(pool.problem) || "Unusable"),
+                },
                 ...spaceColumns,
               ]}
             />

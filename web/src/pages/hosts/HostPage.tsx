@@ -77,7 +77,7 @@ export function HostPage() {
                 { label: `Servers (${node.instances})`, to: `${path}/servers` },
                 node.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
                 { label: "Disks", to: `${path}/disks` },
-{ label: "Events", to: `${path}/events` },
+                { label: "Events", to: `${path}/events` },
               ]}
             />
             <Routes>
@@ -93,7 +93,7 @@ export function HostPage() {
               />
               <Route path="hardware" element={<Hardware host={node} />} />
               <Route path="disks" element={<Disks host={node} />} />
-<Route path="events" element={<EventList filter={{ object: node.id }} />} />
+              <Route path="events" element={<EventList filter={{ object: node.id }} />} />
             </Routes>
           </>
         )}

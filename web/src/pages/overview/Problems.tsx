@@ -167,9 +167,9 @@ function failoverProblems({ paused, reason, awaited, wait_ends, stranded }: Chec
 
 const storageLabels: Record<string, string | undefined> = {
   space: "pool filling",
-  unavailable: "pool unavailable",
+  unavailable: "pool down",
   disk: "disk health",
-  mirror: "mirror degraded",
+  mirror: "degraded",
 };
 
 function storageProblem({ kind, node, subject, critical, message }: Check["storage"][number]): Problem {

@@ -1,6 +1,14 @@
 import { useState } from "react";
 import { api } from "../../api/client";
-import { CheckField, FieldGroup, FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../components";
+import {
+  CheckField,
+  FieldGroup,
+  FormDialog,
+  Loaded,
+  SelectField,
+  TextField,
+  type FormValues,
+} from "../../components";
 import { optionsOf } from "../../components/objects";
 import { useHosts } from "../hosts/nodes";
 import { storagePoolsUrl, type Pool } from "./pool";
@@ -22,8 +30,22 @@ export function AddPoolDialog({ pool }: { pool?: Pool }) {
         <>
           <TextField label="Name" name="name" required hint="Lower-case letters, digits and hyphens." />
           <FieldGroup label="Kind">
-            <CheckField type="radio" name="kind" label="Local disks" hint="Each host has a directory of its own." checked={!shared} onChange={() => setShared(false)} />
-            <CheckField type="radio" name="kind" label="Shared directory" hint="The hosts mount one NFS 4 export or CephFS at the same path." checked={shared} onChange={() => setShared(true)} />
+            <CheckField
+              type="radio"
+              name="kind"
+              label="Local disks"
+              hint="Each host has a directory of its own."
+              checked={!shared}
+              onChange={() => setShared(false)}
+            />
+            <CheckField
+              type="radio"
+              name="kind"
+              label="Shared directory"
+              hint="The hosts mount one NFS 4 export or CephFS at the same path."
+              checked={shared}
+              onChange={() => setShared(true)}
+            />
           </FieldGroup>
         </>
       )}

@@ -2,7 +2,17 @@ import type { ReactNode } from "react";
 import { useNavigate, useParams } from "react-router";
 import { api, withQuery } from "../../api/client";
 import { poll, useGet } from "../../api/query";
-import { Badge, Loaded, Menu, openDialog, Page, Properties, Section, Table, type Actions } from "../../components";
+import {
+  Badge,
+  Loaded,
+  Menu,
+  openDialog,
+  Page,
+  Properties,
+  Section,
+  Table,
+  type Actions,
+} from "../../components";
 import { byName, confirmAction } from "../../components/objects";
 import { printable } from "../../format";
 import { HostLink } from "../hosts/parts";
@@ -20,7 +30,9 @@ export function usePoolActions(): (pool: Pool, node?: string) => Actions {
     };
     const added = !pool.built_in && pool.kind !== "ceph";
     return [
-      added && pool.kind === "dir" && !node && { label: "Add a host", run: () => openDialog(<AddPoolDialog pool={pool} />) },
+      added &&
+        pool.kind === "dir" &&
+        !node && { label: "Add a host", run: () => openDialog(<AddPoolDialog pool={pool} />) },
       { label: "Drain", run: () => openDialog(<DrainPoolDialog pool={pool.name} node={node} />) },
       added &&
         confirmAction(
@@ -54,8 +66,16 @@ function PoolHosts({ pool }: { pool: Pool }) {
               </>
             ),
           },
-          pool.nodes.some(({ path }) => path) && { title: "Path", optional: true, cell: (node) => <code>{printable(node.path)}</code> },
-          local && { title: "Snapshots", optional: true, cell: (node) => (node.reflinks ? "Instant" : "Copied") },
+          pool.nodes.some(({ path }) => path) && {
+            title: "Path",
+            optional: true,
+            cell: (node) => <code>{printable(node.path)}</code>,
+          },
+          local && {
+            title: "Snapshots",
+            optional: true,
+            cell: (node) => (node.reflinks ? "Instant" : "Copied"),
+          },
           ...(local ? spaceColumns : []),
         ]}
       />
@@ -73,7 +93,13 @@ export function PoolPage() {
       title={printable(name)}
       parent={{ label: "Storage", to: "/storage" }}
       status={shown && <PoolBadge pool={shown} />}
-      actions={shown && <Menu label="Actions" actions={actions(shown)}>Actions</Menu>}
+      actions={
+        shown && (
+          <Menu label="Actions" actions={actions(shown)}>
+            Actions
+          </Menu>
+        )
+      }
     >
       <Loaded query={query}>
         {({ storage_pool: pool }) => (

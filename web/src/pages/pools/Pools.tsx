@@ -12,7 +12,11 @@ export function Pools() {
     <Section
       title="Pools"
       description="Used is what is written, also by others. Allocated is what disks and snapshots were promised."
-      actions={<DialogButton variant="primary" dialog={<AddPoolDialog />}>Add a pool</DialogButton>}
+      actions={
+        <DialogButton variant="primary" dialog={<AddPoolDialog />}>
+          Add a pool
+        </DialogButton>
+      }
     >
       <Loaded query={usePools()}>
         {(pools) => (
@@ -28,7 +32,8 @@ export function Pools() {
               {
                 title: "Usable on",
                 optional: true,
-                cell: ({ nodes }) => `${nodes.filter((n) => n.usable).length} of ${count(nodes.length, "host")}`,
+                cell: ({ nodes }) =>
+                  `${nodes.filter((n) => n.usable).length} of ${count(nodes.length, "host")}`,
               },
               ...spaceColumns,
             ]}

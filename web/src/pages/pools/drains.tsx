@@ -16,7 +16,9 @@ export function DrainPoolDialog({ pool, node }: { pool: string; node?: string })
     <FormDialog
       title={`Drain ${pool}${node ? ` on ${node}` : ""}`}
       submitLabel="Drain"
-      onSubmit={(v) => api.post(`${poolRoute(pool)}/drain`, { to: v.text("pool"), node, bytes_per_second: speedOf(v) })}
+      onSubmit={(v) =>
+        api.post(`${poolRoute(pool)}/drain`, { to: v.text("pool"), node, bytes_per_second: speedOf(v) })
+      }
     >
       <p>It takes no new disks, and those in it move to this pool while their guests run:</p>
       <PoolField except={pool} />
@@ -28,7 +30,10 @@ export function DrainPoolDialog({ pool, node }: { pool: string; node?: string })
 function DrainProgress({ drain }: { drain: Drain }) {
   const where = drain.node && ` on ${drain.node}`;
   const end = () =>
-    perform(() => api.post(withQuery(`${poolRoute(drain.pool)}/undrain`, { node: drain.node || undefined })), "The drain has ended.");
+    perform(
+      () => api.post(withQuery(`${poolRoute(drain.pool)}/undrain`, { node: drain.node || undefined })),
+      "The drain has ended.",
+    );
   return (
     <Section
       boxed
@@ -44,14 +49,19 @@ function DrainProgress({ drain }: { drain: Drain }) {
           { title: "Size", numeric: true, cell: (item) => bytes(item.size_gib * GiB) },
           {
             title: "Progress",
-            cell: (item) => (item.moving ? `${item.progress} %` : <Message text={printable(item.obstacle) || "Waiting"} />),
+            cell: (item) =>
+              item.moving ? `${item.progress} %` : <Message text={printable(item.obstacle) || "Waiting"} />,
           },
         ]}
       />
       {drain.remaining.length > 0 && (
         <div>
           <h3>Still in the pool</h3>
-          <Lines items={drain.remaining.map((text) => <Message text={printable(text)} />)} />
+          <Lines
+            items={drain.remaining.map((text) => (
+              <Message text={printable(text)} />
+            ))}
+          />
         </div>
       )}
     </Section>

@@ -30,7 +30,9 @@ export function PoolBadge({ pool }: { pool: Pool }) {
 
 function SpaceMeter({ space }: { space: Space }) {
   if (!space?.capacity_bytes) return <span className="muted">Not measured</span>;
-  return <Meter label="" used={space.used_bytes} limit={space.used_bytes + space.free_bytes} format={bytes} />;
+  return (
+    <Meter label="" used={space.used_bytes} limit={space.used_bytes + space.free_bytes} format={bytes} />
+  );
 }
 
 /** The columns that say how full a pool is, as a whole or on one host. */

@@ -58,7 +58,9 @@ export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?
   const clone = async (v: FormValues, isOpen: () => boolean) => {
     const name = v.text("name");
     const pool = v.optional("pool");
-    const id = await (snapshot ? cloneSnapshot(snapshot.id, name, pool) : cloneServer(server.id, name, isOpen, pool));
+    const id = await (snapshot
+      ? cloneSnapshot(snapshot.id, name, pool)
+      : cloneServer(server.id, name, isOpen, pool));
     if (id && isOpen()) await navigate(`/servers/${id}`);
   };
   return (
@@ -70,7 +72,7 @@ export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?
           : "This dialog stays open while a temporary snapshot is taken."}
       </p>
       <TextField label="Name" name="name" defaultValue={`${nameOf(server)}-clone`} required maxLength={255} />
-<PoolField optional="As the original" />
+      <PoolField optional="As the original" />
     </FormDialog>
   );
 }

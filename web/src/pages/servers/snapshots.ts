@@ -30,7 +30,8 @@ export async function takeSnapshot(server: string, name: string, description?: s
 /** Starts a new server from a snapshot, and returns its ID. */
 export async function cloneSnapshot(snapshot: string, name: string, pool?: string): Promise<string> {
   const url = `${serverSnapshotsUrl}/${snapshot}/clone`;
-  return (await api.post<{ restore: { server_id: string } }>(url, { clone: { name, pool } })).restore.server_id;
+  return (await api.post<{ restore: { server_id: string } }>(url, { clone: { name, pool } })).restore
+    .server_id;
 }
 
 /**

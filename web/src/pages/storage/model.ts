@@ -40,11 +40,7 @@ export function storageOf({ extra_specs: specs }: VolumeType): string {
 }
 
 export function storageLabel(storage: string): string {
-  return storage === "local"
-    ? "Local disks"
-    : storage === "shared"
-      ? "Shared directory"
-      : `Pool ${storage}`;
+  return storage === "local" ? "Local disks" : storage === "shared" ? "Shared directory" : `Pool ${storage}`;
 }
 
 export const totalGiB = (volumes: Volume[]) => volumes.reduce((sum, v) => sum + v.size, 0);

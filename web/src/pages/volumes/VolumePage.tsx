@@ -85,7 +85,7 @@ function Details({ volume }: { volume: Volume }) {
   return (
     <>
       {fault && <Notice tone="bad">{fault}</Notice>}
-<MoveNotice volume={volume.id} />
+      <MoveNotice volume={volume.id} />
       <Section title="Details" boxed>
         <Properties
           items={[

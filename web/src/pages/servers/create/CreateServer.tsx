@@ -77,7 +77,9 @@ async function place(order: Order, catalog: Catalog, wanted: () => boolean): Pro
   const pool = poolOf(order);
   if (order.intent === "backup") return (await startRestore(order.backup, { name, pool })).server_id;
   if (order.intent === "clone")
-    return order.snapshot ? cloneSnapshot(order.snapshot, name, pool) : cloneServer(order.original, name, wanted, pool);
+    return order.snapshot
+      ? cloneSnapshot(order.snapshot, name, pool)
+      : cloneServer(order.original, name, wanted, pool);
   const { server } = await api.post<{ server: { id: string } }>(
     `${compute}/servers`,
     requestOf(order, catalog),

@@ -58,7 +58,7 @@ export function Size({ customSizes, ...props }: Props & { customSizes: boolean }
       {order.intent !== "volume" && (
         <SelectField label="Root disk on" {...bind(props, "storage")} options={storages} />
       )}
-{hasLocalDisk(order) && <PoolField optional="Default" {...bind(props, "pool")} />}
+      {hasLocalDisk(order) && <PoolField optional="Default" {...bind(props, "pool")} />}
       {makesVolume(order) && <NewVolume {...props} leastDisk={order.intent === "iso" ? 1 : leastDisk} />}
     </Section>
   );

@@ -60,7 +60,7 @@ export function Source(props: PartProps) {
         )}
       </div>
       <Fields {...props} />
-{isCopy(order) && <PoolField optional="As the original" {...bind(props, "pool")} />}
+      {isCopy(order) && <PoolField optional="As the original" {...bind(props, "pool")} />}
     </Section>
   );
 }

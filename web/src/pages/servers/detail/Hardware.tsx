@@ -12,7 +12,9 @@ export function Hardware({ server }: { server: Server }) {
   const localDisk = disk ? `${disk} GiB` : "As large as its image";
   const actions = (
     <>
-      {server.image && <DialogButton dialog={<MoveDialog server={server} disk="root" />}>Move root disk</DialogButton>}
+      {server.image && (
+        <DialogButton dialog={<MoveDialog server={server} disk="root" />}>Move root disk</DialogButton>
+      )}
       <ActionButton server={server} label="Resize" />
     </>
   );

@@ -43,7 +43,7 @@ export function ServerPage({ id }: { id: string }) {
         {({ server }) => (
           <>
             <Notices server={server} />
-<MoveNotice server={server.id} />
+            <MoveNotice server={server.id} />
             <ServerTabs server={server} />
           </>
         )}

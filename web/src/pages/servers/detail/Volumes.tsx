@@ -116,7 +116,7 @@ export function Volumes({ server }: { server: Server }) {
             actions={(v) => [
               canWrite && { label: "Extend", run: () => openDialog(<ExtendDialog volume={v} />) },
               canWrite && { label: "Move", run: () => openDialog(<MoveDialog volume={v} />) },
-canWrite && { label: "Detach", danger: true, run: () => detach(v) },
+              canWrite && { label: "Detach", danger: true, run: () => detach(v) },
             ]}
           />
         )}

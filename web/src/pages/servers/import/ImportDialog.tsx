@@ -152,7 +152,7 @@ function PlanFields({ plan }: { plan: Plan }) {
           ]}
         />
       )}
-<PoolField optional="Default" />
+      <PoolField optional="Default" />
       {networks &&
         plan.nics.map((nic, i) => (
           <SelectField
