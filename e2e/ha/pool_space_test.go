@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// spaceCluster has simulated hosts of 7,000 GiB. Commands run on the last one.
+// spaceCluster has simulated hosts of 7,000 GiB. Commands run on the first one.
 type spaceCluster struct {
 	*harness.Cluster
 	via *cloud.Node
@@ -20,7 +20,7 @@ type spaceCluster struct {
 
 func newSpaceCluster(t *testing.T, nodes int) spaceCluster {
 	s := spaceCluster{Cluster: harness.NewSimCluster(t, nodes, "--sim-disk-gib", "7000")}
-	s.via = s.Nodes[nodes-1]
+	s.via = s.Nodes[0]
 	s.CreateSimResources(s.via)
 	s.do("quota set admin --gigabytes -1")
 	return s
@@ -72,7 +72,7 @@ func TestSpace_IsCountedForEachPool(t *testing.T) {
 	images := t.TempDir()
 	s := newSpaceCluster(t, 3)
 	s.SetReplicaLease()
-	home, other := s.Nodes[0], s.Nodes[1]
+	home, other := s.Nodes[1], s.Nodes[2]
 	for _, n := range []*cloud.Node{home, other} {
 		s.shell(n, `mkfs.ext4 -q -m 0 "$0" 7600M; mount --mkdir -o loop "$0" /run/fast`, filepath.Join(images, n.Name()))
 		s.do("pool add fast --dir /run/fast --node " + n.Name())
