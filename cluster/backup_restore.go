@@ -58,6 +58,8 @@ type RestoredVolume struct {
 	Lost   bool         `json:"lost,omitempty"`   // it was in error before
 	Attach AttachmentID `json:"attach,omitempty"` // its server gets it at the end
 
+	UsedGiB int64 `json:"used_gib,omitempty"` // reserved in place of SizeGiB, in a rollback
+
 	// These give the storage of Place, even after the volume is deleted.
 	SizeGiB int64   `json:"size_gib"`
 	Shared  bool    `json:"shared,omitempty"`
@@ -333,9 +335,9 @@ func (s backupState) abandonRestore(old *BackupRestore, why, detail string) {
 		if r.Node == "" {
 			continue
 		}
-		backend := d.Backend()
-		s.volume().orphanFile(&Volume{ID: d.Volume, SizeGiB: d.SizeGiB}, VolumePlace{r.Node, d.Place}, backend)
-		r.setSpace(r.space().Beyond(SpaceIn(backend, d.SizeGiB))) // The orphaned file reserves it from here on.
+		backend, gib := d.Backend(), cmp.Or(d.UsedGiB, d.SizeGiB)
+		s.volume().orphanFile(&Volume{ID: d.Volume, SizeGiB: gib}, VolumePlace{r.Node, d.Place}, backend)
+		r.setSpace(r.space().Beyond(SpaceIn(backend, gib))) // The orphaned file reserves it from here on.
 	}
 	if s.dropBackupRestore(old); s.node().hasNode(r.Node) {
 		s.putBackupRestore(&r)

@@ -238,7 +238,7 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 		return nil, err
 	}
 	if in.Node != "" {
-		r.setSpace(s.t.replacementSpace(b, after, volumes))
+		r.setSpace(s.t.replacementSpace(b, after, volumes, disks))
 		if err := s.checkReplacementFits(b, after, volumes, r.space()); err != nil {
 			return nil, err
 		}

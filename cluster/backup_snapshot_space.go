@@ -1,6 +1,9 @@
 package cluster
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // KindChargeServerSnapshot is the kind of ChargeServerSnapshot.
 const KindChargeServerSnapshot Kind = 691
@@ -75,19 +78,21 @@ func (t *tables) snapshotMoveShortage(n *ServerSnapshot, to NodeID) string {
 }
 
 // replacementSpace returns what a server's new disks take beside the old ones, while they are made
-// from a backup or a snapshot.
-func (t *tables) replacementSpace(b *Backup, in *Instance, volumes []*Volume) Space {
-	need, used, own := Space{DiskGiB: in.Resources().DiskGiB}, map[VolumeID]int64{}, int64(0)
+// from a backup or a snapshot. It sets UsedGiB in each volume's entry of disks.
+func (t *tables) replacementSpace(b *Backup, in *Instance, volumes []*Volume, disks []RestoredVolume) Space {
+	need, used, own := Space{DiskGiB: in.Resources().DiskGiB}, map[string]int64{}, int64(0)
 	if n, ok := t.serverSnapshots.Get(string(b.ID)); ok && b.Kind == backupOfSnapshot {
 		for _, d := range n.Disks {
-			if used[VolumeID(d.Name)] = d.UsedGiB; d.Type == "" {
+			isVolume := slices.ContainsFunc(disks, func(r RestoredVolume) bool { return r.Disk == d.Name })
+			if used[d.Name] = d.UsedGiB; !isVolume {
 				own += d.UsedGiB
 			}
 		}
 	}
 	need.DiskGiB = cmp.Or(own, need.DiskGiB)
-	for _, v := range volumes {
-		need = need.Add(SpaceIn(v.Backend(), cmp.Or(v.rewrittenGiB(in.Node, used[v.ID]), v.SizeGiB)))
+	for i, v := range volumes {
+		disks[i].UsedGiB = v.rewrittenGiB(in.Node, used[disks[i].Disk])
+		need = need.Add(SpaceIn(v.Backend(), cmp.Or(disks[i].UsedGiB, v.SizeGiB)))
 	}
 	return need
 }

@@ -10,8 +10,8 @@ type flavorGrowth struct {
 
 // volumesToExtend returns an instance's flavor root and its moved ephemeral and swap disks, if they are
 // smaller than a flavor's. See Attachment.FlavorRoot and Attachment.Replaces.
-func (s instanceState) volumesToExtend(in *Instance, f *Flavor) (all []flavorGrowth) {
-	for _, v := range s.volume().volumesOf(in.ID) {
+func (t *tables) volumesToExtend(in *Instance, f *Flavor) (all []flavorGrowth) {
+	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
 		a, _ := v.AttachmentTo(in.ID)
 		if a.FlavorRoot && v.SizeGiB < f.DiskGiB {
 			all = append(all, flavorGrowth{v, f.DiskGiB})
@@ -25,12 +25,20 @@ func (s instanceState) volumesToExtend(in *Instance, f *Flavor) (all []flavorGro
 	return all
 }
 
+// GrowthSpace returns the space that an instance's volumes need to grow to the disks of a flavor.
+func (v *View) GrowthSpace(in *Instance, f *Flavor) (all Space) {
+	for _, g := range tablesOf(v).volumesToExtend(in, f) {
+		all = all.Add(SpaceIn(g.volume.Backend(), g.sizeGiB-g.volume.SizeGiB))
+	}
+	return all
+}
+
 // checkRootExtension refuses a resize if such a volume cannot be extended. to is the destination,
 // or "" if there is none yet.
 func (s instanceState) checkRootExtension(in *Instance, f *Flavor, to NodeID) *Error {
 	more := map[VolumeBackend]int64{}
 	var charges []charge
-	for _, g := range s.volumesToExtend(in, f) {
+	for _, g := range s.t.volumesToExtend(in, f) {
 		v := g.volume
 		if v.Status != VolumeInUse {
 			return invalidVolume("The %s volume %s must be in-use to be extended, but it is %s.", cmp.Or(v.Replaces(), RootDiskID), v.ID, v.Status)
@@ -52,7 +60,7 @@ func (s instanceState) checkRootExtension(in *Instance, f *Flavor, to NodeID) *E
 // extendRoot extends those volumes of an instance that a resize has brought to its destination.
 // A volume cannot shrink, so this waits until nothing can refuse the resize.
 func (s instanceState) extendRoot(in *Instance) {
-	for _, g := range s.volumesToExtend(in, &in.Spec.Flavor) {
+	for _, g := range s.t.volumesToExtend(in, &in.Spec.Flavor) {
 		s.volume().growVolume(g.volume, g.sizeGiB)
 	}
 }

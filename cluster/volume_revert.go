@@ -172,7 +172,7 @@ func (s volumeState) revertReported(old *VolumeSnapshot, r *SnapshotReport) {
 // abandonRevert ends the revert from a snapshot that is being changed, and permits the node to
 // remove what it has copied.
 func (s volumeState) abandonRevert(n *VolumeSnapshot, node NodeID) {
-	s.orphanFile(&Volume{ID: n.Volume, SizeGiB: n.SizeGiB}, VolumePlace{node, n.File.RevertPlace}, n.revertBackend())
+	s.orphanFile(&Volume{ID: n.Volume, SizeGiB: cmp.Or(n.File.RevertGiB, n.SizeGiB)}, VolumePlace{node, n.File.RevertPlace}, n.revertBackend())
 	n.File.RevertPlace = 0
 	n.Generation++
 	if n.Status == SnapshotRestoring {

@@ -9,7 +9,10 @@ import (
 
 // NodePools is the space in the named pools of kind PoolDir on one node. Apply and placement both
 // decide by it, so they agree. The zero value has no pools.
-type NodePools struct{ pools []nodePool }
+type NodePools struct {
+	pools     []nodePool
+	forCopies bool
+}
 
 type nodePool struct {
 	name string
@@ -18,8 +21,9 @@ type nodePool struct {
 	// with one budget draw on the limit of that pool.
 	budget string
 
-	limitGiB, allocatedGiB    int64
-	available, draining, full bool
+	limitGiB, allocatedGiB int64
+	available, full        bool
+	draining, drainingHere bool // on all nodes, and on this one alone
 }
 
 // NodePools returns the space in a node's named pools.
@@ -43,15 +47,20 @@ func (t *tables) nodePools(node NodeID) (all NodePools) {
 			budgets[status.FileSystem] = p.Name
 		}
 		allocated, _ := t.poolAllocations.Get(key(string(node), p.Name))
+		_, drainingHere := t.drainedPools.Get(key(p.Name, string(node)))
 		all.pools = append(all.pools, nodePool{
 			name: p.Name, budget: budgets[status.FileSystem], allocatedGiB: allocated,
 			limitGiB:  Capacity{DiskGiB: status.CapacityBytes >> 30, DiskRatio: n.Capacity.DiskRatio}.Limit().DiskGiB,
-			available: n.ReachesBackend(p.Backend()), draining: p.Draining || t.poolDrained(p.Backend(), node),
+			available: n.ReachesBackend(p.Backend()), draining: p.Draining, drainingHere: drainingHere,
 			full: status.FreeBytes < status.CapacityBytes/100,
 		})
 	}
 	return all
 }
+
+// ForCopies returns the pools as a replica finds them. A pool that is drained on all nodes still takes
+// copies of what it holds, so that its disks stay protected until they have left.
+func (ps NodePools) ForCopies() NodePools { return NodePools{ps.pools, true} }
 
 // Empty reports whether the node has no named pools.
 func (ps NodePools) Empty() bool { return len(ps.pools) == 0 }
@@ -100,7 +109,7 @@ func (ps NodePools) Shortage(need Space, claimed PoolSpace, defaultFreeGiB int64
 		case !p.available:
 			return "has no usable pool " + name
 		case gib <= 0:
-		case p.draining:
+		case p.drainingHere, p.draining && !ps.forCopies:
 			return "takes nothing new in the draining pool " + name
 		case wanted > free:
 			return fmt.Sprintf("has only %d of the %d GiB needed in pool %s%s", max(0, free), wanted, name, ps.describeSharing(p))
@@ -215,6 +224,8 @@ func (s volumeState) acceptsSpace(node NodeID, need Space) *Error {
 	if err := s.instance().accepts(node, Resources{DiskGiB: need.DiskGiB}); err != nil {
 		return err
 	}
-	n, _ := s.t.nodes.Get(node)
-	return s.t.checkSpace(n, need)
+	if why := s.t.nodePools(node).ForCopies().Shortage(need, "", s.t.freeDiskGiB(node)); why != "" {
+		return Errorf(NoRoom, "The node %s %s", s.node().nodeName(node), why)
+	}
+	return nil
 }

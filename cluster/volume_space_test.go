@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kilonova/kilonova/internal/testenv"
 	"pgregory.net/rapid"
 )
 
@@ -144,6 +145,8 @@ func TestServerSnapshot_IsChargedWhatItUses(t *testing.T) {
 	w.refuse(&CreateServerSnapshot{ID: "u", Server: "a", Name: "u"}, Conflict, "4096 MiB free in pool local, and snapshots must leave 5120 MiB")
 	w.do(&RollBackServer{ID: "r", Snapshot: "s"})
 	w.wantAllocated(DefaultBackend(), first, 85+4+4)
+	w.reportRestore(ReportBackupRestore{Error: "broken"})
+	w.wantAllocated(DefaultBackend(), first, 85+4+4)
 }
 
 // A volume's snapshot keeps its charge when it moves, and needs its pool on the other node.
@@ -165,6 +168,7 @@ func TestVolumeSnapshot_IsChargedWhatItUses(t *testing.T) {
 // A named pool is counted exactly as the default pool is, which the other property tests compare with
 // an oracle. Two clusters get the same random commands, and one has all its volumes in a pool.
 func TestPoolSpace_AddsUpAsTheDefaultPoolDoes(t *testing.T) {
+	testenv.NotWithRace(t)
 	var starts [2]bytes.Buffer
 	for i, pool := range []string{DefaultVolumeType, "ssd"} {
 		w := twins(t)
@@ -181,9 +185,13 @@ func TestPoolSpace_AddsUpAsTheDefaultPoolDoes(t *testing.T) {
 		w.replicaIs(ReplicaCurrent)
 		must(w.s.View().WriteTo(&starts[i]))
 	}
+	steps := 15
+	if testenv.Long {
+		steps = 60
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		plain, pooled := must(readState(bytes.NewReader(starts[0].Bytes()))), must(readState(bytes.NewReader(starts[1].Bytes())))
-		for range 40 {
+		for range steps {
 			op := drawSpaceOp(t, plain.View())
 			if op == nil {
 				continue

@@ -37,8 +37,8 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 		r.Resources, w.group.members.Following = r.Resources.Add(w.group.members.Following), cluster.Resources{}
 		r.pools, w.group.members.FollowingPools = w.group.members.FollowingPools, ""
 	}
-	if moved.Spec.Flavor.DiskGiB > in.Spec.Flavor.DiskGiB {
-		r.pools = r.pools.Add(rootGrowth(v, &moved))
+	if flavor != nil && in.Op != nil && in.Op.Kind == cluster.OpResize {
+		r.addSpace(v.GrowthSpace(in, flavor))
 	}
 	r = r.withVolumes(v, needs)
 	if o := r.Otherwise; o != nil && in.Node != "" && slices.Contains(exclude, in.Node) { // it leaves its volumes' node, and takes them along
@@ -82,6 +82,7 @@ func ForReplica(v *cluster.View, in *cluster.Instance) Request {
 	copied.Spec.Scheduling.Host, copied.Spec.Scheduling.Forced = "", false
 	r := withoutVolumes(v, &copied)
 	r.setSpace(v.ReplicaSpace(in))
+	r.copies = true
 	r.requireBackends(v.VolumeNeeds(in.ID))
 	r.Avoid = []cluster.NodeID{in.Node}
 	if w := r.wishes; w != nil {

@@ -56,6 +56,9 @@ func whyPools(r *Request, s subject) string {
 	if s.pools != nil {
 		p = *s.pools
 	}
+	if r.copies {
+		p.committed = p.committed.ForCopies()
+	}
 	return p.committed.Shortage(r.space(), p.claimed, s.free.DiskGiB)
 }
 
@@ -83,14 +86,4 @@ func (r *Request) PoolsElsewhere(node cluster.NodeID) Request {
 		r = r.Otherwise
 	}
 	return Request{Avoid: []cluster.NodeID{node}, needs: r.needs, key: r.key, pools: r.pools}
-}
-
-// rootGrowth returns what a root disk in a named pool needs to grow to the instance's flavor.
-func rootGrowth(v *cluster.View, in *cluster.Instance) cluster.PoolSpace {
-	for vol, a := range v.VolumesOf(in.ID) {
-		if a.FlavorRoot {
-			return cluster.SpaceIn(vol.Backend(), max(0, in.Spec.Flavor.DiskGiB-vol.SizeGiB)).Pools
-		}
-	}
-	return ""
 }

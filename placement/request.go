@@ -35,7 +35,8 @@ type Request struct {
 	key    string  // equal for two requests whose needs are
 	wishes *wishes // nil: none
 
-	pools cluster.PoolSpace // in named pools; Resources.DiskGiB is in the default one
+	pools  cluster.PoolSpace // in named pools; Resources.DiskGiB is in the default one
+	copies bool              // see cluster.NodePools.ForCopies
 
 	hardware *cluster.HardwareNeeds // nil: none
 	ifEmpty  bool                   // a node will do that could provide the hardware without its other instances

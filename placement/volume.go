@@ -55,6 +55,7 @@ func ForVolume(vol *cluster.Volume) Request {
 	spec := cluster.Spec{Scheduling: cluster.Scheduling{Zone: vol.Traits.Zone}}
 	r := NewRequest(&spec, nil, nil).demanding(nil, func(n *needs) { n.arch = "" })
 	r.setSpace(cluster.SpaceIn(vol.Backend(), vol.SizeGiB))
+	r.copies = true
 	r.Avoid = []cluster.NodeID{vol.File.Node, vol.File.Next.Node, vol.File.Copy.Next.Node}
 	if vol.File.Copy.Serves() {
 		r.Avoid = append(r.Avoid, vol.File.Copy.Node)

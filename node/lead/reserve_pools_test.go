@@ -63,7 +63,7 @@ func TestChooser_CountsSpaceInEachPool(t *testing.T) {
 }
 
 // The pool has space for two servers, but for a replica of only one. The reserve is lost when that
-// replica's node loses the pool.
+// replica's node loses the pool. A drain of the pool does not prevent the replica.
 func TestReserve_NeedsThePoolOnASecondNode(t *testing.T) {
 	s, c := reserving(t, 3, 1)
 	addPool(t, s, 25, 13)
@@ -83,6 +83,7 @@ func TestReserve_NeedsThePoolOnASecondNode(t *testing.T) {
 	in := server()
 	write(t, s, &cluster.ReportInstances{Node: in.Node, Reports: []cluster.InstanceReport{
 		{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Boot: in.Boot, Power: cluster.PowerRunning}}})
+	write(t, s, &cluster.DrainPool{Drain: cluster.PoolDrain{ID: "all", Pool: "fast", To: "local"}})
 	place, release := c.placeReplica(server(), false)
 	write(t, s, place)
 	release()
