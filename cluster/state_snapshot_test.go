@@ -18,7 +18,6 @@ func busyTown(t testing.TB) *testCluster {
 	w.enrol("n3", "192.0.2.3")
 	w.do(&RemoveNode{ID: "n3"})
 	w.fillEventTables()
-	w.do(&ReportStorageAlert{Alert: StorageAlert{Node: "n2", Kind: AlertDisk, Subject: "S1", Message: "disk S1 is failing"}})
 	w.do(&ReportLinks{NodeLinks{Node: "n2", DataAddress: "198.51.100.2"}})
 	w.do(someBMC(first))
 	w.do(someBMC("n2"))
@@ -58,8 +57,6 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&BeginRotation{Keys: KeysGossip, GossipKey: []byte("new")})
 	w.do(&PutQos{Qos: Qos{ID: "slow", Name: "slow", Consumer: FrontEnd}})
 	w.volumeExtras()
-	w.do(dirPool("spare", first, "/spare"))
-	w.do(emptyPool("spare", first, 10, ""))
 	w.do(someCephPool("ceph"))
 	w.do(&RecordCephAddresses{Ceph: "pool-ceph", Node: first, Addresses: []string{"192.0.2.1"}})
 	w.do(&PutMetadefs{Metadefs: Metadefs{Name: "words"}})
@@ -87,6 +84,9 @@ func busyTown(t testing.TB) *testCluster {
 	w.fillLayer7Tables()
 	w.fillTrafficTables()
 	w.fillDiskMoveTables()
+	w.do(dirPool("spare", first, "/spare"))
+	w.do(emptyPool("local", first, 10, ""))
+	w.do(&ReportStorageAlert{Alert: StorageAlert{Node: "n2", Kind: AlertDisk, Subject: "S1", Message: "disk S1 is failing"}})
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})
 	for i := range schema.sections {
 		if schema.sections[i].count(&w.s.t) == 0 {

@@ -70,7 +70,7 @@ func TestSharedPool_NeedsNoBuiltInDirectory(t *testing.T) {
 	}
 	w.hasSized("v", "nas", 1)
 	w.do(&DetachVolume{Volume: "v", Instance: "a"})
-	w.guestSays("v", "a", func(r *AttachmentReport) { r.Attached = false })
+	w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true })
 	clone := sizedVolume("clone", "nas", 1)
 	clone.Volume.Source = &VolumeSource{Volume: "v"}
 	w.do(clone)

@@ -93,9 +93,9 @@ func TestPools_GuestBootsAndMigrates(t *testing.T) {
 func TestPools_GuestFailsOverToItsReplica(t *testing.T) {
 	t.Parallel()
 	p := bootInPool(t, "--property", "kilonova:ha=true", "--property", "kilonova:replicas=2")
-	watch := p.WatchQEMUs()
-	defer watch.Close()
 	p.MigratesToReplica()
+	watch := p.WatchQEMUs() // A migration has two.
+	defer watch.Close()
 
 	dead := p.failOver(harness.ReplicaDeadAfter, func(n *cloud.Node) { p.Must(n.Host.PowerCut()) })
 	p.Must(dead.PowerOn(p.Ctx))
@@ -104,7 +104,7 @@ func TestPools_GuestFailsOverToItsReplica(t *testing.T) {
 	p.awaitPool("has no file kilonova-cluster")
 	p.run(dead, "rmdir", poolPath(dead)) // It fails unless the mount point is still empty.
 	p.mount(dead)
-	p.awaitPool(`"ready"`)
+	p.awaitPool(" ready\n")
 
 	failed := p.failOver(time.Minute, func(n *cloud.Node) { p.run(n, "xfs_io", "-x", "-c", "shutdown", poolPath(n)) })
 	p.awaitPool("input/output error")
@@ -113,7 +113,7 @@ func TestPools_GuestFailsOverToItsReplica(t *testing.T) {
 		return err
 	})
 	p.mount(failed)
-	p.awaitPool(`"ready"`)
+	p.awaitPool(" ready\n")
 
 	p.failOver(time.Minute, func(n *cloud.Node) { p.run(n, "umount", "--lazy", poolPath(n)) })
 	p.Must(watch.Close())

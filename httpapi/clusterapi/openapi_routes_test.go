@@ -107,8 +107,8 @@ var operations = []operation{
 		"Create a webhook", "events.md#webhooks"},
 	{"DELETE /webhooks/{webhook}", admin, 204, nil, nil, "Delete a webhook", ""},
 
-	{"GET /storage-pools", member, 200, nil, object{"storage_pools": []clusterapi.StoragePool{}}, "List the pools that the caller may use", "../operations/pools.md"},
-	{"GET /storage-pools/{pool}", member, 200, nil, object{"storage_pool": clusterapi.StoragePool{}}, "Show a pool", "../operations/pools.md"},
+	{"GET /storage-pools", reader, 200, nil, object{"storage_pools": []clusterapi.StoragePool{}}, "List the pools that the caller may use", "../operations/pools.md"},
+	{"GET /storage-pools/{pool}", reader, 200, nil, object{"storage_pool": clusterapi.StoragePool{}}, "Show a pool", "../operations/pools.md"},
 	{"POST /storage-pools", admin, 201, object{"storage_pool": clusterapi.StoragePoolChange{}}, object{"storage_pool": clusterapi.StoragePool{}}, "Add a pool, or nodes to one", "../operations/pools.md"},
 	{"DELETE /storage-pools/{pool}?node", admin, 204, nil, nil, "Remove an empty pool, or with `?node` only its directory on that node", "../operations/pools.md"},
 	{"GET /ceph-pools", admin, 200, nil, object{"ceph_pools": []clusterapi.CephPool{}}, "List the Ceph pools", "#ceph-pools"},

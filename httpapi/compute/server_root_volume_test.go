@@ -141,7 +141,10 @@ func TestFlavorRoot_IsInTheNamedPool(t *testing.T) {
 	create := func(flavor any, pool string) cluster.InstanceID {
 		return cluster.InstanceID(l.do("demo", "2.37", "POST", "/servers", request(flavor, pool)).want(202).text("server", "id"))
 	}
-	local := create(nano, "local")
+	nas, _ := l.Local().Pool("nas")
+	l.Node.Host.Traits = append(l.Node.Host.Traits, nas.Trait())
+	l.Must(&cluster.UpdateNode{Node: l.Node})
+	local := l.server("demo", "local", nil)
 	l.settle()
 	l.act("demo", "2.1", local, object{"resize": object{"flavorRef": "pooled"}}).fails(400, "names the pool nas")
 	for _, id := range []cluster.InstanceID{create(nano, "nas"), l.server("demo", "s", object{"flavorRef": "pooled"})} {

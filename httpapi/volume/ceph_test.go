@@ -37,3 +37,18 @@ func TestCephPool_IsAServiceAndAPool(t *testing.T) {
 		t.Errorf("the new volume is %s", got)
 	}
 }
+
+func TestStoragePool_HasATypeAndStatistics(t *testing.T) {
+	s := newSite(t)
+	s.Must(&cluster.AddStoragePool{Name: "ssd", PoolKind: cluster.PoolDir, TypeID: "t", Directories: []cluster.PoolDirectory{{Node: s.Node.ID, Path: "/ssd", ID: "d"}}})
+	ssd, _ := s.Local().Pool("ssd")
+	s.Node.Host.Traits = []string{ssd.Trait()}
+	s.Must(&cluster.UpdateNode{Node: s.Node})
+	s.Must(&cluster.ReportPool{Status: cluster.PoolStatus{Pool: "ssd", Node: s.Node.ID, CapacityBytes: 70 << 30, FreeBytes: 70 << 30}})
+	got := fmt.Sprint(s.get(http.StatusOK, "admin", "GET /scheduler-stats/get_pools?detail=true&volume_type=ssd", ""))
+	for _, want := range []string{"node-1@ssd#ssd", "total_capacity_gb:70", "free_capacity_gb:70"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the statistics lack %s: %s", want, got)
+		}
+	}
+}

@@ -103,7 +103,8 @@ func (p *Pools) ask(ctx context.Context, all []*candidate, step string) error {
 			case cluster.CodeOf(err) == cluster.Invalid:
 				errs[i] = cluster.Errorf(cluster.Invalid, "The pool cannot be added on node %s: %v.", c.node.Name, err)
 			default:
-				errs[i] = cluster.Errorf(cluster.Conflict, "The node %s did not answer, so its directory could not be checked: %v.", c.node.Name, err)
+				errs[i] = cluster.Errorf(cluster.Conflict, "The node %s did not answer, so its directory could not be checked.", c.node.Name)
+				p.cfg.Log.Warn("failed to ask a node about a pool's directory, giving up", "node", c.node.ID, "err", err)
 			}
 		})
 	}

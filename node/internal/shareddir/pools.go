@@ -68,10 +68,12 @@ func (p *Pools) monitor(pool *cluster.StoragePool) (*Monitor, error) {
 }
 
 // Store returns the store of a named pool, and whether other nodes share its directory. The store is
-// nil if this node has no such pool.
+// nil if this node has no such pool. Store waits a short time for the pool's first check, so that a
+// restart of the daemon does not look like an outage.
 func (p *Pools) Store(name string) (store *volume.Store, shared bool) {
 	if pool, ok := p.cfg.Cluster.Local().StoragePool(name); ok {
 		if m, err := p.monitor(pool); err == nil {
+			m.Status(context.Background())
 			return m.cfg.Store, pool.Backend().ClusterWide()
 		}
 	}

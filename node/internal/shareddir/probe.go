@@ -43,7 +43,7 @@ func (p *Pools) ProbePool(ctx context.Context, q peer.PoolProbe) ([]string, erro
 	err = abandon.On(ctx, func() (err error) {
 		switch q.Step {
 		case stepInspect:
-			if err = p.inspect(view, q.Path); err == nil {
+			if err = p.checkPath(view, q.Path); err == nil {
 				err = store.CheckUnused()
 			}
 		case stepOffer:
@@ -65,8 +65,8 @@ func (p *Pools) ProbePool(ctx context.Context, q peer.PoolProbe) ([]string, erro
 	return offers, nil
 }
 
-// inspect returns why a directory cannot become a pool's.
-func (p *Pools) inspect(view *cluster.View, dir string) error {
+// checkPath returns why a directory cannot become a pool's.
+func (p *Pools) checkPath(view *cluster.View, dir string) error {
 	switch info, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("the directory %s does not exist", dir)
