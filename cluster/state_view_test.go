@@ -33,10 +33,10 @@ func TestView_ListsWhatIsThere(t *testing.T) {
 		{"key pairs", ids(v.KeyPairsOf("u2"), func(k *KeyPair) string { return k.Name }), "k "},
 		{"networks", ids(v.Networks(), func(n *Network) string { return string(n.ID) }), "02906972-2eb1-4ebe-bd11-ec8e74281dbb lan private public "},
 		{"subnets", ids(v.SubnetsOf(lan), func(n *Subnet) string { return string(n.ID) }), "lan4 "},
-		{"ports", ids(v.PortsOf(lan), func(p *Port) string { return string(p.ID) }), "parent port-a port-b port-c port-pinned port-snapped served sub web-vip "},
+		{"ports", ids(v.PortsOf(lan), func(p *Port) string { return string(p.ID) }), "parent port-a port-b port-c port-pinned port-pooled port-snapped served sub web-vip "},
 		{"ports of a", ids(v.PortsOfDevice("a"), func(p *Port) string { return string(p.ID) }), "port-a "},
-		{"instances", ids(v.Instances(), func(i *Instance) string { return string(i.ID) }), "a b c pinned snapped "},
-		{"on n1", ids(v.InstancesOn(first), func(i *Instance) string { return string(i.ID) }), "a snapped "},
+		{"instances", ids(v.Instances(), func(i *Instance) string { return string(i.ID) }), "a b c pinned pooled snapped "},
+		{"on n1", ids(v.InstancesOn(first), func(i *Instance) string { return string(i.ID) }), "a pooled snapped "},
 		{"on none", ids(v.InstancesOn(""), func(i *Instance) string { return string(i.ID) }), "b "},
 		{"deleted", ids(v.Deleted(), func(i *Instance) string { return string(i.ID) }), "d "},
 	} {

@@ -30,9 +30,7 @@ func (s volumeState) nodeChanged(c nodeChange) {
 		s.endDiskMovesOn(n.ID)
 	case nodeLeaving:
 		s.removeVolumesFrom(n)
-		for _, b := range s.t.backends() {
-			s.leavePool(b, n.ID)
-		}
+		s.leavePools(n.ID)
 	}
 }
 

@@ -64,6 +64,16 @@ func (s volumeState) forgetPool(name string) {
 	s.linkTypesToPools()
 }
 
+// leavePools drops the directories and the reports of a node that is being removed.
+func (s volumeState) leavePools(node NodeID) {
+	for _, p := range collect(values(&s.t.storagePools)) {
+		s.leavePool(p.Backend(), node)
+	}
+	for _, status := range chosen(&s.t.poolStatuses, func(p *PoolStatus) bool { return p.Node == node }) {
+		s.t.poolStatuses.Delete(key(status.Pool, string(node)))
+	}
+}
+
 // leavePool drops a node's report about a pool, and its own directory if it has one.
 func (s volumeState) leavePool(b VolumeBackend, node NodeID) {
 	if old, ok := s.t.storagePools.Get(b.name); ok && !b.ClusterWide() && s.t.poolIsOn(b.name, node) {

@@ -152,7 +152,8 @@ func TestFlavorRoot_IsInTheNamedPool(t *testing.T) {
 			t.Errorf("the root disk is %+v, attached as %+v", v, a)
 		}
 	}
-	if in, _ := l.Local().Instance(create("pooled", "local")); in.Spec.Boot.Volume {
+	overridden := create("pooled", "local")
+	if in, _ := l.Local().Instance(overridden); in.Spec.Boot.Volume {
 		t.Error("the hint did not override the flavor")
 	}
 	l.do("demo", "2.37", "POST", "/servers", request(nano, "none")).fails(400, "could not be found")
