@@ -104,7 +104,7 @@ func (p *Pools) ask(ctx context.Context, all []*candidate, step string) error {
 				errs[i] = cluster.Errorf(cluster.Invalid, "The pool cannot be added on node %s: %v.", c.node.Name, err)
 			default:
 				errs[i] = cluster.Errorf(cluster.Conflict, "The node %s did not answer, so its directory could not be checked.", c.node.Name)
-				p.cfg.Log.Warn("failed to ask a node about a pool's directory, giving up", "node", c.node.ID, "err", err)
+				p.cfg.Log.Warn("failed to ask a node about a pool's directory, abandoning the request", "node", c.node.ID, "err", err)
 			}
 		})
 	}
