@@ -90,11 +90,14 @@ func (m *diskMove) job(ctx context.Context) (copyJob, error) {
 	return copyJob{}, err
 }
 
-// liveJob is job for a copy that must still be running.
+// liveJob is job for a copy that must still be running, and must not fill its target.
 func (m *diskMove) liveJob(ctx context.Context) (copyJob, error) {
 	j, err := m.job(ctx)
+	if err == nil { // Other guests, and perhaps the node's log, need the last of the space.
+		err = m.onTargetFile(ctx, checkSpace)
+	}
 	if err == nil && (j.ID == "" || j.Status == jobConcluded) {
-		err = errors.Join(errCopyEnded, m.onTargetFile(ctx, checkSpace))
+		err = errCopyEnded
 	}
 	return j, err
 }
@@ -260,9 +263,6 @@ func (m *diskMove) firstPass(ctx context.Context, progress func(done, total int6
 	var done, end int64
 	for began := time.Now(); ; {
 		j, err := m.liveJob(ctx)
-		if err == nil { // Other guests, and perhaps the node's log, need the last of the space.
-			err = m.onTargetFile(ctx, checkSpace)
-		}
 		if err != nil {
 			return j, err
 		}

@@ -62,6 +62,9 @@ func newMoveBench(t *testing.T) *moveBench {
 		g.MemoryMiB, g.Root = 128, virt.RootDisk{Base: own(small.RootDisk), BaseFormat: "raw", SizeGiB: 1}
 		g.Kernel = virt.Kernel{Path: own(small.Kernel), Ramdisk: own(small.Ramdisk), Cmdline: smallguest.CommandLine}
 		g.Disks = []virt.Disk{{ID: virt.DiskEphemeral, Make: virt.MadeDisk{SizeMiB: 64, Use: useEphemeral}}, b.encrypted}
+		shareable, readOnly := rawVolume(t, dir, "virtio"), rawVolume(t, dir, "scsi")
+		shareable.Shared, readOnly.ReadOnly = true, true
+		g.Disks = append(g.Disks, shareable, readOnly)
 		g.ConfigDrive = map[string][]byte{"openstack/latest/meta_data.json": []byte("{}"), "openstack/latest/user_data": []byte(checkingWriter)}
 	})
 	run(t, "qemu-io", "-f", "raw", "-c", "write -P 5 16M 24M", b.place().disk(4, virt.DiskEphemeral))
@@ -135,13 +138,15 @@ func TestQEMU_DisksMoveWhileTheGuestWrites(t *testing.T) {
 	root := b.plan(virt.DiskRoot, dir)
 	root.To.SharedStorage = true
 	b.move(root, func() { run(t, "qemu-img", "compare", "-U", b.place().disk(4, virt.DiskRoot), root.To.Path) })
-	b.move(b.plan(b.encrypted.ID, dir), func() {})
+	for _, volume := range b.guest.Disks[1:] {
+		b.move(b.plan(volume.ID, dir), func() {})
+	}
 	b.writes()
 
 	b.must("save", b.driver.Save(b.ctx, b.id))
 	b.must("restore", b.driver.Start(b.ctx, b.id))
 	attached, err := b.driver.AttachedVolumes(b.ctx, b.id)
-	if err != nil || len(attached) != 3 || !strings.Contains(b.seen().Disks, string(root.To.ID)) {
+	if err != nil || len(attached) != 5 || !strings.Contains(b.seen().Disks, string(root.To.ID)) {
 		t.Errorf("the volumes are %v and %s: %v", attached, b.seen().Disks, err)
 	}
 	b.must("pause", b.driver.Pause(b.ctx, b.id))
