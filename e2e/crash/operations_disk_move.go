@@ -1,8 +1,10 @@
 package crash
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/kilonova/kilonova/e2e/internal/audit"
 )
@@ -12,9 +14,9 @@ func diskMoveOperations() []operation {
 	const points = "disk-move/"
 	move := step{moveBootDisk, ""}
 	return []operation{
-		{name: "move-root-disk", action: "create", do: move, done: active, memory: true, points: points},
+		{name: "move-root-disk", action: "create", do: move, done: active, memory: true, anew: true, points: points},
 		{name: "move-boot-volume", action: "create", do: move, done: active, memory: true, volume: true, points: points},
-		{name: "move-stopped-disk", action: "stop", before: []step{{act("os-stop", nil), "SHUTOFF"}}, do: move, done: stopped, points: points},
+		{name: "move-stopped-disk", action: "stop", before: []step{{act("os-stop", nil), "SHUTOFF"}}, do: move, done: stopped, anew: true, points: points},
 	}
 }
 
@@ -37,6 +39,23 @@ func moveBootDisk(ctx context.Context, p *trial) error {
 		if m.Status != "done" || len(files) != 1 || len(has.Files) != 0 || len(has.Volumes) != 1 || has.Volumes[0].ID != m.Volume {
 			return fmt.Errorf("the move is %+v, its volume has the files %q, and the domain has %+v", m, files, has)
 		}
-		return nil
+		if p.operation.volume {
+			return nil // The trial checks its mark.
+		}
+		return countsOneBoot(files[0])
 	})
+}
+
+// countsOneBoot checks that a file has the data of a simulated root disk.
+func countsOneBoot(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	head := make([]byte, 64)
+	if _, err = f.Read(head); err == nil && !bytes.Contains(head, []byte("boots 1\n")) {
+		err = fmt.Errorf("%s begins with %q", path, head)
+	}
+	return err
 }

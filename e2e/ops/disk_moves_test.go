@@ -10,8 +10,8 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// The three disks of a replicated guest become volumes in another pool while it counts. Without a reboot, it
-// then gets a new replica, migrates and is snapshotted. The disks return while the guest is off.
+// Two disks of a replicated guest become volumes in another pool while it counts. Without a reboot, it
+// then gets a new replica, migrates and is snapshotted. While it is off, the third follows, and all return.
 func TestDiskMoves_KeepTheGuest(t *testing.T) {
 	harness.NeedHosts(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 2})
@@ -39,23 +39,24 @@ func TestDiskMoves_KeepTheGuest(t *testing.T) {
 		}
 	}
 
-	s.Kilonova(via, "server", "move-disks", l.ID, "--pool", "fast")
+	s.Kilonova(via, "server", "move-disks", l.ID, "--pool", "fast", "--disk", "root", "--disk", "swap")
 	l.KeepsRunning(before)
 	home := s.Node(l.Refresh().Host).Host
 	s.Eventually("the old files are gone", harness.ActLimit, func() error {
-		left, err := home.Run(s.Ctx, "find", filepath.Join(home.DataDir(), "instances"), "-path", "*/disks-*/disk.*")
+		left, err := home.Run(s.Ctx, "find", filepath.Join(home.DataDir(), "instances"), "-path", "*/disks-*/disk.[rs]*")
 		if err == nil && left != "" {
 			err = fmt.Errorf("there are %s", left)
 		}
 		return err
 	})
 	l.MigratesToReplica()
-	s.Kilonova(via, "snapshot", "create", l.ID)
+	s.Kilonova(via, "snapshot", "create", l.ID, "moved")
 	unchanged()
 
 	before = l.Report()
 	l.Action("os-stop", nil)
 	l.AwaitStatus("SHUTOFF")
+	s.Kilonova(via, "server", "move-disks", l.ID, "--pool", "fast")
 	s.Kilonova(via, "server", "move-disks", l.ID, "--pool", "local")
 	l.Action("os-start", nil)
 	l.AwaitStatus("ACTIVE")

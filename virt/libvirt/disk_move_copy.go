@@ -33,6 +33,7 @@ const (
 	movePoll     = 20 * time.Millisecond
 	slowMovePoll = 500 * time.Millisecond
 	maxMoveLag   = 4 * mib          // the most that is left to copy during the pause
+	minClearRate = 20 * mib         // per second; QEMU shows no progress while it clears the target
 	outrunAfter  = 10 * time.Second // without a new low of what is left
 )
 
@@ -266,7 +267,7 @@ func (m *diskMove) firstPass(ctx context.Context, progress func(done, total int6
 		if err != nil {
 			return j, err
 		}
-		if j.Done != done || end == 0 {
+		if clearing := end == 0 && time.Since(began).Seconds() < float64(m.Bytes/minClearRate); j.Done != done || clearing {
 			progress(j.Done, j.Total)
 		}
 		if done = j.Done; end == 0 {

@@ -1,5 +1,10 @@
 package audit
 
+import (
+	"slices"
+	"strings"
+)
+
 // DiskMovesPath is where disk moves are created and listed.
 const DiskMovesPath = "/cluster/v1/disk-moves"
 
@@ -17,4 +22,16 @@ type DiskMoves struct {
 // Ended reports whether the outcome of the move is known.
 func (m DiskMove) Ended() bool {
 	return m.Status == "done" || m.Status == "failed" || m.Status == "cancelled"
+}
+
+// noteMovedRoots makes OfVolume true for servers whose root disk has become a volume. The API still
+// shows their image.
+func (a *Account) noteMovedRoots() {
+	for _, v := range a.Volumes {
+		for i, s := range a.Servers {
+			if strings.HasSuffix(v.Name, "-root") && slices.Contains(s.Volumes, struct{ ID string }{v.ID}) {
+				a.Servers[i].Image = ""
+			}
+		}
+	}
 }

@@ -50,6 +50,7 @@ func Ask(ctx context.Context, get func(ctx context.Context, path string, into an
 	}
 	a := &Account{Servers: servers.Servers, Machines: nodes.Nodes, Migrations: migrations.Migrations, Images: images.Images,
 		Volumes: volumes.Volumes, Snapshots: snapshots.Snapshots, Ports: ports.Ports, Left: map[string][]string{}}
+	a.noteMovedRoots()
 	return a, a.askCopies(ctx, get)
 }
 

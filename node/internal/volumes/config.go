@@ -47,6 +47,7 @@ type Config struct {
 	// stays after an error. It may be nil.
 	BeforeRemove func(v *cluster.Volume, place uint64, path string) error
 
-	// BeforeGrow is called for each instance of a volume before that is extended. It may be nil.
+	// BeforeGrow is called for each instance of a volume before that is extended, and with no volume
+	// before a stopped instance's disk moves. It may be nil.
 	BeforeGrow func(context.Context, cluster.InstanceID, cluster.VolumeID) error
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -166,6 +167,9 @@ func (c *diskCopy) copyIdle(ctx context.Context, to Backend) error {
 		err := c.loop.checkDomain(ctx, in, func(d virt.Domain) bool {
 			return d.Power == virt.PowerRunning || d.Power == virt.PowerPaused || d.Stamp.Epoch != in.Epoch
 		})
+		if check := c.loop.cfg.BeforeGrow; err == nil && check != nil { // The copy would hide a damaged file.
+			err = check(ctx, in.ID, "")
+		}
 		if err != nil {
 			return err
 		}
@@ -179,6 +183,9 @@ func (c *diskCopy) copyIdle(ctx context.Context, to Backend) error {
 		from, err := c.loop.disk(c.volume, refOf(c.volume))
 		if err != nil {
 			return err
+		}
+		if info, err := os.Stat(from.Path); err == nil && info.Size() < c.volume.File.SizeGiB*bytesPerGiB {
+			return fmt.Errorf("the volume's file is truncated to %d bytes", info.Size())
 		}
 		return Copy(ctx, to, c.target, Source{Location: from.Path, Format: from.Format, Encrypted: c.target.Secret != nil}, bytes)
 	}

@@ -41,7 +41,8 @@ type diskMove struct {
 	driver   virt.DiskMover
 	id       string
 	instance cluster.InstanceID
-	refusals int // of the pivot
+	refusals int       // of the pivot
+	stuck    time.Time // since when the pivot has failed
 }
 
 // moveDisks runs this node's disk moves until ctx ends, one at a time for each server.
@@ -113,6 +114,7 @@ func (w *diskMove) run(ctx context.Context) {
 func (w *diskMove) step(ctx context.Context) (over bool, err error) {
 	view, err := w.loop.cfg.Cluster.Read(ctx)
 	if err != nil {
+		w.stuck = time.Time{} // A lost quorum is no fault of the target.
 		return false, err
 	}
 	m, ok := view.DiskMove(w.id)
@@ -146,10 +148,7 @@ func (w *diskMove) pivot(ctx context.Context) error {
 		return err
 	}
 	if err := w.driver.PivotDisk(ctx, w.instance); err != nil {
-		if temporary(err) {
-			return err
-		}
-		if w.refusals++; w.refusals < pivotAttempts {
+		if !w.givesUp(err, time.Now()) {
 			return err
 		}
 		return w.fail(ctx, err) // An earlier daemon's commit may win, so the next step reads the outcome.
@@ -164,6 +163,18 @@ func (w *diskMove) pivot(ctx context.Context) error {
 		return err
 	}
 	return w.end(ctx, true)
+}
+
+// givesUp counts a failed pivot, and reports whether the move fails. If the target hangs, that tells
+// the user and permits a hard reboot. Otherwise the guest resumes when the target answers.
+func (w *diskMove) givesUp(err error, now time.Time) bool {
+	if w.stuck.IsZero() || errors.Is(err, virt.ErrFrozen) {
+		w.stuck = now
+	}
+	if !temporary(err) {
+		w.refusals++
+	}
+	return w.refusals >= pivotAttempts || now.Sub(w.stuck) > moveStallTimeout
 }
 
 func (w *diskMove) end(ctx context.Context, switched bool) error {

@@ -1,10 +1,13 @@
 package volumes
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -98,6 +101,31 @@ func TestDiskMove_AfterAPivotTheStateDecides(t *testing.T) {
 		f.Close()
 		if got, _ := h.sim.Look(id); !strings.Contains(string(head), "precious") || got.Disks || got.Boot != 1 || got.Domain.Power != virt.PowerRunning {
 			t.Errorf("the volume holds %q (%v), and the host has %+v", head, err, got)
+		}
+	}
+}
+
+// A stopped server's disk was changed behind its back. The copy must not make it look intact.
+func TestDiskMove_RefusesADamagedDisk(t *testing.T) {
+	h, id := movingHost(t)
+	h.stop()
+	if err := h.sim.Stop(t.Context(), id, virt.Destroy); err != nil {
+		t.Fatal(err)
+	}
+	damaged := errors.New("damaged")
+	h.vols.cfg.BeforeGrow = func(context.Context, cluster.InstanceID, cluster.VolumeID) error { return damaged }
+	c := &diskCopy{diskMove: &diskMove{loop: h.vols}, view: h.Local(), record: &cluster.DiskMove{Instance: id}}
+	if err := c.copyIdle(t.Context(), nil); !errors.Is(err, damaged) {
+		t.Errorf("the copy ends with %v", err)
+	}
+}
+
+// A pivot that hangs fails the move in the end. The time for which the guest is frozen does not count.
+func TestDiskMove_GivesUpAPivotThatHangs(t *testing.T) {
+	w, now := &diskMove{}, time.Now()
+	for i, err := range []error{virt.ErrUnavailable, virt.ErrFrozen, virt.ErrFrozen, virt.ErrUnavailable, virt.ErrUnavailable} {
+		if got := w.givesUp(err, now.Add(time.Duration(i)*moveStallTimeout)); got != (i == 4) {
+			t.Errorf("attempt %d gives up: %t", i, got)
 		}
 	}
 }
