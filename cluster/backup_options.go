@@ -83,7 +83,7 @@ func (t *tables) checkScheduleOptions(b *BackupSchedule) *Error {
 // the one that the server boots from.
 func (b *Backup) excludes(v *Volume) bool {
 	a, ok := v.AttachmentTo(InstanceID(b.Source.ID))
-	return ok && !a.Boot && slices.Contains(b.Excluded, string(v.ID))
+	return ok && !a.Boot && (slices.Contains(b.Excluded, string(v.ID)) || a.Replaces == SwapDiskID && slices.Contains(b.Excluded, SwapDiskID))
 }
 
 // excludedDisks returns those of the given disks that the backup of a server has to leave out now.

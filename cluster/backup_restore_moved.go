@@ -1,5 +1,16 @@
 package cluster
 
+// movedDisks is the saved BootSource.Moved without the volumes that the backup left out. A new server
+// gets those disks from its flavor.
+func (b *Backup) movedDisks() (ids []string) {
+	for _, v := range b.Saved.Volumes {
+		if a := v.Attachment; a != nil && a.Replaces != "" && !a.Boot {
+			ids = append(ids, a.Replaces)
+		}
+	}
+	return ids
+}
+
 // followMovedDisks adapts a restore in place to the server's own disks that have become volumes since
 // the backup. They stay volumes, and are returned with the saved disk that each one gets.
 func (t *tables) followMovedDisks(b *Backup, in *Instance, plan *RestoredServer) (volumes []*Volume, disks []RestoredVolume, err *Error) {

@@ -68,6 +68,7 @@ func (t *tables) replacedVolume(id InstanceID, saved *SavedVolume) (*Volume, boo
 func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, present []BootImage) (RestoredServer, *Error) {
 	saved := b.Saved.Server
 	boot := saved.Spec.Boot
+	boot.Moved = b.movedDisks()
 	plan := RestoredServer{ID: id, Image: saved.Spec.Image, Boot: &boot}
 	for _, img := range saved.Images {
 		switch stored, ok := t.storedImage(img.Image); {

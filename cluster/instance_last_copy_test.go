@@ -73,6 +73,7 @@ func TestLastCopyRisks_CoverEveryCommandThatOutdatesAReplica(t *testing.T) {
 		w.takeSnapshot("old", "v")
 		w.do(someVolume("free"))
 		w.mirrored("n2")
+		w.sizedPool("ssd", 50, "", first, "n3")
 		w.draining("n2", true)
 		return w
 	}
@@ -97,6 +98,7 @@ func TestLastCopyRisks_CoverEveryCommandThatOutdatesAReplica(t *testing.T) {
 		&UploadVolume{ID: "v", Force: true, Image: Image{ID: "i", Owner: home, Name: "i", Status: ImageQueued, Visibility: Private, Format: ImageFormat{Disk: "raw", Container: "bare"}}},
 		&CreateVolumeSnapshot{Force: true, Snapshot: VolumeSnapshot{ID: "s", Volume: "v", Project: home, User: root}},
 		&UpdateVolumeSnapshot{ID: "old", Status: SnapshotError},
+		&MoveDisks{ID: "m", Instance: "a", Pool: "ssd"}, &MoveDisks{ID: "m", Disks: []string{"v"}, Pool: "ssd"},
 	} {
 		w := ready()
 		if risks := w.s.View().LastCopyRisks(op); !slices.Equal(risks, []LastCopyRisk{{Instance: "a", Keeper: first}}) {

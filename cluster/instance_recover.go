@@ -99,6 +99,9 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 	n, _ := s.t.nodes.Get(node)
 	needs := s.t.volumeNeeds(in.ID, nil)
 	for _, b := range needs.Backends() {
+		if !s.t.poolIsOn(b.name, node) {
+			return Errorf(Conflict, "The copy is on %s, which lacks the server's pool. Run `kilonova pool add %s --node %[1]s --dir PATH` first.", n.Name, b.name)
+		}
 		if !n.ReachesBackend(b) {
 			return unreachable(n, b)
 		}
@@ -173,6 +176,11 @@ func (s instanceState) beginRecovery(in *Instance, number uint64) *Error {
 	}
 	if err := s.checkRecovery(in, c.Node); err != nil {
 		return err
+	}
+	for _, v := range s.t.volumesMissingFrom(in, c.replica()) {
+		if a, _ := v.AttachmentTo(in.ID); a.Boot {
+			return Errorf(Conflict, "Copy %d lacks the boot volume %s, which was on shared storage at the time.", number, v.ID)
+		}
 	}
 	if in.RecoversFrom() == number {
 		return nil

@@ -195,7 +195,9 @@ func (s nodeState) retireReplica(o *RetireReplica) ([]string, *Error) {
 		return []string{string(o.ID)}, nil
 	}
 	why := s.t.wording.text("the replica's node is being drained")
-	if n, ok := s.t.nodes.Get(r.Node); !ok || !n.Service.Draining {
+	if s.t.replicaInDrainedPool(r) {
+		why = "a pool on the replica's node is being drained"
+	} else if n, ok := s.t.nodes.Get(r.Node); !ok || !n.Service.Draining {
 		if why = cmp.Or(s.t.misses(old), s.t.strays(old)); why == "" {
 			return nil, Errorf(Stale, "The node that has the replica of instance %s is not drained", o.ID)
 		}

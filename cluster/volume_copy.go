@@ -78,13 +78,18 @@ func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
 func (t *tables) lacksCopy(v *Volume, now Time) bool {
 	c := &v.File.Copy
 	n, ok := t.nodes.Get(c.Node)
-	return !ok || c.Old != 0 || n.DeadForGood() || n.Emptied() || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
+	return !ok || c.Old != 0 || n.DeadForGood() || t.shedsCopy(n, v) || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
+}
+
+// shedsCopy reports whether a node, or the volume's pool on it, is being emptied.
+func (t *tables) shedsCopy(n *Node, v *Volume) bool {
+	return n.Emptied() || t.drainedOnlyOn(v.Backend(), n.ID)
 }
 
 // copyHolds tells whether the copy of a volume is all that is to be wished for, so that no other is needed.
 func (t *tables) copyHolds(v *Volume) bool {
 	n, ok := t.nodes.Get(v.File.Copy.Node)
-	return ok && v.File.Copy.Serves() && !t.isDead(n.ID) && !n.Emptied()
+	return ok && v.File.Copy.Serves() && !t.isDead(n.ID) && !t.shedsCopy(n, v)
 }
 
 // VolumeCopyComes reports whether a new copy of a volume is being made on a node that is neither
@@ -93,7 +98,7 @@ func (v *View) VolumeCopyComes(vol *Volume) bool { return tablesOf(v).copyComes(
 
 func (t *tables) copyComes(v *Volume) bool {
 	n, ok := t.nodes.Get(v.File.Copy.Next.Node)
-	return ok && !t.isDead(n.ID) && !n.Emptied()
+	return ok && !t.isDead(n.ID) && !t.shedsCopy(n, v)
 }
 
 // VolumeCopyDue reports whether a node should now make a volume's copy or extend it to the size of

@@ -57,6 +57,8 @@ type DiskMoveRun struct {
 	Source  uint64 `json:"source,omitempty"`  // the place of a volume's file
 	Place   uint64 `json:"place,omitempty"`   // of the target
 	Edition uint64 `json:"edition,omitempty"` // of both
+
+	Error string `json:"error,omitempty"` // as the node reported it; only for administrators
 }
 
 // DiskMoveState is how far a DiskMove has come.

@@ -141,7 +141,8 @@ func (s volumeState) reportDiskMove(o *ReportDiskMove) ([]string, *Error) {
 	case !m.running() || o.Cleaned:
 		return nil, Errorf(Stale, "Disk move %s is %s.", m.ID, m.State)
 	case o.State == DiskMoveFailed:
-		s.abandonDiskMove(m, DiskMoveFailed, cmp.Or(o.Error, "its host could not copy it"))
+		m.Run.Error = eventText(o.Error, maxText)
+		s.abandonDiskMove(m, DiskMoveFailed, "the host could not copy the data")
 	case o.State == DiskMoveCopying:
 		m.TotalBytes = max(0, o.TotalBytes)
 		m.CopiedBytes = max(0, min(o.CopiedBytes, m.TotalBytes))
@@ -196,9 +197,10 @@ func (s volumeState) abandonDiskMove(m DiskMove, as DiskMoveState, why string) {
 	for _, old := range ending {
 		ended := *old
 		ended.State, ended.Fault, ended.Finished = as, eventText(why, maxText), s.t.meta.Time
+		ended.Run.Error = m.Run.Error
 		s.putDiskMove(&ended)
 		if as == DiskMoveFailed {
-			s.announceDiskMove(&ended, fmt.Sprintf("The disk %s stays in the pool %s: %s", ended.Disk, ended.From, why))
+			s.announceDiskMove(&ended, fmt.Sprintf("The disk %s stays in the pool %s: %s", ended.Disk, ended.From, cmp.Or(m.Run.Error, why)))
 		}
 	}
 	if m.running() {

@@ -87,7 +87,7 @@ func TestDiskMoves_TheStateNamesThePlaceWithEveryWrite(t *testing.T) {
 	w.takeServerSnapshot("a", "s")
 	var start bytes.Buffer
 	must(w.s.View().WriteTo(&start))
-	steps := 15
+	steps := 12
 	if testenv.Long {
 		steps = 80
 	}

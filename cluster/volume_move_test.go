@@ -149,7 +149,7 @@ func TestMoveDisks_QuotasStopOnlyMembers(t *testing.T) {
 	w.moveDisks(o)
 }
 
-// The pool has no encrypted type, so the move creates one. The volume can still be reverted to a
+// The pool has no encrypted type, so an administrator's move creates one. The volume can still be reverted to a
 // snapshot that has stayed behind.
 func TestMoveDisks_AVolumeKeepsItsEncryptionAndItsSnapshots(t *testing.T) {
 	w := withDisksToMove(t, nil)
@@ -157,11 +157,15 @@ func TestMoveDisks_AVolumeKeepsItsEncryptionAndItsSnapshots(t *testing.T) {
 	w.do(&RetypeVolume{ID: "e", Type: "local-encrypted", Secret: []byte("key")})
 	w.do(&ReportVolumes{Node: first, Volumes: []VolumeReport{{ID: "e", Retyped: w.volume("e").Retype.Place}}})
 	w.takeSnapshot("s", "e")
-	for _, pool := range []string{"ssd", "shared", "ssd"} {
-		w.moveDisks(&MoveDisks{ID: freshID(w.s.View(), "m"), Disks: []string{"e"}, Pool: pool})
+	w.refuse(&MoveDisks{ID: "m", Disks: []string{"e"}, Pool: "ssd"}, Forbidden, "no volume type like")
+	for i, pool := range []string{"ssd", "shared", "ssd"} {
+		w.moveDisks(&MoveDisks{ID: freshID(w.s.View(), "m"), Disks: []string{"e"}, Pool: pool, Admin: i == 0})
 		if v := w.status("e", VolumeAvailable); w.s.View().VolumeTypeName(v.Type) != pool+"-encrypted" || string(v.Secret) != "key" || v.Backend().Name() != pool {
 			t.Fatalf("in %s the volume is %+v", pool, v)
 		}
+	}
+	if made, _ := w.s.View().VolumeType("ssd-encrypted"); made.OpenTo(abroad) {
+		t.Error("other projects may use the new type")
 	}
 	w.do(&RevertVolume{ID: "e", Snapshot: "s"})
 	w.wantAllocated(w.volume("e").Backend(), first, 2)
@@ -239,4 +243,45 @@ func TestDrainPool_GivesUpOnADiskUntilItIsRepeated(t *testing.T) {
 	w.refuse(w.toPool("local"), Conflict, "drained")
 	w.do(&EndPoolDrain{ID: "again"})
 	w.do(w.toPool("local"))
+}
+
+func TestDrainPool_OnOneNodeRetiresItsReplicas(t *testing.T) {
+	w := withDisksToMove(t, map[string]string{KeyReplicas: "2"})
+	w.moveDisks(w.toPool("ssd", "v"))
+	w.mirrored("n2")
+	w.refuse(w.retire(), Stale, "not drained")
+	w.do(&DrainPool{PoolDrain{ID: "d", Pool: "ssd", Node: "n2"}})
+	w.do(w.retire())
+}
+
+// The boot volume was shared when the copy was kept, and has since moved to a pool that its node lacks.
+func TestRecoverInstance_SaysWhatACopyFromBeforeAMoveLacks(t *testing.T) {
+	w := sharing(t)
+	w.sizedPool("ssd", 50, "", first)
+	o := create("a", first)
+	o.Spec.Image, o.Spec.Boot.Volume, o.Spec.Metadata = "", true, map[string]string{KeyReplicas: "2"}
+	o.Items[0].Volumes = []NewVolume{{New: &sizedVolume("boot", "shared", 1).Volume, Attachment: Attachment{ID: "at", Boot: true}}}
+	w.do(o)
+	w.made("boot")
+	w.says("a", PowerRunning)
+	w.has("v")
+	w.mirrored("n2")
+	w.moveDisks(&MoveDisks{ID: "m", Disks: []string{"boot"}, Pool: "ssd", AllowNoHA: true})
+	w.do(&SetPower{ID: "a", Wanted: WantOff})
+	w.says("a", PowerShutdown)
+	w.refuse(&RecoverInstance{ID: "a", Copy: 1}, Conflict, "kilonova pool add ssd")
+	w.sizedPool("ssd", 50, "", "n2")
+	w.refuse(&RecoverInstance{ID: "a", Copy: 1}, Conflict, "lacks the boot volume")
+}
+
+func TestBackup_ExcludesSwapThatHasMoved(t *testing.T) {
+	w := withDisksToMove(t, nil)
+	w.moveDisks(w.toPool("ssd", "swap", "ephemeral"))
+	w.do(someBackupTarget("t"))
+	w.takeBackup(&CreateBackup{ID: "b", Server: "a", Exclude: []string{SwapDiskID}})
+	b, _ := w.s.View().Backup("b")
+	plan, err := w.s.t.planRestoredServer(b, "new", &w.instance("a").Spec, nil)
+	if err != nil || len(b.Saved.Volumes) != 2 || !slices.Equal(plan.Boot.Moved, []string{"ephemeral"}) {
+		t.Errorf("the backup has the volumes %+v, and is restored as %+v: %v", b.Saved.Volumes, plan.Boot, err)
+	}
 }

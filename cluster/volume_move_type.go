@@ -1,13 +1,15 @@
 package cluster
 
 import (
-	"maps"
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
 
 // typeAfterMove returns the type that a disk gets in its new pool. Unless the op names one, it has
-// the encryption, the multiattach setting and the QoS of the present type, and is created if need be.
+// the encryption, the multiattach setting and the QoS of the present type, and an administrator's
+// move creates it if need be.
 func (s volumeState) typeAfterMove(o *MoveDisks, m *DiskMove) (*VolumeType, *Error) {
 	was := &builtInTypes[0]
 	v, isVolume := lookup(&s.t.volumes, m.Volume)
@@ -39,40 +41,47 @@ func (s volumeState) typeAfterMove(o *MoveDisks, m *DiskMove) (*VolumeType, *Err
 		candidates = append(candidates, &builtInTypes[i])
 	}
 	for _, t := range slices.AppendSeq(candidates, values(&s.t.volumeTypes)) {
-		if fits(t) && keepsQos(t) && (o.Admin || t.OpenTo(m.Project)) {
+		if fits(t) && keepsQos(t) && (t == plain || t.OpenTo(m.Project)) {
 			return t, nil
 		}
 	}
-	return s.deriveType(derivedUUID(m.ID, "type"), plain, was, m.Project)
+	if !o.Admin { // No quota would limit a new type.
+		return nil, Errorf(Forbidden, "The pool %s has no volume type like %s that the project may use. Ask an administrator.", m.To.Pool, was.Name)
+	}
+	t := s.t.deriveType(plain, was)
+	if t.Revision != 0 && !fits(t) {
+		return nil, Errorf(Conflict, "The volume type %s was changed, and is no longer like %s.", t.Name, was.Name)
+	}
+	if plain.OpenTo(m.Project) && !t.OpenTo(m.Project) { // Its clones and restores need the type.
+		t.Projects = append(t.Projects, m.Project)
+	}
+	_, err := s.saveVolumeType(&PutVolumeType{Type: *t})
+	return t, err
 }
 
-// deriveType creates a type that has the pool of plain and the other properties of like.
-func (s volumeState) deriveType(id string, plain, like *VolumeType, project ProjectID) (*VolumeType, *Error) {
-	pool := plain.Backend().Name()
-	t := VolumeType{
-		ID: id, Name: clip(pool+"-"+strings.TrimPrefix(like.Name, like.Backend().Name()+"-"), maxText/2),
-		Description: "For volumes that have moved to the pool " + pool, Specs: map[string]string{}, Qos: plain.Qos,
+// deriveType returns a private type that has the pool of plain and the other properties of like. The
+// caller may change it.
+func (t *tables) deriveType(plain, like *VolumeType) *VolumeType {
+	pool, qos := plain.Backend().Name(), cmp.Or(like.Qos, plain.Qos)
+	id := derivedUUID(plain.ID, fmt.Sprint(like.Encrypted(), like.Multiattach(), qos))
+	if earlier, ok := t.volumeTypes.Get(id); ok {
+		return earlier.Clone()
 	}
-	if _, taken := s.t.volumeType(t.Name); taken {
-		t.Name += "-" + id[:8]
+	vt := &VolumeType{
+		ID: id, Name: clip(pool+"-"+strings.TrimPrefix(like.Name, like.Backend().Name()+"-"), maxText/2), Private: true,
+		Description: "For volumes that have moved to the pool " + pool, Specs: map[string]string{SpecBackend: pool}, Qos: qos,
 	}
-	if maps.Copy(t.Specs, plain.Specs); like.Multiattach() {
-		t.Specs[SpecMultiattach] = SpecTrue
-	} else {
-		delete(t.Specs, SpecMultiattach)
+	if _, taken := t.volumeType(vt.Name); taken {
+		vt.Name += "-" + id[:8]
+	}
+	if like.Multiattach() {
+		vt.Specs[SpecMultiattach] = SpecTrue
 	}
 	if like.Encrypted() {
-		t.Encryption = new(*like.Encryption)
-		t.Encryption.ID = id
+		vt.Encryption = new(*like.Encryption)
+		vt.Encryption.ID = id
 	}
-	if like.Qos != "" {
-		t.Qos = like.Qos
-	}
-	if t.Private = plain.Private || like.Private; t.Private && plain.OpenTo(project) && like.OpenTo(project) {
-		t.Projects = []ProjectID{project}
-	}
-	_, err := s.saveVolumeType(&PutVolumeType{Type: t})
-	return &t, err
+	return vt
 }
 
 // checkMoveQuota refuses moves that would exceed a quota of their project. A server's own disk

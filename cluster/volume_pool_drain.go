@@ -60,6 +60,19 @@ func (t *tables) poolDrained(b VolumeBackend, node NodeID) bool {
 	return false
 }
 
+// drainedOnlyOn reports whether a pool has a drain for one node. Copies then go to other nodes.
+func (t *tables) drainedOnlyOn(b VolumeBackend, node NodeID) bool {
+	_, ok := t.drainedPools.Get(key(b.name, string(node)))
+	return ok && b.named()
+}
+
+// ReplicaInDrainedPool reports whether a replica must leave its node for the drain of a pool there.
+func (v *View) ReplicaInDrainedPool(r *Replica) bool { return tablesOf(v).replicaInDrainedPool(r) }
+
+func (t *tables) replicaInDrainedPool(r *Replica) bool {
+	return slices.ContainsFunc(r.Volumes, func(c ReplicaVolume) bool { return t.drainedOnlyOn(c.Backend(), r.Node) })
+}
+
 func (d *PoolDrain) key() string { return key(d.Pool, string(d.Node)) }
 
 func (s volumeState) putPoolDrain(d *PoolDrain) { s.t.drainedPools.Set(d.key(), d) }
@@ -109,6 +122,7 @@ func (t *tables) hasDrainedPool(d *PoolDrain) bool {
 func (s volumeState) markDraining(d *PoolDrain, draining bool) {
 	if d.Node != "" {
 		s.t.nodeFeed.note(s.t.meta.Index, d.Node)
+		s.touchCopies(d.Node)
 	}
 	if old, ok := s.t.storagePools.Get(d.Pool); ok && d.Node == "" {
 		p := old.Clone()
@@ -216,7 +230,7 @@ func (v *View) PlanPoolDrain(d *PoolDrain) []PoolDrainItem {
 		}
 		disk := key(string(m.Instance), m.Disk)
 		if failures[disk]++; failures[disk] >= drainAttempts || m.State == DiskMoveCancelled {
-			givenUp[disk] = "It is not tried again until the drain is repeated: " + m.Fault
+			givenUp[disk] = "It is not tried again until the drain is repeated: " + cmp.Or(m.Run.Error, m.Fault)
 		}
 	}
 	items := t.drainItems(d)

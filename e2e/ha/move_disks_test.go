@@ -11,15 +11,15 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-// addPools gives each node directory pools beside its data directory.
+// addPools gives each node directory pools on file systems of their own.
 func addPools(s *harness.Cluster, names ...string) {
 	for _, name := range names {
+		dir := "/run/" + name
 		for _, n := range s.Nodes {
-			dir := n.Host.DataDir() + "-" + name
 			_, err := n.Host.Run(s.Ctx, "sh", "-ec", `mkdir "$0"; mount -t tmpfs -o size=16g,mode=755 pool "$0"`, dir)
 			s.Must(err)
-			s.Kilonova(n, "pool", "add", name, "--dir", dir, "--node", n.Name())
 		}
+		s.Kilonova(s.Nodes[0], "pool", "add", name, "--dir", dir)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestMoveDisks_Commands(t *testing.T) {
 		}
 		return err
 	})
-	wantOutput(s, via, "pool drain slow --status", true, "snapshot")
+	wantOutput(s, via, "pool drain slow --status", true, "kept of server web")
 	wantOutput(s, via, "events", true, "storage_pool.drained")
 	s.Kilonova(via, "snapshot", "delete", "web", "kept")
 	s.Eventually("the pool can be removed", harness.ActLimit, func() error {
@@ -82,7 +82,7 @@ func TestMoveDisks_Commands(t *testing.T) {
 	l.Action("os-stop", nil)
 	l.AwaitStatus("SHUTOFF")
 	wantOutput(s, via, "pool drain fast", true, ": drained")
-	wantOutput(s, via, "pool remove fast", true, "fast")
+	s.Kilonova(via, "pool", "remove", "fast")
 	l.Action("os-start", nil)
 	l.AwaitStatus("ACTIVE")
 }
@@ -122,7 +122,7 @@ func TestMoveDisks_KeepsReplicasAndSnapshots(t *testing.T) {
 	l.Action("os-stop", nil)
 	l.AwaitStatus("SHUTOFF")
 	wantOutput(s, l.Via, "server move-disks web --pool slow --disk root", true, "done")
-	s.Kilonova(l.Via, "server", "recover", "web", "--from", "1", "--yes")
+	s.Kilonova(s.Nodes[0], "server", "recover", "web", "--from", "1", "--yes")
 	bootsWith("late")
 
 	l.AwaitReplica("")

@@ -57,11 +57,14 @@ func (s *server) diskMoveRoutes(r chi.Router) {
 	r.Post("/disk-moves/{move}/cancel", s.forBackups(http.StatusOK, (*backupCall).cancelDiskMove))
 }
 
-func renderDiskMove(view *cluster.View, m *cluster.DiskMove) DiskMove {
+func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMove {
 	out := DiskMove{
 		ID: m.ID, ServerID: string(m.Instance), Disk: m.Disk, VolumeID: string(m.Volume), From: m.From, To: m.To.Pool, SizeGiB: m.SizeGiB,
 		Status: string(m.State), CopiedBytes: m.CopiedBytes, TotalBytes: m.TotalBytes, BytesPerSecond: m.BytesPerSecond,
 		Fault: m.Fault, Created: m.Created.Std(), Finished: optionalTime(m.Finished),
+	}
+	if admin {
+		out.Fault = cmp.Or(m.Run.Error, m.Fault)
 	}
 	if m.Switched() {
 		out.Status, out.Progress = string(cluster.DiskMoveDone), 100
@@ -101,7 +104,7 @@ func (c *backupCall) listDiskMoves() (any, error) {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), a.Run.Order-b.Run.Order)
 	}) {
 		if c.sees(m.Project) && wanted(m) {
-			out.Moves = append(out.Moves, renderDiskMove(c.view, m))
+			out.Moves = append(out.Moves, renderDiskMove(c.view, m, c.admin))
 		}
 	}
 	return out, nil
@@ -120,7 +123,7 @@ func (c *backupCall) showDiskMove() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return renderDiskMove(c.view, m), nil
+	return renderDiskMove(c.view, m, c.admin), nil
 }
 
 func (c *backupCall) cancelDiskMove() (any, error) {
@@ -158,7 +161,7 @@ func (c *backupCall) moveDisks() (any, error) {
 	out, view := DiskMoves{Moves: []DiskMove{}}, c.Backend.Local()
 	for _, id := range res.IDs {
 		if m, ok := view.DiskMove(id); ok {
-			out.Moves, out.Warning = append(out.Moves, renderDiskMove(view, m)), cmp.Or(out.Warning, replicaWarning(view, m))
+			out.Moves, out.Warning = append(out.Moves, renderDiskMove(view, m, c.admin)), cmp.Or(out.Warning, replicaWarning(view, m))
 		}
 	}
 	return out, nil
@@ -170,10 +173,18 @@ func replicaWarning(view *cluster.View, m *cluster.DiskMove) string {
 	switch from, _ := view.Pool(m.From); {
 	case !ok || !view.AsksReplica(in) && !in.Spec.AsksReplica() || from.ClusterWide() && m.Backend().ClusterWide():
 		return ""
+	case in.Replica != nil && !nodeReaches(view, in.Replica.Node, m.Backend()):
+		return "The host of the replica lacks the pool " + m.To.Pool + ". Server " + in.Spec.Name +
+			" cannot fail over until it runs with a new replica, and a recovery from the old one needs the pool on that host."
 	case m.Run.Live:
 		return "Server " + in.Spec.Name + " cannot fail over until its disks have moved and any replica that it needs has been rebuilt."
 	}
 	return "After the move, server " + in.Spec.Name + " has no current replica until it runs again."
+}
+
+func nodeReaches(view *cluster.View, id cluster.NodeID, b cluster.VolumeBackend) bool {
+	n, ok := view.Node(id)
+	return ok && n.ReachesBackend(b)
 }
 
 func (c *backupCall) findMovedDisks(server, volume string, names []string) (id cluster.InstanceID, disks []string, err error) {
@@ -228,10 +239,10 @@ func (l *taskList) addDiskMoves() {
 		if !l.sees(m.Project) {
 			continue
 		}
-		shown := renderDiskMove(l.view, m)
+		shown := renderDiskMove(l.view, m, l.admin)
 		t := Task{
 			ID: m.ID, Action: "moveDisk", Object: l.object("server", shown.ServerID, shown.ServerName, m.Project), Started: shown.Created,
-			Progress: shown.Progress, Message: fmt.Sprintf("Disk %s to pool %s: %s", shown.Disk, shown.To, cmp.Or(m.Fault, shown.Status)),
+			Progress: shown.Progress, Message: fmt.Sprintf("Disk %s to pool %s: %s", shown.Disk, shown.To, cmp.Or(shown.Fault, shown.Status)),
 		}
 		if m.Instance == "" {
 			t.Object = l.object("volume", shown.VolumeID, shown.Disk, m.Project)

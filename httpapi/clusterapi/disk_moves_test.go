@@ -67,4 +67,12 @@ func TestDiskMoves_BelongToTheirProject(t *testing.T) {
 	want(http.StatusConflict, "POST", "/disk-moves", "demo", request)
 	want(http.StatusAccepted, "POST", "/disk-moves", "admin", request)
 	want(http.StatusForbidden, "POST", a.diskMovePath(webID)+"/cancel", "demo", "")
+
+	move = a.diskMovePath(webID)
+	a.Must(&cluster.ReportDiskMove{ID: strings.TrimPrefix(move, "/disk-moves/"), Node: a.Node.ID, State: cluster.DiskMoveFailed, Error: "/srv is full"})
+	for _, token := range []string{"admin", "demo"} {
+		if text := want(http.StatusOK, "GET", move, token, ""); strings.Contains(text, "/srv") != (token == "admin") {
+			t.Errorf("%s reads %s", token, text)
+		}
+	}
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
+	"strings"
 
 	"github.com/go-chi/chi/v5"
 
@@ -54,14 +54,16 @@ func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
 	}
 	if d.Finished != 0 {
 		pool, _ := view.Pool(d.Pool)
-		out.Remaining = slices.AppendSeq(out.Remaining, view.PoolContents(pool, d.Node))
+		for what := range view.PoolContents(pool, d.Node) {
+			out.Remaining = append(out.Remaining, withSnapshotName(view, what))
+		}
 		return out
 	}
 	blocked := 0
 	for _, item := range view.PlanPoolDrain(d) {
 		left := PoolDrainItem{Name: item.Name, ServerID: string(item.Instance), Disks: item.Disks, SizeGiB: item.SizeGiB, Obstacle: item.Obstacle}
 		if item.Moving != nil {
-			left.Moving, left.Progress = true, renderDiskMove(view, item.Moving).Progress
+			left.Moving, left.Progress = true, renderDiskMove(view, item.Moving, true).Progress
 		} else if item.Next == nil {
 			blocked++
 		}
@@ -71,6 +73,16 @@ func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
 		out.Status = "blocked"
 	}
 	return out
+}
+
+// withSnapshotName adds the names that `snapshot delete` needs to a text that ends in a snapshot's ID.
+func withSnapshotName(view *cluster.View, text string) string {
+	if n, ok := view.ServerSnapshot(text[strings.LastIndex(text, " ")+1:]); ok {
+		if in, ok := view.Instance(n.Server); ok {
+			return fmt.Sprintf("%s (%s of server %s)", text, n.Name, in.Spec.Name)
+		}
+	}
+	return text
 }
 
 // drainedNode returns the ID of the node with a name, or "" for all nodes.

@@ -17,10 +17,17 @@ var retypeSchema = schema.Loose(map[string]*schema.Schema{
 	"new_type": schema.Text(1, maxText), "migration_policy": schema.OneOf(onDemand, "never", nil),
 }, "new_type")
 
-// movesToPool reports whether a retype is a disk move, which works under a running guest: the volume
-// is attached, and only its pool changes.
+// movesToPool reports whether a retype must be a disk move: only the pool changes, and the volume's
+// server may be running or has a replica.
 func (c *call) movesToPool(v *cluster.Volume, t *cluster.VolumeType) bool {
-	return len(v.Attachments) == 1 && t.Backend() != v.Backend() && t.Trouble() == "" && t.Encrypted() == v.Traits.Encrypted &&
+	if len(v.Attachments) != 1 {
+		return false
+	}
+	in, ok := c.View.Instance(v.Attachments[0].Instance)
+	if !ok || !in.MayWrite() && in.Replica == nil {
+		return false
+	}
+	return t.Backend() != v.Backend() && t.Trouble() == "" && t.Encrypted() == v.Traits.Encrypted &&
 		t.Multiattach() == v.Traits.Multiattach && c.View.AllKnow(cluster.DiskMoveCommands)
 }
 

@@ -50,7 +50,8 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 		if !view.MayMoveReplica(in) {
 			continue
 		}
-		if anyhow := drained[in.Replica.Node] || view.ReplicaMisses(in) != ""; anyhow || view.ReplicaStrays(in, in.Replica.Node) != "" {
+		anyhow := drained[in.Replica.Node] || view.ReplicaInDrainedPool(in.Replica) || view.ReplicaMisses(in) != ""
+		if anyhow || view.ReplicaStrays(in, in.Replica.Node) != "" {
 			stay = nil
 			if !l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
 				l.relocateReplica(ctx, view, in, anyhow)
@@ -66,7 +67,7 @@ func (l *Leader) relocateReplica(ctx context.Context, view *cluster.View, in *cl
 	l.attempt(ctx, newTask("recreate replica", "instance", in.ID), func() error {
 		next, release := l.Chooser.placeReplica(in, false)
 		release() // this is only to see that there is one
-		if next.Node == "" {
+		if next.Node == "" || next.Node == in.Replica.Node && view.ReplicaInDrainedPool(in.Replica) {
 			return fmt.Errorf("%w: %s", errNoCapacity, next.Note)
 		}
 		if why := view.ReplicaStrays(in, next.Node); why != "" && !anyhow {

@@ -56,7 +56,7 @@ func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
 			l.attempt(ctx, newTask("place replica", "instance", in.ID), func() error {
 				reuse := in.Replica != nil && useless[in.ID].pause <= replicaPause // not after two failures in a row
 				reuse = reuse && !slices.ContainsFunc(in.Copies.Kept, func(c cluster.KeptCopy) bool { return c.Damaged && c.Node == in.Replica.Node })
-				op, release := l.Chooser.placeReplica(in, reuse)
+				op, release := l.Chooser.placeReplica(in, reuse && !view.ReplicaInDrainedPool(in.Replica))
 				defer release()
 				if op.Node == "" {
 					return fmt.Errorf("%w: %s", errNoCapacity, op.Note)

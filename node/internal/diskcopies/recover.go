@@ -108,6 +108,9 @@ func (g *Guard) stageVolume(ctx context.Context, view *cluster.View, in *cluster
 	}
 	at, _ := in.Replica.Copy(f.volume.ID)
 	path, err := g.save(view, in.ID, c, which)
+	if errors.Is(err, fs.ErrNotExist) && which != f.id && which != virt.DiskRoot { // The copy never had it.
+		return g.Volumes.MakeCopy(ctx, f.volume, at)
+	}
 	if err == nil && missing(f.path) {
 		err = g.Volumes.MakeCopy(ctx, f.volume, at)
 	}
