@@ -106,4 +106,9 @@ type DiskReader struct {
 	// It counts only if ChangesKnown is set. Otherwise any part of the disk may have changed.
 	Changed      []Extent
 	ChangesKnown bool
+
+	// A driver may set these for a snapshot of a LUKS volume. The container's holes read as noise, so
+	// they are part of Data. A copy with the same Header needs only the ranges in Stored.
+	Header []byte
+	Stored []Extent
 }

@@ -25,6 +25,8 @@ type Target struct {
 
 	// BeforeCommit, if not nil, may change such a file while it still has its temporary name.
 	BeforeCommit func(temp string) error
+
+	header []byte // see Source
 }
 
 // Verbatim reports whether a disk with the given passphrase stores the same bytes as the source.
@@ -42,6 +44,7 @@ func Copy(ctx context.Context, from Source, to Target) error {
 		return errors.New("decrypt disk: the passphrase is missing")
 	}
 	write := func(t Target) error {
+		t.header = from.header
 		return from.read(ctx, func(r virt.ExportedDisk) error { return t.write(ctx, r) })
 	}
 	if to.Create != nil {
@@ -81,6 +84,15 @@ func (t Target) write(ctx context.Context, from virt.ExportedDisk) error {
 // createLUKS creates the target as an empty container. A LUKS header does not record a size, so that
 // of a tiny container serves for any storage.
 func (t Target) createLUKS(ctx context.Context, size int64) error {
+	create := func(header virt.ExportedDisk, payload int64) error {
+		if err := t.Create(header.Bytes - payload + size); err != nil {
+			return err
+		}
+		return Target{Location: t.Location}.fill(context.WithValue(ctx, optionsKey{}, nil), header) // It is no progress.
+	}
+	if n := int64(len(t.header)); n > 0 {
+		return create(virt.ExportedDisk{File: bytes.NewReader(t.header), Bytes: n, Extents: []Extent{{Length: n}}}, 0)
+	}
 	dir, err := os.MkdirTemp(secretDir(), "kilonova-")
 	if err != nil {
 		return err
@@ -90,12 +102,7 @@ func (t Target) createLUKS(ctx context.Context, size int64) error {
 	if err := formatLUKS(ctx, tiny.Location, sector, t.Secret); err != nil {
 		return err
 	}
-	return tiny.read(ctx, func(header virt.ExportedDisk) error {
-		if err := t.Create(header.Bytes - sector + size); err != nil {
-			return err
-		}
-		return Target{Location: t.Location}.fill(context.WithValue(ctx, optionsKey{}, nil), header) // It is no progress.
-	})
+	return tiny.read(ctx, func(header virt.ExportedDisk) error { return create(header, sector) })
 }
 
 func (t Target) fill(ctx context.Context, from virt.ExportedDisk) error {
@@ -103,6 +110,7 @@ func (t Target) fill(ctx context.Context, from virt.ExportedDisk) error {
 	if err != nil {
 		return err
 	}
+	w.sameKey = t.header != nil
 	return errors.Join(w.Fill(ctx, from), w.Close())
 }
 

@@ -55,6 +55,17 @@ type Source struct {
 	// a passphrase that is not the target's. Only a Location can be decrypted.
 	Encrypted bool
 	Secret    []byte
+
+	header []byte // of the LUKS container whose stored ranges Reader decrypts
+}
+
+// SourceOf returns a disk that a hypervisor reads. If the disk is encrypted, a copy must have the
+// same passphrase, and keeps the holes that the hypervisor has reported.
+func SourceOf(r virt.DiskReader) Source {
+	if r.Header != nil {
+		r.Data = r.Stored
+	}
+	return Source{Reader: virt.ExportedDisk{File: r, Bytes: r.Size, Extents: r.Data}, header: r.Header}
 }
 
 // read calls use with the open source, decrypted if it has a Secret. It locks a file as QEMU does,

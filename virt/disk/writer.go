@@ -44,6 +44,7 @@ type Writer struct {
 	}
 	location  string
 	encrypted bool
+	sameKey   bool // as the source's container, so the holes of both read alike
 }
 
 // OpenWriter opens a file or an RBD image, which is a LUKS container if secret is not nil. ctx
@@ -95,7 +96,7 @@ type filling struct {
 
 func (f *filling) run(ctx context.Context, from virt.ExportedDisk) error {
 	var holes []Extent
-	if f.encrypted { // They would read as noise.
+	if f.encrypted && !f.sameKey { // They would read as noise.
 		f.total = divideUp(from.Bytes, sector) * sector
 		at := int64(0)
 		for _, e := range append(slices.Clip(from.Extents), Extent{Offset: f.total}) {

@@ -286,6 +286,11 @@ func (s *backupSession) export(ctx context.Context, f *backupFilter) error {
 	if f.out.Data, err = reader.data(ctx, f.image); err != nil {
 		return err
 	}
+	if s.request.Snapshot && f.Secret != nil && f.view.Source.File != "" {
+		if err := reader.describeContainer(f.view.Source.File, f.out); err != nil {
+			return err
+		}
+	}
 	if bitmap != "" {
 		if f.out.Changed, err = client.Changed(ctx, bitmap); err != nil {
 			return explainSnapshotError(err)

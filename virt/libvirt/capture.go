@@ -88,12 +88,12 @@ func (d *Driver) addReflink(ctx context.Context, id cluster.InstanceID, c virt.C
 }
 
 func writeCopy(ctx context.Context, from virt.DiskReader, c virt.Copy) error {
-	content, err := virt.ExportedDisk{File: from, Bytes: from.Size, Extents: from.Data}, removeFile(c.Path)
+	content, err := disk.SourceOf(from), removeFile(c.Path)
 	if err == nil && c.Secret == nil {
-		content, err = disk.AsQCOW2(content)
+		content.Reader, err = disk.AsQCOW2(content.Reader)
 	}
 	if err != nil {
 		return err
 	}
-	return disk.Copy(ctx, disk.Source{Reader: content}, disk.Target{Location: c.Path, Secret: c.Secret})
+	return disk.Copy(ctx, content, disk.Target{Location: c.Path, Secret: c.Secret})
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
@@ -140,7 +142,7 @@ func TestQEMU_CaptureOfAnEncryptedDiskStaysEncrypted(t *testing.T) {
 	at := func(name string) string { return filepath.Join(b.config.DataDir, name) }
 	secret := []byte("correct horse battery staple")
 	b.must("write what is to be hidden", os.WriteFile(at("plain"), bytes.Repeat([]byte("x"), 2*mib), 0o600))
-	b.must("encrypt it", disk.ConvertToLUKS(b.ctx, at("plain"), disk.Raw, at("luks"), 4*mib, secret))
+	b.must("encrypt it", disk.ConvertToLUKS(b.ctx, at("plain"), disk.Raw, at("luks"), 64*mib, secret))
 	b.must("write the passphrase", os.WriteFile(at("phrase"), secret, 0o600))
 	volume := virt.Disk{ID: "55555555-0000-4000-8000-000000000005", Path: at("luks"), Format: "raw", Secret: secret}
 	b.must("attach", b.driver.AttachDisk(b.ctx, b.id, volume))
@@ -161,6 +163,13 @@ func TestQEMU_CaptureOfAnEncryptedDiskStaysEncrypted(t *testing.T) {
 		}
 		original, err := os.ReadFile(at("luks"))
 		b.must("read the disk", err)
+		if power == "running" {
+			var st unix.Stat_t
+			b.must("stat the copy", unix.Stat(copied, &st))
+			if same := bytes.Equal(content, original); !same || st.Blocks*512 > 8*mib {
+				t.Errorf("the copy of a thin container allocates %d bytes, and equals it: %t", st.Blocks*512, same)
+			}
+		}
 		if was, is := iterations(original), iterations(content); is > 20*was {
 			t.Errorf("the key of the copy takes %d rounds, that of the disk %d: a guest that has it stands still while they are counted", is, was)
 		}

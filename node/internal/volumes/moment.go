@@ -54,10 +54,7 @@ func (m *Moment) Add(d virt.BackupDisk, c *InstantCopy) {
 	}
 	i := len(m.Request.Disks)
 	m.Request.Disks = append(m.Request.Disks, d)
-	m.sources = append(m.sources, func() (Source, error) {
-		r := m.Opened.Disks[i]
-		return Source{Reader: virt.ExportedDisk{File: r, Bytes: r.Size, Extents: r.Data}}, nil
-	})
+	m.sources = append(m.sources, func() (Source, error) { return disk.SourceOf(m.Opened.Disks[i]), nil })
 }
 
 // Take fixes the content. The error is virt.ErrNotFound if the domain or one of its disks is missing.
