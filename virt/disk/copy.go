@@ -91,7 +91,7 @@ func (t Target) createLUKS(ctx context.Context, size int64) error {
 		return Target{Location: t.Location}.fill(context.WithValue(ctx, optionsKey{}, nil), header) // It is no progress.
 	}
 	if n := int64(len(t.header)); n > 0 {
-		return create(virt.ExportedDisk{File: bytes.NewReader(t.header), Bytes: n, Extents: []Extent{{Length: n}}}, 0)
+		return create(virt.ExportedDisk{File: bytes.NewReader(t.header), Bytes: n, Extents: []virt.Extent{{Length: n}}}, 0)
 	}
 	dir, err := os.MkdirTemp(secretDir(), "kilonova-")
 	if err != nil {

@@ -65,7 +65,7 @@ func SourceOf(r virt.DiskReader) Source {
 	if r.Header != nil {
 		r.Data = r.Stored
 	}
-	return Source{Reader: virt.ExportedDisk{File: r, Bytes: r.Size, Extents: r.Data}, header: r.Header}
+	return Source{Reader: virt.ExportedDisk{File: spanReader{r}, Bytes: r.Size, Extents: r.Data}, header: r.Header}
 }
 
 // read calls use with the open source, decrypted if it has a Secret. It locks a file as QEMU does,
