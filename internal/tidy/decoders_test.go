@@ -148,6 +148,7 @@ var decoders = map[string]string{
 	"virt/libvirt.parseView":                           "FuzzParseView",
 	"virt/sim.decodeDisk":                              "FuzzDecodeQCOW2",
 	"internal/nbd.request.decodeChunk":                 "FuzzPeer",
+	"internal/hostdisk.parseSMART":                     "FuzzParseSMART",
 	"virt/sim.parseEntry":                              "FuzzParseJournal",
 	"virt/sim.parseJournal":                            "FuzzParseJournal",
 	"virt/sim.parseNotes":                              "FuzzParseNotes",
