@@ -43,7 +43,7 @@ func TestPool_CloneAndRestoreBootInASecondPool(t *testing.T) {
 	check(s.CloneServer(via, "linux", "copy", "--pool", "fast"))
 	check(s.CloneServer(via, "copy", "twin"))
 
-	s.Kilonova(via, "backup", "create", "linux", "--name", "saved")
+	s.Kilonova(via, "backup", "create", "--server", "linux", "--name", "saved")
 	var restored struct {
 		ID string `json:"server_id"`
 	}

@@ -91,7 +91,11 @@ func (b *importBatch) readOptions(ctx context.Context) (err error) {
 		}
 		b.groups = append(b.groups, g.ID)
 	}
-	b.flags.volumeType = cmp.Or(b.flags.volumeType, b.flags.pool) // A pool has a type with its name.
+	if b.flags.pool != "" {
+		if b.flags.volumeType, err = b.poolVolumeType(ctx, b.flags.pool); err != nil {
+			return err
+		}
+	}
 	if name := b.flags.volumeType; name != "" {
 		var types []struct{ ID, Name string }
 		if err := service(b.volume).call(ctx, http.MethodGet, "types", nil, "volume_types", &types); err != nil {

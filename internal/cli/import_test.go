@@ -34,7 +34,12 @@ func newOVA(t *testing.T) string {
 // holds fails unless a volume's file has a text in the last of its first 40 MiB.
 func (c *cli) holds(volume, text string) {
 	c.t.Helper()
-	files, _ := filepath.Glob(filepath.Join(c.dir, "volumes", c.one("volume show %s", volume)["id"].(string)+"*", "disk*"))
+	c.holdsIn(c.dir, volume, text)
+}
+
+func (c *cli) holdsIn(dir, volume, text string) {
+	c.t.Helper()
+	files, _ := filepath.Glob(filepath.Join(dir, "volumes", c.one("volume show %s", volume)["id"].(string)+"*", "disk*"))
 	if len(files) != 1 {
 		c.t.Fatalf("volume %s has the files %q", volume, files)
 	}
