@@ -15,7 +15,7 @@ import (
 // without naming a pool. Each guest boots from a thin volume in that pool, and finds the original's data.
 func TestPool_CloneAndRestoreBootInASecondPool(t *testing.T) {
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 1, Flags: []string{"--disk-ratio", "100"}})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 2, Flags: []string{"--disk-ratio", "100"}})
 	s.CreateGuestResources(small)
 	via := s.Nodes[0]
 	dir := via.Host.DataDir() + "-fast"
@@ -24,7 +24,9 @@ func TestPool_CloneAndRestoreBootInASecondPool(t *testing.T) {
 	s.Kilonova(via, "pool", "add", "fast", "--dir", dir, "--node", via.Name())
 	s.Must(s.Do(s.Ctx, via, cloud.Request{Method: http.MethodPost, Path: "/cluster/v1/backup-targets",
 		Body: harness.Object{"backup_target": harness.Object{"name": "disk", "dir": t.TempDir()}}}, nil, http.StatusCreated))
-	l := s.AwaitBooted(s.CreateServer(via, s.PlainServer("linux")))
+	request := s.PlainServer("linux")
+	request["availability_zone"] = "nova:" + via.Name()
+	l := s.AwaitBooted(s.CreateServer(via, request))
 	l.Command("echo precious >/disk/mark; sync")
 
 	check := func(id string) {

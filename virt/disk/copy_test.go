@@ -144,7 +144,8 @@ func TestBlocks_CoverEveryByteOnce(t *testing.T) {
 	})
 }
 
-// BenchmarkCopy_Scattered copies 100,000 extents of 4 KiB in 1 TiB from qemu-nbd.
+// BenchmarkCopy_Scattered copies 100,000 extents of 4 KiB in 1 TiB from qemu-nbd. Deleting such files
+// can take minutes, unless TMPDIR is in memory.
 func BenchmarkCopy_Scattered(b *testing.B) {
 	from := pieces(100_000, 10*mib, func(int64) error { return nil })
 	path, err := copyToTemp(b.Context(), b, Source{Reader: from})
