@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/kilonova/kilonova/virt"
 )
 
 // A source is read in blocks, several at a time. That hides the time between asking and answering.
@@ -28,7 +30,7 @@ type Pusher interface {
 // BlockReader is a source that reads many extents in one request, such as a disk on another node.
 type BlockReader interface {
 	// ReadBlock reads extents, one after the other, into a buffer of their length.
-	ReadBlock(ctx context.Context, extents []Extent, into []byte) error
+	ReadBlock(ctx context.Context, extents []virt.Extent, into []byte) error
 }
 
 // writerFunc is an io.WriterAt that writes all or fails.
@@ -42,13 +44,13 @@ func (f writerFunc) WriteAt(p []byte, offset int64) (int, error) {
 }
 
 // blocks divides extents into lists of at most size bytes and count extents.
-func blocks(extents []Extent, size int64, count int) iter.Seq[[]Extent] {
-	return func(yield func([]Extent) bool) {
-		block, left := []Extent(nil), size
+func blocks(extents []virt.Extent, size int64, count int) iter.Seq[[]virt.Extent] {
+	return func(yield func([]virt.Extent) bool) {
+		block, left := []virt.Extent(nil), size
 		for i, e := range extents {
 			for e.Length > 0 {
 				n := min(e.Length, left)
-				block = append(block, Extent{Offset: e.Offset, Length: n})
+				block = append(block, virt.Extent{Offset: e.Offset, Length: n})
 				e.Offset, e.Length, left = e.Offset+n, e.Length-n, left-n
 				if left == 0 || len(block) == count || e.Length == 0 && i == len(extents)-1 {
 					if !yield(block) {
@@ -62,7 +64,7 @@ func blocks(extents []Extent, size int64, count int) iter.Seq[[]Extent] {
 }
 
 // eachExtent calls f with the part of a block's data that belongs to each of its extents.
-func eachExtent(block []Extent, data []byte, f writerFunc) error {
+func eachExtent(block []virt.Extent, data []byte, f writerFunc) error {
 	for _, e := range block {
 		if err := f(data[:e.Length], e.Offset); err != nil {
 			return err
@@ -76,7 +78,7 @@ var blockBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
 // transfer passes the extents of a source to write, in the fastest way that the source has. A nil
 // source has zeros. inOrder keeps a file from being fragmented; otherwise writes overlap, too.
-func transfer(parent context.Context, from io.ReaderAt, extents []Extent, write writerFunc, inOrder bool) error {
+func transfer(parent context.Context, from io.ReaderAt, extents []virt.Extent, write writerFunc, inOrder bool) error {
 	if p, ok := from.(Pusher); ok {
 		if err := p.PushTo(parent, write); err != errors.ErrUnsupported {
 			return err
@@ -107,7 +109,7 @@ func transfer(parent context.Context, from io.ReaderAt, extents []Extent, write 
 	return cmp.Or(g.Wait(), parent.Err())
 }
 
-func readBlock(ctx context.Context, from io.ReaderAt, block []Extent, into []byte) error {
+func readBlock(ctx context.Context, from io.ReaderAt, block []virt.Extent, into []byte) error {
 	switch from := from.(type) {
 	case nil:
 		clear(into)

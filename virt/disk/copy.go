@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 
@@ -112,15 +111,6 @@ func (t Target) fill(ctx context.Context, from virt.ExportedDisk) error {
 	}
 	w.sameKey = t.header != nil
 	return errors.Join(w.Fill(ctx, from), w.Close())
-}
-
-// WriteSparse creates a sparse file of the given size at path, and copies the extents of from into
-// it. It is atomic: path is either complete or absent. If path exists, the error wraps fs.ErrExist
-// and the file is left alone. If then is not nil, it may change the temporary file before that gets
-// its final name.
-func WriteSparse(ctx context.Context, path string, bytes int64, from io.ReaderAt, extents []Extent, then func(temp string) error) error {
-	r := virt.ExportedDisk{File: from, Bytes: bytes, Extents: extents}
-	return Copy(ctx, Source{Reader: r}, Target{Location: path, BeforeCommit: then})
 }
 
 // CopyOptions control the copies that run under a context.

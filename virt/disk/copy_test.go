@@ -31,7 +31,7 @@ func (f readerFunc) ReadAt(p []byte, offset int64) (int, error) {
 func pieces(count, stride int64, read readerFunc) virt.ExportedDisk {
 	d := virt.ExportedDisk{File: read, Bytes: count * stride}
 	for i := range count {
-		d.Extents = append(d.Extents, Extent{Offset: i * stride, Length: 4096})
+		d.Extents = append(d.Extents, virt.Extent{Offset: i * stride, Length: 4096})
 	}
 	return d
 }
@@ -90,14 +90,14 @@ func TestCopy_ReportsProgressAtItsSpeedLimit(t *testing.T) {
 
 // Pushed zeros are not allocated, and neither is the rest of a qcow2 cluster.
 func TestCopy_StaysThin(t *testing.T) {
-	data, all := make([]byte, mib), []Extent{{Length: mib}}
+	data, all := make([]byte, mib), []virt.Extent{{Length: mib}}
 	data[8192] = 1
 	image, err := AsQCOW2(pieces(100, mib, func(int64) error { return nil }))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for most, from := range map[int64]virt.ExportedDisk{
-		4096:                      {File: backwards{bytes.NewReader(data), all}, Bytes: mib, Extents: all},
+		4096:                      {File: backwards{bytes.NewReader(data), convertExtents[Extent](all)}, Bytes: mib, Extents: all},
 		100*4096 + 5*qcow2Cluster: image,
 	} {
 		path, err := copyToTemp(t.Context(), t, Source{Reader: from})
@@ -123,9 +123,9 @@ func TestCopy_ReadsAnOverlayOnTheGivenBase(t *testing.T) {
 // Blocks are bounded in bytes and in extents, and hold every byte once, in order.
 func TestBlocks_CoverEveryByteOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var want []Extent
+		var want []virt.Extent
 		for i, length := range rapid.SliceOf(rapid.Int64Range(1, 150)).Draw(t, "lengths") {
-			want = append(want, Extent{Offset: int64(i) * 200, Length: length})
+			want = append(want, virt.Extent{Offset: int64(i) * 200, Length: length})
 		}
 		size, count := rapid.Int64Range(1, 100).Draw(t, "size"), rapid.IntRange(1, 4).Draw(t, "count")
 		var got nbd.ExtentList

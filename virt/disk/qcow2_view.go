@@ -41,6 +41,10 @@ type clusterRun struct {
 
 // NewQCOW2View returns the image of a raw disk of size bytes whose data lies in the extents.
 func NewQCOW2View(raw io.ReaderAt, size int64, extents []Extent) (*QCOW2View, error) {
+	return newQCOW2View(raw, size, convertExtents[virt.Extent](extents))
+}
+
+func newQCOW2View(raw io.ReaderAt, size int64, extents []virt.Extent) (*QCOW2View, error) {
 	if err := checkExtents(size, extents); err != nil {
 		return nil, err
 	}
@@ -178,7 +182,7 @@ func (v *QCOW2View) PushTo(ctx context.Context, w io.WriterAt) error {
 		return errors.ErrUnsupported
 	}
 	err := raw.PushTo(ctx, writerFunc(func(p []byte, off int64) error {
-		at, ok := v.place(Extent{Offset: off, Length: int64(len(p))})
+		at, ok := v.place(virt.Extent{Offset: off, Length: int64(len(p))})
 		if !ok {
 			return fmt.Errorf("%d bytes at offset %d are outside the disk's extents", len(p), off)
 		}
@@ -192,7 +196,7 @@ func (v *QCOW2View) PushTo(ctx context.Context, w io.WriterAt) error {
 }
 
 // place returns the offset in the image of a range of the raw disk, if the image has all of it.
-func (v *QCOW2View) place(e Extent) (int64, bool) {
+func (v *QCOW2View) place(e virt.Extent) (int64, bool) {
 	i := sort.Search(len(v.runs), func(i int) bool { return v.runs[i].guest*qcow2Cluster > e.Offset }) - 1
 	if i < 0 || e.Offset+e.Length > (v.runs[i].guest+v.runs[i].count)*qcow2Cluster {
 		return 0, false
@@ -203,11 +207,11 @@ func (v *QCOW2View) place(e Extent) (int64, bool) {
 // AsQCOW2 returns a raw disk as a qcow2 image. A copy of it reads and allocates only the tables and
 // the disk's extents, not the rest of their clusters.
 func AsQCOW2(raw virt.ExportedDisk) (virt.ExportedDisk, error) {
-	v, err := NewQCOW2View(raw.File, raw.Bytes, raw.Extents)
+	v, err := newQCOW2View(raw.File, raw.Bytes, raw.Extents)
 	if err != nil {
 		return raw, err
 	}
-	extents := []Extent{{Length: v.data * qcow2Cluster}}
+	extents := []virt.Extent{{Length: v.data * qcow2Cluster}}
 	for _, e := range raw.Extents {
 		e.Offset, _ = v.place(e)
 		extents = append(extents, e)

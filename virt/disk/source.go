@@ -15,11 +15,8 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// Extent is a range of a file that holds data, in bytes.
-type Extent = virt.Extent
-
 // Length returns the bytes in a list of extents.
-func Length(extents []Extent) (bytes int64) {
+func Length(extents []virt.Extent) (bytes int64) {
 	for _, e := range extents {
 		bytes += e.Length
 	}
@@ -27,7 +24,7 @@ func Length(extents []Extent) (bytes int64) {
 }
 
 // checkExtents refuses what is no ascending list within the file: it may come from another node.
-func checkExtents(bytes int64, extents []Extent) error {
+func checkExtents(bytes int64, extents []virt.Extent) error {
 	const most = MaxSize + MaxSize>>10 // with a LUKS header or the tables of qcow2
 	if bytes <= 0 || bytes > most {
 		return fmt.Errorf("a file of %d bytes: want 1 to %d", bytes, int64(most))
@@ -147,17 +144,10 @@ func OpenIdle(path string, lock bool) (r virt.ExportedDisk, err error) {
 
 // FileReader returns the bytes of an open file as a raw disk, whose Close closes the file.
 func FileReader(f *os.File) (virt.ExportedDisk, error) {
-	list := nbd.ExtentList{Extents: []Extent{}}
+	list := nbd.ExtentList{Extents: []virt.Extent{}}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
 		err = list.AddFile(context.Background(), f, size)
 	}
 	return virt.ExportedDisk{Format: string(Raw), Bytes: size, File: f, Extents: list.Extents, Close: f.Close}, err
-}
-
-// Extents lists the parts of an open file that may hold data, ascending; the rest reads as zeros. The position in
-// the file moves.
-func Extents(f *os.File) ([]Extent, error) {
-	r, err := FileReader(f)
-	return r.Extents, err
 }

@@ -95,13 +95,13 @@ type filling struct {
 }
 
 func (f *filling) run(ctx context.Context, from virt.ExportedDisk) error {
-	var holes []Extent
+	var holes []virt.Extent
 	if f.encrypted && !f.sameKey { // They would read as noise.
 		f.total = divideUp(from.Bytes, sector) * sector
 		at := int64(0)
-		for _, e := range append(slices.Clip(from.Extents), Extent{Offset: f.total}) {
+		for _, e := range append(slices.Clip(from.Extents), virt.Extent{Offset: f.total}) {
 			if e.Offset > at {
-				holes = append(holes, Extent{Offset: at, Length: e.Offset - at})
+				holes = append(holes, virt.Extent{Offset: at, Length: e.Offset - at})
 			}
 			at = e.Offset + e.Length
 		}

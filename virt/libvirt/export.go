@@ -139,9 +139,8 @@ func (d *Driver) importDisk(ctx context.Context, id cluster.InstanceID, epoch ui
 	if err := errors.Join(at.make(epoch), removeDisk(path)); err != nil {
 		return err
 	}
-	return disk.WriteSparse(ctx, path, e.Bytes, e.File, e.Extents, func(temp string) error {
-		return settle(ctx, temp, e, onto)
-	})
+	adopt := func(temp string) error { return settle(ctx, temp, e, onto) }
+	return disk.Copy(ctx, disk.Source{Reader: e}, disk.Target{Location: path, BeforeCommit: adopt})
 }
 
 // settle makes a disk that came from elsewhere one of this node: on its base image, and large enough. What it says of
