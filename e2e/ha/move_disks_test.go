@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -105,10 +106,19 @@ func TestMoveDisks_KeepsReplicasAndSnapshots(t *testing.T) {
 	}
 	const readSerials = "echo $(cat /sys/block/vd[abc]/serial)"
 	serials := l.Command(readSerials)
+	last := l.Report()
+	awaitBoot := func() { // A rollback takes the guest's counters back, so only the boot's ID tells.
+		l.AwaitStatus("ACTIVE")
+		last = l.AwaitReport(func(now, before guest.Console) error {
+			if !now.Ready || now.Count == 0 || len(now.Boots) == 0 || now.Boots[len(now.Boots)-1] == before.Boots[len(before.Boots)-1] {
+				return fmt.Errorf("its boots are %+v", now.Boots)
+			}
+			return nil
+		}, last)
+	}
 	bootsWith := func(text string) {
 		t.Helper()
-		l.AwaitStatus("ACTIVE")
-		l.Report()
+		awaitBoot()
 		got := l.Command("echo $(for d in vda vdb; do dd if=/dev/$d bs=4096 skip=200000 count=1 iflag=direct 2>/dev/null | head -n 1; done)")
 		if now := l.Command(readSerials); got != text+" "+text || now != serials {
 			t.Fatalf("the disks hold %q and have the serial numbers %q, want %q and %q", got, now, text, serials)
@@ -149,8 +159,7 @@ func TestMoveDisks_KeepsReplicasAndSnapshots(t *testing.T) {
 	}
 	l.AwaitImage(s.ImageOf(l.Action("createImage", harness.Object{"name": "saved"})), "active")
 	l.Action("rebuild", harness.Object{"imageRef": s.ImageID(harness.GuestImage)})
-	l.AwaitStatus("ACTIVE")
-	if l.Report(); l.Command(readSerials) != serials {
+	if awaitBoot(); l.Command(readSerials) != serials {
 		t.Error("the rebuild changed the serial numbers")
 	}
 }
