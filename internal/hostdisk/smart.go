@@ -17,6 +17,9 @@ const (
 	HealthUnknown = "unknown"
 )
 
+// NoAnswer is the HealthDetail of a disk for which smartctl ran out of time.
+const NoAnswer = "the disk does not answer"
+
 const (
 	exitAsleep  = 3 // smartctl has no other use for this status
 	wornPercent = 90
@@ -88,7 +91,7 @@ func (h *Host) health(ctx context.Context, b block) (health, detail string) {
 		}
 		return ctx.Err()
 	}) != nil {
-		return HealthUnknown, "the disk does not answer"
+		return HealthUnknown, NoAnswer
 	}
 	return parseSMART(out)
 }

@@ -93,7 +93,7 @@ survive_reboot() {
 	await 300 mountpoint $pools/safe
 	await 300 finds 'host1: mirror /dev/md.* of pool safe is degraded, and has only /dev/sda'
 	await 120 finds 'host1: pool lost cannot be used'
-	await 120 finds 'serial number single\) is failing: reliability is degraded'
+	await 600 finds 'serial number single\) is failing: reliability is degraded'
 	kilonova node disks host1 | tee /tmp/output
 	has ' single .* pool +fast .*failing'
 	counts guest

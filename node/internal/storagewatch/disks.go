@@ -22,6 +22,7 @@ import (
 const (
 	arraysEvery = 5 * time.Second
 	smartEvery  = 30 * time.Minute // as in smartd; frequent commands keep some disks from sleeping
+	smartRetry  = time.Minute
 
 	// mirrorWait is how long a mirror waits for its second disk, as in mdadm's own timer.
 	mirrorWait = 30 * time.Second
@@ -89,12 +90,13 @@ func (d *Disks) Run(ctx context.Context) {
 	if !d.Host.Managed {
 		return
 	}
-	var listed time.Time
+	var nextList time.Time
 	inactiveSince := map[string]time.Time{}
 	for backoff.Sleep(ctx, arraysEvery) {
-		if time.Since(listed) >= smartEvery {
-			listed = time.Now()
-			if _, err := d.ListDisks(ctx); err != nil && ctx.Err() == nil {
+		if time.Now().After(nextList) {
+			disks, err := d.ListDisks(ctx)
+			nextList = time.Now().Add(untilNextList(disks, err))
+			if err != nil && ctx.Err() == nil {
 				d.Log.Warn("failed to read the health of the disks, will retry", "err", err)
 			}
 		}
@@ -108,6 +110,14 @@ func (d *Disks) Run(ctx context.Context) {
 		}
 		c.propose(ctx, d.Cluster, d.Log)
 	}
+}
+
+// untilNextList is short after a timeout, which is likely while the host is busy with its boot.
+func untilNextList(disks []hostdisk.Disk, err error) time.Duration {
+	if err != nil || slices.ContainsFunc(disks, func(d hostdisk.Disk) bool { return d.HealthDetail == hostdisk.NoAnswer }) {
+		return smartRetry
+	}
+	return smartEvery
 }
 
 // startMirrors takes and returns the times since which arrays have been inactive.

@@ -79,6 +79,14 @@ func TestPools_ASharedPoolHasOneAlert(t *testing.T) {
 	wantEvents(t, c, poolChanges(c.Local(), func(cluster.NodeID) bool { return false }), "storage_pool.space_recovered pool removed is gone")
 }
 
+func TestDisks_AreAskedAgainSoonOnlyAfterATimeout(t *testing.T) {
+	for detail, want := range map[string]time.Duration{"asleep": smartEvery, hostdisk.NoAnswer: smartRetry} {
+		if got := untilNextList([]hostdisk.Disk{{}, {HealthDetail: detail}}, nil); got != want {
+			t.Errorf("after %q the next check is in %s, want %s", detail, got, want)
+		}
+	}
+}
+
 // Neither sleep nor the new device names after a reboot end or repeat an alert.
 func TestDisks_AnnounceAFaultOnce(t *testing.T) {
 	c := resttest.NewCloud(t)
