@@ -112,7 +112,7 @@ repair_mirror() {
 
 free_disk() {
 	kilonova pool remove fast
-	systemctl disable --now $pools/fast
+	systemctl stop $pools/fast
 	wipefs --all "$(disk single)"
 	add fast single
 }
