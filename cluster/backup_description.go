@@ -59,6 +59,9 @@ type SavedPort struct {
 	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty" since:"16"` // needs BackupSafeguardCommands
 
 	FloatingIPs []SavedFloatingIP `json:"floating_ips,omitempty" since:"16"` // needs TakePlaceCommands
+
+	Unmanaged bool     `json:"unmanaged,omitempty" since:"16"` // as its network
+	Observed  []string `json:"observed,omitempty" since:"16"`  // see ObservedPort
 }
 
 // SavedAddress is a fixed address of a port.
@@ -156,6 +159,7 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 		ID: p.ID, Name: p.Name, Network: SavedReference{string(p.Network), network.Name}, MAC: p.MAC,
 		PortSecurity: p.PortSecurity, AddressPairs: p.AddressPairs, DHCPOptions: p.DHCPOptions, DNSName: p.DNSName,
 		DeviceTag: p.DeviceTag, Down: p.Down, AutoDelete: p.AutoDelete,
+		Unmanaged: network.Unmanaged, Observed: t.observedAddresses(p.ID),
 	}
 	if t.allKnow(BackupSafeguardCommands) {
 		saved.QoSPolicy = p.QoSPolicy

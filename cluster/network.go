@@ -36,6 +36,10 @@ type Network struct {
 
 	// ExternalByPolicy limits External to the owner and the targets of RBAC policies. Apply sets it.
 	ExternalByPolicy bool `json:"external_by_policy,omitempty"`
+
+	// Unmanaged says that the network has no subnets. Its guests get their addresses elsewhere, and
+	// port security lets them use any. It cannot be changed.
+	Unmanaged bool `json:"unmanaged,omitempty" since:"16"`
 }
 
 // Subnet is a range of addresses on a network.

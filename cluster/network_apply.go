@@ -48,6 +48,7 @@ func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	}
 	if err := firstOf(
 		s.t.checkSegment(&n, old), s.checkStaysExternal(old, &n), s.t.checkDefaultNetwork(&n), checkIPv6MTU(&n, s.subnetsOf(n.ID)...),
+		s.t.checkUnmanaged(&n, old),
 	); err != nil {
 		return nil, err
 	}
@@ -175,6 +176,9 @@ func (s networkState) checkNewSubnet(n *Subnet) *Error {
 	network, ok := s.t.networks.Get(n.Network)
 	if !ok {
 		return missing("Network", string(n.Network))
+	}
+	if network.Unmanaged {
+		return Errorf(Invalid, "Network %s is unmanaged, so it cannot have a subnet.", n.Network)
 	}
 	u, _ := s.t.usage.Get(n.Project)
 	if err := firstOf(s.identity().checkProjectIs(n.Project), s.quota().checkNetworkQuota(n.Project, QuotaSubnets, u.Subnets)); err != nil {

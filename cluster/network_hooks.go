@@ -11,6 +11,7 @@ func (networkState) verify(c *verifier) {
 		c.qosPolicies()
 		c.trunks()
 		c.networkLogs()
+		c.observedPorts()
 	}
 }
 
@@ -26,7 +27,7 @@ func (s networkState) noteDroppedPort(id PortID) {
 		named = true
 		break
 	}
-	if named || s.t.networkLogs.Len() > 0 {
+	if named || s.t.networkLogs.Len() > 0 || s.t.observedAddresses(id) != nil {
 		s.droppedTargets = append(s.droppedTargets, id)
 	}
 }
@@ -35,7 +36,11 @@ func (s networkState) noteDroppedPort(id PortID) {
 func (s networkState) settleDroppedPorts() {
 	for _, id := range s.droppedTargets {
 		s.settleFloatingIPs(id)
-		if _, exists := s.t.ports.Get(id); !exists {
+		p, exists := s.t.ports.Get(id)
+		if !exists || p.Device == "" {
+			s.t.observedPorts.Delete(id)
+		}
+		if !exists {
 			s.leaveTrunk(id)
 			s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Port == id })
 		}

@@ -60,13 +60,13 @@ func (n *Node) Reaches(network *Network) bool {
 		return n.Host.Network.Ready
 	}
 	_, ok := n.Bridges[network.Physical]
-	return ok && (network.Type == NetworkFlat || n.Host.Network.Ready)
+	return ok && (!network.NeedsSwitch() || n.Host.Network.Ready)
 }
 
 // Switches reports whether a guest on this node is attached to the network's own switch through the
 // port, and not directly to a provider bridge.
 func (n *Node) Switches(p *Port, network *Network) bool {
-	return !p.Binding.Direct && (network.Type != NetworkFlat || p.Switched && n.Host.Network.Ready)
+	return !p.Binding.Direct && (network.NeedsSwitch() || p.Switched && n.Host.Network.Ready)
 }
 
 // The VXLAN network identifiers that Apply assigns.

@@ -129,11 +129,13 @@ func (v *View) PortsWithSubports(in *Instance) (ports []*Port) {
 }
 
 // InstanceBehind finds the instance that has a port, or the port's parent.
-func (v *View) InstanceBehind(p *Port) (*Instance, bool) {
-	if x, ok := v.TrunkOf(p.ID); ok {
-		p, _ = lookup(&tablesOf(v).ports, x.Parent)
+func (v *View) InstanceBehind(p *Port) (*Instance, bool) { return tablesOf(v).instanceBehind(p) }
+
+func (t *tables) instanceBehind(p *Port) (*Instance, bool) {
+	if x, ok := t.trunkOf(p.ID); ok {
+		p, _ = lookup(&t.ports, x.Parent)
 	}
-	in, ok := v.Instance(InstanceID(p.Device))
+	in, ok := t.instances.Get(InstanceID(p.Device))
 	return in, ok && slices.Contains(in.Ports, p.ID)
 }
 

@@ -68,6 +68,7 @@ type Op interface {
 //	560-579  load balancers at layer 7, and secrets
 //	580-599  QoS policies, trunks, network logs and tunnel encryption
 //	600-669  frozen and crashed guests, planned power-off, second links and BMCs
+//	720-729  unmanaged networks
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

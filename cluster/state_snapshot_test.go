@@ -37,6 +37,8 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&PutPort{Port: *somePort("alone", "alone")})
 	w.active("a")
 	w.do(w.saveFirmware("a", "variables", "keys"))
+	w.addObservedPort("a")
+	w.reports("a", power(PowerRunning))
 	w.do(someConsole("a", "1"))
 	w.do(&PutSettings{Settings: Settings{Lease: DefaultLease(), APIAddress: "192.0.2.250"}})
 	w.do(&TakeAPIAddress{Node: first})

@@ -49,6 +49,7 @@ type tables struct {
 	qosPolicyTables
 	trunkTables
 	networkLogTables
+	observedPortTables
 	tunnelEncryptionTables
 	instanceTables
 	instanceIndexTables

@@ -346,6 +346,9 @@ const (
 	// DiskMoveCommands gates moving disks between pools, and draining pools.
 	DiskMoveCommands uint32 = 16
 
+	// UnmanagedNetworkCommands gates unmanaged networks and the observed addresses of their ports.
+	UnmanagedNetworkCommands uint32 = 16
+
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 

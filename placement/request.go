@@ -201,7 +201,7 @@ func labelsOf(v *cluster.View, networks []cluster.NetworkID) []string {
 		if ok && n.Physical != "" {
 			labels = append(labels, n.Physical)
 		}
-		if ok && n.Type != cluster.NetworkFlat {
+		if ok && n.NeedsSwitch() {
 			labels = append(labels, switchLabel)
 		}
 	}

@@ -69,7 +69,7 @@ func (t searchText) rank(v *cluster.View, o *searchable) (best rank, address str
 	return best, address
 }
 
-// addressesOf returns the fixed and floating IP addresses of ports, and optionally their MAC addresses.
+// addressesOf returns the fixed, observed and floating IP addresses of ports, and optionally their MAC addresses.
 func addressesOf(v *cluster.View, ports []cluster.PortID, withMAC bool) []string {
 	addresses := []string{}
 	for _, id := range ports {
@@ -80,6 +80,7 @@ func addressesOf(v *cluster.View, ports []cluster.PortID, withMAC bool) []string
 		for _, ip := range port.FixedIPs {
 			addresses = append(addresses, ip.Address)
 		}
+		addresses = append(addresses, v.ObservedAddresses(id)...)
 		for f := range v.FloatingIPsTo(id) {
 			if f.Target == id {
 				addresses = append(addresses, f.Address)

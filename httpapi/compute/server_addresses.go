@@ -26,7 +26,7 @@ func (p *renderer) addresses(j *writer, in *cluster.Instance, extended bool) {
 		var buf [4]*cluster.Port
 		ports := buf[:0]
 		for _, id := range in.Ports {
-			if port, ok := p.c.View.Port(id); ok && len(port.FixedIPs) > 0 {
+			if port, ok := p.c.View.Port(id); ok && (len(port.FixedIPs) > 0 || len(p.c.View.ObservedAddresses(id)) > 0) {
 				ports = append(ports, port)
 			}
 		}
@@ -58,6 +58,9 @@ func (p *renderer) addressList(j *writer, ports []*cluster.Port, name string, ex
 		}
 		for _, a := range port.FixedIPs {
 			j.address(port, a.Address, "fixed", extended)
+		}
+		for _, a := range p.c.View.ObservedAddresses(port.ID) {
+			j.address(port, a, "fixed", extended) // Clients know only two types.
 		}
 		for f := range p.c.View.FloatingIPsTo(port.ID) {
 			if f.Target == port.ID {

@@ -240,6 +240,9 @@ func (c *call) hasAddress(in *cluster.Instance, version int, text string, re *re
 		if !ok {
 			continue
 		}
+		if slices.ContainsFunc(c.View.ObservedAddresses(id), matches) {
+			return true
+		}
 		for _, a := range p.FixedIPs {
 			if matches(a.Address) {
 				return true

@@ -75,7 +75,7 @@ func (o *order) onlyNetwork(must bool) error {
 	var only *cluster.Network
 	for n := range o.View.Networks() {
 		usable := o.sharedWithCaller(n) || n.Project == o.Caller.ProjectID() && (!n.External || o.Caller.Admin())
-		if !usable || must && !o.hasSubnet(n) {
+		if !usable || must && !n.Unmanaged && !o.hasSubnet(n) {
 			continue
 		}
 		if only != nil {
@@ -147,7 +147,10 @@ func (o *order) usePort(ref string) error {
 
 // connect adds a port on a network, with a fixed address when one is given.
 func (o *order) connect(n *cluster.Network, address string) error {
-	if !o.hasSubnet(n) {
+	if n.Unmanaged && address != "" {
+		return bad("Network %s is unmanaged. Set the address in the guest or in the network's DHCP server.", n.ID)
+	}
+	if !n.Unmanaged && !o.hasSubnet(n) {
 		return bad("Network %s requires a subnet in order to boot instances on.", n.ID)
 	}
 	card := nic{network: n}

@@ -20,10 +20,13 @@ const (
 	maxMTU         = 65535
 )
 
+// unmanagedKey is the attribute for cluster.Network.Unmanaged, which Neutron does not have.
+const unmanagedKey = "kilonova:unmanaged"
+
 var networkAttributes = []string{
 	"name", "description", "admin_state_up", "shared", "router:external", "mtu", "port_security_enabled",
 	"provider:network_type", "provider:physical_network", "provider:segmentation_id", "segments", "is_default", "availability_zone_hints",
-	"dns_domain", "qos_policy_id",
+	"dns_domain", "qos_policy_id", unmanagedKey,
 }
 
 var networkErrors = map[cluster.Code]string{cluster.Conflict: "NetworkInUse"}
@@ -32,7 +35,7 @@ func (s *server) networkRoutes(r chi.Router) {
 	type network = cluster.Network
 	networks := &collection[network]{
 		server: s, path: "/networks", name: "network",
-		attributes: networkAttributes, fixed: []string{"availability_zone_hints"},
+		attributes: networkAttributes, fixed: []string{"availability_zone_hints", unmanagedKey},
 		head: func(x *network) recordHead { return recordHead{string(x.ID), x.Project, x.Revision} },
 		item: func(v *cluster.View, c *rest.Caller, x *network) item { return networkItem(v, x, c) },
 		tags: func(x *network) *[]string { return &x.Tags },
@@ -76,6 +79,7 @@ type networkBody struct {
 	ProjectID      cluster.ProjectID  `json:"project_id"`
 	DNSDomain      string             `json:"dns_domain"`
 	Default        *bool              `json:"is_default,omitempty"` // only of external networks
+	Unmanaged      bool               `json:"kilonova:unmanaged,omitempty"`
 	*providerBody
 }
 
@@ -88,7 +92,7 @@ func networkItemIn(v *cluster.View, n *cluster.Network, c *rest.Caller, zones []
 	b := networkBody{
 		ID: n.ID, Name: n.Name, TenantID: n.Project, ProjectID: n.Project, AdminStateUp: !n.Down, MTU: n.MTU, Status: "ACTIVE",
 		Subnets: []cluster.SubnetID{}, Shared: v.IsSharedWith(c.ProjectID(), n), ZoneHints: orEmpty(n.ZoneHints), Zones: zones, External: n.External,
-		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags),
+		Description: n.Description, PortSecurity: n.PortSecurity, Tags: orEmpty(n.Tags), Unmanaged: n.Unmanaged,
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
 		Scope4: scopeOf(v, n, 4), Scope6: scopeOf(v, n, 6), DNSDomain: n.DNSDomain, QosPolicy: rest.OrNull(string(n.QoSPolicy)),
 	}
@@ -155,21 +159,25 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 	if err := a.onlySegment(); err != nil {
 		return err
 	}
-	err := a.adminOnly(c, rule, "shared", "router:external", "provider:network_type", "provider:physical_network", "provider:segmentation_id", "is_default")
+	err := a.adminOnly(c, rule, "shared", "router:external", "provider:network_type", "provider:physical_network", "provider:segmentation_id",
+		"is_default", unmanagedKey)
 	if err != nil {
 		return err
 	}
-	up := !n.Down
+	up, enforced := !n.Down, n.EnforcesPortSecurity()
 	for _, err := range []error{
 		a.text("name", &n.Name, maxName), a.text("description", &n.Description, maxDescription),
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
 		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), readZoneHints(v, a, &n.ZoneHints),
-		readQoSPolicy(v, c, a, &n.QoSPolicy),
+		readQoSPolicy(v, c, a, &n.QoSPolicy), a.boolean(unmanagedKey, &n.Unmanaged),
 	} {
 		if err != nil {
 			return err
 		}
+	}
+	if enforced && !n.PortSecurity && !c.Admin() {
+		return deniedAttribute(rule, "port_security_enabled")
 	}
 	n.Down = !up
 	n.Default = n.Default && (n.External || a.has("is_default"))

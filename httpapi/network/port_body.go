@@ -37,6 +37,7 @@ type portBody struct {
 	UpdatedAt      string                    `json:"updated_at"`
 	RevisionNumber uint64                    `json:"revision_number"`
 	ProjectID      cluster.ProjectID         `json:"project_id"`
+	Observed       []string                  `json:"kilonova:observed_addresses,omitempty"`
 	portDNSBody
 	*bindingBody
 }
@@ -76,7 +77,7 @@ func (r *portRenderer) item(p *cluster.Port) item {
 		Device: deviceID(p), DeviceOwner: p.DeviceOwner, FixedIPs: []fixedIPBody{}, AddressPairs: pairBodies(p), DHCPOptions: dhcpOptionBodies(p),
 		SecurityGroups: r.securityGroups(p), Description: p.Description, VNICType: vnicType(p), PortSecurity: p.PortSecurity, Tags: orEmpty(p.Tags),
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
-		portDNSBody: portDNS(r.view, p), TrunkDetails: trunkDetailsOf(r.view, p),
+		portDNSBody: portDNS(r.view, p), TrunkDetails: trunkDetailsOf(r.view, p), Observed: r.view.ObservedAddresses(p.ID),
 		QosPolicy: orNull(p.QoSPolicy), NetworkQos: qosOfNetwork(r.view, p.Network),
 	}
 	host, active := binding(r.view, p)

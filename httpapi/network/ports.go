@@ -106,7 +106,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 		return err
 	}
 	n, known := v.Network(p.Network)
-	own, wasDirect := known && c.Sees(n.Project), p.Binding.Direct
+	own, wasDirect, wasSecured := known && c.Sees(n.Project), p.Binding.Direct, p.PortSecurity
 	if !own {
 		if err := onForeignNetwork(a, c, rule); err != nil {
 			return err
@@ -129,6 +129,9 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 		if err != nil {
 			return err
 		}
+	}
+	if wasSecured && !p.PortSecurity && known && n.EnforcesPortSecurity() && !c.Admin() {
+		return deniedAttribute(rule, "port_security_enabled")
 	}
 	if _, attached := v.Instance(cluster.InstanceID(before.Device)); attached && (p.Device != before.Device || p.DeviceOwner != before.DeviceOwner) {
 		return portOfServer(&before, "device_id and device_owner", "Detach it through the compute service")

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -98,7 +97,7 @@ on the same external network. The server's security groups still apply.`
 	return cmd
 }
 
-func (c *cloud) portsOfDevice(ctx context.Context, id string) ([]ports.Port, error) {
+func (c *cloud) portsOfDevice(ctx context.Context, id string) ([]cloudPort, error) {
 	return portResource.list(ctx, c, url.Values{"device_id": {id}})
 }
 

@@ -243,9 +243,7 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 			}
 			mac := p.MACs[i]
 			p.nics = append(p.nics, importNIC{n.ID, n.Name, addresses[mac]})
-			if addresses[mac] == "" && !b.flags.noPortSecurity {
-				p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", i+1)
-			}
+			b.checkNIC(p, i+1, n, addresses[mac])
 			if mac == "" {
 				continue
 			}
@@ -265,6 +263,19 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// checkNIC tells what a network means for a guest that keeps its own settings.
+func (b *importBatch) checkNIC(p *importPlan, number int, n cloudNetwork, address string) {
+	switch {
+	case n.own.Unmanaged && address != "":
+		p.Refuse("NIC %d is on the unmanaged network %s, where the guest keeps its own address. Leave out --ip.", number, n.Name)
+	case !n.own.Unmanaged && address == "" && !b.flags.noPortSecurity:
+		p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", number)
+	}
+	if n.MTU > 0 && n.MTU < 1500 {
+		p.Warn("The network of NIC %d has the MTU %d. Set it in the guest, or large UDP packets may be lost.", number, n.MTU)
+	}
 }
 
 // checkQuotas refuses the machines for which the project's quotas have no room after those before them.

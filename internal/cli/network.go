@@ -37,12 +37,15 @@ type cloudNetwork struct {
 	provider.NetworkProviderExt
 	mtu.NetworkMTUExt
 	external.NetworkExternalExt
+	own struct {
+		Unmanaged bool `json:"kilonova:unmanaged"`
+	}
 }
 
 // UnmarshalJSON decodes each part, because some have a decoder of their own.
 func (n *cloudNetwork) UnmarshalJSON(b []byte) error {
 	return errors.Join(json.Unmarshal(b, &n.Network), json.Unmarshal(b, &n.NetworkProviderExt),
-		json.Unmarshal(b, &n.NetworkMTUExt), json.Unmarshal(b, &n.NetworkExternalExt))
+		json.Unmarshal(b, &n.NetworkMTUExt), json.Unmarshal(b, &n.NetworkExternalExt), json.Unmarshal(b, &n.own))
 }
 
 var networkColumns = []column[cloudNetwork]{
@@ -57,12 +60,14 @@ var networkColumns = []column[cloudNetwork]{
 	{"", "physical", func(n cloudNetwork) any { return n.PhysicalNetwork }},
 	{"MTU", "mtu", func(n cloudNetwork) any { return n.MTU }},
 	{"Subnets", "subnets", func(n cloudNetwork) any { return n.Subnets }},
+	{"Unmanaged", "unmanaged", func(n cloudNetwork) any { return n.own.Unmanaged }},
 }
 
 // networkRequest is what the flags of `network create` say.
 type networkRequest struct {
 	physical                             string
 	private, shared, external, isDefault bool
+	unmanaged, noPortSecurity            bool
 	vlan                                 *int
 	mtu                                  int
 }
@@ -74,11 +79,17 @@ func (r networkRequest) addTo(n attributes) {
 		n["provider:network_type"] = "vxlan"
 	case r.vlan != nil:
 		n["provider:network_type"], n["provider:segmentation_id"] = "vlan", *r.vlan
-	case r.physical != "" || r.external:
+	case r.physical != "" || r.external || r.unmanaged:
 		n["provider:network_type"] = "flat"
 	}
 	if r.physical != "" {
 		n["provider:physical_network"] = r.physical
+	}
+	if r.unmanaged {
+		n["kilonova:unmanaged"] = true
+	}
+	if r.noPortSecurity {
+		n["port_security_enabled"] = false
 	}
 	if r.shared {
 		n["shared"] = true
@@ -109,18 +120,22 @@ func newNetworkCreateCommand(f *cloudFlags) *cobra.Command {
 		q.addTo(a)
 		return networkResource.create(cmd.Context(), c, a)
 	})
-	cmd.Long = `Creates a network. Add a subnet so that servers get IP addresses on it.
+	cmd.Long = `Creates a network. Add a subnet so that servers get IP addresses on it, or give --unmanaged if
+they use your own DHCP server or static addresses.
 
 A private network is a tunnel between the nodes, and reaches other networks through a router. A flat
 or VLAN network uses the Linux bridge that each node's --bridge setting maps to the physical network.
-Without --private, --physical, --vlan or --external, the cluster's network defaults decide.`
+Without --private, --physical, --vlan, --external or --unmanaged, the cluster's network defaults decide.`
 	cmd.Example = `  kilonova network create lan --physical lan --shared
   kilonova subnet create lan --network lan --range 192.0.2.0/24 --gateway 192.0.2.1
-  kilonova network create public --physical lan --vlan 100 --external`
+  kilonova network create public --physical lan --vlan 100 --external
+  kilonova network create office --vlan 20 --unmanaged`
 	fl := cmd.Flags()
 	fl.StringVar(&q.physical, "physical", "", "physical network, as named in the nodes' --bridge setting (default: the only one)")
 	fl.BoolVar(&q.private, "private", false, "create a private network whatever the cluster's defaults are (administrators only)")
 	fl.IntVar(&vlan, "vlan", 0, "VLAN ID on the physical network (administrators only)")
+	fl.BoolVar(&q.unmanaged, "unmanaged", false, "leave addresses to your own DHCP server or to the guests (administrators only)")
+	fl.BoolVar(&q.noPortSecurity, "no-port-security", false, "make new ports unfiltered, whoever creates them")
 	fl.String("description", "", "description of the network")
 	fl.BoolVar(&q.shared, "shared", false, "share the network with all projects (administrators only)")
 	fl.BoolVar(&q.external, "external", false, "let routers and floating IPs use the network (administrators only)")

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -11,29 +13,46 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var portResource = resource[ports.Port]{
+// cloudPort is a port with the attributes that ports.Port lacks.
+type cloudPort struct {
+	ports.Port
+	more struct {
+		PortSecurity bool     `json:"port_security_enabled"`
+		Observed     []string `json:"kilonova:observed_addresses"`
+	}
+}
+
+// UnmarshalJSON decodes each part, because ports.Port has a decoder of its own.
+func (p *cloudPort) UnmarshalJSON(b []byte) error {
+	return errors.Join(json.Unmarshal(b, &p.Port), json.Unmarshal(b, &p.more))
+}
+
+var portResource = resource[cloudPort]{
 	kind: "port", service: (*cloud).network, key: "port", columns: portColumns,
-	named:   func(p ports.Port) named { return named{p.ID, p.Name} },
-	project: func(p ports.Port) string { return p.ProjectID },
-	details: []column[ports.Port]{
-		{"Security groups", "security_groups", func(p ports.Port) any { return p.SecurityGroups }},
-		{"Allowed addresses", "allowed_addresses", func(p ports.Port) any {
+	named:   func(p cloudPort) named { return named{p.ID, p.Name} },
+	project: func(p cloudPort) string { return p.ProjectID },
+	details: []column[cloudPort]{
+		{"Port security", "port_security", func(p cloudPort) any { return p.more.PortSecurity }},
+		{"Security groups", "security_groups", func(p cloudPort) any { return p.SecurityGroups }},
+		{"Allowed addresses", "allowed_addresses", func(p cloudPort) any {
 			return namesOf(p.AllowedAddressPairs, func(a ports.AddressPair) string { return a.IPAddress })
 		}},
-		{"Project", "project", func(p ports.Port) any { return p.ProjectID }},
-		{"Description", "description", func(p ports.Port) any { return p.Description }},
+		{"Project", "project", func(p cloudPort) any { return p.ProjectID }},
+		{"Description", "description", func(p cloudPort) any { return p.Description }},
 	},
 }
 
-var portColumns = []column[ports.Port]{
-	{"ID", "id", func(p ports.Port) any { return p.ID }},
-	{"Name", "name", func(p ports.Port) any { return p.Name }},
-	{"Status", "status", func(p ports.Port) any { return p.Status }},
-	{"Addresses", "addresses", func(p ports.Port) any { return namesOf(p.FixedIPs, func(ip ports.IP) string { return ip.IPAddress }) }},
-	{"MAC", "mac", func(p ports.Port) any { return p.MACAddress }},
-	{"Network", "network", func(p ports.Port) any { return p.NetworkID }},
-	{"Owner", "device_owner", func(p ports.Port) any { return p.DeviceOwner }},
-	{"Device", "device", func(p ports.Port) any { return p.DeviceID }},
+var portColumns = []column[cloudPort]{
+	{"ID", "id", func(p cloudPort) any { return p.ID }},
+	{"Name", "name", func(p cloudPort) any { return p.Name }},
+	{"Status", "status", func(p cloudPort) any { return p.Status }},
+	{"Addresses", "addresses", func(p cloudPort) any {
+		return append(namesOf(p.FixedIPs, func(ip ports.IP) string { return ip.IPAddress }), p.more.Observed...)
+	}},
+	{"MAC", "mac", func(p cloudPort) any { return p.MACAddress }},
+	{"Network", "network", func(p cloudPort) any { return p.NetworkID }},
+	{"Owner", "device_owner", func(p cloudPort) any { return p.DeviceOwner }},
+	{"Device", "device", func(p cloudPort) any { return p.DeviceID }},
 }
 
 func newPortCommand() *cobra.Command {
@@ -80,7 +99,10 @@ func newPortListCommand(f *cloudFlags) *cobra.Command {
 }
 
 // portFlags are the flags that "port create" and "port set" share.
-type portFlags struct{ ips, groups, allowed []string }
+type portFlags struct {
+	ips, groups, allowed []string
+	secured, unfiltered  bool
+}
 
 func (q *portFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl := cmd.Flags()
@@ -88,11 +110,23 @@ func (q *portFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl.StringArrayVar(&q.ips, "ip", nil, "fixed IP address; may be given more than once")
 	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID, or none; may be given more than once")
 	fl.StringArrayVar(&q.allowed, "allowed-address", nil, "further address or prefix that the guest may send from, or none; may be given more than once")
+	fl.BoolVar(&q.unfiltered, "no-port-security", false, "filter nothing, as a firewall or DHCP server needs; removes the security groups and allowed addresses")
+	fl.BoolVar(&q.secured, "port-security", false, "filter the port; needs --security-group")
 	f.completeFlags(cmd, map[string]string{"security-group": "GROUP"})
 }
 
 func (q *portFlags) attributes(cmd *cobra.Command, c *cloud) (attributes, error) {
 	a := givenTexts(cmd, "name", "description")
+	switch {
+	case q.unfiltered && (q.secured || len(unlessNone(q.groups))+len(unlessNone(q.allowed)) > 0):
+		return nil, usagef("--no-port-security cannot be used with --port-security, --security-group or --allowed-address")
+	case q.secured && q.groups == nil:
+		return nil, usagef("--port-security needs --security-group, because a port without a group passes no traffic")
+	case q.unfiltered:
+		a["port_security_enabled"], a["security_groups"], a["allowed_address_pairs"] = false, []string{}, []attributes{}
+	case q.secured:
+		a["port_security_enabled"] = true
+	}
 	for key, given := range map[string][]string{"fixed_ips": q.ips, "allowed_address_pairs": q.allowed} {
 		if given == nil {
 			continue
@@ -175,7 +209,7 @@ func newPortSetCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
-func attachPort(ctx context.Context, c *cloud, p ports.Port, args []string) error {
+func attachPort(ctx context.Context, c *cloud, p cloudPort, args []string) error {
 	server, err := serverResource.find(ctx, c, args[0])
 	if err != nil {
 		return err
@@ -185,7 +219,7 @@ func attachPort(ctx context.Context, c *cloud, p ports.Port, args []string) erro
 	return c.out.done(doing("attach port "+p.ID, err), "Attached port %s to server %s.", portResource.label(p), server.Name)
 }
 
-func detachPort(ctx context.Context, c *cloud, p ports.Port, _ []string) error {
+func detachPort(ctx context.Context, c *cloud, p cloudPort, _ []string) error {
 	if p.DeviceID == "" || !strings.HasPrefix(p.DeviceOwner, "compute:") {
 		return fmt.Errorf("port %s is not attached to a server", p.ID)
 	}

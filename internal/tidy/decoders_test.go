@@ -72,6 +72,7 @@ var decoders = map[string]string{
 	"internal/rbd.decodeOSDMap":                        "FuzzDecodeOSDMap",
 	"internal/cli.parseCephINI":                        "FuzzParseCephINI",
 	"internal/cli.cloudNetwork.UnmarshalJSON":          "json.Unmarshal alone",
+	"internal/cli.cloudPort.UnmarshalJSON":             "json.Unmarshal alone",
 	"node/internal/cephfence.parseOrphanedSenders":     "FuzzParseOrphanedSenders",
 	"raftfsm.decodeFrame":                              "FuzzDecodeFrame",
 	"internal/hostnet/vswitch.decodeConnections":       "FuzzDecodeConnections",

@@ -171,6 +171,9 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 		return virt.NIC{}, configdrive.NIC{}, err
 	}
 	card := configdrive.NIC{PortID: string(id), NetworkID: string(network.ID), MAC: port.MAC, MTU: network.MTU, Tag: port.DeviceTag}
+	if network.Unmanaged {
+		card.Addresses = []configdrive.Address{{Method: "dhcp"}}
+	}
 	for _, ip := range port.FixedIPs {
 		nic.Addresses = append(nic.Addresses, ip.Address)
 		if a, ok := address(ip, view); ok {

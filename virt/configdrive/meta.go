@@ -57,7 +57,7 @@ type NIC struct {
 
 // Address is a fixed address with the settings of its subnet.
 type Address struct {
-	Prefix  string // e.g. 192.0.2.7/24 or 2001:db8::7/64
+	Prefix  string // e.g. 192.0.2.7/24 or 2001:db8::7/64; may be empty with the Method "dhcp"
 	Gateway string // "": no default route
 	DNS     []string
 	Routes  []Route

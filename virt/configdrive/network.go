@@ -82,6 +82,9 @@ func networkData(nics []NIC) (network, error) {
 }
 
 func subnetData(a Address) (subnet, error) {
+	if a.Method == "dhcp" && a.Prefix == "" {
+		return subnet{Type: "ipv4_dhcp", Routes: []route{}, Services: []service{}}, nil
+	}
 	p, err := netip.ParsePrefix(a.Prefix)
 	if err != nil {
 		return subnet{}, fmt.Errorf("address: %w", err)

@@ -100,7 +100,7 @@ func (b *builder) ensureNetwork(saved *cluster.Network) error {
 	}
 	return b.do(&cluster.PutNetwork{Network: cluster.Network{
 		ID: id, Project: b.project, Name: saved.Name, Description: saved.Description, Type: cluster.NetworkVXLAN, MTU: mtu,
-		Down: saved.Down, PortSecurity: saved.PortSecurity, Tags: tags, DNSDomain: saved.DNSDomain,
+		Down: saved.Down, PortSecurity: saved.PortSecurity, Tags: tags, DNSDomain: saved.DNSDomain, Unmanaged: saved.Unmanaged,
 	}})
 }
 
@@ -120,7 +120,7 @@ func (b *builder) ensureSubnet(saved *cluster.Subnet) error {
 // what the ports themselves say about their subnets.
 func (b *builder) ensureNetworksOf(ports []cluster.SavedPort) error {
 	for _, p := range ports {
-		network := &cluster.Network{ID: cluster.NetworkID(p.Network.ID), Name: p.Network.Name, PortSecurity: true}
+		network := &cluster.Network{ID: cluster.NetworkID(p.Network.ID), Name: p.Network.Name, PortSecurity: true, Unmanaged: p.Unmanaged}
 		if err := b.ensureNetwork(network); err != nil {
 			return err
 		}

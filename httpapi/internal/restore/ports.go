@@ -72,7 +72,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 		port.FixedIPs = p.addresses(n, was.Addresses, owns)
 	}
 	if owns && was.MAC != "" && (nic.Network == "" || string(n.ID) == was.Network.ID) {
-		port.PortSecurity, port.AddressPairs = was.PortSecurity, was.AddressPairs
+		port.PortSecurity, port.AddressPairs = was.PortSecurity || n.EnforcesPortSecurity() && !p.Admin, was.AddressPairs
 	}
 	return cluster.NewPort{New: port}, p.chooseGroups(port, was, groups)
 }
@@ -131,6 +131,9 @@ func (p *Planner) network(asked string, saved cluster.SavedReference) (*cluster.
 }
 
 func (p *Planner) checkNetwork(n *cluster.Network) error {
+	if n.Unmanaged {
+		return p.checkExternal(n)
+	}
 	for range p.View.SubnetsOf(n.ID) {
 		return p.checkExternal(n)
 	}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"maps"
+	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -23,6 +24,7 @@ func ForTest(view *cluster.View, commit Commit, backup *cluster.Backup, server c
 	if err := b.ensureProject(project, limits); err != nil {
 		return err
 	}
+	backup = withPorts(backup, manageForTest)
 	if err := b.ensureNetworksOf(backup.Saved.Server.Ports); err != nil {
 		return err
 	}
@@ -47,4 +49,26 @@ func ForTest(view *cluster.View, commit Commit, backup *cluster.Backup, server c
 		delete(op.Server.Volumes[i].New.Metadata, cluster.KeyReplicas)
 	}
 	return b.do(op)
+}
+
+// manageForTest moves a port of an unmanaged network to a managed one of its own, with the IPv4 address
+// that its guest last used. The guest then answers there, whether it uses DHCP or a static address.
+func manageForTest(p *cluster.SavedPort) {
+	if !p.Unmanaged {
+		return
+	}
+	address := netip.MustParseAddr("192.0.2.10")
+	if len(p.Observed) > 0 {
+		if a, _ := netip.ParseAddr(p.Observed[0]); a.Is4() {
+			address = a
+		}
+	}
+	// A guest cannot have a subnet's first or last address.
+	cidr := netip.PrefixFrom(address, 24)
+	for cidr.Bits() > 8 && (!cidr.Contains(address.Prev()) || !cidr.Contains(address.Next())) {
+		cidr = netip.PrefixFrom(address, cidr.Bits()-1)
+	}
+	p.Unmanaged, p.Network.ID = false, "network of "+string(p.ID)
+	subnet := cluster.SavedReference{ID: "subnet of " + string(p.ID)}
+	p.Addresses = []cluster.SavedAddress{{Subnet: subnet, CIDR: cidr.Masked().String(), Address: address.String()}}
 }

@@ -17,6 +17,9 @@ type Network struct {
 
 	TunnelPort UDPPort // on a provider network, the port of other hosts that guests must not reach
 
+	// Unmanaged lets secured guests use any IP address, and has the addresses of all guests observed.
+	Unmanaged bool
+
 	Domain     string // the DNS domain of the servers' names, without a final dot
 	ForwardDNS bool   // the network has a way out, so queries for other names are forwarded
 }

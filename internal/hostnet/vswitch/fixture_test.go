@@ -53,6 +53,8 @@ type tenant struct {
 	ports   []*placedPort
 	sets    []spec.AddressSet
 	subnets []spec.Subnet
+
+	unmanaged bool
 }
 
 type placedPort struct {
@@ -105,7 +107,7 @@ func (n *tenant) device(host *ht.Host, number int, distributed bool) *placedPort
 }
 
 func (n *tenant) spec(host *ht.Host) *spec.Network {
-	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets, TunnelPort: n.port}
+	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets, TunnelPort: n.port, Unmanaged: n.unmanaged}
 	for _, p := range n.ports {
 		if p.host == host {
 			s.Ports = append(s.Ports, p.Port)

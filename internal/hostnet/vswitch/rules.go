@@ -40,6 +40,9 @@ func render(n *spec.Network, members []netip.Addr, portConnections int) (ruleset
 	r.sources, r.egress, r.ingress = r.addVerdictMap("sources"), r.addVerdictMap("egress"), r.addVerdictMap("ingress")
 	r.baseChain("prerouting", "prerouting", -300, "drop").add("iifname vmap @sources")
 	forward := r.baseChain("forward", "forward", -200, "drop")
+	if !r.provider {
+		clampMSS(forward, n.MTU)
+	}
 	forward.add("iifname vmap @egress")
 	forward.add("oifname vmap @ingress")
 
@@ -63,6 +66,15 @@ func render(n *spec.Network, members []netip.Addr, portConnections int) (ruleset
 		limitConnections(tracking, n.Ports, portConnections)
 	}
 	return ruleset{filter: r.table, tracking: tracking}, r.ignored
+}
+
+// clampMSS makes TCP fit into the tunnel even if a guest ignores the network's MTU. A bridge drops
+// larger frames without an ICMP error, so such a guest would never find out.
+func clampMSS(c *chain, mtu int) {
+	const ipv4Headers, ipv6Headers = 40, 60 // with TCP's
+	const rule = "ether type %s tcp flags & syn == syn tcp option maxseg size > %d tcp option maxseg size set %[2]d"
+	c.add(rule, ipv4.header, mtu-ipv4Headers)
+	c.add(rule, ipv6.header, mtu-ipv6Headers)
 }
 
 // trackingRules copies the verdict of connection tracking into the mark, where the bridge family
@@ -118,6 +130,9 @@ func (r *renderer) port(p *spec.Port) {
 		r.sources[link] = "goto " + r.limitSolicitations(p, r.antiSpoofing(p))
 		r.egress[link] = "jump " + r.securityGroups(p, false)
 		r.ingress[link] = "goto " + r.securityGroups(p, true)
+	}
+	if r.network.Unmanaged && p.Guest != nil && !p.Down {
+		r.observe(p)
 	}
 	if next := r.ingress[link]; next != "" && p.Guest != nil && p.Guest.HasSubports {
 		// The guest would take a tagged frame from this network for one from a subport's.

@@ -86,7 +86,7 @@ func LimitedMACs(ns *netns.Namespace) ([]spec.MAC, error) {
 // limitSolicitations returns the prerouting chain of a guest's port, which continues with next.
 func (r *renderer) limitSolicitations(p *spec.Port, next string) string {
 	isRange := func(pair spec.AddressPair) bool { return !pair.Prefix.IsSingleIP() }
-	if p.Guest.PortSecurity && !slices.ContainsFunc(p.Guest.Pairs, isRange) {
+	if p.Guest.PortSecurity && !r.network.Unmanaged && !slices.ContainsFunc(p.Guest.Pairs, isRange) {
 		return next
 	}
 	name := "solicitations_" + spec.Token(p.ID)

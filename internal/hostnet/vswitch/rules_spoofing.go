@@ -1,6 +1,8 @@
 package vswitch
 
 import (
+	"net/netip"
+
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -35,6 +37,11 @@ func (r *renderer) antiSpoofing(p *spec.Port) string {
 		r.skipTracking(first)
 	}
 	sources := allowedSources(p)
+	if r.network.Unmanaged {
+		for _, all := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+			sources = append(sources, spec.AddressPair{Prefix: netip.PrefixFrom(all, 0), MAC: p.MAC})
+		}
+	}
 	for _, s := range sources {
 		if s.Prefix.Addr().Is4() {
 			first.add("ether saddr %s ether type ip ip saddr %s goto %s", s.MAC, prefixText(s.Prefix), r.shared("secured_ip", securedIPv4))

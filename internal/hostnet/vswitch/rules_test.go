@@ -33,7 +33,7 @@ func exampleNetwork() *spec.Network {
 	stateless.Guest = &spec.Guest{PortSecurity: true, Rules: rules, Stateless: true}
 	open.Guest = &spec.Guest{}
 	return &spec.Network{
-		Uplink: spec.Uplink{VNI: 1}, Ports: []spec.Port{router, stateful, stateless, open},
+		MTU: 1450, Uplink: spec.Uplink{VNI: 1}, Ports: []spec.Port{router, stateful, stateless, open},
 		Sets:   []spec.AddressSet{{ID: "web", Prefixes: []netip.Prefix{netip.MustParsePrefix("10.0.0.2/32"), netip.MustParsePrefix("10.1.0.0/16")}}},
 		Remote: []spec.RemotePort{{MAC: examplePort(5).MAC, Relay: true}},
 	}

@@ -118,6 +118,7 @@ func (s *Server) describe(view *cluster.View, d virt.Domain) guest {
 		g.Project = p.Name
 	}
 	for _, id := range in.Ports {
+		g.Addresses = append(g.Addresses, view.ObservedAddresses(id)...)
 		if p, ok := view.Port(id); ok {
 			for _, ip := range p.FixedIPs {
 				g.Addresses = append(g.Addresses, ip.Address)

@@ -93,8 +93,10 @@ func (l *Loop) GuestAt(ctx context.Context, id cluster.InstanceID, node cluster.
 // Connections exports the connections that the security groups of an instance's ports track.
 func (l *Loop) Connections(_ context.Context, id cluster.InstanceID) ([]byte, error) {
 	byPort := map[cluster.PortID][]byte{}
+	view, _ := l.Cluster.Latest()
 	for _, port := range l.switchedPorts(id) {
 		addresses := append(addressesOf(port), parseMAC(port.MAC).LinkLocal())
+		addresses = append(addresses, undisputedAddresses(view, port)...)
 		for _, pair := range planPairs(port) {
 			if pair.Prefix.IsSingleIP() {
 				addresses = append(addresses, pair.Prefix.Addr())

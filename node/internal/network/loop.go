@@ -112,6 +112,7 @@ func (l *Loop) Run(ctx context.Context) {
 	background.Go(func() { l.restoreFilter(ctx) })
 	background.Go(func() { l.watchUsage(ctx) })
 	background.Go(func() { l.followLinks(ctx) })
+	background.Go(func() { l.reportAddresses(ctx) })
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	rechecked := time.Now()

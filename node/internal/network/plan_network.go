@@ -27,7 +27,7 @@ func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Netw
 	if len(ports) == 0 && !t.keeps(n) || plan.Uplink.VNI == 0 && plan.Uplink.Bridge == "" {
 		return nil
 	}
-	plan.Subnets = t.planSubnets(n.ID)
+	plan.Subnets, plan.Unmanaged = t.planSubnets(n.ID), n.Unmanaged
 	plan.Sets = t.planSets(ports)
 	for r := range t.view.RoutersOn(n.ID) {
 		plan.ForwardDNS = plan.ForwardDNS || r.Gateway.Port != "" && !r.Down

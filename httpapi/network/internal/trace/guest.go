@@ -20,6 +20,10 @@ func (t *tracer) send() Result {
 		return t.service()
 	}
 	best := t.guestRoute(in, t.To)
+	if !best.found && slices.ContainsFunc(t.view.PortsWithSubports(in), t.isUnmanaged) {
+		return end(Leaves, "Server %s is on an unmanaged network, where no address of this IP version has been seen for it.",
+			label(in.Spec.Name, in.ID))
+	}
 	if !best.found {
 		return end(Dropped, "Server %s has no route to %s: none of its subnets contains the address or has a gateway for it.",
 			label(in.Spec.Name, in.ID), t.To)
@@ -47,6 +51,11 @@ func (t *tracer) service() Result {
 func (t *tracer) guestRoute(in *cluster.Instance, to netip.Addr) route {
 	var best route
 	for _, port := range t.view.PortsWithSubports(in) {
+		for _, address := range t.view.ObservedAddresses(port.ID) { // Its routes are unknown.
+			if from := parseAddress(address); from.Is4() == to.Is4() {
+				best.consider(defaultRoute(to), to, route{port: port, from: from, next: to})
+			}
+		}
 		for _, ip := range port.FixedIPs {
 			subnet, ok := t.view.Subnet(ip.Subnet)
 			from := parseAddress(ip.Address)
@@ -77,13 +86,18 @@ func (t *tracer) receive(port *cluster.Port, in *cluster.Instance) Result {
 	if in.Status.Power != cluster.PowerRunning {
 		return end(Dropped, "Server %s is not running.", name)
 	}
-	if !hasAddress(port, t.To) && !pairsWith(port, t.To) {
+	if !hasAddress(port, t.To) && !t.isUnmanaged(port) && !pairsWith(port, t.To) {
 		return end(Leaves, "Server %s is the next hop. Its own routes decide what happens then.", name)
 	}
 	if !t.guestRoute(in, t.source).found {
 		return end(Dropped, "Server %s receives the packet, but has no route back to %s: its subnet has no gateway.", name, t.source)
 	}
 	return end(Delivered, "Server %s receives the packet from %s.", name, t.source)
+}
+
+func (t *tracer) isUnmanaged(port *cluster.Port) bool {
+	n, ok := t.view.Network(port.Network)
+	return ok && n.Unmanaged
 }
 
 func hasAddress(port *cluster.Port, a netip.Addr) bool {

@@ -14,6 +14,8 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	t.step("It crosses network %s to %s.", name, next)
 	port := t.owner(id, next)
 	switch {
+	case port == nil && network.Unmanaged:
+		return end(Leaves, "Network %s is unmanaged, so its own routers decide how the packet reaches %s.", name, next)
 	case port == nil && network.Type != cluster.NetworkVXLAN:
 		return end(Leaves, "The packet goes to %s on the physical network, with the source address %s.", next, t.source)
 	case port == nil && next != t.To:
@@ -56,7 +58,7 @@ func (t *tracer) owner(id cluster.NetworkID, a netip.Addr) *cluster.Port {
 		}
 	}
 	for port := range t.view.PortsOf(id) {
-		if pairsWith(port, a) {
+		if pairsWith(port, a) || slices.Contains(t.view.ObservedAddresses(port.ID), a.String()) {
 			return port
 		}
 	}
