@@ -93,6 +93,42 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "networks-all-projects");
   });
 
+  await it("an unmanaged network takes a NIC, which an administrator makes unfiltered", async (t) => {
+    const page = await open(t, data.admin, "Networks");
+    await click(page, "Create provider network");
+    await page.getByLabel("My network assigns the addresses").check();
+    await checkScreen(page, "network-create-unmanaged");
+    await submitDialog(page, { Name: "site", "VLAN ID": 20, Shared: true });
+    await row(page, "Unmanaged").waitFor();
+    await checkScreen(page, "networks-unmanaged");
+    const { id } = await find("networks", "site");
+    const server = await createServer(api, {
+      name: "firewall",
+      ...data.template,
+      networks: [{ uuid: id }],
+    });
+    await openRow(page, "site");
+    await row(page, "firewall").waitFor();
+    await checkScreen(page, "network-unmanaged");
+    await row(page, "firewall").getByRole("link").click();
+    await page.getByText("The address appears when").waitFor();
+    await checkScreen(page, "server-unmanaged");
+    await page.getByRole("link", { name: "Ports" }).click();
+    await click(page, "Attach port");
+    await submitDialog(page, { Network: "backend" });
+    await row(page, "backend").getByRole("cell", { name: "2", exact: true }).waitFor();
+    const port = async () => (await api("GET", `${neutron}/ports?network_id=${id}`)).ports[0];
+    const { mac_address: mac } = await port();
+    await choose(page, `Actions for ${mac}`, "Make unfiltered");
+    await checkScreen(page, "server-port-unfilter");
+    await submitDialog(page);
+    await row(page, "Not filtered").waitFor();
+    await checkScreen(page, "server-ports-unfiltered");
+    await act(page, mac, "Filter again");
+    assert.equal((await port()).security_groups.length, 1);
+    await api("DELETE", `/compute/v2.1/servers/${server.id}`);
+  });
+
   await it("a router gets a gateway, a subnet and a route, and is deleted", async (t) => {
     const { id } = await create("network", { name: "staging" });
     await create("subnet", { network_id: id, ip_version: 4, cidr: "10.3.0.0/24" });

@@ -27,6 +27,7 @@ import { useMayChange } from "../../components/projectScope";
 import { useSession } from "../../auth/session";
 import { count, nameOf } from "../../format";
 import {
+  addressesOf,
   deviceOf,
   networksUrl,
   portsUrl,
@@ -122,7 +123,14 @@ function Details({ net }: { net: Network }) {
           items={[
             ["Status", <Status value={net.status} />],
             !!type && ["Type", type],
-            ["MTU", net.mtu],
+            !!net["kilonova:unmanaged"] && [
+              "Addresses",
+              "Unmanaged: servers use your DHCP server or static addresses",
+            ],
+            [
+              "MTU",
+              net.mtu < 1500 ? `${net.mtu}. Set it by hand in Windows and in guests without DHCP.` : net.mtu,
+            ],
             ["Created", <Time value={net.created_at} />],
             ["ID", <code>{net.id}</code>],
           ]}
@@ -131,7 +139,7 @@ function Details({ net }: { net: Network }) {
       <Loaded query={query}>
         {([n, ports]) => (
           <>
-            <Subnets net={net} n={n} />
+            {!net["kilonova:unmanaged"] && <Subnets net={net} n={n} />}
             <Ports ports={ports} n={n} />
           </>
         )}
@@ -218,7 +226,7 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("port", "ports");
   const [limit, setLimit] = useState(portsAtFirst);
-  const address = (port: Port) => port.fixed_ips[0]?.ip_address ?? "";
+  const address = (port: Port) => addressesOf(port)[0] ?? "";
   const order = new Intl.Collator("en", { numeric: true });
   return (
     <Section
@@ -237,8 +245,8 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
             title: "Address",
             cell: (port) => (
               <Lines
-                items={port.fixed_ips.map((ip) => (
-                  <code>{ip.ip_address}</code>
+                items={addressesOf(port).map((ip) => (
+                  <code>{ip}</code>
                 ))}
               />
             ),

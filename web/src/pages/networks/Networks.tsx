@@ -55,13 +55,16 @@ function NetworkList() {
                     { title: "Name", cell: (net) => <ObjectLink area="networks" object={net} /> },
                     {
                       title: "Subnets",
-                      cell: (net) => (
-                        <Lines
-                          items={subnetsOf(net, n).map((s) => (
-                            <code>{s.cidr}</code>
-                          ))}
-                        />
-                      ),
+                      cell: (net) =>
+                        net["kilonova:unmanaged"] ? (
+                          "Unmanaged"
+                        ) : (
+                          <Lines
+                            items={subnetsOf(net, n).map((s) => (
+                              <code>{s.cidr}</code>
+                            ))}
+                          />
+                        ),
                     },
                     { title: "Access", optional: true, cell: (net) => <NetworkBadges net={net} /> },
                     scope.column((net: Network) => net.project_id),

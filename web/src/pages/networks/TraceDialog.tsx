@@ -18,7 +18,7 @@ import {
 } from "../../components";
 import { optionsOf } from "../../components/objects";
 import { nameOf, printable } from "../../format";
-import { useNetworking, type Networking } from "./model";
+import { addressesOf, useNetworking, type Networking } from "./model";
 
 interface Trace {
   steps: string[];
@@ -40,7 +40,7 @@ function destinations({ ports, servers, balancers, floatingIps }: Networking): O
   });
   const ofServers = ports.flatMap((port) => {
     const server = servers.get(port.device_id);
-    return server ? port.fixed_ips.map((ip) => option(port.id, nameOf(server), ip.ip_address)) : [];
+    return server ? addressesOf(port).map((address) => option(port.id, nameOf(server), address)) : [];
   });
   return [
     ...ofServers.toSorted((a, b) => a.label.localeCompare(b.label, "en", { numeric: true })),

@@ -25,6 +25,7 @@ export interface Network extends Owned {
   shared: boolean;
   mtu: number;
   "router:external": boolean;
+  "kilonova:unmanaged"?: boolean;
   /** Only administrators see the provider attributes. */
   "provider:network_type"?: string;
   "provider:physical_network"?: string | null;
@@ -54,6 +55,12 @@ export interface Port extends ApiObject {
   device_id: string;
   device_owner: string;
   fixed_ips: FixedIp[];
+  "kilonova:observed_addresses"?: string[];
+}
+
+/** Returns a port's fixed addresses or, on an unmanaged network, those that its guest was seen to use. */
+export function addressesOf(port: Port): string[] {
+  return port["kilonova:observed_addresses"] ?? port.fixed_ips.map((ip) => ip.ip_address);
 }
 
 export interface Route {
@@ -109,10 +116,11 @@ export interface Networking {
   servers: Map<string, ApiObject>;
 }
 
-const portFields = "id name project_id network_id status mac_address device_id device_owner fixed_ips"
-  .split(" ")
-  .map((field) => `fields=${field}`)
-  .join("&");
+const portFields =
+  "id name project_id network_id status mac_address device_id device_owner fixed_ips kilonova:observed_addresses"
+    .split(" ")
+    .map((field) => `fields=${field}`)
+    .join("&");
 
 /** Ports can number thousands, so they are read seldom, and again after each change. */
 export function usePorts(filter: Record<string, string | undefined>) {

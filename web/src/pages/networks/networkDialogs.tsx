@@ -143,6 +143,7 @@ async function createNetwork(v: FormValues, attributes: object, isPrivate: boole
   const { id } = (
     await api.post<{ network: Network }>(networksUrl, { network: { name: v.text("name"), ...attributes } })
   ).network;
+  if (v.checked("unmanaged")) return;
   await completeOrDelete("network", `${networksUrl}/${id}`, () => createSubnet(v, id, isPrivate));
 }
 
@@ -169,6 +170,7 @@ export function CreateNetworkDialog({ name }: { name?: string }) {
 
 export function ProviderNetworkDialog({ name }: { name?: string }) {
   const physical = usePhysicalNetworks();
+  const [unmanaged, setUnmanaged] = useState(false);
   const submit = (v: FormValues) => {
     const attributes = {
       "provider:network_type": v.text("vlan") ? "vlan" : "flat",
@@ -176,6 +178,7 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
       "provider:segmentation_id": v.number("vlan"),
       "router:external": v.checked("external"),
       shared: v.checked("shared"),
+      "kilonova:unmanaged": unmanaged || undefined,
     };
     return createNetwork(v, attributes, false);
   };
@@ -214,16 +217,25 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
           )
         }
       </Loaded>
+      <CheckField
+        label="My network assigns the addresses"
+        name="unmanaged"
+        checked={unmanaged}
+        onChange={({ target }) => setUnmanaged(target.checked)}
+        hint="Servers use your DHCP server or static addresses, and may use any address."
+      />
       <div className="field-row">
-        <CheckField
-          label="External"
-          name="external"
-          defaultChecked
-          hint="Every project can have routers and floating IPs on it."
-        />
+        {!unmanaged && (
+          <CheckField
+            label="External"
+            name="external"
+            defaultChecked
+            hint="Every project can have routers and floating IPs on it."
+          />
+        )}
         <CheckField label="Shared" name="shared" hint="Every project can put servers directly on it." />
       </div>
-      <SubnetFields provider />
+      {!unmanaged && <SubnetFields provider />}
     </FormDialog>
   );
 }

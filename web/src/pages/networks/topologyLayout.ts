@@ -6,6 +6,7 @@ import {
   deviceOf,
   interfacesOf,
   named,
+  addressesOf,
   subnetsOf,
   type FloatingIp,
   type Network,
@@ -64,7 +65,7 @@ function itemsByNetwork(n: Networking): Map<string, Item[]> {
     const device = deviceOf(port, n);
     if (device?.area !== "servers" && device?.area !== "load-balancers") continue;
     const floatingIp = floatingIps.get(port.id);
-    const detail = floatingIp?.fixed_ip_address ?? port.fixed_ips[0]?.ip_address ?? "";
+    const detail = floatingIp?.fixed_ip_address ?? addressesOf(port)[0] ?? "";
     items.get(port.network_id)?.push({ ...device, detail, floatingIp });
   }
   for (const ip of n.floatingIps.filter(({ port_id }) => !port_id)) {
@@ -149,7 +150,15 @@ export function layOut(n: Networking, width: number): Layout {
 
   function placeNetwork(net: Network, router?: Box) {
     const earlier = placed.get(net.id);
-    if (!earlier) place({ kind: "network", object: net, detail: ranges(net) || "No subnet" }, router);
+    if (!earlier)
+      place(
+        {
+          kind: "network",
+          object: net,
+          detail: ranges(net) || (net["kilonova:unmanaged"] ? "Unmanaged" : "No subnet"),
+        },
+        router,
+      );
     else if (router && wide) lines.push(curve(router, earlier));
     else if (router) place({ kind: "repeat", object: net, detail: "Shown above" }, router);
   }

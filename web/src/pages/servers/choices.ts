@@ -40,6 +40,7 @@ export interface Network extends Shareable {
   subnets: string[];
   "router:external": boolean;
   port_security_enabled: boolean;
+  "kilonova:unmanaged"?: boolean;
 }
 
 /** Is like useGet, for a result that takes several requests. The key must identify the result. */
@@ -85,9 +86,9 @@ export function usableBy<T extends Shareable>(items: T[], project: string): T[] 
   return items.filter((item) => item.project_id === project || item.shared);
 }
 
-/** A server can be connected only to a network that has a subnet. */
+/** A server can be connected only to a network that has a subnet or is unmanaged. */
 export function connectable(networks: Network[], project: string): Network[] {
-  return usableBy(networks, project).filter((n) => n.subnets.length > 0);
+  return usableBy(networks, project).filter((n) => n.subnets.length > 0 || n["kilonova:unmanaged"]);
 }
 
 /** Lists objects by name. Where names are the same, it adds the start of the ID. */

@@ -34,5 +34,5 @@ export interface Facts {
 
 /** Returns the networks on which a server of the project gets an address. */
 export function serverNetworks({ n, projectId }: Facts): Network[] {
-  return usableNetworks(n, projectId).filter((net) => net.subnets.length > 0);
+  return usableNetworks(n, projectId).filter((net) => net.subnets.length > 0 || net["kilonova:unmanaged"]);
 }

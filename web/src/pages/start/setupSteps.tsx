@@ -54,7 +54,9 @@ export function externalStep(facts: Facts): Step {
   const step = { title: "External access", done: false, optional: true };
   const networks = serverNetworks(facts);
   const reached = networks
-    .map((net) => (net["router:external"] ? net.id : externalNetworkOf(net.id, n)))
+    .map((net) =>
+      net["router:external"] || net["kilonova:unmanaged"] ? net.id : externalNetworkOf(net.id, n),
+    )
     .find(Boolean);
   if (reached) {
     return {

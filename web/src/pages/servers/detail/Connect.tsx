@@ -5,7 +5,9 @@ import { useSession } from "../../../auth/session";
 import { Badge, Properties, Section } from "../../../components";
 import { printable } from "../../../format";
 import type { Image } from "../../images/image";
+import { usePorts } from "../../networks/model";
 import { volumesUrl, type Volume } from "../../volumes/volume";
+import { loadNetworks, useLoad } from "../choices";
 import type { Server } from "../server";
 import { SshCommand } from "../SshCommand";
 
@@ -18,9 +20,20 @@ function useOrigin(server: Server) {
   return own ?? volume?.volume.volume_image_metadata;
 }
 
+/** Tells whether the server has ports, and all are on unmanaged networks. */
+function useUnmanaged(server: Server): boolean {
+  const ports = usePorts({ device_id: server.id }).data ?? [];
+  const networks = useLoad(["networks"], loadNetworks, poll.slow).data;
+  return (
+    ports.length > 0 &&
+    ports.every((p) => networks?.find(({ id }) => id === p.network_id)?.["kilonova:unmanaged"])
+  );
+}
+
 export function Connect({ server }: { server: Server }) {
   const { canWrite } = useSession();
   const origin = useOrigin(server);
+  const unmanaged = useUnmanaged(server);
   const networks = Object.entries(server.addresses);
   const all = networks.flatMap(([, addresses]) => addresses);
   const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
@@ -29,7 +42,7 @@ export function Connect({ server }: { server: Server }) {
     <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Attach a port"}</Link>
   );
   return (
-    <Section title="Connect" boxed actions={canWrite && !floating && ports}>
+    <Section title="Connect" boxed actions={canWrite && !floating && !unmanaged && ports}>
       {best ? (
         <>
           <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
@@ -46,7 +59,11 @@ export function Connect({ server }: { server: Server }) {
           />
         </>
       ) : (
-        <p className="muted">The server has no address, so only its console reaches it.</p>
+        <p className="muted">
+          {unmanaged
+            ? "The address appears when the guest gets one from your network, or uses its static one."
+            : "The server has no address, so only its console reaches it."}
+        </p>
       )}
     </Section>
   );

@@ -15,6 +15,7 @@ import {
   TextField,
   type FormValues,
 } from "../../../components";
+import { addressesOf, type Port as NetworkPort } from "../../networks/model";
 import { ChoiceField } from "../ChoiceField";
 import * as choices from "../choices";
 import { Dash, LinkTo } from "../display";
@@ -26,13 +27,9 @@ interface FloatingIp {
   port_id: string | null;
 }
 
-interface Port {
-  id: string;
+interface Port extends NetworkPort {
   name: string;
-  network_id: string;
-  mac_address: string;
-  status: string;
-  fixed_ips: { ip_address: string }[];
+  number: number;
   security_groups: string[];
   port_security_enabled: boolean;
   floating: FloatingIp[];
@@ -40,33 +37,51 @@ interface Port {
 
 const floatingIps = `${network}/floatingips`;
 
-/** Reads the server's ports, each named by its first address. */
+/** Reads the server's ports in the order of its NICs, each named by its first address. */
 async function loadPorts(serverId: string): Promise<Port[]> {
   const ports = await getAll<Port>(`${network}/ports?device_id=${serverId}`, "ports");
+  const nics = await getAll<{ port_id: string }>(
+    `${serverPath(serverId)}/os-interface`,
+    "interfaceAttachments",
+  );
   return Promise.all(
-    ports.map(async (port) => ({
-      ...port,
-      name: port.fixed_ips[0]?.ip_address ?? port.mac_address,
-      floating: await getAll<FloatingIp>(`${floatingIps}?port_id=${port.id}`, "floatingips"),
-    })),
+    nics
+      .flatMap((nic) => ports.filter(({ id }) => id === nic.port_id))
+      .map(async (port, i) => ({
+        ...port,
+        number: i + 1,
+        name: addressesOf(port)[0] ?? port.mac_address,
+        floating: await getAll<FloatingIp>(`${floatingIps}?port_id=${port.id}`, "floatingips"),
+      })),
   );
 }
 
 export function Ports({ server }: { server: Server }) {
-  const { canWrite } = useSession();
+  const { canWrite, isAdmin, project } = useSession();
   const query = choices.useLoad(["ports", server.id], () => loadPorts(server.id), poll.fast);
   const networks = choices.useLoad(["networks"], choices.loadNetworks, poll.slow).data;
   const groups = choices.useLoad(["security groups"], choices.loadSecurityGroups, poll.slow).data;
+  const mayUnfilter = (port: Port) => {
+    const net = networks?.find(({ id }) => id === port.network_id);
+    return (
+      isAdmin || (net?.project_id === project.id && !(net["kilonova:unmanaged"] && net.port_security_enabled))
+    );
+  };
   const actions = (port: Port) => [
     {
       label: "Edit security groups",
       disabled: !port.port_security_enabled && "Port security is off for this port.",
       run: () => openDialog(<EditGroups server={server} port={port} />),
     },
-    port.floating.length === 0 && {
-      label: "Add floating IP",
-      run: () => openDialog(<AddFloatingIp server={server} port={port} />),
-    },
+    mayUnfilter(port) &&
+      (port.port_security_enabled
+        ? { label: "Make unfiltered", run: () => openDialog(<Unfilter port={port} />) }
+        : { label: "Filter again", run: () => openDialog(<EditGroups server={server} port={port} />) }),
+    port.floating.length === 0 &&
+      port.fixed_ips.length > 0 && {
+        label: "Add floating IP",
+        run: () => openDialog(<AddFloatingIp server={server} port={port} />),
+      },
     ...port.floating.map((ip) => ({
       label: `Remove ${ip.floating_ip_address}`,
       run: () => openDialog(<RemoveFloatingIp ip={ip} />),
@@ -88,11 +103,12 @@ export function Ports({ server }: { server: Server }) {
             empty="The server has no port, so it is not connected to any network."
             actions={canWrite ? actions : undefined}
             columns={[
+              { title: "NIC", cell: (p) => p.number },
               {
                 title: "Network",
                 cell: (p) => <LinkTo area="networks" id={p.network_id} among={networks} />,
               },
-              { title: "Addresses", cell: (p) => <Lines lines={p.fixed_ips.map((ip) => ip.ip_address)} /> },
+              { title: "Addresses", cell: (p) => <Lines lines={addressesOf(p)} /> },
               {
                 title: "Floating IP",
                 cell: (p) => <Lines lines={p.floating.map((ip) => ip.floating_ip_address)} />,
@@ -168,10 +184,36 @@ function Detach({ server, port }: PortProps) {
   );
 }
 
+function Unfilter({ port }: { port: Port }) {
+  const save = () =>
+    api.put(`${network}/ports/${port.id}`, {
+      port: { port_security_enabled: false, security_groups: [], allowed_address_pairs: [] },
+    });
+  return (
+    <FormDialog
+      title={`Make NIC ${port.number} unfiltered`}
+      submitLabel="Make unfiltered"
+      danger
+      onSubmit={save}
+    >
+      <p>
+        A firewall or a DHCP server needs this. The guest can then send from any address, and so pose as any
+        machine on the network. The port loses its security groups and allowed addresses.
+      </p>
+    </FormDialog>
+  );
+}
+
+/** Saving also turns the port's security on. */
 function EditGroups({ server, port }: PortProps) {
   const query = choices.useLoad(["security groups"], choices.loadSecurityGroups, poll.never);
   const save = (v: FormValues) =>
-    api.put(`${network}/ports/${port.id}`, { port: { security_groups: v.all("group") } });
+    api.put(`${network}/ports/${port.id}`, {
+      port: {
+        security_groups: v.all("group"),
+        ...(!port.port_security_enabled && { port_security_enabled: true }),
+      },
+    });
   // The port keeps a group that is no longer shared with the project, unless the user unchecks it.
   const offered = (all: choices.Shareable[]) => {
     const usable = choices.usableBy(all, server.tenant_id);
@@ -194,7 +236,9 @@ function EditGroups({ server, port }: PortProps) {
                 label={label}
                 name="group"
                 value={value}
-                defaultChecked={port.security_groups.includes(value)}
+                defaultChecked={
+                  port.port_security_enabled ? port.security_groups.includes(value) : label === "default"
+                }
               />
             ))}
           </FieldGroup>

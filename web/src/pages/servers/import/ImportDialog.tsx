@@ -169,7 +169,7 @@ function PlanFields({ plan }: { plan: Plan }) {
         <CheckField
           name="anyAddress"
           label="The guest has a static IP address"
-          hint="This turns off port security and security groups, so that it can keep the address."
+          hint="This turns off port security and security groups, so that it can keep the address. An unmanaged network does not need that."
         />
       )}
     </>
