@@ -46,6 +46,9 @@ type Config struct {
 	// Unsuited says why a node cannot run an image that has these properties; "" when it can. nil: each node runs every image.
 	Unsuited func(n *cluster.Node, properties map[string]string) string
 
+	// Place fills in the nodes and explanations of a dry run, and reserves nothing. nil: no node is looked for.
+	Place func(*cluster.View, *cluster.CreateInstances)
+
 	// DeferredDelete is how long a deleted server may be restored, as Nova's reclaim_instance_interval; 0: not at all.
 	DeferredDelete time.Duration
 
@@ -59,7 +62,8 @@ type Config struct {
 // service is the handlers' receiver. It is not changed after Router made it.
 type service struct {
 	Config
-	keyGen chan struct{} // holds a token while a key pair is generated
+	keyGen   chan struct{} // holds a token while a key pair is generated
+	checking chan struct{} // holds a token while a dry run has a copy of the state
 }
 
 // Router serves everything below Path, where it must be mounted, inside a rest.Service.
@@ -73,7 +77,7 @@ func Router(c Config) http.Handler {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	s := &service{Config: c, keyGen: make(chan struct{}, 1)}
+	s := &service{Config: c, keyGen: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
 	r := chi.NewRouter()
 	r.NotFound(rest.NotFoundPage)
 	r.MethodNotAllowed(rest.NotFoundPage) // Nova's answer to a wrong method is 404 too

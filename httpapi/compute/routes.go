@@ -28,6 +28,7 @@ var serverRoutes = []route{
 	{get, "/servers", "servers:index", reader, 0, never, func(c *call) error { return c.listServers(false) }},
 	{get, "/servers/detail", "servers:detail", reader, 0, never, func(c *call) error { return c.listServers(true) }},
 	{post, "/servers", "servers:create", member, 0, never, (*call).createServer},
+	{post, "/server-checks", "servers:create", member, 0, never, (*call).checkServers},
 	{get, "/servers/{server}", "servers:show", reader, 0, never, (*call).showServer},
 	{put, "/servers/{server}", "servers:update", member, 0, never, (*call).updateServer},
 	{del, "/servers/{server}", "servers:delete", member, 0, never, (*call).deleteServer},

@@ -229,7 +229,7 @@ func (o *order) checkDevice(d *blockDevice) error {
 		switch {
 		case !ok || !o.Caller.Sees(v.Project):
 			return wrongDevice("failed to get volume %s.", d.UUID)
-		case d == o.root && !v.Traits.Bootable && o.want.Image == "": // Nova asks only when there is no imageRef.
+		case d == o.root && !v.Traits.Bootable && o.want.Image == "" && o.check == nil: // Nova asks only when there is no imageRef.
 			return bad("Block Device %s is not bootable.", d.UUID)
 		}
 	case "snapshot":

@@ -86,6 +86,9 @@ func (d *blockDevice) takeSource(root blockDevice) {
 
 // imageMetadata returns what a volume of the request has or will have as volume_image_metadata.
 func (o *order) imageMetadata(d *blockDevice) map[string]string {
+	if o.check != nil && o.check.ImageMetadata != nil && d == o.root {
+		return o.check.ImageMetadata
+	}
 	switch d.Source {
 	case "image":
 		id, _ := rest.CanonicalUUID(d.UUID)

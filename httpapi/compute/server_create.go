@@ -44,28 +44,40 @@ type order struct {
 	local   *blockDevice // the image that it boots from, when the mapping names it
 	devices []*blockDevice
 	blanks  []*blockDevice // local disks that begin empty
+
+	check *serverCheck // set in a dry run, whose steps must not propose anything
 }
+
+var errNoProject = cluster.Errorf(cluster.Forbidden, "Policy doesn't allow os_compute_api:servers:create to be performed.")
 
 func (c *call) createServer() error {
 	if c.Caller.Project == nil {
-		return cluster.Errorf(cluster.Forbidden, "Policy doesn't allow os_compute_api:servers:create to be performed.")
+		return errNoProject
 	}
 	body, err := osapi.Decode[createBody](c.R, createSchemas.of(c.Version))
 	if err != nil {
 		return err
 	}
 	o := &order{call: c, body: &body, want: &body.Server}
-	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.overrideImageProperties, o.chooseArchitecture,
-		o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule, o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
-		if err := step(); err != nil {
-			return err
-		}
+	if err := o.decide(); err != nil {
+		return err
 	}
 	res, err := c.Change(o.command())
 	if err != nil {
 		return err
 	}
 	return o.answer(res)
+}
+
+// decide checks the request, and works out all that its command needs.
+func (o *order) decide() error {
+	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readDevices, o.chooseImage, o.overrideImageProperties, o.chooseArchitecture,
+		o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule, o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // refuseUnsupported refuses what would otherwise be accepted and ignored.

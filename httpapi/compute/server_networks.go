@@ -150,7 +150,7 @@ func (o *order) connect(n *cluster.Network, address string) error {
 	if n.Unmanaged && address != "" {
 		return bad("Network %s is unmanaged. Set the address in the guest or in the network's DHCP server.", n.ID)
 	}
-	if !n.Unmanaged && !o.hasSubnet(n) {
+	if !n.Unmanaged && !o.hasSubnet(n) && o.check == nil { // In a check, it may stand for a port without an address.
 		return bad("Network %s requires a subnet in order to boot instances on.", n.ID)
 	}
 	card := nic{network: n}

@@ -17,6 +17,9 @@ const topologyWait = 4 * time.Second
 // The command is proposed outside the request's idempotency key. A repeated request finds the
 // network and skips this step, and its server must then get the same command ID as the first time.
 func (o *order) allocateNetwork() error {
+	if o.check != nil {
+		return bad("A check cannot allocate a network.")
+	}
 	project := o.Caller.ProjectID()
 	unable := func(err error) error {
 		return bad("Unable to automatically allocate a network for project %s: %s", project, err)

@@ -64,6 +64,11 @@ func (c *Chooser) Prepare(op cluster.Op) (release func()) {
 	return c.releaser(requests, decisions)
 }
 
+// DryRun is Prepare on a view that need not be the cluster's. It takes no capacity from real requests.
+func (c *Chooser) DryRun(view *cluster.View, op *cluster.CreateInstances) {
+	NewChooser(0, func() *cluster.View { return view }, c.hints, nil).Prepare(op)
+}
+
 // placeEnoughOrNone takes back the nodes of a create that has found fewer than its least. Each instance is told why the first without one has none.
 func placeEnoughOrNone(create *cluster.CreateInstances) {
 	placed := 0
