@@ -116,7 +116,7 @@ func TestImport_DebianFromVSphere(t *testing.T) {
 	run := func(wantInError string, more ...string) {
 		t.Helper()
 		out, err := s.Nodes[1].KilonovaOutside(s.Ctx, append([]string{"import", "run", "https://user@" + v.server.URL.Host, "shop", "--key-name", "imported",
-			"--source-password-file", password, "--source-timeout", "10s", "--network-map", "VM Network=private", "--security-group", s.open}, more...)...).CombinedOutput()
+			"--source-password-file", password, "--source-timeout", "10s", "--source-wait", "15s", "--network-map", "VM Network=private", "--security-group", s.open}, more...)...).CombinedOutput()
 		if text := string(out); (err != nil) != (wantInError != "") || !strings.Contains(text, wantInError) {
 			t.Fatalf("the import should end with %q, and says: %s", wantInError, text)
 		}
@@ -160,4 +160,29 @@ func TestImport_DebianFromVSphere(t *testing.T) {
 		s.Kilonova(s.Nodes[0], strings.Fields("server "+command)...)
 	}
 	logsIn("/dev/vdb", "virtio_blk drivers/virtio_net")
+}
+
+// A folder of VMware Workstation, whose disk is split into sparse files, becomes a guest that boots.
+func TestImport_BootsFromAVMXFolder(t *testing.T) {
+	harness.NeedHosts(t)
+	small, err := guest.BuildSmall(t.Context(), lab.CacheDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, dir := harness.NewCluster(t, cloud.Options{Nodes: 1}), t.TempDir()
+	s.CreateGuestResources(small)
+	s.Must(exec.CommandContext(s.Ctx, "qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=twoGbMaxExtentSparse",
+		small.DiskRaw, filepath.Join(dir, "Virtual Disk.vmdk")).Run())
+	s.Must(os.WriteFile(filepath.Join(dir, "shop.vmx"), []byte(`memsize = "160"
+		ide0:0.present = "TRUE"
+		ide0:0.fileName = "Virtual Disk.vmdk"
+		ethernet0.present = "TRUE"
+		ethernet0.virtualDev = "e1000"
+		ethernet0.generatedAddress = "`+importedMAC+`"`), 0o600))
+	t.Log(s.Kilonova(s.Nodes[0], "import", "run", dir))
+	all, err := s.Servers(s.Nodes[0])
+	if err != nil || len(all) != 1 {
+		t.Fatalf("the servers are %v: %v", all, err)
+	}
+	s.AwaitGuest(s.Nodes[0], all[0])
 }

@@ -1,6 +1,8 @@
 package clusterapi
 
 import (
+	"fmt"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/vmimport"
@@ -54,6 +56,9 @@ func (c *backupCall) planImport() (any, error) {
 	var plans []ImportPlan
 	for _, m := range machines {
 		h := vmimport.Translate(m)
+		if m.BootDisks > 1 {
+			m.Warn("It boots only from the first disk of its boot order.")
+		}
 		p := ImportPlan{
 			ID: m.ID, Name: m.Name, Flavor: string(cluster.CustomSize{VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB}.ID()), VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB,
 			Properties: h.Properties, Disks: []ImportDisk{}, NICs: []ImportNIC{},
@@ -66,6 +71,9 @@ func (c *backupCall) planImport() (any, error) {
 			p.Disks = append(p.Disks, ImportDisk{d.Name, d.Bytes, h.Buses[i]})
 		}
 		for i, n := range m.NICs {
+			if n.LinkDown {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("NIC %d is disconnected at the source, but is connected here. `kilonova import` keeps it disconnected.", i+1))
+			}
 			p.NICs = append(p.NICs, ImportNIC{h.MACs[i], n.Network})
 		}
 		plans = append(plans, p)

@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ import (
 )
 
 const importHelp = `SOURCE is one of:
-  FILE                   an OVA, an OVF descriptor, a Proxmox configuration file or a libvirt domain's XML
+  FILE                   an OVA, an OVF descriptor, a .vmx file or its folder, an XVA,
+                         a Proxmox configuration file or a libvirt domain's XML
   https://USER@HOST      a vCenter or an ESXi host
   openstack://CLOUD      another OpenStack cloud, by its name in clouds.yaml
 
@@ -29,18 +31,19 @@ VM is a machine's name at the source, or a pattern such as 'web-*'. It may be le
 type importFlags struct {
 	diskDirs                       []string
 	user, passwordFile, thumbprint string
-	timeout                        time.Duration
+	timeout, wait                  time.Duration
 	tempDir                        string
 
 	name, flavor, volumeType, pool, network, keyName string
 	networkMap, addresses                            []string
 	groups, properties                               []string
-	noPortSecurity                                   bool
+	diskBus                                          string
+	noPortSecurity, noStart                          bool
 }
 
 func newImportCommand() *cobra.Command {
 	f := &cloudFlags{}
-	cmd := &cobra.Command{Use: "import", Short: "Import virtual machines from VMware, Proxmox, libvirt or OpenStack"}
+	cmd := &cobra.Command{Use: "import", Short: "Import virtual machines from VMware, Proxmox, XCP-ng, libvirt or OpenStack"}
 	f.add(cmd)
 	cmd.AddCommand(newImportListCommand(),
 		newImportAction(f, "plan", "Show what an import would do, and what prevents it", (*importBatch).printPlan),
@@ -57,6 +60,7 @@ func (q *importFlags) addSource(cmd *cobra.Command) {
 	fl.StringVar(&q.passwordFile, "source-password-file", "", "file with the password for vSphere, or - for standard input (default: ask)")
 	fl.StringVar(&q.thumbprint, "thumbprint", "", "SHA-256 fingerprint of vSphere's certificate, if this machine does not trust its CA")
 	fl.DurationVar(&q.timeout, "source-timeout", 2*time.Minute, "how long one request to vSphere may take")
+	fl.DurationVar(&q.wait, "source-wait", 10*time.Minute, "how long to keep trying while vSphere is busy or silent")
 }
 
 var machineColumns = []column[*vmimport.Machine]{
@@ -108,6 +112,11 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
 			if err != nil {
 				return err
 			}
+			if verb != "discard" {
+				if err := b.askCluster(cmd.Context()); err != nil {
+					return err
+				}
+			}
 			return do(b, cmd.Context())
 		})
 	})
@@ -131,6 +140,8 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
 	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: the group named default)")
 	fl.BoolVar(&q.noPortSecurity, "no-port-security", false, "let the guests use any address, without security groups")
 	fl.StringArrayVar(&q.properties, "property", nil, "property KEY=VALUE of the servers; may be given more than once")
+	fl.StringVar(&q.diskBus, "disk-bus", "", "bus of all disks: virtio, scsi (virtio-scsi), sata or ide (default: the closest to the source's)")
+	fl.BoolVar(&q.noStart, "no-start", false, "copy the disks and create the ports, but start nothing; a run without this flag starts the servers")
 	fl.StringVar(&q.keyName, "key-name", "", "key pair to offer to guests that run cloud-init")
 	fl.StringVar(&q.tempDir, "temp-dir", "/var/tmp", "folder for one disk at a time from another OpenStack cloud")
 	cmd.MarkFlagsMutuallyExclusive("security-group", "no-port-security")
@@ -179,7 +190,13 @@ func (q *importFlags) connectVSphere(cmd *cobra.Command, source string) (*vspher
 	if _, has := at.User.Password(); has {
 		return nil, usagef("other users can see a password in the URL: give --source-password-file, or type it when asked")
 	}
-	login := vsphere.Login{URL: at, User: cmp.Or(at.User.Username(), q.user), Thumbprint: q.thumbprint, Timeout: q.timeout}
+	login := vsphere.Login{URL: at, User: cmp.Or(at.User.Username(), q.user), Thumbprint: q.thumbprint, Timeout: q.timeout, Wait: q.wait}
+	var once sync.Once
+	login.Waiting = func(cause error) {
+		once.Do(func() {
+			printLine(cmd.ErrOrStderr(), "The source is not answering (%v). Retrying for up to %v.", cause, q.wait)
+		})
+	}
 	if login.User == "" {
 		return nil, usagef("give the user in the URL, as in https://root@%s, or with --source-user", at.Host)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -111,6 +112,7 @@ func (s *sourceServer) describeDisks(ctx context.Context) error {
 		m.Refuse("Its architecture is %s.", arch)
 	}
 	m.UEFI, m.SecureBoot, m.TPM, m.Windows = p["hw_firmware_type"] == "uefi", p["os_secure_boot"] == "required", p["hw_tpm_version"] != "", p["os_type"] == "windows"
+	s.describePlatform()
 	controller := vmimport.Controller(cmp.Or(p["hw_disk_bus"], "virtio"))
 	if controller == "scsi" {
 		controller = vmimport.Controller(cmp.Or(p["hw_scsi_model"], "virtio-scsi"))
@@ -120,6 +122,34 @@ func (s *sourceServer) describeDisks(ctx context.Context) error {
 	}
 	m.Warn("Each disk is saved to a temporary image in the source cloud, which is deleted afterwards.")
 	return nil
+}
+
+// importedProperties are the image properties of a source server that the import reads.
+var importedProperties = strings.Fields(`hw_architecture hw_firmware_type hw_tpm_version hw_disk_bus hw_scsi_model hw_vif_model
+	hw_machine_type hw_cpu_cores hw_cpu_threads`)
+
+func (s *sourceServer) describePlatform() {
+	m, p := s.machine, s.properties
+	m.UUID = s.server.ID
+	m.CoresPerSocket, _ = cluster.ParseNumber(p["hw_cpu_cores"])
+	m.ThreadsPerCore, _ = cluster.ParseNumber(p["hw_cpu_threads"])
+	switch machine := p["hw_machine_type"]; {
+	case strings.Contains(machine, "q35"):
+		m.Chipset = vmimport.Q35
+	case machine != "":
+		m.Chipset = vmimport.I440FX
+	default:
+		m.Warn("The source does not tell its chipset, which may change.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(p)) {
+		if strings.HasPrefix(name, "hw_") && !slices.Contains(importedProperties, name) {
+			m.PassOver(name)
+		}
+	}
+	specs, _ := s.server.Flavor["extra_specs"].(map[string]any)
+	for _, name := range slices.Sorted(maps.Keys(specs)) {
+		m.PassOver(name)
+	}
 }
 
 func (s *sourceServer) describeRoot(ctx context.Context, image, version string) error {
@@ -199,7 +229,7 @@ func (s *sourceServer) describeNICs(ctx context.Context) error {
 		if err := service(s.cloud.network).call(ctx, http.MethodGet, "networks/"+port.Network, nil, "network", &n); err != nil {
 			return err
 		}
-		s.machine.NICs = append(s.machine.NICs, vmimport.NIC{MAC: port.MAC, Model: cmp.Or(s.properties["hw_vif_model"], "virtio"), Network: n.Name})
+		s.machine.NICs = append(s.machine.NICs, vmimport.NIC{MAC: port.MAC, Model: cmp.Or(s.properties["hw_vif_model"], "virtio"), Network: n.Name, LinkDown: !port.Enabled})
 	}
 	return nil
 }

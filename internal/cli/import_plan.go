@@ -51,6 +51,7 @@ type importPort struct {
 	MAC             string `json:"mac_address"`
 	Network         string `json:"network_id"`
 	Device          string `json:"device_id"`
+	Enabled         bool   `json:"admin_state_up"`
 	Addresses       []struct {
 		Address string `json:"ip_address"`
 	} `json:"fixed_ips"`
@@ -70,12 +71,16 @@ func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmim
 	if q.name != "" && len(machines) > 1 {
 		return nil, usagef("--name is for one machine, and %d are selected", len(machines))
 	}
+	controller, known := importBuses[strings.ToLower(q.diskBus)]
+	if !known {
+		return nil, usagef("--disk-bus must be virtio, scsi, sata or ide")
+	}
 	b := &importBatch{cloud: c, flags: q}
 	for _, m := range machines {
 		name := cmp.Or(q.name, m.Name)
-		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: vmimport.Translate(m), name: name, key: shortHash(m.ID, name)})
+		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: vmimport.TranslateOnto(m, controller), name: name, key: shortHash(m.ID, name)})
 	}
-	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.chooseFlavors, b.chooseNetworks, b.checkQuotas} {
+	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.chooseFlavors, b.chooseNetworks, b.noteNetworkOptions, b.checkQuotas} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -145,9 +150,10 @@ func (b *importBatch) listPorts(ctx context.Context, filter url.Values) (ports [
 	return ports, doing("list the ports", err)
 }
 
-// pending returns the plans that have no server yet and nothing against them.
+// pending returns the plans that have no server yet and nothing against them. A machine that still
+// runs is among them, so that it is checked before its downtime.
 func (b *importBatch) pending() []*importPlan {
-	return slices.DeleteFunc(slices.Clone(b.plans), func(p *importPlan) bool { return p.server != nil || len(p.Refusals) > 0 })
+	return slices.DeleteFunc(slices.Clone(b.plans), func(p *importPlan) bool { return p.server != nil || !p.Importable() })
 }
 
 func (b *importBatch) chooseFlavors(ctx context.Context) error {
@@ -158,7 +164,11 @@ func (b *importBatch) chooseFlavors(ctx context.Context) error {
 				return err
 			}
 			p.flavor, p.VCPUs, p.MemoryMiB = f.ID, int64(f.VCPUs), int64(f.RAM)
+			if p.Properties["hw_cpu_cores"] != "" {
+				p.Warn("Its CPU topology becomes that of the flavor.")
+			}
 			delete(p.Properties, "hw_cpu_cores")
+			delete(p.Properties, "hw_cpu_threads")
 			continue
 		}
 		p.flavor = string(cluster.CustomSize{VCPUs: p.VCPUs, MemoryMiB: p.MemoryMiB}.ID())
@@ -307,7 +317,7 @@ func (b *importBatch) checkQuotas(ctx context.Context) error {
 			}
 		}
 		for _, n := range needs {
-			if len(p.Refusals) == 0 {
+			if p.Importable() {
 				limits[n.used] += n.amount
 			}
 		}
@@ -338,6 +348,7 @@ func (p *importPlan) decisions() (lines []string) {
 				i+1, strings.TrimSpace(cmp.Or(p.MACs[i], "new MAC")+" "+n.address), p.NICs[i].Network, n.networkName, p.Properties["hw_vif_model"]))
 		}
 	}
+	lines = append(lines, p.keptFacts()...)
 	if len(p.volumes) > 0 {
 		lines = append(lines, fmt.Sprintf("An earlier run has left %d volumes. Those whose source has not changed are continued.", len(p.volumes)))
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -42,14 +41,16 @@ func (b *importBatch) run(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("import %s: %w; run the command again to continue, or `kilonova import discard` to abandon it", oneLine(p.name), err))
 			continue
 		}
-		result[i]["server_id"] = p.server.ID
+		if p.server != nil {
+			result[i]["server_id"] = p.server.ID
+		}
 	}
 	return errors.Join(append(errs, ctx.Err(), b.out.result(result))...)
 }
 
 func (b *importBatch) importMachine(ctx context.Context, p *importPlan) error {
 	if p.server == nil {
-		if err := b.createImported(ctx, p); err != nil {
+		if err := b.createImported(ctx, p); err != nil || p.server == nil {
 			return err
 		}
 	} else if len(p.volumes) == 0 {
@@ -74,11 +75,9 @@ func (b *importBatch) importMachine(ctx context.Context, p *importPlan) error {
 }
 
 func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
-	var nics any = "none"
-	if ports, err := b.createPorts(ctx, p); err != nil {
+	nics, err := b.createPorts(ctx, p)
+	if err != nil {
 		return err
-	} else if len(ports) > 0 {
-		nics = ports
 	}
 	var filled []volumes.Volume
 	var devices []attributes
@@ -88,7 +87,7 @@ func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
 			return fmt.Errorf("disk %s: %w", oneLine(d.Name), err)
 		}
 		filled = append(filled, v)
-		devices = append(devices, attributes{"source_type": "volume", "destination_type": "volume", "uuid": v.ID, "disk_bus": p.Buses[i], "boot_index": -min(i, 1)})
+		devices = append(devices, p.device(i, v.ID))
 	}
 	p.volumes = filled
 	if p.Unchanged != nil {
@@ -101,15 +100,13 @@ func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
 	if err := b.prepareVolumes(ctx, p); err != nil {
 		return err
 	}
-	metadata := map[string]string{importKey: p.key}
-	maps.Copy(metadata, b.metadata)
-	p.server = &servers.Server{Name: p.name, Status: "BUILD"}
-	body := attributes{"name": p.name, "flavorRef": p.flavor, "imageRef": "", "networks": nics, "block_device_mapping_v2": devices, "metadata": metadata}
-	if b.flags.keyName != "" {
-		body["key_name"] = b.flags.keyName
+	if b.flags.noStart {
+		b.note("The volumes and ports of %s are ready. Run the command without --no-start to create and start its server.", p.name)
+		return nil
 	}
+	p.server = &servers.Server{Name: p.name, Status: "BUILD"}
 	var made struct{ ID string }
-	err := service(b.compute).call(ctx, http.MethodPost, "servers", attributes{"server": body}, "server", &made)
+	err = service(b.compute).call(ctx, http.MethodPost, "servers", b.serverRequest(p, nics, devices), "server", &made)
 	p.server.ID = made.ID
 	return doing("create the server", err)
 }
@@ -124,6 +121,9 @@ func (b *importBatch) createPorts(ctx context.Context, p *importPlan) (nics []at
 		port := attributes{"network_id": n.networkID, "name": fmt.Sprintf("%.240s-nic%d", p.name, i+1), "description": p.portDescription(i)}
 		if p.MACs[i] != "" {
 			port["mac_address"] = p.MACs[i]
+		}
+		if p.NICs[i].LinkDown {
+			port["admin_state_up"] = false
 		}
 		if n.address != "" {
 			port["fixed_ips"] = []attributes{{"ip_address": n.address}}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -54,7 +55,7 @@ func (c *cli) holdsIn(dir, volume, text string) {
 	}
 }
 
-// An OVA is refused for a quota, fails once at its last step, is discarded, and is then imported. A
+// An OVA is refused for a quota, is copied without a start, is discarded, and is then imported. A
 // second run adds nothing, and a second copy is refused for its MAC address.
 func TestCLI_ImportsAnOVA(t *testing.T) {
 	testenv.Slow(t)
@@ -66,7 +67,8 @@ func TestCLI_ImportsAnOVA(t *testing.T) {
 		t.Errorf("the plan ends with %v:\n%s", err, out)
 	}
 	c.must("quota set admin --gigabytes 100")
-	c.fails("create the server", "import run %s --property kilonova:replicas=7 --property %s=x", ova, strings.Repeat("k", 300))
+	c.fails("cannot be imported", "import run %s --property kilonova:replicas=7 --property %s=x", ova, strings.Repeat("k", 300))
+	c.must("import run %s --no-start", ova)
 	c.must("import discard %s", ova)
 	if left := c.names("volume list") + c.names("port list"); left != "" {
 		t.Errorf("the discarded import has left %s", left)
@@ -147,4 +149,43 @@ func TestCLI_CreatesAnImageFromAnExtentWithAColon(t *testing.T) {
 	c := startNode(t)
 	c.must("image create windows --file %s/a.ova", cmd.Dir)
 	c.contains(c.must("image show windows"), "uefi", "active")
+}
+
+// The plan of a machine that still runs has the cluster's refusal. After its shutdown, all seven disks
+// of its small controller arrive, its NIC stays disconnected, and it starts only when that is wanted.
+func TestCLI_ImportsWhatThePlanAccepts(t *testing.T) {
+	testenv.Slow(t)
+	c, path := startNode(t), filepath.Join(t.TempDir(), "7.conf")
+	c.furnish()
+	write := func(path, text string) {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	conf := "memory: 32\nboot: order=scsi1;scsi0\nnet0: virtio=52:54:00:00:00:01,bridge=vmbr0,link_down=1\n"
+	for i := range 7 {
+		conf += fmt.Sprintf("scsi%d: tank:d%[1]d,size=512\n", i)
+		write(filepath.Join(filepath.Dir(path), fmt.Sprint("d", i)), strings.Repeat("x", 512))
+	}
+	c.must("quota set admin --ram -1")
+	for _, tc := range [][3]string{
+		{"", "--disk-bus=ide", "limit for disks and CD-ROMs on the ide bus"},
+		{"", "--key-name=absent", "Invalid key_name"},
+		{"", "--ip=52:54:00:00:00:01=203.0.113.9", "not a valid ip address"},
+		{"", "--network-map=vmbrO=lan", `["vmbrO"]`},
+		{"memory: 1000000", "--no-start", "No valid host"},
+	} {
+		write(path, conf+"lock: suspended\n"+tc[0])
+		out, _, _ := c.run("import", "plan", path, tc[1])
+		c.contains(out, tc[2], "Shut it down first")
+	}
+	write(path, conf)
+	c.contains(c.must("import run %s --no-start --ip 52:54:00:00:00:01=192.0.2.50", path), "boots from scsi1, then scsi0", "machine type is pc", "raised from 32")
+	copied := c.one("volume show vm-7-disk7")["id"]
+	if got := c.names("server list"); got != "" {
+		t.Fatalf("%s was created", got)
+	}
+	c.must("import run %s --ip 52:54:00:00:00:01=192.0.2.50", path)
+	c.has(c.one("volume show vm-7-disk7"), "id", copied.(string), "status", "in-use")
+	c.has(c.one("port show vm-7-nic1"), "status", "DOWN")
 }

@@ -33,10 +33,17 @@ var decoders = map[string]string{
 	"internal/vmimport.parseOVF":     "FuzzDescriptors",
 	"internal/vmimport.parseProxmox": "FuzzDescriptors",
 	"internal/vmimport.parseLibvirt": "FuzzDescriptors",
-	"internal/vmimport.parseXML":     "FuzzDescriptors",
+	"internal/xmltree.Parse":         "FuzzDescriptors",
 	"internal/vmimport.ParseVMDK":    "FuzzDescriptors",
 	"internal/vmimport.inspect":      "it only calls virt/image.InspectFully",
 
+	"internal/ovf.Parse":                   "FuzzDescriptors",
+	"internal/vmimport.parseVMX":           "FuzzDescriptors",
+	"internal/vmimport.parseXVA":           "FuzzDescriptors",
+	"internal/vmimport.parseVMDKParts":     "FuzzDescriptors",
+	"internal/vmimport.parseRBDAddress":    "FuzzDescriptors",
+	"internal/vmimport.parseXVAArchive":    "FuzzXVAArchive",
+	"internal/vmimport.parseSparseExtent":  "FuzzSparseExtent",
 	"internal/vmimport.parseProxmoxVolume": "FuzzDescriptors",
 
 	"internal/bmc.ParseAddress": "FuzzParseAddress",

@@ -24,8 +24,9 @@ import (
 // vmxSetting matches a line that every .vmx file has.
 var vmxSetting = regexp.MustCompile(`(?mi)^[ \t]*(\.encoding|config\.version|virtualHW\.version)[ \t]*=`)
 
-// ReadFile describes the machines of an OVA, an OVF descriptor, a Proxmox configuration file or a
-// libvirt domain's XML. Their disks may lie beside the file, or below one of diskDirs.
+// ReadFile describes the machines of an OVA, an XVA, an OVF descriptor, a .vmx file or its folder, a
+// Proxmox configuration file or a libvirt domain's XML. Their disks may lie beside the file, or
+// below one of diskDirs.
 func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -33,6 +34,10 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	}
 	if info, err := os.Stat(path); err != nil {
 		return nil, err
+	} else if info.IsDir() {
+		if path, err = vmxIn(path); err != nil {
+			return nil, err
+		}
 	} else if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
@@ -41,7 +46,12 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	if err != nil {
 		return nil, err
 	}
-	if len(head) > 262 && string(head[257:262]) == "ustar" {
+	switch {
+	case bytes.HasPrefix(head, []byte(xvaDescriptor+"\x00")):
+		return readXVA(ctx, whole)
+	case bytes.HasPrefix(head, []byte("\x1f\x8b")), bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")):
+		return nil, fmt.Errorf("%s is compressed; unpack it first with `gzip -d <FILE >NEW` or `zstd -d <FILE >NEW`", path)
+	case len(head) > 262 && string(head[257:262]) == "ustar":
 		return readOVA(path)
 	}
 	text, err := whole.text()
@@ -57,13 +67,14 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	}
 	switch isXML := bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")); {
 	case !isXML && (vmxSetting.Match(text) || strings.EqualFold(filepath.Ext(path), ".vmx")):
-		return nil, errors.New("VMware's .vmx files are not supported; export the machine as an OVA, or import it from its ESXi host")
+		m, err := readVMX(text, path, dirs)
+		return []*Machine{m}, err
 	case isVMDKDescriptor(text):
-		return nil, errors.New("the file is a VMDK, which describes a disk and no machine; export the machine as an OVA")
+		return nil, errors.New("the file is a VMDK, which describes a disk and no machine; give the .vmx file, or export the machine as an OVA")
 	case !isXML:
 		open := newProxmoxCopies(dirs, text).open
 		if strings.HasPrefix(path, "/etc/pve/") {
-			open = func(v proxmoxVolume) (Disk, error) { return v.openOnHost(ctx) }
+			open = func(v proxmoxVolume) (Disk, error) { return v.openOnHost(ctx, ownedByThisHost(path)) }
 		}
 		m, err := parseProxmox(text, path, open)
 		return []*Machine{m}, err
@@ -216,7 +227,7 @@ func openDisk(find func(string) (file, error), name, format string) (Disk, error
 		return Disk{}, err
 	}
 	if head, err := p.head(512); err == nil && format != "raw" && isVMDKDescriptor(head) {
-		return flatVMDK(find, p, name)
+		return describedVMDK(find, p, name)
 	}
 	return p.disk(format)
 }
@@ -231,7 +242,8 @@ func (p file) disk(format string) (Disk, error) {
 	}
 	defer f.Close()
 	version, err := p.version(f)
-	if err != nil {
+	inUse := errors.Is(err, errInUse) // It can be described for a plan, but not read.
+	if err != nil && !inUse {
 		return Disk{}, err
 	}
 	fileBytes := size
@@ -245,6 +257,9 @@ func (p file) disk(format string) (Disk, error) {
 		}
 	}
 	open := func(ctx context.Context) (*Content, error) {
+		if inUse {
+			return nil, fmt.Errorf("%s is %w", p.path, errInUse)
+		}
 		if now, err := p.disk(format); err != nil || now.Version != version {
 			return nil, errors.Join(err, fmt.Errorf("%s has changed since the import began", p.path))
 		}
@@ -261,7 +276,7 @@ func (p file) disk(format string) (Disk, error) {
 		}
 		return &Content{ReaderAt: r, Data: d.Data, Close: func() error { return errors.Join(r.Close(), p.checkVersion(version)) }}, nil
 	}
-	return Disk{Origin: p.String(), Bytes: size, Version: version, Open: open, file: p, fileBytes: fileBytes, raw: source.Format == "raw"}, nil
+	return Disk{Origin: p.String(), Bytes: size, Version: version, Open: open, file: p, fileBytes: fileBytes, raw: source.Format == "raw", inUse: inUse}, nil
 }
 
 // checkVersion fails if the disk was written to. Its reader does not notice that of a block device,
@@ -281,12 +296,14 @@ func (p file) checkVersion(version string) error {
 	return err
 }
 
+var errInUse = errors.New("in use by a running virtual machine; shut that down first")
+
 // version fails if a QEMU process has the file open for writing, which it marks by locking a byte.
 func (p file) version(f *os.File) (string, error) {
 	const writeLockByte = 101
 	lock := unix.Flock_t{Type: unix.F_WRLCK, Start: writeLockByte, Len: 1}
 	if unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK {
-		return "", fmt.Errorf("%s is in use by a running virtual machine; shut that down first", p.path)
+		return "", fmt.Errorf("%s is %w", p.path, errInUse)
 	}
 	info, err := f.Stat()
 	if err != nil {

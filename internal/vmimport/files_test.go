@@ -71,6 +71,7 @@ func TestReadFile_KeepsTheHardwareAndTheOrderOfDisks(t *testing.T) {
 	const shop = "shop 2 640 [scsi scsi scsi] [00:50:56:aa:00:01] map[architecture:x86_64 hw_cpu_cores:2 hw_disk_bus:scsi hw_scsi_model:vmpvscsi hw_vif_model:vmxnet3] A2048B1024-3072"
 	for name, want := range map[string]string{
 		"shop.ova": shop, "vmware.ovf": shop,
+		"shop.vmx": strings.NewReplacer("scsi scsi scsi", "scsi scsi", "A2048B1024-3072", "A1B1").Replace(shop),
 		"100.conf": "db 4 4096 [scsi scsi] [bc:24:11:00:00:01] map[architecture:x86_64 hw_cpu_cores:2 hw_disk_bus:scsi hw_firmware_type:uefi " +
 			"hw_scsi_model:virtio-scsi hw_vif_model:virtio os_secure_boot:required os_type:windows] A1B1",
 		"domain.xml": "mail 3 2048 [virtio ide] [52:54:00:00:00:01] map[architecture:x86_64 hw_disk_bus:virtio hw_machine_type:pc hw_vif_model:e1000e] A1B1",
@@ -134,7 +135,7 @@ func TestReadFile_NeverProbesARawDisk(t *testing.T) {
 
 // No descriptor makes a parser or Translate panic.
 func FuzzDescriptors(f *testing.F) {
-	for _, name := range []string{"vmware.ovf", "100.conf", "domain.xml"} {
+	for _, name := range []string{"vmware.ovf", "100.conf", "domain.xml", "shop.vmx", "ova.xml"} {
 		text, _ := os.ReadFile(filepath.Join("testdata", name))
 		f.Add(text)
 	}
@@ -144,7 +145,10 @@ func FuzzDescriptors(f *testing.F) {
 		all, _ := parseOVF(text, open)
 		proxmox, _ := parseProxmox(text, "1.conf", func(proxmoxVolume) (Disk, error) { return open("") })
 		libvirt, _ := parseLibvirt(text, func(string, string) (Disk, error) { return open("") })
-		for _, m := range append(all, proxmox, libvirt) {
+		vmx, _ := parseVMX(text, "a.vmx", open)
+		xen, _ := parseXVA(text, func(string, int64) (Disk, error) { return open("") })
+		parseRBDAddress(string(text))
+		for _, m := range append(append(all, xen...), proxmox, libvirt, vmx) {
 			if m != nil && len(Translate(m).Buses) != len(m.Disks) {
 				t.Errorf("a disk of %+v has no bus", m)
 			}

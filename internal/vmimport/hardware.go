@@ -1,6 +1,7 @@
 package vmimport
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -16,54 +17,108 @@ type Hardware struct {
 
 // Translate chooses the hardware that is closest to a machine's own, so that its guest has the
 // drivers. It adds what differs to the machine's warnings, and what cannot work to its refusals.
-func Translate(m *Machine) Hardware {
+func Translate(m *Machine) Hardware { return TranslateOnto(m, "") }
+
+// minMemoryMiB is the least memory of a server with a custom size.
+const minMemoryMiB = 64
+
+// TranslateOnto is like Translate, but puts all disks on a controller unless that is empty.
+func TranslateOnto(m *Machine, controller Controller) Hardware {
 	h := Hardware{Properties: map[string]string{"architecture": "x86_64"}}
 	if m.Running {
-		m.Refuse("It is running or suspended. Shut it down first.")
+		m.Refuse(refusalRunning)
 	}
 	if m.VCPUs < 1 || m.MemoryMiB < 1 || len(m.Disks) == 0 && len(m.Refusals) == 0 {
 		m.Refuse("Its description has %d CPUs, %d MiB of memory and %d disks.", m.VCPUs, m.MemoryMiB, len(m.Disks))
 	}
+	if m.MemoryMiB > 0 && m.MemoryMiB < minMemoryMiB {
+		m.Warn("Its memory is raised from %d MiB to %d MiB, the least that a server has.", m.MemoryMiB, minMemoryMiB)
+		m.MemoryMiB = minMemoryMiB
+	}
 	if m.UEFI {
 		h.Properties["hw_firmware_type"] = "uefi"
-		m.Warn("Its UEFI variables are not imported. A Linux guest needs a boot loader at EFI/BOOT/BOOTX64.EFI.")
 	}
 	if m.UEFI && m.SecureBoot {
 		h.Properties["os_secure_boot"] = "required"
 	}
 	if m.TPM {
 		h.Properties["hw_tpm_version"] = "2.0"
-		m.Warn("It gets a new, empty TPM. Have the recovery key at hand if the TPM unlocks a disk, as with BitLocker.")
 	}
 	if m.Windows {
 		h.Properties["os_type"] = "windows"
 	}
-	if m.CoresPerSocket > 1 && m.VCPUs%m.CoresPerSocket == 0 { // Some licences count sockets.
-		h.Properties["hw_cpu_cores"] = fmt.Sprint(m.CoresPerSocket)
-	}
-	h.translateDisks(m)
+	h.translateTopology(m)
+	h.translateDisks(m, controller)
+	h.translateChipset(m)
 	h.translateNICs(m)
+	m.nameLosses()
 	return h
 }
 
-func (h *Hardware) translateDisks(m *Machine) {
+// translateTopology keeps the number of sockets, which some licences count.
+func (h *Hardware) translateTopology(m *Machine) {
+	cores, threads := max(m.CoresPerSocket, 1), max(m.ThreadsPerCore, 1)
+	switch {
+	case m.VCPUs%cores != 0 || m.VCPUs/cores%threads != 0:
+		m.Warn("Its CPU topology is not kept, because %d vCPUs do not fill sockets of %d cores with %d threads each.", m.VCPUs, cores, threads)
+	case threads > 1:
+		h.Properties["hw_cpu_threads"] = fmt.Sprint(threads)
+		fallthrough
+	case cores > 1:
+		h.Properties["hw_cpu_cores"] = fmt.Sprint(cores)
+	}
+}
+
+// keepsI440FX reports whether the machine has that chipset and may keep it. Secure Boot needs q35.
+func (m *Machine) keepsI440FX() bool { return m.Chipset == I440FX && !(m.UEFI && m.SecureBoot) }
+
+func (h *Hardware) translateChipset(m *Machine) {
+	to := Q35
+	if m.keepsI440FX() || slices.Contains(h.Buses, string(IDE)) {
+		to = I440FX
+	}
+	if to == I440FX || m.Chipset == Q35 {
+		h.Properties["hw_machine_type"] = to
+	}
+	if m.Chipset != "" && m.Chipset != to {
+		why := map[string]string{I440FX: "Secure Boot needs that", Q35: "its IDE disks need that"}[m.Chipset]
+		m.Warn("Its chipset changes from %.64s to %s, because %s.", m.Chipset, to, cmp.Or(why, "QEMU does not have the former"))
+	}
+}
+
+// closestController returns what stands in for a controller, and why if that is another one.
+func closestController(m *Machine, c Controller) (_ Controller, why string) {
+	switch {
+	case c == LSIParallel && !m.UEFI:
+		return LSISAS, "QEMU does not have that controller"
+	case c == LSIParallel, c == BusLogic, c == NVMe, c == XenBlock:
+		return SATA, "that controller is not available here"
+	case c == IDE && (m.Chipset == Q35 || m.UEFI && !m.keepsI440FX()):
+		return SATA, "the chipset q35 has no IDE bus"
+	case m.UEFI && isSCSI(c) && c != VirtioSCSI:
+		return SATA, "the UEFI firmware may have no driver for that controller"
+	}
+	return c, ""
+}
+
+// smallControllers has the number of disks that these controllers take beside a config drive.
+var smallControllers = map[Controller]int{IDE: 3, LSI895: 5, LSISAS: 6}
+
+func (h *Hardware) translateDisks(m *Machine, chosen Controller) {
 	var scsi Controller
+	count := map[Controller]int{}
 	for _, d := range m.Disks {
-		to, why := d.Controller, ""
-		switch {
-		case to == LSIParallel && !m.UEFI:
-			to, why = LSISAS, "QEMU does not have that controller"
-		case to == LSIParallel, to == BusLogic, to == NVMe:
-			to, why = SATA, "that controller is not available here"
-		case to == IDE && m.UEFI:
-			to, why = SATA, "a machine with UEFI has no IDE bus here"
-		case m.UEFI && isSCSI(to) && to != VirtioSCSI:
-			to, why = SATA, "the UEFI firmware may have no driver for that controller"
-		}
+		to, why := closestController(m, d.Controller)
 		if isSCSI(to) && scsi != "" && to != scsi {
 			to, why = scsi, "a server has one kind of SCSI controller"
 		}
-		if why != "" {
+		count[to]++
+		if limit := smallControllers[to]; chosen != "" {
+			to, why = chosen, "that bus was asked for"
+		} else if limit > 0 && count[to] > limit {
+			to, why = SATA, fmt.Sprintf("%s takes only %d disks here", to, limit)
+		}
+		if to != d.Controller {
 			m.Warn("Disk %s moves from %s to %s, because %s. The guest needs the driver for %[3]s.", d.Name, d.Controller, to, why)
 		}
 		bus := string(to)
@@ -75,9 +130,6 @@ func (h *Hardware) translateDisks(m *Machine) {
 	}
 	if len(h.Buses) > 0 {
 		h.Properties["hw_disk_bus"] = h.Buses[0]
-	}
-	if slices.Contains(h.Buses, string(IDE)) {
-		h.Properties["hw_machine_type"] = "pc"
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/xmltree"
 )
 
 // libvirtSCSI has the controller for each model of a SCSI controller in libvirt.
@@ -18,94 +20,102 @@ var libvirtSCSI = map[string]Controller{
 
 // parseLibvirt reads what "virsh dumpxml" prints.
 func parseLibvirt(text []byte, open func(name, format string) (Disk, error)) (*Machine, error) {
-	root, err := parseXML(text)
+	root, err := xmltree.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("the file is not valid XML: %w", err)
 	}
-	if root.name == "VirtualBox" {
+	if root.Name == "VirtualBox" {
 		return nil, errors.New("VirtualBox's .vbox files are not supported; export the machine as an OVA")
 	}
-	if root.name != "domain" {
+	if root.Name != "domain" {
 		return nil, errors.New("the file is neither an OVF descriptor nor a libvirt domain")
 	}
-	os, devices := root.child("os"), root.child("devices")
+	os, devices := root.Child("os"), root.Child("devices")
 	m := &Machine{
-		ID: "libvirt " + cmp.Or(root.value("uuid"), root.value("name")), Name: root.value("name"),
-		VCPUs:          cmp.Or(number(root.child("vcpu").attr("current")), number(root.value("vcpu")), 1),
-		CoresPerSocket: number(root.child("cpu", "topology").attr("cores")),
-		MemoryMiB:      scaled(number(root.value("memory")), libvirtUnit(root.child("memory").attr("unit"))) >> 20,
-		UEFI:           os.attr("firmware") == "efi" || os.child("loader").attr("type") == "pflash",
-		TPM:            devices.child("tpm") != nil,
-		Windows:        root.child("features", "hyperv") != nil,
-		Running:        number(root.attr("id")) > 0,
+		ID: "libvirt " + cmp.Or(root.Value("uuid"), root.Value("name")), Name: root.Value("name"),
+		VCPUs:          cmp.Or(number(root.Child("vcpu").Attr("current")), number(root.Value("vcpu")), 1),
+		CoresPerSocket: number(root.Child("cpu", "topology").Attr("cores")),
+		MemoryMiB:      scaled(number(root.Value("memory")), libvirtUnit(root.Child("memory").Attr("unit"))) >> 20,
+		UEFI:           os.Attr("firmware") == "efi" || os.Child("loader").Attr("type") == "pflash",
+		TPM:            devices.Child("tpm") != nil,
+		Windows:        root.Child("features", "hyperv") != nil || strings.Contains(root.Child("metadata", "libosinfo", "os").Attr("id"), "microsoft.com/win"),
+		Running:        number(root.Attr("id")) > 0,
 	}
-	m.SecureBoot = strings.Contains(os.child("nvram").attr("template"), ".ms.") || slices.ContainsFunc(os.all("feature"), func(f *element) bool {
-		return f.attr("name") == "enrolled-keys" && f.attr("enabled") == "yes"
+	m.SecureBoot = strings.Contains(os.Child("nvram").Attr("template"), ".ms.") || slices.ContainsFunc(os.All("feature"), func(f *xmltree.Element) bool {
+		return f.Attr("name") == "enrolled-keys" && f.Attr("enabled") == "yes"
 	})
-	if arch := cmp.Or(os.child("type").attr("arch"), "x86_64"); arch != "x86_64" && arch != "i686" {
+	if arch := cmp.Or(os.Child("type").Attr("arch"), "x86_64"); arch != "x86_64" && arch != "i686" {
 		m.Refuse("Its architecture is %s.", arch)
 	}
-	if os.value("kernel") != "" {
+	if os.Value("kernel") != "" {
 		m.Refuse("It boots a kernel from its host instead of from a disk.")
 	}
-	if devices.child("hostdev") != nil || devices.child("filesystem") != nil {
+	if devices.Child("hostdev") != nil || devices.Child("filesystem") != nil {
 		m.Warn("The devices and folders that it has from its host are left out.")
 	}
-	for _, n := range devices.all("interface") {
-		source := n.child("source")
+	for _, n := range devices.All("interface") {
+		source := n.Child("source")
 		m.NICs = append(m.NICs, NIC{
-			MAC: n.child("mac").attr("address"), Model: cmp.Or(n.child("model").attr("type"), "rtl8139"),
-			Network: cmp.Or(source.attr("network"), source.attr("bridge"), source.attr("dev")),
+			MAC: n.Child("mac").Attr("address"), Model: cmp.Or(n.Child("model").Attr("type"), "rtl8139"),
+			Network: cmp.Or(source.Attr("network"), source.Attr("bridge"), source.Attr("dev")),
+			Slot:    libvirtSlot(n.Child("address")), LinkDown: n.Child("link").Attr("state") == "down",
 		})
 	}
 	readLibvirtDisks(m, devices, open)
+	readLibvirtPlatform(m, root)
+	readLibvirtBootOrder(m, root)
+	passOverLibvirt(m, root, "")
 	return m, new(totals).add(m)
 }
 
-func readLibvirtDisks(m *Machine, devices *element, open func(name, format string) (Disk, error)) {
-	disks := slices.DeleteFunc(devices.all("disk"), func(d *element) bool { return d.attr("device") == "cdrom" || d.attr("device") == "floppy" })
+func readLibvirtDisks(m *Machine, devices *xmltree.Element, open func(name, format string) (Disk, error)) {
+	disks := slices.DeleteFunc(devices.All("disk"), isRemovable)
 	if len(disks) > maxDevices {
 		m.Refuse("It has more than %d disks.", maxDevices)
 		return
 	}
-	order := func(d *element) int64 { return cmp.Or(number(d.child("boot").attr("order")), math.MaxInt64) }
-	slices.SortStableFunc(disks, func(a, b *element) int { return cmp.Compare(order(a), order(b)) })
+	order := func(d *xmltree.Element) int64 { return cmp.Or(number(d.Child("boot").Attr("order")), math.MaxInt64) }
+	slices.SortStableFunc(disks, func(a, b *xmltree.Element) int { return cmp.Compare(order(a), order(b)) })
 	scsi := LSI895
-	for _, c := range devices.all("controller") {
-		if model, ok := libvirtSCSI[c.attr("model")]; ok && c.attr("type") == "scsi" {
+	for _, c := range devices.All("controller") {
+		if model, ok := libvirtSCSI[c.Attr("model")]; ok && c.Attr("type") == "scsi" {
 			scsi = model
 		}
 	}
 	for _, disk := range disks {
 		var d Disk
 		var err error
-		source := disk.child("source")
-		path := cmp.Or(source.attr("file"), source.attr("dev"))
-		if volume := source.attr("volume"); path == "" && volume != "" { // Pools can have volumes of the same name.
-			path = filepath.Join(source.attr("pool"), volume)
+		source := disk.Child("source")
+		path := cmp.Or(source.Attr("file"), source.Attr("dev"))
+		if volume := source.Attr("volume"); path == "" && volume != "" { // Pools can have volumes of the same name.
+			path = filepath.Join(source.Attr("pool"), volume)
 		}
 		switch {
-		case disk.attr("device") == "lun":
+		case disk.Attr("device") == "lun":
 			err = errors.New("it is a device that is passed through")
-		case len(disk.all("encryption")) > 0:
+		case len(disk.All("encryption")) > 0:
 			err = errors.New("it is encrypted")
-		case disk.child("shareable") != nil:
+		case disk.Child("shareable") != nil:
 			err = errors.New("it is shared with other machines")
-		case source.child("slices") != nil:
+		case source.Child("slices") != nil:
 			err = errors.New("it is only a part of its file; copy it to a file with qemu-img")
 		case path == "":
 			err = errors.New("it is not a file or a block device; copy it to a file with qemu-img")
 		default:
-			if d, err = open(path, cmp.Or(disk.child("driver").attr("type"), "raw")); err == nil {
+			if d, err = open(path, cmp.Or(disk.Child("driver").Attr("type"), "raw")); err == nil {
 				err = checkUnsized(m, d)
 			}
 		}
-		target := disk.child("target")
-		controller, known := map[string]Controller{"virtio": VirtioBlock, "ide": IDE, "usb": USB, "scsi": scsi, "nvme": NVMe}[target.attr("bus")]
+		target := disk.Child("target")
+		controller, known := map[string]Controller{"virtio": VirtioBlock, "ide": IDE, "usb": USB, "scsi": scsi, "nvme": NVMe, "xen": XenBlock, "sata": SATA}[target.Attr("bus")]
 		if !known {
 			controller = SATA
+			m.PassOver("the bus of disk " + target.Attr("dev"))
 		}
-		m.addDisk(target.attr("dev"), controller, d, err)
+		d.Serial, d.WWN = disk.Value("serial"), disk.Value("wwn")
+		sizes := disk.Child("blockio")
+		d.SectorBytes, d.PhysicalSectorBytes = number(sizes.Attr("logical_block_size")), number(sizes.Attr("physical_block_size"))
+		m.addDisk(target.Attr("dev"), controller, d, err)
 	}
 }
 

@@ -1,20 +1,21 @@
 package vmimport
 
-import "fmt"
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kilonova/kilonova/internal/xmltree"
+)
 
 // A descriptor can refer to one text many times, so its own size does not limit what is made of it.
 const (
-	maxDescriptor = 4 << 20 // bytes of a descriptor or configuration file
-	maxText       = 1024    // bytes of a name or a path
+	maxDescriptor = 4 << 20         // bytes of a descriptor or configuration file
+	maxText       = xmltree.MaxText // bytes of a name or a path
 
 	maxDevices      = 256       // disks or NICs of a machine, and machines of a descriptor
 	maxTotalDevices = 2048      // disks and NICs of all machines
 	maxTotalText    = 256 << 10 // bytes of the names, notes and refusals of all machines
-
-	maxXMLDepth      = 200
-	maxXMLElements   = 100_000
-	maxXMLChildren   = 4096 // of one element
-	maxXMLAttributes = 256  // of one element
 )
 
 // totals adds up the machines of one descriptor.
@@ -34,7 +35,7 @@ func (t *totals) add(m *Machine) error {
 			return fmt.Errorf("the name that begins with %.20q is longer than %d bytes", name, maxText)
 		}
 	}
-	for _, texts := range [][]string{names, m.Warnings, m.Refusals} {
+	for _, texts := range [][]string{names, m.Warnings, m.Refusals, m.PassedOver} {
 		for _, text := range texts {
 			t.text += len(text)
 		}
@@ -48,4 +49,21 @@ func (t *totals) add(m *Machine) error {
 		return fmt.Errorf("the names and notes of the machines are longer than %d KiB together", maxTotalText>>10)
 	}
 	return nil
+}
+
+// number returns 0 for a text that is not a number from 0 up.
+func number(text string) int64 {
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return max(n, 0)
+}
+
+// scaled returns n times unit, or 0 if that is more than any machine has.
+func scaled(n, unit int64) int64 {
+	if unit <= 0 || n > (1<<60)/unit {
+		return 0
+	}
+	return n * unit
 }

@@ -24,16 +24,41 @@ type Machine struct {
 	Windows               bool
 	Running               bool // or suspended
 
+	Platform
+
 	Disks []Disk // the boot disk is the first
 	NICs  []NIC
 
 	Refusals []string // why it cannot be imported
 	Warnings []string // what it loses
 
+	// PassedOver names the settings that its reader neither understands nor knows to be harmless.
+	PassedOver []string
+
 	// Unchanged returns ErrChanged if the machine has run or changed since it was described. It is nil
 	// if the disks' readers notice that.
 	Unchanged func(context.Context) error
 }
+
+// Platform is what a guest sees of its mainboard. A field is zero if the source does not give it.
+type Platform struct {
+	Chipset        string // I440FX, Q35, or the name of one that QEMU does not have
+	ThreadsPerCore int64
+	UUID, Serial   string // of the system, in SMBIOS
+	LocalClock     bool   // the hardware clock has local time
+
+	BootDisks  int      // how many of the first disks the firmware tries, in their order
+	BootsFirst []string // the other devices that it tries before any disk
+
+	UEFIVariables, TPMState string // where the source keeps them
+}
+
+// The chipsets of sources. The first two are values of hw_machine_type.
+const (
+	I440FX        = "pc"
+	Q35           = "q35"
+	VMwareChipset = "VMware's 440BX"
+)
 
 // Disk is a disk of a Machine.
 type Disk struct {
@@ -43,6 +68,9 @@ type Disk struct {
 	Bytes      int64
 	Version    string // changes when the content does
 
+	Serial, WWN                      string
+	SectorBytes, PhysicalSectorBytes int64 // 0 means 512
+
 	// Open is nil for a disk without data.
 	Open func(context.Context) (*Content, error)
 
@@ -50,6 +78,7 @@ type Disk struct {
 	file      file  // that holds the data
 	fileBytes int64 // of that file; 0 if a VMDK descriptor stands for it
 	raw       bool  // the file has no header that gives the disk's size
+	inUse     bool  // a running machine has it open
 }
 
 // Blank is the Version of a disk for which its source has no data.
@@ -73,13 +102,16 @@ const (
 	LSIParallel Controller = "LSI Logic Parallel" // VMware's, which is another chip than LSI895
 	BusLogic    Controller = "BusLogic"
 	NVMe        Controller = "NVMe"
+	XenBlock    Controller = "Xen's block device"
 )
 
 // NIC is a network interface of a Machine.
 type NIC struct {
-	MAC     string // empty if the source does not say
-	Model   string // as the source names it
-	Network string
+	MAC      string // empty if the source does not say
+	Model    string // as the source names it
+	Network  string
+	Slot     string // its place on the PCI bus, as the source writes it
+	LinkDown bool
 }
 
 // Content is the data of a disk as its guest sees it. Its reader is safe for concurrent use.
@@ -92,6 +124,13 @@ type Content struct {
 // Refuse adds a reason why the machine cannot be imported.
 func (m *Machine) Refuse(format string, args ...any) {
 	m.Refusals = append(m.Refusals, fmt.Sprintf(format, args...))
+}
+
+const refusalRunning = "It is running or suspended. Shut it down first."
+
+// Importable reports whether nothing is against the machine's import once it is shut down.
+func (m *Machine) Importable() bool {
+	return !slices.ContainsFunc(m.Refusals, func(r string) bool { return r != refusalRunning })
 }
 
 // Warn notes something that the machine loses.
@@ -108,6 +147,7 @@ func (m *Machine) addDisk(name string, controller Controller, d Disk, err error)
 	if i := slices.IndexFunc(m.Disks, func(other Disk) bool { return other.file.same(d.file) }); i >= 0 && d.file.path != "" {
 		m.Refuse("Disks %s and %s are both found in %s. Give each a file of its own, and name that in the descriptor.", m.Disks[i].Name, name, d.Origin)
 	}
+	m.Running = m.Running || d.inUse
 	d.Name, d.Controller = name, controller
 	m.Disks = append(m.Disks, d)
 }

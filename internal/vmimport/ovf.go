@@ -9,26 +9,19 @@ import (
 	"net/url"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/ovf"
+	"github.com/kilonova/kilonova/internal/xmltree"
 )
 
-// The values of ResourceType, from DMTF's CIM_ResourceAllocationSettingData.
-const (
-	resourceProcessor = 3
-	resourceMemory    = 4
-	resourceIDE       = 5
-	resourceSCSI      = 6
-	resourceEthernet  = 10
-	resourceDisk      = 17
-)
-
-// ovfReader reads the machines of an OVF descriptor (DMTF DSP0243).
+// ovfReader makes machines of the virtual systems of an OVF descriptor.
 type ovfReader struct {
-	files, disks map[string]*element // by ID
-	option       string              // the default deployment option
-	open         func(name string) (Disk, error)
-	opened       map[string]openedFile // by name, because many disks may refer to one file
+	*ovf.Envelope
+	files  map[string]ovf.File // by ID
+	disks  map[string]ovf.Disk
+	open   func(name string) (Disk, error)
+	opened map[string]openedFile // by name, because many disks may refer to one file
 }
 
 type openedFile struct {
@@ -42,24 +35,19 @@ func DescribeOVF(text []byte) ([]*Machine, error) {
 }
 
 func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, error) {
-	root, err := parseXML(text)
+	envelope, err := ovf.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("the OVF descriptor is not valid XML: %w", err)
 	}
-	r := ovfReader{open: open, opened: map[string]openedFile{}}
-	if r.files, err = byID(root.child("References").all("File"), "id"); err != nil {
+	r, root := ovfReader{Envelope: envelope, open: open, opened: map[string]openedFile{}}, envelope.Root
+	if r.files, err = byID(r.Files, "File", func(f ovf.File) string { return f.ID }); err != nil {
 		return nil, err
 	}
-	if r.disks, err = byID(root.all("Disk"), "diskId"); err != nil {
+	if r.disks, err = byID(r.Disks, "Disk", func(d ovf.Disk) string { return d.ID }); err != nil {
 		return nil, err
 	}
-	for i, option := range root.child("DeploymentOptionSection").all("Configuration") {
-		if i == 0 || option.attr("default") == "true" {
-			r.option = option.attr("id")
-		}
-	}
-	systems := root.all("VirtualSystem")
-	if len(systems) == 0 && len(root.all("Content")) > 0 {
+	systems := root.All("VirtualSystem")
+	if len(systems) == 0 && len(root.All("Content")) > 0 {
 		return nil, errors.New("the descriptor is in the format OVF 0.9, which is not supported; export the machine again, or convert it with VMware's ovftool")
 	}
 	if len(systems) == 0 || len(systems) > maxDevices {
@@ -69,13 +57,13 @@ func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, er
 	var total totals
 	sum := sha256.Sum256(text)
 	for i, system := range systems {
-		if len(system.all("VirtualSystem")) > 0 {
+		if len(system.All("VirtualSystem")) > 0 {
 			return nil, errors.New("the OVF descriptor has a virtual machine inside another")
 		}
-		m := &Machine{ID: fmt.Sprintf("ovf %x %d", sum, i), Name: cmp.Or(system.value("Name"), system.attr("id"))}
+		m := &Machine{ID: fmt.Sprintf("ovf %x %d", sum, i), Name: cmp.Or(system.Value("Name"), system.Attr("id"))}
 		r.readSettings(m, system)
-		r.readItems(m, system.child("VirtualHardwareSection").all("Item", "StorageItem", "EthernetPortItem"))
-		readVirtualBox(m, system.child("Machine", "Hardware"))
+		r.readItems(m, system)
+		readVirtualBox(m, system.Child("Machine"))
 		if err := total.add(m); err != nil {
 			return nil, err
 		}
@@ -84,13 +72,13 @@ func parseOVF(text []byte, open func(name string) (Disk, error)) ([]*Machine, er
 	return all, nil
 }
 
-// byID indexes elements by an attribute, which must be unique.
-func byID(elements []*element, attribute string) (map[string]*element, error) {
-	index := map[string]*element{}
+// byID indexes the elements of a kind by their IDs, which must be unique.
+func byID[T comparable](elements []T, kind string, idOf func(T) string) (map[string]T, error) {
+	index := map[string]T{}
 	for _, e := range elements {
-		id := e.attr(attribute)
-		if other := index[id]; other != nil && !slices.Equal(other.attrs, e.attrs) {
-			return nil, fmt.Errorf("the OVF descriptor has two %s elements with the ID %.64q", e.name, id)
+		id := idOf(e)
+		if other, known := index[id]; known && other != e {
+			return nil, fmt.Errorf("the OVF descriptor has two %s elements with the ID %.64q", kind, id)
 		} else if id != "" {
 			index[id] = e
 		}
@@ -98,94 +86,33 @@ func byID(elements []*element, attribute string) (map[string]*element, error) {
 	return index, nil
 }
 
-func (r *ovfReader) readSettings(m *Machine, system *element) {
-	os := system.child("OperatingSystemSection")
-	m.Windows = strings.HasPrefix(os.attr("osType"), "win") || strings.Contains(strings.ToLower(os.value("Description")+os.value("OSType")), "windows")
-	for _, setting := range system.all("Config", "ExtraConfig") {
-		switch key, value := strings.ToLower(setting.attr("key")), strings.ToLower(setting.attr("value")); key {
-		case "firmware":
-			m.UEFI = value == "efi"
-		case "bootoptions.efisecurebootenabled", "uefi.secureboot.enabled":
-			m.SecureBoot = value == "true"
-		}
-	}
-	if len(system.all("Property")) > 0 {
-		m.Warn("Its OVF properties are not passed to the guest, which may need them at its first boot.")
-	}
-	if r.option != "" {
-		m.Warn("It gets the size of the deployment option %q.", r.option)
-	}
-}
-
-func (r *ovfReader) readItems(m *Machine, items []*element) {
-	items = slices.DeleteFunc(items, func(item *element) bool {
-		options := strings.Fields(item.attr("configuration"))
-		return len(options) > 0 && !slices.Contains(options, r.option) || item.attr("bound") == "min" || item.attr("bound") == "max"
-	})
-	var disks []*element
-	controllers := map[string]*element{}
-	for _, item := range items {
-		controllers[item.value("InstanceID")] = item
-		switch subtype := strings.ToLower(item.value("ResourceSubType")); number(item.value("ResourceType")) {
-		case resourceProcessor:
-			m.VCPUs, m.CoresPerSocket = number(item.value("VirtualQuantity")), number(item.value("CoresPerSocket"))
-		case resourceMemory:
-			m.MemoryMiB = scaled(number(item.value("VirtualQuantity")), ovfUnit(item.value("AllocationUnits"), 1<<20)) >> 20
-		case resourceEthernet:
-			m.NICs = append(m.NICs, NIC{MAC: item.value("Address"), Model: subtype, Network: item.value("Connection")})
-		case resourceDisk:
-			disks = append(disks, item)
-		default:
-			if m.TPM = m.TPM || strings.Contains(subtype, "vtpm"); strings.Contains(subtype, "passthrough") && strings.Contains(subtype, "pci") {
-				m.Warn("Its PCI device %q is left out.", item.value("ElementName"))
-			}
-		}
-	}
-	if len(disks) > maxDevices {
-		m.Refuse("It has more than %d disks.", maxDevices)
-		return
-	}
-	// The firmware boots from the first disk of the first controller, which need not be listed first.
-	first := map[string]int{}
-	for i, item := range slices.Backward(disks) {
-		first[controllers[item.value("Parent")].value("ResourceType")] = i
-	}
-	slices.SortStableFunc(disks, func(a, b *element) int {
-		x, y := controllers[a.value("Parent")], controllers[b.value("Parent")]
-		return cmp.Or(cmp.Compare(first[x.value("ResourceType")], first[y.value("ResourceType")]),
-			cmp.Compare(number(x.value("Address")), number(y.value("Address"))),
-			cmp.Compare(number(a.value("AddressOnParent")), number(b.value("AddressOnParent"))))
-	})
-	for _, item := range disks {
-		name, d, err := r.disk(m, item.value("HostResource"))
-		m.addDisk(name, ovfController(controllers[item.value("Parent")]), d, err)
-	}
-}
-
-// disk follows a reference such as "ovf:/disk/vmdisk1".
-func (r *ovfReader) disk(m *Machine, reference string) (name string, _ Disk, _ error) {
+// resolve follows an item's reference, such as "ovf:/disk/vmdisk1". oVirt omits the first slash.
+func (r *ovfReader) resolve(item *xmltree.Element) (ovf.Disk, ovf.File) {
+	reference := item.Value("HostResource")
 	id := path.Base(reference)
-	entry, f := r.disks[id], r.files[id]
-	if strings.Contains(reference, "/disk/") {
-		f = r.files[entry.attr("fileRef")]
-	} else if strings.Contains(reference, "/file/") {
-		entry = nil // A disk may have the same ID.
+	if entry, ok := r.disks[id]; ok && !strings.Contains(reference, "file/") || strings.Contains(reference, "disk/") {
+		return entry, r.files[entry.File]
 	}
-	capacity := scaled(number(entry.attr("capacity")), ovfUnit(entry.attr("capacityAllocationUnits"), 1))
-	name = cmp.Or(f.attr("href"), id)
+	return ovf.Disk{}, r.files[id]
+}
+
+func (r *ovfReader) disk(m *Machine, item *xmltree.Element) (name string, _ Disk, _ error) {
+	entry, f := r.resolve(item)
+	capacity := scaled(number(entry.Capacity), ovfUnit(entry.Unit, 1))
+	name = cmp.Or(f.Href, path.Base(item.Value("HostResource")))
 	switch {
-	case entry.attr("parentRef") != "":
+	case entry.Parent != "":
 		return name, Disk{}, errors.New("it holds only the changes to another disk, as a snapshot does")
-	case entry != nil && entry.attr("fileRef") == "" && capacity > 0:
+	case entry.File == "" && capacity > 0:
 		return name, Disk{Bytes: capacity, Version: Blank}, nil
-	case f == nil:
+	case f.ID == "":
 		return name, Disk{}, errors.New("the descriptor has neither a file nor a size for it")
-	case f.attr("chunkSize") != "", f.attr("compression") != "" && f.attr("compression") != "identity":
+	case f.Split, f.Compressed:
 		return name, Disk{}, errors.New("its file is split or compressed with gzip; export it again without those options")
 	}
 	d, err := r.openFile(name)
 	if err == nil && d.Open != nil {
-		err = compareWithOVF(m, d, capacity, number(f.attr("size")), entry.attr("format"))
+		err = compareWithOVF(m, d, capacity, number(f.Size), entry.Format)
 	}
 	d.Bytes = max(d.Bytes, capacity)
 	return name, d, err
@@ -231,27 +158,6 @@ func compareWithOVF(m *Machine, d Disk, capacity, fileBytes int64, format string
 	return nil
 }
 
-func ovfController(item *element) Controller {
-	subtype := strings.ToLower(item.value("ResourceSubType"))
-	switch kind := number(item.value("ResourceType")); {
-	case kind == resourceIDE && subtype != "ahci":
-		return IDE
-	case strings.Contains(subtype, "nvme"):
-		return NVMe
-	case strings.Contains(subtype, "virtio"):
-		return VirtioSCSI
-	case strings.Contains(subtype, "sas"):
-		return LSISAS
-	case kind != resourceSCSI:
-		return SATA
-	case subtype == "virtualscsi":
-		return PVSCSI
-	case subtype == "buslogic":
-		return BusLogic
-	}
-	return LSIParallel
-}
-
 var ovfPowerOfTwo = regexp.MustCompile(`^byte\*2\^(\d\d?)$`)
 
 // ovfUnit returns the bytes in a unit such as "byte * 2^20", or 0 if it is unknown.
@@ -263,13 +169,4 @@ func ovfUnit(text string, absent int64) int64 {
 	return map[string]int64{
 		"": absent, "byte": 1, "bytes": 1, "kilobytes": 1 << 10, "kb": 1 << 10, "megabytes": 1 << 20, "mb": 1 << 20, "gigabytes": 1 << 30, "gb": 1 << 30,
 	}[text]
-}
-
-// readVirtualBox takes what VirtualBox writes only in its own section.
-func readVirtualBox(m *Machine, hardware *element) {
-	m.UEFI = m.UEFI || strings.HasPrefix(hardware.child("Firmware").attr("type"), "EFI")
-	enabled := slices.DeleteFunc(hardware.child("Network").all("Adapter"), func(a *element) bool { return a.attr("enabled") != "true" })
-	for i, adapter := range enabled[:min(len(enabled), len(m.NICs))] {
-		m.NICs[i].MAC = cmp.Or(m.NICs[i].MAC, adapter.attr("MACAddress"))
-	}
 }

@@ -46,9 +46,13 @@ func proxmoxSettings(text []byte) (settings map[string]string, snapshots bool, e
 			current, snapshots = false, snapshots || line != "[PENDING]" && !strings.HasPrefix(line, "[special:")
 		case !current, line == "", line[0] == '#':
 		case setting == nil:
-			return nil, false, fmt.Errorf("the file is not an OVA, an OVF descriptor or a libvirt domain, and line %d is not a setting of Proxmox", n)
+			return nil, false, fmt.Errorf("the file is not an OVA, an XVA, an OVF descriptor, a .vmx file or a libvirt domain, and line %d is not a setting of Proxmox", n)
 		default:
-			settings[setting[1]] = setting[2]
+			key, value := setting[1], strings.TrimSpace(setting[2])
+			if valid := proxmoxValues[key]; valid != nil && !valid(value) {
+				return nil, false, fmt.Errorf("line %d: %.64q is not a value of Proxmox's setting %s", n, value, key)
+			}
+			settings[key] = value
 		}
 	}
 	if len(settings) == 0 {
@@ -66,7 +70,7 @@ func parseProxmox(text []byte, path string, open func(proxmoxVolume) (Disk, erro
 	vmid, cores := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), cmp.Or(number(s["cores"]), 1)
 	m := &Machine{
 		ID: "proxmox " + cmp.Or(proxmoxOptions(s["smbios1"], "")["uuid"], path), Name: cmp.Or(s["name"], "vm-"+vmid),
-		VCPUs: cmp.Or(number(s["vcpus"]), scaled(cores, cmp.Or(number(s["sockets"]), 1))), CoresPerSocket: cores,
+		VCPUs: cmp.Or(number(s["vcpus"]), scaled(cores, cmp.Or(number(s["sockets"]), number(s["smp"]), 1))), CoresPerSocket: cores,
 		MemoryMiB: number(cmp.Or(proxmoxOptions(s["memory"], "current")["current"], "512")),
 		UEFI:      s["bios"] == "ovmf", TPM: s["tpmstate0"] != "", Windows: strings.HasPrefix(s["ostype"], "w"),
 		Running: s["vmstate"] != "" || s["lock"] == "suspended" || proxmoxRuns(path, vmid),
@@ -87,12 +91,17 @@ func parseProxmox(text []byte, path string, open func(proxmoxVolume) (Disk, erro
 	})
 	for _, key := range keys {
 		if proxmoxNIC.MatchString(key) {
-			m.NICs = append(m.NICs, proxmoxInterface(s[key]))
+			n := proxmoxInterface(s[key])
+			n.Slot = proxmoxSlot(key)
+			m.NICs = append(m.NICs, n)
 		} else if proxmoxHost.MatchString(key) {
 			m.Warn("%s, which it has from its host, is left out.", key)
+			continue
 		}
+		passOverProxmox(m, key, s[key])
 	}
 	readProxmoxDisks(m, s, keys, open)
+	readProxmoxPlatform(m, s)
 	return m, new(totals).add(m)
 }
 
@@ -106,6 +115,9 @@ func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(
 		done[key] = true
 		volume, isDisk := parseProxmoxVolume(s[key])
 		if !isDisk {
+			if volume.id != "none" {
+				m.LeaveMedium(volume.id)
+			}
 			continue
 		}
 		controller := Controller(bus[1])
@@ -119,6 +131,8 @@ func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(
 		if err == nil && volume.bytes == 0 {
 			err = checkUnsized(m, d)
 		}
+		options := proxmoxOptions(s[key], "file")
+		d.Serial, d.WWN = options["serial"], options["wwn"]
 		m.addDisk(key, controller, d, err)
 	}
 }
@@ -126,7 +140,7 @@ func readProxmoxDisks(m *Machine, s map[string]string, keys []string, open func(
 // proxmoxInterface reads a value such as "virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=20".
 func proxmoxInterface(value string) NIC {
 	options := proxmoxOptions(value, "model")
-	n := NIC{Model: options["model"], MAC: options["macaddr"], Network: options["bridge"]}
+	n := NIC{Model: options["model"], MAC: options["macaddr"], Network: options["bridge"], LinkDown: isOn(options["link_down"])}
 	for key, value := range options {
 		if key != "macaddr" && strings.Count(value, ":") == 5 {
 			n.Model, n.MAC = key, value

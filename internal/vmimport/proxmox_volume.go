@@ -2,15 +2,14 @@ package vmimport
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/xmltree"
 )
 
 var (
@@ -31,7 +30,7 @@ type proxmoxVolume struct {
 
 func parseProxmoxVolume(setting string) (_ proxmoxVolume, isDisk bool) {
 	options := proxmoxOptions(setting, "file")
-	v := proxmoxVolume{id: clipText(cmp.Or(options["file"], options["volume"])), format: options["format"]}
+	v := proxmoxVolume{id: xmltree.Clip(cmp.Or(options["file"], options["volume"])), format: options["format"]}
 	v.storage, v.name, _ = strings.Cut(v.id, ":")
 	v.name = filepath.Base(v.name)
 	if size := proxmoxSize.FindStringSubmatch(strings.ToUpper(options["size"])); size != nil {
@@ -44,20 +43,6 @@ func parseProxmoxVolume(setting string) (_ proxmoxVolume, isDisk bool) {
 // formatOf returns the format of a file that holds the volume. Proxmox never detects one either.
 func (v proxmoxVolume) formatOf(name string) string {
 	return cmp.Or(map[string]string{".qcow2": "qcow2", ".vmdk": "vmdk", ".raw": "raw"}[filepath.Ext(name)], v.format, "raw")
-}
-
-// openOnHost asks the storage manager of a Proxmox host for the volume.
-func (v proxmoxVolume) openOnHost(ctx context.Context) (Disk, error) {
-	out, err := exec.CommandContext(ctx, "pvesm", "path", "--", v.id).Output()
-	path := strings.TrimSpace(string(out))
-	if err != nil || !filepath.IsAbs(path) {
-		return Disk{}, errors.Join(err, fmt.Errorf("%s is not a file or a block device here; copy it to a file with qemu-img", v.id))
-	}
-	d, err := OpenImage(path, v.formatOf(v.name))
-	if err == nil && d.Bytes < v.bytes {
-		err = errOtherSize(d, d.Bytes, v.bytes)
-	}
-	return d, err
 }
 
 // proxmoxCopies finds the copies of volumes by their names. Each storage numbers its volumes

@@ -72,6 +72,7 @@ func TestReadFile_RefusesWrongAndTruncatedFiles(t *testing.T) {
 		{"domain.xml", put + `put 512 'EFI PART'; put 544 '\377\17'`, "need 2097152 bytes"},
 		{"domain.xml", ": >vm-100-disk-1", "is empty"},
 		{"domain.xml", "mkdir more; cp a more/vm-100-disk-1", "move the wrong one away"},
+		{"100.conf", `sed -i "s|ovmf|& # UEFI|" 100.conf`, "not a value of Proxmox's setting bios"},
 		{"shop.ova", "", "<shop-disk1.vmdk in shop.ova 2048>"},
 		{"vmware.ovf", "cp a shop-disk1.vmdk", "(1 MiB) instead of 2147483648"},
 		{"vmware.ovf", `sed -i 's|ovf:id="file1"|& ovf:size="999999"|' vmware.ovf`, "instead of 999999"},
@@ -79,7 +80,7 @@ func TestReadFile_RefusesWrongAndTruncatedFiles(t *testing.T) {
 		{"vmware.ovf", `sed -i 's|shop%20data|old/shop-disk1|' vmware.ovf`, "both found in"},
 		{"vmware.ovf", `sed -i 's|SPARSE "shop-disk1|SPARSE "Disk  (C:)|' shop-disk1.vmdk; grep -q C: shop-disk1.vmdk`, "<shop-disk1.vmdk 2048>"},
 		{"x", `echo '<Envelope><Content xsi:type="ovf:VirtualSystem_Type"/></Envelope>' >x`, "OVF 0.9"},
-		{"x", `echo '.encoding = "UTF-8"' >x`, ".vmx"},
+		{"x", `echo '.encoding = "UTF-8' >x`, "line 1 of the .vmx file"},
 	} {
 		if got := outcome(t, newSource(t, tc.script), tc.file); !strings.Contains(got, tc.want) {
 			t.Errorf("after %s: %s", tc.script, got)

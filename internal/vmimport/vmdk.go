@@ -2,18 +2,20 @@ package vmimport
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 )
 
 const sectorBytes = 512
 
 var (
-	vmdkExtent = regexp.MustCompile(`(?m)^\s*(?:RW|RDONLY|NOACCESS)\s+(\d{1,13})\s+(\w+)(?:\s+"([^"\r\n]*)")?(?:[ \t]+(\d+))?`)
+	vmdkExtent = regexp.MustCompile(`(?m)^\s*(?:RW|RDONLY|NOACCESS)\s+(\d{1,12})\s+(\w+)(?:\s+"([^"\r\n]*)")?(?:[ \t]+(\d+))?`)
+	vmdkAccess = regexp.MustCompile(`(?mi)^\s*(?:RW|RDONLY|NOACCESS)\s`)
+	vmdk4K     = regexp.MustCompile(`(?mi)^\s*(?:ddb\.)?logicalSectorSize\s*=\s*"?4096`)
 	vmdkParent = regexp.MustCompile(`(?mi)^\s*parentFileNameHint\s*=\s*"[^"]`)
 	vmdkCipher = regexp.MustCompile(`(?mi)^\s*(?:encryption\.keySafe|encryptionKeys)\s*=`)
 )
@@ -22,48 +24,86 @@ func isVMDKDescriptor(head []byte) bool {
 	return bytes.HasPrefix(bytes.TrimLeft(head, "\ufeff \r\n\t"), []byte("# Disk DescriptorFile"))
 }
 
+// vmdkPart is an extent of a VMDK: a file that holds the next bytes of the disk.
+type vmdkPart struct {
+	name   string
+	bytes  int64
+	sparse bool
+}
+
+// maxVMDKParts is enough for 8 TiB in files of 2 GiB.
+const maxVMDKParts = 4200
+
+var errVMDKLayout = errors.New("its data is not in one flat file; export it as an OVA, or convert it with qemu-img")
+
+// parseVMDKParts reads the text descriptor of a VMDK.
+func parseVMDKParts(text []byte) (parts []vmdkPart, _ error) {
+	extents := vmdkExtent.FindAllSubmatch(text, maxVMDKParts+1)
+	switch {
+	case vmdkCipher.Match(text):
+		return nil, errors.New("it is encrypted; decrypt it at its source")
+	case vmdkParent.Match(text):
+		return nil, errors.New("it is a snapshot or a linked clone; delete the snapshots or make a full clone at its source")
+	case vmdk4K.Match(text):
+		return nil, errors.New("it has sectors of 4096 bytes, and a volume has sectors of 512")
+	case len(extents) == 0:
+		return nil, errors.New("its VMDK descriptor names no data")
+	case len(extents) > maxVMDKParts, len(extents) != len(vmdkAccess.FindAll(text, maxVMDKParts+1)):
+		return nil, errors.New("its VMDK descriptor has too many extents, or one that cannot be read")
+	}
+	for _, extent := range extents {
+		kind, name, offset := strings.ToUpper(string(extent[2])), string(extent[3]), strings.Trim(string(extent[4]), "0")
+		switch {
+		case strings.HasPrefix(kind, "VMFSR"):
+			return nil, errors.New("it is a raw device mapping; convert it to a virtual disk at its source")
+		case kind != "VMFS" && kind != "FLAT" && kind != "SPARSE" || offset != "":
+			return nil, errVMDKLayout
+		case !filepath.IsLocal(name) || strings.ContainsAny(name, `\/:`):
+			return nil, fmt.Errorf("its VMDK descriptor names %q, which is outside its folder", name)
+		}
+		parts = append(parts, vmdkPart{name, number(string(extent[1])) * sectorBytes, kind == "SPARSE"})
+	}
+	return parts, nil
+}
+
 // ParseVMDK reads the text descriptor of a VMDK whose data is in one flat file, as on an ESXi
 // datastore. It returns the name of that file and the disk's size.
 func ParseVMDK(text []byte) (flat string, size int64, err error) {
-	extents := vmdkExtent.FindAllSubmatch(text, 2)
-	switch {
-	case vmdkCipher.Match(text):
-		return "", 0, errors.New("it is encrypted; decrypt it at its source")
-	case vmdkParent.Match(text):
-		return "", 0, errors.New("it is a snapshot or a linked clone; delete the snapshots or make a full clone at its source")
-	case len(extents) == 0:
-		return "", 0, errors.New("its VMDK descriptor names no data")
+	parts, err := parseVMDKParts(text)
+	if err != nil || len(parts) > 1 || parts[0].sparse {
+		return "", 0, cmp.Or(err, errVMDKLayout)
 	}
-	kind, flat, offset := strings.ToUpper(string(extents[0][2])), string(extents[0][3]), strings.Trim(string(extents[0][4]), "0")
-	switch {
-	case strings.HasPrefix(kind, "VMFSR"):
-		return "", 0, errors.New("it is a raw device mapping; convert it to a virtual disk at its source")
-	case len(extents) > 1 || kind != "VMFS" && kind != "FLAT" || offset != "":
-		return "", 0, errors.New("its data is not in one flat file; export it as an OVA, or convert it with qemu-img")
-	case !filepath.IsLocal(flat) || strings.ContainsAny(flat, `\/:`):
-		return "", 0, fmt.Errorf("its VMDK descriptor names %q, which is outside its folder", flat)
-	}
-	sectors, err := strconv.ParseInt(string(extents[0][1]), 10, 64)
-	return flat, sectors * sectorBytes, err
+	return parts[0].name, parts[0].bytes, nil
 }
 
-// flatVMDK describes the disk of a text descriptor that was found under a name.
-func flatVMDK(find func(string) (file, error), descriptor file, name string) (Disk, error) {
+// describedVMDK describes the disk of a text descriptor that was found under a name.
+func describedVMDK(find func(string) (file, error), descriptor file, name string) (Disk, error) {
 	text, err := descriptor.text()
 	if err != nil {
 		return Disk{}, err
 	}
-	flat, size, err := ParseVMDK(text)
+	parts, err := parseVMDKParts(text)
 	if err != nil {
 		return Disk{}, err
 	}
 	if descriptor.member == "" { // The data lies where its descriptor was found.
 		name = descriptor.path
 	}
-	d, err := openDisk(find, filepath.Join(filepath.Dir(name), flat), "raw")
-	if err == nil && d.Bytes != size {
-		err = fmt.Errorf("%s has %d bytes instead of %d; copy it again", flat, d.Bytes, size)
+	beside := func(part string) (file, error) { return find(filepath.Join(filepath.Dir(name), part)) }
+	if len(parts) > 1 || parts[0].sparse {
+		return splitVMDK(beside, descriptor, parts)
+	}
+	d, err := openDisk(beside, parts[0].name, "raw")
+	if err == nil {
+		err = parts[0].checkSize(d.Bytes)
 	}
 	d.raw, d.fileBytes = false, 0
 	return d, err
+}
+
+func (p vmdkPart) checkSize(bytes int64) error {
+	if bytes != p.bytes {
+		return fmt.Errorf("%s has %d bytes instead of %d; copy it again", p.name, bytes, p.bytes)
+	}
+	return nil
 }

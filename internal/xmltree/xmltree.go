@@ -1,54 +1,64 @@
-package vmimport
+// Package xmltree reads an untrusted XML document into a tree of limited size.
+package xmltree
 
 import (
 	"bytes"
 	"encoding/xml"
 	"errors"
 	"io"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 )
 
-// element is an XML element. Names are compared without their namespace and case, in which the
+// MaxText is the length in bytes up to which texts and attributes are complete.
+const MaxText = 1024
+
+const (
+	maxDepth      = 200
+	maxElements   = 100_000
+	maxChildren   = 4096 // of one element
+	maxAttributes = 256  // of one element
+)
+
+// Element is an XML element. Names are compared without their namespace and case, in which the
 // programs that write descriptors differ. The methods of a nil element return nothing.
-type element struct {
-	name     string
-	attrs    []xml.Attr
+type Element struct {
+	Name     string
+	Attrs    []xml.Attr
 	text     []byte
-	children []*element
+	children []*Element
 }
 
-// parseXML returns the root of a document in UTF-8 or, failing that, in Windows-1252. It cuts
-// texts, such as a licence, one byte beyond maxText, so that a name which is too long is still noticed.
-func parseXML(text []byte) (*element, error) {
+// Parse returns the root of a document in UTF-8 or, failing that, in Windows-1252. It cuts
+// texts, such as a licence, one byte beyond MaxText, so that a name which is too long is still noticed.
+func Parse(text []byte) (*Element, error) {
 	if !utf8.Valid(text) {
 		text, _ = charmap.Windows1252.NewDecoder().Bytes(text) // Every byte has a character.
 	}
 	d := xml.NewDecoder(bytes.NewReader(text))
 	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	elements := 0
-	for open := []*element{{}}; len(open) < maxXMLDepth; {
+	for open := []*Element{{}}; len(open) < maxDepth; {
 		token, err := d.Token()
 		if err != nil {
 			return nil, err
 		}
 		switch parent := open[len(open)-1]; t := token.(type) {
 		case xml.StartElement:
-			if elements++; elements > maxXMLElements || len(parent.children) == maxXMLChildren || len(t.Attr) > maxXMLAttributes {
+			if elements++; elements > maxElements || len(parent.children) == maxChildren || len(t.Attr) > maxAttributes {
 				return nil, errors.New("it has too many elements or attributes")
 			}
 			for i, a := range t.Attr {
-				t.Attr[i].Value = clipText(strings.TrimSpace(a.Value))
+				t.Attr[i].Value = Clip(strings.TrimSpace(a.Value))
 			}
-			e := &element{name: t.Name.Local, attrs: t.Attr}
+			e := &Element{Name: t.Name.Local, Attrs: t.Attr}
 			parent.children, open = append(parent.children, e), append(open, e)
 		case xml.CharData:
 			parent.text = append(parent.text, t...)
 		case xml.EndElement:
-			parent.text = clipText(bytes.TrimSpace(parent.text))
+			parent.text = Clip(bytes.TrimSpace(parent.text))
 			if open = open[:len(open)-1]; len(open) == 1 {
 				return parent, nil
 			}
@@ -57,18 +67,16 @@ func parseXML(text []byte) (*element, error) {
 	return nil, errors.New("its elements are nested too deeply")
 }
 
-func clipText[T string | []byte](text T) T { return text[:min(len(text), maxText+1)] }
+// All returns the descendants that have one of the names, in the document's order.
+func (e *Element) All(names ...string) []*Element { return e.collect(nil, names) }
 
-// all returns the descendants that have one of the names, in the document's order.
-func (e *element) all(names ...string) []*element { return e.collect(nil, names) }
-
-func (e *element) collect(found []*element, names []string) []*element {
+func (e *Element) collect(found []*Element, names []string) []*Element {
 	if e == nil {
 		return found
 	}
 	for _, child := range e.children {
 		for _, name := range names {
-			if strings.EqualFold(child.name, name) {
+			if strings.EqualFold(child.Name, name) {
 				found = append(found, child)
 			}
 		}
@@ -77,32 +85,33 @@ func (e *element) collect(found []*element, names []string) []*element {
 	return found
 }
 
-// child follows a path of names, taking the first child that has each.
-func (e *element) child(path ...string) *element {
+// Child follows a path of names, taking the first child that has each.
+func (e *Element) Child(path ...string) *Element {
 	if e == nil || len(path) == 0 {
 		return e
 	}
 	for _, child := range e.children {
-		if strings.EqualFold(child.name, path[0]) {
-			return child.child(path[1:]...)
+		if strings.EqualFold(child.Name, path[0]) {
+			return child.Child(path[1:]...)
 		}
 	}
 	return nil
 }
 
-// value returns the text of the element at a path.
-func (e *element) value(path ...string) string {
-	if e = e.child(path...); e == nil {
+// Value returns the text of the element at a path.
+func (e *Element) Value(path ...string) string {
+	if e = e.Child(path...); e == nil {
 		return ""
 	}
 	return string(e.text)
 }
 
-func (e *element) attr(name string) string {
+// Attr returns the value of an attribute.
+func (e *Element) Attr(name string) string {
 	if e == nil {
 		return ""
 	}
-	for _, a := range e.attrs {
+	for _, a := range e.Attrs {
 		if strings.EqualFold(a.Name.Local, name) {
 			return a.Value
 		}
@@ -110,19 +119,13 @@ func (e *element) attr(name string) string {
 	return ""
 }
 
-// number returns 0 for a text that is not a number from 0 up.
-func number(text string) int64 {
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	if err != nil {
-		return 0
+// Children returns the elements directly below e. The caller must not change the slice.
+func (e *Element) Children() []*Element {
+	if e == nil {
+		return nil
 	}
-	return max(n, 0)
+	return e.children
 }
 
-// scaled returns n times unit, or 0 if that is more than any machine has.
-func scaled(n, unit int64) int64 {
-	if unit <= 0 || n > (1<<60)/unit {
-		return 0
-	}
-	return n * unit
-}
+// Clip cuts a text one byte beyond MaxText.
+func Clip[T string | []byte](text T) T { return text[:min(len(text), MaxText+1)] }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/ovf"
 )
 
 // The default limit of unpacking. An archive may unpack to UnpackedFloor bytes. Beyond that, it may
@@ -113,7 +114,7 @@ func (u Unpacker) unwrap(ctx context.Context, d *Disk) error {
 	if err != nil {
 		return err
 	}
-	name, err := descriptor.diskName(files, dir)
+	name, err := ovaDiskName(descriptor, files, dir)
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,8 @@ func (u Unpacker) unwrap(ctx context.Context, d *Disk) error {
 	if err = d.set(files[name]); err == nil && d.Info.Kind == Gzip { // OVF allows no other compression.
 		err = u.expand(ctx, d)
 	}
-	d.Archive, d.UEFI, d.SecureBoot = OVA, descriptor.uefi, descriptor.uefi && descriptor.secureBoot
+	d.Archive = OVA
+	d.UEFI, d.SecureBoot = ovf.Firmware(descriptor.Root)
 	return err
 }
 

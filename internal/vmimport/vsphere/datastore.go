@@ -2,41 +2,34 @@ package vsphere
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"path"
 	"strings"
-	"time"
 
-	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/vmimport"
 	"github.com/kilonova/kilonova/virt"
 )
 
-const (
-	maxDescriptor = 1 << 20
-	readAttempts  = 3
-)
+const maxDescriptor = 1 << 20
 
 // datastoreFile reads a file of a datastore by ranges.
 type datastoreFile struct {
 	*describer
 	ctx             context.Context
 	datastore, path string
+	query           string // that names the datastore
 }
 
 // open opens the disk whose descriptor has a name such as "[datastore1] web/web.vmdk". A datastore
 // does not tell where a thin disk has holes, so all of the disk is read.
 func (d *describer) open(ctx context.Context, name string, size int64) (*vmimport.Content, error) {
 	datastore, file, _ := strings.Cut(strings.TrimPrefix(name, "["), "]")
-	f := &datastoreFile{d, ctx, datastore, strings.TrimSpace(file)}
-	var text []byte
-	err := f.get("", func(body io.Reader) (err error) {
-		text, err = io.ReadAll(io.LimitReader(body, maxDescriptor))
-		return err
-	})
+	f := &datastoreFile{describer: d, ctx: ctx, datastore: datastore, path: strings.TrimSpace(file)}
+	text, err := f.readDescriptor()
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +44,24 @@ func (d *describer) open(ctx context.Context, name string, size int64) (*vmimpor
 	return &vmimport.Content{ReaderAt: f, Data: []virt.Extent{{Length: size}}, Close: func() error { return nil }}, nil
 }
 
+// readDescriptor also finds out how the source wants its names. vCenter decodes them twice, which
+// matters for a few characters.
+func (f *datastoreFile) readDescriptor() (text []byte, err error) {
+	queries := []string{strings.ReplaceAll(url.Values{"dcPath": {f.datacenter}, "dsName": {f.datastore}}.Encode(), "+", "%20")}
+	if strings.ContainsAny(f.datacenter+f.datastore, "+%&") {
+		queries = []string{strings.ReplaceAll(queries[0], "%", "%25"), queries[0]}
+	}
+	for _, f.query = range queries {
+		if err = f.get("", func(body io.Reader) (err error) {
+			text, err = io.ReadAll(io.LimitReader(body, maxDescriptor))
+			return err
+		}); err == nil {
+			break
+		}
+	}
+	return text, err
+}
+
 func (f *datastoreFile) ReadAt(p []byte, offset int64) (int, error) {
 	err := f.get(fmt.Sprintf("%d-%d", offset, offset+int64(len(p))-1), func(body io.Reader) error {
 		_, err := io.ReadFull(body, p)
@@ -62,22 +73,25 @@ func (f *datastoreFile) ReadAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
-// get reads a range of bytes, or with an empty one the whole file. It tries several times.
-func (f *datastoreFile) get(byteRange string, read func(io.Reader) error) (err error) {
-	for attempt := 1; ; attempt++ {
-		if err = f.getOnce(byteRange, read); err == nil {
-			return nil
+// get reads a range of bytes, or with an empty one the whole file.
+func (f *datastoreFile) get(byteRange string, read func(io.Reader) error) error {
+	err := f.login.retry(f.ctx, isTransient, func() error {
+		if err := f.getOnce(byteRange, read); err == nil || isTransient(err) {
+			return err
 		}
-		if attempt == readAttempts || !backoff.Sleep(f.ctx, time.Duration(attempt)*time.Second) {
-			return fmt.Errorf("read [%s] %s from %s: %v", f.datastore, f.path, f.login.URL.Host, err)
+		if err := f.logIn(f.ctx); err != nil { // The session may have expired.
+			return err
 		}
-		_ = f.logIn(f.ctx) // The next attempt reports what is wrong.
+		return f.getOnce(byteRange, read)
+	})
+	if err != nil { // It is not wrapped, because a reader's io.EOF means the end of the disk.
+		return fmt.Errorf("read [%s] %s from %s: %v", f.datastore, f.path, f.login.URL.Host, err)
 	}
+	return nil
 }
 
 func (f *datastoreFile) getOnce(byteRange string, read func(io.Reader) error) error {
-	at := url.URL{Scheme: "https", Host: f.login.URL.Host, Path: "/folder/" + f.path,
-		RawQuery: strings.ReplaceAll(url.Values{"dcPath": {f.datacenter}, "dsName": {f.datastore}}.Encode(), "+", "%20")}
+	at := url.URL{Scheme: "https", Host: f.login.URL.Host, Path: "/folder/" + f.path, RawQuery: f.query}
 	req, err := http.NewRequestWithContext(f.ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
 		return err
@@ -88,6 +102,9 @@ func (f *datastoreFile) getOnce(byteRange string, read func(io.Reader) error) er
 		req.Header.Set("Range", "bytes="+byteRange)
 	}
 	return f.client.Client.Do(f.ctx, req, func(res *http.Response) error {
+		if res.StatusCode >= http.StatusBadRequest {
+			return &url.Error{Op: req.Method, URL: at.Path, Err: errors.New(res.Status)}
+		}
 		if res.StatusCode != want || byteRange != "" && !strings.HasPrefix(res.Header.Get("Content-Range"), "bytes "+byteRange+"/") {
 			return fmt.Errorf("the answer is %s with the range %q", res.Status, res.Header.Get("Content-Range"))
 		}

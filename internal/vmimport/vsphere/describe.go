@@ -34,7 +34,10 @@ func (d *describer) machine(vm mo.VirtualMachine) *vmimport.Machine {
 	}
 	m.UEFI, m.Windows = c.Firmware == "efi", strings.HasPrefix(c.GuestId, "win")
 	m.SecureBoot = c.BootOptions != nil && c.BootOptions.EfiSecureBootEnabled != nil && *c.BootOptions.EfiSecureBootEnabled
-	m.Unchanged = func(ctx context.Context) error { return d.checkUnchanged(ctx, vm) }
+	m.Unchanged = func(ctx context.Context) error {
+		return d.login.retry(ctx, isTransient, func() error { return d.checkUnchanged(ctx, vm) })
+	}
+	readPlatform(m, c)
 	if vm.Snapshot != nil {
 		m.Refuse("It has snapshots. Delete them at the source, which merges them into its disks.")
 	}
@@ -51,6 +54,8 @@ func (d *describer) machine(vm mo.VirtualMachine) *vmimport.Machine {
 			m.TPM = true
 		case *types.VirtualPCIPassthrough:
 			m.Warn("Its PCI device is left out.")
+		default:
+			passOver(m, device)
 		}
 	}
 	sortDisks(disks, c.BootOptions)
@@ -78,7 +83,10 @@ func sortDisks(disks []*types.VirtualDisk, boot *types.VirtualMachineBootOptions
 
 func (d *describer) nic(device types.BaseVirtualEthernetCard) vmimport.NIC {
 	card := device.GetVirtualEthernetCard()
-	n := vmimport.NIC{MAC: card.MacAddress, Model: strings.TrimPrefix(fmt.Sprintf("%T", device), "*types.Virtual")}
+	n := vmimport.NIC{MAC: card.MacAddress, Model: kindOf(device), LinkDown: card.Connectable != nil && !card.Connectable.StartConnected}
+	if slot, ok := card.SlotInfo.(*types.VirtualDevicePciBusSlotInfo); ok {
+		n.Slot = fmt.Sprint(slot.PciSlotNumber)
+	}
 	switch backing := card.Backing.(type) {
 	case *types.VirtualEthernetCardNetworkBackingInfo:
 		n.Network = unescape(backing.DeviceName)
@@ -108,7 +116,10 @@ func (d *describer) disk(m *vmimport.Machine, disk *types.VirtualDisk, controlle
 	case flat.BackingObjectId != nil && *flat.BackingObjectId != "":
 		m.Refuse("%s is on vSAN or a virtual volume, which has no file to read. Export the machine as an OVF, or move it to VMFS or NFS.", out.Name)
 	default:
-		out.Origin = flat.FileName
+		out.Origin, out.WWN = flat.FileName, flat.Uuid
+		if disk.VirtualDiskFormat == string(types.DatastoreSectorFormatNative_4k) {
+			out.SectorBytes = 4096
+		}
 		out.Version = fmt.Sprint(version, flat.FileName, flat.ContentId, out.Bytes)
 		out.Open = func(ctx context.Context) (*vmimport.Content, error) { return d.open(ctx, flat.FileName, out.Bytes) }
 	}

@@ -5,6 +5,7 @@ package vsphere
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
@@ -32,7 +33,9 @@ type Login struct {
 	User, Password string
 	Thumbprint     string // of a certificate that the system does not trust; SHA-1 or SHA-256
 
-	Timeout time.Duration // for one request
+	Timeout time.Duration     // for one request
+	Wait    time.Duration     // for a source that is busy or has stopped answering
+	Waiting func(cause error) // is told that a wait begins, also concurrently; may be nil
 }
 
 // Source is a session with a vCenter or an ESXi host.
@@ -42,13 +45,23 @@ type Source struct {
 }
 
 // Connect logs in. The caller calls Close.
-func Connect(ctx context.Context, l Login) (*Source, error) {
+func Connect(ctx context.Context, l Login) (s *Source, err error) {
+	err = l.retry(ctx, isBusy, func() error {
+		s, err = connect(ctx, l)
+		return err
+	})
+	return s, err
+}
+
+func connect(ctx context.Context, l Login) (*Source, error) {
 	endpoint := &url.URL{Scheme: "https", Host: l.URL.Host, Path: vim25.Path}
 	connection := soap.NewClient(endpoint, false)
 	connection.Timeout, connection.DefaultTransport().MaxIdleConnsPerHost = l.Timeout, idleConnections
-	connection.SetThumbprint(endpoint.Host, strings.ToUpper(l.Thumbprint))
+	if l.Thumbprint != "" {
+		trustThumbprint(connection.DefaultTransport(), endpoint.Hostname(), l.Thumbprint)
+	}
 	client, err := vim25.NewClient(ctx, connection)
-	if err != nil && soap.IsCertificateUntrusted(err) {
+	if untrusted := new(tls.CertificateVerificationError); errors.As(err, &untrusted) {
 		return nil, fmt.Errorf("the certificate of %s is not trusted: give its SHA-256 fingerprint with --thumbprint", endpoint.Host)
 	} else if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", endpoint.Host, err)
@@ -92,6 +105,14 @@ var machineProperties = []string{"name", "config", "runtime.powerState", "snapsh
 
 // Machines describes the machines and templates of all datacenters.
 func (s *Source) Machines(ctx context.Context) (all []*vmimport.Machine, err error) {
+	err = s.login.retry(ctx, isTransient, func() error {
+		all, err = s.machines(ctx)
+		return err
+	})
+	return all, err
+}
+
+func (s *Source) machines(ctx context.Context) (all []*vmimport.Machine, err error) {
 	var datacenters []mo.Datacenter
 	if err := s.list(ctx, s.client.ServiceContent.RootFolder, "Datacenter", []string{"name"}, &datacenters); err != nil {
 		return nil, err

@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/vmimport"
+)
+
+// importBuses has the controller for each value of --disk-bus.
+var importBuses = map[string]vmimport.Controller{
+	"": "", "virtio": vmimport.VirtioBlock, "scsi": vmimport.VirtioSCSI, "sata": vmimport.SATA, "ide": vmimport.IDE,
+}
+
+// device returns the block device mapping of a disk that is in a volume.
+func (p *importPlan) device(i int, volumeID string) attributes {
+	d := attributes{"source_type": "volume", "destination_type": "volume", "uuid": volumeID, "disk_bus": p.Buses[i], "boot_index": -1}
+	if i < max(p.BootDisks, 1) {
+		d["boot_index"] = i
+	}
+	return d
+}
+
+// serverRequest returns the request for a machine's server, for both the dry run and the real one.
+func (b *importBatch) serverRequest(p *importPlan, nics, devices []attributes) attributes {
+	metadata := map[string]string{importKey: p.key}
+	maps.Copy(metadata, b.metadata)
+	server := attributes{"name": p.name, "flavorRef": p.flavor, "imageRef": "", "networks": nics, "block_device_mapping_v2": devices, "metadata": metadata}
+	if len(nics) == 0 {
+		server["networks"] = "none"
+	}
+	if b.flags.keyName != "" {
+		server["key_name"] = b.flags.keyName
+	}
+	return attributes{"server": server}
+}
+
+// dryRequest has blank volumes and new ports in place of those that do not exist yet.
+func (b *importBatch) dryRequest(p *importPlan) attributes {
+	var nics, devices []attributes
+	for i, n := range p.nics {
+		nic := attributes{"uuid": n.networkID}
+		if n.address != "" {
+			nic["fixed_ip"] = n.address
+		}
+		for _, port := range p.ports {
+			if port.Description == p.portDescription(i) && port.Network == n.networkID && port.Device == "" {
+				nic = attributes{"port": port.ID}
+			}
+		}
+		nics = append(nics, nic)
+	}
+	for i, disk := range p.Disks {
+		d := p.device(i, "")
+		if left := slices.IndexFunc(p.volumes, func(v volumes.Volume) bool { return v.Metadata[importKey] == p.tag(i) }); left >= 0 {
+			d["uuid"] = p.volumes[left].ID
+		} else {
+			d["source_type"], d["volume_size"], d["volume_type"] = "blank", diskGiB(disk), cmp.Or(b.flags.volumeType, cluster.DefaultVolumeType)
+		}
+		devices = append(devices, d)
+	}
+	return b.serverRequest(p, nics, devices)
+}
+
+// askCluster refuses the machines whose servers the cluster would not create after those before them.
+func (b *importBatch) askCluster(ctx context.Context) error {
+	var asked []*importPlan
+	var checks []attributes
+	for _, p := range b.pending() {
+		if slices.ContainsFunc(p.volumes, func(v volumes.Volume) bool { return v.Status != "available" }) {
+			p.Warn("The cluster cannot check its server again while a volume is unfinished.")
+			continue
+		}
+		asked, checks = append(asked, p), append(checks, attributes{"request": b.dryRequest(p), "volume_image_metadata": p.Properties})
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	var answers []struct{ Refusal string }
+	err := explain(service(b.compute).call(ctx, http.MethodPost, "server-checks", attributes{"server_checks": checks}, "server_checks", &answers))
+	if no := new(apiError); errors.As(err, &no) && (no.status == http.StatusNotFound || no.status == http.StatusMethodNotAllowed || no.status == http.StatusForbidden) {
+		for _, p := range asked {
+			p.Warn("The cluster has not checked its server. That needs upgraded nodes and the role member.")
+		}
+		return nil
+	} else if err == nil && len(answers) != len(asked) {
+		err = fmt.Errorf("there are %d answers for %d servers", len(answers), len(asked))
+	}
+	if err != nil {
+		return doing("check the servers", err)
+	}
+	for i, p := range asked {
+		if answers[i].Refusal != "" {
+			p.Refuse("The cluster would not create its server: %s", answers[i].Refusal)
+		}
+	}
+	return nil
+}
+
+// noteNetworkOptions names the entries of --network-map that match nothing, and the default firewall.
+// One map may serve many batches, so an unused entry matters only to a NIC that has none.
+func (b *importBatch) noteNetworkOptions(context.Context) error {
+	mapped, err := flagPairs("network-map", b.flags.networkMap)
+	unused := maps.Clone(mapped)
+	for _, p := range b.plans {
+		for _, n := range p.NICs {
+			delete(unused, n.Network)
+		}
+	}
+	for _, p := range b.plans {
+		for i, n := range p.NICs {
+			if len(unused) > 0 && mapped[n.Network] == "" {
+				p.Warn("--network-map has no entry for %q of NIC %d, but has %q, which no selected machine uses.", n.Network, i+1, slices.Sorted(maps.Keys(unused)))
+			}
+		}
+		if len(p.NICs) > 0 && len(b.groups) == 0 && !b.flags.noPortSecurity {
+			p.Warn("On networks with port security it gets the security group default, which may admit only its members. See --security-group.")
+		}
+	}
+	return err
+}
+
+// keptFacts describes what the server keeps besides its size, firmware, disks and NICs.
+func (p *importPlan) keptFacts() (lines []string) {
+	if chipset := p.Properties["hw_machine_type"]; chipset != "" {
+		lines = append(lines, fmt.Sprintf("Its machine type is %s.", chipset))
+	}
+	if cores := p.Properties["hw_cpu_cores"]; cores != "" {
+		lines = append(lines, fmt.Sprintf("Its CPU topology is kept (cores per socket: %s, threads per core: %d).", cores, max(p.ThreadsPerCore, 1)))
+	}
+	if len(p.Disks) > 1 {
+		order := p.Disks[0].Name
+		for _, d := range p.Disks[1:min(max(p.BootDisks, 1), len(p.Disks))] {
+			order += ", then " + d.Name
+		}
+		lines = append(lines, "It boots from "+order+".")
+	}
+	for i, n := range p.NICs {
+		if n.LinkDown {
+			lines = append(lines, fmt.Sprintf("NIC %d is disconnected at the source, so its port is disabled.", i+1))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,56 @@
+package vsphere
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/vmware/govmomi/vim25"
+	"github.com/vmware/govmomi/vim25/soap"
+)
+
+// busyStore answers with 503 until a time. Like vCenter, it decodes a datastore's name twice.
+type busyStore struct{ until time.Time }
+
+func (s busyStore) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	if name, _ := url.QueryUnescape(r.URL.Query().Get("dsName")); time.Now().Before(s.until) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	} else if name == "a+b" {
+		fmt.Fprint(w, `RW 1 VMFS "a-flat.vmdk"`)
+	}
+	return w.Result(), nil
+}
+
+func TestDatastore_WaitsForMinutesButNotForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for busy, want := range map[time.Duration]string{9 * time.Minute: "<nil>", time.Hour: "503"} {
+			at := &url.URL{Scheme: "https", Host: "127.0.0.1"}
+			client := soap.NewClient(at, false)
+			client.Transport = busyStore{time.Now().Add(busy)}
+			d := describer{Source: &Source{&vim25.Client{Client: client}, Login{URL: at, Wait: 10 * time.Minute}}}
+			if _, err := d.open(t.Context(), "[a+b] a.vmdk", 512); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("a source that is busy for %v gives %v", busy, err)
+			}
+		}
+	})
+}
+
+// Only the right thumbprint, here without colons, reaches the server. Only its 503 is worth a wait.
+func TestConnect_ChecksTheThumbprint(t *testing.T) {
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	defer s.Close()
+	right := fmt.Sprintf("%x", sha256.Sum256(s.Certificate().Raw))
+	for thumbprint, want := range map[string]string{"": "is not trusted", "00:11": "does not match", right: "503"} {
+		_, err := Connect(t.Context(), Login{URL: &url.URL{Host: s.Listener.Addr().String()}, Thumbprint: thumbprint})
+		if !strings.Contains(fmt.Sprint(err), want) || isTransient(err) != (thumbprint == right) {
+			t.Errorf("%q gives %v", thumbprint, err)
+		}
+	}
+}
