@@ -113,6 +113,20 @@ func (t *tables) checkUnmanaged(n, old *Network) *Error {
 		return Errorf(Conflict, "A network cannot be unmanaged until all nodes are upgraded.")
 	case n.Unmanaged && n.External && !old.External:
 		return Errorf(Invalid, "An unmanaged network cannot be external, because it has no addresses for routers and floating IPs.")
+	case n.Type == NetworkFlat && (old.ID == "" || n.Physical != old.Physical):
+		return t.checkFlatNeighbours(n)
+	}
+	return nil
+}
+
+// checkFlatNeighbours keeps managed and unmanaged flat networks off one physical network, where the
+// guests of the unmanaged one could use the other's addresses.
+func (t *tables) checkFlatNeighbours(n *Network) *Error {
+	for other := range values(&t.networks) {
+		if other.Type == NetworkFlat && other.Physical == n.Physical && other.Unmanaged != n.Unmanaged {
+			return Errorf(Conflict, "Physical network %s cannot have both managed and unmanaged flat networks, because guests could take "+
+				"each other's addresses. Use a VLAN or another physical network, or delete network %s.", n.Physical, other.ID)
+		}
 	}
 	return nil
 }

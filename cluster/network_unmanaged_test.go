@@ -11,7 +11,7 @@ func observed(node NodeID, port PortID, addresses ...string) *ReportAddresses {
 
 // addObservedPort attaches the port "seen", on the unmanaged network "office", to an instance.
 func (w *testCluster) addObservedPort(to InstanceID) {
-	w.do(&PutNetwork{Network: Network{ID: "office", Project: home, Physical: "lan", Unmanaged: true}})
+	w.do(&PutNetwork{Network: Network{ID: "office", Project: home, Type: NetworkVLAN, Physical: "lan", Segment: 3020, Unmanaged: true}})
 	p := somePort("seen", "seen")
 	p.Network = "office"
 	w.do(&PutPort{Port: *p})
@@ -49,4 +49,19 @@ func TestReportAddresses_AreBoundedAndOnlyShown(t *testing.T) {
 	w.do(&DeleteInstance{ID: "a"})
 	w.do(&ForgetInstance{ID: "a"})
 	want("seen")
+}
+
+// Managed and unmanaged flat networks never share a physical network, whichever comes first.
+func TestUnmanagedNetwork_IsNotFlatBesideAManagedOne(t *testing.T) {
+	w := newTestCluster(t)
+	flat := func(id NetworkID, physical string, unmanaged bool) *PutNetwork {
+		return &PutNetwork{Network: Network{ID: id, Project: home, Physical: physical, Unmanaged: unmanaged}}
+	}
+	w.refuse(flat("office", "lan", true), Conflict, "Use a VLAN")
+	w.do(flat("office", "site", true))
+	w.refuse(flat("managed", "site", false), Conflict, "Use a VLAN")
+	office, _ := w.s.View().Network("office")
+	moved := *office
+	moved.Physical = "lan"
+	w.refuse(&PutNetwork{Network: moved}, Conflict, "Use a VLAN")
 }

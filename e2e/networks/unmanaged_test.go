@@ -45,6 +45,7 @@ func (s *site) unmanagedPort() (port harness.NetworkResource, leased string) {
 	cidr, _ := s.Lab.GuestNetwork()
 	leased = strings.TrimSuffix(cidr, "0/24") + "77"
 	s.serveDHCP(leased)
+	s.command("network delete lan") // A managed flat network cannot share the bridge.
 	s.command("network create office --unmanaged")
 	s.command("port create nic --network office --security-group open")
 	var list struct{ Ports []harness.NetworkResource }

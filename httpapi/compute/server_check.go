@@ -5,11 +5,15 @@ import (
 	"encoding/json"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
+
+// maxCheckTime is the time after which a dry run begins no further check.
+const maxCheckTime = 10 * time.Second
 
 // serverCheck asks whether a server could be created.
 type serverCheck struct {
@@ -32,16 +36,32 @@ func (c *call) checkServers() error {
 	if err != nil {
 		return err
 	}
-	if len(body.Checks) > maxTogether {
-		return bad("At most %d servers can be checked together.", maxTogether)
+	if len(body.Checks) == 0 || len(body.Checks) > maxTogether {
+		return bad("Between 1 and %d servers can be checked together.", maxTogether)
 	}
 	rest.SkipAudit(c.R)
+	var j writer
+	j.open('{').key("server_checks").open('[')
+	if err := c.runChecks(&j, body.Checks); err != nil {
+		return err
+	}
+	j.close(']').close('}')
+	return c.send(http.StatusOK, &j)
+}
+
+// runChecks writes the result of each check. It keeps the node's token for a rest as long as its work,
+// even if the client has left, so dry runs are at work for at most half of the time.
+func (c *call) runChecks(j *writer, checks []serverCheck) error {
 	select {
 	case c.checking <- struct{}{}:
-		defer func() { <-c.checking }()
 	case <-c.R.Context().Done():
 		return c.R.Context().Err()
 	}
+	began := time.Now()
+	defer func() {
+		time.Sleep(time.Since(began))
+		<-c.checking
+	}()
 	var snapshot bytes.Buffer
 	if _, err := c.View.WriteTo(&snapshot); err != nil {
 		return err
@@ -50,11 +70,12 @@ func (c *call) checkServers() error {
 	if err != nil {
 		return err
 	}
-	var j writer
-	j.open('{').key("server_checks").open('[')
-	for _, check := range body.Checks {
+	for i, check := range checks {
 		if err := c.R.Context().Err(); err != nil {
 			return err
+		}
+		if i > 0 && time.Since(began) > maxCheckTime {
+			return bad("Only %d of %d servers could be checked in %s. Check fewer together.", i, len(checks), maxCheckTime)
 		}
 		refusal := ""
 		if err := c.checkServer(scratch, &check); err != nil && cluster.CodeOf(err) == cluster.Internal {
@@ -64,8 +85,16 @@ func (c *call) checkServers() error {
 		}
 		j.open('{').field("refusal", refusal).close('}')
 	}
-	j.close(']').close('}')
-	return c.send(http.StatusOK, &j)
+	return nil
+}
+
+// noValidHost says what the fault of a real server would. A member sees only its message, which is cut short.
+func (c *call) noValidHost(reasons []string) error {
+	text := "No valid host was found. There are not enough hosts available. " + strings.Join(reasons, ", ")
+	if c.Caller.Admin() {
+		return bad("%s", text)
+	}
+	return bad("%.255s", text)
 }
 
 func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
@@ -87,7 +116,7 @@ func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
 	}
 	if c.Place != nil {
 		if c.Place(c.View, op); op.Items[0].Node == "" {
-			return bad("No valid host was found: %s.", strings.Join(op.Items[0].Explanation.Reasons, ", "))
+			return c.noValidHost(op.Items[0].Explanation.Reasons)
 		}
 	}
 	results, err := scratch.Apply(c.View.Index()+1, []cluster.Command{{Time: cluster.At(c.Now()), Op: op}})

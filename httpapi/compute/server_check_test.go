@@ -15,6 +15,7 @@ func TestServerChecks_RefuseWhatCreateWould(t *testing.T) {
 	fromVolume := l.request("a", object{"imageRef": "", "block_device_mapping_v2": []object{
 		{"source_type": "blank", "destination_type": "volume", "volume_size": 1, "boot_index": 0},
 	}})
+	l.do("demo", "2.79", "POST", "/server-checks", object{"server_checks": []object{}}).want(400)
 	before := l.Local().Index()
 	got := l.do("demo", "2.79", "POST", "/server-checks", object{"server_checks": []object{
 		{"request": l.request("a", object{"networks": []object{{"uuid": foreign}}})},

@@ -108,7 +108,7 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
 	var q importFlags
 	cmd := f.command(verb+" SOURCE [VM...]", short, cobra.MinimumNArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		return q.withMachines(cmd, args, func(machines []*vmimport.Machine) error {
-			b, err := c.planImport(cmd.Context(), &q, machines)
+			b, err := c.planImport(cmd.Context(), &q, machines, verb == "plan")
 			if err != nil {
 				return err
 			}

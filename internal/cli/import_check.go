@@ -70,11 +70,45 @@ func (b *importBatch) dryRequest(p *importPlan) attributes {
 	return b.serverRequest(p, nics, devices)
 }
 
+// takesRoom reports whether a machine counts against quotas and capacity. A run skips one that still runs.
+func (b *importBatch) takesRoom(p *importPlan) bool {
+	return len(p.Refusals) == 0 || b.planOnly && p.Importable()
+}
+
+// checkNIC tells what a network means for a guest that keeps its own settings.
+func (b *importBatch) checkNIC(p *importPlan, number int, n cloudNetwork, address string) {
+	switch {
+	case n.own.Unmanaged && address != "":
+		p.Refuse("NIC %d is on the unmanaged network %s, where the guest keeps its own address. Leave out --ip.", number, n.Name)
+	case !n.own.Unmanaged && address == "" && !b.flags.noPortSecurity:
+		p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", number)
+	}
+	if n.MTU > 0 && n.MTU < 1500 {
+		p.Warn("The network of NIC %d has the MTU %d. Set it in the guest, or large UDP packets may be lost.", number, n.MTU)
+	}
+}
+
+// checkMemberPort refuses what createPorts would ask for a NIC, and the network API denies to a member.
+// --ip needs no check of its own, because it is given only for a NIC that keeps its MAC address.
+func (p *importPlan) checkMemberPort(i int, n cloudNetwork, owner, unfiltered bool) {
+	if !owner && p.MACs[i] != "" {
+		p.Refuse("NIC %d keeps its MAC address, which only the owner of the network %s may choose. "+
+			"Use a network of your project, or have an administrator run the import.", i+1, n.Name)
+	}
+	if unfiltered && (!owner || n.own.Unmanaged && n.own.PortSecurity) {
+		p.Refuse("You may not turn port security off for NIC %d on the network %s. "+
+			"Leave out --no-port-security, or have an administrator run the import.", i+1, n.Name)
+	}
+}
+
 // askCluster refuses the machines whose servers the cluster would not create after those before them.
 func (b *importBatch) askCluster(ctx context.Context) error {
 	var asked []*importPlan
 	var checks []attributes
 	for _, p := range b.pending() {
+		if !b.takesRoom(p) {
+			continue
+		}
 		if slices.ContainsFunc(p.volumes, func(v volumes.Volume) bool { return v.Status != "available" }) {
 			p.Warn("The cluster cannot check its server again while a volume is unfinished.")
 			continue
@@ -145,7 +179,7 @@ func (p *importPlan) keptFacts() (lines []string) {
 	}
 	for i, n := range p.NICs {
 		if n.LinkDown {
-			lines = append(lines, fmt.Sprintf("NIC %d is disconnected at the source, so its port is disabled.", i+1))
+			lines = append(lines, fmt.Sprintf("NIC %d is disconnected at the source, so its port is disabled. `kilonova port set PORT --enable` connects it.", i+1))
 		}
 	}
 	return lines

@@ -30,6 +30,7 @@ type importBatch struct {
 	plans    []*importPlan
 	groups   []string
 	metadata map[string]string
+	planOnly bool
 }
 
 // importPlan is what becomes of one machine.
@@ -67,7 +68,7 @@ func shortHash(parts ...string) string {
 }
 
 // planImport decides everything about a batch without changing anything.
-func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmimport.Machine) (*importBatch, error) {
+func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmimport.Machine, planOnly bool) (*importBatch, error) {
 	if q.name != "" && len(machines) > 1 {
 		return nil, usagef("--name is for one machine, and %d are selected", len(machines))
 	}
@@ -75,7 +76,7 @@ func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmim
 	if !known {
 		return nil, usagef("--disk-bus must be virtio, scsi, sata or ide")
 	}
-	b := &importBatch{cloud: c, flags: q}
+	b := &importBatch{cloud: c, flags: q, planOnly: planOnly}
 	for _, m := range machines {
 		name := cmp.Or(q.name, m.Name)
 		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: vmimport.TranslateOnto(m, controller), name: name, key: shortHash(m.ID, name)})
@@ -254,6 +255,9 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 			mac := p.MACs[i]
 			p.nics = append(p.nics, importNIC{n.ID, n.Name, addresses[mac]})
 			b.checkNIC(p, i+1, n, addresses[mac])
+			if !b.isAdmin() {
+				p.checkMemberPort(i, n, n.ProjectID == b.projectID(), b.flags.noPortSecurity)
+			}
 			if mac == "" {
 				continue
 			}
@@ -273,19 +277,6 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// checkNIC tells what a network means for a guest that keeps its own settings.
-func (b *importBatch) checkNIC(p *importPlan, number int, n cloudNetwork, address string) {
-	switch {
-	case n.own.Unmanaged && address != "":
-		p.Refuse("NIC %d is on the unmanaged network %s, where the guest keeps its own address. Leave out --ip.", number, n.Name)
-	case !n.own.Unmanaged && address == "" && !b.flags.noPortSecurity:
-		p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", number)
-	}
-	if n.MTU > 0 && n.MTU < 1500 {
-		p.Warn("The network of NIC %d has the MTU %d. Set it in the guest, or large UDP packets may be lost.", number, n.MTU)
-	}
 }
 
 // checkQuotas refuses the machines for which the project's quotas have no room after those before them.
@@ -317,7 +308,7 @@ func (b *importBatch) checkQuotas(ctx context.Context) error {
 			}
 		}
 		for _, n := range needs {
-			if p.Importable() {
+			if b.takesRoom(p) {
 				limits[n.used] += n.amount
 			}
 		}

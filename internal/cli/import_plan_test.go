@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
+	"github.com/kilonova/kilonova/internal/vmimport"
 )
 
 // A clone of an imported server has volumes with names of their own, and does not count as the import.
@@ -30,6 +31,37 @@ func TestDefaultNetwork_IsTheProjectsOwnOrShared(t *testing.T) {
 	for i, want := range []string{"", "sharer", "own"} {
 		if n, found := defaultNetwork(all[:i+1], "lan", "own"); n.ProjectID != want || found != (want != "") {
 			t.Errorf("among %d networks it is that of %q, want %q", i+1, n.ProjectID, want)
+		}
+	}
+}
+
+// A member's plan refuses the ports that the network API would deny to the run.
+func TestImportPlan_RefusesPortsDeniedToAMember(t *testing.T) {
+	for _, c := range []struct {
+		mac                                   string
+		owner, unmanaged, unfiltered, refused bool
+	}{
+		{},
+		{mac: "02:00:00:00:00:01", refused: true},
+		{mac: "02:00:00:00:00:01", owner: true, unfiltered: true},
+		{unfiltered: true, refused: true},
+		{owner: true, unmanaged: true, unfiltered: true, refused: true},
+	} {
+		p, n := &importPlan{Machine: &vmimport.Machine{}}, cloudNetwork{}
+		p.MACs, n.own.Unmanaged, n.own.PortSecurity = []string{c.mac}, c.unmanaged, true
+		if p.checkMemberPort(0, n, c.owner, c.unfiltered); p.Importable() == c.refused {
+			t.Errorf("%+v has the refusals %q", c, p.Refusals)
+		}
+	}
+}
+
+// A run skips a running machine, which so leaves its room to the others.
+func TestImportPlan_CountsARunningMachineOnlyInAPlan(t *testing.T) {
+	p := &importPlan{Machine: &vmimport.Machine{}}
+	p.Refuse("It is running or suspended. Shut it down first.")
+	for _, planOnly := range []bool{false, true} {
+		if got := (&importBatch{planOnly: planOnly}).takesRoom(p); got != planOnly {
+			t.Errorf("takesRoom is %t, want %t", got, planOnly)
 		}
 	}
 }

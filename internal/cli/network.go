@@ -38,7 +38,8 @@ type cloudNetwork struct {
 	mtu.NetworkMTUExt
 	external.NetworkExternalExt
 	own struct {
-		Unmanaged bool `json:"kilonova:unmanaged"`
+		Unmanaged    bool `json:"kilonova:unmanaged"`
+		PortSecurity bool `json:"port_security_enabled"`
 	}
 }
 

@@ -17,6 +17,8 @@ func TestCLI_UnmanagedNetwork(t *testing.T) {
 	c.has(c.list("port list --server twin --network office")[0], "addresses", "[]")
 	c.has(c.one("port create wan --network office --allowed-address 192.0.2.9"), "port_security", "true")
 	c.must("port attach wan shop")
+	c.has(c.one("port set wan --disable"), "enabled", "false")
+	c.has(c.one("port set wan --enable"), "enabled", "true")
 	c.has(c.one("port set wan --no-port-security"), "port_security", "false", "security_groups", "[]")
 	c.fails("cannot be used with", "port set wan --no-port-security --security-group default")
 	c.fails("needs --security-group", "port set wan --port-security")

@@ -32,6 +32,7 @@ var portResource = resource[cloudPort]{
 	named:   func(p cloudPort) named { return named{p.ID, p.Name} },
 	project: func(p cloudPort) string { return p.ProjectID },
 	details: []column[cloudPort]{
+		{"Enabled", "enabled", func(p cloudPort) any { return p.AdminStateUp }},
 		{"Port security", "port_security", func(p cloudPort) any { return p.more.PortSecurity }},
 		{"Security groups", "security_groups", func(p cloudPort) any { return p.SecurityGroups }},
 		{"Allowed addresses", "allowed_addresses", func(p cloudPort) any {
@@ -194,6 +195,11 @@ func newPortSetCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		for flag, enables := range map[string]bool{"enable": true, "disable": false} {
+			if given, _ := cmd.Flags().GetBool(flag); given {
+				a["admin_state_up"] = enables
+			}
+		}
 		if len(a) == 0 {
 			return nothingToChange(cmd)
 		}
@@ -205,6 +211,9 @@ func newPortSetCommand(f *cloudFlags) *cobra.Command {
 	})
 	cmd.Long = `Changes a port. Each of --ip, --security-group and --allowed-address replaces the port's whole list.`
 	cmd.Flags().String("name", "", "new name")
+	cmd.Flags().Bool("enable", false, "connect the port")
+	cmd.Flags().Bool("disable", false, "disconnect the port, so that it passes no traffic")
+	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
 	q.add(f, cmd)
 	return cmd
 }

@@ -74,7 +74,9 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	case !isXML:
 		open := newProxmoxCopies(dirs, text).open
 		if strings.HasPrefix(path, "/etc/pve/") {
-			open = func(v proxmoxVolume) (Disk, error) { return v.openOnHost(ctx, ownedByThisHost(path)) }
+			open = func(v proxmoxVolume) (Disk, error) {
+				return v.openOnHost(ctx, v.ownedByThisHost("/etc/pve/qemu-server", path))
+			}
 		}
 		m, err := parseProxmox(text, path, open)
 		return []*Machine{m}, err

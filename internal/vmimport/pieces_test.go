@@ -94,11 +94,12 @@ func TestVMX_ReadsASplitDisk(t *testing.T) {
 // No name leads out of the folder, and an incomplete disk or a snapshot is refused.
 func TestVMX_Refuses(t *testing.T) {
 	for script, want := range map[string]string{
-		`mv shop-disk1* ..; sed -i 's|"shop-disk1|"..\\shop-disk1|' shop.vmx`: "outside the descriptor's folder",
-		`mv *s002.vmdk ..; ln -s ../*s002.vmdk .`:                             "outside the descriptor's folder",
-		`sed -i 's|"shop-disk1-s002|"../shop-disk1-s002|' shop-disk1.vmdk`:    "outside its folder",
-		`truncate -s -512 *s002.vmdk`:                                         "truncated",
-		`qemu-img create -f vmdk -F vmdk -b "shop data.vmdk" shop-disk1.vmdk`: "scsi0:2 cannot be read",
+		`mv shop-disk1* ..; sed -i 's|"shop-disk1|"..\\shop-disk1|' shop.vmx`:                               "outside the descriptor's folder",
+		`mv *s002.vmdk ..; ln -s ../*s002.vmdk .`:                                                           "outside the descriptor's folder",
+		`sed -i 's|"shop-disk1-s002|"../shop-disk1-s002|' shop-disk1.vmdk`:                                  "outside its folder",
+		`truncate -s -512 *s002.vmdk`:                                                                       "truncated",
+		`qemu-img create -f vmdk -F vmdk -b "shop data.vmdk" shop-disk1.vmdk`:                               "scsi0:2 cannot be read",
+		`mkdir data; mv shop-disk1.vmdk *s001.vmdk data; sed -i 's|"shop-disk1|"data/shop-disk1|' shop.vmx`: "is not beside the descriptor",
 		`mkdir shop.vmx.lck`: "Shut it down",
 	} {
 		expectFacts(t, must(ReadFile(t.Context(), newSource(t, fmt.Sprintf(splitDisk, "Sparse")+script), nil))[0], want)

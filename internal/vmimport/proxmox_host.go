@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/internal/nbd"
@@ -17,10 +18,18 @@ import (
 // activateVolume is what Proxmox does before it starts a machine. pvesm has no command for it.
 const activateVolume = `PVE::Storage::activate_volumes(PVE::Storage::config(), [@ARGV])`
 
+// volumeOwner finds the ID of a machine in that of its volume.
+var volumeOwner = regexp.MustCompile(`[:/](?:vm|base)-(\d+)-[^/]*$`)
+
 // ownedByThisHost reports whether a configuration in /etc/pve is not that of another node's machine.
-func ownedByThisHost(path string) bool {
-	own, _ := resolved("/etc/pve/qemu-server")
+// own is the folder of this node's machines. For a copy outside the nodes' folders, the volume's name decides.
+func (v proxmoxVolume) ownedByThisHost(own, path string) bool {
+	own, _ = resolved(own)
 	dir, found := resolved(filepath.Dir(path))
+	if id := volumeOwner.FindStringSubmatch(v.id); id != nil && own != "" && filepath.Base(dir) != filepath.Base(own) {
+		_, found = resolved(filepath.Join(own, id[1]+".conf"))
+		return found
+	}
 	return found && dir == own
 }
 
@@ -39,7 +48,7 @@ func (v proxmoxVolume) openOnHost(ctx context.Context, owned bool) (d Disk, err 
 	_, exists := resolved(path)
 	switch {
 	case err != nil:
-	case !exists && !owned: // The machine may be running there.
+	case !owned && (!exists || strings.HasPrefix(path, "/dev/")): // A device may be a stale replica, or in use there.
 		err = errors.New("its machine belongs to another Proxmox host; run the import there")
 	case strings.HasPrefix(path, "rbd:"):
 		d, err = parseRBDAddress(path).disk(ctx)

@@ -53,3 +53,18 @@ func TestProxmox_DescribesAnRBDImage(t *testing.T) {
 		t.Errorf("it opens with %v", err)
 	}
 }
+
+// Another host's device is refused although it exists. A copied configuration belongs to its machine's host.
+func TestProxmox_RefusesAnotherHostsDevice(t *testing.T) {
+	dir := fakePrograms(t, map[string]string{"pvesm": "echo /dev/null"})
+	local, foreign := proxmoxVolume{id: "zfs:vm-1-disk-0"}, proxmoxVolume{id: "zfs:vm-2-disk-0"}
+	if _, err := foreign.openOnHost(t.Context(), false); !strings.Contains(fmt.Sprint(err), "another Proxmox host") {
+		t.Errorf("another host's device gives %v", err)
+	}
+	own, copied := filepath.Join(dir, "qemu-server"), filepath.Join(dir, "copy.conf")
+	must(0, os.Mkdir(own, 0o700))
+	must(0, os.WriteFile(filepath.Join(own, "1.conf"), nil, 0o600))
+	if !local.ownedByThisHost(own, copied) || foreign.ownedByThisHost(own, copied) {
+		t.Error("a copied configuration is given to the wrong host")
+	}
+}

@@ -89,7 +89,15 @@ func describedVMDK(find func(string) (file, error), descriptor file, name string
 	if descriptor.member == "" { // The data lies where its descriptor was found.
 		name = descriptor.path
 	}
-	beside := func(part string) (file, error) { return find(filepath.Join(filepath.Dir(name), part)) }
+	beside := func(part string) (file, error) {
+		path := filepath.Join(filepath.Dir(name), part)
+		if descriptor.member == "" {
+			if _, found := resolved(path); !found { // A namesake in another folder belongs to another disk.
+				return file{}, fmt.Errorf("%q is not beside the descriptor %s; copy it there", part, descriptor)
+			}
+		}
+		return find(path)
+	}
 	if len(parts) > 1 || parts[0].sparse {
 		return splitVMDK(beside, descriptor, parts)
 	}

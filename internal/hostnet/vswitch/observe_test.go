@@ -39,6 +39,8 @@ func TestUnmanaged_PassesAndObservesAnyAddress(t *testing.T) {
 		probe{"an offer", you, me, dhcp(25, 2), true},
 		probe{"a lease", you, me, dhcp(26, 5), true},
 	)
+	firewall := openWire(t, n.guest(h1, 14, spec.Guest{}).ns, "eth0")
+	check(t, firewall, guest, probe{"a local firewall's router advertisement", mac(14), me, icmp(mac(14).LinkLocal(), all6, 134, 0), true})
 	observed := func() []netip.Addr {
 		all, err := vswitch.ObservedAddresses(n.namespace(h1), p.ID)
 		ht.Must(t, err)

@@ -94,6 +94,10 @@ func (r *renderer) alwaysIngress(c *chain) {
 	c.add("ether type ip udp sport 67 udp dport 68 accept")
 	c.add("ether type ip6 udp sport 547 udp dport 546 accept")
 	c.add("ether type ip ip protocol igmp ip daddr 224.0.0.0/4 accept")
+	if r.network.Unmanaged { // Its router may be an unfiltered guest. Secured guests cannot send these.
+		c.add("ether type ip6 icmpv6 type nd-router-advert accept")
+		return
+	}
 	c.add(`iifname "%s*" ether type ip6 icmpv6 type nd-router-advert accept`, spec.DeviceLinkPrefix)
 	if r.provider {
 		c.add("iifname %q ether type ip6 icmpv6 type nd-router-advert accept", spec.UplinkLink)

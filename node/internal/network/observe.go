@@ -74,17 +74,23 @@ func nextAddresses(old []string, seen []netip.Addr, isVersion func(netip.Addr) b
 	return append(added[:min(len(added), free)], kept...)
 }
 
-// undisputedAddresses returns the observed addresses of a port that no other port of its network has.
+// undisputedAddresses returns the observed addresses of a port that no other live guest on its network has.
 // A migrating guest takes their tracked connections along, and must not take another server's.
 func undisputedAddresses(view *cluster.View, port *cluster.Port) (addresses []netip.Addr) {
 	for _, a := range view.ObservedAddresses(port.ID) {
 		disputed := false
 		for other := range view.PortsOf(port.Network) {
-			disputed = disputed || other.ID != port.ID && slices.Contains(view.ObservedAddresses(other.ID), a)
+			disputed = disputed || other.ID != port.ID && slices.Contains(view.ObservedAddresses(other.ID), a) && hasLiveGuest(view, other)
 		}
 		if !disputed {
 			addresses = append(addresses, parseAddress(a))
 		}
 	}
 	return addresses
+}
+
+// hasLiveGuest reports whether a port's guest runs, or is paused and so still has its connections.
+func hasLiveGuest(view *cluster.View, port *cluster.Port) bool {
+	in, ok := view.InstanceBehind(port)
+	return ok && (in.Status.Power == cluster.PowerRunning || in.Status.Power == cluster.PowerPaused)
 }

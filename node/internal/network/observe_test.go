@@ -12,7 +12,9 @@ import (
 // A guest changes its address, falls silent and then claims many. Its node reports few, and seldom.
 func TestAddressReports_AreBoundedAndSettle(t *testing.T) {
 	c := newTestCluster(t)
-	c.do(&cluster.PutNetwork{Network: cluster.Network{ID: "office", Project: project, Physical: "wan", Unmanaged: true}})
+	c.do(&cluster.PutNetwork{Network: cluster.Network{
+		ID: "office", Project: project, Type: cluster.NetworkVLAN, Physical: "wan", Segment: 20, Unmanaged: true,
+	}})
 	c.addGuest("a", "office", nodes[0])
 	c.addGuest("b", "office", nodes[0])
 	reports, now := addressReports{}, time.Unix(1, 0)
@@ -44,4 +46,8 @@ func TestAddressReports_AreBoundedAndSettle(t *testing.T) {
 	}
 	b, _ := c.state.View().Port("b")
 	c.want("the addresses whose connections migrate", undisputedAddresses(c.state.View(), b), "[10.0.0.9]")
+	a, _ := c.state.View().Instance("a")
+	stopped := cluster.InstanceReport{ID: a.ID, Generation: a.Generation, Epoch: a.Epoch, Power: cluster.PowerShutdown}
+	c.do(&cluster.ReportInstances{Node: a.Node, Reports: []cluster.InstanceReport{stopped}})
+	c.want("those after the other guest has stopped", undisputedAddresses(c.state.View(), b), "[10.0.0.8 10.0.0.9]")
 }
