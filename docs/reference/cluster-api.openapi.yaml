@@ -3179,7 +3179,7 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: List the pools that the caller may use
-      x-access: member
+      x-access: reader
     post:
       externalDocs:
         url: ../operations/pools.md
@@ -3263,7 +3263,7 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Show a pool
-      x-access: member
+      x-access: reader
   /storage-pools/{pool}/drain:
     get:
       operationId: getStoragePoolsByPoolDrain
