@@ -31,7 +31,7 @@ func TestPoolSnapshot_FollowsItsServerAndRollsBackAfterAMove(t *testing.T) {
 		t.Helper()
 		for i, n := range s.Nodes {
 			s.Eventually("the pool has the snapshot's disk only on the server's host", harness.ActLimit, func() error {
-				out, err := n.Host.Run(s.Ctx, "find", n.Host.DataDir()+"-slow", "-type", "f", "-path", "*-disk[0-9]-*")
+				out, err := n.Host.Run(s.Ctx, "find", "/run/slow", "-type", "f", "-path", "*-disk[0-9]-*")
 				if err == nil && len(strings.Fields(out)) != counts[i] {
 					err = fmt.Errorf("%s has %q", n.Name(), out)
 				}

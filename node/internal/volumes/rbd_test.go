@@ -111,7 +111,7 @@ func TestRBD(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { b := r.open(t); test(subject{t, b}, b) })
 	}
-	for name, secret := range map[string][]byte{"every pair": nil, "every pair, encrypted": []byte("passphrase")} {
+	for name, secret := range map[string][]byte{"every pair": nil, "every encrypted pair": []byte("passphrase")} {
 		t.Run(name, func(t *testing.T) {
 			pools := filePools(t)
 			pools["ceph"] = r.open(t)
