@@ -93,8 +93,12 @@ func openTestCluster(ctx context.Context, p plan, binary, dir string) (_ *testCl
 	if p.networks && p.driver == simulated {
 		flags = append(flags, "--sim-networks")
 	}
+	env := func(node string) []string {
+		_ = os.WriteFile(pointsFile(dir, node), nil, 0o600) // Without the file, the daemon fails and says why.
+		return []string{failpoint.Variable + "=@" + pointsFile(dir, node)}
+	}
 	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: p.nodes, Driver: p.driver, DiskMiB: diskFor(p.driver), Flags: flags, Outside: p.networks,
-		Prepare: p.installFormer})
+		Prepare: p.installFormer, Env: env})
 	if err != nil {
 		return nil, err
 	}
@@ -111,12 +115,6 @@ func openTestCluster(ctx context.Context, p plan, binary, dir string) (_ *testCl
 
 // prepare makes files and objects, and begins to watch.
 func (t *testCluster) prepare(ctx context.Context, p plan) error {
-	for _, one := range t.peers {
-		if err := one.setPoints(""); err != nil {
-			return err
-		}
-		one.Env = []string{failpoint.Variable + "=@" + one.points()}
-	}
 	out, err := os.Create(filepath.Join(t.dir, "history.jsonl"))
 	if err != nil {
 		return err

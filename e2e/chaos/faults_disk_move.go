@@ -66,19 +66,8 @@ func (n *nemesis) moveUntil(ctx context.Context, p *peer, server, step string) (
 		return m, err
 	}
 	defer func() { err = errors.Join(err, p.setPoints("")) }()
-	if err := errors.Join(p.kill(), p.raise()); err != nil { // A node's first daemon has no failpoints.
-		return m, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	if err := n.await(ctx, "the daemon is back", func() error {
-		if left := n.disagreed(ctx); len(left) > 0 {
-			return fmt.Errorf("%q", left)
-		}
-		return nil
-	}); err != nil {
-		return m, err
-	}
 	var got audit.DiskMoves
 	for _, pool := range []string{audit.SharedType, cluster.DefaultVolumeType} { // The disk's own pool is refused.
 		body := map[string]any{"server": server, "pool": pool, "disks": []string{"vda"}, "allow_no_ha": true}

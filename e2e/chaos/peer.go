@@ -269,7 +269,9 @@ func (p *peer) enforce(n lease.Notice, boot time.Time, now time.Duration) {
 }
 
 // points is the file that says where the daemon is to fail.
-func (p *peer) points() string { return filepath.Join(p.cluster.dir, p.Name()+".points") }
+func (p *peer) points() string { return pointsFile(p.cluster.dir, p.Name()) }
+
+func pointsFile(dir, node string) string { return filepath.Join(dir, node+".points") }
 
 // setPoints says where the daemon fails from now on.
 func (p *peer) setPoints(spec string) error {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -47,9 +48,15 @@ func TestPoolSnapshot_FollowsItsServerAndRollsBackAfterAMove(t *testing.T) {
 	inPool(0, 1)
 
 	s.Kilonova(l.Via, "server", "move-disks", "web", "--pool", "fast")
+	before := l.Report()
 	s.Kilonova(l.Via, "snapshot", "rollback", "web", "early", "--yes")
 	l.AwaitStatus("ACTIVE")
-	l.Report()
+	l.AwaitReport(func(now, before guest.Console) error {
+		if !now.Ready || now.Count == 0 || now.ID == before.ID {
+			return fmt.Errorf("its boots are %+v", now.Boots)
+		}
+		return nil
+	}, before)
 	if got := l.Command("echo $(for d in vda vdb; do dd if=/dev/$d bs=4096 skip=200000 count=1 2>/dev/null | head -n 1; done)"); got != "early early" {
 		t.Errorf("after the rollback, the disks hold %q", got)
 	}
