@@ -54,7 +54,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
       await page.getByRole("menuitem").allTextContents(),
-      "Start,Hard reboot,Shelve,Take snapshot,Back up,Clone,Save as image,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
+      "Start,Hard reboot,Shelve,Take snapshot,Back up,Clone,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
         ",",
       ),
     );
