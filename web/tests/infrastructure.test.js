@@ -36,7 +36,8 @@ suite(
       await createVolume(api, { name: "archive", size: 40 });
       const page = await login(t, browser, cluster.url, data.admin);
       await navigate(page, "Storage");
-      await row(page, "Local disks").filter({ hasText: "2 of 2 hosts" }).getByText("103 GiB").waitFor();
+      // The three servers count. A blank volume takes space only once it is attached.
+      await row(page, "Local disks").filter({ hasText: "2 of 2 hosts" }).getByText("60 GiB").waitFor();
       await row(page, "Shared directory")
         .filter({ hasText: "2 of 2 hosts" })
         .getByText(/iB of .*iB/)
