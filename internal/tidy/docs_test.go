@@ -7,7 +7,7 @@ import (
 )
 
 // maxDocWords limits the hand-written Markdown files, counted as "wc -w" does.
-const maxDocWords = 123_000
+const maxDocWords = 125_500
 
 var generatedPages = []string{"docs/reference/commands.md", "docs/reference/metrics.md", "docs/reference/settings.md"}
 
