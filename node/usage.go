@@ -13,6 +13,9 @@ import (
 // usageFile holds the usage history, in the data directory.
 const usageFile = "usage.bin"
 
+// capacityFile holds the history of the cluster, its nodes, its projects and its pools, on a voter.
+const capacityFile = "capacity.bin"
+
 // simUsageInterval is the time between samples of simulated guests, which cost almost nothing.
 const simUsageInterval = 5 * time.Second
 

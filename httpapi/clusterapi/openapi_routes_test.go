@@ -84,6 +84,9 @@ var operations = []operation{
 	{"POST /keys/{keys}/rotate", admin, 200, clusterapi.RotateRequest{}, clusterapi.Rotation{}, "Start or force a rotation", "#keys"},
 
 	{"GET /search?q&limit", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Find objects by name, address or ID", "search.md#search"},
+	{"GET /server-tree?by&open&q&all_projects&limit", reader, 200, nil, clusterapi.ServerTree{}, "Group servers by host or project", "search.md#tree"},
+	{"GET /capacity?range&node&project&pool", reader, 200, nil, object{"capacity": clusterapi.Capacity{}},
+		"Show the history and the trends of the cluster, a node, a project or a pool", "usage.md#capacity"},
 	{"GET /names?ids", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Look up the names of objects", "search.md#names"},
 	{"GET /instances?q&status&tag&host&protected&all_projects&sort&descending&limit&offset", reader, 200, nil, clusterapi.Instances{},
 		"List servers with their load and protection", "search.md#servers"},
@@ -240,7 +243,9 @@ var parameterSchemas = map[string]object{
 	"purge": {"type": "boolean"}, "days": {"type": "integer"},
 	"/instances status": {"type": "string"},
 	"since":             {"type": "string", "format": "date-time"},
-	"range":             {"type": "string", "enum": []string{"hour", "day", "week"}},
+	"range":             {"type": "string", "enum": []string{"hour", "day", "week", "month", "year"}},
+	"/capacity range":   {"type": "string", "enum": []string{"day", "week", "month", "year"}},
+	"by":                {"type": "string", "enum": []string{"project", "host"}},
 	"keys":              {"type": "string", "enum": enums["Rotation.keys"]},
 	"result":            {"type": "string", "enum": enums["Event.result"]},
 	"kind":              {"type": "string", "enum": enums["Backup.kind"]},
@@ -256,6 +261,9 @@ var schemaNames = map[string]string{
 // The rest is what Go's types do not say. Keys are a schema's name and a property.
 
 var enums = map[string][]string{
+	"Trend.state":               {"full", "too_little_history", "no_growth", "growing", "distant", "filling"},
+	"Capacity.kind":             {"cluster", "node", "project", "pool"},
+	"CapacityResource.unit":     {"count", "bytes", "share"},
 	"Node.state":                {"up", "down"},
 	"Node.role":                 {"hypervisor", "witness"},
 	"Node.raft":                 {"leader", "voter", "spare", "stream", "none"},

@@ -206,6 +206,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	}
 	config, r := e.config(), chi.NewRouter()
 	config.Space, config.Files, config.Stopper = &fixedSpace{}, fakeFiles{}, idleHost{}
+	config.Capacities = growingCapacity{}
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
@@ -260,7 +261,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 		/ceph-pools/fast/space /shared-dir/space /nodes/node-1/disks`, "ID", webID)) {
 		e.do("GET "+path, "")
 	}
-	for _, path := range []string{"/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {
+	for _, path := range []string{"/server-tree", "/capacity?project=demo", "/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {
 		e.do("GET "+path, "")
 	}
 	for _, request := range []string{"POST /nodes/node-1/undrain", "DELETE /tokens/t1", "DELETE /webhooks/chat", "POST /recovery"} {

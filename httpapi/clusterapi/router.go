@@ -55,6 +55,8 @@ type Config struct {
 	Prober Prober        // nil: an incident begins when gossip reports a node as down
 	Guests GuestExecutor // nil: commands cannot be run in guests
 
+	Capacities CapacityReader // nil: capacities have no history
+
 	Planner MovePlanner // nil: no moves are suggested
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles
@@ -185,6 +187,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/server-options", handle(s.serverOptions))
 		r.Get("/events", s.events)
 		r.Get("/instances", s.scoped(s.listInstances))
+		s.overviewRoutes(r)
 		r.Get("/search", s.scoped(search))
 		r.Get("/names", s.scoped(listNames))
 		r.Get("/tasks", s.scoped(s.listTasks))
@@ -253,6 +256,11 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 			rest.Reply(w, status, body)
 		}
 	}
+}
+
+func (s *server) overviewRoutes(r chi.Router) {
+	r.Get("/server-tree", s.scoped(s.serverTree))
+	r.Get("/capacity", s.scoped(s.showCapacity))
 }
 
 func (s *server) diskCopyRoutes(r chi.Router) {

@@ -13,6 +13,8 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
+var usageRanges = []string{"hour", "day", "week", "month", "year"}
+
 // Usage is what an instance or a node used, in steps of equal length.
 type Usage struct {
 	Step   int64                 `json:"step"`   // seconds
@@ -80,8 +82,8 @@ func (s *server) nodeUsage(r *http.Request) (any, error) {
 
 func (s *server) history(r *http.Request, node cluster.NodeID, id cluster.InstanceID) (any, error) {
 	span := cmp.Or(r.URL.Query().Get("range"), "hour")
-	if !slices.Contains([]string{"hour", "day", "week"}, span) {
-		return nil, cluster.Errorf(cluster.Invalid, "The range must be hour, day or week.")
+	if !slices.Contains(usageRanges, span) {
+		return nil, cluster.Errorf(cluster.Invalid, "The range must be hour, day, week, month or year.")
 	}
 	usage, err := s.Usage.History(r.Context(), node, id, span)
 	if err != nil {

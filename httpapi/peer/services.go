@@ -30,6 +30,7 @@ type Services struct {
 	Scrubs     Scrubs
 	Usage      UsageStore
 	GuestLoads GuestLoadStore
+	Capacities CapacityStore
 	Traffic    TrafficStore
 	Power      PowerReporter
 	Log        *slog.Logger

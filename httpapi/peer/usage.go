@@ -36,7 +36,7 @@ type HostUsage struct {
 // UsageStore holds what this node has recorded of its host and its guests.
 type UsageStore interface {
 	// History returns the history of an instance on this node, or of the host if id is empty. The
-	// span is "hour", "day" or "week".
+	// span is "hour", "day", "week", "month" or "year".
 	History(id cluster.InstanceID, span string) (UsageHistory, error)
 
 	// Latest returns the host's latest sample. The code is Unavailable if there is no recent one.
@@ -61,6 +61,7 @@ type GuestLoadStore interface {
 }
 
 func (s *server) usageRoutes(r chi.Router) {
+	s.capacityRoutes(r)
 	if s.GuestLoads != nil {
 		r.Get("/v1/usage/guests", func(w http.ResponseWriter, _ *http.Request) { reply(w, s.GuestLoads.GuestLoads()) })
 	}

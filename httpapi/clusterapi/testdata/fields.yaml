@@ -15,6 +15,19 @@ Overview:
 Shutdown:
   status: '`none`, `stopping`, `failed` or `stopped`.'
   forced_off: The names of the servers whose power was cut.
+TreeGroup:
+  name: Empty for the servers that are on no host.
+  failed: How many of its servers are in error.
+  open: Whether `servers` was filled.
+CapacityResource:
+  used: The present value; null if it is unknown.
+  limit: The capacity or the quota; null if there is none or it is unknown.
+  values: The average of each step; null for a gap.
+Trend:
+  state: See [Trends](usage.md#trends).
+  days: How many of the last 30 days have a value.
+  per_day: The growth, in the resource's unit.
+  full_on: A date in UTC, for the state `filling`.
 StoragePool:
   kind: '`dir`, `shared-dir` or `ceph`.'
   status: '`ready`, `degraded` (some nodes cannot use it), `unavailable` or `draining`.'

@@ -1,19 +1,20 @@
-// Package usage samples what a node's host and guests use, and keeps a week of history.
+// Package usage samples what a node's host and guests use, and keeps a year of history.
 //
 // A Recorder reads the counters of all guests with one call to the hypervisor, turns them into
-// rates, and averages those over the steps of three ranges: an hour, a day and a week. A Reader
+// rates, and averages those over the steps of five ranges, from an hour to a year. A Reader
 // answers for any node, by asking that node's Recorder. A GuestSurvey keeps the latest samples of
-// all nodes' guests for as long as clients ask for them.
+// all nodes' guests for as long as clients ask for them. On each voter, a CapacityRecorder keeps
+// histories of the same kind for the cluster, its nodes, its projects and its pools.
 //
 // # Guarantees
 //
 // A counter that starts again from zero, or a device that is added or removed, never shows as a
-// spike. A history grows as it fills, to about 6 kB. It is not replicated: it is saved in one file
+// spike. A history grows as it fills, to about 14 kB. It is not replicated: it is saved in one file
 // of the data directory, and a damaged file is discarded. When an instance is on another node, the
 // Recorder sends the history there and retries until that node has it. It drops the history of a
 // deleted instance once a quorum confirms the deletion.
 //
 // # Concurrency
 //
-// Recorder, Reader and GuestSurvey are safe for concurrent use. Each Run may be called once.
+// All exported types are safe for concurrent use. Each Run may be called once.
 package usage

@@ -13,10 +13,27 @@ import (
 // histories are by instance. The host's has the empty ID.
 type histories map[cluster.InstanceID]*history
 
+// of returns a history, which it creates if needed.
+func (all histories) of(id cluster.InstanceID) *history {
+	all[id] = all.orEmpty(id)
+	return all[id]
+}
+
+// orEmpty returns a history, or an empty one that it does not keep.
+func (all histories) orEmpty(id cluster.InstanceID) *history {
+	if h := all[id]; h != nil {
+		return h
+	}
+	return &history{}
+}
+
 // magic begins encoded histories, in the file and between nodes. Each history follows as the
 // length of its ID in one byte, the ID, and for each span a timelineHeader and the points. The
 // CRC-32 of all that comes last. Numbers are little-endian.
-const magic = "kilonova usage 1\n"
+const magic = "kilonova usage 2\n"
+
+// weekMagic begins the format of 0.3.0 and earlier, whose histories end with the week.
+const weekMagic = "kilonova usage 1\n"
 
 type timelineHeader struct {
 	First         int64
@@ -28,18 +45,23 @@ var order = binary.LittleEndian
 
 const pointBytes = 2 * seriesCount
 
-func encodeHistories(all histories) []byte {
+func encodeHistories(all histories) []byte { return encodeSpans(all, magic, len(spans)) }
+
+// encodeWeeks encodes histories for a node that runs 0.3.0 or earlier.
+func encodeWeeks(all histories) []byte { return encodeSpans(all, weekMagic, weekSpan+1) }
+
+func encodeSpans(all histories, magic string, count int) []byte {
 	size := len(magic) + crc32.Size
 	for id, h := range all {
 		size += 1 + len(id)
-		for i := range h {
+		for i := range count {
 			size += binary.Size(timelineHeader{}) + pointBytes*len(h[i].points)
 		}
 	}
 	b := append(make([]byte, 0, size), magic...)
 	for id, h := range all {
 		b = append(append(b, byte(len(id))), id...)
-		for i := range h {
+		for i := range count {
 			t := &h[i]
 			b, _ = binary.Append(b, order, timelineHeader{t.first, uint16(len(t.points)), t.sums, t.weights}) // its size is fixed
 			for _, p := range t.points {
@@ -55,7 +77,11 @@ func encodeHistories(all histories) []byte {
 var errMalformed = errors.New("a history is malformed")
 
 func decodeHistories(b []byte) (histories, error) {
-	if len(b) < len(magic)+crc32.Size || !bytes.HasPrefix(b, []byte(magic)) {
+	stored, old := spans[:], bytes.HasPrefix(b, []byte(weekMagic))
+	if old {
+		stored = spans[:weekSpan+1]
+	}
+	if len(b) < len(magic)+crc32.Size || !old && !bytes.HasPrefix(b, []byte(magic)) {
 		return nil, errors.New("the format is unknown")
 	}
 	end := len(b) - crc32.Size
@@ -70,11 +96,14 @@ func decodeHistories(b []byte) (histories, error) {
 		}
 		h := &history{}
 		all[cluster.InstanceID(b[1:n])], b = h, b[n:]
-		for i, sp := range spans {
+		for i, sp := range stored {
 			var ok bool
 			if b, ok = h[i].load(b, sp); !ok {
 				return nil, errMalformed
 			}
+		}
+		if old {
+			h.extendWeek()
 		}
 	}
 	return all, nil

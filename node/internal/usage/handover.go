@@ -14,7 +14,7 @@ const (
 	followEvery = 2 * time.Second
 
 	// handOverBatch histories fit into one request to a peer.
-	handOverBatch = 100
+	handOverBatch = 64
 )
 
 // followInstances sends histories after their instances, and drops those of deleted ones. It looks
@@ -101,12 +101,15 @@ func (r *Recorder) handOver(ctx context.Context, node cluster.NodeID, ids []clus
 		batch := histories{}
 		r.mu.Lock()
 		for _, id := range part {
-			batch[id] = r.historyOf(id)
+			batch[id] = r.histories.of(id)
 		}
-		b := encodeHistories(batch)
+		b, weeks := encodeHistories(batch), encodeWeeks(batch)
 		r.mu.Unlock()
 		limited, cancel := context.WithTimeout(ctx, peerTimeout)
 		err := r.cfg.Peers.HandOverUsage(limited, node, b)
+		if cluster.CodeOf(err) == cluster.Invalid { // The node is not upgraded yet.
+			err = r.cfg.Peers.HandOverUsage(limited, node, weeks)
+		}
 		cancel()
 		if err != nil {
 			return err
@@ -138,7 +141,7 @@ func (r *Recorder) Adopt(encoded []byte) error {
 		}
 	}
 	for id, h := range all {
-		r.historyOf(id).merge(h)
+		r.histories.of(id).merge(h)
 	}
 	return nil
 }

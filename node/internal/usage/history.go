@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 )
 
@@ -15,7 +16,24 @@ type span struct {
 	steps int64
 }
 
-var spans = [...]span{{"hour", 30, 120}, {"day", 15 * 60, 96}, {"week", 60 * 60, 168}}
+var spans = [...]span{
+	{"hour", 30, 120}, {"day", 15 * 60, 96}, {"week", 60 * 60, 168}, {"month", 3 * 60 * 60, 240}, {"year", 24 * 60 * 60, 365},
+}
+
+// These are positions in spans.
+const (
+	hourSpan = 0
+	weekSpan = 2
+	yearSpan = 4
+)
+
+func spanNamed(name string) (int, error) {
+	i := slices.IndexFunc(spans[:], func(s span) bool { return s.name == name })
+	if i < 0 {
+		return 0, cluster.Errorf(cluster.Invalid, "The range must be hour, day, week, month or year.")
+	}
+	return i, nil
+}
 
 // slot numbers the steps since the Unix epoch.
 func (s span) slot(t time.Time) int64 { return t.Unix() / s.step }
@@ -38,12 +56,43 @@ type history [len(spans)]timeline
 // add records a sample that covers the given time up to end, in the step that holds its middle.
 func (h *history) add(s sample, end time.Time, covers time.Duration) {
 	for i, sp := range spans {
-		t := &h[i]
-		t.endAt(sp.slot(end.Add(-covers/2)), sp)
-		for series, v := range s {
-			if !math.IsNaN(v) {
-				t.accumulate(series, float32(v*covers.Seconds()), float32(covers.Seconds()))
+		h[i].add(s, sp.slot(end.Add(-covers/2)), covers, sp)
+	}
+}
+
+// add records a sample in a slot. It ignores one that would erase more than a week of samples: a
+// host that starts with its clock far behind must not lose its year.
+func (t *timeline) add(s sample, slot int64, covers time.Duration, sp span) {
+	var erased int64
+	for later := max(slot+1, t.first); later <= t.last(); later++ {
+		if t.at(later) != (point{}) {
+			erased += sp.step
+		}
+	}
+	if week := spans[weekSpan]; erased > week.step*week.steps {
+		return
+	}
+	t.endAt(slot, sp)
+	for series, v := range s {
+		if !math.IsNaN(v) {
+			t.accumulate(series, float32(v*covers.Seconds()), float32(covers.Seconds()))
+		}
+	}
+}
+
+// extendWeek derives the month and the year from the week, for a history that was stored without them.
+func (h *history) extendWeek() {
+	week, step := &h[weekSpan], spans[weekSpan].step
+	for i, p := range week.points {
+		s := unknownSample()
+		for series, v := range p {
+			if v != unknown {
+				s[series] = v.float()
 			}
+		}
+		for longer := weekSpan + 1; longer < len(spans); longer++ {
+			sp := spans[longer]
+			h[longer].add(s, (week.first+int64(i))*step/sp.step, time.Duration(step)*time.Second, sp)
 		}
 	}
 }
@@ -120,10 +169,17 @@ func (h *history) merge(other *history) {
 	}
 }
 
+// fill is merge for a history of the same samples, which must not count twice. It changes other.
+func (h *history) fill(other *history) {
+	for i := range other {
+		other[i].sums, other[i].weights = [seriesCount]float32{}, [seriesCount]float32{}
+	}
+	h.merge(other)
+}
+
 // expired reports whether no range shows any of the history.
 func (h *history) expired(now time.Time) bool {
-	week := len(spans) - 1
-	return h[week].last() <= spans[week].slot(now)-spans[week].steps
+	return h[yearSpan].last() <= spans[yearSpan].slot(now)-spans[yearSpan].steps
 }
 
 // render returns the first count series of a span. It ends with the step that holds sampled, or

@@ -3,8 +3,11 @@ package usage
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 const week = 7 * 24 * time.Hour
@@ -51,7 +54,7 @@ func TestHistory_AveragesAndKeepsGaps(t *testing.T) {
 	wantTail(t, values(h, 1, 32*time.Minute), -1, 300, -1, 8)
 }
 
-// A history allocates as it fills, and stops growing after a week.
+// A history allocates as it fills, and stops growing after a year.
 func TestHistory_IsBounded(t *testing.T) {
 	size := func(h *history) (n int) {
 		for i := range h {
@@ -62,17 +65,19 @@ func TestHistory_IsBounded(t *testing.T) {
 	if n := size(steady(1, 0, time.Minute)); n > 100 {
 		t.Errorf("a minute takes %d bytes", n)
 	}
-	h := steady(1, 0, week+5*time.Hour)
-	if n := size(h); n > 5400 || handOverBatch*len(encodeHistories(histories{"id": h})) > 1<<20 {
-		t.Errorf("a week takes %d bytes", n)
+	const end = 53 * week
+	h := steady(1, 0, end)
+	stored := len(encodeHistories(histories{cluster.InstanceID(strings.Repeat("i", 255)): h}))
+	if n := size(h); n > 14000 || handOverBatch*stored > 1<<20 || capacityPageSize*stored*4/3 > 1<<20 {
+		t.Errorf("a year takes %d bytes", n)
 	}
 	for span := range spans {
-		if got := values(h, span, week+5*time.Hour); slices.Contains(got, -1) {
+		if got := values(h, span, end); slices.Contains(got, -1) {
 			t.Errorf("the %s has gaps: %v", spans[span].name, got)
 		}
 	}
-	if h.expired(epoch.Add(2*week)) || !h.expired(epoch.Add(2*week+5*time.Hour)) {
-		t.Error("the history does not expire a week after its last sample")
+	if h.expired(epoch.Add(end+51*week)) || !h.expired(epoch.Add(end+53*week)) {
+		t.Error("the history does not expire a year after its last sample")
 	}
 }
 

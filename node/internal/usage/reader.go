@@ -58,6 +58,8 @@ func (r *Reader) History(ctx context.Context, node cluster.NodeID, id cluster.In
 	switch {
 	case errors.Is(err, peer.ErrNoUsage):
 		err = cluster.Errorf(cluster.Conflict, "%s runs an older version that does not record usage.", host)
+	case cluster.CodeOf(err) == cluster.Invalid:
+		err = cluster.Errorf(cluster.Conflict, "%s runs an older version that keeps only a week of usage.", host)
 	case err != nil && !errors.As(err, &coded):
 		err = cluster.Errorf(cluster.Unavailable, "%s is not responding, so its usage is not available.", host)
 	}

@@ -2,17 +2,12 @@ package usage
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"math"
-	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
@@ -88,18 +83,7 @@ type hostState struct {
 
 // NewRecorder returns a Recorder with the histories of Config.File, if that is readable.
 func NewRecorder(c Config) *Recorder {
-	r := &Recorder{cfg: c, now: time.Now}
-	b, err := os.ReadFile(c.File)
-	if err == nil {
-		r.histories, err = decodeHistories(b)
-	}
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			c.Log.Warn("failed to read the usage history, starting with an empty one", "file", c.File, "err", err)
-		}
-		r.histories = histories{}
-	}
-	return r
+	return &Recorder{cfg: c, now: time.Now, histories: loadHistories(c.File, c.Log)}
 }
 
 // Run samples until ctx ends, and then saves the histories.
@@ -157,7 +141,7 @@ func (r *Recorder) sampleHost(ctx context.Context) error {
 	defer r.mu.Unlock()
 	s := r.host.read(u.Usage, now)
 	s[diskUsed] = float64(u.DiskUsedBytes)
-	r.historyOf("").add(s, now, r.covered(r.host.at, now))
+	r.histories.of("").add(s, now, r.covered(r.host.at, now))
 	r.host.reading, r.host.cpu, r.host.at = u, s[cpu], now
 	return nil
 }
@@ -183,34 +167,19 @@ func (r *Recorder) sampleGuests(ctx context.Context) error {
 			m = &meter{}
 		}
 		meters[id] = m
-		r.historyOf(id).add(m.read(u, now), now, covers)
+		r.histories.of(id).add(m.read(u, now), now, covers)
 	}
 	r.guests, r.guestsAt = meters, now
 	return nil
 }
 
-// historyOf returns a history, which it creates if needed. The caller holds r.mu.
-func (r *Recorder) historyOf(id cluster.InstanceID) *history {
-	if r.histories[id] == nil {
-		r.histories[id] = &history{}
-	}
-	return r.histories[id]
-}
-
-func (r *Recorder) save() {
-	r.mu.Lock()
-	b := encodeHistories(r.histories)
-	r.mu.Unlock()
-	if err := durable.Replace(r.cfg.File, b); err != nil {
-		r.cfg.Log.Warn("failed to save the usage history, a restart will lose its latest part", "err", err)
-	}
-}
+func (r *Recorder) save() { saveHistories(r.cfg.File, &r.mu, r.histories, r.cfg.Log) }
 
 // History implements peer.UsageStore. An instance that has not run has only gaps.
 func (r *Recorder) History(id cluster.InstanceID, name string) (peer.UsageHistory, error) {
-	i := slices.IndexFunc(spans[:], func(s span) bool { return s.name == name })
-	if i < 0 {
-		return peer.UsageHistory{}, cluster.Errorf(cluster.Invalid, "The range must be hour, day or week.")
+	i, err := spanNamed(name)
+	if err != nil {
+		return peer.UsageHistory{}, err
 	}
 	count := diskUsed
 	if id == "" {
@@ -218,11 +187,7 @@ func (r *Recorder) History(id cluster.InstanceID, name string) (peer.UsageHistor
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	h := r.histories[id]
-	if h == nil {
-		h = &history{}
-	}
-	return h[i].render(spans[i], count, r.now().Add(-r.cfg.Interval)), nil
+	return r.histories.orEmpty(id)[i].render(spans[i], count, r.now().Add(-r.cfg.Interval)), nil
 }
 
 // Latest implements peer.UsageStore.

@@ -1,0 +1,103 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// Capacity is the history and the trends of the cluster, a node, a project or a pool.
+type Capacity struct {
+	Kind string `json:"kind"`
+	Ref
+	Step      int64              `json:"step"`  // seconds
+	Times     []int64            `json:"times"` // when each step began, in Unix seconds
+	Resources []CapacityResource `json:"resources"`
+}
+
+// CapacityResource is the use of one resource.
+type CapacityResource struct {
+	Name   string     `json:"name"`
+	Unit   string     `json:"unit"`
+	Used   *float64   `json:"used"`   // now; nil: unknown
+	Limit  *float64   `json:"limit"`  // nil: there is none, or it is unknown
+	Values []*float64 `json:"values"` // one for each time; nil: unknown
+	Trend  Trend      `json:"trend"`
+}
+
+// CapacityReader reads the histories that the voters keep of CapacitySubjects.
+type CapacityReader interface {
+	// CapacityHistory returns a subject's history over a span, and by the day over a year. The
+	// series are named after its gauges. The code is Unavailable if no voter answers.
+	CapacityHistory(ctx context.Context, subject CapacitySubject, span string) (ranged, daily Usage, err error)
+}
+
+func (s *server) showCapacity(r *scopedRead) (any, error) {
+	span := cmp.Or(r.URL.Query().Get("range"), "month")
+	if !slices.Contains(usageRanges[1:], span) {
+		return nil, cluster.Errorf(cluster.Invalid, "The range must be day, week, month or year.")
+	}
+	subject, err := s.capacitySubject(r)
+	if err != nil {
+		return nil, err
+	}
+	if s.Capacities == nil {
+		return nil, cluster.Errorf(cluster.Unsupported, "This node has no history of capacities.")
+	}
+	ranged, daily, err := s.Capacities.CapacityHistory(r.Context(), subject, span)
+	if err != nil {
+		return nil, err
+	}
+	out := Capacity{Kind: subject.Kind, Ref: subject.Ref, Step: ranged.Step, Times: ranged.Times}
+	for _, g := range subject.Gauges {
+		res := CapacityResource{Name: g.Name, Unit: g.Unit, Values: ranged.Series[g.Name], Trend: trendOf(g, daily.Series[g.Name], time.Now())}
+		if !math.IsNaN(g.Used) {
+			res.Used = &g.Used
+		}
+		if g.Limit >= 0 {
+			res.Limit = &g.Limit
+		}
+		out.Resources = append(out.Resources, res)
+	}
+	return map[string]any{"capacity": out}, nil
+}
+
+// capacitySubject returns what a request asks about, if the caller may see that.
+func (s *server) capacitySubject(r *scopedRead) (none CapacitySubject, err error) {
+	query := r.URL.Query()
+	node, project, pool := query.Get("node"), query.Get("project"), query.Get("pool")
+	switch {
+	case len(node+project+pool) > max(len(node), len(project), len(pool)):
+		return none, cluster.Errorf(cluster.Invalid, "Give only one of node, project and pool.")
+	case project != "":
+		p, ok := r.view.Project(cluster.ProjectID(project))
+		if own, known := r.view.Project(r.own); !ok && known && own.Name == project {
+			p, ok = own, true
+		} else if !ok {
+			p, ok = r.view.ProjectNamed(project)
+		}
+		if !ok || !r.sees(p.ID) {
+			return none, cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", project)
+		}
+		return projectCapacity(r.view, p), nil
+	case !r.admin:
+		return none, cluster.Errorf(cluster.Forbidden, "Only administrators see the capacity of the cluster, its nodes and its pools. Name your project.")
+	case pool != "":
+		b, ok := r.view.Pool(pool)
+		if !ok {
+			return none, missingPool(pool)
+		}
+		return poolCapacity(r.view, b), nil
+	case node != "":
+		n, err := findNode(r.view, node)
+		if err != nil {
+			return none, err
+		}
+		return nodeCapacity(r.view, n, samplesByNode(s.Usage.Latest(r.Context()))), nil
+	}
+	return clusterCapacity(r.view, samplesByNode(s.Usage.Latest(r.Context()))), nil
+}
