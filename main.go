@@ -4,7 +4,7 @@ package main
 
 import (
 	"cmp"
-	_ "embed"
+	"embed"
 	"os"
 	"strings"
 
@@ -17,4 +17,9 @@ var version string
 //go:embed VERSION
 var versionFile string
 
-func main() { os.Exit(cli.Main(cmp.Or(version, strings.TrimSpace(versionFile)))) }
+// manual is embedded here, so that an edit of a page recompiles no other package.
+//
+//go:embed *.md docs
+var manual embed.FS
+
+func main() { os.Exit(cli.Main(cmp.Or(version, strings.TrimSpace(versionFile)), manual)) }

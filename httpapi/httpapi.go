@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"io/fs"
 	"log/slog"
 	"net/http"
 
@@ -25,6 +26,8 @@ type Config struct {
 
 	Metrics http.Handler // /metrics
 	Health  http.Handler // /readyz and /healthz: can the cluster be used through this node? nil: always
+
+	Manual fs.FS // Markdown pages, under /ui/manual; nil: none
 
 	Log      *slog.Logger    // nil: slog's default
 	Observer rest.Observer   // nil: nobody is told of requests
@@ -88,7 +91,7 @@ func New(c Config) http.Handler {
 	}
 	r.Get("/livez", alive)
 	r.Head("/livez", alive)
-	mountUI(r)
+	mountUI(r, c.Manual)
 	r.Get("/", browsersToUI(index(mounts)))
 	r.NotFound(rest.NotFoundPage)
 	r.MethodNotAllowed(rest.NotFoundPage)

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"io/fs"
 	"net/http"
 	"strings"
 
@@ -9,9 +10,9 @@ import (
 	"github.com/kilonova/kilonova/httpapi/internal/ui"
 )
 
-// mountUI serves the web UI.
-func mountUI(r chi.Router) {
-	files := ui.Handler()
+// mountUI serves the web UI and the manual.
+func mountUI(r chi.Router, pages fs.FS) {
+	files := ui.WithManual(ui.Handler(), pages)
 	r.Method(http.MethodGet, ui.Path+"*", files)
 	r.Method(http.MethodHead, ui.Path+"*", files)
 	r.Get(strings.TrimSuffix(ui.Path, "/"), redirectToUI)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -70,6 +71,8 @@ type Networks struct {
 }
 
 // Config is what an operator sets for a node.
+//
+// tidy: its released fields cannot move into parts.
 type Config struct {
 	Bind      string // IP address of every port
 	MovedFrom string // the operator's word that this machine had this address when it was enrolled, and has Bind now; "": it did not move
@@ -92,6 +95,7 @@ type Config struct {
 	SnapshotEvery uint64 // entries of the log from one snapshot of the state to the next; 0: raftfsm's default
 	Log           *slog.Logger
 	Version       string
+	Manual        fs.FS // the Markdown pages that are served with the web UI; nil: none
 
 	seams
 }

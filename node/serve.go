@@ -99,6 +99,9 @@ func (n *node) serve() (*servers, error) {
 	s.after.begin(loads.Run)
 	clusterCfg.Usage, clusterCfg.Prober, clusterCfg.Loads = reader, reader, loads
 	n.usage.Store(reader)
+	capacities := usage.NewCapacityRecorder(reader, n.transport.client, n.dir.file(capacityFile))
+	s.after.begin(capacities.Run)
+	clusterCfg.Capacities = capacities
 	clusterCfg.Planner = movePlanner{n}
 	jobs := importjobs.New(s.after.ctx, importjobs.Config{Node: n.id.Node, Cluster: n.state, DataDir: n.cfg.DataDir, Log: n.cfg.Log})
 	s.after.begin(jobs.Run)
@@ -110,7 +113,7 @@ func (n *node) serve() (*servers, error) {
 		Agreement: n.state, Pools: n.host.inventory.pools, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
-		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Traffic: n.host.networking, Log: n.cfg.Log,
+		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })
@@ -188,6 +191,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Cluster: clusterapi.Router(cluster),
 		Metrics: n.metricsHandler(tokens, cluster, s.usage),
 		Health:  health{n.state},
+		Manual:  n.cfg.Manual,
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
 		LoadBalancer: httpapi.MeteredLoadBalancerRouter(n.state, tokens, n.balancerTraffic),

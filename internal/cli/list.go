@@ -108,7 +108,7 @@ func (l listing[T]) grid(p printer, columns []column[T], items []T, names *nameC
 		}
 		out := &gridColumn{key: c.key, title: title}
 		for _, item := range items {
-			text := cell(c.of(item))
+			text := p.cell(c.of(item))
 			if p.forPeople() {
 				text = names.inCell(c.key, text)
 			}

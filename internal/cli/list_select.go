@@ -104,6 +104,9 @@ func filterItems[T any](all []column[T], items []T, filters []string, names *nam
 // each element of a list. An address matches without its network.
 func spellings(key string, value any, names *nameCache) []string {
 	texts := []string{cell(value), csvCell(value)}
+	if status, ok := value.(serverStatus); ok {
+		texts = append(texts, status.plain())
+	}
 	switch v := value.(type) {
 	case bool:
 		texts = append(texts, map[bool]string{true: "true", false: "false"}[v])

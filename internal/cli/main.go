@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/signal"
 	"syscall"
@@ -17,9 +18,12 @@ import (
 // version is what the program reports as its version. Main sets it once, before any command runs.
 var version = "devel"
 
-// Main runs the command line in os.Args as the given version, and returns the exit code.
-func Main(programVersion string) int {
-	version = cmp.Or(programVersion, version)
+// manualPages are the Markdown pages that a node serves. Main sets them once, too.
+var manualPages fs.FS
+
+// Main runs the command line in os.Args as the given version and with its manual, and returns the exit code.
+func Main(programVersion string, pages fs.FS) int {
+	version, manualPages = cmp.Or(programVersion, version), pages
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

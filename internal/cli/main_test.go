@@ -11,7 +11,7 @@ const runsMain = "CLI_TEST_RUNS_MAIN"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(runsMain) != "" {
-		os.Exit(Main(""))
+		os.Exit(Main("", nil))
 	}
 	typedByPerson = func() bool { return true }
 	cache, err := os.MkdirTemp("", "kn-cache")

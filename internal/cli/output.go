@@ -53,7 +53,7 @@ func printOne[T any](p printer, columns []column[T], item T) error {
 		}
 	}
 	for _, c := range columns {
-		if text := cell(c.of(item)); text != "" {
+		if text := p.cell(c.of(item)); text != "" {
 			fmt.Fprintf(w, "%s\t%s\n", c.title, names.inDetail(c.key, text))
 		}
 	}

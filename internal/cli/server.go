@@ -35,6 +35,7 @@ func newServerCommand() *cobra.Command {
 		Short: "Manage servers (virtual machines)",
 	}
 	f.add(cmd)
+	cmd.AddCommand(newServerTreeCommand(f))
 	cmd.AddCommand(newServerMoveDisksCommand())
 	cmd.AddCommand(newServerCloneCommand(), newServerCertificatesCommand(f), newServerDevicesCommand(f), newServerCreateCommand(f), newServerListCommand(f), newServerDeleteCommand(f),
 		serverResource.command(f, "show SERVER", "Show a server, by name or ID",
@@ -87,7 +88,7 @@ func serverColumns(all bool) []column[serverRow] {
 	columns := []column[serverRow]{
 		{"ID", "id", func(s serverRow) any { return s.ID }},
 		{"Name", "name", func(s serverRow) any { return s.Name }},
-		{"Status", "status", func(s serverRow) any { return s.Status }},
+		{"Status", "status", func(s serverRow) any { return serverStatus(s.Status) }},
 		{"Addresses", "addresses", func(s serverRow) any { return addresses(s.Addresses) }},
 		{"Image", "image", func(s serverRow) any { return s.image }},
 		{"Flavor", "flavor", func(s serverRow) any { return flavorOf(s.Flavor) }},

@@ -43,7 +43,7 @@ const envPrefix = "KILONOVA_"
 // addFlags gives a command the settings of a node.
 func (s *settings) addFlags(cmd *cobra.Command) {
 	s.cfg = node.DefaultConfig()
-	s.cfg.Version = version
+	s.cfg.Version, s.cfg.Manual = version, manualPages
 	f := cmd.Flags()
 	f.StringVar(&s.configFile, "config", node.DefaultConfigFile, "YAML configuration file; its keys are the names of these flags")
 	f.StringVar(&s.cfg.Bind, "bind", "", "IP address on which other nodes and clients reach this host")

@@ -17,7 +17,8 @@ import (
 const usageHelp = `
 The table shows the latest value, the average and the highest value in the range, and a graph
 from oldest to newest in which a blank is a gap. A value is the average over one step: 30 seconds
-for an hour, 15 minutes for a day and an hour for a week. --output json prints every step.`
+for an hour, 15 minutes for a day, an hour for a week, 3 hours for a month and a day for a year.
+--output json prints every step.`
 
 func newServerUsageCommand(f *cloudFlags) *cobra.Command {
 	span := usageRange("hour")
@@ -48,7 +49,7 @@ func newNodeUsageCommand() *cobra.Command {
 // usageRange is the value of --range.
 type usageRange string
 
-var usageRanges = []string{"hour", "day", "week"}
+var usageRanges = []string{"hour", "day", "week", "month", "year"}
 
 func (r *usageRange) String() string { return string(*r) }
 func (r *usageRange) Type() string   { return "string" }
@@ -63,7 +64,7 @@ func (r *usageRange) Set(text string) error {
 
 func withUsageRange(cmd *cobra.Command, span *usageRange) *cobra.Command {
 	cmd.Long = cmd.Short + ".\n" + usageHelp
-	cmd.Flags().Var(span, "range", "how far to look back: hour, day or week")
+	cmd.Flags().Var(span, "range", "how far to look back: hour, day, week, month or year")
 	_ = cmd.RegisterFlagCompletionFunc("range", cobra.FixedCompletions(usageRanges, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	return cmd
 }
@@ -122,7 +123,7 @@ func summarize(values []*float64) (mean, peak float64, known bool) {
 	return sum / max(count, 1), peak, count > 0
 }
 
-// sparklineWidth divides the number of steps of every range.
+// sparklineWidth divides the number of steps of every range but the year, whose line is one longer.
 const sparklineWidth = 24
 
 // sparkline draws the highest value of each group of steps, on a scale from 0 to top.

@@ -42,6 +42,6 @@ func TestUsage_ShowsAServerAndItsHost(t *testing.T) {
 	if day := c.one("server usage web --range day"); day["step"] != 900.0 {
 		t.Errorf("the day is %v", day)
 	}
-	c.fails("hour, day, week", "server usage web --range year")
+	c.fails("hour, day, week", "server usage web --range decade")
 	c.fails("could not be found", "node usage n9")
 }

@@ -209,6 +209,7 @@ var owners = map[string][]string{
 	"github.com/getkin/kin-openapi":       {"httpapi/clusterapi"},               // only its tests
 	"github.com/coreos/go-oidc":           {"httpapi/identity", "internal/cli"}, // the client, and the tests' provider
 	"golang.org/x/oauth2":                 {"httpapi/identity"},
+	"github.com/yuin/goldmark":            {"httpapi/internal/manual"},
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
 	"github.com/stmcginnis/gofish":        {"internal/bmc"},
 	"github.com/tidwall/btree":            {"cluster"},

@@ -56,26 +56,29 @@ type file struct {
 }
 
 type handler struct {
-	files  map[string]func() file // each is read and compressed on first use
-	policy string
+	files map[string]func() file // each is read and compressed on first use
 }
 
 // Handler serves the requests whose path begins with Path. A path that names no file is one of the
 // UI's own pages, and gets index.html.
 func Handler() http.Handler {
-	h := &handler{files: map[string]func() file{}, policy: strings.Join(strings.Fields(policy), " ")}
+	h := &handler{files: map[string]func() file{}}
 	// The embedded files cannot fail to be read.
 	_ = fs.WalkDir(dist, "dist", func(name string, d fs.DirEntry, _ error) error {
 		if !d.IsDir() {
-			h.files[strings.TrimPrefix(name, "dist/")] = sync.OnceValue(func() file { return load(name) })
+			h.files[strings.TrimPrefix(name, "dist/")] = sync.OnceValue(func() file { return load(dist, name) })
 		}
 		return nil
 	})
 	return h
 }
 
-func load(name string) file {
-	plain, _ := dist.ReadFile(name)
+func load(from fs.FS, name string) file {
+	plain, _ := fs.ReadFile(from, name)
+	return newFile(plain)
+}
+
+func newFile(plain []byte) file {
 	var gzipped bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
 	_, _ = w.Write(plain) // A bytes.Buffer takes everything.
@@ -86,9 +89,7 @@ func load(name string) file {
 // ServeHTTP serves one file.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
-	header.Set("Content-Security-Policy", h.policy)
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Referrer-Policy", "no-referrer")
+	setPolicy(header)
 	name := strings.TrimPrefix(r.URL.Path, Path)
 	hashed := strings.HasPrefix(name, assets)
 	if h.files[name] == nil {
@@ -102,16 +103,26 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if hashed {
 		header.Set("Cache-Control", "public, max-age=31536000, immutable")
 	}
-	f := h.files[name]()
+	h.files[name]().serve(w, r, contentTypes[path.Ext(name)])
+}
+
+func setPolicy(header http.Header) {
+	header.Set("Content-Security-Policy", strings.Join(strings.Fields(policy), " "))
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("Referrer-Policy", "no-referrer")
+}
+
+func (f file) serve(w http.ResponseWriter, r *http.Request, contentType string) {
+	header := w.Header()
 	body, tag := f.plain, f.hash
 	if acceptsGzip(r) && r.Header.Get("Range") == "" {
 		body, tag = f.gzipped, tag+"-gzip"
 		header.Set("Content-Encoding", "gzip")
 	}
-	header.Set("Content-Type", contentTypes[path.Ext(name)])
+	header.Set("Content-Type", contentType)
 	header.Set("Vary", "Accept-Encoding")
 	header.Set("ETag", strconv.Quote(tag))
-	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(body))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 }
 
 func acceptsGzip(r *http.Request) bool {

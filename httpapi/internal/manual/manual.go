@@ -1,0 +1,134 @@
+package manual
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/url"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	"github.com/yuin/goldmark/text"
+)
+
+// Contents is the page that lists the others.
+const Contents = "docs/operations/README.md"
+
+// A Heading is a place in the manual that a link can point to.
+type Heading struct {
+	Title string `json:"title"`
+	Page  string `json:"page"` // the title of its page
+	Link  string `json:"link"` // the page's path and the anchor
+}
+
+// A Page is a rendered Markdown file.
+type Page struct {
+	HTML     []byte
+	Headings []Heading // the first is the title
+}
+
+var (
+	//go:embed page.html
+	layoutText string
+	layout     = template.Must(template.New("page").Parse(layoutText))
+
+	markdown = goldmark.New(goldmark.WithExtensions(
+		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)), // The policy forbids a style attribute.
+	))
+)
+
+// Render renders the page with a name. root is the URL path below which the pages are served.
+func Render(pages fs.FS, name, root string) (Page, error) {
+	source, err := fs.ReadFile(pages, name)
+	if err != nil {
+		return Page{}, err
+	}
+	doc := markdown.Parser().Parse(text.NewReader(source))
+	headings := anchorHeadings(doc, source, name)
+	for _, link := range nodesOf[*ast.Link](doc) {
+		if !resolves(pages, name, string(link.Destination)) {
+			unwrap(link)
+		}
+	}
+	for _, raw := range nodesOf[*ast.HTMLBlock](doc) {
+		raw.Parent().RemoveChild(raw.Parent(), raw)
+	}
+	var body, page bytes.Buffer
+	if err := markdown.Renderer().Render(&body, source, doc); err != nil {
+		return Page{}, fmt.Errorf("render %s: %w", name, err)
+	}
+	title := name
+	if len(headings) > 0 {
+		title = headings[0].Title
+	}
+	// A wide block scrolls, so the keyboard must be able to reach it.
+	html := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`).Replace(body.String())
+	err = layout.Execute(&page, map[string]any{"Title": title, "Root": root, "Contents": Contents, "Body": template.HTML(html)})
+	return Page{page.Bytes(), headings}, err
+}
+
+// nodesOf returns the nodes of one type, in the order of the text.
+func nodesOf[T ast.Node](root ast.Node) (found []T) {
+	_ = ast.Walk(root, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if match, ok := n.(T); ok && entering {
+			found = append(found, match)
+		}
+		return ast.WalkContinue, nil
+	})
+	return found
+}
+
+// anchorHeadings gives each heading the ID that GitHub would, and returns them.
+func anchorHeadings(doc ast.Node, source []byte, name string) (headings []Heading) {
+	seen := map[string]int{}
+	for _, h := range nodesOf[*ast.Heading](doc) {
+		var words strings.Builder
+		for _, t := range nodesOf[*ast.Text](h) {
+			words.Write(t.Value(source))
+		}
+		title := words.String()
+		id := strings.Map(anchorRune, title)
+		if seen[id]++; seen[id] > 1 {
+			id = fmt.Sprintf("%s-%d", id, seen[id]-1)
+		}
+		h.SetAttributeString("id", []byte(id))
+		headings = append(headings, Heading{Title: title, Link: name + "#" + id})
+		headings[len(headings)-1].Page = headings[0].Title
+	}
+	return headings
+}
+
+func anchorRune(r rune) rune {
+	switch {
+	case r == ' ':
+		return '-'
+	case r == '-' || r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r):
+		return unicode.ToLower(r)
+	}
+	return -1
+}
+
+// resolves reports whether a link on a page leads to another site or to one of the files.
+func resolves(pages fs.FS, name, destination string) bool {
+	u, err := url.Parse(destination)
+	if err != nil || u.IsAbs() || u.Path == "" {
+		return err == nil
+	}
+	info, err := fs.Stat(pages, path.Join(path.Dir(name), u.Path))
+	return err == nil && !info.IsDir()
+}
+
+// unwrap replaces a node with its children.
+func unwrap(n ast.Node) {
+	parent := n.Parent()
+	for n.HasChildren() {
+		parent.InsertBefore(parent, n, n.FirstChild())
+	}
+	parent.RemoveChild(parent, n)
+}
