@@ -37,7 +37,7 @@ func measureWebUI(ctx context.Context, b *bench) error {
 	script.Stderr = os.Stderr
 	out, err := script.Output()
 	during := w.stop()
-	var times struct{ Load, Filter, Follow []float64 }
+	var times struct{ Load, Filter, Follow, Tree []float64 }
 	if err == nil {
 		err = json.Unmarshal(out, &times)
 	}
@@ -48,6 +48,7 @@ func measureWebUI(ctx context.Context, b *bench) error {
 		figure{Name: "web UI, from an empty cache to a list among 10,000 servers", Unit: "ms", Values: times.Load, Limit: maxShowMillis, During: during},
 		figure{Name: "the same, filtered by name", Unit: "ms", Values: times.Filter, Limit: maxShowMillis, During: during},
 		figure{Name: "from a change until that list shows it, at worst", Unit: "ms", Values: times.Follow, Limit: maxFollowMillis, During: during},
+		figure{Name: "from an empty cache to an opened host in the tree of those servers", Unit: "ms", Values: times.Tree, Limit: maxShowMillis, During: during},
 	)
 	return nil
 }

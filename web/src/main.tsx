@@ -10,6 +10,7 @@ import "./styles/controls.css";
 import "./styles/content.css";
 import "./styles/shell.css";
 import "./styles/tools.css";
+import "./styles/tree.css";
 
 applyTheme();
 

@@ -79,7 +79,7 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await page.keyboard.press("Escape");
     const protectedServers = (await listed("host=node3&protected=true")).length;
     await navigate(page, "Overview");
-    await page.getByText("No problems").waitFor();
+    await page.getByText("3 of 3 hosts up").waitFor();
 
     await cluster.nodes[2].kill();
     const banner = (p) => p.getByRole("region", { name: "Incident" });

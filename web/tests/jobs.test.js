@@ -45,9 +45,9 @@ class User {
     return this.follow(name, this.page.getByRole("navigation", { name: navigation }));
   }
 
-  /** Clicks the server's square on the overview. */
+  /** Clicks the server's name in the tree. */
   open(server) {
-    return this.follow(`${server.name}: running`);
+    return this.click(this.page.getByRole("treeitem", { name: server.name, exact: true }));
   }
 
   field(label) {
@@ -193,7 +193,7 @@ suite("jobs and their clicks", {}, async (it, { cluster, browser, data }) => {
     await user.press("Add disk");
     await user.type("Size (GiB)", "30");
     await user.submit();
-    await user.page.getByRole("row", { name: /in-use 30 GiB \/dev\/vdb/i }).waitFor();
+    await user.page.getByRole("row", { name: /attached 30 GiB \/dev\/vdb/i }).waitFor();
     user.tookAtMost(5);
   });
 

@@ -50,7 +50,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       async () => (await api("GET", "/cluster/v1/check")).replicas.current === 3,
     );
     const page = await login(t, browser, cluster.url, data.admin);
-    await page.getByText("No problems").waitFor();
+    await problems(page).getByText("so no server has a backup").waitFor();
     await page.getByText("3 of 3 voters").waitFor();
     await page.getByText(/^The leader is node\d$/).waitFor();
     await page.getByRole("link", { name: "web-2: stopped" }).waitFor();

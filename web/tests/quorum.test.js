@@ -22,7 +22,7 @@ suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
     assert.equal(
       await page
         .getByRole("table")
-        .getByText(/^active$/i)
+        .getByText(/^running$/i)
         .count(),
       0,
     );

@@ -197,10 +197,10 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     const shared = page.locator("option", { hasText: /^shared \(no host has this storage\)/ });
     assert.notEqual(await shared.getAttribute("disabled"), null);
     await submitDialog(page, { "Size (GiB)": 3 });
-    await page.getByRole("row", { name: /parts-disk-2 in-use 3 GiB/i }).waitFor();
+    await page.getByRole("row", { name: /parts-disk-2 attached 3 GiB/i }).waitFor();
     await choose(page, "Actions for parts-disk-2", "Extend");
     await submitDialog(page, { "New size (GiB)": 4 });
-    await page.getByRole("row", { name: /in-use 4 GiB/i }).waitFor();
+    await page.getByRole("row", { name: /attached 4 GiB/i }).waitFor();
 
     for (const [button, iso] of [
       ["Insert CD", first],

@@ -55,7 +55,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
       await page.getByRole("menuitem").allTextContents(),
-      "Start,Hard reboot,Shelve,Take snapshot,Back up,Clone,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
+      "Start,Hard reboot,Archive,Take snapshot,Back up,Clone,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
         ",",
       ),
     );
@@ -68,10 +68,10 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await act("Resume", "ACTIVE");
     await act("Stop", "SHUTOFF", {});
     await act("Hard reboot", "ACTIVE", {});
-    await act("Shelve", "SHELVED_OFFLOADED", {});
-    await act("Unshelve", "ACTIVE");
+    await act("Archive", "SHELVED_OFFLOADED", {});
+    await act("Unarchive", "ACTIVE");
     await act("Rescue", "RESCUE", {});
-    await act("Unrescue", "ACTIVE");
+    await act("Leave rescue mode", "ACTIVE");
 
     await openTab(page, "History");
     const rows = page.getByRole("table", { name: "Actions" }).locator("tbody tr");
@@ -102,7 +102,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     assert.equal((await act("Rebuild", "ACTIVE", { Image: saved.id })).image.id, saved.id);
 
     assert.equal((await act("Lock", "ACTIVE", { Reason: hostileName })).locked_reason, hostileName);
-    await page.getByText(hostileName).waitFor();
+    await page.getByRole("main").getByText(hostileName).waitFor();
     assert.ok(await page.getByRole("button", { name: "Stop" }).isDisabled());
     assert.equal((await act("Unlock", "ACTIVE")).locked, false);
 
@@ -191,7 +191,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Attach volume" }).click();
     await submitDialog(page, { Volume: volume.id });
     await eventually("the volume to be attached", hasStatus("in-use"));
-    await page.getByRole("row", { name: /in-use 5 GiB \/dev\/vdb/i }).waitFor();
+    await page.getByRole("row", { name: /attached 5 GiB \/dev\/vdb/i }).waitFor();
     await checkScreen(page, "server-volumes");
     await choose(page, `Actions for ${hostileName}`, "Detach");
     await submitDialog(page);
@@ -229,8 +229,8 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     const ports = async () => (await api("GET", `/network/v2.0/ports?device_id=${id}`)).ports;
     const floating = async () => (await api("GET", "/network/v2.0/floatingips")).floatingips;
     const menu = "Actions for 10.1.0.200";
-    await openTab(page, "Ports");
-    await page.getByRole("button", { name: "Attach port" }).click();
+    await openTab(page, "Network");
+    await page.getByRole("button", { name: "Add NIC" }).click();
     await submitDialog(page, { Network: data.network.id, "IP address": "10.1.0.200" });
     await choose(page, menu, "Edit security groups");
     await submitDialog(page, { web: true, default: false });
@@ -264,7 +264,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("cell", { name: "owner" }).waitFor();
     assert.deepEqual(
       await page.getByRole("navigation", { name: "Server" }).getByRole("link").allTextContents(),
-      ["Summary", "Hardware", "Ports", "Snapshots", "Backups", "Graphs", "History"],
+      ["Summary", "Hardware", "Network", "Snapshots", "Backups", "Graphs", "History"],
     );
     await checkScreen(page, "server-reader");
     for (const [tab, text] of [
@@ -272,7 +272,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       ["Hardware", "No volume is attached."],
       ["Snapshots", "has no snapshots"],
       ["Backups", "has no backups"],
-      ["Ports", "backend"],
+      ["Network", "backend"],
     ]) {
       await openTab(page, tab);
       await page.getByText(text).waitFor();

@@ -168,10 +168,10 @@ suite(
       const shows = (name, text) => row(page, name).filter({ hasText: text }).waitFor();
       await shows("data", "available");
       await act(page, "data", "Attach", { Server: hostileName });
-      await shows("data", "in-use");
+      await shows("data", "attached");
       assert.equal((await volume("data")).attachments[0].server_id, data.servers[2].id);
       await act(page, "data", "Extend", { "New size (GiB)": 2 });
-      await row(page, "2 GiB").filter({ hasText: "in-use" }).waitFor();
+      await row(page, "2 GiB").filter({ hasText: "attached" }).waitFor();
       assert.equal((await volume("data")).size, 2);
       await act(page, "data", "Edit", { Description: hostileName });
       await checkScreen(page, "volumes");

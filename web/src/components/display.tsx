@@ -3,6 +3,7 @@
 import { useState, type ReactNode } from "react";
 import { parseTime, pasteable, relativeTime } from "../format";
 import { Button } from "./Button";
+import { plainServerStatus, plainState } from "./states";
 
 export type Tone = "good" | "warn" | "bad" | "busy" | "neutral";
 
@@ -17,11 +18,13 @@ const statusTones: [RegExp, Tone][] = [
   [/ing$|^pending|build|reboot|resize|queued/, "busy"],
 ];
 
-/** Shows an OpenStack status in the colour of its meaning. */
-export function Status({ value }: { value: string }) {
-  const status = value.toLowerCase();
-  const tone = statusTones.find(([pattern]) => pattern.test(status))?.[1];
-  return <Badge tone={tone}>{status.replaceAll("_", " ")}</Badge>;
+export function toneOf(status: string): Tone {
+  return statusTones.find(([pattern]) => pattern.test(status.toLowerCase()))?.[1] ?? "neutral";
+}
+
+/** Shows an OpenStack status in plain words, and in the colour of its meaning. */
+export function Status({ value, server }: { value: string; server?: boolean }) {
+  return <Badge tone={toneOf(value)}>{(server ? plainServerStatus : plainState)(value)}</Badge>;
 }
 
 export function Notice({

@@ -7,5 +7,6 @@ export * from "./layout";
 export * from "./Loaded";
 export * from "./Menu";
 export * from "./Message";
+export * from "./states";
 export * from "./Table";
 export * from "./Toast";

@@ -10,17 +10,7 @@ import { Button, Dialog, Notice, useCloseDialog } from "../components";
 import { messageOf, nameOf } from "../format";
 import { useServerActions } from "../pages/servers/actions";
 import { serverPath, type Server } from "../pages/servers/server";
-import { areas } from "./areas";
-
-interface Item {
-  key: string;
-  kind: string;
-  label: string;
-  detail?: string;
-  /** Whether it is an action that the text does not spell out, so that the user must see it first. */
-  guessed?: boolean;
-  run: () => void;
-}
+import { useDestinations, useManualHeadings, type Item } from "./destinations";
 
 interface Answer {
   text: string;
@@ -62,12 +52,23 @@ async function search(text: string, signal: AbortSignal): Promise<Answer> {
   };
 }
 
-const contains = (label: string, text = "") => label.toLowerCase().includes(text.toLowerCase());
+/** What else people call the actions on a server. */
+const synonyms: Record<string, string | undefined> = {
+  Start: "power on boot",
+  Stop: "shut down shutdown power off",
+  Reboot: "restart",
+  "Hard reboot": "reset",
+  Archive: "shelve",
+  Unarchive: "unshelve",
+  "Back up": "backup",
+  "Save as image": "template",
+};
 
 /** Matches from the start of a word, because "lock" must not find "Unlock". */
-const hasWord = (label: string, text = "") => contains(` ${label}`, ` ${text}`);
+const hasWord = (label: string, text = "") =>
+  ` ${label} ${synonyms[label] ?? ""}`.toLowerCase().includes(` ${text.toLowerCase()}`);
 
-/** Returns what can be chosen: the objects, then the pages, then the actions on the best server. */
+/** Returns what can be chosen: objects, pages, the actions on the best server, and the manual. */
 function useItems(answer: Answer | undefined): Item[] {
   const { isAdmin, canWrite, project } = useSession();
   const navigate = useNavigate();
@@ -77,18 +78,8 @@ function useItems(answer: Answer | undefined): Item[] {
     () =>
       void navigate(to);
   const { text, results = [], server, owner, verb, named } = answer ?? {};
-  const busiest = withQuery("/servers", {
-    sort: "cpu",
-    descending: true,
-    all_projects: isAdmin || undefined,
-  });
-  const destinations = [
-    ...areas.flatMap(({ label, path, adminOnly }) =>
-      label && (isAdmin || !adminOnly) ? [{ label, to: `/${path}` }] : [],
-    ),
-    { label: "Busiest servers", to: busiest },
-    ...(canWrite ? [{ label: "Create server", to: "/servers/new" }] : []),
-  ];
+  const links = useDestinations(text);
+  const manual = useManualHeadings(text);
   const objects = results.map((found) => ({
     key: found.id,
     kind: typeName(found.type),
@@ -98,10 +89,7 @@ function useItems(answer: Answer | undefined): Item[] {
       .join(" "),
     run: open(pageOf(found, isAdmin)),
   }));
-  const links = destinations
-    .filter(({ label }) => contains(label, text))
-    .map(({ label, to }) => ({ key: to, kind: "page", label, run: open(to) }));
-  if (!server) return [...objects, ...links];
+  if (!server) return [...objects, ...links, ...manual];
   const foreign = server.tenant_id !== project.id;
   const actions = [
     ...(canWrite ? [{ label: "Console", run: open(`/servers/${server.id}/console`) }] : []),
@@ -116,7 +104,7 @@ function useItems(answer: Answer | undefined): Item[] {
       guessed: !named || foreign || label.toLowerCase() !== verb?.toLowerCase(),
       run,
     }));
-  return [...objects, ...links, ...actions];
+  return [...objects, ...links, ...actions, ...manual];
 }
 
 export default function SearchDialog() {

@@ -24,7 +24,9 @@ import { unfinishedSteps } from "../pages/servers/followUp";
 import { areas } from "./areas";
 import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
+import { helpFor, manualUrl } from "./manual";
 import { SearchButton, SearchDialog } from "./Search";
+import { ServerTree } from "./ServerTree";
 import { TaskPanel } from "./Tasks";
 import { applyTheme } from "./theme";
 
@@ -63,9 +65,15 @@ export function Shell() {
         <ProjectSwitch />
         <SearchButton />
         <TaskPanel />
+        <a className="button quiet help" href={helpFor(pathname)} target="_blank">
+          Help
+        </a>
         <UserMenu />
       </header>
-      <Navigation open={navigationOpen} onNavigate={() => setNavigationOpen(false)} />
+      <div className={navigationOpen ? "side open" : "side"}>
+        <Navigation onNavigate={() => setNavigationOpen(false)} />
+        <ServerTree onNavigate={() => setNavigationOpen(false)} />
+      </div>
       <main ref={main} tabIndex={-1}>
         <Connection />
         <IncidentBanner />
@@ -89,11 +97,11 @@ export function Shell() {
   );
 }
 
-function Navigation({ open, onNavigate }: { open: boolean; onNavigate: () => void }) {
+function Navigation({ onNavigate }: { onNavigate: () => void }) {
   const { isAdmin } = useSession();
   const visible = areas.filter((area) => area.label && (isAdmin || !area.adminOnly));
   return (
-    <nav className={open ? "side open" : "side"} aria-label="Main">
+    <nav aria-label="Main">
       {[...new Set(visible.map((area) => area.group))].map((group) => (
         <div key={group ?? ""} role="group" aria-label={group}>
           {group && <div className="eyebrow">{group}</div>}
@@ -106,6 +114,9 @@ function Navigation({ open, onNavigate }: { open: boolean; onNavigate: () => voi
             ))}
         </div>
       ))}
+      <a href={manualUrl()} target="_blank">
+        Manual
+      </a>
     </nav>
   );
 }

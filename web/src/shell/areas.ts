@@ -8,6 +8,7 @@ import { lazyPage, type LazyPage } from "./lazyPage";
 
 const Aggregates = lazyPage(() => import("../pages/aggregates/Aggregates"));
 const Backups = lazyPage(() => import("../pages/backups/Backups"));
+const Capacity = lazyPage(() => import("../pages/capacity/CapacityPage"));
 const Flavors = lazyPage(() => import("../pages/compute/Flavors"));
 const KeyPairs = lazyPage(() => import("../pages/compute/KeyPairs"));
 const ServerGroups = lazyPage(() => import("../pages/compute/ServerGroups"));
@@ -44,6 +45,7 @@ export interface Area {
 
 export const areas: Area[] = [
   { path: "", label: "Overview", page: Overview },
+  { path: "capacity", label: "Capacity", page: Capacity },
   { path: "events", label: "Events", page: Events },
   { path: "start", page: Start },
   { path: "incident", page: Incident },

@@ -27,7 +27,7 @@ async function serveFrom(context, dir) {
   const headers = { "Content-Security-Policy": source.trim().replaceAll("\n", " ") };
   // Chromium takes a page that came from no address for a public one, and would block its WebSockets.
   await context.grantPermissions(["local-network-access"]);
-  await context.route(/^https:\/\/[^/]+\/ui\//, (route) => {
+  await context.route(/^https:\/\/[^/]+\/ui\/(?!manual\/)/, (route) => {
     const file = path.join(dir, new URL(route.request().url()).pathname.slice("/ui/".length));
     const exists = fs.statSync(file, { throwIfNoEntry: false })?.isFile();
     return route.fulfill({ path: exists ? file : path.join(dir, "index.html"), headers });

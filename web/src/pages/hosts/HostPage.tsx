@@ -3,12 +3,14 @@ import { poll, useGet } from "../../api/query";
 import type { Reply } from "../../api/schemas";
 import {
   Button,
+  LinkButton,
   Loaded,
   Menu,
   Meter,
   Notice,
   openDialog,
   Page,
+  plainZone,
   Properties,
   Section,
   Tabs,
@@ -17,13 +19,14 @@ import {
 import { bytes, count, GiB, MiB, printable } from "../../format";
 import { EventList } from "../events/EventList";
 import { ServerTable } from "../servers/ServerList";
+import { capacityPath } from "../capacity/trend";
 import { UsageGraphs } from "../usage/UsageGraphs";
 import { ConfirmDeadDialog, DrainDialog, hostActions } from "./actions";
 import { Bmc, powerOn } from "./Bmc";
 import { Disks } from "./Disks";
 import { DrainProgress } from "./DrainProgress";
 import { Hardware } from "./Hardware";
-import { describeLoss, LossBadge, StrandedLink } from "./loss";
+import { describeLoss, StrandedLink } from "./loss";
 import { hostPath, nodeRoute, useCheck, useHosts, useHostUsage, warningsOf, type Host } from "./nodes";
 import { HostBadge, Reasons } from "./parts";
 
@@ -48,6 +51,9 @@ export function HostPage() {
       actions={
         host && (
           <>
+            {host.role === "hypervisor" && (
+              <LinkButton to={capacityPath({ node: host.name })}>Trends</LinkButton>
+            )}
             <Menu label="Actions" actions={hostActions(host)}>
               Actions
             </Menu>
@@ -170,7 +176,7 @@ function Summary({ host }: { host: Host }) {
               !!host.data_link && ["Data link", host.data_link],
               ["Role", hypervisor ? "Hypervisor" : "Witness"],
               ["Raft role", raftRoles[host.raft]],
-              ["Zone", printable(host.zone)],
+              ["Zone", printable(plainZone(host.zone))],
               [
                 "Lease",
                 `${lease.freeze ? `Freezes HA servers after ${lease.freeze}, or stops them` : "Stops HA servers"} after ${lease.stop} without renewal; declared dead after ${lease.dead}`,
@@ -227,7 +233,7 @@ function Loss({ host }: { host: Host }) {
   const query = useCheck(useHosts().data?.length ?? 0);
   const forecast = query.data?.nodes.find((f) => f.node === host.name);
   return (
-    <Section boxed title="If this host fails" actions={forecast && <LossBadge forecast={forecast} />}>
+    <Section boxed title="If this host fails">
       <Loaded query={query}>
         {() =>
           forecast && (

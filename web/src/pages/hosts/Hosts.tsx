@@ -1,12 +1,12 @@
 import { Route, Routes } from "react-router";
 import { useOutage } from "../../api/outage";
-import { Badge, Button, Loaded, openDialog, Page, Table } from "../../components";
+import { Badge, Button, Loaded, openDialog, Page, plainZone, Table } from "../../components";
 import { count, percent, printable } from "../../format";
 import { hostActions } from "./actions";
 import { Failover } from "./Failover";
 import { HostPage } from "./HostPage";
 import { AddHostDialog, JoinTokens } from "./JoinTokens";
-import { describeLoss, LossBadge } from "./loss";
+import { describeLoss, verdictOf } from "./loss";
 import { useCheck, useHosts, useHostUsage, warningsOf, type Host, type Resources } from "./nodes";
 import { HostBadge, HostLink } from "./parts";
 import { QuorumHosts } from "./QuorumHosts";
@@ -98,7 +98,7 @@ function HostTable({ hosts }: { hosts: Host[] }) {
             cell: (host) => (host.role === "witness" ? `${host.raft}, witness` : host.raft),
           },
           { title: "Address", optional: true, cell: (host) => <code>{host.address}</code> },
-          { title: "Zone", optional: true, cell: (host) => printable(host.zone) },
+          { title: "Zone", optional: true, cell: (host) => printable(plainZone(host.zone)) },
           { title: "Servers", numeric: true, cell: (host) => host.instances },
           {
             title: "CPU",
@@ -122,8 +122,8 @@ function HostTable({ hosts }: { hosts: Host[] }) {
               const forecast = host.state === "up" && forecasts.get(host.name);
               return (
                 forecast && (
-                  <span title={describeLoss(forecast)}>
-                    <LossBadge forecast={forecast} />
+                  <span className="muted" title={describeLoss(forecast)}>
+                    {verdictOf(forecast).label}
                   </span>
                 )
               );

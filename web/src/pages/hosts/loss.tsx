@@ -2,30 +2,24 @@
 
 import { Link } from "react-router";
 import { withQuery } from "../../api/client";
-import { Badge, type Tone } from "../../components";
 import { count } from "../../format";
 import type { Forecast } from "./nodes";
 
 interface Verdict {
   /** Higher is worse. */
   rank: number;
-  tone: Tone;
   label: string;
 }
 
-const stranded = (f: Forecast) => f.no_capacity.count + f.cannot_fail_over.count;
+/** Counts the HA servers that would stay down. */
+export const stranded = (f: Forecast) => f.no_capacity.count + f.cannot_fail_over.count;
 
 export function verdictOf(f: Forecast): Verdict {
-  if (!f.quorum) return { rank: 3, tone: "bad", label: "quorum loss" };
-  if (stranded(f) > 0) return { rank: 2, tone: "bad", label: "HA at risk" };
-  if (f.waiting > 0) return { rank: 1, tone: "warn", label: "downtime" };
+  if (!f.quorum) return { rank: 3, label: "Quorum is lost" };
+  if (stranded(f) > 0) return { rank: 2, label: "HA servers stay down" };
+  if (f.waiting > 0) return { rank: 1, label: "Servers without HA wait" };
   // The forecast does not cover detached volumes, so the label speaks only of servers.
-  return { rank: 0, tone: "good", label: f.restarted > 0 ? "failover" : "no servers" };
-}
-
-export function LossBadge({ forecast }: { forecast: Forecast }) {
-  const { tone, label } = verdictOf(forecast);
-  return <Badge tone={tone}>{label}</Badge>;
+  return { rank: 0, label: f.restarted > 0 ? "Servers fail over" : "No server stops" };
 }
 
 /** Opens the servers that would stay down. Without a quorum, protecting them would not help. */

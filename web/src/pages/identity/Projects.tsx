@@ -26,6 +26,7 @@ import {
   useNameFilter,
   type Entry,
 } from "./directory";
+import { capacityPath } from "../capacity/trend";
 import { Members } from "./Members";
 import { Quotas } from "./Quotas";
 
@@ -152,6 +153,7 @@ function ProjectPage() {
       actions={
         project && (
           <>
+            <LinkButton to={capacityPath({ project: id })}>Trends</LinkButton>
             <LinkButton to={`/events?project=${project.id}`}>Events</LinkButton>
             <Menu label="Actions" actions={actions(project)}>
               Actions

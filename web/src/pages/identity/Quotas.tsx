@@ -50,7 +50,7 @@ const services: Service[] = [
     quotas: [
       { name: "network", label: "Networks" },
       { name: "subnet", label: "Subnets" },
-      { name: "port", label: "Ports" },
+      { name: "port", label: "NICs (ports)" },
       { name: "router", label: "Routers" },
       { name: "floatingip", label: "Floating IPs" },
       { name: "security_group", label: "Security groups" },

@@ -113,7 +113,7 @@ function Story({ incident }: { incident: Incident }) {
             empty={null}
             columns={[
               ...identity,
-              { title: "Status", cell: (s) => <Status value={s.status} /> },
+              { title: "Status", cell: (s) => <Status server value={s.status} /> },
               isAdmin && { title: "Now on", cell: (s) => <HostLink name={s.host} /> },
             ]}
           />

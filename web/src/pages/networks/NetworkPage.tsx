@@ -230,11 +230,11 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
   const order = new Intl.Collator("en", { numeric: true });
   return (
     <Section
-      title="Ports"
-      description={ports.length > limit && `The first ${limit} of ${count(ports.length, "port")}.`}
+      title="Connections"
+      description={ports.length > limit && `The first ${limit} of ${count(ports.length, "connection")}.`}
     >
       <Table
-        label="Ports"
+        label="Connections"
         rows={ports.toSorted((a, b) => order.compare(address(a), address(b))).slice(0, limit)}
         empty="Nothing is connected to this network."
         actions={(port) => [

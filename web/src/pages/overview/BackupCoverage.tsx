@@ -11,12 +11,16 @@ import { useHasTarget } from "../backups/backup";
 
 const shownAtFirst = 5;
 
+export function useBackupCoverage(hasTarget: boolean) {
+  const { isAdmin } = useSession();
+  const path = withQuery(`${cluster}/backup-coverage`, { all_projects: isAdmin || undefined });
+  return useGet<Reply<"getBackupCoverage">>(hasTarget && path, { every: poll.slow });
+}
+
 /** Lists the servers without a recent backup. It shows nothing if there is none, or no target. */
 export function BackupCoverage() {
-  const { isAdmin } = useSession();
   const hasTarget = useHasTarget();
-  const path = withQuery(`${cluster}/backup-coverage`, { all_projects: isAdmin || undefined });
-  const query = useGet<Reply<"getBackupCoverage">>(hasTarget && path, { every: poll.slow });
+  const query = useBackupCoverage(hasTarget);
   if (!hasTarget || query.isPending) return null;
   return (
     <Loaded query={query}>

@@ -1,4 +1,5 @@
 import type { UseQueryResult } from "@tanstack/react-query";
+import { Link } from "react-router";
 import { Meter, Section } from "../../components";
 import { bytes, GiB, messageOf, MiB, percent } from "../../format";
 import type { Host, HostUsage, Resources } from "../hosts/nodes";
@@ -21,7 +22,7 @@ export function Capacity({ hosts, usage }: { hosts: Host[]; usage: UseQueryResul
     limit: sum(samples, (sample) => sample[total]),
   });
   return (
-    <Section title="Capacity">
+    <Section title="Capacity" actions={<Link to="/capacity">History and trends</Link>}>
       <div className="panel capacity">
         <div className="stack" role="group" aria-label="Promised to servers">
           <h3 className="eyebrow">Promised to servers</h3>

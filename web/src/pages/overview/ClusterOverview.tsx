@@ -8,7 +8,7 @@ import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { Loaded, Section, type Tone } from "../../components";
 import { count, nameOf } from "../../format";
-import { describeLoss, LossBadge, StrandedLink, verdictOf } from "../hosts/loss";
+import { describeLoss, StrandedLink, verdictOf } from "../hosts/loss";
 import {
   isSuspected,
   isVoter,
@@ -24,6 +24,7 @@ import { Capacity } from "./Capacity";
 import { HostMap, LastKnownHosts } from "./HostMap";
 import { FirstSteps, NoQuorum } from "./notices";
 import { hostProblems, problem, Problems, serverProblems, useFailedServers } from "./Problems";
+import { useRisks } from "./risks";
 
 const mostForecasts = 4;
 
@@ -47,7 +48,8 @@ export function ClusterOverview() {
 }
 
 function Cluster({ hosts }: { hosts: Host[] }) {
-  const summary = useGet<Schemas["Overview"]>(cluster).data;
+  const overview = useGet<Schemas["Overview"]>(cluster);
+  const summary = overview.data;
   const check = useCheck(hosts.length);
   const usage = useHostUsage(hosts.length);
   const failed = useFailedServers(true);
@@ -72,29 +74,31 @@ function Cluster({ hosts }: { hosts: Host[] }) {
     .sort((a, b) => verdictOf(b).rank - verdictOf(a).rank);
   const protectedServers = hosts.reduce((n, host) => n + host.ha_protected, 0);
   const serious = problems.some((p) => p.tone === "bad");
+  const { risks, known } = useRisks(forecasts ?? [], summary?.instances ?? 0);
+  const checked = known && overview.isSuccess && check.isSuccess && failed.isSuccess;
+  const [tone, health]: [Tone | undefined, string] =
+    problems.length > 0
+      ? [serious ? "bad" : "warn", count(problems.length, "problem")]
+      : risks.length > 0
+        ? ["warn", count(risks.length, "risk")]
+        : checked
+          ? ["good", "No problems"]
+          : [undefined, "Unknown"];
 
   return (
     <>
       {summary?.instances === 0 && <FirstSteps subject="cluster" />}
       <dl className="stats">
-        {problems.length > 0 ? (
-          <Stat label="Health" tone={serious ? "bad" : "warn"} value={count(problems.length, "problem")}>
-            {up.size} of {count(hosts.length, "host")} up
-          </Stat>
-        ) : check.isSuccess && failed.isSuccess ? (
-          <Stat label="Health" tone="good" value="No problems">
-            {up.size} of {count(hosts.length, "host")} up
-          </Stat>
-        ) : (
-          <Stat label="Health" value="Unknown" />
-        )}
+        <Stat label="Health" tone={tone} value={health}>
+          {up.size} of {count(hosts.length, "host")} up
+        </Stat>
         <Quorum hosts={hosts} />
         <Resilience worst={check.isSuccess ? forecasts?.[0] : undefined} />
         <Stat label="Servers" value={summary?.instances.toLocaleString("en") ?? "Unknown"}>
           {protectedServers.toLocaleString("en")} protected by HA
         </Stat>
       </dl>
-      <Problems problems={problems} />
+      <Problems problems={[...problems, ...risks]} />
       <HostMap hosts={hosts} usage={usage.data} />
       <div className="columns overview-pair">
         <Section title="If a host fails">
@@ -110,7 +114,6 @@ function Cluster({ hosts }: { hosts: Host[] }) {
                   <li key={forecast.node}>
                     <div>
                       <HostLink name={forecast.node} />
-                      <LossBadge forecast={forecast} />
                     </div>
                     <div>
                       <p className="loss">{describeLoss(forecast)}</p>

@@ -4,6 +4,7 @@ import { api, withQuery } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import {
   Badge,
+  LinkButton,
   Loaded,
   Menu,
   openDialog,
@@ -15,6 +16,7 @@ import {
 } from "../../components";
 import { byName, confirmAction } from "../../components/objects";
 import { printable } from "../../format";
+import { capacityPath } from "../capacity/trend";
 import { HostLink } from "../hosts/parts";
 import { AddPoolDialog } from "./AddPoolDialog";
 import { DrainPoolDialog, Drains } from "./drains";
@@ -105,7 +107,11 @@ export function PoolPage() {
         {({ storage_pool: pool }) => (
           <>
             <Drains pool={pool.name} />
-            <Section boxed title="Details">
+            <Section
+              boxed
+              title="Details"
+              actions={<LinkButton to={capacityPath({ pool: pool.name })}>Trends</LinkButton>}
+            >
               <Properties
                 items={[
                   ["Kind", kindOf(pool)],

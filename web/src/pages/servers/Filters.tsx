@@ -6,8 +6,7 @@ import { cluster } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { CheckField, SelectField, TextField } from "../../components";
-import { words } from "./server";
+import { CheckField, plainServerStatus, SelectField, TextField } from "../../components";
 
 const statuses = [
   "ACTIVE",
@@ -62,7 +61,7 @@ export function Filters() {
         value={params.get("name") ?? ""}
         onChange={(name) => set("name", name)}
       />
-      {select("Status", "status", statuses, words)}
+      {select("Status", "status", statuses, plainServerStatus)}
       {select("Protection", "protected", ["true", "false"], (value) => protections[value] ?? value)}
       <TextFilter label="Tag" value={params.get("tag") ?? ""} onChange={(tag) => set("tag", tag)} />
       {isAdmin &&

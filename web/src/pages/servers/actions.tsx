@@ -2,14 +2,14 @@
 
 import type { ComponentProps, ComponentType } from "react";
 import { useSession } from "../../auth/session";
-import { Button, openDialog, perform, type Action } from "../../components";
+import { Button, openDialog, perform, plainState, type Action } from "../../components";
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
 import { MoveDialog } from "../pools/moves";
 import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
 import { ResizeDialog } from "./ResizeDialog";
-import { act, words, type Server } from "./server";
+import { act, type Server } from "./server";
 import { CloneDialog, TakeSnapshotDialog } from "./snapshotDialogs";
 
 interface Rule {
@@ -35,7 +35,7 @@ const power: Lifecycle[] = [
   { label: "Start", states: "stopped", body: { "os-start": null } },
   { label: "Unpause", states: "paused", body: { unpause: null } },
   { label: "Resume", states: "suspended", body: { resume: null } },
-  { label: "Unshelve", states: "shelved shelved_offloaded", body: { unshelve: null } },
+  { label: "Unarchive", states: "shelved shelved_offloaded", body: { unshelve: null } },
   {
     label: "Stop",
     states: "active error",
@@ -68,10 +68,11 @@ const power: Lifecycle[] = [
     warning: "Its memory is saved to disk, and the guest stops running until you resume it.",
   },
   {
-    label: "Shelve",
+    label: "Archive",
     states: capturable,
     body: { shelve: null },
-    warning: "It shuts down and leaves its host. Its root disk is kept, but ephemeral disks are lost.",
+    warning:
+      "It shuts down and leaves its host, which OpenStack calls shelving. Its root disk is kept, but ephemeral disks are lost.",
   },
 ];
 
@@ -82,7 +83,7 @@ const data: Lifecycle[] = [
   { label: "Save as image", states: capturable, despiteLock: true, dialog: dialogs.SaveAsImage },
   { label: "Move disks", states: "active paused stopped", dialog: MoveDialog },
   { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
-  { label: "Unrescue", states: "rescued", body: { unrescue: null } },
+  { label: "Leave rescue mode", states: "rescued", body: { unrescue: null } },
   { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
 ];
 
@@ -157,7 +158,7 @@ export function useServerActions(): (server: Server) => Action[] {
       danger: action.danger,
       disabled:
         (server.locked && !isAdmin && !action.despiteLock && `${nameOf(server)} is locked.`) ||
-        (!!task && !action.duringTask && `${nameOf(server)} is busy: ${words(task)}.`),
+        (!!task && !action.duringTask && `${nameOf(server)} is busy: ${plainState(task)}.`),
       run: () => run(action, server),
     }));
   };

@@ -4,13 +4,13 @@ import { useState, type MouseEvent } from "react";
 import { flushSync } from "react-dom";
 import { Link, useLocation } from "react-router";
 import { api } from "../../api/client";
-import { Badge, Menu, toast, type Column } from "../../components";
-import { Lines, ObjectLink } from "../../components/objects";
+import { Badge, Menu, plainState, toast, type Column } from "../../components";
+import { ObjectLink } from "../../components/objects";
 import { bytes, count, duration, messageOf, MiB, nameOf, percent, printable } from "../../format";
 import { useServerActions } from "./actions";
 import { Dash, HostLink, ReportedStatus } from "./display";
 import type { Listed } from "./listed";
-import { serverPath, words, type Server } from "./server";
+import { serverPath, type Server } from "./server";
 
 /** The key is the API's name for the column's order. */
 type ServerColumn = Column<Listed> & { key?: string };
@@ -49,13 +49,7 @@ export function serverColumns(
       title: "Addresses",
       key: "address",
       optional: true,
-      cell: (s) => (
-        <Lines
-          items={s.addresses.map((address) => (
-            <code>{address}</code>
-          ))}
-        />
-      ),
+      cell: (s) => <Addresses addresses={s.addresses} />,
     },
     { title: "Tags", key: "tags", optional: true, cell: (s) => <Tags tags={s.tags} /> },
     shown.allProjects && {
@@ -76,7 +70,7 @@ function State({ server: { status, task, progress, locked, host, host_down } }: 
       {host_down ? <Badge tone="bad">host down</Badge> : <ReportedStatus status={status} host={host} />}
       {task && (
         <Badge tone="busy">
-          {words(task)}
+          {plainState(task)}
           {!!progress && ` ${progress} %`}
         </Badge>
       )}
@@ -90,6 +84,17 @@ function Load({ used, of }: { used: string | false; of: string }) {
     <div className="server-load">
       {used || <Dash />} <small className="muted">of {of}</small>
     </div>
+  );
+}
+
+function Addresses({ addresses }: { addresses: string[] }) {
+  if (addresses.length === 0) return <Dash />;
+  return (
+    <span className="server-addresses">
+      {addresses.map((address) => (
+        <code key={address}>{address} </code>
+      ))}
+    </span>
   );
 }
 

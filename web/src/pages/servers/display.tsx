@@ -2,9 +2,9 @@
 
 import { Link } from "react-router";
 import { useHostIsMissing, useOutage } from "../../api/outage";
-import { Badge, Status } from "../../components";
+import { Badge, plainServerStatus, plainState, Status } from "../../components";
 import { nameOf } from "../../format";
-import { useHostIsDown, words, type Server } from "./server";
+import { useHostIsDown, type Server } from "./server";
 
 export function ServerStatus({ server }: { server: Server }) {
   const task = server["OS-EXT-STS:task_state"];
@@ -15,14 +15,14 @@ export function ServerStatus({ server }: { server: Server }) {
     <span className="row server-status">
       {!implied &&
         (down ? (
-          <Badge>{words(server.status)}</Badge>
+          <Badge>{plainServerStatus(server.status)}</Badge>
         ) : (
           <ReportedStatus status={server.status} host={server["OS-EXT-SRV-ATTR:host"]} />
         ))}
       {down && <Badge tone="bad">host down</Badge>}
       {task && (
         <Badge tone="busy">
-          {words(task)}
+          {plainState(task)}
           {!!server.progress && ` ${server.progress} %`}
         </Badge>
       )}
@@ -35,7 +35,7 @@ export function ServerStatus({ server }: { server: Server }) {
 export function ReportedStatus({ status, host }: { status: string; host?: string | null }) {
   const outage = useOutage();
   if (useHostIsMissing(host)) return <Badge tone="bad">host missing</Badge>;
-  return outage?.noQuorum ? <Badge>was {words(status)}</Badge> : <Status value={status} />;
+  return outage?.noQuorum ? <Badge>was {plainServerStatus(status)}</Badge> : <Status server value={status} />;
 }
 
 export function HostLink({ name }: { name?: string | null }) {

@@ -154,7 +154,7 @@ export function serverStep(facts: Facts): Step {
   }
   const text = (
     <>
-      <ObjectLink area="servers" object={server} /> <Status value={server.status} />
+      <ObjectLink area="servers" object={server} /> <Status server value={server.status} />
     </>
   );
   if (server.status === "ERROR") {

@@ -67,7 +67,10 @@ function options(box: HTMLElement, lines: number, span: number, unit: Unit): uPl
         size: 28,
         gap: 9,
         space: 56,
-        incrs: span > 86400 ? [86400, 2 * 86400] : [300, 600, 900, 1800, 3600, 10800, 21600, 43200],
+        incrs:
+          span > 86400
+            ? [1, 2, 4, 7, 14, 30, 60, 90, 180].map((days) => days * 86400)
+            : [300, 600, 900, 1800, 3600, 10800, 21600, 43200],
         grid: { show: false },
         values: (_, ticks, __, ___, step) => ticks.map((t) => timeLabel(t, step)),
       },

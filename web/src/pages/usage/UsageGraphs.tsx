@@ -1,4 +1,4 @@
-import { useMemo, useState } from "react";
+import { useMemo, useState, type ReactNode } from "react";
 import { withQuery } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Reply, Schemas } from "../../api/schemas";
@@ -7,7 +7,7 @@ import { bytes, MiB, percent } from "../../format";
 import { Chart, type Samples, type Unit } from "./Chart";
 import "./usage.css";
 
-type Usage = Schemas["Usage"];
+type Usage = Pick<Schemas["Usage"], "times" | "series">;
 
 interface Graph {
   title: string;
@@ -16,16 +16,28 @@ interface Graph {
   lines: { key: string; label?: string }[];
 }
 
-const ranges = [
+export const ranges = [
   { range: "hour", label: "Hour", span: 3600 },
   { range: "day", label: "Day", span: 86400 },
   { range: "week", label: "Week", span: 7 * 86400 },
+  { range: "month", label: "Month", span: 30 * 86400 },
+  { range: "year", label: "Year", span: 365 * 86400 },
 ] as const;
+
+export type Range = (typeof ranges)[number];
 
 const powersOfTwo = Array.from({ length: 56 }, (_, i) => 2 ** i);
 const share: Unit = { format: percent, leastTop: 1, steps: [0.25, 0.5] };
 const size: Unit = { format: bytes, leastTop: MiB, steps: powersOfTwo };
 const rate: Unit = { format: (n) => `${bytes(n)}/s`, leastTop: 4096, steps: powersOfTwo };
+
+const amount: Unit = {
+  format: (n) => n.toLocaleString("en", { maximumFractionDigits: 1 }),
+  leastTop: 4,
+  steps: [1, 10, 100, 1e3, 1e4, 1e5, 1e6].flatMap((n) => [n, 2 * n, 5 * n]),
+};
+
+export const units = { share, bytes: size, count: amount };
 
 const graphs: Graph[] = [
   { title: "CPU", unit: share, lines: [{ key: "cpu" }] },
@@ -57,27 +69,13 @@ const hasSamples = (samples: Samples | undefined) => !!samples?.some((value) => 
  * total reaches up to that.
  */
 export function UsageGraphs({ path, totals }: { path: string; totals?: Record<string, number | undefined> }) {
-  const [{ range, span }, setRange] = useState<(typeof ranges)[number]>(ranges[0]);
+  const [chosen, setRange] = useState<Range>(ranges[0]);
+  const { range, span } = chosen;
   const query = useGet<Reply<"getNodesByNodeUsage">>(withQuery(path, { range }), {
     every: range === "hour" ? poll.normal : poll.slow,
   });
-  const buttons = (
-    <div className="usage-ranges" role="group" aria-label="Time range">
-      {ranges.map((r) => (
-        <Button
-          key={r.range}
-          small
-          variant="quiet"
-          aria-pressed={r.range === range}
-          onClick={() => setRange(r)}
-        >
-          {r.label}
-        </Button>
-      ))}
-    </div>
-  );
   return (
-    <Section title="Usage" actions={buttons}>
+    <Section title="Usage" actions={<RangeButtons among={ranges} value={chosen} onChange={setRange} />}>
       <Loaded query={query}>
         {({ usage }) =>
           Object.values(usage.series).some(hasSamples) ? (
@@ -103,21 +101,47 @@ export function UsageGraphs({ path, totals }: { path: string; totals?: Record<st
   );
 }
 
-function UsageGraph({
-  graph,
-  usage,
-  span,
-  total,
-}: {
+export function RangeButtons(props: {
+  among: readonly Range[];
+  value: Range;
+  onChange: (range: Range) => void;
+}) {
+  return (
+    <div className="segments" role="group" aria-label="Time range">
+      {props.among.map((r) => (
+        <Button
+          key={r.range}
+          small
+          variant="quiet"
+          aria-pressed={r === props.value}
+          onClick={() => props.onChange(r)}
+        >
+          {r.label}
+        </Button>
+      ))}
+    </div>
+  );
+}
+
+interface UsageGraphProps {
   graph: Graph;
   usage: Usage;
   span: number;
   total?: number;
-}) {
-  const unit = useMemo(
-    () => (total ? { ...graph.unit, leastTop: total, steps: [total / 4, total / 2] } : graph.unit),
-    [graph, total],
-  );
+  /** Scales the graph to its values, and not to the total. */
+  fitted?: boolean;
+  /** Is shown in place of the latest step's average. */
+  present?: number | null;
+  children?: ReactNode;
+}
+
+export function UsageGraph({ graph, usage, span, total, fitted, present, children }: UsageGraphProps) {
+  const top = fitted ? undefined : total;
+  const unit = useMemo(() => {
+    if (!top) return graph.unit;
+    const parts = [top / 4, top / 2, top].filter((step) => graph.unit !== amount || Number.isInteger(step));
+    return { ...graph.unit, leastTop: top, steps: [...parts, ...graph.unit.steps.filter((s) => s > top)] };
+  }, [graph.unit, top]);
   const [cursor, setCursor] = useState<number | null>(null);
   const lines = useMemo(
     () => graph.lines.map(({ key }) => usage.series[key] ?? usage.times.map(() => null)),
@@ -135,15 +159,15 @@ function UsageGraph({
         {dated && time !== undefined && (
           <span className="muted">
             {new Date(time * 1000).toLocaleString([], {
-              weekday: "short",
-              hour: "2-digit",
-              minute: "2-digit",
-              hourCycle: "h23",
+              ...(span > 7 * 86400 ? { month: "short", day: "numeric" } : { weekday: "short" }),
+              ...(span > 30 * 86400
+                ? { year: "numeric", timeZone: "UTC" }
+                : { hour: "2-digit", minute: "2-digit", hourCycle: "h23" }),
             })}
           </span>
         )}
         {graph.lines.map(({ key, label }, i) => {
-          const value = lines[i]?.[index];
+          const value = cursor === null && present != null ? present : lines[i]?.[index];
           return (
             <span key={key} className={label && `usage-line-${i}`}>
               {label && <span className="muted">{label} </span>}
@@ -161,6 +185,7 @@ function UsageGraph({
         unit={unit}
         onCursor={setCursor}
       />
+      {children}
     </figure>
   );
 }

@@ -38,9 +38,7 @@ export function Connect({ server }: { server: Server }) {
   const all = networks.flatMap(([, addresses]) => addresses);
   const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
   const best = floating ?? all.find(({ addr }) => !addr.includes(":")) ?? all[0];
-  const ports = (
-    <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Attach a port"}</Link>
-  );
+  const ports = <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Add a NIC"}</Link>;
   return (
     <Section title="Connect" boxed actions={canWrite && !floating && !unmanaged && ports}>
       {best ? (

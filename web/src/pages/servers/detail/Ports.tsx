@@ -75,7 +75,7 @@ export function Ports({ server }: { server: Server }) {
   const actions = (port: Port) => [
     {
       label: "Edit security groups",
-      disabled: !port.port_security_enabled && "Port security is off for this port.",
+      disabled: !port.port_security_enabled && "This NIC is unfiltered.",
       run: () => openDialog(<EditGroups server={server} port={port} />),
     },
     mayUnfilter(port) &&
@@ -95,17 +95,15 @@ export function Ports({ server }: { server: Server }) {
   ];
   return (
     <Section
-      title="Ports"
-      actions={
-        canWrite && <Button onClick={() => openDialog(<Attach server={server} />)}>Attach port</Button>
-      }
+      title="NICs and addresses"
+      actions={canWrite && <Button onClick={() => openDialog(<Attach server={server} />)}>Add NIC</Button>}
     >
       <Loaded query={query}>
         {(ports) => (
           <Table
-            label="Ports"
+            label="NICs"
             rows={ports}
-            empty="The server has no port, so it is not connected to any network."
+            empty="The server has no NIC, so it is not connected to any network."
             actions={canWrite ? actions : undefined}
             columns={[
               { title: "NIC", cell: (p) => p.number },
@@ -160,7 +158,7 @@ export function Attach({ server }: { server: Server }) {
       },
     });
   return (
-    <FormDialog title="Attach port" submitLabel="Attach" onSubmit={attach}>
+    <FormDialog title="Add NIC" submitLabel="Add" onSubmit={attach}>
       <ChoiceField
         label="Network"
         name="network"
@@ -180,7 +178,7 @@ interface PortProps {
 function Detach({ server, port }: PortProps) {
   const detach = () => api.delete(`${serverPath(server.id)}/os-interface/${port.id}`);
   return (
-    <FormDialog title="Detach port" submitLabel="Detach" danger onSubmit={detach}>
+    <FormDialog title="Detach NIC" submitLabel="Detach" danger onSubmit={detach}>
       <p>
         The server loses the address <strong>{port.name}</strong>. The port is deleted, unless it was created
         separately.
@@ -203,7 +201,7 @@ function Unfilter({ port }: { port: Port }) {
     >
       <p>
         A firewall or a DHCP server needs this. The guest can then send from any address, and so pose as any
-        machine on the network. The port loses its security groups and allowed addresses.
+        machine on the network. The NIC loses its security groups and allowed addresses.
       </p>
     </FormDialog>
   );

@@ -22,7 +22,15 @@ import { Snapshots } from "./Snapshots";
 import { Summary } from "./Summary";
 
 /** The actions that get a button beside the menu. A state has at most one that brings the server back. */
-const prominent = ["Start", "Unpause", "Resume", "Unshelve", "Unrescue", "Restore", "Confirm resize"];
+const prominent = [
+  "Start",
+  "Unpause",
+  "Resume",
+  "Unarchive",
+  "Leave rescue mode",
+  "Restore",
+  "Confirm resize",
+];
 
 export function ServerPage({ id }: { id: string }) {
   const query = useGet<{ server: Server }>(serverPath(id), { every: poll.fast });
@@ -125,7 +133,7 @@ function ServerTabs({ server }: { server: Server }) {
   const tabs = [
     { label: "Summary", path: "", content: <Summary server={server} /> },
     { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
-    { label: "Ports", path: "/ports", content: <Ports server={server} /> },
+    { label: "Network", path: "/ports", content: <Ports server={server} /> },
     { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
     { label: "Backups", path: "/backups", content: <Backups server={server} /> },
     {

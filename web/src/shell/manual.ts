@@ -1,0 +1,48 @@
+// Which page of the manual explains each page of the UI. A test of httpapi/internal/ui checks every
+// quoted name of a Markdown file in these sources, as a path below docs.
+
+export const manualRoot = "/ui/manual/";
+
+export const manualUrl = (page = "operations/README.md") => `${manualRoot}docs/${page}`;
+
+/** The first pattern that matches the start of a path wins. */
+const pages: [RegExp, string][] = [
+  [/^\/servers\/new/, "operations/web-ui.md#create-a-server"],
+  [/^\/servers\/imports/, "operations/import-vm.md"],
+  [/^\/servers\/[^/]+\/hardware/, "reference/guest-hardware.md"],
+  [/^\/servers\/[^/]+\/placement/, "operations/placement.md"],
+  [/^\/servers\/[^/]+\/graphs/, "reference/usage.md"],
+  [/^\/(servers\/[^/]+\/)?snapshots/, "operations/snapshots.md"],
+  [/^\/(servers\/[^/]+\/)?backups/, "operations/backups.md"],
+  [/^\/(servers\/[^/]+\/ports|networks)/, "operations/networks.md"],
+  [/^\/servers\/./, "operations/web-ui.md#a-servers-page"],
+  [/^\/servers/, "operations/web-ui.md#find-things"],
+  [/^\/capacity/, "reference/usage.md#capacity"],
+  [/^\/events/, "operations/events.md"],
+  [/^\/(start|keys)/, "operations/first-server.md"],
+  [/^\/incident/, "operations/host-failure.md"],
+  [/^\/account/, "operations/second-factor.md"],
+  [/^\/flavors/, "operations/resize.md"],
+  [/^\/(server-groups|aggregates)/, "operations/placement.md"],
+  [/^\/images/, "reference/image.md"],
+  [/^\/volume-groups/, "reference/volume.md#groups"],
+  [/^\/volumes/, "operations/volumes.md"],
+  [/^\/(routers|floating-ips)/, "operations/routers.md"],
+  [/^\/security-groups/, "operations/security-groups.md"],
+  [/^\/load-balancers/, "operations/load-balancers.md"],
+  [/^\/hosts\/[^/]+\/disks/, "operations/host-disks.md"],
+  [/^\/hosts\/[^/]+\/hardware/, "operations/devices.md"],
+  [/^\/hosts\/./, "operations/drain.md"],
+  [/^\/hosts/, "operations/add-node.md"],
+  [/^\/storage/, "operations/pools.md"],
+  [/^\/(projects|users|groups)/, "operations/projects.md"],
+  [/^\/settings\/keys/, "operations/rotate-keys.md"],
+  [/^\/settings\/webhooks/, "operations/events.md"],
+  [/^\/settings\/mail/, "operations/mail.md"],
+  [/^\/settings\/sso/, "operations/single-sign-on.md"],
+  [/^\/settings/, "operations/configure.md"],
+];
+
+export function helpFor(pathname: string): string {
+  return manualUrl(pages.find(([pattern]) => pattern.test(pathname))?.[1] ?? "operations/web-ui.md");
+}
