@@ -1026,6 +1026,54 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Return the `ca` certificates that clients must trust, in PEM
       x-access: reader
+  /capacity:
+    get:
+      externalDocs:
+        url: usage.md#capacity
+      operationId: getCapacity
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: range
+          required: false
+          schema:
+            enum:
+              - day
+              - week
+              - month
+              - year
+            type: string
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: project
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: pool
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  capacity:
+                    $ref: '#/components/schemas/Capacity'
+                required:
+                  - capacity
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the history and the trends of the cluster, a node, a project or a pool
+      x-access: reader
   /ceph-pools:
     get:
       externalDocs:
@@ -2188,6 +2236,8 @@ paths:
               - hour
               - day
               - week
+              - month
+              - year
             type: string
       responses:
         "200":
@@ -2659,6 +2709,8 @@ paths:
               - hour
               - day
               - week
+              - month
+              - year
             type: string
       responses:
         "200":
@@ -3171,6 +3223,52 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Roll the server back to a snapshot
       x-access: member
+  /server-tree:
+    get:
+      externalDocs:
+        url: search.md#tree
+      operationId: getServerTree
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: by
+          required: false
+          schema:
+            enum:
+              - project
+              - host
+            type: string
+        - in: query
+          name: open
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: q
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+        - in: query
+          name: limit
+          required: false
+          schema:
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ServerTree'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Group servers by host or project
+      x-access: reader
   /settings:
     get:
       externalDocs:
@@ -4692,6 +4790,73 @@ components:
         - best
         - models
         - warnings
+      type: object
+    Capacity:
+      properties:
+        id:
+          type: string
+        kind:
+          enum:
+            - cluster
+            - node
+            - project
+            - pool
+          type: string
+        name:
+          type: string
+        resources:
+          items:
+            $ref: '#/components/schemas/CapacityResource'
+          type: array
+        step:
+          format: int64
+          type: integer
+        times:
+          items:
+            format: int64
+            type: integer
+          type: array
+      required:
+        - kind
+        - step
+        - times
+        - resources
+        - id
+        - name
+      type: object
+    CapacityResource:
+      properties:
+        limit:
+          description: The capacity or the quota; null if there is none or it is unknown.
+          nullable: true
+          type: number
+        name:
+          type: string
+        trend:
+          $ref: '#/components/schemas/Trend'
+        unit:
+          enum:
+            - count
+            - bytes
+            - share
+          type: string
+        used:
+          description: The present value; null if it is unknown.
+          nullable: true
+          type: number
+        values:
+          description: The average of each step; null for a gap.
+          items:
+            nullable: true
+            type: number
+          type: array
+      required:
+        - name
+        - unit
+        - used
+        - limit
+        - values
+        - trend
       type: object
     Cell:
       properties:
@@ -7346,6 +7511,19 @@ components:
         - survives_host
         - copying
       type: object
+    ServerTree:
+      properties:
+        groups:
+          items:
+            $ref: '#/components/schemas/TreeGroup'
+          type: array
+        total:
+          format: int64
+          type: integer
+      required:
+        - groups
+        - total
+      type: object
     ServerWithoutBackup:
       properties:
         id:
@@ -7818,6 +7996,78 @@ components:
           type: integer
         zone:
           type: string
+      type: object
+    TreeGroup:
+      properties:
+        down:
+          type: boolean
+        failed:
+          description: How many of its servers are in error.
+          format: int64
+          type: integer
+        id:
+          type: string
+        name:
+          description: Empty for the servers that are on no host.
+          type: string
+        open:
+          description: Whether `servers` was filled.
+          type: boolean
+        servers:
+          items:
+            $ref: '#/components/schemas/TreeServer'
+          type: array
+        total:
+          format: int64
+          type: integer
+      required:
+        - total
+        - failed
+        - open
+        - servers
+        - id
+        - name
+      type: object
+    TreeServer:
+      properties:
+        host_down:
+          type: boolean
+        id:
+          type: string
+        name:
+          type: string
+        status:
+          type: string
+      required:
+        - status
+        - id
+        - name
+      type: object
+    Trend:
+      properties:
+        days:
+          description: How many of the last 30 days have a value.
+          format: int64
+          type: integer
+        full_on:
+          description: A date in UTC, for the state `filling`.
+          type: string
+        per_day:
+          description: The growth, in the resource's unit.
+          type: number
+        state:
+          description: See [Trends](usage.md#trends).
+          enum:
+            - full
+            - too_little_history
+            - no_growth
+            - growing
+            - distant
+            - filling
+          type: string
+      required:
+        - state
+        - days
       type: object
     TunnelEncryptionStatus:
       properties:

@@ -1,0 +1,2 @@
+// The manual follows the theme that was chosen in the UI.
+document.documentElement.dataset.theme = localStorage.getItem("kilonova.theme") ?? "system";
