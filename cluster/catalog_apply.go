@@ -32,7 +32,11 @@ func (s catalogState) deleteImage(o *DeleteImage) ([]string, *Error) {
 			return nil, Errorf(Conflict, "Image %s could not be deleted because it is in use: instance %s is being built from it", o.ID, in.ID)
 		}
 	}
-	s.dropImage(i)
+	if i.Template == nil {
+		s.dropImage(i)
+	} else if err := s.volume().dropTemplate(i); err != nil {
+		return nil, err
+	}
 	return []string{string(o.ID)}, nil
 }
 

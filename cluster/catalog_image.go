@@ -27,6 +27,8 @@ type Image struct {
 	// from it. Both fields are gated by ImageFormatCommands.
 	Staged *ImageData  `json:"staged,omitempty"`
 	Tasks  []ImageTask `json:"tasks,omitempty"` // the latest imports, oldest first
+
+	Template *ServerTemplate `json:"template,omitempty" since:"16"`
 }
 
 // ImageFormat is an image's declared format and minimum requirements.

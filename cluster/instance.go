@@ -57,6 +57,8 @@ type Epochs struct {
 }
 
 // Mode holds the special conditions of an instance, such as being rescued, shelved or soft-deleted.
+//
+// tidy: one field for each condition, and released fields cannot move into parts.
 type Mode struct {
 	Rescue  *Rescue `json:"rescue,omitempty"`  // it boots from another image, beside its own disk
 	Shelved ImageID `json:"shelved,omitempty"` // the image that its disk was saved to
@@ -99,6 +101,9 @@ type Mode struct {
 	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
 	// earlier guest writes is kept, so it is powered off without a shutdown.
 	SkipShutdown uint64 `json:"skip_shutdown,omitempty"`
+
+	// CutPower is the generation of a stop that does not wait for the guest.
+	CutPower uint64 `json:"cut_power,omitempty" since:"16"`
 
 	Rebalanced Time `json:"rebalanced,omitempty"` // see RebalanceCooldown
 }

@@ -150,7 +150,7 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	}
 	in := old.Clone()
 	by := asked{request: o.Request, project: o.Project, user: o.User}
-	if o.Reclaim != 0 && s.restorable(in) {
+	if o.Reclaim != 0 && s.t.restorable(in) {
 		s.volume().forgetOff(in)
 		s.interrupt(in, "The instance was deleted.")
 		s.softDelete(in, o.Reclaim, by)
@@ -184,9 +184,12 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
+// Restorable reports whether deleting the instance would put it into the recycle bin, if there is one.
+func (v *View) Restorable(in *Instance) bool { return tablesOf(v).restorable(in) }
+
 // restorable tells whether an instance that is deleted now could come back: it has run, and its node has its disks. Earlier builds give up all that are in error.
-func (s instanceState) restorable(in *Instance) bool {
-	failed := in.Status.VM == VMError && (in.Times.Launched == 0 || !s.t.allKnow(Version8Commands))
+func (t *tables) restorable(in *Instance) bool {
+	failed := in.Status.VM == VMError && (in.Times.Launched == 0 || !t.allKnow(Version8Commands))
 	return in.Node != "" && in.Mode.Reclaim == 0 && in.Status.VM != VMBuilding && !failed && !in.stranded()
 }
 

@@ -167,6 +167,9 @@ func (s instanceState) uncaptured(in *Instance) {
 func (s instanceState) discardCapture(id ImageID) {
 	if i, ok := s.t.images.Get(id); ok && i.Status == ImageSaving {
 		s.catalog().dropImage(i)
+		if i.Template != nil {
+			s.volume().dropSnapshotsOf(i)
+		}
 	}
 }
 

@@ -11,7 +11,7 @@ func (s instanceState) checkInitialState(o *CreateInstances) *Error {
 		return Errorf(Conflict, "A server cannot be created stopped or with a firmware state until all nodes are upgraded.")
 	case f == nil:
 		return nil
-	case len(o.Items) > 1:
+	case len(o.Items) > 1 && (len(f.TPM) > 0 || f.Loader == LoaderImported):
 		return Errorf(Invalid, "A firmware state is for one server.")
 	case len(f.Variables) > 0 && !o.Spec.UEFI():
 		return Errorf(Invalid, "UEFI variables need the image property hw_firmware_type=uefi.")
@@ -24,6 +24,9 @@ func (s instanceState) checkInitialState(o *CreateInstances) *Error {
 func (s instanceState) setInitialState(in *Instance, o *CreateInstances) {
 	if o.Stopped {
 		in.Wanted, in.Mode.CreatedStopped = WantOff, true
+	}
+	if img, ok := s.t.images.Get(o.Installer); ok && img.Data != nil {
+		in.Images = append(in.Images, s.t.bootImageOf(BootCDROM, img))
 	}
 	if o.Firmware != nil {
 		s.putFirmware(&firmwareRecord{Instance: in.ID, State: *o.Firmware})

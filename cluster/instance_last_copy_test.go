@@ -91,6 +91,7 @@ func TestLastCopyRisks_CoverEveryCommandThatOutdatesAReplica(t *testing.T) {
 		&RebuildInstance{ID: "a", By: operator, Image: disk},
 		ready().placeThird("n3"), ready().retire(), attach("free", "a"), clone, groupSnapshot("gs", "g", 2), captureVolumes("a", "i", OpSnapshot),
 		&ScheduleVolume{Volume: clone.Volume},
+		&CreateTemplate{ID: "a", By: operator, Operation: "o", Image: anImage("i", nil)},
 		&CreateVolumeGroup{Group: VolumeGroup{ID: "g2", Project: home, User: root, SourceGroup: "g"}, Volumes: []VolumeID{"v2", "w2"}},
 		&DetachVolume{Volume: "v", Instance: "a"},
 		&ExtendVolume{ID: "w", SizeGiB: 2, InUse: true},
@@ -104,9 +105,9 @@ func TestLastCopyRisks_CoverEveryCommandThatOutdatesAReplica(t *testing.T) {
 		if risks := w.s.View().LastCopyRisks(op); !slices.Equal(risks, []LastCopyRisk{{Instance: "a", Keeper: first}}) {
 			t.Errorf("%s has the risks %+v", op.Kind(), risks)
 		}
-		// Only a server that boots from a volume can have CaptureVolumes.
+		// Only a server that boots from a volume can have CaptureVolumes. A template needs this one stopped.
 		// The fixture's replica is of an earlier release, and can have no third copy.
-		if err := w.apply(Command{Op: op}).Err; err != nil && op.Kind() != KindCaptureVolumes && op.Kind() != KindPlaceThird {
+		if err := w.apply(Command{Op: op}).Err; err != nil && op.Kind() != KindCaptureVolumes && op.Kind() != KindPlaceThird && op.Kind() != KindCreateTemplate {
 			t.Errorf("%s is refused: %v", op.Kind(), err)
 		}
 		tried[op.Kind()] = true

@@ -15,7 +15,10 @@ type CreateInstances struct {
 	Least int `json:"least,omitempty"`
 
 	Stopped  bool           `json:"stopped,omitempty" since:"16"`  // they are built, but not started
-	Firmware *FirmwareState `json:"firmware,omitempty" since:"16"` // what the only item begins with
+	Firmware *FirmwareState `json:"firmware,omitempty" since:"16"` // what the items begin with
+
+	// Installer is the ISO image in the first drive of instances that boot from a volume.
+	Installer ImageID `json:"installer,omitempty" since:"16"`
 }
 
 // NewInstance is one instance of CreateInstances.
@@ -79,6 +82,8 @@ type SetPower struct {
 	Wanted  Power      `json:"wanted"`
 	Reboot  string     `json:"reboot,omitempty"` // "", SOFT or HARD
 	Action  string     `json:"action,omitempty"` // "" as the others say, or pause, unpause, suspend, resume
+
+	Force bool `json:"force,omitempty" since:"16"` // with WantOff: the guest is not asked to shut down
 }
 
 // DeleteInstance requests the deletion of an instance. One without a node is deleted at once.

@@ -33,6 +33,10 @@ var (
 		action: actionReboot, event: eventReboot, wanted: WantOn, task: TaskRebooting,
 		from: []VMState{VMActive}, during: []TaskState{TaskNone},
 	}
+	powerOffTransition = transition{
+		action: actionStop, words: "powerOff", event: eventStop, wanted: WantOff, task: TaskPoweringOff,
+		from: []VMState{VMActive, VMPaused, VMError}, during: []TaskState{TaskNone, TaskPoweringOff, TaskRebooting},
+	}
 	hardRebootTransition = transition{
 		action: actionReboot, event: eventReboot, wanted: WantOn, task: TaskRebootHard,
 		from:   []VMState{VMActive, VMStopped, VMPaused, VMSuspended, VMError},
@@ -71,6 +75,8 @@ func (o *SetPower) transition(w wording) (*transition, *Error) {
 	switch {
 	case o.Wanted == WantOn && o.Reboot == "":
 		return &startTransition, nil
+	case o.Wanted == WantOff && o.Reboot == "" && o.Force:
+		return &powerOffTransition, nil
 	case o.Wanted == WantOff && o.Reboot == "":
 		return &stopTransition, nil
 	case o.Wanted == WantOn && o.Reboot == RebootSoft:
@@ -109,6 +115,9 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	in.Wanted = t.wanted
 	in.Crashes = nil
 	in.Generation++ // reports about what was wanted before say nothing about what is wanted now
+	if t == &powerOffTransition {
+		in.Mode.CutPower, in.Mode.Rescue = in.Generation, nil
+	}
 	if o.Reboot != "" {
 		in.Boot++
 	}

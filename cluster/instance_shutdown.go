@@ -58,6 +58,9 @@ func (i *Instance) StartDelay() time.Duration { return powerSeconds(i.powerSetti
 // ShutdownTimeout returns how long the guest may take to shut down: what the server says, or its
 // flavor, or its image, or else fallback.
 func (i *Instance) ShutdownTimeout(fallback time.Duration) time.Duration {
+	if i.cutsPower() {
+		return 0
+	}
 	return powerSeconds(i.powerSetting(KeyShutdownTimeout), powerSeconds(i.Spec.Boot.Properties["os_shutdown_timeout"], fallback))
 }
 
@@ -69,7 +72,11 @@ func powerSeconds(text string, fallback time.Duration) time.Duration {
 }
 
 // KeepsPower reports whether the guest should stay on if it does not shut down in time.
-func (i *Instance) KeepsPower() bool { return i.powerSetting(KeyOnShutdownTimeout) == "fail" }
+func (i *Instance) KeepsPower() bool {
+	return i.powerSetting(KeyOnShutdownTimeout) == "fail" && !i.cutsPower()
+}
+
+func (i *Instance) cutsPower() bool { return i.Mode.CutPower != 0 && i.Mode.CutPower == i.Generation }
 
 // MayDeclineStop reports whether DeclineStop can end what is being done to the instance: a stop, a
 // soft reboot, or the shutdown that begins a resize, a cold migration or shelving.

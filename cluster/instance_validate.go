@@ -11,6 +11,7 @@ func (s instanceState) checkCreate(o *CreateInstances) *Error {
 		checkLocalDisks(&o.Spec),
 		s.checkInitialState(o),
 		s.checkImageIs(o.Spec.Image),
+		s.checkImageIs(o.Installer),
 		s.checkImageIs(o.Spec.Boot.Kernel),
 		s.checkImageIs(o.Spec.Boot.Ramdisk),
 		s.checkMetadataQuota(o.Project, o.Spec.Metadata),

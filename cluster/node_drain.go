@@ -48,7 +48,7 @@ func (i *Instance) WayOutIf(cold bool) (kind OperationKind, why string) {
 	case VMError:
 		return "", "it is in error and must be reset, rebuilt or deleted"
 	case VMSoftDeleted:
-		return "", "it is soft-deleted, and may be restored until it is reclaimed"
+		return "", "it is soft-deleted: restore it, or erase it from the recycle bin"
 	}
 	return "", "it is " + string(i.Status.VM)
 }

@@ -121,6 +121,9 @@ type Settings struct {
 	ReplicaBuilds ReplicaBuildSettings `json:"replica_builds,omitzero" since:"16"`
 	Scrubs        ScrubSettings        `json:"scrubs,omitzero" since:"16"`
 
+	// RecycleBin is how long deleted instances can be restored. With 0, each node's own setting applies.
+	RecycleBin time.Duration `json:"recycle_bin,omitempty" since:"16"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }

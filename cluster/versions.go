@@ -383,6 +383,12 @@ const (
 	// HardwareSettingCommands gates HardwareSettings, ChangeNIC, the models of ports, and HardwareV3.
 	HardwareSettingCommands uint32 = 16
 
+	// TemplateCommands gates CreateTemplate and Image.Template.
+	TemplateCommands uint32 = 16
+
+	// InstallerCommands gates CreateInstances.Installer.
+	InstallerCommands uint32 = 16
+
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 

@@ -50,24 +50,33 @@ func (s volumeState) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
 	if !in.Spec.Boot.Volume {
 		return Errorf(Invalid, "Instance %s does not boot from a volume", in.ID)
 	}
+	if len(o.Snapshots) == 0 {
+		return s.t.wording.errorf(Stale, "The volumes of instance %s have changed", in.ID)
+	}
+	return firstOf(
+		s.checkAllNamed(in, o.Snapshots),
+		checkText("The backup's type", o.Backup),
+		checkAmount("The rotation", int64(o.Rotation), 0, maxAmount),
+	)
+}
+
+// checkAllNamed refuses a list of snapshots unless it has one for each volume that an image would have.
+func (s volumeState) checkAllNamed(in *Instance, snapshots []NamedSnapshot) *Error {
 	var have, named []VolumeID
 	for _, v := range s.volumesOf(in.ID) {
 		if v.InImages() {
 			have = append(have, v.ID)
 		}
 	}
-	for _, n := range o.Snapshots {
+	for _, n := range snapshots {
 		named = append(named, n.Volume)
 	}
 	slices.Sort(have)
 	slices.Sort(named)
-	if len(have) == 0 || !slices.Equal(have, named) {
+	if !slices.Equal(have, named) {
 		return s.t.wording.errorf(Stale, "The volumes of instance %s have changed", in.ID)
 	}
-	return firstOf(
-		checkText("The backup's type", o.Backup),
-		checkAmount("The rotation", int64(o.Rotation), 0, maxAmount),
-	)
+	return nil
 }
 
 // snapshotAll makes the snapshots. Those that were made before one is refused are given with the refusal.
@@ -142,6 +151,9 @@ func (s volumeState) settleImage(p *SnapshotPurpose) {
 	}
 	img, ok := s.t.images.Get(p.Image)
 	if !ok || img.Status != ImageSaving || img.Data != nil {
+		return
+	}
+	if img.Template != nil && !img.Template.Boot.Volume { // The capture of its root disk completes it.
 		return
 	}
 	devices, _ := s.t.wording.mappedDisks(img)

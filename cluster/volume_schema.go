@@ -88,6 +88,8 @@ func (volumeTables) commands() []commandDef {
 			guards(ungated, reportedByHost, ignoresLock),
 		op(KindCaptureVolumes, "CaptureVolumes", volumeState.captureVolumes).
 			guards(ungated, outdatesReplica, ignoresLock),
+		op(KindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
+			guards(TemplateCommands, outdatesReplica, ignoresLock),
 		op(KindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).

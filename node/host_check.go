@@ -31,6 +31,7 @@ var hostPrograms = []struct {
 }{
 	{"qemu-img", "qemu-utils", ""}, {"qemu-nbd", "qemu-utils", ""}, {"nft", "nftables", ""}, {"ebtables", "ebtables", ""},
 	{"mkfs.ext4", "e2fsprogs", "ephemeral disks"}, {"swtpm", "swtpm", "servers with a TPM"},
+	{"guestfish", "guestfish", "restoring single files from backups"},
 }
 
 // CheckHost finds what this host lacks to be a node with these settings. member is the address of a

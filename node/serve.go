@@ -86,7 +86,7 @@ func (n *node) serve() (*servers, error) {
 	tokens := identity.NewTokens(n.cfg.TokenLife)
 	clusterCfg := n.clusterConfig(tokens)
 	s.files = backupfiles.NewPool(n.cfg.Log)
-	clusterCfg.Files = s.files
+	clusterCfg.Files, clusterCfg.FilesObstacle = s.files, backupfiles.Obstacle
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
 	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.bulk, Path: func(v *cluster.Volume) (string, error) {
@@ -168,6 +168,8 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version, Pools: n.host.inventory.pools,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{}, Stopper: n.host.power,
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
+		DeferredDelete: n.cfg.Lifecycle.DeferredDelete,
+
 		BMCs: n.bmcConfig().Client, Disks: n.transport.client,
 	}
 }

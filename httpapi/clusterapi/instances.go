@@ -50,6 +50,9 @@ type ListedInstance struct {
 	Created    time.Time  `json:"created"`
 	Load       Load       `json:"load"`
 	Protection Protection `json:"protection"`
+
+	Restorable bool      `json:"restorable"`          // a recycle bin would keep it
+	KeptUntil  time.Time `json:"kept_until,omitzero"` // of one that is in the recycle bin
 }
 
 // InstanceState is what a server is doing, in Nova's terms.
@@ -166,6 +169,10 @@ func (l *instanceList) load(in *cluster.Instance) Load {
 
 func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 	flavor := &in.Spec.Flavor
+	var keptUntil time.Time
+	if in.Mode.Reclaim != 0 {
+		keptUntil = in.Mode.Reclaim.Std()
+	}
 	return ListedInstance{
 		Ref: Ref{string(in.ID), in.Spec.Name},
 		InstanceState: InstanceState{
@@ -175,6 +182,6 @@ func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 		Project: l.projectRef(in.Project), Host: l.hostName(in.Node),
 		Addresses: addressesOf(l.view, in.Ports, false), Tags: append([]string{}, in.Spec.Tags...),
 		Flavor: flavor.Name, VCPUs: flavor.VCPUs, MemoryMiB: flavor.MemoryMiB, Created: in.Times.Created.Std(),
-		Load: l.load(in), Protection: l.protection(in),
+		Load: l.load(in), Protection: l.protection(in), Restorable: l.view.Restorable(in), KeptUntil: keptUntil,
 	}
 }

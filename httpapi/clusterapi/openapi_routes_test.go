@@ -94,6 +94,7 @@ var operations = []operation{
 		"Run a program in a server", "#exec"},
 	{"GET /instances/{instance}/placement", admin, 200, nil, clusterapi.Placement{}, "Explain a server's placement", "#servers"},
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
+	{"GET /templates?project_id&all_projects", reader, 200, nil, object{"templates": []clusterapi.Template{}}, "List templates", "#servers"},
 	{"GET /server-options", reader, 200, nil, clusterapi.ServerOptions{}, "Show which sizes and volume types can be used", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},
 	{"GET /instances/{instance}/copies", admin, 200, nil, clusterapi.DiskCopies{}, "List the surviving copies of a server's disks", ""},

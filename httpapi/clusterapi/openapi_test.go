@@ -248,6 +248,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	}
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("GET /server-options", "")
+	e.do("GET /templates", "")
 	e.do("POST /webhooks", `{"webhook":{"name":"chat","url":"https://example.org/x","headers":{"X-A":"b"}}}`)
 	e.do("POST /ceph-pools", newCephPool)
 	e.do("PATCH /ceph-pools/fast", `{"ceph_pool":{"monitors":["one:3300"]}}`)

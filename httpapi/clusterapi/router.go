@@ -55,7 +55,9 @@ type Config struct {
 	Prober Prober        // nil: an incident begins when gossip reports a node as down
 	Guests GuestExecutor // nil: commands cannot be run in guests
 
-	Capacities CapacityReader // nil: capacities have no history
+	Capacities     CapacityReader // nil: capacities have no history
+	DeferredDelete time.Duration  // as in the compute service
+	FilesObstacle  func() string  // says why Files cannot work on this host; may be nil
 
 	Planner MovePlanner // nil: no moves are suggested
 
@@ -192,6 +194,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/names", s.scoped(listNames))
 		r.Get("/tasks", s.scoped(s.listTasks))
 		r.Get("/incidents", s.scoped(s.listIncidents))
+		r.Get("/templates", s.forBackups(http.StatusOK, (*backupCall).listTemplates))
 		s.storagePoolRoutes(r)
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -14,6 +15,12 @@ type ServerOptions struct {
 
 	// UnreachableVolumeTypes has the IDs of the caller's volume types whose storage no host has.
 	UnreachableVolumeTypes []string `json:"unreachable_volume_types"`
+
+	// RecycleBinSeconds is how long a server that is deleted through this node can be restored.
+	RecycleBinSeconds int64 `json:"recycle_bin_seconds"`
+
+	// NoFileRestore says why this node cannot restore single files from backups.
+	NoFileRestore string `json:"no_file_restore,omitempty"`
 }
 
 func (s *server) serverOptions(r *http.Request) (any, error) {
@@ -26,6 +33,10 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 		return nil, err
 	}
 	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
+	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
+	if s.FilesObstacle != nil {
+		options.NoFileRestore = s.FilesObstacle()
+	}
 	for _, t := range view.VolumeTypes() {
 		if (admin || t.OpenTo(project)) && !anyHostReaches(view, t.Backend()) {
 			options.UnreachableVolumeTypes = append(options.UnreachableVolumeTypes, t.ID)

@@ -40,6 +40,8 @@ type Settings struct {
 	ScrubDays  *int64 `json:"scrub_days,omitempty"`  // between two scrubs of a server; 0: only on request
 	ScrubMiBps *int64 `json:"scrub_mibps,omitempty"` // that one node reads
 
+	RecycleBin string `json:"recycle_bin,omitempty"` // how long deleted servers are kept; "0s": as each node says
+
 	NetworkDefaults string `json:"network_defaults,omitempty"` // FlatDefaults or NeutronDefaults
 
 	APIAddress *string `json:"api_address,omitempty"` // the virtual API address; "": none
@@ -95,6 +97,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out.renderEncryption(view, s.Tunnel)
 	out.GuestOverheadMiB = &s.GuestOverheadMiB
 	out.ColdStartWait = s.ColdStartLimit().String()
+	out.RecycleBin = s.RecycleBin.String()
 	out.ReplicaBuilds, out.ReplicaBuildMiBps = new(s.ReplicaBuilds.Slots()), new(s.ReplicaBuilds.BytesPerSecond()>>20)
 	out.ScrubDays, out.ScrubMiBps = new(s.Scrubs.IntervalDays()), new(s.Scrubs.BytesPerSecond()>>20)
 	diskLimit := s.CustomSizes.DiskLimitGiB()
@@ -151,6 +154,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil {
 			next.Scrubs, err = body.Settings.changeScrubs(v)
+		}
+		if err == nil {
+			next.RecycleBin, err = body.Settings.changeRecycleBin(v)
 		}
 		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err

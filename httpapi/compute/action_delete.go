@@ -7,7 +7,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// deleteActions are about servers that were deleted softly, which stay for Config.DeferredDelete.
+// deleteActions are about servers that were deleted softly, which stay in the recycle bin.
 var deleteActions = map[string]serverAction{
 	"forceDelete": {rule: "os-deferred-delete:force", who: member, guards: unlessLocked, do: forceDelete},
 	"restore":     {rule: "os-deferred-delete:restore", who: member, guards: unlessLocked, do: restoreServer},

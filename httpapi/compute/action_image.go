@@ -18,6 +18,8 @@ import (
 var imageActions = map[string]serverAction{
 	"createImage":  {rule: "servers:create_image", who: member, guards: despiteLock, body: createImageSchema, do: createImage},
 	"createBackup": {rule: "os-create-backup", who: member, guards: despiteLock, body: createBackupSchema, do: createBackup},
+
+	"createTemplate": {rule: "servers:create_image", who: member, guards: despiteLock, body: createTemplateSchema, do: createTemplate},
 }
 
 var (
@@ -99,13 +101,18 @@ func (c *call) capture(in *cluster.Instance, o *cluster.BeginCapture) (cluster.R
 		return c.Change(o)
 	}
 	op := &cluster.CaptureVolumes{ID: in.ID, By: c.by(), What: o.What, Image: o.Image, Backup: o.Backup, Rotation: o.Rotation,
-		Together: c.View.AllKnow(cluster.ConsistentSnapshotCommands)}
+		Together: c.View.AllKnow(cluster.ConsistentSnapshotCommands), Snapshots: c.namedSnapshots(in)}
+	return c.Change(op)
+}
+
+// namedSnapshots chooses the IDs of the snapshots that an image of a server needs.
+func (c *call) namedSnapshots(in *cluster.Instance) (all []cluster.NamedSnapshot) {
 	for v := range c.View.VolumesOf(in.ID) {
 		if v.InImages() {
-			op.Snapshots = append(op.Snapshots, cluster.NamedSnapshot{Volume: v.ID, ID: cluster.SnapshotID(rest.NewUUID())})
+			all = append(all, cluster.NamedSnapshot{Volume: v.ID, ID: cluster.SnapshotID(rest.NewUUID())})
 		}
 	}
-	return c.Change(op)
+	return all
 }
 
 // sendImage tells which image is being made: where it is, or from imageIDs on its ID.

@@ -14,6 +14,7 @@ var powerActions = map[string]serverAction{
 	"os-start": {rule: "servers:start", who: member, guards: unlessLocked, do: startServer},
 	"os-stop":  {rule: "servers:stop", who: member, guards: unlessLocked, do: stopServer},
 	"reboot":   {rule: "servers:reboot", who: member, guards: unlessLocked, body: rebootSchema, do: rebootServer},
+	"powerOff": {rule: "servers:stop", who: member, guards: unlessLocked, do: powerOffServer},
 }
 
 var rebootSchema = schema.Record(map[string]*schema.Schema{
@@ -51,6 +52,12 @@ func stopServer(c *call, in *cluster.Instance, _ json.RawMessage) error {
 		return err
 	}
 	return c.power(in, cluster.WantOff, "")
+}
+
+// powerOffServer stops a server without asking its guest, also while that is shutting down.
+func powerOffServer(c *call, in *cluster.Instance, _ json.RawMessage) error {
+	return c.accept(&cluster.SetPower{ID: in.ID, Request: c.Caller.RequestID, User: c.Caller.User.ID, Project: c.Caller.ProjectID(),
+		Wanted: cluster.WantOff, Force: true})
 }
 
 func rebootServer(c *call, in *cluster.Instance, raw json.RawMessage) error {

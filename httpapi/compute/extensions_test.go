@@ -50,7 +50,7 @@ var extensionParts = map[string]string{
 const coreParts = "/extensions /servers/{server}/action /servers/{server}/metadata reboot rebuild resize confirmResize revertResize createImage"
 
 // ownParts are Kilonova's additions, for which Nova has no extension.
-const ownParts = " liveResize insertMedium ejectMedium changeInterface /servers/{server}/cdrom-drives /server-checks"
+const ownParts = " liveResize insertMedium ejectMedium changeInterface createTemplate powerOff /servers/{server}/cdrom-drives /server-checks"
 
 func TestExtensions_AgreeWithTheRoutesAndActions(t *testing.T) {
 	served := []string{}

@@ -34,6 +34,7 @@ func FuzzCreateServer(f *testing.F) {
 		f.Add(b, "2.1")
 	}
 	f.Add([]byte(`{"server":null}`), "2.37")
+	f.Add(fmt.Appendf(nil, `{"server":{"name":"x","kilonova:template":%q}}`, l.image), "2.90")
 	f.Add(fmt.Appendf(nil, `{"server":{"min_count":0},"server":{"name":"x","imageRef":%q,"flavorRef":%q}}`, l.image, nano), "2.1")
 	f.Add([]byte(`{"server":{"name":"x","flavorRef":1,"networks":[]},"os:scheduler_hints":{"a":[1]}}`), "2.37")
 	f.Fuzz(func(t *testing.T, body []byte, version string) {

@@ -80,6 +80,9 @@ func (o *order) readDevices() error {
 	if devices, err = o.withFlavorRoot(devices, o.mappedDevices(devices)); err != nil {
 		return err
 	}
+	if devices, err = o.takeInstaller(devices); err != nil {
+		return err
+	}
 	for i := range devices {
 		d := &devices[i]
 		boots := d.boots()
@@ -114,6 +117,9 @@ func (o *order) readDevices() error {
 	slices.SortStableFunc(o.devices, func(a, b *blockDevice) int { // the one that it boots from is the first disk
 		return cmp.Compare(bootRank(a == o.root), bootRank(b == o.root))
 	})
+	if o.template != nil { // Its indexes have gaps where a boot device was removed.
+		return nil
+	}
 	return o.checkBootOrder(devices)
 }
 
@@ -122,6 +128,9 @@ func (o *order) checkBootOrder(devices []blockDevice) error {
 	var indexes []int
 	if o.root == nil && o.local == nil && o.want.Image != "" {
 		indexes = append(indexes, 0)
+	}
+	if o.installer != nil {
+		indexes = append(indexes, 1)
 	}
 	for _, d := range devices {
 		if d.Boot != nil && *d.Boot >= 0 && !bool(d.None) {

@@ -104,6 +104,9 @@ func (o *order) imageMetadata(d *blockDevice) map[string]string {
 			return n.ImageMeta
 		}
 	case "blank": // A system is installed on it for the hardware that its installer asks for.
+		if d == o.root && o.installer != nil {
+			return o.withImageProperties(hardware(o.imageMetadata(o.installer)))
+		}
 		for _, other := range o.devices {
 			if d == o.root && other.Source != "blank" && other.Kind == cdromKind && other.laterBootIndex() == 1 {
 				return o.withImageProperties(hardware(o.imageMetadata(other)))

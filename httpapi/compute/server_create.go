@@ -28,6 +28,8 @@ const (
 )
 
 // order is a request for servers on its way to a command.
+//
+// tidy: one field for each thing that a step decides.
 type order struct {
 	*call
 	body  *createBody
@@ -40,11 +42,13 @@ type order struct {
 
 	groups   []cluster.SecurityGroupID
 	firmware *cluster.FirmwareState
+	template *cluster.Image
 
-	root    *blockDevice // the volume that the server boots from; nil: it boots from its image
-	local   *blockDevice // the image that it boots from, when the mapping names it
-	devices []*blockDevice
-	blanks  []*blockDevice // local disks that begin empty
+	root      *blockDevice // the volume that the server boots from; nil: it boots from its image
+	local     *blockDevice // the image that it boots from, when the mapping names it
+	installer *blockDevice // the ISO image in the first drive, beside a root volume
+	devices   []*blockDevice
+	blanks    []*blockDevice // local disks that begin empty
 
 	check *serverCheck // set in a dry run, whose steps must not propose anything
 }
@@ -55,7 +59,7 @@ func (c *call) createServer() error {
 	if c.Caller.Project == nil {
 		return errNoProject
 	}
-	body, err := osapi.Decode[createBody](c.R, createSchemas.of(c.Version))
+	body, err := c.decodeCreate()
 	if err != nil {
 		return err
 	}
@@ -72,8 +76,9 @@ func (c *call) createServer() error {
 
 // decide checks the request, and works out all that its command needs.
 func (o *order) decide() error {
-	for _, step := range []func() error{o.refuseUnsupported, o.describe, o.readFirmwareState, o.readDevices, o.chooseImage, o.overrideImageProperties, o.chooseArchitecture,
-		o.chooseFlavor, o.mayReplicate, o.chooseKey, o.schedule, o.chooseHardware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
+	for _, step := range []func() error{o.refuseUnsupported, o.readTemplate, o.describe, o.readFirmwareState, o.readDevices, o.chooseImage,
+		o.takeTemplateHardware, o.overrideImageProperties, o.chooseArchitecture, o.chooseFlavor, o.takeTemplateLayout, o.mayReplicate, o.chooseKey,
+		o.schedule, o.chooseHardware, o.takeTemplateFirmware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -259,6 +264,9 @@ func (o *order) room() int {
 func (o *order) command() *cluster.CreateInstances {
 	op := &cluster.CreateInstances{Request: o.Caller.RequestID, Project: o.Caller.ProjectID(), User: o.Caller.User.ID, Spec: o.spec}
 	op.Stopped, op.Firmware = bool(o.want.Stopped), o.firmware
+	if o.installer != nil {
+		op.Installer = cluster.ImageID(o.installer.UUID)
+	}
 	if o.least > 1 && o.View.AllKnow(cluster.Version9Commands) {
 		op.Least = o.least
 	}

@@ -27,7 +27,9 @@ func (o *order) chooseLayout(locals map[string]*blockDevice) error {
 	if err != nil {
 		return err
 	}
-	l.ISO = isISO(o.image)
+	if l.ISO = isISO(o.image); o.installer != nil {
+		l.ISO, locals[cluster.ISODiskID] = true, o.installer
+	}
 	o.View.AddWindowsDrives(l, o.spec.Boot.Properties)
 	switch {
 	case o.local == nil:

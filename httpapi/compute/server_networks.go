@@ -16,6 +16,8 @@ type nic struct {
 	network  *cluster.Network
 	fixed    []cluster.FixedIP
 	tag      string // by which the guest finds it
+
+	like *cluster.Port // the new port is a copy of this one, from a template
 }
 
 // chooseNetworks decides what the server is connected to.
@@ -24,6 +26,8 @@ func (o *order) chooseNetworks() error {
 	var list []nicRequest
 	raw := o.want.Networks
 	switch {
+	case len(raw) == 0 && o.template != nil:
+		return o.connectLikeTemplate()
 	case len(raw) == 0 || string(raw) == "null":
 		word = "any"
 	case raw[0] == '"':
@@ -203,6 +207,11 @@ func (o *order) refuseShared() error {
 func (o *order) port(n nic) cluster.NewPort {
 	if n.existing != "" {
 		return cluster.NewPort{Existing: n.existing, Tag: n.tag}
+	}
+	if n.like != nil {
+		p := n.like.Clone()
+		p.ID, p.MAC, p.AutoDelete, p.Created = cluster.PortID(rest.NewUUID()), osapi.RandomMAC(), true, cluster.At(o.Now())
+		return cluster.NewPort{Tag: n.tag, New: p}
 	}
 	p := &cluster.Port{ID: cluster.PortID(rest.NewUUID()), Project: o.Caller.ProjectID(), Network: n.network.ID,
 		MAC: osapi.RandomMAC(), FixedIPs: n.fixed, PortSecurity: n.network.PortSecurity, AutoDelete: true, Created: cluster.At(o.Now())}

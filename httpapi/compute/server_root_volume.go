@@ -15,7 +15,7 @@ const specRootVolumeType = "kilonova:root_volume_type"
 // withFlavorRoot replaces the local root disk of a request with a volume, if it is to be in a pool.
 // requested are the request's own devices, and devices includes those that its image names.
 func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice, error) {
-	f, err := o.usableFlavor(string(o.want.Flavor))
+	f, err := o.flavor()
 	if err != nil {
 		return devices, nil // chooseFlavor refuses a flavor that cannot be used.
 	}

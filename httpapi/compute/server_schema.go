@@ -48,6 +48,7 @@ type createWhat struct {
 	Certificates []string          `json:"trusted_image_certificates"`
 
 	ImageProperties map[string]string `json:"kilonova:image_properties"`
+	Template        string            `json:"kilonova:template"`
 }
 
 // createWhere is where a new server goes.
@@ -93,6 +94,14 @@ var (
 
 // createSchema is what POST /servers takes at a microversion.
 func createSchema(v version) *schema.Schema {
+	if v >= 37 {
+		return serverSchema(v, "name", "flavorRef", "networks")
+	}
+	return serverSchema(v, "name", "flavorRef")
+}
+
+// serverSchema is createSchema with the given required fields.
+func serverSchema(v version, required ...string) *schema.Schema {
 	known := map[string]*schema.Schema{
 		"name":                    schemaName,
 		"imageRef":                schema.Text(0, 0).Formatted(formatImage),
@@ -118,11 +127,8 @@ func createSchema(v version) *schema.Schema {
 	known["kilonova:image_properties"] = schemaImageProperties
 	known["kilonova:stopped"] = schema.Boolean()
 	known["kilonova:firmware_state"] = schemaFirmwareState
+	known[fieldTemplate] = schemaUUID
 	addVersioned(known, v)
-	required := []string{"name", "flavorRef"}
-	if v >= 37 {
-		required = append(required, "networks")
-	}
 	return schema.Record(map[string]*schema.Schema{
 		"server":                     schema.Record(known, required...),
 		"os:scheduler_hints":         schemaHints,

@@ -98,7 +98,7 @@ func (c *call) bootParts(properties map[string]string) (kernel, ramdisk cluster.
 
 // chooseFlavor takes over the flavor, once the image fits it.
 func (o *order) chooseFlavor() error {
-	f, err := o.usableFlavor(string(o.want.Flavor))
+	f, err := o.flavor()
 	if err != nil {
 		return err
 	}
@@ -145,6 +145,9 @@ func (o *order) groupNames() []string {
 		}
 	}
 	if len(names) == 0 {
+		names = o.templateGroups()
+	}
+	if len(names) == 0 {
 		return []string{cluster.DefaultGroup}
 	}
 	return names
@@ -153,6 +156,9 @@ func (o *order) groupNames() []string {
 // chooseGroups finds the security groups that new ports get. Ports that there are keep theirs.
 func (o *order) chooseGroups() error {
 	project := o.Caller.ProjectID()
+	if len(o.nics) > 0 && o.nics[0].like != nil {
+		return nil // Each NIC of a template has its own.
+	}
 	for _, name := range o.groupNames() {
 		g, err := o.securityGroupNamed(project, name, bad("Security group %s not found.", name))
 		if err != nil {

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -70,8 +71,8 @@ func (o *optionalText) UnmarshalJSON(b []byte) error {
 
 func (c *call) deleteServer() error {
 	reclaim := cluster.Time(0)
-	if c.DeferredDelete > 0 {
-		reclaim = cluster.At(c.Now().Add(c.DeferredDelete))
+	if keep := cmp.Or(c.View.Settings().RecycleBin, c.DeferredDelete); keep > 0 {
+		reclaim = cluster.At(c.Now().Add(keep))
 	}
 	if err := c.destroy(reclaim); err != nil {
 		return err

@@ -128,6 +128,7 @@ var bodyActions = func() map[string]string {
 	for name := range strings.FieldsSeq(`os-start os-stop reboot rebuild resize liveResize insertMedium ejectMedium confirmResize revertResize migrate evacuate
 		rescue unrescue shelve unshelve shelveOffload pause unpause suspend resume lock unlock restore forceDelete
 		createImage createBackup changeInterface changePassword trigger_crash_dump os-resetState resetNetwork injectNetworkInfo
+		createTemplate powerOff
 		addFixedIp removeFixedIp addFloatingIp removeFloatingIp addSecurityGroup removeSecurityGroup os-getConsoleOutput
 		addTenantAccess removeTenantAccess addProjectAccess removeProjectAccess add_host remove_host set_metadata
 		os-attach os-detach os-force_detach os-begin_detaching os-roll_detaching os-reserve os-unreserve os-complete

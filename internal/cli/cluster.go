@@ -65,13 +65,13 @@ repeated election.`
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
-	var expiry, freeze string
+	var expiry, freeze, recycleBin string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
-		want.Expiry, want.Freeze = expiry, freeze
+		want.Expiry, want.Freeze, want.RecycleBin = expiry, freeze, recycleBin
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -122,6 +122,7 @@ func newSettingsCommand() *cobra.Command {
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	sizes.add(cmd)
+	cmd.Flags().StringVar(&recycleBin, "recycle-bin", "", recycleBinUsage)
 	cmd.Flags().Int64("replica-builds", 0, replicaBuildsUsage)
 	cmd.Flags().Int64("replica-build-mibps", 0, replicaSpeedUsage)
 	cmd.Flags().Int64("scrub-days", 0, scrubDaysUsage)
@@ -178,6 +179,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 			status = s.TunnelEncryptionStatus.Summary
 		}
 		fmt.Fprintf(w, "tunnel-encryption\t%s\t%s\ntunnel-key-lifetime\t%s\t%s\n", s.TunnelEncryption, status, s.TunnelKeyLifetime, keyLifetimeUsage)
+	}
+	if s.RecycleBin != "" {
+		fmt.Fprintf(w, "recycle-bin\t%s\t%s\n", s.RecycleBin, recycleBinUsage)
 	}
 	printCustomSizes(w, s)
 }

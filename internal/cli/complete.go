@@ -39,6 +39,14 @@ var listers = map[string]lister{
 	"PROVIDER": ssoResource.names,
 	"VOLUME":   volumeResource.names,
 	"SNAPSHOT": volumeSnapshotResource.names,
+	"TEMPLATE": func(ctx context.Context, c *cloud) ([]string, error) {
+		all, err := c.templates(ctx, nil)
+		return namesOf(all, templateResource.name), err
+	},
+	"DELETED": func(ctx context.Context, c *cloud) ([]string, error) {
+		all, err := c.recycleBin(ctx, false)
+		return namesOf(all, func(s clusterapi.ListedInstance) string { return s.Name }), err
+	},
 }
 
 // clusterLister is a lister for /cluster/v1.

@@ -98,7 +98,7 @@ func explain(err error) error {
 	case errors.As(err, &answer) && answer.ResponseHeader.Get("Openstack-Auth-Receipt") != "":
 		return errNeedsPasscode
 	case errors.As(err, &answer):
-		message := errorMessage(answer.Body, answer.Actual)
+		message := plainQuotaError(errorMessage(answer.Body, answer.Actual))
 		if answer.Actual == http.StatusServiceUnavailable && strings.Contains(message, "no quorum is reachable") {
 			message += ". " + quorumAdvice
 		}

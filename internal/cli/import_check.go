@@ -85,6 +85,8 @@ func (b *importBatch) checkNIC(p *importPlan, number int, n cloudNetwork, addres
 		p.Refuse("NIC %d is on the unmanaged network %s, where the guest keeps its own address. Leave out --ip.", number, n.Name)
 	case !n.own.Unmanaged && address == "" && !b.flags.noPortSecurity:
 		p.Warn("NIC %d gets a new IP address, and can use no other. If the guest has a static one, give --ip or --no-port-security.", number)
+	case !n.own.Unmanaged && address == "":
+		p.Warn("NIC %d is listed with a new IP address, also if the guest keeps a static one. An unmanaged network shows the real one.", number)
 	}
 	if n.MTU > 0 && n.MTU < 1500 {
 		p.Warn("The network of NIC %d has the MTU %d. Set it in the guest, or large UDP packets may be lost.", number, n.MTU)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
@@ -61,6 +63,11 @@ type balancerListener struct {
 	Status   string         `json:"operating_status"`
 	Pools    []balancerPool `json:"pools"`
 	Default  string         `json:"default_pool_id,omitempty"`
+
+	Certificates []struct {
+		Names   []string  `json:"names"`
+		Expires time.Time `json:"expires"`
+	} `json:"kilonova:certificates,omitempty"`
 
 	used []string // the IDs of all its pools, also of those that only its L7 policies use
 }
@@ -145,6 +152,16 @@ var memberColumns = []column[memberRow]{
 	{"Monitor", "monitor", func(r memberRow) any { return r.monitor }},
 }
 
+func certificatesOf(listeners []balancerListener) []string {
+	all := []string{}
+	for _, l := range listeners {
+		for _, c := range l.Certificates {
+			all = append(all, fmt.Sprintf("%s on port %d until %s", strings.Join(c.Names, " "), l.Port, c.Expires.Format(time.DateOnly)))
+		}
+	}
+	return all
+}
+
 func showBalancer(ctx context.Context, c *cloud, b loadBalancer, _ []string) error {
 	listeners, err := c.listenersOf(ctx, b)
 	if err != nil {
@@ -156,6 +173,7 @@ func showBalancer(ctx context.Context, c *cloud, b loadBalancer, _ []string) err
 	}
 	columns := append(balancerResource.allColumns(),
 		column[loadBalancer]{"Floating IP", "floating_ips", func(loadBalancer) any { return namesOf(floating, floatingIPResource.label) }},
+		column[loadBalancer]{"Certificates", "certificates", func(loadBalancer) any { return certificatesOf(listeners) }},
 		column[loadBalancer]{"", "listeners", func(loadBalancer) any { return listeners }})
 	if err := printOne(c.out, columns, b); err != nil || c.out.json || len(listeners) == 0 {
 		return err

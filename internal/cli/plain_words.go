@@ -36,6 +36,7 @@ var startedActions = map[string]string{
 	"suspend": "Suspending", "resume": "Resuming", "shelve": "Shelving", "unshelve": "Unshelving", "rescue": "Rescuing",
 	"unrescue": "Ending the rescue of", "confirm": "Confirming the resize or migration of", "revert": "Reverting the resize or migration of",
 	"resize": "Resizing", "migrate": "Migrating", "live-migrate": "Live-migrating", "rebuild": "Rebuilding", "evacuate": "Evacuating",
+	"restore": "Restoring", "erase": "Erasing", "power-off": "Powering off",
 	"delete": "Deleting", "save the disk of": "Saving the disk of", "change the CD-ROM of": "Changing the CD-ROM of",
 }
 

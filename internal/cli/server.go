@@ -37,6 +37,7 @@ func newServerCommand() *cobra.Command {
 	f.add(cmd)
 	cmd.AddCommand(newServerTreeCommand(f))
 	cmd.AddCommand(newServerMoveDisksCommand())
+	cmd.AddCommand(newServerTopCommand(f))
 	cmd.AddCommand(newServerCloneCommand(), newServerCertificatesCommand(f), newServerDevicesCommand(f), newServerCreateCommand(f), newServerListCommand(f), newServerDeleteCommand(f),
 		serverResource.command(f, "show SERVER", "Show a server, by name or ID",
 			func(ctx context.Context, c *cloud, s servers.Server, _ []string) error { return c.showServer(ctx, s) }),
@@ -235,11 +236,14 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
 	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
-		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
+		if err := q.confirmDeletion(c, found); err != nil {
 			return err
 		}
-		if err := c.started("delete", found, serverResource.delete(ctx, c, found.ID)); err != nil || !w.wait {
+		if err := c.started("delete", found, serverResource.delete(ctx, c, found.ID)); err != nil {
 			return err
+		}
+		if c.sayIfKept(ctx, found); !w.wait {
+			return nil
 		}
 		return c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
 			now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(found.ID), nil)
@@ -249,7 +253,7 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return "", false, err
 			}
-			return cmp.Or(now.TaskState, now.Status), false, nil
+			return cmp.Or(now.TaskState, now.Status), now.Status == statusDeleted && now.TaskState == "", nil
 		})
 	})
 	q.add(cmd)

@@ -23,6 +23,9 @@ func newServerActionCommands(f *cloudFlags) []*cobra.Command {
 		verb, short, becomes string
 		act                  serverAction
 	}{
+		{"power-off", "Cut the power of servers, without a guest shutdown", "SHUTOFF", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
+			return actOn(ctx, s, id, attributes{"powerOff": nil})
+		}},
 		{"pause", "Pause servers, keeping their state in memory", "PAUSED", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return servers.Pause(ctx, s, id).ExtractErr()
 		}},

@@ -10,6 +10,7 @@ import (
 // bootFlags say what a new server boots from.
 type bootFlags struct {
 	image, volume    string
+	template         string
 	sizeGiB          int
 	volumeType, pool string
 	deleteWithServer bool
@@ -23,8 +24,12 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl.StringVar(&b.volumeType, "volume-type", "", "type of the volume that --boot-from-volume creates, e.g. shared or the name of a pool")
 	fl.StringVar(&b.pool, "pool", "", "storage pool of the root disk (default: that of the flavor, or local)")
 	fl.BoolVar(&b.deleteWithServer, "delete-volume", false, "delete the boot volume when the server is deleted")
-	cmd.MarkFlagsOneRequired("image", "volume")
+	fl.StringVar(&b.template, "template", "", "template with the disks, size and networks, by name or ID; other flags override it")
+	cmd.MarkFlagsOneRequired("image", "volume", "template")
 	cmd.MarkFlagsMutuallyExclusive("image", "volume")
+	for _, other := range []string{"image", "volume", "boot-from-volume"} {
+		cmd.MarkFlagsMutuallyExclusive("template", other)
+	}
 	cmd.MarkFlagsMutuallyExclusive("boot-from-volume", "volume")
 	cmd.MarkFlagsMutuallyExclusive("pool", "volume")
 	cmd.MarkFlagsMutuallyExclusive("pool", "volume-type")
@@ -39,11 +44,16 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 		}
 		return nil
 	}
-	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "volume": "VOLUME", "pool": "POOL"})
+	f.completeFlags(cmd, map[string]string{"image": "IMAGE", "volume": "VOLUME", "pool": "POOL", "template": "TEMPLATE"})
 }
 
 // apply finds the image or the volume, and adds it to opts.
 func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpts) error {
+	if b.template != "" {
+		t, err := c.findTemplate(ctx, b.template)
+		b.template = t.ID
+		return err
+	}
 	root := servers.BlockDevice{DestinationType: servers.DestinationVolume, DeleteOnTermination: b.deleteWithServer}
 	if b.volume != "" {
 		v, err := volumeResource.find(ctx, c, b.volume)
@@ -62,10 +72,7 @@ func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpt
 	root.SourceType, root.UUID, root.VolumeSize, root.VolumeType = servers.SourceImage, image.ID, b.sizeGiB, b.volumeType
 	opts.BlockDevice = []servers.BlockDevice{root}
 	if image.DiskFormat == "iso" { // It is an installer, which needs an empty disk to install on.
-		const gib = 1 << 30
-		cd := root
-		cd.BootIndex, cd.DeleteOnTermination = 1, true
-		cd.VolumeSize = max(int((max(image.SizeBytes, image.VirtualSize)+gib-1)/gib), image.MinDiskGigabytes, 1)
+		cd := servers.BlockDevice{SourceType: servers.SourceImage, UUID: image.ID, DestinationType: servers.DestinationLocal, DeviceType: "cdrom", BootIndex: 1}
 		root.SourceType, root.UUID = servers.SourceBlank, ""
 		opts.BlockDevice = []servers.BlockDevice{root, cd}
 	}

@@ -81,7 +81,7 @@ func required(cmd *cobra.Command, flags ...string) {
 }
 
 func (c *cloud) createServers(ctx context.Context, name string, q serverRequest) error {
-	opts, err := c.serverOptions(ctx, name, q)
+	opts, err := c.serverOptions(ctx, name, &q)
 	if err != nil {
 		return err
 	}
@@ -126,6 +126,9 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 	request := keypairs.CreateOptsExt{CreateOptsBuilder: opts, KeyName: q.keyName}
 	if q.noStart {
 		request.CreateOptsBuilder = withServerFlag{opts, "kilonova:stopped"}
+	}
+	if q.boot.template != "" {
+		request.CreateOptsBuilder = fromTemplate{request.CreateOptsBuilder, q.boot.template}
 	}
 	var hints servers.SchedulerHintOptsBuilder
 	if q.boot.pool != "" {
@@ -173,7 +176,7 @@ func (r withServerFlag) ToServerCreateMap() (map[string]any, error) {
 }
 
 // serverOptions finds what the flags name.
-func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest) (servers.CreateOpts, error) {
+func (c *cloud) serverOptions(ctx context.Context, name string, q *serverRequest) (servers.CreateOpts, error) {
 	opts := servers.CreateOpts{Name: name, AvailabilityZone: q.zone, HypervisorHostname: q.host, SecurityGroups: q.groups}
 	var err error
 	if q.count < 1 {
@@ -193,10 +196,14 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q serverRequest)
 	if err := q.boot.apply(ctx, c, &opts); err != nil {
 		return opts, err
 	}
-	if opts.FlavorRef, err = q.size.flavorRef(ctx, c); err != nil {
-		return opts, err
+	if q.size != (sizeFlags{}) {
+		if opts.FlavorRef, err = q.size.flavorRef(ctx, c); err != nil {
+			return opts, err
+		}
 	}
-	opts.Networks, err = c.nics(ctx, q.networks, q.ports)
+	if q.boot.template == "" || len(q.networks)+len(q.ports) > 0 {
+		opts.Networks, err = c.nics(ctx, q.networks, q.ports)
+	}
 	return opts, err
 }
 

@@ -41,6 +41,9 @@ func (s *sizeFlags) check(cmd *cobra.Command) error {
 
 // checkNew is check for a new server, which has no size to start from.
 func (s *sizeFlags) checkNew(cmd *cobra.Command, boot bootFlags) error {
+	if boot.template != "" && *s == (sizeFlags{}) {
+		return nil
+	}
 	onVolume := boot.volume != "" || boot.sizeGiB > 0
 	switch err := s.check(cmd); {
 	case err != nil:

@@ -55,6 +55,7 @@ var decoders = map[string]string{
 	"virt/libvirt/internal/changes.Decode": "FuzzDecode",
 
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
+	"httpapi/compute.call.decodeCreate":           "FuzzCreateServer",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
 	"httpapi/compute.optionalText.UnmarshalJSON":  "as flexText",
 	"httpapi/compute.flexText.UnmarshalJSON":      "FuzzAction",

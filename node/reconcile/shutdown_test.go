@@ -153,3 +153,20 @@ func TestLoop_SuspendWithoutSpaceLeavesTheServerActive(t *testing.T) {
 		}
 	})
 }
+
+// A guest ignores its stop. A forced stop then cuts its power at once, although its settings say that
+// a stop is to fail instead.
+func TestLoop_ForcedStopDoesNotWaitForTheGuest(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		d := &booting{Driver: w.sim, misses: 100}
+		w.runWith(d)
+		w.create(one, here)
+		w.settle(5 * time.Second)
+		w.must(&cluster.UpdateInstance{ID: one, Metadata: &map[string]string{cluster.KeyOnShutdownTimeout: "fail"}})
+		w.must(&cluster.SetPower{ID: one, Wanted: cluster.WantOff})
+		w.settle(2 * time.Second)
+		w.must(&cluster.SetPower{ID: one, Wanted: cluster.WantOff, Force: true})
+		w.settle(2 * time.Second)
+		w.expects("after the forced stop", cluster.VMStopped, virt.PowerOff)
+	})
+}

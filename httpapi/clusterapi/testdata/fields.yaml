@@ -101,6 +101,7 @@ Settings:
   rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
   replica_builds: How many replicas one node builds at once, as source or target.
   replica_build_mibps: Their combined speed limit on one node. 0 means none.
+  recycle_bin: How long deleted servers can be restored. With 0s or off, each node's deferred-delete applies.
   scrub_days: The days between two scrubs of a server. 0 means only on request.
   scrub_mibps: How fast one node reads for scrubs.
   cold_start_wait: How long failover waits for slow hosts, from `0s` to `24h`.

@@ -2,6 +2,8 @@ package loadbalancer
 
 import (
 	"cmp"
+	"crypto/x509"
+	"encoding/pem"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -13,8 +15,27 @@ func withTLS(t *cluster.ListenerTLS, listener object) object {
 	if t != nil {
 		listener["default_tls_container_ref"], listener["sni_container_refs"] = orNull(t.Default.Ref), refsOf(t.SNI)
 		listener["tls_ciphers"], listener["tls_versions"], listener["alpn_protocols"] = t.Ciphers, t.Versions, t.ALPN
+		listener["kilonova:certificates"] = describeCertificates(t)
 	}
 	return listener
+}
+
+// describeCertificates returns the names and the expiry of each of a listener's certificates.
+func describeCertificates(t *cluster.ListenerTLS) []object {
+	all := []object{}
+	for _, c := range t.Certificates() {
+		for block, rest := pem.Decode(c.PEM); block != nil; block, rest = pem.Decode(rest) {
+			if leaf, err := x509.ParseCertificate(block.Bytes); err == nil { // The first one is the server's.
+				names := leaf.DNSNames
+				if len(names) == 0 {
+					names = []string{leaf.Subject.CommonName}
+				}
+				all = append(all, object{"names": names, "issuer": leaf.Issuer.CommonName, "expires": leaf.NotAfter.UTC()})
+				break
+			}
+		}
+	}
+	return all
 }
 
 func refsOf(certificates []cluster.ListenerCertificate) []string {

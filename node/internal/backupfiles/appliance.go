@@ -35,6 +35,15 @@ var applianceDir = filepath.Join(cacheDir, "guestfs", "appliance")
 
 func newVMUser() int { return builderUID + 1 + rand.N(vmUIDs) }
 
+// Obstacle says why this host cannot read files from backups, or returns "".
+func Obstacle() string {
+	var lack *cluster.Error
+	if _, err := checkHost(); errors.As(err, &lack) {
+		return lack.Message
+	}
+	return ""
+}
+
 // checkHost returns the folder from which supermin builds the appliance, or says what the host lacks.
 func checkHost() (string, error) {
 	inputs, _ := filepath.Glob("/usr/lib/*/guestfs/supermin.d")

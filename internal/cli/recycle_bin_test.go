@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Without the setting, a deletion is final. With it, a server waits in the bin until it is restored or
+// erased, and another may take its name meanwhile.
+func TestCLI_RecycleBin(t *testing.T) {
+	c := startNode(t)
+	c.furnish()
+	const create = "server create web --image debian --flavor small --network lan --wait"
+	c.must(create)
+	c.must("server delete web --wait")
+	if got := c.names("recycle-bin list"); got != "" {
+		t.Errorf("without the setting, the bin has %q", got)
+	}
+	for _, bad := range []string{"-1h", "soon", "9000h"} {
+		c.fails("want a duration", "cluster settings --recycle-bin=%s", bad)
+	}
+	c.must("cluster settings --recycle-bin 24h")
+	if got := c.one("cluster settings --placement pack")["recycle_bin"]; got != "24h0m0s" {
+		t.Errorf("after another change, the setting is %v", got)
+	}
+
+	first := c.one(create)
+	c.must("server delete web --wait")
+	until, err := time.Parse(time.RFC3339, strings.TrimSpace(c.must("recycle-bin list -c kept_until --no-header")))
+	if left := time.Until(until); err != nil || left < 23*time.Hour || left > 24*time.Hour {
+		t.Errorf("it is kept until %v: %v", until, err)
+	}
+	second := c.one(create)
+	c.must("recycle-bin restore web --wait")
+	if s := c.one("server show %s", first["id"]); s["status"] != "ACTIVE" || fmt.Sprint(s["addresses"]) != fmt.Sprint(first["addresses"]) {
+		t.Errorf("the restored server is %v", s)
+	}
+	c.fails("deleted server", "recycle-bin erase web")
+
+	c.must("server lock %s", second["id"])
+	c.must("server delete %s --wait", second["id"])
+	c.fails("is locked", "recycle-bin erase web")
+	c.must("server unlock %s", second["id"])
+	c.must("recycle-bin erase web")
+	if got := c.names("server top"); got != "web" {
+		t.Errorf("the running servers are %q", got)
+	}
+}
+
+func TestPlainQuotaError_PutsEachFigureBesideItsUnit(t *testing.T) {
+	got := plainQuotaError("Quota exceeded for cores, instances, ram: Requested 32, 4, 65536, but already used 10, 10, 20480 of 20, 10, 51200 cores, instances, ram")
+	const want = "Quota exceeded for cores, instances, ram (vCPUs: 32 needed, 10 of 20 free; servers: 4 needed, 0 of 10 free; " +
+		"memory: 64.0 GiB needed, 30.0 GiB of 50.0 GiB free)"
+	if got != want {
+		t.Errorf("got %q", got)
+	}
+}
