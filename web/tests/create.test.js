@@ -152,7 +152,7 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
       await eventually("the drivers CD", async () => {
         const { cdrom_drives: drives } = await api("GET", `${serversPath}/${id}/cdrom-drives`);
         const media = drives.flatMap((drive) => drive.image_id ?? []);
-        assert.deepEqual(media, storage === "local" ? [iso.id, drivers.id] : [drivers.id]);
+        assert.deepEqual(media, [iso.id, drivers.id]);
         return true;
       });
     }

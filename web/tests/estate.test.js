@@ -115,7 +115,7 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     const page = await open(t);
     await page.keyboard.press("Control+k");
     for (const [text, found] of [
-      ["template", "page Images"],
+      ["template", "page Templates"],
       ["alert", "page Mail alerts"],
       ["permission", "page Projects"],
       ["shut down web-1", "action Stop: web-1"],

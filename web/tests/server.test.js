@@ -55,7 +55,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
       await page.getByRole("menuitem").allTextContents(),
-      "Start,Hard reboot,Archive,Take snapshot,Back up,Clone,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
+      "Start,Hard reboot,Archive,Take snapshot,Back up,Clone,Save as template,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
         ",",
       ),
     );
@@ -113,7 +113,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await awaitStatus(api, id, "ACTIVE");
     await api("DELETE", `${serversPath}/${id}`);
     await page.reload();
-    await choose(page, "Actions for changing", "Delete permanently");
+    await choose(page, "Actions for changing", "Erase");
     await submitDialog(page);
     await eventually("the server to go", () => assert.rejects(show(), /404/).then(() => true));
   });

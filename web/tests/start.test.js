@@ -38,6 +38,9 @@ suite("first steps", { size: 1, empty: true }, async (it, { cluster, browser }) 
     await done("SSH and ping");
     await take("Quota", "Lift quota");
     await done("Quota");
+    await take("Recycle bin", "Turn on");
+    await done("Recycle bin");
+    assert.equal((await cluster.api("GET", "/cluster/v1/settings")).settings.recycle_bin, "24h0m0s");
     const { limits } = await cluster.api("GET", "/compute/v2.1/limits");
     assert.deepEqual([limits.absolute.maxTotalInstances, limits.absolute.maxTotalCores], [-1, -1]);
     assert.equal((await cluster.api("GET", "/image/v2/images")).images[0].visibility, "public");

@@ -55,7 +55,7 @@ async function search(text: string, signal: AbortSignal): Promise<Answer> {
 /** What else people call the actions on a server. */
 const synonyms: Record<string, string | undefined> = {
   Start: "power on boot",
-  Stop: "shut down shutdown power off",
+  Stop: "shut down shutdown",
   Reboot: "restart",
   "Hard reboot": "reset",
   Archive: "shelve",

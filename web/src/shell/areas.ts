@@ -27,6 +27,8 @@ const Routers = lazyPage(() => import("../pages/networks/Routers"));
 const SecurityGroups = lazyPage(() => import("../pages/networks/SecurityGroups"));
 const Overview = lazyPage(() => import("../pages/overview/Overview"));
 const Servers = lazyPage(() => import("../pages/servers/Servers"));
+const Templates = lazyPage(() => import("../pages/servers/TemplateList"));
+const RecycleBin = lazyPage(() => import("../pages/servers/RecycleBin"));
 const Settings = lazyPage(() => import("../pages/settings/Settings"));
 const Start = lazyPage(() => import("../pages/start/Start"));
 const Storage = lazyPage(() => import("../pages/storage/Storage"));
@@ -51,6 +53,8 @@ export const areas: Area[] = [
   { path: "incident", page: Incident },
   { path: "account", page: Account },
   { path: "servers", label: "Servers", group: "Compute", page: Servers },
+  { path: "templates", label: "Templates", group: "Compute", page: Templates },
+  { path: "recycle-bin", label: "Recycle bin", group: "Compute", page: RecycleBin },
   { path: "flavors", label: "Flavors", group: "Compute", page: Flavors },
   { path: "keys", label: "SSH keys", group: "Compute", page: KeyPairs },
   { path: "server-groups", label: "Server groups", group: "Compute", page: ServerGroups },

@@ -6,6 +6,7 @@ import { useSession } from "../../auth/session";
 import {
   Button,
   type Column,
+  LinkButton,
   Loaded,
   perform,
   Section,
@@ -19,7 +20,7 @@ import { useProjectScope } from "../../components/projectScope";
 import { bytes, nameOf } from "../../format";
 import { useServerNames } from "../compute/lists";
 import { useBackupActions } from "./actions";
-import { backupsUrl, useTargets, type Backup } from "./backup";
+import { backupsUrl, isRestorable, useTargets, type Backup } from "./backup";
 import { BackupStatus, Created, Protection, Size, Source, Until } from "./cells";
 import { BackUpDialog, RestoreDialog } from "./dialogs";
 
@@ -102,6 +103,17 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
               { title: "Name", optional: true, cell: nameOf },
               scope.column<Backup>((b) => b.project_id),
               ...(filter.status === "deleted" ? deletedColumns : storedColumns)(canWrite),
+              !!ofOneServer &&
+                canWrite && {
+                  title: "Files",
+                  sort: false,
+                  cell: (b) =>
+                    isRestorable(b) && (
+                      <LinkButton small to={`/backups/${b.id}/files`}>
+                        Browse
+                      </LinkButton>
+                    ),
+                },
             ]}
           />
         )}

@@ -1,6 +1,7 @@
 import { Route, Routes } from "react-router";
 import { useSession } from "../../auth/session";
-import { Page, Tabs } from "../../components";
+import { Notice, Page, Tabs } from "../../components";
+import { useServerOptions } from "../volumes/volume";
 import { BackupList } from "./BackupList";
 import { Files } from "./Files";
 import { Schedules } from "./Schedules";
@@ -18,8 +19,12 @@ export default function Backups() {
 
 function Lists() {
   const { isAdmin } = useSession();
+  const obstacle = useServerOptions().data?.no_file_restore;
   return (
     <Page title="Backups" description="Encrypted copies of servers and volumes, stored outside the cluster.">
+      {isAdmin && obstacle && (
+        <Notice tone="warn">{obstacle} Whole servers and volumes can be restored.</Notice>
+      )}
       <Tabs
         label="Backups"
         tabs={[

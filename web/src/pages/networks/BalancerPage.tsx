@@ -27,7 +27,7 @@ import {
 } from "../../components/objects";
 import { bytes, count, nameOf } from "../../format";
 import { AddListenerDialog, listenersUrl, poolsUrl, protocolNames, speaksHttp } from "./balancerDialogs";
-import { ReplaceCertificateDialog } from "./certificates";
+import { Certificates, ReplaceCertificateDialog, type Certificate } from "./certificates";
 import { AddFloatingIpDialog } from "./floatingIpDialogs";
 import { balancersUrl, named, useNetworking, type Balancer, type Networking } from "./model";
 import { PolicySection } from "./PolicySection";
@@ -40,6 +40,7 @@ interface Listener {
   default_pool_id: string | null;
   allowed_cidrs: string[] | null;
   operating_status: string;
+  "kilonova:certificates"?: Certificate[];
 }
 
 interface Statistics {
@@ -214,6 +215,10 @@ function Listeners({ balancer, n, listeners, pools }: Props & { listeners: Liste
           {
             title: "Pool",
             cell: (l) => (l.default_pool_id ? nameOf(lookUp(pools, l.default_pool_id)) : "None"),
+          },
+          listeners.some((l) => l["kilonova:certificates"]) && {
+            title: "Certificate",
+            cell: (l) => <Certificates all={l["kilonova:certificates"] ?? []} />,
           },
           { title: "Clients", optional: true, cell: (l) => l.allowed_cidrs?.join(", ") || "Any address" },
         ]}

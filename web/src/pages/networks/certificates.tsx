@@ -1,6 +1,33 @@
+import { useState } from "react";
 import { api, keyManager, loadBalancer, UnknownOutcome } from "../../api/client";
-import { FormDialog, TextField, toast, type FormValues } from "../../components";
-import { messageOf } from "../../format";
+import { Badge, FormDialog, Time, TextField, toast, type FormValues } from "../../components";
+import { Lines } from "../../components/objects";
+import { messageOf, parseTime, printable } from "../../format";
+
+export interface Certificate {
+  names: string[];
+  expires: string;
+}
+
+const warningDays = 30;
+
+/** Shows the names and the expiry of a listener's certificates. */
+export function Certificates({ all }: { all: Certificate[] }) {
+  const [now] = useState(Date.now);
+  const line = ({ names, expires }: Certificate) => {
+    const days = (parseTime(expires).getTime() - now) / 86_400_000;
+    return (
+      <>
+        {printable(names.join(", "))}{" "}
+        <Badge tone={days < 0 ? "bad" : days < warningDays ? "warn" : "neutral"}>
+          {days < 0 ? "expired" : "expires"}&nbsp;
+          <Time value={expires} />
+        </Badge>
+      </>
+    );
+  };
+  return <Lines items={all.map(line)} />;
+}
 
 /** The key manager's limit for one secret. */
 const maxBytes = 32 * 1024;

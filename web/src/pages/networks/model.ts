@@ -48,6 +48,7 @@ export interface FixedIp {
 }
 
 export interface Port extends ApiObject {
+  port_security_enabled: boolean;
   project_id: string;
   network_id: string;
   status: string;
@@ -117,7 +118,7 @@ export interface Networking {
 }
 
 const portFields =
-  "id name project_id network_id status mac_address device_id device_owner fixed_ips kilonova:observed_addresses"
+  "id name project_id network_id status mac_address device_id device_owner fixed_ips port_security_enabled kilonova:observed_addresses"
     .split(" ")
     .map((field) => `fields=${field}`)
     .join("&");

@@ -15,12 +15,13 @@ import {
   toast,
   type FormValues,
 } from "../../components";
-import { count, messageOf, nameOf } from "../../format";
+import { count, nameOf } from "../../format";
 import { useHasTarget } from "../backups/backup";
 import { TargetField } from "../backups/fields";
 import { ProtectionField, protectionOf } from "../backups/protection";
 import { useHosts } from "../hosts/nodes";
-import { deletionWarning } from "./dialogs";
+import { describeCancelled, listNames, sendToAll } from "./bulk";
+import { DeleteDialog } from "./DeleteDialog";
 import type { Listed as Server } from "./listed";
 import { protectServer } from "./protect";
 import { serverPath } from "./server";
@@ -33,7 +34,8 @@ interface BulkAction {
   fields?: ReactNode;
   /** Replaces FormDialog. */
   dialog?: typeof FormDialog;
-  danger?: boolean;
+  /** The status of the servers that need no request. */
+  doneIn?: string;
   adminOnly?: boolean;
 }
 
@@ -83,8 +85,8 @@ const protect: BulkAction = {
 };
 
 const bulkActions: BulkAction[] = [
-  { verb: "Start", send: (server) => act(server, { "os-start": null }) },
-  { verb: "Stop", send: (server) => act(server, { "os-stop": null }) },
+  { verb: "Start", doneIn: "ACTIVE", send: (server) => act(server, { "os-start": null }) },
+  { verb: "Stop", doneIn: "SHUTOFF", send: (server) => act(server, { "os-stop": null }) },
   { verb: "Reboot", send: (server) => act(server, { reboot: { type: "SOFT" } }) },
   {
     verb: "Migrate",
@@ -131,60 +133,15 @@ const bulkActions: BulkAction[] = [
     ),
     dialog: BackUpForm,
   },
-  {
-    verb: "Delete",
-    send: (server) => api.delete(serverPath(server.id)),
-    note: deletionWarning,
-    danger: true,
-  },
 ];
-
-const parallelRequests = 4;
-const mostNamed = 8;
-
-/** Sends the action to the servers while the dialog is open. It returns the message of each failure. */
-async function sendToAll(
-  send: (server: Server) => Promise<unknown>,
-  servers: Server[],
-  isOpen: () => boolean,
-) {
-  const accepted: Server[] = [];
-  const failures = new Map<Server, string>();
-  const queue = servers.values();
-  const work = async () => {
-    for (const server of queue) {
-      if (!isOpen()) return;
-      await send(server).then(
-        () => accepted.push(server),
-        (error: unknown) => failures.set(server, messageOf(error)),
-      );
-    }
-  };
-  await Promise.all(Array.from({ length: parallelRequests }, work));
-  return { accepted, failures };
-}
-
-function listNames(servers: Server[]): string {
-  const names = servers.slice(0, mostNamed).map(nameOf).join(", ");
-  return servers.length > mostNamed ? `${names} and ${servers.length - mostNamed} more` : names;
-}
-
-/** Says what was done before the user closed the dialog. */
-function describeCancelled(verb: string, total: number, accepted: Server[], failed: Server[]): string {
-  const left = total - accepted.length - failed.length;
-  return [
-    left > 0 ? `Cancelled for ${left} of ${count(total, "server")}.` : "It was too late to cancel.",
-    accepted.length > 0 && `${verb} was already requested for ${listNames(accepted)}.`,
-    failed.length > 0 && `The request failed or got no answer for ${listNames(failed)}.`,
-  ]
-    .filter(Boolean)
-    .join(" ");
-}
 
 function confirm(action: BulkAction, servers: Server[], onDone?: () => void) {
   const title = `${action.verb} ${count(servers.length, "server")}`;
+  const isDone = (server: Server) => server.status === action.doneIn && !server.task;
+  const done = servers.filter(isDone);
   const run = async (values: FormValues, isOpen: () => boolean) => {
-    const { accepted, failures } = await sendToAll((server) => action.send(server, values), servers, isOpen);
+    const send = async (server: Server) => isDone(server) || action.send(server, values);
+    const { accepted, failures } = await sendToAll(send, servers, isOpen);
     if (!isOpen()) {
       return toast(describeCancelled(action.verb, servers.length, accepted, [...failures.keys()]), "bad");
     }
@@ -199,8 +156,9 @@ function confirm(action: BulkAction, servers: Server[], onDone?: () => void) {
   const Form = action.dialog ?? FormDialog;
   // The dialog keeps the servers that it names, whatever happens to the list meanwhile.
   openDialog(
-    <Form title={title} submitLabel={title} danger={action.danger} onSubmit={run}>
+    <Form title={title} submitLabel={title} onSubmit={run}>
       <ServerNames servers={servers} />
+      {done.length > 0 && <p>Nothing needs to be done for {listNames(done)}.</p>}
       {action.note && <p>{action.note}</p>}
       {action.fields}
     </Form>,
@@ -212,13 +170,20 @@ export const confirmProtection = (servers: Server[]) => confirm(protect, servers
 
 export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: () => void }) {
   const { isAdmin } = useSession();
-  return bulkActions
-    .filter((action) => isAdmin || !action.adminOnly)
-    .map((action) => (
-      <Button key={action.verb} small onClick={() => confirm(action, servers, onDone)}>
-        {action.verb}
+  return (
+    <>
+      {bulkActions
+        .filter((action) => isAdmin || !action.adminOnly)
+        .map((action) => (
+          <Button key={action.verb} small onClick={() => confirm(action, servers, onDone)}>
+            {action.verb}
+          </Button>
+        ))}
+      <Button small onClick={() => openDialog(<DeleteDialog servers={servers} onDone={onDone} />)}>
+        Delete
       </Button>
-    ));
+    </>
+  );
 }
 
 function ServerNames({ servers, notes }: { servers: Server[]; notes?: Map<Server, string> }) {

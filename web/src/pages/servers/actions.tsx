@@ -11,6 +11,7 @@ import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
 import { ResizeDialog } from "./ResizeDialog";
 import { act, type Server } from "./server";
 import { CloneDialog, TakeSnapshotDialog } from "./snapshotDialogs";
+import { SaveAsTemplate } from "./templates";
 
 interface Rule {
   label: string;
@@ -41,6 +42,13 @@ const power: Lifecycle[] = [
     states: "active error",
     body: { "os-stop": null },
     warning: "The guest is asked to shut down, and by default is powered off if it does not.",
+  },
+  {
+    label: "Power off",
+    states: "active paused error",
+    duringTask: true,
+    body: { powerOff: null },
+    warning: "Its power is cut at once: data that the guest has not saved is lost.",
   },
   {
     label: "Reboot",
@@ -80,6 +88,7 @@ const data: Lifecycle[] = [
   { label: "Take snapshot", states: capturable, despiteLock: true, dialog: TakeSnapshotDialog },
   { label: "Back up", states: capturable, despiteLock: true, dialog: BackUpDialog },
   { label: "Clone", states: capturable, despiteLock: true, dialog: CloneDialog },
+  { label: "Save as template", states: capturable, despiteLock: true, dialog: SaveAsTemplate },
   { label: "Save as image", states: capturable, despiteLock: true, dialog: dialogs.SaveAsImage },
   { label: "Move disks", states: "active paused stopped", dialog: MoveDialog },
   { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
@@ -114,14 +123,15 @@ const manage: Lifecycle[] = [
   { label: "Rename", ...anyTime, dialog: dialogs.Rename },
   { label: "Lock", when: (server) => !server.locked, ...anyTime, dialog: dialogs.Lock },
   { label: "Unlock", when: (server) => server.locked, ...anyTime, body: { unlock: null } },
-  { label: "Delete", duringTask: true, danger: true, dialog: dialogs.Delete },
   {
-    label: "Delete permanently",
+    label: "Unlock",
     states: "soft-delete",
-    danger: true,
-    body: { forceDelete: null },
-    warning: "Its local disks are erased, and it can no longer be restored.",
+    when: (server) => server.locked,
+    ...anyTime,
+    body: { unlock: null },
   },
+  { label: "Delete", duringTask: true, danger: true, dialog: dialogs.Delete },
+  { label: "Erase", states: "soft-delete", danger: true, dialog: dialogs.Erase },
 ];
 
 const lifecycle = Object.entries({

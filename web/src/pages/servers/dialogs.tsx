@@ -1,20 +1,17 @@
 // The dialogs of the lifecycle actions.
 
 import type { ReactNode } from "react";
-import { useLocation, useNavigate } from "react-router";
 import { api } from "../../api/client";
 import { FormDialog, TextField, type FormValues } from "../../components";
 import { nameOf } from "../../format";
 import { ChoiceField } from "./ChoiceField";
 import { bootable, loadImages, optionsOf } from "./choices";
+import { DeleteDialog } from "./DeleteDialog";
 import { act, serverPath, type Server } from "./server";
 
 interface Props {
   server: Server;
 }
-
-export const deletionWarning =
-  "Local disks and snapshots are erased. Attached volumes are kept, unless they are set to be deleted with the server.";
 
 /** The API accepts most actions before the host has carried them out. */
 export function requested(verb: string, server: Server): string {
@@ -71,7 +68,7 @@ export function Lock({ server }: Props) {
       onSubmit={(v) => act(server, { lock: { locked_reason: v.optional("reason") } })}
       fields={<TextField label="Reason" name="reason" hint="Optional." maxLength={255} />}
     >
-      Until it is unlocked, only administrators can stop, change or delete it.
+      Until it is unlocked, only administrators can stop or change it, and nobody can delete it here.
     </ActionDialog>
   );
 }
@@ -129,16 +126,6 @@ export function Rebuild({ server }: Props) {
   );
 }
 
-export function Delete({ server }: Props) {
-  const navigate = useNavigate();
-  const { pathname } = useLocation();
-  const remove = async () => {
-    await api.delete(serverPath(server.id));
-    if (pathname.includes(server.id)) await navigate("/servers");
-  };
-  return (
-    <ActionDialog server={server} verb="Delete" danger onSubmit={remove}>
-      {deletionWarning}
-    </ActionDialog>
-  );
-}
+export const Delete = ({ server }: Props) => <DeleteDialog servers={[server]} />;
+
+export const Erase = ({ server }: Props) => <DeleteDialog erase servers={[server]} />;

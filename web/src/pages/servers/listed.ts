@@ -10,6 +10,9 @@ export type ListFilters = Partial<
 
 export const listUrl = `${cluster}/instances`;
 
+/** The status of a server in the recycle bin. */
+export const deletedStatus = "SOFT_DELETED";
+
 /** The largest page of the API. */
 const mostPerPage = 1000;
 

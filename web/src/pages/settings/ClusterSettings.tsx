@@ -5,6 +5,7 @@ import { CheckField, FieldGroup, Loaded, TextField } from "../../components";
 import { count } from "../../format";
 import { HostLink } from "../hosts/parts";
 import { ReplicaBuilds } from "./ReplicaBuilds";
+import { RecycleBin } from "./RecycleBin";
 import { Scrubs } from "./Scrubs";
 import { Group, path, type Settings } from "./SettingsGroup";
 
@@ -317,6 +318,7 @@ export function ClusterSettings() {
           <Placement settings={settings} />
           <ReplicaBuilds settings={settings} />
           <Scrubs settings={settings} />
+          <RecycleBin />
           <Rebalancing settings={settings} />
           <NetworkDefaults settings={settings} />
           <Encryption settings={settings} />

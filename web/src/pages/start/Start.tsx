@@ -12,14 +12,26 @@ import { useNetworking } from "../networks/model";
 import { usePhysicalNetworks } from "../networks/networkDialogs";
 import { useSecurityGroups } from "../networks/securityRules";
 import { useQuota } from "../servers/create/quota";
+import { useServerOptions } from "../volumes/volume";
 import { accessStep } from "./accessStep";
 import type { Facts, Server } from "./facts";
 import { quotaStep } from "./quotaStep";
+import { recycleBinStep } from "./recycleBinStep";
 import { serverStep } from "./serverStep";
 import { externalStep, flavorStep, imageStep, keyStep, networkStep } from "./setupSteps";
 import { Steps } from "./Step";
 
-const steps = [networkStep, externalStep, imageStep, flavorStep, keyStep, accessStep, quotaStep, serverStep];
+const steps = [
+  networkStep,
+  externalStep,
+  imageStep,
+  flavorStep,
+  keyStep,
+  accessStep,
+  quotaStep,
+  recycleBinStep,
+  serverStep,
+];
 
 export default function Start() {
   const { isAdmin, canWrite, project, user } = useSession();
@@ -33,6 +45,7 @@ export default function Start() {
     useGet<{ servers: Server[] }>(`${compute}/servers/detail?limit=1`, { every: poll.fast }),
     isAdmin ? physical : { ...physical, data: [], dataUpdatedAt: Infinity },
     useQuota(),
+    useServerOptions(),
   );
   return (
     <Page
@@ -43,12 +56,13 @@ export default function Start() {
         <Notice>Your role can only read. A member or an administrator can take these steps.</Notice>
       )}
       <Loaded query={query}>
-        {([n, images, flavors, keys, groups, { servers }, bridges, quota]) => {
+        {([n, images, flavors, keys, groups, { servers }, bridges, quota, options]) => {
           const facts: Facts = {
             isAdmin,
             projectId: project.id,
             projectName: project.name,
             quota,
+            recycleBinSeconds: options.recycle_bin_seconds,
             userName: user.name,
             n,
             hasBridge: bridges.length > 0,

@@ -20,6 +20,7 @@ export interface Facts {
   projectId: string;
   projectName: string;
   quota: QuotaSet;
+  recycleBinSeconds: number;
   userName: string;
   n: Networking;
   /** Whether a host has a provider bridge. Only administrators can tell. */

@@ -124,6 +124,7 @@ function CreateForm({
   const part = { order, offer, set: draft.set };
   const demands = demandsOf(order, catalog, quota);
   const n = countOf(order);
+  const fromScratch = !isCopy(order) && order.intent !== "template";
 
   const create = async () => {
     const id = await place(order, catalog, isMounted);
@@ -141,7 +142,7 @@ function CreateForm({
   return (
     <>
       {draft.restored && <Notice action={startOver}>The form has what you entered before.</Notice>}
-      {!isCopy(order) && (
+      {fromScratch && (
         <Missing offer={offer} needsImage={order.intent !== "volume"} needsFlavor={!customSizes} />
       )}
       <div className="server-create">
@@ -156,7 +157,7 @@ function CreateForm({
           }
         >
           <Source {...part} />
-          {!isCopy(order) && (
+          {fromScratch && (
             <>
               <Size {...part} customSizes={customSizes} />
               <Networking {...part} floatingAvailable={floatingAvailable} />
@@ -164,6 +165,7 @@ function CreateForm({
               <Placement {...part} />
             </>
           )}
+          {order.intent === "template" && <Access {...part} />}
           <QuotaShortage demands={demands} />
         </Form>
         <div className="stack">

@@ -4,6 +4,7 @@ import { compute, getAll, network } from "../../../api/client";
 import type { Named } from "../../../auth/session";
 import type { Port, Router } from "../../networks/model";
 import * as choices from "../choices";
+import { templatesUrl, type Template } from "../templates";
 
 /** Everything that the user can see, including what the form does not offer. */
 export interface Catalog {
@@ -16,6 +17,7 @@ export interface Catalog {
   securityGroups: choices.Shareable[];
   serverGroups: (Named & { policy: string })[];
   keys: string[];
+  templates: Template[];
 }
 
 async function loadGateways(project: string): Promise<Catalog["gateways"]> {
@@ -33,7 +35,7 @@ async function loadGateways(project: string): Promise<Catalog["gateways"]> {
 }
 
 export async function loadCatalog(project: string): Promise<Catalog> {
-  const [images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keyPairs] =
+  const [images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keyPairs, templates] =
     await Promise.all([
       choices.loadImages(),
       choices.loadFlavors(),
@@ -43,16 +45,20 @@ export async function loadCatalog(project: string): Promise<Catalog> {
       choices.loadSecurityGroups(),
       getAll<Catalog["serverGroups"][number]>(`${compute}/os-server-groups`, "server_groups"),
       getAll<{ keypair: { name: string } }>(`${compute}/os-keypairs`, "keypairs"),
+      getAll<Template>(templatesUrl, "templates"),
     ]);
   const keys = keyPairs.map(({ keypair }) => keypair.name);
-  return { images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keys };
+  return { images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keys, templates };
 }
 
 /** Returns the part of the catalog that the form offers. */
 export function offerOf(catalog: Catalog, project: string): Catalog {
   return {
     ...catalog,
-    images: choices.bootable(catalog.images, project),
+    images: choices
+      .bootable(catalog.images, project)
+      .filter(({ id }) => !catalog.templates.some((t) => t.id === id)),
+    templates: catalog.templates.filter(({ status }) => status === "available"),
     volumes: catalog.volumes.filter((v) => v.bootable === "true" && v.status === "available"),
     networks: choices.connectable(catalog.networks, project),
     securityGroups: choices.usableBy(catalog.securityGroups, project),

@@ -69,6 +69,21 @@ function networkFlags(order: Order, catalog: Catalog, openstack: boolean) {
   ];
 }
 
+function templateCommand(order: Order, catalog: Catalog, name: string): string {
+  const userData = orders.userDataOf(order);
+  const create = [
+    "kilonova server create",
+    flag("template", reference(catalog.templates, order.template) || "TEMPLATE"),
+    order.otherFlavor && flag("flavor", reference(catalog.flavors, order.otherFlavor)),
+    order.otherNetwork && flag("network", reference(catalog.networks, order.otherNetwork)),
+    order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
+    orders.countOf(order) > 1 && `--count ${orders.countOf(order)}`,
+    userData && "--user-data /dev/stdin",
+    lastArgument(name),
+  ];
+  return withUserData(create.filter(Boolean).join(" \\\n  "), userData);
+}
+
 function withUserData(command: string, userData: string): string {
   if (userData !== pasteable(userData))
     return `echo ${orders.base64(new TextEncoder().encode(userData))} | base64 -d | ${command}`;
@@ -84,6 +99,7 @@ function withUserData(command: string, userData: string): string {
 export function commandOf(order: Order, catalog: Catalog): string {
   const name = orPlaceholder(order.name.trim(), "NAME");
   if (orders.isCopy(order)) return copyCommand(order, name);
+  if (order.intent === "template") return templateCommand(order, catalog, name);
   const tags = orders.tagsOf(order);
   const extras = [
     order.serverGroup && "the server group",

@@ -22,13 +22,16 @@ onSessionChange(() => {
 /** Reads a stored draft, without the choices that no longer exist. */
 function restore(key: string, offer: Catalog): Draft {
   const draft = JSON.parse(sessionStorage.getItem(key) ?? "{}") as Draft;
-  const { images, volumes, flavors, serverGroups } = offer;
+  const { images, volumes, flavors, serverGroups, templates, networks } = offer;
   const lists = {
     image: images,
     iso: images,
     drivers: images,
     volume: volumes,
     flavor: flavors,
+    template: templates,
+    otherFlavor: flavors,
+    otherNetwork: networks,
     serverGroup: serverGroups,
   };
   for (const field of Object.keys(lists) as (keyof typeof lists)[]) {
@@ -42,6 +45,8 @@ function restore(key: string, offer: Catalog): Draft {
 function linked(params: URLSearchParams, offer: Catalog): Draft {
   const image = offer.images.find(({ id }) => id === params.get("image"));
   const volume = offer.volumes.find(({ id }) => id === params.get("volume"));
+  const template = offer.templates.find(({ id }) => id === params.get("template"));
+  if (params.has("template")) return { intent: "template", template: template?.id ?? "" };
   if (params.has("volume")) return { intent: "volume", volume: volume?.id ?? "" };
   if (image && isInstaller(image)) return { intent: "iso", iso: image.id };
   return params.has("image") ? { intent: "image", image: image?.id ?? "" } : {};
@@ -84,6 +89,7 @@ function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
     ...{ name: "", count: "1", volume: "", original: "", snapshot: "", saved: "", backup: "" },
     ...{ size: {}, volumeType: "", drivers: "", fixedIp: "", securityGroups: [], floating: true },
     ...{ userData: "", serverGroup: "", zone: "", host: "", tags: "", pool: "" },
+    ...{ template: pick(({ templates }) => templates[0])?.id ?? "", otherFlavor: "", otherNetwork: "" },
     storage: "local",
     timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone,
     volumeSize: String(Math.max(leastDiskOf(image), windows ? windowsSize.disk : 20)),

@@ -9,10 +9,14 @@ import type { Catalog } from "./catalog";
 
 /** What the server starts from. Objects are given by their IDs. */
 interface Source {
-  intent: "image" | "iso" | "clone" | "backup" | "volume";
+  intent: "image" | "iso" | "template" | "clone" | "backup" | "volume";
   image: string;
   iso: string;
   volume: string;
+  /** The template, and what replaces its flavor and its networks. */
+  template: string;
+  otherFlavor: string;
+  otherNetwork: string;
   /** The server to clone, and its snapshot if it is not cloned as it is now. */
   original: string;
   snapshot: string;
@@ -62,10 +66,13 @@ const maxUserDataBytes = 49_149;
 /** Clones and restores take their settings from their source. */
 export const isCopy = (order: Order) => order.intent === "clone" || order.intent === "backup";
 
-/** Only a cloud image starts several servers at once. */
-export function countOf(order: Order): number {
-  return order.intent === "image" ? Number(order.count) || 1 : 1;
-}
+export const templateOf = (order: Order, catalog: Catalog) =>
+  order.intent === "template" ? catalog.templates.find(({ id }) => id === order.template) : undefined;
+
+/** Only a cloud image and a template start several servers at once. */
+export const hasCount = (order: Order) => order.intent === "image" || order.intent === "template";
+
+export const countOf = (order: Order) => (hasCount(order) && Number(order.count)) || 1;
 
 export function imageIdOf(order: Pick<Order, "intent" | "image" | "iso">): string {
   return order.intent === "image" || order.intent === "iso" ? order[order.intent] : "";
@@ -86,7 +93,8 @@ export function tagsOf(order: Order): string[] {
 
 /** Returns the external network that could give the server a floating IP. */
 export function gatewayOf(order: Order, catalog: Catalog): string | undefined {
-  return countOf(order) === 1 ? catalog.gateways[order.networks[0] ?? ""] : undefined;
+  const single = countOf(order) === 1 && order.intent !== "template";
+  return single ? catalog.gateways[order.networks[0] ?? ""] : undefined;
 }
 
 /** Returns the flavor, or the size that the fields start from without one. */
@@ -134,26 +142,15 @@ export function base64(data: Uint8Array): string {
 }
 
 /** Returns the volumes that a server boots from. An installer gets a blank one, and is itself a CD-ROM. */
-export function bootVolumesOf(
-  order: Order,
-  catalog: Catalog,
-): { volume_size?: number; [field: string]: unknown }[] {
+export function bootVolumesOf(order: Order): { volume_size?: number; [field: string]: unknown }[] {
   if (hasLocalDisk(order)) return [];
   const root = { destination_type: "volume", boot_index: 0 };
   if (order.intent === "volume") return [{ ...root, source_type: "volume", uuid: order.volume }];
   const made = { ...root, volume_size: Number(order.volumeSize), volume_type: order.volumeType || undefined };
   if (order.intent === "image") return [{ ...made, source_type: "image", uuid: order.image }];
-  const volume_size = leastDiskOf(catalog.images.find(({ id }) => id === order.iso));
   return [
     { ...made, source_type: "blank" },
-    {
-      ...made,
-      source_type: "image",
-      uuid: order.iso,
-      volume_size,
-      boot_index: 1,
-      delete_on_termination: true,
-    },
+    { source_type: "image", destination_type: "local", device_type: "cdrom", uuid: order.iso, boot_index: 1 },
   ];
 }
 
@@ -163,6 +160,18 @@ export function requestOf(order: Order, catalog: Catalog) {
   if (userData.length > maxUserDataBytes) {
     throw new Error(`The user data has ${userData.length} bytes, but the limit is ${maxUserDataBytes}.`);
   }
+  const common = {
+    name: order.name.trim(),
+    key_name: order.key || undefined,
+    user_data: base64(userData) || undefined,
+    min_count: countOf(order),
+    max_count: countOf(order),
+  };
+  if (order.intent === "template") {
+    const networks = order.otherNetwork ? [{ uuid: order.otherNetwork }] : undefined;
+    const flavorRef = order.otherFlavor || undefined;
+    return { server: { ...common, "kilonova:template": order.template, flavorRef, networks } };
+  }
   const connected = order.networks.length > 0;
   const nics = order.networks.map((uuid, i) => ({
     uuid,
@@ -171,22 +180,18 @@ export function requestOf(order: Order, catalog: Catalog) {
   const properties = imagePropertiesOf(order, catalog);
   return {
     server: {
-      name: order.name.trim(),
+      ...common,
       flavorRef: orderedFlavorRef(order, catalog),
       ...(hasLocalDisk(order)
         ? { imageRef: imageIdOf(order) }
-        : { block_device_mapping_v2: bootVolumesOf(order, catalog) }),
+        : { block_device_mapping_v2: bootVolumesOf(order) }),
       ...(Object.keys(properties).length > 0 && { "kilonova:image_properties": properties }),
       networks: connected ? nics : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],
-      key_name: order.key || undefined,
-      user_data: base64(userData) || undefined,
       metadata: metadataOf(order),
       tags: tagsOf(order),
       availability_zone: order.zone || undefined,
       host: order.host || undefined,
-      min_count: countOf(order),
-      max_count: countOf(order),
     },
     "os:scheduler_hints": { group: order.serverGroup || undefined, [poolHint]: poolOf(order) },
   };

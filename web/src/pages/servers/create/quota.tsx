@@ -8,7 +8,7 @@ import { Meter, Notice, Section } from "../../../components";
 import { together } from "../../../components/objects";
 import { bytes, GiB, MiB } from "../../../format";
 import type { Catalog } from "./catalog";
-import { bootVolumesOf, countOf, isCopy, orderedSize, type Order } from "./order";
+import { bootVolumesOf, countOf, isCopy, orderedSize, templateOf, type Order } from "./order";
 
 /** Neutron calls the usage "used", and the other services "in_use". */
 export type QuotaSet = Record<string, { limit: number; in_use?: number; used?: number } | undefined>;
@@ -41,11 +41,20 @@ interface Demand {
   format: (n: number) => string;
 }
 
-/** Lists what the order takes of each quota that has a limit. The size of a copy is not known here. */
+/** Returns the size of one server, and those of its new volumes. The size of a copy is not known here. */
+function needsOf(order: Order, catalog: Catalog) {
+  const template = templateOf(order, catalog);
+  if (template) {
+    const other = catalog.flavors.find(({ id }) => id === order.otherFlavor);
+    return { vcpus: template.vcpus, ram: template.memory_mib, ...other, sizes: template.volumes_gib };
+  }
+  if (isCopy(order) || order.intent === "template") return { vcpus: 0, ram: 0, sizes: [] };
+  return { ...orderedSize(order, catalog), sizes: bootVolumesOf(order).flatMap((v) => v.volume_size ?? []) };
+}
+
+/** Lists what the order takes of each quota that has a limit. */
 export function demandsOf(order: Order, catalog: Catalog, quota: QuotaSet): Demand[] {
-  const copy = isCopy(order);
-  const { vcpus, ram } = copy ? { vcpus: 0, ram: 0 } : orderedSize(order, catalog);
-  const sizes = copy ? [] : bootVolumesOf(order, catalog).flatMap((v) => v.volume_size ?? []);
+  const { vcpus, ram, sizes } = needsOf(order, catalog);
   const demand = (name: string, label: string, each: number, unit?: number): Demand => ({
     label,
     needed: each * countOf(order),

@@ -15,12 +15,14 @@ import { PoolField } from "../../pools/pool";
 import { isInstaller, optionsOf, volumeOptions } from "../choices";
 import { cloneExplanation } from "../snapshotDialogs";
 import { useServerSnapshots } from "../snapshots";
-import { countOf, isCopy, isWindows, type Order } from "./order";
+import { FromTemplate } from "./FromTemplate";
+import { countOf, hasCount, isCopy, isWindows, type Order } from "./order";
 import { bind, withEmpty, type PartProps } from "./part";
 
 const intents = [
   { intent: "image", label: "Cloud image", hint: "A system that is ready to boot", Fields: CloudImage },
   { intent: "iso", label: "ISO installer", hint: "Install on an empty disk", Fields: Installer },
+  { intent: "template", label: "Template", hint: "A whole server that you saved", Fields: FromTemplate },
   { intent: "clone", label: "Clone", hint: "A copy of a server", Fields: Original },
   { intent: "backup", label: "Backup", hint: "Restore as a new server", Fields: Backup },
   { intent: "volume", label: "Existing volume", hint: "Boot a disk that you have", Fields: BootVolume },
@@ -55,7 +57,7 @@ export function Source(props: PartProps) {
           maxLength={250}
           autoFocus
         />
-        {order.intent === "image" && (
+        {hasCount(order) && (
           <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
         )}
       </div>

@@ -30,10 +30,20 @@ function useUnmanaged(server: Server): boolean {
   );
 }
 
+/** Tells whether an imported guest is free to keep a static address that the cluster does not know. */
+function useMayKeepAddress(server: Server): boolean {
+  const ports = usePorts({ device_id: server.id }).data ?? [];
+  return (
+    "imported_from" in server.metadata &&
+    ports.some((p) => !p.port_security_enabled && p.fixed_ips.length > 0)
+  );
+}
+
 export function Connect({ server }: { server: Server }) {
   const { canWrite } = useSession();
   const origin = useOrigin(server);
   const unmanaged = useUnmanaged(server);
+  const mayKeepAddress = useMayKeepAddress(server);
   const networks = Object.entries(server.addresses);
   const all = networks.flatMap(([, addresses]) => addresses);
   const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
@@ -43,7 +53,15 @@ export function Connect({ server }: { server: Server }) {
     <Section title="Connect" boxed actions={canWrite && !floating && !unmanaged && ports}>
       {best ? (
         <>
-          <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
+          {mayKeepAddress && !unmanaged ? (
+            <p className="muted">
+              The addresses below are only reserved for this imported guest, which may have kept a static one.
+              To see the real one, move its NIC to an unmanaged network under{" "}
+              <Link to={`/servers/${server.id}/hardware`}>Hardware</Link>.
+            </p>
+          ) : (
+            <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
+          )}
           <Properties
             items={networks.map(([name, addresses]) => [
               printable(name),

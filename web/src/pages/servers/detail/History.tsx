@@ -23,6 +23,7 @@ interface ServerAction {
   action: string;
   request_id: string;
   start_time: string;
+  "kilonova:user_name"?: string;
   /** Set if the action failed. */
   message: string | null;
 }
@@ -45,7 +46,7 @@ function useSteps(server: Server, request: string | undefined) {
 }
 
 export function History({ server }: { server: Server }) {
-  const query = useList<ServerAction>(actionsPath(server), "instanceActions");
+  const query = useList<ServerAction>(`${actionsPath(server)}?kilonova:user_names`, "instanceActions");
   return (
     <>
       <Section
@@ -67,6 +68,7 @@ export function History({ server }: { server: Server }) {
                     </>
                   ),
                 },
+                { title: "By", cell: (a) => printable(a["kilonova:user_name"] ?? "") || <Dash /> },
                 { title: "Started", cell: (a) => <Time value={a.start_time} /> },
                 {
                   title: "Request",

@@ -20,6 +20,7 @@ import { LinkTo } from "../display";
 import { act, type Server } from "../server";
 import { nicModels, useDevices } from "./devices";
 import { Attach, usePorts, type Port } from "./Ports";
+import { VlanFields, vlanNetwork } from "./vlan";
 
 const useNetworks = () => useLoad(["networks"], loadNetworks, poll.slow);
 
@@ -75,13 +76,14 @@ function NicDialog({ server, port, model }: { server: Server; port: Port; model?
   const query = useNetworks();
   const [chosen, choose] = useState(port.network_id);
   const stopped = server.status === "SHUTOFF";
-  const moves = chosen !== port.network_id;
+  const [vlan, setVlan] = useState("");
+  const moves = chosen !== port.network_id || !!vlan;
   const find = (id: string) => query.data?.find((n) => n.id === id);
-  const save = (v: FormValues) =>
+  const save = async (v: FormValues) =>
     act(server, {
       changeInterface: {
         port_id: port.id,
-        net_id: chosen,
+        net_id: vlan ? await vlanNetwork(v, server.tenant_id) : chosen,
         ip_address: v.text("address") || undefined,
         model: stopped && v.raw("model") !== model ? v.raw("model") : undefined,
         link: v.checked("link") ? "up" : "down",
@@ -95,6 +97,7 @@ function NicDialog({ server, port, model }: { server: Server; port: Port; model?
             label="Network"
             name="network"
             value={chosen}
+            disabled={!!vlan}
             onChange={({ target }) => choose(target.value)}
             options={optionsOf([
               find(port.network_id) ?? { id: port.network_id, name: "" },
@@ -103,13 +106,14 @@ function NicDialog({ server, port, model }: { server: Server; port: Port; model?
           />
         )}
       </Loaded>
+      <VlanFields value={vlan} onChange={setVlan} />
       {moves && (
         <Notice tone="warn">
           The NIC keeps its MAC address, releases its IP addresses, and gets the network's default filtering.
           {!stopped && " The guest sees it unplugged and plugged in again."}
         </Notice>
       )}
-      {moves && !find(chosen)?.["kilonova:unmanaged"] && (
+      {moves && !vlan && !find(chosen)?.["kilonova:unmanaged"] && (
         <TextField label="IP address" name="address" hint="Leave it empty to get a free address." />
       )}
       <SelectField

@@ -33,7 +33,6 @@ export interface Port extends NetworkPort {
   name: string;
   number: number;
   security_groups: string[];
-  port_security_enabled: boolean;
   floating: FloatingIp[];
 }
 

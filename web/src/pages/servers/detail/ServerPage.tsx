@@ -121,7 +121,10 @@ function Notices({ server }: { server: Server }) {
         </Notice>
       )}
       {server.status === "SOFT_DELETED" && (
-        <Notice>The server was deleted. It can be restored for a limited time.</Notice>
+        <Notice>
+          The server was deleted. It can be restored while it is in the{" "}
+          <Link to="/recycle-bin">recycle bin</Link>.
+        </Notice>
       )}
     </>
   );

@@ -18,6 +18,7 @@ import {
 } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { nameOf, printable } from "../../../format";
+import { ActionButton } from "../actions";
 import { HostLink, LinkTo } from "../display";
 import { misspelling } from "../metadataKeys";
 import { describeSize, serverPath, type Server } from "../server";
@@ -36,7 +37,11 @@ export function Summary({ server }: Props) {
       <div className="stack">
         <LiveUsage server={server} />
         <Connect server={server} />
-        <Section title="Details" boxed>
+        <Section
+          title="Details"
+          boxed
+          actions={<ActionButton small server={server} label="Save as template" />}
+        >
           <Details server={server} />
         </Section>
       </div>

@@ -31,6 +31,8 @@ import { ScrubStatus } from "./ScrubStatus";
 
 type Protection = Schemas["Protection"];
 
+const switchId = "high-availability";
+
 interface Props {
   server: Server;
 }
@@ -62,7 +64,7 @@ export function ProtectionCard({ server }: Props) {
   );
 }
 
-function Row({ name, control, children }: { name: string; control: ReactNode; children: ReactNode }) {
+function Row({ name, control, children }: { name: ReactNode; control: ReactNode; children: ReactNode }) {
   return (
     <dl>
       <dt>{name}</dt>
@@ -102,10 +104,10 @@ function HighAvailability({ server, protection }: Props & { protection: Protecti
           `Turned on high availability for ${nameOf(server)}.`,
         );
   const control = canWrite && (
-    <input type="checkbox" role="switch" aria-label="High availability" checked={on} onChange={toggle} />
+    <input type="checkbox" role="switch" id={switchId} checked={on} onChange={toggle} />
   );
   return (
-    <Row name="High availability" control={control}>
+    <Row name={<label htmlFor={switchId}>High availability</label>} control={control}>
       {protection.ha === "off" && (
         <>
           <Badge>Off</Badge> It stays down if its host dies.

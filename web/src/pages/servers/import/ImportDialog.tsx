@@ -61,6 +61,7 @@ export default function ImportDialog() {
         flavor: values.text("flavor"),
         volumeType: pools?.find(({ name }) => name === values.text("pool"))?.volume_type ?? "local",
         networks: plan.nics.map((_, i) => values.text(`network${i}`)),
+        addresses: plan.nics.map((_, i) => values.optional(`address${i}`)),
         portSecurity: !values.checked("anyAddress"),
         stopped: values.checked("stopped"),
         report(step, share) {
@@ -159,21 +160,27 @@ function PlanFields({ plan }: { plan: Plan }) {
       <PoolField optional="Default" />
       {networks &&
         plan.nics.map((nic, i) => (
-          <SelectField
-            key={i}
-            label={`Network of NIC ${i + 1}`}
-            name={`network${i}`}
-            required
-            hint={`It was on ${printable(nic.network) || "no network"}${nic.mac && `, and keeps ${nic.mac}`}.`}
-            defaultValue={networks.find((n) => n.name === nic.network)?.id}
-            options={optionsOf(networks)}
-          />
+          <div key={i} className="field-row">
+            <SelectField
+              label={`Network of NIC ${i + 1}`}
+              name={`network${i}`}
+              required
+              hint={`It was on ${printable(nic.network) || "no network"}${nic.mac && `, and keeps ${nic.mac}`}.`}
+              defaultValue={networks.find((n) => n.name === nic.network)?.id}
+              options={optionsOf(networks)}
+            />
+            <TextField
+              label={`Static IP address of NIC ${i + 1}`}
+              name={`address${i}`}
+              hint="If the guest has one. Leave it empty on an unmanaged network."
+            />
+          </div>
         ))}
       {plan.nics.length > 0 && (
         <CheckField
           name="anyAddress"
-          label="The guest has a static IP address"
-          hint="This turns off port security and security groups, so that it can keep the address. An unmanaged network does not need that."
+          label="Let the guest use any IP address"
+          hint="This turns off port security and security groups. An unmanaged network does not need that."
         />
       )}
       <CheckField name="stopped" label="Leave the server stopped" />

@@ -18,6 +18,8 @@ export interface ImportOrder {
   volumeType: string;
   project: string;
   networks: string[];
+  /** The static address of each NIC, if it has one. */
+  addresses: (string | undefined)[];
   portSecurity: boolean;
   stopped: boolean;
   /** Is told what happens and how much of it is done, from 0 to 1. It throws to stop the import. */
@@ -103,7 +105,10 @@ export async function runImport(order: ImportOrder): Promise<string> {
 }
 
 /** The ports come first, so that a MAC address in use is found before the copy. */
-async function createPorts({ plan, name, project, networks, portSecurity }: ImportOrder, key: string) {
+async function createPorts(
+  { plan, name, project, networks, addresses, portSecurity }: ImportOrder,
+  key: string,
+) {
   const ids: string[] = [];
   for (const [i, nic] of plan.nics.entries()) {
     const description = `${sourceKey}=${key}/${i}`;
@@ -117,6 +122,7 @@ async function createPorts({ plan, name, project, networks, portSecurity }: Impo
         name: `${name}-nic${i + 1}`,
         description,
         network_id: networks[i],
+        fixed_ips: addresses[i] && [{ ip_address: addresses[i] }],
         mac_address: nic.mac || undefined,
         admin_state_up: !nic.link_down,
         "kilonova:nic_model": nic.model,

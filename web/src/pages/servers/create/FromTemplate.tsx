@@ -1,0 +1,58 @@
+// The fields of the create form for a server from a template.
+
+import { Link } from "react-router";
+import { Properties, SelectField } from "../../../components";
+import { Lines } from "../../../components/objects";
+import { nameOf } from "../../../format";
+import { optionsOf } from "../choices";
+import { describeSize } from "../server";
+import { disksOfTemplate, nicsOfTemplate, sizeOfTemplate } from "../templates";
+import { templateOf } from "./order";
+import { bind, withEmpty, type PartProps } from "./part";
+
+export function FromTemplate(props: PartProps) {
+  const { order, offer } = props;
+  const template = templateOf(order, offer);
+  const flavors = offer.flavors.map((f) => ({ value: f.id, label: `${nameOf(f)} (${describeSize(f)})` }));
+  return (
+    <>
+      <SelectField
+        label="Saved template"
+        {...bind(props, "template")}
+        options={withEmpty(
+          offer.templates.length ? "Choose…" : "There is none yet",
+          optionsOf(offer.templates),
+        )}
+        hint={
+          offer.templates.length === 0 && (
+            <Link to="/servers">Open a server, and choose Save as template.</Link>
+          )
+        }
+        required
+      />
+      {template && (
+        <>
+          <Properties
+            items={[
+              ["Size", sizeOfTemplate(template)],
+              ["Disks", disksOfTemplate(template)],
+              ["Networks", <Lines items={nicsOfTemplate(template)} />],
+            ]}
+          />
+          <div className="field-row">
+            <SelectField
+              label="Other size"
+              {...bind(props, "otherFlavor")}
+              options={withEmpty("As the template", flavors)}
+            />
+            <SelectField
+              label="Other network"
+              {...bind(props, "otherNetwork")}
+              options={withEmpty("As the template", optionsOf(offer.networks))}
+            />
+          </div>
+        </>
+      )}
+    </>
+  );
+}
