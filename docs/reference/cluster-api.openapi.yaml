@@ -3667,6 +3667,41 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List running and recent tasks
       x-access: reader
+  /templates:
+    get:
+      externalDocs:
+        url: cluster-api.md#servers
+      operationId: getTemplates
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  templates:
+                    items:
+                      $ref: '#/components/schemas/Template'
+                    type: array
+                required:
+                  - templates
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List templates
+      x-access: reader
   /tokens:
     get:
       externalDocs:
@@ -6136,6 +6171,9 @@ components:
           type: boolean
         id:
           type: string
+        kept_until:
+          format: date-time
+          type: string
         load:
           $ref: '#/components/schemas/Load'
         locked:
@@ -6152,6 +6190,8 @@ components:
           $ref: '#/components/schemas/Ref'
         protection:
           $ref: '#/components/schemas/Protection'
+        restorable:
+          type: boolean
         status:
           type: string
         tags:
@@ -6173,6 +6213,7 @@ components:
         - created
         - load
         - protection
+        - restorable
         - id
         - name
         - status
@@ -7442,6 +7483,11 @@ components:
       properties:
         custom_sizes:
           type: boolean
+        no_file_restore:
+          type: string
+        recycle_bin_seconds:
+          format: int64
+          type: integer
         unreachable_volume_types:
           items:
             type: string
@@ -7449,6 +7495,7 @@ components:
       required:
         - custom_sizes
         - unreachable_volume_types
+        - recycle_bin_seconds
       type: object
     ServerRecovery:
       properties:
@@ -7593,6 +7640,9 @@ components:
           type: string
         rebalance:
           description: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
+          type: string
+        recycle_bin:
+          description: How long deleted servers can be restored. With 0s or off, each node's deferred-delete applies.
           type: string
         replica_build_mibps:
           description: Their combined speed limit on one node. 0 means none.
@@ -7962,6 +8012,67 @@ components:
       required:
         - tasks
         - running
+      type: object
+    Template:
+      properties:
+        created:
+          format: date-time
+          type: string
+        description:
+          type: string
+        fault:
+          type: string
+        flavor:
+          type: string
+        id:
+          type: string
+        memory_mib:
+          format: int64
+          type: integer
+        name:
+          type: string
+        nics:
+          items:
+            $ref: '#/components/schemas/TemplateNIC'
+          type: array
+        root_gib:
+          format: int64
+          type: integer
+        status:
+          type: string
+        vcpus:
+          format: int64
+          type: integer
+        volumes_gib:
+          items:
+            format: int64
+            type: integer
+          type: array
+      required:
+        - description
+        - status
+        - fault
+        - flavor
+        - vcpus
+        - memory_mib
+        - root_gib
+        - volumes_gib
+        - nics
+        - created
+        - id
+        - name
+      type: object
+    TemplateNIC:
+      properties:
+        network:
+          $ref: '#/components/schemas/Ref'
+        security_groups:
+          items:
+            type: string
+          type: array
+      required:
+        - network
+        - security_groups
       type: object
     Token:
       properties:

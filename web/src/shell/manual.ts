@@ -17,6 +17,8 @@ const pages: [RegExp, string][] = [
   [/^\/(servers\/[^/]+\/ports|networks)/, "operations/networks.md"],
   [/^\/servers\/./, "operations/web-ui.md#a-servers-page"],
   [/^\/servers/, "operations/web-ui.md#find-things"],
+  [/^\/templates/, "operations/templates.md"],
+  [/^\/recycle-bin/, "operations/recycle-bin.md"],
   [/^\/capacity/, "reference/usage.md#capacity"],
   [/^\/events/, "operations/events.md"],
   [/^\/(start|keys)/, "operations/first-server.md"],
