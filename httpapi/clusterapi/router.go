@@ -194,7 +194,6 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/names", s.scoped(listNames))
 		r.Get("/tasks", s.scoped(s.listTasks))
 		r.Get("/incidents", s.scoped(s.listIncidents))
-		r.Get("/templates", s.forBackups(http.StatusOK, (*backupCall).listTemplates))
 		s.storagePoolRoutes(r)
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)

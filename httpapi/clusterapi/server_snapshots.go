@@ -50,6 +50,7 @@ func (s *server) serverSnapshotRoutes(r chi.Router) {
 	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).deleteServerSnapshot))
 	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*backupCall).rollBackServer))
 	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*backupCall).cloneServer))
+	r.Get("/templates", s.forBackups(http.StatusOK, (*backupCall).listTemplates))
 }
 
 // forSnapshot is forBackups for a route that names a snapshot. A snapshot exists only once all nodes
