@@ -255,7 +255,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
     await choose(page, menu, "Detach");
     await submitDialog(page);
-    await page.getByText("The server has no port").waitFor();
+    await page.getByText("The server has no NIC").waitFor();
     assert.deepEqual(await ports(), []);
   });
 

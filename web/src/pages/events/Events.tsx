@@ -43,7 +43,8 @@ export default function Events() {
   useEffect(() => void scrollTo(0, 0), [filter.before]);
 
   const change = (key: keyof EventFilter, value: string) => {
-    const next = new URLSearchParams(params);
+    // The address bar has a change that was made a moment ago; params may not have it yet.
+    const next = new URLSearchParams(location.search);
     next.delete("before");
     if (value) next.set(key, value);
     else next.delete(key);

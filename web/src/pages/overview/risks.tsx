@@ -31,8 +31,8 @@ function failureRisks(forecasts: Forecast[]): Problem[] {
   };
   const [fatal, tolerated] = [forecasts.filter((f) => !f.quorum), forecasts.filter((f) => f.quorum)];
   return [
-    ...risk("one failure", fatal, "cost the cluster its quorum"),
-    ...risk("no takeover", tolerated.filter(stranded), "leave HA servers down"),
+    ...risk("quorum risk", fatal, "cost the cluster its quorum"),
+    ...risk("failover risk", tolerated.filter(stranded), "leave HA servers down"),
   ];
 }
 
