@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -39,11 +40,13 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 	before := inventory(s)
 
 	findings, err := verifies(s)
-	for _, want := range []string{"ok link private networks", "ok link network lan", "ok migration " + n3.Name() + " to " + n1.Name(), "ok backup nas"} {
+	for _, want := range []string{"ok link private networks", "ok link network lan", "ok migration " + n3.Name() + " to " + n1.Name(), "ok backup nas",
+		"ok firmware " + n2.Name()} {
 		if err != nil || !slices.Contains(findings, want) {
 			t.Errorf("a healthy cluster lacks the finding %q (%v)", want, err)
 		}
 	}
+	verifiesAFailover(s)
 	interrupted := n1.KilonovaOutside(s.Ctx, "cluster", "verify")
 	s.Must(interrupted.Start())
 	s.Eventually("a test guest exists", harness.ActLimit, func() error {
@@ -71,6 +74,28 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 		t.Errorf("the failures are %q (%v), want %q; it left\n%s", got, err, want, inventory(s))
 	}
 	bundlesWithoutAQuorum(s, added.RecoveryKey, "planted-user-data", "PRIVATE KEY")
+}
+
+// verifiesAFailover cuts a host's power and restores it when the command asks for that.
+func verifiesAFailover(s *harness.Cluster) {
+	n1, n2, n3 := s.Nodes[0], s.Nodes[1], s.Nodes[2]
+	if out, err := n2.KilonovaOutside(s.Ctx, "cluster", "verify", "--failover", n1.Name()).Output(); err == nil || !bytes.Contains(out, []byte("would hit the servers")) {
+		s.T.Errorf("a power cut under another server was not refused: %s", out)
+	}
+	cmd := n1.KilonovaOutside(s.Ctx, "cluster", "verify", "--failover", n3.Name())
+	out, err := cmd.StdoutPipe()
+	s.Must(errors.Join(err, cmd.Start()))
+	var all string
+	for lines := bufio.NewScanner(out); lines.Scan(); all += lines.Text() + "\n" {
+		if s.T.Log(lines.Text()); strings.HasPrefix(lines.Text(), "Cut the power") {
+			s.Must(n3.Host.PowerCut())
+		} else if strings.HasPrefix(lines.Text(), "Power ") {
+			s.Must(n3.PowerOn(s.Ctx))
+		}
+	}
+	if err := cmd.Wait(); err != nil || !strings.Contains(all, "ok       failover, ") || !strings.Contains(all, "ok       boot, ") {
+		s.T.Errorf("the failover check ended with %v", err)
+	}
 }
 
 // verifies returns the result, the check and the subject of each finding.

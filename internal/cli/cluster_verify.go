@@ -44,13 +44,17 @@ func newClusterVerifyCommand() *cobra.Command {
 	cmd.Long = `Starts a built-in guest of 64 MiB on every host, in the scratch project kilonova-verify. The guests time
 synced writes in each pool, and exchange frames of the full MTU on a private network and on each provider
 network, where each broadcasts two frames a second. Each is migrated live to the next host, and one is backed
-up and restored. The project is then deleted, also after Ctrl-C.
+up and restored. Each host also starts UEFI. The project is then deleted, also after Ctrl-C.
 
 Other servers are not disturbed, and no address or internet is needed. The exit status is 1 if a check fails.
+
+Only --failover is disruptive. It asks you to cut the power of a host that runs no other server, times the
+failover of a protected guest, looks for its writes, and waits for the host's return.
 
 ` + credentialsHelp
 	cmd.Flags().StringArrayVar(&o.Networks, "network", nil, "test only this provider network; may be repeated")
 	cmd.Flags().StringVar(&o.BackupTarget, "backup-target", "", "back up to this target instead of the default one")
+	cmd.Flags().StringVar(&o.Failover, "failover", "", "also test a power cut of this host")
 	cmd.Flags().BoolVar(&o.CleanOnly, "clean", false, "only remove what an interrupted verification has left")
 	return cmd
 }
@@ -58,7 +62,7 @@ Other servers are not disturbed, and no address or internet is needed. The exit 
 // followVerification prints the findings as they come. When ctx ends, it cancels the verification and waits
 // for its cleanup.
 func (l *clusterClient) followVerification(ctx context.Context) (*verify.Report, error) {
-	lasting, printed := context.WithoutCancel(ctx), 0
+	lasting, printed, asked := context.WithoutCancel(ctx), 0, ""
 	for {
 		var got struct{ Verification *verify.Report }
 		if err := l.call(lasting, http.MethodGet, "/verification", nil, &got); err != nil || got.Verification == nil {
@@ -70,6 +74,10 @@ func (l *clusterClient) followVerification(ctx context.Context) (*verify.Report,
 			if printLine(l.text, "%-8s %s, %s: %s", f.Result, f.Check, f.Subject, f.Detail); f.Cure != "" {
 				printLine(l.text, "%-8s %s", "", f.Cure)
 			}
+		}
+		if report.Asks && report.Step != asked {
+			asked = report.Step
+			printLine(l.text, "%s", asked)
 		}
 		if printed = len(report.Findings); report.State != verify.Running {
 			return report, nil

@@ -6,6 +6,7 @@ import (
 	_ "embed" // for the guest
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -78,18 +79,19 @@ type batch struct {
 	check, subject string // of a failure
 	hosts          []host
 	network, pool  string // "" for no NIC, and for local disks
+	protected      bool   // with a replica and HA
 }
 
 // boot starts a batch, and returns the guests that run. It reports the others.
 func (r *Run) boot(ctx context.Context, b batch) []*guest {
-	flavor, flavorErr := r.createFlavor(ctx, b.pool)
+	flavor, flavorErr := r.createFlavor(ctx, 64, b.pool)
 	prefix := make([]byte, 2)
 	rand.Read(prefix)
 	guests, errs := make([]*guest, len(b.hosts)), make([]error, len(b.hosts))
 	each(len(guests), func(i int) {
 		g := &guest{host: b.hosts[i].Name, number: uint64(i)}
 		if guests[i], errs[i] = g, flavorErr; flavorErr == nil {
-			errs[i] = r.start(ctx, g, flavor, b.network, fmt.Sprintf("02:4b:%02x:%02x:%02x:%02x", prefix[0], prefix[1], i>>8, i&0xff))
+			errs[i] = r.start(ctx, g, flavor, b, fmt.Sprintf("02:4b:%02x:%02x:%02x:%02x", prefix[0], prefix[1], i>>8, i&0xff))
 		}
 	})
 	var running []*guest
@@ -113,39 +115,56 @@ func each(n int, do func(i int)) {
 	_ = group.Wait() // No call returns an error.
 }
 
-func (r *Run) start(ctx context.Context, g *guest, flavor, onNetwork, mac string) (err error) {
-	server := object{"name": scratchName + "-" + g.host, "imageRef": r.image, "flavorRef": flavor, "host": g.host, "networks": "none"}
-	if onNetwork != "" { // The guest's frames are not IP, so its port needs no address and takes no filter.
+func (r *Run) start(ctx context.Context, g *guest, flavor string, b batch, mac string) error {
+	server := object{"imageRef": r.image, "flavorRef": flavor}
+	if b.protected {
+		server["metadata"] = object{"kilonova:ha": "true", "kilonova:replicas": "2"}
+	}
+	if b.network != "" { // The guest's frames are not IP, so its port needs no address and takes no filter.
 		port, err := r.scratch.create(ctx, network+"/ports", "port",
-			object{"network_id": onNetwork, "mac_address": mac, "fixed_ips": []any{}, "port_security_enabled": false})
+			object{"network_id": b.network, "mac_address": mac, "fixed_ips": []any{}, "port_security_enabled": false})
 		if err != nil {
 			return err
 		}
 		server["networks"] = []object{{"port": port}}
 	}
-	began := time.Now()
-	if g.id, err = r.scratch.create(ctx, compute+"/servers", "server", server); err != nil {
+	if err := r.createGuest(ctx, g, server); err != nil {
 		return err
 	}
-	if err := r.awaitActive(ctx, g); err != nil {
-		return err
-	}
-	g.bootTime = time.Since(began)
 	return r.awaitCount(ctx, g, 1)
+}
+
+// createGuest creates a server on the guest's host, and waits until it runs.
+func (r *Run) createGuest(ctx context.Context, g *guest, server object) (err error) {
+	request := object{"name": scratchName + "-" + g.host, "host": g.host, "networks": "none"}
+	maps.Copy(request, server)
+	began := time.Now()
+	if g.id, err = r.scratch.create(ctx, compute+"/servers", "server", request); err != nil {
+		return err
+	}
+	err = r.awaitActive(ctx, g)
+	g.bootTime = time.Since(began)
+	return err
+}
+
+type serverState struct {
+	Status string
+	Host   string `json:"OS-EXT-SRV-ATTR:host"`
+	Task   string `json:"OS-EXT-STS:task_state"`
+	Fault  struct{ Message string }
+}
+
+func (r *Run) show(ctx context.Context, g *guest) (serverState, error) {
+	var got struct{ Server serverState }
+	err := r.scratch.get(ctx, compute+"/servers/"+g.id, &got)
+	return got.Server, err
 }
 
 // awaitActive waits until the server runs and has no task, and notes its host.
 func (r *Run) awaitActive(ctx context.Context, g *guest) error {
 	return await(ctx, bootLimit, func() error {
-		var got struct {
-			Server struct {
-				Status string
-				Host   string `json:"OS-EXT-SRV-ATTR:host"`
-				Task   string `json:"OS-EXT-STS:task_state"`
-				Fault  struct{ Message string }
-			}
-		}
-		switch err, s := r.scratch.get(ctx, compute+"/servers/"+g.id, &got), &got.Server; {
+		s, err := r.show(ctx, g)
+		switch {
 		case err != nil:
 			return err
 		case s.Status == "ERROR":
@@ -153,17 +172,23 @@ func (r *Run) awaitActive(ctx context.Context, g *guest) error {
 		case s.Status != "ACTIVE" || s.Task != "":
 			return pending("the server is still " + s.Status)
 		}
-		g.host = got.Server.Host
+		g.host = s.Host
 		return nil
 	})
 }
 
-func (r *Run) read(ctx context.Context, g *guest) error {
+func (r *Run) consoleOf(ctx context.Context, g *guest) (string, error) {
 	var got struct{ Output string }
-	if err := r.scratch.post(ctx, compute+"/servers/"+g.id+"/action", object{"os-getConsoleOutput": object{}}, &got); err != nil {
+	err := r.scratch.post(ctx, compute+"/servers/"+g.id+"/action", object{"os-getConsoleOutput": object{}}, &got)
+	return got.Output, err
+}
+
+func (r *Run) read(ctx context.Context, g *guest) error {
+	text, err := r.consoleOf(ctx, g)
+	if err != nil {
 		return err
 	}
-	if g.console = readConsole(got.Output); g.lost {
+	if g.console = readConsole(text); g.lost {
 		return errors.New("its disk failed, or lost a write")
 	}
 	return nil

@@ -35,6 +35,7 @@ type Finding struct {
 type Report struct {
 	State    string     `json:"state"`
 	Step     string     `json:"step,omitempty"` // while it is running
+	Asks     bool       `json:"asks,omitempty"` // Step asks a person to do something
 	Started  time.Time  `json:"started"`
 	Finished *time.Time `json:"finished"`
 	Findings []Finding  `json:"findings"`
@@ -52,7 +53,13 @@ func (r *Run) Report() Report {
 func (r *Run) step(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report.Step = fmt.Sprintf(format, args...)
+	r.report.Step, r.report.Asks = fmt.Sprintf(format, args...), false
+}
+
+func (r *Run) ask(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.report.Step, r.report.Asks = fmt.Sprintf(format, args...), true
 }
 
 // add records findings, unless the run was cancelled. They would then describe only that.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -16,6 +17,10 @@ type Options struct {
 
 	// BackupTarget is the name or ID of a backup target. The default is the cluster's.
 	BackupTarget string `json:"backup_target,omitempty"`
+
+	// Failover names a host whose power a person will cut when the run asks for it. It must have no
+	// running server.
+	Failover string `json:"failover,omitempty"`
 
 	// CleanOnly removes what an interrupted run has left, also one of another node, and tests nothing.
 	CleanOnly bool `json:"clean_only,omitempty"`
@@ -37,7 +42,8 @@ type Run struct {
 	admin, scratch *client
 
 	project, user, image string
-	hosts                []host
+	hosts, otherHosts    []host // those that can run the test guest, and those that are not x86
+	nodesUp              int
 	networks             []providerNetwork
 
 	mu     sync.Mutex
@@ -62,7 +68,7 @@ func (r *Run) check(ctx context.Context) error {
 	if r.CleanOnly {
 		return r.enter(ctx)
 	}
-	for _, prepare := range []func(context.Context) error{r.findNetworks, r.checkHosts, r.enter, r.sweep, r.furnish} {
+	for _, prepare := range []func(context.Context) error{r.findNetworks, r.checkHosts, r.admitFailover, r.enter, r.sweep, r.furnish} {
 		if err := prepare(ctx); err != nil {
 			return err
 		}
@@ -85,7 +91,12 @@ func (r *Run) check(ctx context.Context) error {
 		}
 		r.checkProviderNetwork(ctx, n)
 	}
-	return r.checkPools(ctx)
+	for _, check := range []func(context.Context) error{r.checkPools, r.deleteGuests, r.checkFirmware, r.checkFailover} {
+		if err := check(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // host is a hypervisor as /cluster/v1 describes it.
@@ -108,8 +119,13 @@ func (r *Run) checkHosts(ctx context.Context) error {
 	names := map[Finding][]string{}
 	for _, h := range got.Nodes {
 		findings, usable := judgeHost(h, got.Nodes[0])
-		if usable {
+		if usable && cmp.Or(h.Architecture, x86) == x86 {
 			r.hosts = append(r.hosts, h)
+		} else if usable {
+			r.otherHosts = append(r.otherHosts, h)
+		}
+		if h.State == "up" {
+			r.nodesUp++
 		}
 		for _, f := range findings {
 			if names[f] = append(names[f], h.Name); len(names[f]) == 1 {
@@ -120,7 +136,7 @@ func (r *Run) checkHosts(ctx context.Context) error {
 	for _, f := range distinct {
 		r.add(Finding{f.Check, someOf(names[f]), f.Result, f.Detail, f.Cure})
 	}
-	if len(r.hosts) == 0 {
+	if len(r.hosts)+len(r.otherHosts) == 0 {
 		return fmt.Errorf("no host can run the test guest")
 	}
 	return nil
@@ -137,8 +153,9 @@ func judgeHost(h, first host) (all []Finding, usable bool) {
 		add(Failed, "It is not ready: "+h.Why, "Run kilonova node check on that host.")
 	case h.Status != "enabled":
 		add(Skipped, "It is "+h.Status+", and gets no test guest.", "")
-	case h.Architecture != "" && h.Architecture != "x86_64":
-		add(Skipped, "The test guest runs only on x86.", "")
+	case h.Architecture != "" && h.Architecture != x86:
+		add(Skipped, "Only its firmware is started, because the test guest needs x86.", "")
+		usable = true
 	default:
 		usable = true
 	}

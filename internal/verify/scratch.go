@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -91,7 +92,7 @@ func (r *Run) claim(ctx context.Context, kind string) (string, error) {
 }
 
 // furnish lifts the project's quotas, and uploads the guest.
-func (r *Run) furnish(ctx context.Context) error {
+func (r *Run) furnish(ctx context.Context) (err error) {
 	for path, body := range map[string]object{
 		compute + "/os-quota-sets/": {"quota_set": object{"instances": -1, "cores": -1, "ram": -1}},
 		"/volume/v3/os-quota-sets/": {"quota_set": object{"volumes": -1, "gigabytes": -1}},
@@ -101,22 +102,28 @@ func (r *Run) furnish(ctx context.Context) error {
 			return fmt.Errorf("lift the quotas of the scratch project: %w", err)
 		}
 	}
+	r.image, err = r.uploadGuest(ctx, object{"hw_architecture": x86, "hw_firmware_type": "bios", "hw_machine_type": "pc"})
+	return err
+}
+
+// uploadGuest returns the ID of a new image of the test guest.
+func (r *Run) uploadGuest(ctx context.Context, properties object) (string, error) {
 	var image record
-	err := r.scratch.post(ctx, images, object{"name": scratchName, "disk_format": "raw", "container_format": "bare", "visibility": "private",
-		"hw_architecture": "x86_64", "hw_firmware_type": "bios", "hw_machine_type": "pc"}, &image)
-	if r.image = image.ID; err == nil {
-		err = r.scratch.call(ctx, http.MethodPut, images+"/"+r.image+"/file", guestImage(), nil)
+	maps.Copy(properties, object{"name": scratchName, "disk_format": "raw", "container_format": "bare", "visibility": "private"})
+	err := r.scratch.post(ctx, images, properties, &image)
+	if err == nil {
+		err = r.scratch.call(ctx, http.MethodPut, images+"/"+image.ID+"/file", guestImage(), nil)
 	}
 	if err != nil {
-		return fmt.Errorf("upload the test guest: %w", err)
+		return "", fmt.Errorf("upload the test guest: %w", err)
 	}
-	return nil
+	return image.ID, nil
 }
 
 // createFlavor returns a private flavor for guests in a pool, or with "" for local ones.
-func (r *Run) createFlavor(ctx context.Context, pool string) (string, error) {
+func (r *Run) createFlavor(ctx context.Context, memoryMiB int, pool string) (string, error) {
 	id, err := r.scratch.create(ctx, compute+"/flavors", "flavor", object{"name": scratchName + "-" + rand.Text()[:8], "description": description + r.Node,
-		"vcpus": 1, "ram": 64, "disk": 1, "os-flavor-access:is_public": false})
+		"vcpus": 1, "ram": memoryMiB, "disk": 1, "os-flavor-access:is_public": false})
 	if err == nil {
 		err = r.scratch.post(ctx, compute+"/flavors/"+id+"/action", object{"addTenantAccess": object{"tenant": r.project}}, nil)
 	}

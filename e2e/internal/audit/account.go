@@ -185,7 +185,7 @@ func (a *Account) compare(s *Server) string {
 		return "its domain lacks a root disk or has one too many"
 	}
 	for _, f := range h.Storage.Files {
-		if f.Epoch != h.Storage.Epoch && s.CopyOn(s.Host) == nil { // it came to where its copy was, which is not placed anew yet
+		if f.Epoch != h.Storage.Epoch && s.CopyOn(s.Host) == nil { // it came to where its copy was, and has no new copy yet
 			return fmt.Sprintf("disks of epoch %d are left beside those of %d", f.Epoch, h.Storage.Epoch)
 		}
 	}

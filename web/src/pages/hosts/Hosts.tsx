@@ -56,7 +56,7 @@ function HostList() {
       <Loaded query={query}>{(rows) => <HostTable hosts={rows} />}</Loaded>
       {hosts && <Failover />}
       {hosts && hosts.length > 1 && <Rebalancing />}
-      {hosts && <Verification />}
+      {hosts && <Verification hosts={hosts.map((host) => host.name)} />}
       <JoinTokens />
     </Page>
   );

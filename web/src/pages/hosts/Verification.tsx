@@ -11,6 +11,7 @@ import {
   openDialog,
   perform,
   Section,
+  SelectField,
   Table,
   Time,
   type Tone,
@@ -30,7 +31,7 @@ const outcomes: Record<string, [Tone, string]> = {
   cancelled: ["neutral", "Somebody cancelled the verification of"],
 };
 
-export function Verification() {
+export function Verification({ hosts }: { hosts: string[] }) {
   const report = useGet<{ verification: Report | null }>(verificationUrl).data?.verification;
   const cancel = () =>
     perform(() => api.post(`${verificationUrl}/cancel`), "The verification is cleaning up.");
@@ -43,7 +44,7 @@ export function Verification() {
           {report?.state === "running" ? (
             <Button onClick={cancel}>Cancel verification</Button>
           ) : (
-            <Button onClick={() => openDialog(<VerifyDialog />)}>Verify cluster</Button>
+            <Button onClick={() => openDialog(<VerifyDialog hosts={hosts} />)}>Verify cluster</Button>
           )}
           <Button onClick={() => perform(downloadBundle, "Saved the support bundle of this page’s host.")}>
             Download support bundle
@@ -61,9 +62,13 @@ function Findings({ report }: { report: Report }) {
   const rows = report.findings.map((finding, index) => ({ ...finding, id: String(index) }));
   return (
     <>
-      <Notice tone={tone}>
-        {text} <Time value={report.started} />.
-      </Notice>
+      {report.asks ? (
+        <Notice tone="warn">{printable(report.step ?? "")}</Notice>
+      ) : (
+        <Notice tone={tone}>
+          {text} <Time value={report.started} />.
+        </Notice>
+      )}
       <Table
         label="Findings"
         rows={rows}
@@ -87,17 +92,23 @@ function Detail({ finding: { detail, cure } }: { finding: Finding }) {
   );
 }
 
-function VerifyDialog() {
+function VerifyDialog({ hosts }: { hosts: string[] }) {
   return (
     <FormDialog
       title="Verify cluster"
       submitLabel="Verify"
-      onSubmit={() => api.post(verificationUrl, { verification: {} })}
+      onSubmit={(v) => api.post(verificationUrl, { verification: { failover: v.text("failover") } })}
     >
       <p>
         The test guests run in a scratch project, which is deleted afterwards. On each provider network, each
         broadcasts two frames a second for up to a minute. Other servers are not disturbed.
       </p>
+      <SelectField
+        label="Also test a power cut"
+        name="failover"
+        hint="You will be asked to cut this host’s power. It must run no server, and must not be the host that serves this page."
+        options={[{ value: "", label: "No" }, ...hosts.map((name) => ({ value: name, label: name }))]}
+      />
     </FormDialog>
   );
 }
