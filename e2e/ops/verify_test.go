@@ -37,6 +37,7 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 	s.Must(json.Unmarshal([]byte(s.Kilonova(n1, "backup", "target", "add", "nas", "--dir", target, "-o", "json")), &added))
 	s.Must(os.WriteFile(target+".data", []byte("#!/bin/sh\n# planted-user-data\n"), 0o600))
 	s.BootGuest("bystander", n1, "--user-data", target+".data")
+	s.BootGuest("neighbour", n2)
 	before := inventory(s)
 
 	findings, err := verifies(s)
@@ -79,7 +80,7 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 // verifiesAFailover cuts a host's power and restores it when the command asks for that.
 func verifiesAFailover(s *harness.Cluster) {
 	n1, n2, n3 := s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	if out, err := n2.KilonovaOutside(s.Ctx, "cluster", "verify", "--failover", n1.Name()).Output(); err == nil || !bytes.Contains(out, []byte("would hit the servers")) {
+	if out, err := n1.KilonovaOutside(s.Ctx, "cluster", "verify", "--failover", n2.Name()).Output(); err == nil || !bytes.Contains(out, []byte("would hit the servers")) {
 		s.T.Errorf("a power cut under another server was not refused: %s", out)
 	}
 	cmd := n1.KilonovaOutside(s.Ctx, "cluster", "verify", "--failover", n3.Name())
