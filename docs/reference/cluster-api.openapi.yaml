@@ -6477,6 +6477,8 @@ components:
           type: string
         clean_only:
           type: boolean
+        failover:
+          type: string
         networks:
           items:
             type: string
@@ -8222,6 +8224,8 @@ components:
       type: object
     Verification:
       properties:
+        asks:
+          type: boolean
         findings:
           items:
             $ref: '#/components/schemas/Finding'
