@@ -74,8 +74,9 @@ func TestInstaller_AsksOnTheConsole(t *testing.T) {
 	go io.Copy(io.Discard, serial)
 	h.awaitConsole(t, `has data, and is erased only with "erase: yes"`)
 	for _, exchange := range [][2]string{
-		{"Disk to erase", "system"}, {"Host name", "host1"}, {"NIC of the host", "52:54:00:00:00:01"}, {"NIC for guests", "52:54:00:00:01:01"},
-		{"Address with", h.address + "/24"}, {"Gateway", ""}, {"DNS servers", ""}, {"Time servers", "192.0.2.1"}, {"new cluster", "192.0.2.99"},
+		{"Disk to erase", "system"}, {"as its mirror", ""}, {"for pools", ""}, {"Host name", "host1"}, {"NIC of the host", "52:54:00:00:00:01"},
+		{"VLAN of", ""}, {"MTU", ""}, {"Address with", h.address + "/24"}, {"Gateway", ""}, {"NICs for guests", "52:54:00:00:01:01"},
+		{"DNS servers", ""}, {"Time servers", "192.0.2.1"}, {"new cluster", "192.0.2.99"},
 		{"Join token", ""}, {"Password for root", rootPassword}, {"Repeat the password", rootPassword}, {`Type "erase"`, "erase"},
 	} {
 		h.awaitConsole(t, exchange[0])

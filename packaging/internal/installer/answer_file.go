@@ -17,10 +17,10 @@ func readPlan(path string, m machine) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, answers := &plan{machine: m}, map[string]string{}
+	p := newPlan(m)
 	questions := append(p.questions(), question{key: "erase", standard: "no", set: func(text string) error {
 		erase, err := usertext.Bool(text)
-		return cmp.Or(err, p.checkUnattended(usertext.Trim(answers["disk"]), erase))
+		return cmp.Or(err, p.storage.checkUnattended(erase))
 	}})
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if !slices.ContainsFunc(questions, func(q question) bool { return q.key == key }) {
@@ -28,8 +28,12 @@ func readPlan(path string, m machine) (*plan, error) {
 		}
 	}
 	for _, q := range questions {
-		if answers[q.key], err = textOf(values[q.key]); err == nil {
-			err = q.answer(answers[q.key])
+		text, err := textOf(values[q.key])
+		if pools, ok := values[q.key].(map[string]any); ok && q.key == "pools" {
+			text, err = poolsText(pools)
+		}
+		if err == nil {
+			err = q.answer(text)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s in %s: %w", q.key, answersFile, err)
@@ -58,17 +62,15 @@ func textOf(value any) (string, error) {
 	return strings.Join(lines, "\n"), nil
 }
 
-// checkUnattended refuses to erase what nobody may have meant to. name is how the file names the disk.
-func (p *plan) checkUnattended(name string, erase bool) error {
-	stable := name == p.disk.Serial || strings.HasPrefix(name, "/dev/disk/by-id/") || strings.HasPrefix(name, "/dev/disk/by-path/")
-	others := slices.ContainsFunc(p.machine.disks, func(d disk) bool { return d.Path != p.disk.Path && d.unusable() == "" })
-	switch {
-	case p.disk.hasKilonova(): // The media may have been left in the host.
-		return fmt.Errorf("%s already has Kilonova, and is erased only if you confirm that at the console", p.disk.Path)
-	case p.disk.hasData() && !erase:
-		return fmt.Errorf(`%s has data, and is erased only with "erase: yes"`, p.disk.Path)
-	case others && !stable:
-		return fmt.Errorf("%q may be another disk at each boot: name the disk by its serial number or by a link in /dev/disk/by-id", name)
+// poolsText turns a mapping from pools to their disks into the form that the dialog takes.
+func poolsText(pools map[string]any) (string, error) {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(pools)) {
+		disks, err := textOf(pools[name])
+		if err != nil {
+			return "", err
+		}
+		items = append(items, name+"="+strings.ReplaceAll(disks, "\n", "+"))
 	}
-	return nil
+	return strings.Join(items, "\n"), nil
 }

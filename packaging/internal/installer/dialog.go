@@ -37,16 +37,16 @@ func (d *dialog) askPlan(m machine) (*plan, error) {
 		fmt.Fprintln(d.out, " ", n)
 	}
 	fmt.Fprintln(d.out)
-	p := &plan{machine: m}
+	p := newPlan(m)
 	for _, q := range p.questions() {
-		if q.prompt == "" || q.key == "token" && p.join == "" || q.key == "guest-interface" && len(m.nics) < 2 {
+		if q.prompt == "" || q.skipped() {
 			continue
 		}
 		if err := d.ask(q); err != nil {
 			return nil, err
 		}
 	}
-	fmt.Fprintf(d.out, `%sEverything on %s will be lost. Type "erase" to install: `, p.summary(), p.disk.Path)
+	fmt.Fprintf(d.out, `%sEverything on %s will be lost. Type "erase" to install: `, p.summary(), strings.Join(paths(p.storage.disks()), ", "))
 	if line, err := d.readLine(); err != nil || !strings.EqualFold(strings.TrimSpace(line), "erase") {
 		return nil, errors.New("the installation was not confirmed")
 	}

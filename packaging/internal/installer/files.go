@@ -18,9 +18,14 @@ func (p *plan) files() map[string]file {
 	if short, _, qualified := strings.Cut(p.hostname, "."); qualified {
 		names += " " + short
 	}
-	texts := p.networkFiles()
+	texts, address, dataAddress := p.network.files(), p.network.host.address.Addr(), ""
+	if a := p.network.data.address; a.IsValid() {
+		dataAddress = a.Addr().String()
+	}
+	texts["etc/kilonova/setup"] = p.setup()
+	texts["etc/default/grub.d/serial-console.cfg"] = `GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX console=` + p.console + ",115200 console=tty0\"\n"
 	texts["etc/hostname"] = p.hostname + "\n"
-	texts["etc/hosts"] = fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost\n%s %s\n", p.address.Addr(), names)
+	texts["etc/hosts"] = fmt.Sprintf("127.0.0.1 localhost\n::1 localhost ip6-localhost\n%s %s\n", address, names)
 	texts["etc/resolv.conf"] = lines("nameserver %s", p.dns)
 	texts["etc/chrony/sources.d/installer.sources"] = cmp.Or(lines("server %s iburst", p.ntp), "pool 2.debian.pool.ntp.org iburst\n")
 	if len(p.sshKeys) == 0 {
@@ -28,7 +33,7 @@ func (p *plan) files() map[string]file {
 	}
 	files := map[string]file{
 		"root/.ssh/authorized_keys": {lines("%s", p.sshKeys), 0o600},
-		"etc/kilonova/enrol":        {fmt.Sprintf("address=%s\nnode=%s\ntoken=%s\n", p.address.Addr(), p.join, p.token), 0o600},
+		"etc/kilonova/enrol":        {fmt.Sprintf("address=%s\ndata_address=%s\nnode=%s\ntoken=%s\n", address, dataAddress, p.join, p.token), 0o600},
 	}
 	for name, text := range texts {
 		files[name] = file{text, 0o644}
@@ -36,28 +41,19 @@ func (p *plan) files() map[string]file {
 	return files
 }
 
-// networkFiles configures systemd-networkd. The bridge keeps the MAC address of its NIC.
-func (p *plan) networkFiles() map[string]string {
-	const dir = "etc/systemd/network/"
-	match := func(n nic) string { return "[Match]\nPermanentMACAddress=" + n.mac + "\n" }
-	// The daemon listens on the address, so that must exist without a link, too.
-	host := "[Network]\nConfigureWithoutCarrier=yes\nIPv6AcceptRA=no\nAddress=" + p.address.String() + "\n"
-	if p.gateway.IsValid() {
-		host += "Gateway=" + p.gateway.String() + "\n"
+// setup returns the arguments of the kilonova commands that kilonova-setup.service runs, one a line.
+func (p *plan) setup() (text string) {
+	for _, pool := range p.storage.pools {
+		text += "pool add " + pool.name + " --node " + p.hostname
+		for _, d := range pool.disks {
+			text += " --device /dev/disk/by-id/" + d.IDLink
+		}
+		text += "\n"
 	}
-	uplink := cmp.Or(p.guestNIC, p.nic)
-	files := map[string]string{
-		dir + "20-br0.netdev":     "[NetDev]\nName=br0\nKind=bridge\nMACAddress=" + uplink.mac + "\n[Bridge]\nSTP=no\n",
-		dir + "20-br0.network":    "[Match]\nName=br0\n" + host,
-		dir + "20-uplink.network": match(uplink) + "[Network]\nBridge=br0\n",
+	if p.join == "" {
+		text += "cluster settings --recycle-bin 24h\n"
 	}
-	if uplink != p.nic {
-		files[dir+"20-host.network"] = match(p.nic) + host
-		files[dir+"20-br0.network"] = "[Match]\nName=br0\n[Link]\nRequiredForOnline=carrier\n[Network]\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n"
-		files["etc/sysctl.d/90-br0.conf"] = "# Guests must not reach the host through their bridge.\n" +
-			"-net.ipv6.conf.br0.disable_ipv6 = 1\n-net.ipv4.conf.br0.rp_filter = 1\n-net.ipv4.conf.br0.arp_ignore = 8\n"
-	}
-	return files
+	return text
 }
 
 func lines(format string, values []string) string {

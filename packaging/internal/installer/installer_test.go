@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,8 +21,13 @@ var server = machine{
 		{Path: "/dev/sdf", Type: "disk", Size: 1 << 30, Serial: "small"},
 		{Path: "/dev/sdg", Type: "disk", Size: 1 << 40, Serial: "twin"},
 		{Path: "/dev/sdh", Type: "disk", Size: 1 << 40, Serial: "twin"},
+		{Path: "/dev/sdi", Type: "disk", Size: 1 << 40, Serial: "008"},
+		{Path: "/dev/sdj", Type: "disk", Size: 2 << 30, Serial: "data 1", IDLink: "wwn-1"},
+		{Path: "/dev/sdk", Type: "disk", Size: 2 << 30, Serial: "data2", IDLink: "wwn-2"},
+		{Path: "/dev/sdl", Type: "disk", Size: 2 << 30, Serial: "data3", IDLink: "wwn-3", FSType: "xfs"},
 	},
-	nics: []nic{{"eno1", "52:54:00:00:00:01", false}, {"eno2", "52:54:00:00:00:0a", true}},
+	nics: []nic{{"eno1", "52:54:00:00:00:01", false}, {"eno2", "52:54:00:00:00:0a", true},
+		{"eno3", "52:54:00:00:00:03", false}, {"eno4", "52:54:00:00:00:04", false}},
 }
 
 const answers = `disk: 007
@@ -55,7 +61,7 @@ func with(changes string) string {
 // A file that Notepad has saved configures the host on the one NIC that has a link.
 func TestReadPlan_ConfiguresTheHost(t *testing.T) {
 	p, err := planOf(t, "\ufeff"+strings.ReplaceAll(answers, "\n", " \r\n"))
-	if err != nil || p.disk.Path != "/dev/sda" {
+	if err != nil || p.storage.system[0].Path != "/dev/sda" {
 		t.Fatalf("got %+v, %v", p, err)
 	}
 	files := p.files()
@@ -73,43 +79,122 @@ func TestReadPlan_ConfiguresTheHost(t *testing.T) {
 	if _, ok := files["etc/ssh/sshd_config.d/root-password.conf"]; ok {
 		t.Error("SSH takes root's password although there is a key")
 	}
-	if p, err := planOf(t, with("disk: used\nerase: Yes")); err != nil || p.disk.Path != "/dev/sdb" {
+	if p, err := planOf(t, with("disk: used\nerase: Yes")); err != nil || p.storage.system[0].Path != "/dev/sdb" {
 		t.Errorf("with erase: %+v, %v", p, err)
+	}
+}
+
+// A usual server has a mirror, pools, a tagged bond with jumbo frames, and a second link.
+func TestReadPlan_ConfiguresAUsualServer(t *testing.T) {
+	p, err := planOf(t, with(`mirror-disk: 008
+pools: {safe: [data 1, data2], fast: data3}
+erase: yes
+interface: [eno1, eno2]
+bond-mode: LACP
+vlan: 20
+mtu: 9000
+data-interface: eno3
+data-vlan: 9
+data-address: 10.0.9.11/24
+console: ttyS1`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := p.files()
+	for name, want := range map[string]string{
+		"etc/kilonova/setup": "pool add fast --node host1.example.org --device /dev/disk/by-id/wwn-3\n" +
+			"pool add safe --node host1.example.org --device /dev/disk/by-id/wwn-1 --device /dev/disk/by-id/wwn-2\ncluster settings ",
+		"etc/kilonova/enrol":                    "data_address=10.0.9.11\n",
+		"etc/default/grub.d/serial-console.cfg": "console=ttyS1,",
+		networkDir + "uplink.network":           "Bond=bond0\n",
+		networkDir + "bond0.netdev":             "Mode=802.3ad\n",
+		networkDir + "bond0.network":            "MTUBytes=9000\n[Network]\nBridge=br0\n",
+		networkDir + "br0.network":              "VLAN=br0.20\n",
+		networkDir + "br0.20.network":           "Address=192.0.2.11/24\nGateway=192.0.2.1\n",
+		networkDir + "data.network":             "VLAN=data.9\n",
+		networkDir + "data.9.network":           "Address=10.0.9.11/24\n",
+	} {
+		if !strings.Contains(files[name].text, want) {
+			t.Errorf("%s lacks %q:\n%s", name, want, files[name].text)
+		}
+	}
+}
+
+// The install guide's recipe for a bond must leave the installer's files, which hold the host's address.
+func TestBondRecipe_OverwritesNoFileOfTheInstaller(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/operations/install.md")
+	written := regexp.MustCompile(`cat >/(etc/systemd/network/\S+)`).FindAllSubmatch(page, -1)
+	if err != nil || len(written) == 0 {
+		t.Fatalf("the guide has no recipe: %v", err)
+	}
+	p, err := planOf(t, with("interface: eno1 eno2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range written {
+		name := string(match[1])
+		// Of several files that match a link, the first by name applies.
+		if _, exists := p.files()[name]; exists || strings.Contains(name, "br0") == (name < networkDir) {
+			t.Errorf("%s takes the wrong place among the installer's files", name)
+		}
 	}
 }
 
 func TestReadPlan_NamesWhatIsWrong(t *testing.T) {
 	for changes, want := range map[string]string{
-		"disk:":                           "disk in kilonova.yaml: an answer is required",
-		"disk: /dev/sdc4":                 "no disk",
-		"disk: sda":                       "serial number",
-		"disk: used":                      "erase: yes",
-		"disk: used\nerase: maybe":        "erase in",
-		"disk: node\nerase: yes":          "already has Kilonova",
-		"disk: medium\nerase: yes":        "in use",
-		"disk: answers\nerase: yes":       "in use",
-		"disk: small":                     "smaller",
-		"disk: twin":                      "matches both",
-		"disks: sda":                      "unknown key",
-		"hostname: a;reboot":              "not a host name",
-		"interface: eno3":                 "no NIC",
-		"address: 192.0.2.11":             "address in",
-		"address: 192.0.2.255/24":         "cannot be",
-		"gateway: 192.0.3.1":              "not another address",
-		"dns: {a: b}":                     "list of texts",
-		"ntp: 192.0.2.300":                "ntp in",
-		"cluster: $(reboot)":              "neither",
-		"token: kn1.a":                    "needs no token",
-		"cluster: 192.0.2.9\ntoken: kn1.": "incomplete",
-		"root-password: short":            "8 to 72",
-		"root-password: !Secret123":       "single quotes",
-		"root-password: !My password1":    "single quotes",
-		"root-password: &Secret123":       "single quotes",
-		"root-password: *Secret123":       "single quotes",
-		"root-password: #Secret123":       "single quotes",
-		"root-password-hash: secret":      "not a hash",
-		"ssh-keys: ssh-rsa x":             "not a public key",
-		"ssh-keys:":                       "needs root-password",
+		"disk:":                      "disk in kilonova.yaml: an answer is required",
+		"disk: /dev/sdc4":            "no disk",
+		"disk: sda":                  "serial number",
+		"disk: used":                 "erase: yes",
+		"disk: used\nerase: maybe":   "erase in",
+		"disk: node\nerase: yes":     "already has Kilonova",
+		"disk: medium\nerase: yes":   "in use",
+		"disk: answers\nerase: yes":  "in use",
+		"disk: small":                "smaller",
+		"disk: twin":                 "matches both",
+		"disks: sda":                 "unknown key",
+		"hostname: a;reboot":         "not a host name",
+		"interface: eno9":            "no NIC",
+		"interface: ','":             "names no NIC",
+		"interface: [eno1, eno1]":    "named twice",
+		"data-interface: eno2":       "named twice",
+		"data-interface: eno1":       "data-address in kilonova.yaml: an answer is required",
+		"data-address: 10.0.9.11/24": "needs data-interface",
+		"data-interface: eno1\ndata-address: 192.0.2.12/24": "another subnet",
+		"bond-mode: lacp":                     "several NICs",
+		"interface: eno1 eno2\nbond-mode: rr": "the mode is",
+		"vlan: 4095":                          "1 to 4094",
+		"mtu: 90000":                          "1280 to",
+		"console: ttyS2":                      "neither",
+		"mirror-disk: 007":                    "named twice",
+		"mirror-disk: small":                  "smaller",
+		"mirror-disk: sdi":                    "serial number",
+		"mirror-disk: node\nerase: yes":       "already has Kilonova",
+		"pools: data2":                        "NAME=DISK",
+		"pools: {a: }":                        "NAME=DISK",
+		"pools: {local: data2}":               "cannot name a pool",
+		"pools: {a: data2, b: data2}":         "named twice",
+		"pools: {a: 007}":                     "named twice",
+		"pools: {a: data3}":                   "erase: yes",
+		"pools: {a: sdk}":                     "serial number",
+		"pools: {a: 008}":                     "no link",
+		"address: 192.0.2.11":                 "address in",
+		"address: 192.0.2.255/24":             "cannot be",
+		"gateway: 192.0.3.1":                  "not another address",
+		"dns: {a: b}":                         "list of texts",
+		"ntp: 192.0.2.300":                    "ntp in",
+		"cluster: $(reboot)":                  "neither",
+		"token: kn1.a":                        "needs no token",
+		"cluster: 192.0.2.9\ntoken: kn1.":     "incomplete",
+		"root-password: short":                "8 to 72",
+		"root-password: !Secret123":           "single quotes",
+		"root-password: !My password1":        "single quotes",
+		"root-password: &Secret123":           "single quotes",
+		"root-password: *Secret123":           "single quotes",
+		"root-password: #Secret123":           "single quotes",
+		"root-password-hash: secret":          "not a hash",
+		"ssh-keys: ssh-rsa x":                 "not a public key",
+		"ssh-keys:":                           "needs root-password",
 	} {
 		if _, err := planOf(t, with(changes)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", changes, err, want)
@@ -119,7 +204,7 @@ func TestReadPlan_NamesWhatIsWrong(t *testing.T) {
 
 // The user mistypes a disk and a password, and is asked again. Only the word "erase" confirms.
 func TestAskPlan_RepeatsQuestionsAndNeedsConfirmation(t *testing.T) {
-	const typed = "\nsdd\nsdb\nhost1\n\neno1\n192.0.2.11/24\n\n\n\n192.0.2.9\n\npassword1\npassword2\n pass word\n pass word\n"
+	const typed = "\nsdd\nsdb\nsdb\nsdi\nfast=sdi\nfast=sdj\nhost1\n\n\n\n192.0.2.11/24\n\neno1\n\n\n\n192.0.2.9\n\npassword1\npassword2\n pass word\n pass word\n"
 	var out strings.Builder
 	for _, last := range []string{"", "\n", "y\n"} {
 		if _, err := newDialog(strings.NewReader(typed+last), &out).askPlan(server); err == nil {
@@ -130,7 +215,8 @@ func TestAskPlan_RepeatsQuestionsAndNeedsConfirmation(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, &out)
 	}
-	if p.disk.Path != "/dev/sdb" || p.nic.name != "eno2" || p.guestNIC.name != "eno1" || p.join != "192.0.2.9" ||
+	if strings.Join(paths(p.storage.disks()), " ") != "/dev/sdb /dev/sdi /dev/sdj" ||
+		p.network.host.nics[0].name != "eno2" || p.network.guests.nics[0].name != "eno1" || p.join != "192.0.2.9" ||
 		bcrypt.CompareHashAndPassword([]byte(p.passwordHash), []byte(" pass word")) != nil {
 		t.Errorf("the plan is %+v", p)
 	}
@@ -140,10 +226,11 @@ func TestAskPlan_RepeatsQuestionsAndNeedsConfirmation(t *testing.T) {
 func FuzzReadPlan(f *testing.F) {
 	f.Add(answers)
 	f.Add(with("disk: used\nerase: yes\ncluster: 2001:db8::1\nntp: a.example, 192.0.2.1"))
-	plain := regexp.MustCompile(`^(\w+=[\w.:-]*\n){3}$`)
+	plain := regexp.MustCompile(`^(\w+=[\w.:-]*\n){4}$`)
 	f.Fuzz(func(t *testing.T, text string) {
 		p, err := planOf(t, text)
-		if err == nil && (p.disk.unusable() != "" || p.disk.hasKilonova() || !plain.MatchString(p.files()["etc/kilonova/enrol"].text)) {
+		forbidden := func(d chosenDisk) bool { return d.unusable(minPoolGiB) != "" || d.hasKilonova() }
+		if err == nil && (slices.ContainsFunc(p.storage.disks(), forbidden) || !plain.MatchString(p.files()["etc/kilonova/enrol"].text)) {
 			t.Errorf("the plan is %+v", p)
 		}
 	})

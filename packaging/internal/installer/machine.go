@@ -17,6 +17,7 @@ import (
 
 const (
 	minDiskGiB = 32
+	minPoolGiB = 1
 
 	// installedLabel is the name that write-disk gives the data partition when it has finished.
 	installedLabel = "kilonova-data"
@@ -25,10 +26,14 @@ const (
 	settleTime = 5 * time.Second
 )
 
+// serialPorts have a console. Serial-over-LAN is the first port on some servers, and the second on others.
+var serialPorts = []string{"ttyS0", "ttyS1"}
+
 // machine is the hardware that the answers refer to.
 type machine struct {
-	disks []disk
-	nics  []nic
+	disks   []disk
+	nics    []nic
+	console string // the serial port on which the dialog runs, if any
 }
 
 // disk is a block device as lsblk describes it.
@@ -39,6 +44,7 @@ type disk struct {
 	FSType, PTType            string
 	Label, PartLabel          string
 	MountPoint                string
+	IDLink                    string `json:"id-link"` // its name in /dev/disk/by-id
 	Children                  []disk
 }
 
@@ -70,7 +76,7 @@ func probeMachine() (m machine, err error) {
 }
 
 func listDisks() ([]disk, error) {
-	const columns = "PATH,TYPE,MODEL,SERIAL,SIZE,RO,FSTYPE,PTTYPE,LABEL,PARTLABEL,MOUNTPOINT"
+	const columns = "PATH,TYPE,MODEL,SERIAL,SIZE,RO,FSTYPE,PTTYPE,LABEL,PARTLABEL,MOUNTPOINT,ID-LINK"
 	var list struct{ BlockDevices []disk }
 	text, err := exec.Command("lsblk", "--json", "--bytes", "--tree", "--output", columns).Output()
 	if err == nil {
@@ -92,15 +98,15 @@ func (d disk) hasKilonova() bool {
 	return d.has(func(p disk) bool { return p.PartLabel == installedLabel })
 }
 
-// unusable says why the system cannot be installed on the disk, or returns "".
-func (d disk) unusable() string {
+// unusable says why the disk cannot serve where it needs the given size, or returns "".
+func (d disk) unusable(leastGiB int64) string {
 	switch {
 	case d.Type != "disk" || d.RO:
 		return "is not a writable disk"
 	case d.has(func(p disk) bool { return p.MountPoint != "" || strings.EqualFold(p.Label, answersLabel) }):
 		return "is in use by the installer"
-	case d.Size>>30 < minDiskGiB:
-		return fmt.Sprintf("is smaller than %d GiB", minDiskGiB)
+	case d.Size>>30 < leastGiB:
+		return fmt.Sprintf("is smaller than %d GiB", leastGiB)
 	}
 	return ""
 }
@@ -112,7 +118,7 @@ func (d disk) String() string {
 	} else if d.hasData() {
 		content = "HAS DATA"
 	}
-	return fmt.Sprintf("%s, %d GiB, model %q, serial %q, %s", d.Path, d.Size>>30, d.Model, d.Serial, cmp.Or(d.unusable(), content))
+	return fmt.Sprintf("%s, %d GiB, model %q, serial %q, %s", d.Path, d.Size>>30, d.Model, d.Serial, cmp.Or(d.unusable(minPoolGiB), content))
 }
 
 func (n nic) String() string {
@@ -134,7 +140,7 @@ func (m machine) volumesLabelled(label string) (paths []string) {
 }
 
 // findDisk returns the one usable disk that has this device name, link in /dev/disk or serial number.
-func (m machine) findDisk(name string) (disk, error) {
+func (m machine) findDisk(name string, leastGiB int64) (disk, error) {
 	path := "/dev/" + strings.TrimPrefix(name, "/dev/")
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -145,8 +151,8 @@ func (m machine) findDisk(name string) (disk, error) {
 		return disk{}, fmt.Errorf("this host has no disk %q", name)
 	case len(found) > 1:
 		return disk{}, fmt.Errorf("%q matches both %s and %s", name, found[0].Path, found[1].Path)
-	case found[0].unusable() != "":
-		return disk{}, fmt.Errorf("%s %s", found[0].Path, found[0].unusable())
+	case found[0].unusable(leastGiB) != "":
+		return disk{}, fmt.Errorf("%s %s", found[0].Path, found[0].unusable(leastGiB))
 	}
 	return found[0], nil
 }

@@ -2,7 +2,7 @@
 //
 // "installer unattended" takes its answers from a file, if a volume with the label KN-ANSWERS has
 // one. "installer ask" asks for them at a terminal. Both check all answers before they write
-// anything, and then run the script write-disk of packaging/installer on the one disk that was named.
+// anything, and then run the script write-disk of packaging/installer on the disks that were named.
 // Several may run at once, on different consoles; a lock lets only one of them install.
 //
 // Its unit tests need no disks. "make test-installer" runs the image in emulated machines.
@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -57,8 +58,8 @@ func (c consoles) Write(text []byte) (int, error) {
 }
 
 func openConsoles() (c consoles) {
-	for _, name := range []string{"/dev/tty1", "/dev/ttyS0"} {
-		if f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NOCTTY, 0); err == nil {
+	for _, name := range append([]string{"tty1"}, serialPorts...) {
+		if f, err := os.OpenFile("/dev/"+name, os.O_WRONLY|syscall.O_NOCTTY, 0); err == nil {
 			c = append(c, f)
 		}
 	}
@@ -95,6 +96,9 @@ func interactive() error {
 	if err != nil {
 		return err
 	}
+	if tty, _ := os.Readlink("/proc/self/fd/0"); slices.Contains(serialPorts, filepath.Base(tty)) {
+		m.console = filepath.Base(tty)
+	}
 	d := newDialog(os.Stdin, os.Stdout)
 	d.readSecret = func() (string, error) {
 		text, err := term.ReadPassword(int(os.Stdin.Fd()))
@@ -108,7 +112,7 @@ func interactive() error {
 	return install(p, os.Stdout)
 }
 
-// install writes the system to the plan's disk and reboots.
+// install writes the system to the plan's disks and reboots.
 func install(p *plan, out io.Writer) (err error) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTSTP, syscall.SIGHUP) // The script inherits that.
 	// The directory is also the lock. It stays after a success, so that no other console begins again.
@@ -133,13 +137,17 @@ func install(p *plan, out io.Writer) (err error) {
 	if now.disks, err = listDisks(); err != nil {
 		return err
 	}
-	if d, err := now.findDisk(p.disk.Path); err != nil || d.String() != p.disk.String() {
-		return fmt.Errorf("%s has changed since it was chosen", p.disk.Path)
+	for _, c := range p.storage.disks() {
+		if d, err := now.findDisk(c.Path, minPoolGiB); err != nil || d.String() != c.String() {
+			return fmt.Errorf("%s has changed since it was chosen", c.Path)
+		}
 	}
-	cmd := exec.Command("/usr/lib/kilonova-installer/write-disk", p.disk.Path, config)
+	system := strings.Join(paths(p.storage.system), " ")
+	pools := paths(p.storage.disks()[len(p.storage.system):])
+	cmd := exec.Command("/usr/lib/kilonova-installer/write-disk", append([]string{system, config}, pools...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(p.passwordHash+"\n"), out, out
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("write %s: %w", p.disk.Path, err)
+		return fmt.Errorf("write %s: %w", system, err)
 	}
 	fmt.Fprintln(out, "Kilonova is installed. The host restarts now.")
 	return exec.Command("systemctl", "reboot").Run()

@@ -1,10 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -19,16 +20,18 @@ const minPasswordLength = 8
 
 // plan holds the checked answers. Its texts are safe to write into configuration files.
 type plan struct {
-	machine       machine
-	disk          disk
-	hostname      string
-	nic, guestNIC nic // Without a guestNIC, the host's address is on the guests' bridge.
-	address       netip.Prefix
-	gateway       netip.Addr
-	dns, ntp      []string
-	join, token   string // Without a node to join, the host creates a cluster.
-	passwordHash  string
-	sshKeys       []string
+	storage      storagePlan
+	network      networkPlan
+	hostname     string
+	console      string // the serial port that gets the kernel's messages
+	dns, ntp     []string
+	join, token  string // Without a node to join, the host creates a cluster.
+	passwordHash string
+	sshKeys      []string
+}
+
+func newPlan(m machine) *plan {
+	return &plan{storage: storagePlan{machine: m}, network: networkPlan{machine: m}, console: cmp.Or(m.console, serialPorts[0])}
 }
 
 // question is one key of the answer file, and one prompt of the dialog.
@@ -37,27 +40,28 @@ type question struct {
 	prompt   string // "": only the file can answer it
 	standard string // stands for an empty answer
 	required bool
+	skip     func() bool // reports whether the earlier answers leave nothing to ask; may be nil
+	needs    string      // what a skipped question lacks; "": set finds that out
 	set      func(answer string) error
 }
 
 // questions returns the questions in the order in which they must be answered.
 func (p *plan) questions() []question {
-	return []question{
-		{key: "disk", prompt: "Disk to erase and install on", required: true, set: p.setDisk},
+	return slices.Concat(p.storage.questions(), []question{
 		{key: "hostname", prompt: "Host name", required: true, set: p.setHostname},
-		{key: "interface", prompt: "NIC of the host", standard: p.machine.defaultNIC(), required: true, set: p.setNIC},
-		{key: "guest-interface", prompt: "Separate NIC for guests (optional)", set: p.setGuestNIC},
-		{key: "address", prompt: "Address with prefix length, such as 192.0.2.11/24", required: true, set: p.setAddress},
-		{key: "gateway", prompt: "Gateway (optional)", set: p.setGateway},
+	}, p.network.questions(), []question{
 		{key: "dns", prompt: "DNS servers (optional)", set: p.setDNS},
 		{key: "ntp", prompt: "Time servers (optional; otherwise Debian's pool)", set: p.setNTP},
 		{key: "cluster", prompt: `Type "new" for a new cluster, or the address of a node to join`, required: true, set: p.setCluster},
-		{key: "token", prompt: "Join token (leave it empty to paste it later over SSH)", set: p.setToken},
+		{key: "token", prompt: "Join token (leave it empty to paste it later over SSH)", skip: func() bool { return p.join == "" }, set: p.setToken},
 		{key: "root-password", prompt: "Password for root", set: p.setPassword},
 		{key: "root-password-hash", set: p.setPasswordHash},
 		{key: "ssh-keys", set: p.setSSHKeys},
-	}
+		{key: "console", set: p.setConsole},
+	})
 }
+
+func (q question) skipped() bool { return q.skip != nil && q.skip() }
 
 func (q question) secret() bool { return q.key == "root-password" }
 
@@ -67,6 +71,9 @@ func (q question) answer(text string) error {
 		text = usertext.Trim(text)
 	}
 	switch {
+	case q.skipped() && text == "":
+	case q.skipped() && q.needs != "":
+		return fmt.Errorf("it needs %s", q.needs)
 	case text != "":
 		return q.set(text)
 	case q.standard != "":
@@ -75,11 +82,6 @@ func (q question) answer(text string) error {
 		return errors.New("an answer is required")
 	}
 	return nil
-}
-
-func (p *plan) setDisk(text string) (err error) {
-	p.disk, err = p.machine.findDisk(text)
-	return err
 }
 
 var domainName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
@@ -93,49 +95,22 @@ func (p *plan) setHostname(text string) error {
 	return nil
 }
 
-func (p *plan) setNIC(text string) (err error) {
-	p.nic, err = p.machine.findNIC(text)
-	return err
-}
-
-func (p *plan) setGuestNIC(text string) error {
-	n, err := p.machine.findNIC(text)
-	if n != p.nic {
-		p.guestNIC = n
+func (p *plan) setConsole(text string) error {
+	i := slices.IndexFunc(serialPorts, func(port string) bool { return strings.EqualFold(port, strings.TrimPrefix(text, "/dev/")) })
+	if i < 0 {
+		return fmt.Errorf("%q is neither ttyS0 nor ttyS1", text)
 	}
-	return err
-}
-
-func (p *plan) setAddress(text string) error {
-	address, err := usertext.CIDR(text)
-	if err != nil {
-		return err
-	}
-	ip := address.Addr()
-	reserved := ip.Is4() && address.Bits() < 31 && (address == address.Masked() || !address.Contains(ip.Next()))
-	if reserved || !ip.IsGlobalUnicast() {
-		return fmt.Errorf("%s cannot be the address of a host", address)
-	}
-	p.address = address
+	p.console = serialPorts[i]
 	return nil
 }
 
-func (p *plan) setGateway(text string) error {
-	gateway, err := usertext.Addr(text)
-	if err != nil {
-		return err
-	}
-	onLink := p.address.Contains(gateway) || p.address.Addr().Is6() && gateway.Is6() && gateway.IsLinkLocalUnicast()
-	if !onLink || gateway == p.address.Addr() {
-		return fmt.Errorf("%s is not another address in %s", gateway, p.address.Masked())
-	}
-	p.gateway = gateway
-	return nil
+func fields(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
 // list splits an answer at commas and white space, and checks each item.
 func list(text string, check func(string) (string, error)) (items []string, err error) {
-	items = strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	items = fields(text)
 	for i := range items {
 		if items[i], err = check(items[i]); err != nil {
 			return nil, err
@@ -171,7 +146,7 @@ func (p *plan) setCluster(text string) error {
 		return nil
 	}
 	node, err := usertext.Addr(text)
-	if err != nil || node == p.address.Addr() {
+	if err != nil || node == p.network.host.address.Addr() {
 		return fmt.Errorf(`%q is neither "new" nor the IP address of another node`, text)
 	}
 	p.join = node.String()
@@ -229,5 +204,5 @@ func (p *plan) summary() string {
 	if p.join != "" {
 		cluster = "join through " + p.join
 	}
-	return fmt.Sprintf("\nDisk:     %s\nHost:     %s, %s on %s\nCluster:  %s\n\n", p.disk, p.hostname, p.address, p.nic.name, cluster)
+	return fmt.Sprintf("\n%sHost:     %s\n%sCluster:  %s\n\n", p.storage.summary(), p.hostname, p.network.summary(), cluster)
 }
