@@ -40,7 +40,7 @@ func (s nodeState) loseNode(o *LoseNode) ([]string, *Error) {
 	}
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
-	if old.Lost == nil {
+	if planned := old.ExpectedAway() && old.Roll.Restores && !confirmed && len(lost) == 0; old.Lost == nil && !planned {
 		s.event().announceNode("node.declared_dead", n.ID, true, s.t.whyFailoverHeld(n.ID))
 	}
 	s.notifyNodeChange(nodeChange{kind: nodeDeclaredDead, node: n})

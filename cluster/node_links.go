@@ -123,7 +123,9 @@ func (s nodeState) reportLinks(o *ReportLinks) ([]string, *Error) {
 
 // announceLink makes one event when a link's first fault appears, and one when its last has ended.
 func (s nodeState) announceLink(id NodeID, link string, old, now LinkStatus) {
-	switch had, has := len(old.Unreached) > 0, len(now.Unreached) > 0; {
+	unplanned := func(other NodeID) bool { return !s.t.expectedAway(other) } // A host's links come up one by one.
+	switch had, has := slices.ContainsFunc(old.Unreached, unplanned), slices.ContainsFunc(now.Unreached, unplanned); {
+	case !unplanned(id):
 	case has && !had:
 		s.event().announceNode("node.link_down", id, true, s.t.linkFault(link, now))
 	case had && !has:

@@ -17,19 +17,43 @@ type NodeRoll struct {
 	RollOptions
 	Step    RollStep `json:"step"`
 	Since   Time     `json:"since"`             // when the step began, or was resumed
-	Attempt int      `json:"attempt,omitempty"` // counts the failures of the node's hook
+	Attempt int      `json:"attempt,omitempty"` // counts the hooks that have ended, unless the turn ends with them
 	Drains  bool     `json:"drains,omitempty"`  // the roll has set ServiceState.Draining, and will clear it
 	Paused  bool     `json:"paused,omitempty"`
 	Fault   string   `json:"fault,omitempty"` // why the roll has stopped at this node
+
+	Outcome *RollOutcome `json:"outcome,omitempty" since:"16"` // set if Restores is; shared between copies
 }
 
-// RollOptions are the same for all nodes of a roll.
+// RollOutcome is how a node was before its turn, and what the turn has changed.
+type RollOutcome struct {
+	Version  string       `json:"version,omitempty" since:"16"`  // of the node's binary before
+	Problems []string     `json:"problems,omitempty" since:"16"` // the HostProblems that it had before
+	Servers  []InstanceID `json:"servers,omitempty" since:"16"`  // that ran on it before its drain; at RollDone, those that are not back
+
+	Packages    int  `json:"packages,omitempty" since:"16"`     // how many were installed or upgraded
+	NeedsReboot bool `json:"needs_reboot,omitempty" since:"16"` // for updates to take effect
+}
+
+// RollOptions are the same for all nodes of a roll, except that an update sets Reboot where it needs one.
 type RollOptions struct {
 	ID      string        `json:"id"`
 	Reboot  bool          `json:"reboot,omitempty"` // otherwise it is an upgrade, for which no server moves
 	Cold    bool          `json:"cold,omitempty"`   // see ServiceState.DrainCold
 	Timeout time.Duration `json:"timeout"`          // for a node's hook and its return
+
+	Update   bool   `json:"update,omitempty" since:"16"`    // install all updates of the host
+	NoReboot bool   `json:"no_reboot,omitempty" since:"16"` // even if the updates need one
+	Package  string `json:"package,omitempty" since:"16"`   // the version of the package that the nodes have staged for an upgrade
+	Only     NodeID `json:"only,omitempty" since:"16"`      // "": all nodes
+
+	// Restores makes a node's turn last until its pools, links and servers are back. It is set in all
+	// rolls that begin with PatchCommands.
+	Restores bool `json:"restores,omitempty" since:"16"`
 }
+
+// Includes reports whether a node has a turn in the roll.
+func (o RollOptions) Includes(id NodeID) bool { return o.Only == "" || o.Only == id }
 
 // RollStep is how far a node is in a roll.
 type RollStep string
@@ -40,7 +64,7 @@ const (
 	RollDraining   RollStep = "draining"   // its running servers leave; skipped in an upgrade
 	RollRunning    RollStep = "running"    // the node runs its hook
 	RollReturning  RollStep = "returning"  // the node is not ready for servers yet
-	RollRecovering RollStep = "recovering" // replicas catch up
+	RollRecovering RollStep = "recovering" // replicas catch up, and servers return
 	RollDone       RollStep = "done"
 )
 
@@ -91,6 +115,9 @@ type AdvanceRoll struct {
 	Attempt int      `json:"attempt,omitempty"`
 	Fault   string   `json:"fault,omitempty"`
 	Retry   bool     `json:"retry,omitempty"` // the hook has failed, so resuming runs it again
+
+	// Outcome has the fields that are known at the end of the step From. It may be nil.
+	Outcome *RollOutcome `json:"outcome,omitempty" since:"16"`
 }
 
 // Kind implements Op.
@@ -118,16 +145,22 @@ func (s nodeState) controlRoll(o *ControlRoll) ([]string, *Error) {
 		return nil, Errorf(Conflict, "A host is running its reboot hook. Pause the roll, and cancel it when that host is back or has failed.")
 	case o.Action == RollStart && (o.Options.Timeout < time.Second || o.Options.Timeout > maxRollTimeout):
 		return nil, Errorf(Invalid, "The timeout must be between one second and one day.")
+	case o.Options.Only != "" && !s.hasNode(o.Options.Only):
+		return nil, missing("Node", clip(string(o.Options.Only), maxID))
 	case o.Action == RollStart:
-		if err := checkID("Roll", o.Options.ID); err != nil {
+		if err := firstOf(checkID("Roll", o.Options.ID), checkText("The package's version", o.Options.Package)); err != nil {
 			return nil, err
 		}
 	}
 	for _, n := range nodes {
 		switch {
-		case o.Action == RollStart:
-			s.saveRoll(n, &NodeRoll{RollOptions: o.Options, Step: RollWaiting, Since: s.t.meta.Time})
-		case o.Action == RollCancel:
+		case o.Action == RollStart && o.Options.Includes(n.ID):
+			r := &NodeRoll{RollOptions: o.Options, Step: RollWaiting, Since: s.t.meta.Time}
+			if r.Restores {
+				r.Outcome = &RollOutcome{}
+			}
+			s.saveRoll(n, r)
+		case o.Action == RollCancel, o.Action == RollStart:
 			s.saveRoll(n, nil)
 		case n.Roll.Unfinished():
 			r := *n.Roll
@@ -163,7 +196,11 @@ func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
 			r.Step = RollWaiting
 		}
 		s.event().announceNode("node.roll_failed", n.ID, true, r.Fault)
+	case r.Step == RollRunning && o.Outcome != nil && o.Outcome.NeedsReboot && r.Update && !r.Reboot && !r.NoReboot:
+		r.record(n, o.Outcome)
+		r.Reboot, r.Attempt, r.Step, r.Since = true, r.Attempt+1, RollWaiting, s.t.meta.Time // A second turn follows at once.
 	default:
+		r.record(n, o.Outcome)
 		r.Step, r.Since = rollSteps[slices.Index(rollSteps, r.Step)+1], s.t.meta.Time
 		if r.Step == RollDraining && !r.Reboot {
 			r.Step = RollRunning
@@ -175,6 +212,24 @@ func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
 	}
 	s.saveRoll(n, &r)
 	return []string{string(n.ID)}, nil
+}
+
+// record keeps what is known at the end of the present step.
+func (r *NodeRoll) record(n *Node, o *RollOutcome) {
+	if r.Outcome == nil || o == nil {
+		return
+	}
+	r.Outcome = new(*r.Outcome)
+	switch r.Step {
+	case RollWaiting:
+		if r.Outcome.Servers = o.Servers; r.Attempt == 0 {
+			r.Outcome.Version, r.Outcome.Problems = n.Version, o.Problems
+		}
+	case RollRunning:
+		r.Outcome.Packages, r.Outcome.NeedsReboot = o.Packages, o.NeedsReboot
+	case RollRecovering:
+		r.Outcome.Servers = o.Servers
+	}
 }
 
 // saveRoll stores a node's roll, and begins or ends the drain that belongs to it.

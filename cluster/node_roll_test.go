@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"math"
+	"strings"
 	"testing"
 	"time"
 )
@@ -58,4 +60,42 @@ func TestRoll_WaitsAgainAfterAFailedUpgrade(t *testing.T) {
 	w.refuse(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting, Attempt: 1}, Stale, "changed")
 	w.do(&ControlRoll{Action: RollResume})
 	w.do(&AdvanceRoll{Node: first, ID: "r", From: RollWaiting, Attempt: 1})
+}
+
+// An update of one node needs a reboot, which follows at once. The node's absence and its links raise
+// no alarm meanwhile, and only a problem that it did not have before holds the roll up.
+func TestRoll_RebootsAfterAnUpdateThatNeedsIt(t *testing.T) {
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	node := func(id NodeID) *Node { n, _ := w.s.View().Node(id); return n }
+	advance := func(want RollStep, o RollOutcome) {
+		t.Helper()
+		r := node("n2").Roll
+		if w.do(&AdvanceRoll{Node: "n2", ID: "r", From: r.Step, Attempt: r.Attempt, Outcome: &o}); node("n2").Roll.Step != want {
+			t.Fatalf("after %s the roll is %+v", r.Step, node("n2").Roll)
+		}
+	}
+	w.do(&ControlRoll{Action: RollStart, Options: RollOptions{ID: "r", Update: true, Only: "n2", Restores: true, Timeout: time.Minute}})
+	advance(RollRunning, RollOutcome{Problems: w.s.View().HostProblems(node("n2"))})
+	if node(first).Roll != nil || node("n2").Service.Draining || node("n2").ExpectedAway() {
+		t.Errorf("during the installation the nodes are %+v and %+v", node(first), node("n2"))
+	}
+	advance(RollWaiting, RollOutcome{Packages: 2, NeedsReboot: true})
+	advance(RollDraining, RollOutcome{})
+	advance(RollRunning, RollOutcome{})
+	advance(RollReturning, RollOutcome{Packages: 2})
+	w.do(&ReportLinks{Links: NodeLinks{Node: "n2", DataAddress: "10.0.9.2", Data: LinkStatus{Unreached: []NodeID{first}}}})
+	w.do(&ReportLinks{Links: NodeLinks{Node: first, DataAddress: "10.0.9.1", Data: LinkStatus{Unreached: []NodeID{"n2"}}}})
+	if problems := w.s.View().NewProblems(node("n2")); len(problems) != 1 || !strings.Contains(problems[0], "data link") {
+		t.Errorf("the new problems are %q", problems)
+	}
+	for e := range w.s.View().EventsBefore("", math.MaxUint64) {
+		if e.Failed {
+			t.Errorf("there is the alarm %+v", e)
+		}
+	}
+	w.do(&AdvanceRoll{Node: "n2", ID: "r", From: RollReturning, Attempt: 1, Fault: "not ready"})
+	if node("n2").ExpectedAway() {
+		t.Error("a node that has stopped the roll is still expected to be away")
+	}
 }

@@ -389,6 +389,9 @@ const (
 	// InstallerCommands gates CreateInstances.Installer.
 	InstallerCommands uint32 = 16
 
+	// PatchCommands gates rolls that install updates or a package, take one node or bring servers back.
+	PatchCommands uint32 = 16
+
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 

@@ -3,9 +3,11 @@ package node
 import (
 	"cmp"
 	"context"
+	"os"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 	"github.com/kilonova/kilonova/node/internal/roll"
 )
 
@@ -14,10 +16,30 @@ const DefaultHooksDir = "/etc/kilonova/hooks"
 
 // runRollHooks runs this node's hook in its turn of a roll, until ctx ends.
 func (n *node) runRollHooks(ctx context.Context) {
+	system, boot := n.hostSystem(), incarnation()
+	if system.Root != "" {
+		boot = system.BootID()
+	}
 	(&roll.Agent{
-		Node: n.id.Node, Cluster: n.state, Hooks: absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, DefaultHooksDir)), Dir: n.dir.file("roll"), Boot: incarnation(),
-		Simulated: n.cfg.Hypervisor.Driver == "sim", Log: n.cfg.Log,
+		Node: n.id.Node, Cluster: n.state, Hooks: n.hooksDir(), Dir: n.dir.file("roll"), Boot: boot,
+		Simulated: n.cfg.Hypervisor.Driver == "sim", System: system, Log: n.cfg.Log,
 	}).Run(ctx)
+}
+
+func (n *node) hooksDir() string { return absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, DefaultHooksDir)) }
+
+// hostSystem returns the host's operating system. A simulated node has one only if a test has made a
+// root in its data directory.
+func (n *node) hostSystem() *hostsystem.Host {
+	h := &hostsystem.Host{Staging: absolute(n.dir.file("packages")), Consent: n.hooksDir() + "/allow-uploads"}
+	if n.cfg.Hypervisor.Driver == "sim" {
+		root := absolute(n.dir.file("system"))
+		if _, err := os.Stat(root + "/etc/apt/apt.conf"); err == nil {
+			h.Root = root
+		}
+		h.Unmanaged = h.Root == ""
+	}
+	return h
 }
 
 func (n *node) newRollDirector() *roll.Director {

@@ -113,6 +113,7 @@ func (n *node) serve() (*servers, error) {
 		Agreement: n.state, Pools: n.host.inventory.pools, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
+		System:  n.hostSystem(),
 		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
@@ -170,7 +171,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
 		DeferredDelete: n.cfg.Lifecycle.DeferredDelete,
 
-		BMCs: n.bmcConfig().Client, Disks: n.transport.client,
+		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client,
 	}
 }
 

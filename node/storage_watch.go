@@ -31,7 +31,8 @@ func (n *node) watchDisks(s *servers) *storagewatch.Disks {
 func (n *node) leadPoolAlerts(ctx context.Context) {
 	storagewatch.WatchPools(ctx, n.state, func(id cluster.NodeID) bool {
 		up, _ := n.members.Liveness(id)
-		return up
+		host, ok := n.state.Local().Node(id)
+		return up && ok && !host.ExpectedAway()
 	}, n.cfg.Log)
 }
 

@@ -40,12 +40,15 @@ func TestRoll_RebootsAllHostsUnderAGuest(t *testing.T) {
 		// The lab's hosts have no init system, so the hook asks the test, and waits for it.
 		script := fmt.Sprintf("#!/bin/sh\nasked=%s/$(hostname).asked; touch $asked; while [ -e $asked ]; do sleep 0.2; done\n", hooks)
 		s.Must(os.WriteFile(filepath.Join(hooks, kind), []byte(script), 0o700))
-		before := l.Report()
+		before, home := l.Report(), l.Host
 		s.Kilonova(s.Nodes[0], "cluster", "roll", "--"+kind)
 		if served := serveRoll(s, hooks, kind == "reboot"); len(served) != len(s.Nodes) {
 			t.Errorf("the %s hook ran on %v", kind, served)
 		}
 		l.KeepsRunning(before)
+		if l.Refresh().Host != home {
+			t.Errorf("after the %s the server is on %s instead of %s", kind, l.Host, home)
+		}
 		s.Must(conn.SetDeadline(time.Now().Add(time.Minute)))
 		fmt.Fprintln(conn, kind)
 		if line, err := echoes.ReadString('\n'); line != kind+"\n" {

@@ -67,6 +67,8 @@ func (s *server) listIncidents(r *scopedRead) (any, error) {
 		since, suspected := silent[n.ID]
 		i := Incident{Host: r.hostName(n.ID), State: "suspected", Since: since, Restarted: []IncidentServer{}, Down: []IncidentServer{}}
 		switch {
+		case n.ExpectedAway():
+			continue
 		case n.Lost != nil:
 			i.State, i.Since = "dead", downSince(r.view, n, n.Lost.At.Std())
 			i.ConfirmedOff = n.Lost.Confirmed

@@ -73,6 +73,8 @@ type Hardware struct {
 type Membership struct {
 	Role string `json:"role"` // hypervisor, witness
 	Part string `json:"raft"` // leader, voter, spare, stream, none
+
+	Rebooting bool `json:"rebooting,omitempty"` // in a roll, so that it is expected to be down
 }
 
 // Networks are what a node's guests can be on.
@@ -210,7 +212,7 @@ func (s *server) render(view *cluster.View, n *cluster.Node, m Member) Node {
 func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, withoutReplica map[cluster.NodeID][]cluster.InstanceID) Node {
 	out := Node{
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
-		State: "up", Membership: Membership{role(n), part(m)}, Used: view.Reserved(n.ID), Limit: n.Capacity.Limit(),
+		State: "up", Membership: Membership{role(n), part(m), n.ExpectedAway()}, Used: view.Reserved(n.ID), Limit: n.Capacity.Limit(),
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}

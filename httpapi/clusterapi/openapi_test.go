@@ -169,7 +169,7 @@ func (e *exchanges) do(request, body string) {
 	method, path, _ := strings.Cut(request, " ")
 	newRequest := func() *http.Request {
 		req := httptest.NewRequest(method, "http://node"+clusterapi.Path+path, strings.NewReader(body))
-		if req.Header.Set("Content-Type", "application/json"); strings.HasSuffix(path, "/import/data") {
+		if req.Header.Set("Content-Type", "application/json"); strings.HasSuffix(path, "/import/data") || path == "/roll/package" {
 			req.Header.Set("Content-Type", "application/octet-stream")
 		}
 		return req
@@ -208,6 +208,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	config.Space, config.Files, config.Stopper = &fixedSpace{}, fakeFiles{}, idleHost{}
 	config.Capacities = growingCapacity{}
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
+	config.Systems = fakeSystems{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))
@@ -242,6 +243,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.exchangeImportJobs()
 	e.exchangeDiagnostics()
 	e.exchangeShutdown()
+	e.exchangeHostSystem()
 	e.do("POST /roll", `{"roll":{"kind":"upgrade"}}`)
 	for _, request := range []string{"GET /roll", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
 		e.do(request, "")

@@ -18,10 +18,12 @@ const defaultRollTimeout = 30 * time.Minute
 
 // Roll is the latest upgrade or reboot of all nodes, below the key "roll".
 type Roll struct {
-	Kind   string     `json:"kind"`   // upgrade or reboot; empty with the status none
+	Kind   string     `json:"kind"`   // upgrade, update or reboot; empty with the status none
 	Status string     `json:"status"` // none, running, paused, failed or done
 	Fault  string     `json:"fault"`
 	Nodes  []RollNode `json:"nodes"`
+
+	Unchanged bool `json:"unchanged,omitempty"` // it is done, and has changed no host
 }
 
 // RollNode is a node's progress in a roll.
@@ -30,13 +32,17 @@ type RollNode struct {
 	Step    string    `json:"step"` // waiting, draining, running, returning, recovering or done
 	Since   time.Time `json:"since"`
 	Version string    `json:"version"`
+	Detail  string    `json:"detail,omitempty"` // what it waits for, or what its turn has done
 }
 
 // NewRoll is the body of a request to start a roll, below the key "roll".
 type NewRoll struct {
-	Kind           string `json:"kind"`                      // upgrade or reboot
+	Kind           string `json:"kind"`                      // upgrade, update or reboot
 	Cold           bool   `json:"cold,omitempty"`            // see Drain.Cold
 	TimeoutSeconds int    `json:"timeout_seconds,omitempty"` // for each node; 1800 by default
+
+	Node     string `json:"node,omitempty"`      // the only node to take, by name or ID
+	NoReboot bool   `json:"no_reboot,omitempty"` // for an update
 }
 
 // KeepsQuorumWithout reports whether a majority of the voters is up without a node.
@@ -53,13 +59,14 @@ func (s *server) rollRoutes(r chi.Router) {
 		return renderRoll(view), nil
 	}))
 	r.Post("/roll", reply(http.StatusAccepted, s.controlRoll(cluster.RollStart)))
+	r.Post("/roll/package", s.rollPackage)
 	r.Post("/roll/pause", handle(s.controlRoll(cluster.RollPause)))
 	r.Post("/roll/resume", handle(s.controlRoll(cluster.RollResume)))
 	r.Post("/roll/cancel", handle(s.controlRoll(cluster.RollCancel)))
 }
 
 func renderRoll(view *cluster.View) map[string]Roll {
-	out := Roll{Status: "none", Nodes: []RollNode{}}
+	out := Roll{Status: "none", Nodes: []RollNode{}, Unchanged: true}
 	rank := []string{"none", "done", "running", "paused", "failed"}
 	for n := range view.Nodes() {
 		r, status := n.Roll, "running"
@@ -76,11 +83,15 @@ func renderRoll(view *cluster.View) map[string]Roll {
 		if slices.Index(rank, status) > slices.Index(rank, out.Status) {
 			out.Status = status
 		}
-		if out.Kind = "upgrade"; r.Reboot {
+		if out.Kind = "upgrade"; r.Update {
+			out.Kind = "update"
+		} else if r.Reboot {
 			out.Kind = "reboot"
 		}
-		out.Nodes = append(out.Nodes, RollNode{Name: n.Name, Step: string(r.Step), Since: r.Since.Std(), Version: n.Version})
+		out.Unchanged = out.Unchanged && !rollChanged(n)
+		out.Nodes = append(out.Nodes, RollNode{Name: n.Name, Step: string(r.Step), Since: r.Since.Std(), Version: n.Version, Detail: rollDetail(view, n)})
 	}
+	out.Unchanged = out.Unchanged && out.Status == "done"
 	slices.SortFunc(out.Nodes, func(a, b RollNode) int { return cmp.Compare(a.Name, b.Name) })
 	return map[string]Roll{"roll": out}
 }
@@ -96,7 +107,13 @@ func (s *server) controlRoll(action string) func(*http.Request) (any, error) {
 		}
 		op := &cluster.ControlRoll{Action: action}
 		if action == cluster.RollStart {
-			if op.Options, err = s.rollOptions(r, view); err != nil {
+			body, err := rest.DecodeStrict[struct {
+				Roll NewRoll `json:"roll"`
+			}](r)
+			if err != nil {
+				return nil, err
+			}
+			if op.Options, err = s.rollOptions(body.Roll, view); err != nil {
 				return nil, err
 			}
 		}
@@ -107,25 +124,34 @@ func (s *server) controlRoll(action string) func(*http.Request) (any, error) {
 	}
 }
 
-func (s *server) rollOptions(r *http.Request, view *cluster.View) (o cluster.RollOptions, _ error) {
-	body, err := rest.DecodeStrict[struct {
-		Roll NewRoll `json:"roll"`
-	}](r)
-	if err != nil {
-		return o, err
+func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOptions, _ error) {
+	if !slices.Contains([]string{"upgrade", "update", "reboot"}, req.Kind) {
+		return o, cluster.Errorf(cluster.Invalid, "The kind of a roll is upgrade, update or reboot.")
 	}
-	req := body.Roll
-	if req.Kind != "upgrade" && req.Kind != "reboot" {
-		return o, cluster.Errorf(cluster.Invalid, "The kind of a roll is upgrade or reboot.")
+	if req.NoReboot && req.Kind != "update" {
+		return o, cluster.Errorf(cluster.Invalid, "Only an update can do without reboots.")
 	}
 	o = cluster.RollOptions{ID: rest.NewUUID(), Reboot: req.Kind == "reboot", Cold: req.Cold, Timeout: cmp.Or(time.Duration(min(req.TimeoutSeconds, math.MaxInt32))*time.Second, defaultRollTimeout)}
+	o.Update, o.NoReboot, o.Restores = req.Kind == "update", req.NoReboot, view.AllKnow(cluster.PatchCommands)
+	for n := range view.Nodes() {
+		if n.Name == req.Node || string(n.ID) == req.Node {
+			o.Only = n.ID
+		}
+	}
+	if req.Node != "" && o.Only == "" {
+		return o, cluster.Errorf(cluster.NotFound, "Node %.100s could not be found.", req.Node)
+	}
 	members := s.Members.Members()
 	for n := range view.Nodes() {
 		switch {
 		case !members[n.ID].Up:
 			return o, cluster.Errorf(cluster.Conflict, "The node %s is down. Repair it or remove it first.", n.Name)
+		case !o.Includes(n.ID):
+			continue
+		case o.Update && !KeepsQuorumWithout(members, n.ID):
+			o.NoReboot = true // The result names the hosts that need one.
 		case o.Reboot && !KeepsQuorumWithout(members, n.ID):
-			return o, cluster.Errorf(cluster.Conflict, "The cluster would lose its quorum while the node %s reboots.", n.Name)
+			return o, cluster.Errorf(cluster.Conflict, "The cluster would lose its quorum while the node %s reboots. Shut the cluster down instead.", n.Name)
 		}
 		for in := range view.InstancesOn(n.ID) {
 			if kind, why := in.WayOutIf(o.Cold); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {

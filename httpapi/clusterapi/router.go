@@ -48,6 +48,7 @@ type Config struct {
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 	Pools        PoolAdder          // nil: directory pools cannot be added
 	Disks        HostDisks          // nil: the hosts' disks cannot be listed or formatted
+	Systems      HostSystems        // nil: the hosts' updates and logs cannot be read
 	BMCs         BMCClient          // nil: BMCs cannot be used
 	Space        SpaceReader        // nil: shared storage cannot be measured
 
@@ -282,5 +283,8 @@ func (s *server) nodeRoutes(r chi.Router) {
 	r.Delete("/nodes/{node}", handle(s.removeNode))
 	r.Get("/nodes/{node}/removal", handle(s.removal))
 	r.Get("/nodes/{node}/disks", handle(s.listHostDisks))
+	r.Get("/nodes/{node}/system", handle(s.showHostSystem))
+	r.Post("/nodes/{node}/check-updates", handle(s.checkUpdates))
+	r.Get("/nodes/{node}/log", handle(s.showHostLog))
 	r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
 }

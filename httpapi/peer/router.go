@@ -40,6 +40,7 @@ func Router(s Services) http.Handler {
 	h.moveRoutes(r)
 	h.replicaRoutes(r)
 	h.hostDiskRoutes(r)
+	h.hostSystemRoutes(r)
 	h.importRoutes(r)
 	h.usageRoutes(r)
 	h.poolRoutes(r)

@@ -7,12 +7,15 @@ import (
 	"log/slog"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 )
 
 // ErrNotLeader says that the node asked does not lead; nothing was changed.
 var ErrNotLeader = errors.New("this node is not the leader")
 
 // Services is what a node does for its peers.
+//
+// tidy: each field is a separate service, and released fields cannot move into parts.
 type Services struct {
 	Agreement  Consensus
 	Feeder     Feeder
@@ -26,6 +29,7 @@ type Services struct {
 	Imports    Imports
 	Pools      PoolProber
 	HostDisks  HostDisks
+	System     *hostsystem.Host
 	Survivor   Survivor
 	Scrubs     Scrubs
 	Usage      UsageStore

@@ -27,8 +27,8 @@ type cli struct {
 	url string // of Keystone
 }
 
-// startNode makes a cluster of one node and waits until it answers.
-func startNode(t *testing.T) *cli {
+// startNode makes a cluster of one node and waits until it answers. prepare gets its data directory first.
+func startNode(t *testing.T, prepare ...func(dir string)) *cli {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kn") // t.TempDir is too long for the path of a socket
 	if err != nil {
@@ -43,6 +43,9 @@ func startNode(t *testing.T) *cli {
 	cfg.Log = slog.New(slog.DiscardHandler)
 	if _, err := node.Init(cfg); err != nil {
 		t.Fatal(err)
+	}
+	for _, do := range prepare {
+		do(dir)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 )
 
 var rollColumns = []column[clusterapi.RollNode]{
@@ -16,40 +20,82 @@ var rollColumns = []column[clusterapi.RollNode]{
 	{"Step", "step", func(n clusterapi.RollNode) any { return n.Step }},
 	{"Since", "since", func(n clusterapi.RollNode) any { return n.Since }},
 	{"Version", "version", func(n clusterapi.RollNode) any { return n.Version }},
+	{"Detail", "detail", func(n clusterapi.RollNode) any { return n.Detail }},
+}
+
+// rollFlags are those of the commands that start a roll.
+type rollFlags struct {
+	req     clusterapi.NewRoll
+	file    string
+	timeout time.Duration
+	wait    bool
+	confirm confirmation
+}
+
+func (f *rollFlags) add(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.BoolVar(&f.req.Cold, "cold", false, "stop, move and start the servers that cannot migrate live")
+	fl.DurationVar(&f.timeout, "host-timeout", 30*time.Minute, "how long a host may take for its hook and its return")
+	fl.BoolVar(&f.wait, "wait", false, "follow the roll until it ends, fails or is paused")
+	f.confirm.add(cmd)
+}
+
+func (f *rollFlags) start(ctx context.Context, l *clusterClient) error {
+	if f.timeout < time.Second || f.timeout > 24*time.Hour {
+		return usagef("--host-timeout must be between 1s and 24h")
+	}
+	f.req.TimeoutSeconds = int(f.timeout / time.Second)
+	var body any = attributes{"roll": f.req}
+	path := ""
+	if f.file != "" {
+		if info, err := os.Stat(f.file); err == nil && info.Size() > hostsystem.MaxPackageBytes {
+			return fmt.Errorf("%s is too large to be Kilonova's package", f.file)
+		}
+		data, err := os.ReadFile(f.file)
+		if err != nil {
+			return err
+		}
+		path, body = fmt.Sprintf("/package?timeout_seconds=%d&node=%s", f.req.TimeoutSeconds, url.QueryEscape(f.req.Node)), rawBody(data)
+	}
+	if err := f.confirm.ask(l.out, "Start the %s of %s?", f.req.Kind, cmp.Or(f.req.Node, "all hosts")); err != nil {
+		return err
+	}
+	return l.roll(ctx, http.MethodPost, path, body, f.wait)
 }
 
 func newRollCommand() *cobra.Command {
-	var upgrade, reboot, wait bool
-	var timeout time.Duration
-	var req clusterapi.NewRoll
-	var q confirmation
-	cmd := clusterCommand("roll --upgrade|--reboot", "Upgrade or reboot all hosts, one at a time", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		if timeout < time.Second || timeout > 24*time.Hour {
-			return usagef("--host-timeout must be between 1s and 24h")
+	var upgrade, update, reboot bool
+	var f rollFlags
+	cmd := clusterCommand("roll --install-updates|--upgrade|--reboot", "Update, upgrade or reboot all hosts, one at a time", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
+		for _, name := range []string{"package", "node"} {
+			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+				return usagef("--%s must not be empty", name)
+			}
 		}
-		if req.Kind, req.TimeoutSeconds = "upgrade", int(timeout/time.Second); reboot {
-			req.Kind = "reboot"
+		if f.req.Kind = "upgrade"; reboot {
+			f.req.Kind = "reboot"
+		} else if update {
+			f.req.Kind = "update"
 		}
-		if err := q.ask(l.out, "Start the %s of all hosts?", req.Kind); err != nil {
-			return err
-		}
-		return l.roll(cmd.Context(), http.MethodPost, "", attributes{"roll": req}, wait)
+		return f.start(cmd.Context(), l)
 	})
-	cmd.Long = `Upgrades or reboots all hosts, one at a time, and stops at the first failure. The cluster does the
-work, so it continues after this command has ended.
+	cmd.Long = `Updates, upgrades or reboots all hosts, one at a time, and stops at the first failure. The cluster does
+the work, so it continues after this command has ended.
 
-Each host runs its own hook, /etc/kilonova/hooks/upgrade or /etc/kilonova/hooks/reboot. Without one,
-it upgrades the package kilonova with apt, or runs "systemctl reboot". Running servers move to
-other hosts before a reboot, and stay where they are in an upgrade.`
+Running servers move to other hosts before a reboot, and return after it. They stay where they are
+while packages are installed. A host's own hook in /etc/kilonova/hooks replaces the default action.`
 	fl := cmd.Flags()
+	fl.BoolVar(&update, "install-updates", false, "install all updates with apt, and reboot the hosts that need it")
+	fl.BoolVar(&f.req.NoReboot, "no-reboot", false, "with --install-updates, reboot no host")
 	fl.BoolVar(&upgrade, "upgrade", false, "upgrade Kilonova")
+	fl.StringVar(&f.file, "package", "", "with --upgrade, send this Debian package `file` to the hosts")
 	fl.BoolVar(&reboot, "reboot", false, "reboot the hosts")
-	fl.BoolVar(&req.Cold, "cold", false, "stop, move and start the servers that cannot migrate live")
-	fl.DurationVar(&timeout, "host-timeout", 30*time.Minute, "how long a host may take for its hook and its return")
-	fl.BoolVar(&wait, "wait", false, "follow the roll until it ends, fails or is paused")
-	cmd.MarkFlagsOneRequired("upgrade", "reboot")
-	cmd.MarkFlagsMutuallyExclusive("upgrade", "reboot")
-	q.add(cmd)
+	fl.StringVar(&f.req.Node, "node", "", "take only this node")
+	cmd.MarkFlagsOneRequired("install-updates", "upgrade", "reboot")
+	cmd.MarkFlagsMutuallyExclusive("install-updates", "upgrade", "reboot")
+	cmd.MarkFlagsMutuallyExclusive("install-updates", "package", "reboot")
+	cmd.MarkFlagsMutuallyExclusive("no-reboot", "package")
+	f.add(cmd)
 	for _, c := range []struct{ verb, short, method, path string }{
 		{"status", "Show the progress of the latest roll", http.MethodGet, ""},
 		{"pause", "Let the roll begin no further reboot or upgrade", http.MethodPost, "/pause"},
@@ -57,7 +103,7 @@ other hosts before a reboot, and stay where they are in an upgrade.`
 		{"cancel", "End the roll, and the drain that it has begun", http.MethodPost, "/cancel"},
 	} {
 		sub := clusterCommand(c.verb, c.short, cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-			return l.roll(cmd.Context(), c.method, c.path, nil, wait)
+			return l.roll(cmd.Context(), c.method, c.path, nil, f.wait)
 		})
 		if c.verb == "status" || c.verb == "resume" {
 			sub.Flags().AddFlag(fl.Lookup("wait"))
@@ -96,6 +142,9 @@ func (l *clusterClient) roll(ctx context.Context, method, path string, body any,
 	case l.out.json:
 	case r.Status == "none":
 		printLine(l.text, "No roll is in progress.")
+	case r.Unchanged:
+		printLine(l.text, "The %s is complete. It has changed nothing, because no host has found a newer package.", r.Kind)
+		err = printList(l.out, rollColumns, r.Nodes)
 	default:
 		printLine(l.text, "The %s %s.", r.Kind, map[string]string{"running": "is running", "paused": "is paused", "failed": "has stopped", "done": "is complete"}[r.Status])
 		err = printList(l.out, rollColumns, r.Nodes)

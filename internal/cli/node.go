@@ -19,6 +19,7 @@ func newNodeCommand() *cobra.Command {
 	cmd.AddCommand(
 		markLocalOnly(newInitCommand()), markLocalOnly(newJoinCommand()), markLocalOnly(newRunCommand()), newLeaveCommand(), newTokenCommand(),
 		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newNodeDevicesCommand(), newNodeCellsCommand(), newNodeGuestCommand(),
+		newNodeSystemCommand(), newNodeLogCommand(), newNodeRebootCommand(),
 		newNodeDisksCommand(), newBMCCommand(), newPowerOnCommand(), newPreparePowerOffCommand(),
 		newConfirmDeadCommand(), newWatchdogCommand(), newRelayCommand(), newNodeCheckCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
 	)

@@ -41,6 +41,10 @@ StoragePoolNode:
 StoragePoolChange:
   nodes: With `dir`, names or IDs of nodes. The default is all that lack the pool.
   devices: One empty disk of one node to format, or two for a mirror.
+HostSystem:
+  reboot_reasons: Why installed updates need a reboot; empty if none does.
+  updates_error: Why the pending updates are unknown.
+  lists_from: When the package lists last changed; null if the host has none.
 HostDisk:
   type: '`hdd`, `ssd` or `nvme`.'
   use: '`system`, `pool`, `holder`, `partitions`, `signature` or `empty`.'

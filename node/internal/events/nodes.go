@@ -62,6 +62,9 @@ func livenessChanges(view *cluster.View, down, alive map[cluster.NodeID]bool) []
 		if !known || up != down[n.ID] || len(changes) == cluster.MaxReportedEvents {
 			continue
 		}
+		if restarts := n.Roll.Active() && n.Roll.Fault == "" && n.Roll.Step == cluster.RollRunning && n.Lost == nil; !up && (restarts || n.ExpectedAway()) {
+			continue // If it does not return, the roll stops, and the event follows.
+		}
 		e := cluster.ReportedEvent{Audit: cluster.Audit{Action: actionNodeUp, ObjectType: "node", Object: string(n.ID), Admin: true, Node: n.Name}}
 		if !up {
 			e.Audit.Action, e.Failed, e.Message = actionNodeDown, true, "The node does not answer."

@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
 )
@@ -33,22 +34,24 @@ const (
 // HookPath is the PATH in the environment of hooks.
 const HookPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// defaultHooks run on a host that has no hook of its own.
+// defaultHooks run on a host that has no hook of its own. Agent.System has those that install packages.
 var defaultHooks = map[string]string{
 	"poweroff": "systemctl poweroff",
 	"reboot":   "systemctl reboot",
-	"upgrade":  "apt-get update && apt-get install -y --only-upgrade -o Dpkg::Options::=--force-confold kilonova",
 }
 
 // Agent runs this node's hook when its turn comes.
 type Agent struct {
 	Node      cluster.NodeID
 	Cluster   loop.Cluster
-	Hooks     string // the folder with the hooks "upgrade" and "reboot"
+	Hooks     string // the folder with the hooks
 	Dir       string // for the record of the last attempt
 	Boot      string // identifies this boot of the host
 	Simulated bool   // the host is not the node's to change, so there are no default hooks
+	System    *hostsystem.Host
 	Log       *slog.Logger
+
+	asked time.Time // when the hook "ready" last ended
 }
 
 // Run returns when ctx ends. A hook continues.
@@ -91,6 +94,10 @@ func (a *Agent) attend(ctx context.Context) error {
 		op.Fault, op.Retry = cluster.OneLine(err.Error()), true
 	} else if !done {
 		return nil
+	} else if ready, err := a.ready(ctx); !ready {
+		return err
+	} else {
+		op.Outcome = a.outcome(ctx, r)
 	}
 	if err := hit(ctx, r, pointEnded); err != nil {
 		return err
@@ -102,6 +109,9 @@ func hookName(r *cluster.NodeRoll) string {
 	if r.Reboot {
 		return "reboot"
 	}
+	if r.Update {
+		return "update"
+	}
 	return "upgrade"
 }
 
@@ -110,7 +120,9 @@ func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ e
 	attempt := filepath.Join(a.Dir, fmt.Sprintf("%s-%d", filepath.Base(r.ID), r.Attempt))
 	boot, err := os.ReadFile(attempt + ".boot")
 	if errors.Is(err, fs.ErrNotExist) {
-		boot, err = []byte(a.Boot), a.record(attempt)
+		if boot, err = []byte(a.Boot), a.recordBaseline(ctx, r); err == nil {
+			err = a.record(attempt)
+		}
 	}
 	if err != nil {
 		return false, err
@@ -128,10 +140,14 @@ func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ e
 	case status == lockedStatus:
 		return false, errors.New("the hook of a cancelled roll is still running")
 	case status == "" && rebooted:
-		return false, errors.New("the host was rebooted while its upgrade hook ran")
+		return false, fmt.Errorf("the host was rebooted while its %s hook ran", hookName(r))
 	case status == "", status == "0", r.Reboot && err == nil && time.Since(ended.ModTime()) < shutdownGrace:
 		return false, nil
 	default:
+		output, _ := os.ReadFile(attempt + ".log")
+		if cause := hostsystem.Complaint(string(output)); cause != "" {
+			status += fmt.Sprintf(" (%.100s)", cause)
+		}
 		return false, fmt.Errorf("the %s hook exited with status %s; its output is in %s.log", hookName(r), status, attempt)
 	}
 }
@@ -149,7 +165,14 @@ func (a *Agent) record(attempt string) error {
 
 // start may be repeated: only the shell that removes the attempt's pending file runs the hook.
 func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) error {
+	file := ""
+	if r.Package != "" {
+		file = a.System.Staged(r.ID)
+	}
 	command, err := a.Command(hookName(r))
+	if _, own := os.Lstat(filepath.Join(a.Hooks, hookName(r))); errors.Is(own, fs.ErrNotExist) && !r.Reboot && !a.System.Unmanaged {
+		command, err = a.System.Command(hookName(r), file), nil
+	}
 	if err != nil {
 		return err
 	}
@@ -161,12 +184,12 @@ func (a *Agent) start(ctx context.Context, r *cluster.NodeRoll, attempt string) 
 	const script = `rm "$0.pending" || exit; umask 022; ` +
 		`flock --close --nonblock --conflict-exit-code ` + lockedStatus + ` "${0%/*}.lock" "$@" >"$0.log" 2>&1; echo $? >"$0.status"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, attempt}, command...)...)
-	cmd.Dir, cmd.Env = "/", []string{HookPath, "DEBIAN_FRONTEND=noninteractive"}
+	cmd.Dir, cmd.Env = "/", []string{HookPath, "DEBIAN_FRONTEND=noninteractive", "KILONOVA_PACKAGE=" + file}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	a.Log.Info("started the hook of the roll", "hook", strings.Join(command, " "))
+	a.Log.Info("started the hook of the roll", "hook", hookName(r), "program", command[0])
 	go func() { _ = cmd.Wait() }() // The status is in the file.
 	return hit(ctx, r, pointStarted)
 }

@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 	"github.com/kilonova/kilonova/node/failpoint"
 )
 
 // The daemon stops between recording an attempt and starting its hook. The next one must run the
 // hook, and only once, however often it looks before the shell has begun.
 func TestFollow_RunsAHookThatWasRecordedButNotStarted(t *testing.T) {
-	a := &Agent{Hooks: t.TempDir(), Dir: filepath.Join(t.TempDir(), "roll"), Boot: "first", Simulated: true, Log: slog.New(slog.DiscardHandler)}
+	a := &Agent{Hooks: t.TempDir(), Dir: filepath.Join(t.TempDir(), "roll"), Boot: "first", Simulated: true,
+		System: &hostsystem.Host{Unmanaged: true}, Log: slog.New(slog.DiscardHandler)}
 	hook, r := filepath.Join(a.Hooks, "upgrade"), &cluster.NodeRoll{RollOptions: cluster.RollOptions{ID: "r"}}
 	script := []byte("#!/bin/sh\necho ran >>\"$0.runs\"\n")
 	if err := errors.Join(os.Chmod(a.Hooks, 0o700), os.WriteFile(hook, script, 0o700), failpoint.Set(pointRecorded+"=1*error")); err != nil {

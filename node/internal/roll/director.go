@@ -3,6 +3,7 @@ package roll
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -15,6 +16,10 @@ const (
 	// settleTime is how long a state may last before it counts: a server that cannot leave, a replica
 	// that is not being built, or a node that does not answer.
 	settleTime = time.Minute
+
+	// reportTime is how long a rebooted node takes to report on its pools and links. Until then the
+	// state has the reports from before the reboot.
+	reportTime = 30 * time.Second
 )
 
 // Director takes a roll from step to step. It serves one term of leadership.
@@ -27,6 +32,8 @@ type Director struct {
 	decided  time.Time
 	obstacle string
 	since    time.Time // when the obstacle was first seen
+
+	tried map[cluster.InstanceID]bool // the servers that were sent back to the present node
 }
 
 // Attend is a lead.Duty.
@@ -41,6 +48,19 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 		return
 	}
 	ready, obstacle := d.check(view, n)
+	if n.Roll.Step != cluster.RollRecovering || d.tried == nil {
+		d.tried = map[cluster.InstanceID]bool{}
+	}
+	if ready && n.Roll.Step == cluster.RollRecovering && n.Roll.Restores {
+		var move *cluster.BeginMove
+		if move, ready = d.nextReturn(view, n); move != nil {
+			attempt("move a server back after a roll", func() error {
+				err := loop.Propose(ctx, d.Cluster, move)
+				d.tried[move.ID] = !loop.Unknown(err)
+				return err
+			})
+		}
+	}
 	if obstacle != d.obstacle {
 		d.obstacle, d.since = obstacle, time.Now()
 	}
@@ -48,10 +68,14 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 	away := n.Roll.Step == cluster.RollRunning || n.Roll.Step == cluster.RollReturning
 	switch {
 	case ready:
+		op.Outcome = outcomeOfStep(view, n)
 	case obstacle != "" && time.Since(d.since) > settleTime:
 		op.Fault = obstacle
 	case away && time.Since(n.Roll.Since.Std()) > n.Roll.Timeout:
 		op.Fault = fmt.Sprintf("The node is not back after %v.", n.Roll.Timeout)
+		if problems := view.NewProblems(n); len(problems) > 0 && n.Roll.Step == cluster.RollReturning {
+			op.Fault = cluster.OneLine(fmt.Sprintf("The node is not ready after %v: %s.", n.Roll.Timeout, strings.Join(problems, "; ")))
+		}
 	default:
 		return
 	}
@@ -61,6 +85,22 @@ func (d *Director) Attend(ctx context.Context, view *cluster.View, attempt func(
 		}
 		return loop.Propose(ctx, d.Cluster, op)
 	})
+}
+
+// outcomeOfStep returns what the leader knows when a node's step is complete.
+func outcomeOfStep(view *cluster.View, n *cluster.Node) *cluster.RollOutcome {
+	o := &cluster.RollOutcome{}
+	switch r := n.Roll; {
+	case !r.Restores:
+		return nil
+	case r.Step == cluster.RollWaiting:
+		if o.Problems = view.HostProblems(n); r.Reboot {
+			o.Servers = runningOn(view, n.ID)
+		}
+	case r.Step == cluster.RollRecovering:
+		o.Servers = away(view, n)
+	}
+	return o
 }
 
 // current returns the node whose turn it is or comes next, or nil. The leader comes last, which
@@ -90,7 +130,8 @@ func (d *Director) check(view *cluster.View, n *cluster.Node) (ready bool, obsta
 		}
 		return empty && obstacle == "", obstacle
 	case cluster.RollReturning:
-		return d.isUp(n), ""
+		reported := !n.Roll.Reboot || !n.Roll.Restores || time.Since(n.Roll.Since.Std()) > min(reportTime, n.Roll.Timeout/2)
+		return d.isUp(n) && reported && len(view.NewProblems(n)) == 0, ""
 	case cluster.RollRecovering:
 		obstacle = d.othersAway(view, n)
 		return obstacle == "" && replicasRest(view, n.Roll), obstacle

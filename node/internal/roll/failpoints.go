@@ -7,7 +7,7 @@ import (
 	"github.com/kilonova/kilonova/node/failpoint"
 )
 
-// The failpoints of this package. Their scope is the kind of the roll: "upgrade" or "reboot".
+// The failpoints of this package. Their scope is the kind of the roll: "upgrade", "update" or "reboot".
 const (
 	pointDecided  = "roll/step/decided"  // the leader has chosen the next step, and not proposed it
 	pointRecorded = "roll/hook/recorded" // the attempt is on disk, and its hook has not started

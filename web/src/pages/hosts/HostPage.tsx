@@ -29,6 +29,8 @@ import { Hardware } from "./Hardware";
 import { describeLoss, StrandedLink } from "./loss";
 import { hostPath, nodeRoute, useCheck, useHosts, useHostUsage, warningsOf, type Host } from "./nodes";
 import { HostBadge, Reasons } from "./parts";
+import { RollProgress } from "./Roll";
+import { HostLog, System } from "./System";
 
 const raftRoles: Record<Host["raft"], string> = {
   leader: "Leader and voter",
@@ -57,7 +59,7 @@ export function HostPage() {
             <Menu label="Actions" actions={hostActions(host)}>
               Actions
             </Menu>
-            {host.state === "down" && host.bmc && (
+            {host.state === "down" && !host.rebooting && host.bmc && (
               <Button variant="primary" onClick={() => powerOn(host)}>
                 Power on
               </Button>
@@ -75,14 +77,17 @@ export function HostPage() {
         {({ node }) => (
           <>
             <Trouble host={node} />
-            {node.drain && <DrainProgress host={node} drain={node.drain} />}
+            <RollProgress host={node.name} />
+            {node.drain && !node.rebooting && <DrainProgress host={node} drain={node.drain} />}
             <Tabs
               label="Host"
               tabs={[
                 { label: "Summary", to: path },
                 { label: `Servers (${node.instances})`, to: `${path}/servers` },
                 node.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
+                { label: "System", to: `${path}/system` },
                 { label: "Disks", to: `${path}/disks` },
+                { label: "Log", to: `${path}/log` },
                 { label: "Events", to: `${path}/events` },
               ]}
             />
@@ -98,6 +103,8 @@ export function HostPage() {
                 }
               />
               <Route path="hardware" element={<Hardware host={node} />} />
+              <Route path="system" element={<System host={node} />} />
+              <Route path="log" element={<HostLog host={node} />} />
               <Route path="disks" element={<Disks host={node} />} />
               <Route path="events" element={<EventList filter={{ object: node.id }} />} />
             </Routes>
@@ -110,6 +117,7 @@ export function HostPage() {
 
 function Trouble({ host }: { host: Host }) {
   const warnings = warningsOf(host);
+  if (host.rebooting) return null;
   return (
     <>
       {host.state === "down" && (

@@ -11,7 +11,7 @@ import { useCheck, useHosts, useHostUsage, warningsOf, type Host, type Resources
 import { HostBadge, HostLink } from "./parts";
 import { QuorumHosts } from "./QuorumHosts";
 import { Rebalancing } from "./Rebalance";
-import { RollDialog, RollProgress } from "./Roll";
+import { RollDialog, RollProgress, UpdateDialog } from "./Roll";
 import { ShutdownDialog, ShutdownProgress } from "./Shutdown";
 import { Verification } from "./Verification";
 
@@ -42,6 +42,7 @@ function HostList() {
       actions={
         hosts && (
           <>
+            <Button onClick={() => openDialog(<UpdateDialog />)}>Install all updates</Button>
             <Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
             <Button onClick={() => openDialog(<ShutdownDialog />)}>Shut down</Button>
             <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>

@@ -1,10 +1,12 @@
-// Upgrades or reboots all hosts, one at a time.
+// Updates, upgrades or reboots hosts, one at a time.
 
-import { api, cluster } from "../../api/client";
+import { useState } from "react";
+import { api, cluster, request } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { Button, CheckField, FormDialog, Notice, perform, Section, Table } from "../../components";
+import { Button, CheckField, FormDialog, Notice, perform, Section, Table, TextField } from "../../components";
 import { printable } from "../../format";
+import type { Host } from "./nodes";
 import { HostLink } from "./parts";
 
 const rollUrl = `${cluster}/roll`;
@@ -12,9 +14,9 @@ const rollUrl = `${cluster}/roll`;
 const steps: Record<string, string> = {
   waiting: "Waiting for its turn",
   draining: "Moving its servers away",
-  running: "Running its hook",
+  running: "Installing or rebooting",
   returning: "Coming back",
-  recovering: "Waiting for replicas",
+  recovering: "Bringing servers and replicas back",
   done: "Done",
 };
 
@@ -25,14 +27,72 @@ const titles: Record<string, string> = {
   done: "is complete",
 };
 
+const coldMoves = (
+  <CheckField
+    name="cold"
+    label="Allow cold moves"
+    hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
+  />
+);
+
+export function UpdateDialog({ host }: { host?: Host }) {
+  return (
+    <FormDialog
+      title={host ? `Install the updates of ${printable(host.name)}` : "Install all updates"}
+      submitLabel="Install"
+      onSubmit={(v) =>
+        api.post(rollUrl, {
+          roll: { kind: "update", node: host?.id, no_reboot: !v.checked("reboot"), cold: v.checked("cold") },
+        })
+      }
+    >
+      <p>
+        {!host && "The hosts take turns, and the first failure stops the rest. "}
+        Servers keep running, and changed configuration files are kept.
+      </p>
+      <CheckField
+        name="reboot"
+        label="Reboot if an update needs it"
+        defaultChecked
+        hint="Running servers move to other hosts first, and return afterwards. A cluster that would lose its quorum is not rebooted."
+      />
+      {coldMoves}
+    </FormDialog>
+  );
+}
+
+export function RebootDialog({ host }: { host: Host }) {
+  return (
+    <FormDialog
+      title={`Reboot ${printable(host.name)}`}
+      submitLabel="Reboot"
+      onSubmit={(v) =>
+        api.post(rollUrl, { roll: { kind: "reboot", node: host.id, cold: v.checked("cold") } })
+      }
+    >
+      <p>Its running servers move to other hosts first, and return afterwards.</p>
+      {coldMoves}
+    </FormDialog>
+  );
+}
+
 export function RollDialog() {
+  const [kind, setKind] = useState("upgrade");
   return (
     <FormDialog
       title="Upgrade or reboot all hosts"
       submitLabel="Start"
-      onSubmit={(values) =>
-        api.post(rollUrl, { roll: { kind: values.text("kind"), cold: values.checked("cold") } })
-      }
+      onChange={(values) => setKind(values.text("kind"))}
+      onSubmit={(values) => {
+        const body = values.file("package");
+        return body
+          ? request("POST", `${rollUrl}/package`, {
+              body,
+              stream: true,
+              headers: { "Content-Type": "application/octet-stream" },
+            })
+          : api.post(rollUrl, { roll: { kind, cold: values.checked("cold") } });
+      }}
     >
       <p>The hosts take turns, and the first failure stops the rest.</p>
       <CheckField
@@ -41,30 +101,40 @@ export function RollDialog() {
         value="upgrade"
         label="Upgrade Kilonova"
         defaultChecked
-        hint="Each host runs its upgrade hook, or upgrades the package with apt. Servers stay where they are."
+        hint="Servers stay where they are."
       />
       <CheckField
         type="radio"
         name="kind"
         value="reboot"
         label="Reboot"
-        hint="Running servers move to other hosts first."
+        hint="Running servers move to other hosts first, and return afterwards."
       />
-      <CheckField
-        name="cold"
-        label="Allow cold moves"
-        hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
-      />
+      {kind === "reboot" ? (
+        coldMoves
+      ) : (
+        <TextField
+          label="Package file"
+          name="package"
+          type="file"
+          accept=".deb"
+          hint="Root must have allowed uploads on each host. Without a file, the hosts use their APT repositories."
+        />
+      )}
     </FormDialog>
   );
 }
 
-/** Shows the roll that is under way, or has ended within the last day. */
-export function RollProgress() {
+/** Shows the roll that is under way, or has ended within the last day. With a host, it must be part of it. */
+export function RollProgress({ host }: { host?: string }) {
   const query = useGet<{ roll: Schemas["Roll"] }>(rollUrl, { every: poll.fast });
   const roll = query.data?.roll;
-  const recent = roll?.nodes.some((n) => query.dataUpdatedAt - Date.parse(n.since) < 24 * 3600_000);
-  if (!roll || roll.status === "none" || (roll.status === "done" && !recent)) return null;
+  const nodes = roll?.nodes.filter((n) => !host || n.name === host) ?? [];
+  const shownFor = host ? 3600_000 : 24 * 3600_000;
+  const recent = nodes.some((n) => query.dataUpdatedAt - Date.parse(n.since) < shownFor);
+  if (!roll || nodes.length === 0 || (roll.status === "done" && !recent)) return null;
+  const [first, second] = roll.nodes;
+  const subject = first && !second ? printable(first.name) : "all hosts";
   const button = (label: string, action: string, done: string) => (
     <Button onClick={() => perform(() => api.post(`${rollUrl}/${action}`), `${done} the ${roll.kind}.`)}>
       {label}
@@ -73,7 +143,7 @@ export function RollProgress() {
   return (
     <Section
       boxed
-      title={`The ${roll.kind} of all hosts ${titles[roll.status]}`}
+      title={`The ${roll.kind} of ${subject} ${titles[roll.status]}`}
       actions={
         roll.status !== "done" && (
           <>
@@ -86,13 +156,15 @@ export function RollProgress() {
       }
     >
       {roll.fault && <Notice tone="bad">{roll.fault}</Notice>}
+      {roll.unchanged && <Notice tone="warn">Nothing has changed: no host has found a newer package.</Notice>}
       <Table
         label="Progress of the hosts"
-        rows={roll.nodes.map((n) => ({ ...n, id: n.name }))}
+        rows={nodes.map((n) => ({ ...n, id: n.name }))}
         empty="There are no hosts."
         columns={[
           { title: "Host", cell: (n) => <HostLink name={n.name} /> },
           { title: "Step", cell: (n) => steps[n.step] ?? n.step },
+          { title: "Result", cell: (n) => printable(n.detail ?? "") },
           { title: "Version", optional: true, cell: (n) => printable(n.version) },
         ]}
       />

@@ -18,6 +18,7 @@ import {
 import { count, nameOf, printable } from "../../format";
 import { powerOn } from "./Bmc";
 import { hostPath, nodeRoute, type Host } from "./nodes";
+import { RebootDialog } from "./Roll";
 
 export function DrainDialog({ host }: { host: Host }) {
   const navigate = useNavigate();
@@ -171,6 +172,7 @@ export function hostActions(host: Host): Actions {
       run: () => openDialog(<DrainDialog host={host} />),
     },
     host.drain && { label: "End drain", run: () => undrain(host) },
+    host.state === "up" && { label: "Reboot", run: () => openDialog(<RebootDialog host={host} />) },
     host.bmc && host.state === "down" && { label: "Power on", run: () => powerOn(host) },
     {
       label: "Confirm dead",

@@ -12,6 +12,7 @@ import "./hosts.css";
 
 export function conditionOf(host: Host): [Tone, string] {
   if (host.lost?.confirmed) return ["bad", "confirmed dead"];
+  if (host.rebooting) return ["busy", "rebooting"];
   if (host.lost) return ["bad", "declared dead"];
   if (host.status === "given up") return ["bad", "excluded"];
   if (host.state === "down") return ["bad", "down"];

@@ -73,6 +73,7 @@ export function serverProblems(failed: ServerSummary[]): Problem[] {
 }
 
 function problemsOf(host: Host): Problem[] {
+  if (host.rebooting) return [];
   const found: Problem[] = [];
   const add = (tone: Problem["tone"], label: string, text: string) =>
     found.push(problem(host.id, tone, label, <HostLink name={host.name} />, text));

@@ -1,0 +1,112 @@
+package hostsystem
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/kilonova/kilonova/internal/hostsystem/hostsystemtest"
+)
+
+func newHost(t *testing.T) *Host {
+	t.Parallel()
+	h := &Host{Root: t.TempDir(), Staging: t.TempDir()}
+	hostsystemtest.Run(t, h.Root, "create")
+	return h
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Updates are installed although another program holds dpkg's lock at first, and although a
+// configuration file was changed. Only the kernel asks for a reboot.
+func TestCommand_InstallsAllUpdates(t *testing.T) {
+	h := newHost(t)
+	hostsystemtest.Run(t, h.Root, "publish", "ssl", "1.1", "Depends: zlib")
+	hostsystemtest.Run(t, h.Root, "publish", "zlib", "3")
+	hostsystemtest.Run(t, h.Root, "publish", "linux-image", "2.0")
+	if s := h.Describe(t.Context()); s.ListsFrom != nil || len(s.Updates)+len(s.RebootReasons) > 0 || s.Kernel != "1.0" {
+		t.Fatalf("at first the system is %+v", s)
+	}
+	must(t, h.Refresh(t.Context()))
+	want := []Update{{"linux-image", "1.0", "2.0", true}, {"ssl", "1.0", "1.1", true}, {"zlib", "", "3", true}}
+	if s := h.Describe(t.Context()); s.ListsFrom == nil || !slices.Equal(s.Updates, want) {
+		t.Fatalf("with new lists the system is %+v", s)
+	}
+	must(t, os.WriteFile(h.Root+"/etc/ssl.conf", []byte("mine"), 0o644))
+	lock, err := os.OpenFile(h.Root+"/var/lib/dpkg/lock-frontend", os.O_RDWR|os.O_CREATE, 0o600)
+	must(t, err)
+	must(t, syscall.FcntlFlock(lock.Fd(), syscall.F_SETLK, &syscall.Flock_t{Type: syscall.F_WRLCK}))
+
+	argv := h.Command("update", "")
+	cmd := exec.Command(argv[0], argv[1:]...)
+	pipe, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	var output strings.Builder
+	for lines := bufio.NewScanner(io.TeeReader(pipe, &output)); lines.Scan(); {
+		if strings.HasPrefix(lines.Text(), "Waiting for another program") {
+			lock.Close()
+		}
+	}
+	if err := cmd.Wait(); err != nil || lock.Close() == nil {
+		t.Fatalf("the update has failed (%v), or has not waited:\n%s", err, &output)
+	}
+	s := h.Describe(t.Context())
+	if len(s.Updates) > 0 || len(s.RebootReasons) != 1 || h.read("/etc/ssl.conf") != "mine" || h.Installed(t.Context())["ssl"] != "1.1" {
+		t.Errorf("afterwards the system is %+v:\n%s", s, &output)
+	}
+	hostsystemtest.Run(t, h.Root, "boot")
+	if s := h.Describe(t.Context()); len(s.RebootReasons) > 0 || s.Kernel != "2.0" {
+		t.Errorf("after a boot the system is %+v", s)
+	}
+	must(t, os.RemoveAll(h.Root+"/repository"))
+	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err == nil || !strings.Contains(Complaint(string(out)), "repository") {
+		t.Errorf("without its repository the update gives %v:\n%s", err, out)
+	}
+}
+
+func TestStage_KeepsOnlyWhatCanBeInstalled(t *testing.T) {
+	h := newHost(t)
+	build := func(args ...string) []byte {
+		data, err := os.ReadFile(hostsystemtest.Run(t, h.Root, append([]string{"build"}, args...)...))
+		must(t, err)
+		return data
+	}
+	good := build("kilonova", "1.1")
+	for want, data := range map[string][]byte{
+		"not a Debian package":         []byte("hello"),
+		"damaged":                      good[:len(good)-60],
+		"not kilonova":                 build("ssl", "2"),
+		"it is for s390x":              build("kilonova", "2", "Architecture: s390x"),
+		"older than the installed 1.0": build("kilonova", "1.0~dev.5"),
+		"Depends: qemu":                build("kilonova", "3", "Depends: qemu"),
+	} {
+		if _, err := h.Stage(t.Context(), "bad", data, true); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	h.Consent = h.Root + "/allow"
+	if _, err := h.Stage(t.Context(), "good", good, false); err == nil || !strings.Contains(err.Error(), h.Consent) {
+		t.Errorf("without root's consent: %v", err)
+	}
+	must(t, os.WriteFile(h.Consent, nil, 0o600))
+	version, err := h.Stage(t.Context(), "good", good, false)
+	if kept, _ := filepath.Glob(h.Staging + "/*"); err != nil || version != "1.1" || len(kept) != 1 {
+		t.Fatalf("got %q, %v, and the files %v", version, err, kept)
+	}
+	argv := h.Command("upgrade", h.Staged("good"))
+	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil || h.Installed(t.Context())["kilonova"] != "1.1" {
+		t.Errorf("the package is not installed (%v):\n%s", err, out)
+	}
+}

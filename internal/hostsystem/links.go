@@ -1,0 +1,55 @@
+package hostsystem
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Link is a NIC, bond, bridge or VLAN of a host.
+type Link struct {
+	Name      string   `json:"name"`
+	Kind      string   `json:"kind"`
+	Up        bool     `json:"up"`
+	SpeedMbit int      `json:"speed_mbit"`
+	MTU       int      `json:"mtu"`
+	MAC       string   `json:"mac"`
+	Master    string   `json:"master"`
+	Addresses []string `json:"addresses"`
+}
+
+var deviceType = regexp.MustCompile(`(?m)^DEVTYPE=(.*)`)
+
+// links leaves out Kilonova's own links and those of guests.
+func links() []Link {
+	all, system := []Link{}, &Host{}
+	interfaces, _ := net.Interfaces()
+	for _, i := range interfaces {
+		dir := "/sys/class/net/" + i.Name
+		if _, err := os.Stat(dir + "/tun_flags"); err == nil || strings.HasPrefix(i.Name, "kn") || i.Flags&net.FlagLoopback != 0 {
+			continue
+		}
+		l := Link{
+			Name: i.Name, Kind: cmp.Or(system.find(dir+"/uevent", deviceType), "nic"), Up: i.Flags&net.FlagRunning != 0,
+			MTU: i.MTU, MAC: i.HardwareAddr.String(), Addresses: []string{},
+		}
+		if speed, _ := strconv.Atoi(system.read(dir + "/speed")); speed > 0 {
+			l.SpeedMbit = speed
+		}
+		if master, err := os.Readlink(dir + "/master"); err == nil {
+			l.Master = filepath.Base(master)
+		}
+		addresses, _ := i.Addrs()
+		for _, a := range addresses {
+			if ip, ok := a.(*net.IPNet); ok && !ip.IP.IsLinkLocalUnicast() {
+				l.Addresses = append(l.Addresses, ip.String())
+			}
+		}
+		all = append(all, l)
+	}
+	return all
+}

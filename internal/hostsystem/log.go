@@ -1,0 +1,47 @@
+package hostsystem
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// MaxLogLines is the most that Log returns.
+const MaxLogLines = 5000
+
+// syslogLine matches a line of syslog, and captures the program that has written it.
+var syslogLine = regexp.MustCompile(`^[^:]*:\d\d:\S* \S+ ([\w-]+)[\[:]`)
+
+// Log returns the last lines of Kilonova and libvirt, or else of the kernel, from the journal or from
+// syslog. Other services stay out, because their logs can hold the host's secrets.
+func (h *Host) Log(ctx context.Context, count int, kernel bool) ([]string, error) {
+	if h.Unmanaged {
+		return nil, errUnmanaged
+	}
+	count = min(count, MaxLogLines)
+	programs, filter := []string{"kilonova", "libvirtd", "virtqemud"}, []string{"--unit=kilonova*", "--unit=libvirtd", "--unit=virtqemud"}
+	if kernel {
+		programs, filter = []string{"kernel"}, []string{"_TRANSPORT=kernel"}
+	}
+	if _, err := os.Stat(h.Root + "/run/systemd/journal"); err == nil {
+		return h.lines(ctx, append([]string{"journalctl", "--lines=" + strconv.Itoa(count), "--quiet", "--no-hostname", "--output=short-iso"}, filter...)...)
+	}
+	if _, err := os.Stat(h.Root + "/var/log/syslog"); err != nil {
+		return nil, errors.New("the host has neither a journal nor /var/log/syslog")
+	}
+	lines, err := h.lines(ctx, "tail", "--lines=50000", h.Root+"/var/log/syslog")
+	lines = slices.DeleteFunc(lines, func(line string) bool {
+		match := syslogLine.FindStringSubmatch(line)
+		return match == nil || !slices.Contains(programs, match[1])
+	})
+	return lines[max(0, len(lines)-count):], err
+}
+
+func (h *Host) lines(ctx context.Context, argv ...string) ([]string, error) {
+	out, err := h.run(ctx, argv...)
+	return slices.AppendSeq([]string{}, strings.FieldsFuncSeq(out, func(r rune) bool { return r == '\n' })), err
+}
