@@ -35,7 +35,9 @@ func TestInstaller_FitsAUsualServer(t *testing.T) {
 	lost := strings.Fields("-drive if=none,format=qcow2,cache=unsafe,id=mirror,file=" + mirror + " -device virtio-blk-pci,drive=mirror,serial=mirror " +
 		"-netdev user,id=member,restrict=on,ipv6=off -device virtio-net-pci,netdev=member,romfile=,mac=52:54:00:00:01:01")
 	h := startInstaller(t, 1, newCable(t)[0], usualServer, slices.Concat(secureBoot(t), fromCD(iso), lost, lasting)...)
-	h.awaitConsole(t, "Kilonova is installed")
+	for _, text := range []string{"Copying the system", "Kilonova is installed", "Start the installed Kilonova"} {
+		h.awaitConsole(t, text)
+	}
 	h.awaitConsole(t, "web UI is at https://"+h.address+":8774/ui/")
 	const working = `set -x
 		grep '\[integrity\]' /sys/kernel/security/lockdown
