@@ -2520,6 +2520,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Update a BMC's status
       x-access: administrator
+  /nodes/{node}/check-updates:
+    post:
+      externalDocs:
+        url: ../operations/roll.md
+      operationId: postNodesByNodeCheckUpdates
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  system:
+                    $ref: '#/components/schemas/HostSystem'
+                required:
+                  - system
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Download a host's package lists
+      x-access: administrator
   /nodes/{node}/confirm-dead:
     post:
       operationId: postNodesByNodeConfirmDead
@@ -2618,6 +2646,46 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a node's NUMA cells and devices
       x-access: administrator
+  /nodes/{node}/log:
+    get:
+      externalDocs:
+        url: ../operations/roll.md
+      operationId: getNodesByNodeLog
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: lines
+          required: false
+          schema:
+            type: integer
+        - in: query
+          name: kernel
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  lines:
+                    items:
+                      type: string
+                    type: array
+                required:
+                  - lines
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show the end of a host's log
+      x-access: administrator
   /nodes/{node}/power-on:
     post:
       operationId: postNodesByNodePowerOn
@@ -2671,6 +2739,34 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Preview a forced removal
+      x-access: administrator
+  /nodes/{node}/system:
+    get:
+      externalDocs:
+        url: ../operations/roll.md
+      operationId: getNodesByNodeSystem
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  system:
+                    $ref: '#/components/schemas/HostSystem'
+                required:
+                  - system
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a host's kernel, updates and links
       x-access: administrator
   /nodes/{node}/undrain:
     post:
@@ -2943,6 +3039,44 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Cancel the roll
+      x-access: administrator
+  /roll/package:
+    post:
+      operationId: postRollPackage
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: timeout_seconds
+          required: false
+          schema:
+            type: integer
+      requestBody:
+        content:
+          application/octet-stream:
+            schema:
+              format: binary
+              type: string
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  roll:
+                    $ref: '#/components/schemas/Roll'
+                required:
+                  - roll
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Upgrade all nodes to a Debian package
       x-access: administrator
   /roll/pause:
     post:
@@ -5787,6 +5921,46 @@ components:
       required:
         - waits_for
       type: object
+    HostSystem:
+      properties:
+        booted_at:
+          format: date-time
+          type: string
+        kernel:
+          type: string
+        links:
+          items:
+            $ref: '#/components/schemas/Link'
+          type: array
+        lists_from:
+          description: When the package lists last changed; null if the host has none.
+          format: date-time
+          nullable: true
+          type: string
+        os:
+          type: string
+        reboot_reasons:
+          description: Why installed updates need a reboot; empty if none does.
+          items:
+            type: string
+          type: array
+        updates:
+          items:
+            $ref: '#/components/schemas/Update'
+          type: array
+        updates_error:
+          description: Why the pending updates are unknown.
+          type: string
+      required:
+        - os
+        - kernel
+        - booted_at
+        - reboot_reasons
+        - updates
+        - updates_error
+        - lists_from
+        - links
+      type: object
     HugePages:
       properties:
         free:
@@ -6154,6 +6328,38 @@ components:
         - dead
         - formula
       type: object
+    Link:
+      properties:
+        addresses:
+          items:
+            type: string
+          type: array
+        kind:
+          type: string
+        mac:
+          type: string
+        master:
+          type: string
+        mtu:
+          format: int64
+          type: integer
+        name:
+          type: string
+        speed_mbit:
+          format: int64
+          type: integer
+        up:
+          type: boolean
+      required:
+        - name
+        - kind
+        - up
+        - speed_mbit
+        - mtu
+        - mac
+        - master
+        - addresses
+      type: object
     ListedInstance:
       properties:
         addresses:
@@ -6446,6 +6652,10 @@ components:
           type: boolean
         kind:
           type: string
+        no_reboot:
+          type: boolean
+        node:
+          type: string
         timeout_seconds:
           format: int64
           type: integer
@@ -6625,6 +6835,8 @@ components:
             - stream
             - none
           type: string
+        rebooting:
+          type: boolean
         replicated:
           description: How many of its servers have a current replica.
           format: int64
@@ -7320,6 +7532,8 @@ components:
           type: array
         status:
           type: string
+        unchanged:
+          type: boolean
       required:
         - kind
         - status
@@ -7328,6 +7542,8 @@ components:
       type: object
     RollNode:
       properties:
+        detail:
+          type: string
         name:
           type: string
         since:
@@ -8199,6 +8415,22 @@ components:
         - enforced
         - key
         - summary
+      type: object
+    Update:
+      properties:
+        available:
+          type: string
+        installed:
+          type: string
+        package:
+          type: string
+        security:
+          type: boolean
+      required:
+        - package
+        - installed
+        - available
+        - security
       type: object
     Usage:
       properties:
