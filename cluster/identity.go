@@ -49,7 +49,7 @@ type Role struct {
 	Name        string   `json:"name"`             // unique among those of its domain
 	Domain      DomainID `json:"domain,omitempty"` // that it is for alone; "": for all. Here the default one is DefaultDomainID
 	Description string   `json:"description,omitempty"`
-	BuiltIn     bool     `json:"built_in,omitempty"` // admin, member, reader: cannot be deleted
+	BuiltIn     bool     `json:"built_in,omitempty"` // admin, member, operator, reader: cannot be deleted
 	Implies     []RoleID `json:"implies,omitempty"`  // that its holder has, too
 
 	Attributes Attributes `json:"attributes,omitempty"`

@@ -64,7 +64,7 @@ func (t *tables) reaching(at Place) []string {
 	return places
 }
 
-// ProjectsOf gives the projects in which a user has a role, by ID.
+// ProjectsOf gives the projects in which a user has a role or a granted server, by ID.
 func (v *View) ProjectsOf(u UserID) []*Project {
 	mine, inherits := map[string]bool{}, false
 	var direct []ProjectID
@@ -77,6 +77,9 @@ func (v *View) ProjectsOf(u UserID) []*Project {
 	add(string(u))
 	for g := range tablesOf(v).userGroupsOf(u) {
 		add(string(g.ID))
+	}
+	for _, in := range tablesOf(v).serversGrantedTo(u) {
+		mine[string(in.Project)], direct = true, append(direct, in.Project)
 	}
 	if !inherits { // No other project needs to be read.
 		slices.Sort(direct)
@@ -105,7 +108,7 @@ func (v *View) Assigned(a Assignment) bool {
 }
 
 // implied is what a built-in role brings with it.
-var implied = map[string]string{RoleAdmin: RoleMember, RoleMember: RoleReader}
+var implied = map[string]string{RoleAdmin: RoleMember, RoleMember: RoleReader, RoleOperator: RoleReader}
 
 // Implied returns the roles that a role implies directly.
 func (v *View) Implied(r *Role) []*Role { return tablesOf(v).implied(r) }
@@ -143,7 +146,7 @@ func (t *tables) effective(roles []*Role) []*Role {
 
 // rank orders roles by strength.
 func (r *Role) rank() int {
-	builtIn := []string{RoleAdmin, RoleMember, RoleReader}
+	builtIn := []string{RoleAdmin, RoleMember, RoleOperator, RoleReader}
 	if at := slices.Index(builtIn, r.Name); r.BuiltIn && at >= 0 {
 		return at
 	}

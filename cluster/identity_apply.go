@@ -130,6 +130,7 @@ func (s identityState) removeUsers(all ...*User) {
 			s.catalog().dropKeyPair(k)
 		}
 		s.dropFederatedUser(u.ID)
+		s.dropGrantsOf(string(u.ID))
 		s.dropUser(u)
 	}
 }

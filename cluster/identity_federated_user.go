@@ -23,8 +23,8 @@ const maxFederatedUsers = 65_536
 
 // RecordFederatedLogin stores what a provider said about a user who logs in, and replaces the
 // user's assignments. It creates the user at the first login, unless no group is mapped
-// (Forbidden). For a known user it succeeds even then, to take the roles away. The result is the
-// user's ID.
+// (Forbidden). For a known user it succeeds even then, to take the roles away, and so it does for a
+// directory, whose user can then be granted single servers. The result is the user's ID.
 type RecordFederatedLogin struct {
 	Provider string `json:"provider"`
 	Issuer   string `json:"issuer"` // that the proposer verified; Conflict if the provider has another
@@ -66,7 +66,7 @@ func (t *tables) federatedLoginEnded(id UserID, now Time) bool {
 		return false
 	}
 	p, _ := lookup(&t.identityProviders, f.Provider)
-	return f.LoggedIn == 0 || now >= f.LoggedIn.Add(p.AuthorizationTTL)
+	return f.LoggedIn == 0 || p.Directory == nil && now >= f.LoggedIn.Add(p.AuthorizationTTL)
 }
 
 // expiredLogins returns the users whose login is older than ttl and has not been ended yet.
@@ -105,7 +105,7 @@ func (s identityState) recordFederatedLogin(o *RecordFederatedLogin) ([]string, 
 		oldUser, _ := lookup(&s.t.users, id)
 		oldAccount, _ := lookup(&s.t.federatedUsers, id)
 		u, f = *oldUser, *oldAccount
-	} else if err := s.checkNewFederatedUser(o, groups); err != nil {
+	} else if err := s.checkNewFederatedUser(o, len(groups) > 0 || p.Directory != nil); err != nil {
 		return nil, err
 	}
 	if asserted := min(o.Asserted, s.t.meta.Time); !known || asserted >= f.Asserted {
@@ -138,8 +138,8 @@ func (s identityState) checkFederatedLogin(o *RecordFederatedLogin) (*IdentityPr
 	)
 }
 
-func (s identityState) checkNewFederatedUser(o *RecordFederatedLogin, groups []string) *Error {
-	if len(groups) == 0 {
+func (s identityState) checkNewFederatedUser(o *RecordFederatedLogin, admitted bool) *Error {
+	if !admitted {
 		return Errorf(Forbidden, "None of the groups of user %s is mapped to a role.", o.Name)
 	}
 	_, taken := s.t.users.Get(o.NewUser)

@@ -9,6 +9,7 @@ func (identityState) verify(c *verifier) {
 	c.identities()
 	if !c.saved {
 		c.secrets()
+		c.serverGrants()
 	}
 }
 

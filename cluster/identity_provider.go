@@ -12,8 +12,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// IdentityProvider is an OpenID Connect provider through which users log in. Its users live in a
-// domain of its own, so their names cannot collide with those of local users.
+// IdentityProvider is an OpenID Connect provider or a directory through which users log in. Its users
+// live in a domain of its own, so their names cannot collide with those of local users.
 type IdentityProvider struct {
 	ID          string   `json:"id"` // chosen by the administrator; part of the login URL
 	Revision    uint64   `json:"revision"`
@@ -35,6 +35,10 @@ type IdentityProvider struct {
 	// AuthorizationTTL is how long after a user's latest login the user's tokens, application
 	// credentials and trusts keep working.
 	AuthorizationTTL time.Duration `json:"authorization_ttl"`
+
+	// Directory is set for an LDAP directory, which uses none of the settings of OpenID Connect but CA.
+	Directory *Directory `json:"directory,omitempty" since:"16"`
+	Fault     string     `json:"fault,omitempty" since:"16"` // why the last recheck of the directory failed; Apply sets it
 }
 
 // RoleMapping gives the members of one of the provider's groups a role on a project.
@@ -94,6 +98,10 @@ func (federationTables) commands() []commandDef {
 			guards(FederationCommands, keepsCopies, noServer),
 		op(KindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
 			guards(FederationCommands, keepsCopies, noServer),
+		op(KindRecheckDirectory, "RecheckDirectory", identityState.recheckDirectory).
+			guards(DirectoryCommands, keepsCopies, noServer),
+		op(KindSetRecoveryCodes, "SetRecoveryCodes", identityState.setRecoveryCodes).
+			guards(RecoveryCodeCommands, keepsCopies, noServer),
 	}
 }
 
@@ -117,8 +125,12 @@ func (v *View) IdentityProviders() iter.Seq[*IdentityProvider] {
 
 // MappedGroups returns those of the groups that a mapping names, sorted and without duplicates.
 func (p *IdentityProvider) MappedGroups(groups []string) []string {
-	mapped := idsOf(p.Mappings, func(m RoleMapping) string { return m.Group })
-	kept := slices.DeleteFunc(slices.Clone(groups), func(g string) bool { return !mapped[g] })
+	var kept []string
+	for _, m := range p.Mappings {
+		if slices.ContainsFunc(groups, func(g string) bool { return p.sameGroup(g, m.Group) }) {
+			kept = append(kept, m.Group)
+		}
+	}
 	return slices.Compact(slices.Sorted(slices.Values(kept)))
 }
 
@@ -134,6 +146,9 @@ func (p *IdentityProvider) Check() error {
 func (p *IdentityProvider) check(caLimit int) *Error {
 	if checkID("", p.ID) != nil {
 		return Errorf(Invalid, "The identity provider's name %.80q is not valid: use up to %d letters, digits, '.', '_' and '-'", p.ID, maxID)
+	}
+	if p.Directory != nil {
+		return p.checkDirectory(caLimit)
 	}
 	if p.AuthorizationTTL < minAuthorizationTTL || p.AuthorizationTTL > maxAuthorizationTTL {
 		return Errorf(Invalid, "The authorization TTL must be between 1 minute and %d days", maxAuthorizationTTL/Day)
@@ -204,6 +219,8 @@ func (s identityState) saveIdentityProvider(o *PutIdentityProvider) ([]string, *
 		}
 	case p.Domain != old.Domain:
 		return nil, Errorf(Invalid, "The domain of an identity provider cannot be changed")
+	case (p.Directory == nil) != (old.Directory == nil):
+		return nil, Errorf(Invalid, "A directory cannot become an OpenID Connect provider, nor the reverse.")
 	case p.Issuer != old.Issuer && len(users) > 0:
 		// A subject is unique only for its issuer, so another issuer's users could take over these.
 		return nil, Errorf(Conflict, "The issuer of identity provider %s cannot be changed while it has users. "+
@@ -212,7 +229,7 @@ func (s identityState) saveIdentityProvider(o *PutIdentityProvider) ([]string, *
 	if p.AuthorizationTTL > old.AuthorizationTTL {
 		s.endFederatedLogins(expiredLogins(users, old.AuthorizationTTL, s.t.meta.Time))
 	}
-	p.Revision = s.t.meta.Index
+	p.Revision, p.Fault = s.t.meta.Index, old.Fault
 	s.putIdentityProvider(&p)
 	if !slices.Equal(p.Mappings, old.Mappings) {
 		s.assignMappedRoles(&p, users...)

@@ -35,6 +35,8 @@ type TOTPState struct {
 	LastStep    int64 `json:"last_step,omitempty"`
 	Failures    int   `json:"failures,omitempty"` // since the last right passcode or new password
 	LockedUntil Time  `json:"locked_until,omitempty"`
+
+	Recovery RecoveryCodes `json:"recovery,omitempty" since:"16"`
 }
 
 // EnableTOTP replaces a user's TOTP secrets, requires a passcode with the password, and invalidates
@@ -44,6 +46,8 @@ type EnableTOTP struct {
 	Revision   uint64 `json:"revision"`
 	Credential string `json:"credential"` // the ID for the new credential
 	Secret     string `json:"secret"`
+
+	Recovery RecoveryCodes `json:"recovery,omitempty" since:"16"`
 }
 
 // DisableTOTP removes a user's TOTP secrets and rules for logins. It is Stale if Revision is neither
@@ -59,6 +63,8 @@ type DisableTOTP struct {
 type TryPasscode struct {
 	User UserID `json:"user"`
 	Step int64  `json:"step,omitempty"` // the time step of a right passcode; 0 for a wrong one
+
+	Recovery string `json:"recovery,omitempty" since:"16"` // the hash of a recovery code that was sent instead
 }
 
 // The kinds of the commands for the second factor. They need TOTPCommands.
@@ -134,7 +140,7 @@ func (s identityState) enableTOTP(o *EnableTOTP) ([]string, *Error) {
 		return nil, err
 	}
 	u.Options = u.Options.withAuthRules(enrolledRules)
-	if err := checkOptions(u.Options); err != nil {
+	if err := firstOf(checkOptions(u.Options), o.Recovery.check()); err != nil {
 		return nil, err
 	}
 	secret := UserCredential{ID: o.Credential, User: u.ID, Type: CredentialTOTP, Blob: o.Secret}
@@ -142,7 +148,7 @@ func (s identityState) enableTOTP(o *EnableTOTP) ([]string, *Error) {
 		return nil, err
 	}
 	s.dropUserCredentialsOf(u.ID, func(c *UserCredential) bool { return c.Type == CredentialTOTP && c.ID != secret.ID })
-	u.TOTP, u.TokensFrom, u.Revision = TOTPState{Enrolled: true}, s.t.meta.Index, s.t.meta.Index
+	u.TOTP, u.TokensFrom, u.Revision = TOTPState{Enrolled: true, Recovery: o.Recovery}, s.t.meta.Index, s.t.meta.Index
 	s.putUser(u)
 	return []string{string(u.ID)}, nil
 }
@@ -171,6 +177,10 @@ func (s identityState) tryPasscode(o *TryPasscode) ([]string, *Error) {
 		return nil, err
 	case s.t.meta.Time < u.TOTP.LockedUntil:
 		return nil, Errorf(Forbidden, "Too many wrong passcodes were sent.")
+	case o.Recovery != "":
+		if err := s.spendRecoveryCode(u, o.Recovery); err != nil {
+			return nil, err
+		}
 	case o.Step == 0:
 		if u.TOTP.Failures++; u.TOTP.Failures >= freePasscodeFailures {
 			const mostDoublings = 11 // more than a day

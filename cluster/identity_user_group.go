@@ -60,6 +60,7 @@ func (s identityState) removeUserGroups(all ...*UserGroup) {
 			s.dropGroupUser(m)
 		}
 		s.t.userGroups.Delete(g.ID)
+		s.dropGrantsOf(string(g.ID))
 		for _, m := range members {
 			s.reviewCredentials(m.User)
 		}

@@ -248,6 +248,7 @@ func (s instanceState) bury(in *Instance) {
 		s.catalog().dropImage(i) // nobody can unshelve it any more
 	}
 	s.dropInstance(in)
+	s.identity().dropGrantsOn(in.ID)
 	s.t.firmware.Delete(in.ID)
 	s.volume().releaseVolumes(in.ID)
 	now := s.t.meta.Time

@@ -134,8 +134,8 @@ func (t *tables) mayLook(c *ConsoleToken, in *Instance) bool {
 		roles = grant.Roles
 	}
 	return slices.ContainsFunc(roles, func(r *Role) bool {
-		return r.Name == RoleAdmin || r.Name == RoleMember && c.Project == in.Project
-	})
+		return r.Name == RoleAdmin || (r.Name == RoleMember || r.IsOperator()) && c.Project == in.Project
+	}) || t.operatesWithoutRole(c, in)
 }
 
 func (s instanceState) recordAction(o *RecordAction) ([]string, *Error) {

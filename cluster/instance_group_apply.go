@@ -107,7 +107,7 @@ func (s instanceState) enlist(old, in *Instance) {
 	if in != nil && old == nil && in.Spec.Scheduling.Group != "" {
 		s.t.members.Set(memberKey(in, ""), in.ID)
 	}
-	if in == nil && old.Spec.Scheduling.Group != "" {
+	if old != nil && old.Spec.Scheduling.Group != "" && (in == nil || in.Spec.Scheduling.Group == "") {
 		s.t.members.Delete(memberKey(old, ""))
 	}
 	if old != nil && old.Spec.Scheduling.Group != "" {

@@ -142,7 +142,7 @@ func (x *indexed) inactive() bool { return x.counts.All > 0 && x.vm != VMActive 
 
 // indexInstance updates the indexes when old is replaced by in. Either may be nil.
 func (s instanceState) indexInstance(old, in *Instance) {
-	if old == nil || in == nil || old.Spec.Name != in.Spec.Name {
+	if old == nil || in == nil || old.Spec.Name != in.Spec.Name || old.Project != in.Project {
 		indexes := [...]*index[instanceEntry]{&s.t.newest, &s.t.newestInProject, &s.t.byName, &s.t.byNameInProject}
 		if old != nil {
 			entry := entryOf(old)

@@ -81,6 +81,8 @@ func (instanceTables) commands() []commandDef {
 			guards(VolumeImportCommands, keepsCopies, obeysLock),
 		op(KindChangeNIC, "ChangeNIC", instanceState.changeNIC).
 			guards(HardwareSettingCommands, keepsCopies, obeysLock),
+		op(KindTransferInstance, "TransferInstance", transactional(instanceState.transferInstance)).
+			guards(ProjectMoveCommands, keepsCopies, obeysLock),
 		op(KindRecordLocalStop, "RecordLocalStop", instanceState.recordLocalStop).
 			guards(LocalStopCommands, reportedByHost, ignoresLock),
 		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium).

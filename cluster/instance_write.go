@@ -4,7 +4,7 @@ import "iter"
 
 func nodeKey(n NodeID, i InstanceID) string { return key(string(n), string(i)) }
 
-// putInstance stores an instance. Its ID, project and time of creation never change.
+// putInstance stores an instance. Its ID and time of creation never change.
 func (s instanceState) putInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	old, had := s.t.instances.Set(in.ID, in)
@@ -108,7 +108,7 @@ func (s instanceState) account(old, in *Instance) {
 	if in != nil {
 		after = in.claims()
 	}
-	if old != nil && in != nil && before == after && old.charged() == in.charged() {
+	if old != nil && in != nil && before == after && old.charged() == in.charged() && old.Project == in.Project {
 		return
 	}
 	if old != nil {

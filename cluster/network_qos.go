@@ -121,14 +121,6 @@ func (v *View) QoSRules(p *Port) []QoSRule {
 	return policy.Rules
 }
 
-// checkUpgraded refuses a feature until all nodes know its version of the command set.
-func (t *tables) checkUpgraded(version uint32, feature string) *Error {
-	if !t.allKnow(version) {
-		return Errorf(Conflict, "%s cannot be used until all nodes are upgraded.", feature)
-	}
-	return nil
-}
-
 func (s networkState) saveQoSPolicy(o *PutQoSPolicy) ([]string, *Error) {
 	p := o.Policy
 	old, exists := lookup(&s.t.qosPolicies, p.ID)

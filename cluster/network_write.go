@@ -43,7 +43,7 @@ func (s networkState) dropSubnet(n *Subnet) {
 	s.segmentChanged(n.Network)
 }
 
-// putPort stores a port. Whoever replaces one gives the same network and project.
+// putPort stores a port. Whoever replaces one gives the same network.
 func (s networkState) putPort(p *Port) {
 	if old, ok := s.t.ports.Get(p.ID); ok {
 		s.dropPort(old)

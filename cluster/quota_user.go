@@ -128,7 +128,7 @@ func (s quotaState) dropUserQuotas(which func(*Quota) bool) {
 
 // accountUser moves what an instance takes of its user's quota from how it was to how it is; nil: not there.
 func (s quotaState) accountUser(old, in *Instance) {
-	if old != nil && in != nil && old.charged() == in.charged() {
+	if old != nil && in != nil && old.charged() == in.charged() && old.Project == in.Project {
 		return
 	}
 	if old != nil {

@@ -72,6 +72,7 @@ type Op interface {
 //	730-734  the slots of guests' devices
 //	750-754  imports that nodes run
 //	780-784  scrubs
+//	830-839  directories, operators, recovery codes and moves to another project
 //	860-864  templates
 type Kind uint16
 

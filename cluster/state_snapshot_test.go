@@ -37,6 +37,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.now = w.now.Add(DeletedMemory + time.Hour)
 	w.do(&PutPort{Port: *somePort("alone", "alone")})
 	w.active("a")
+	w.do(&PutServerGrant{Grant: ServerGrant{Server: "a", User: "u2"}})
 	w.do(w.saveFirmware("a", "variables", "keys"))
 	w.addObservedPort("a")
 	w.reports("a", power(PowerRunning))

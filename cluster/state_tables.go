@@ -34,6 +34,7 @@ type tables struct {
 	secretTables
 	accessRuleTables
 	federationTables
+	serverGrantTables
 	catalogTables
 	metadefTables
 	networkTables

@@ -395,6 +395,17 @@ const (
 	// BMCCommands gates BMCs, fencing through them, and the UUIDs of hosts.
 	BMCCommands uint32 = 16
 
+	// DirectoryCommands gates LDAP directories.
+	DirectoryCommands uint32 = 16
+	// OperatorCommands gates the role operator, grants on single servers, and administrators who enter
+	// a project in which they have no role.
+	OperatorCommands uint32 = 16
+	// RecoveryCodeCommands gates the recovery codes of second factors.
+	RecoveryCodeCommands uint32 = 16
+	// SessionCommands gates tokens that can be renewed.
+	SessionCommands uint32 = 16
+	// ProjectMoveCommands gates moving a server to another project.
+	ProjectMoveCommands uint32 = 16
 	// ShutdownCommands gates shutting the cluster down, and stops that fail at their time limit.
 	ShutdownCommands uint32 = 16
 

@@ -64,3 +64,11 @@ func (t *tables) allKnow(version uint32) bool {
 	}
 	return true
 }
+
+// checkUpgraded refuses a feature until all nodes know its version of the command set.
+func (t *tables) checkUpgraded(version uint32, feature string) *Error {
+	if !t.allKnow(version) {
+		return Errorf(Conflict, "%s cannot be used until all nodes are upgraded.", feature)
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+)
+
+// transferBackups moves the snapshots, the backups and the own schedules of a server to another project.
+// The data of a backup keeps the keys of the project that took it; see StoredBackup.Project.
+func (s backupState) transferBackups(x *transfer) *Error {
+	for _, old := range collect(s.t.snapshotsOfServer(x.server.ID)) {
+		if old.Status == ServerSnapshotCreating || s.t.isRestored(BackupID(old.ID)) {
+			return x.refuse("its snapshot %s is being created or read.", old.Name)
+		}
+		n := old.clone()
+		n.Project = x.to.ID
+		s.saveServerSnapshot(n)
+	}
+	if err := s.transferSchedules(x); err != nil {
+		return err
+	}
+	sources := []string{string(x.server.ID)}
+	for v := range resolved(&s.t.volumesOf, &s.t.volumes, string(x.server.ID)+sep) {
+		sources = append(sources, string(v.ID))
+	}
+	for _, source := range sources {
+		q := BackupQuery{Project: x.from.ID, Source: source}
+		for _, b := range collect(s.t.findBackups(q)) {
+			if b.Status == BackupCreating || b.Status == BackupRestoring || s.t.isRestored(b.ID) {
+				return x.refuse("one of its backups is being created or restored. Try again when that has ended.")
+			}
+			s.saveBackup(s.t.backupFor(x, b))
+		}
+		for _, b := range chosen(&s.t.deletedBackups, q.selects) {
+			s.putDeletedBackup(s.t.backupFor(x, b))
+		}
+	}
+	return nil
+}
+
+// backupFor returns a backup as it will be in the new project. If its schedule stays behind, the backup
+// names one that does not exist, so that the former project's retention cannot delete it.
+func (t *tables) backupFor(x *transfer, old *Backup) *Backup {
+	b := *old
+	b.Project = x.to.ID
+	if schedule, ok := t.backupSchedules.Get(b.Schedule); ok && schedule.Project == x.from.ID {
+		b.Schedule = derivedUUID(b.Schedule, "transferred")
+	}
+	return &b
+}
+
+func (s backupState) transferSchedules(x *transfer) *Error {
+	for _, old := range collect(s.t.backupSchedulesOf(x.from.ID)) {
+		if old.Of.Server != x.server.ID {
+			continue
+		}
+		b := *old
+		b.Project, b.Revision = x.to.ID, s.t.meta.Index
+		if _, taken := s.t.scheduleNames.Get(b.nameKey()); taken {
+			return x.refuse("the project has a backup schedule named %s too. Rename one of them first.", b.Name)
+		}
+		if len(collect(s.t.backupSchedulesOf(b.Project))) >= MaxBackupSchedules {
+			return x.refuse("the project has %d backup schedules, which is the limit.", MaxBackupSchedules)
+		}
+		s.putBackupSchedule(&b)
+	}
+	return nil
+}
+
+func (t *tables) scheduleTransferNotes(x *transfer) (notes []string) {
+	for b := range t.backupSchedulesOf(x.from.ID) {
+		if b.Of.Project || b.Of.Tag != "" && slices.Contains(x.server.Spec.Tags, b.Of.Tag) {
+			notes = append(notes, fmt.Sprintf("The backup schedule %s of project %s no longer saves it, and no longer deletes its old backups.", b.Name, x.from.Name))
+		}
+	}
+	return notes
+}
