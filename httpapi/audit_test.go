@@ -92,7 +92,7 @@ func TestAudit_EveryWriteRouteMakesOneEvent(t *testing.T) {
 	keystone, tried := a.keystoneToken(), 0
 	readable, parameter := regexp.MustCompile(`^[a-z][a-z0-9_]+\.[a-z][a-z0-9_]+$`), regexp.MustCompile(`\{[^}]+\}`)
 	// These change nothing, or make an event only once the body has named a user.
-	silent := regexp.MustCompile(`^POST /identity/v3/(auth/tokens|ec2tokens|s3tokens|users/\{user\}/password)$|/auth/sso/|/protocols/.*/auth$`)
+	silent := regexp.MustCompile(`^POST /identity/v3/(auth/tokens(/renew)?|ec2tokens|s3tokens|users/\{user\}/password)$|/auth/sso/|/protocols/.*/auth$`)
 	for service, router := range a.routers {
 		err := chi.Walk(router.(chi.Routes), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 			route = service + strings.ReplaceAll(route, "/*/", "/")

@@ -18,6 +18,7 @@ import (
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/internal/failoverhold"
 	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/people"
 	"github.com/kilonova/kilonova/node/lease"
 )
 
@@ -142,6 +143,7 @@ func (n *node) grantLeases(ctx context.Context) {
 	defer wg.Wait()
 	defer end()
 	wg.Go(func() { n.leadBMCFences(ctx) })
+	wg.Go(func() { people.Run(ctx, n.state, n.cfg.Log) })
 	<-ctx.Done()
 }
 

@@ -20,11 +20,11 @@ func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, re
 	n.exportCertificateExpiries()
 	public := promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{})
 	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {
-		if c == nil || c.RequireReader() != nil {
+		if c == nil || c.RequireReader() != nil && !c.OnlyServers() {
 			return public
 		}
 		instances := prometheus.NewRegistry()
-		instances.MustRegister(recorder.InstanceMetrics(c.Sees))
+		instances.MustRegister(recorder.InstanceMetrics(c.SeesServer))
 		return promhttp.HandlerFor(prometheus.Gatherers{n.metrics, instances}, promhttp.HandlerOpts{})
 	})
 }

@@ -33,7 +33,8 @@ type Events struct {
 // eventQuery selects events.
 type eventQuery struct {
 	admin   bool
-	project cluster.ProjectID // "": all events
+	project cluster.ProjectID           // "": all events
+	only    map[cluster.InstanceID]bool // see onlyServers
 
 	object, objectType, user, result string
 	actions                          []string // prefixes; none: all
@@ -49,7 +50,8 @@ type eventQuery struct {
 // matches reports whether an event passes the filters. The notice of dropped events passes those
 // that the dropped events could have passed.
 func (q *eventQuery) matches(e *cluster.LogEvent) bool {
-	if e.Time < q.since {
+	hidden := q.only != nil && e.Action != cluster.ActionEventsDropped && (e.ObjectType != "server" || !q.only[cluster.InstanceID(e.Object)])
+	if e.Time < q.since || hidden {
 		return false
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
@@ -128,7 +130,7 @@ func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, er
 	if err != nil {
 		return nil, nil, err
 	}
-	switch q.admin = all; {
+	switch q.admin, q.only = all, s.onlyServers(r); {
 	case !view.AllKnow(cluster.EventCommands):
 		return nil, nil, cluster.Errorf(cluster.Conflict, "Events are not recorded until all nodes are upgraded.")
 	case q.after > view.LastEventID():

@@ -121,6 +121,10 @@ func (s *server) streamEvents(w http.ResponseWriter, r *http.Request, q *eventQu
 // mayStream reports whether the caller still has the rights that the stream began with.
 func (s *server) mayStream(r *http.Request, q *eventQuery, view *cluster.View) bool {
 	caller, err := rest.Revalidate(r, s.Backend, s.Verifier, view)
+	if err == nil && q.only != nil {
+		q.only = caller.Servers
+		return caller.OnlyServers()
+	}
 	return err == nil && (s.socket || caller.RequireReader() == nil && caller.Admin() == q.admin)
 }
 

@@ -120,7 +120,7 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 	}
 	var instances []*cluster.Instance
 	for id := range affected {
-		if in, ok := r.view.Instance(id); ok && r.sees(in.Project) && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
+		if in, ok := r.view.Instance(id); ok && r.seesServer(in) && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
 			instances = append(instances, in)
 		}
 	}
@@ -142,7 +142,9 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 			i.PendingCount++
 		}
 		if i.DownCount++; len(i.Down) < maxAffected {
-			s.Evacuation, s.Backup = evacuationOf(r.view, in, n), newestBackup(r.view, in)
+			if s.Evacuation = evacuationOf(r.view, in, n); r.sees(in.Project) {
+				s.Backup = newestBackup(r.view, in)
+			}
 			s.KeptCopies = len(in.Copies.Kept)
 			i.Down = append(i.Down, s)
 		}

@@ -37,6 +37,8 @@ type BackupTargetSummary struct {
 
 var (
 	settingsBody    = object{"settings": clusterapi.Settings{}}
+	operatorsBody   = object{"operators": []clusterapi.Operator{}}
+	transferBody    = object{"transfer": clusterapi.Transfer{}}
 	usageBody       = object{"usage": clusterapi.Usage{}}
 	poolRequest     = object{"ceph_pool": clusterapi.CephPoolChange{}}
 	poolBody        = object{"ceph_pool": clusterapi.CephPool{}}
@@ -104,6 +106,11 @@ var operations = []operation{
 	{"DELETE /instances/{instance}/copies/{copy}", admin, 204, nil, nil, "Delete a kept copy of a server's disks", ""},
 	{"POST /instances/{instance}/recover", admin, 204, clusterapi.ServerRecovery{}, nil, "Start a server from a copy of its disks", ""},
 	{"GET /instances/{instance}/scrub", admin, 200, nil, clusterapi.Scrub{}, "Show the comparison of a server's copies", ""},
+	{"GET /instances/{instance}/operators", admin, 200, nil, operatorsBody, "List a server's operators", ""},
+	{"POST /instances/{instance}/operators", admin, 200, object{"operator": clusterapi.NewOperator{}}, operatorsBody, "Add an operator", ""},
+	{"DELETE /instances/{instance}/operators/{operator}", admin, 204, nil, nil, "Remove an operator", ""},
+	{"GET /instances/{instance}/transfer?project", admin, 200, nil, transferBody, "Preview a move to another project", ""},
+	{"POST /instances/{instance}/transfer", admin, 200, object{"transfer": clusterapi.NewTransfer{}}, transferBody, "Move a server to another project", ""},
 	{"POST /instances/{instance}/scrub", admin, 204, nil, nil, "Compare a server's copies now", ""},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},
 

@@ -237,6 +237,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.instance("i2", e.Node.ID, &cluster.Explanation{Node: e.Node.ID})
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
+	e.exchangeServerAccess()
 	e.exchangeImports()
 	e.exchangeStoragePools()
 	e.exchangeBMCs()

@@ -146,13 +146,13 @@ func local(r *http.Request) cluster.By { return cluster.By{Request: rest.Request
 
 // scope returns whose objects a request may see: those of all projects for an administrator and on
 // the local socket, and otherwise those of the caller's project. It refuses a caller who may not
-// read in any project.
+// read in any project. One with only granted servers reaches only the routes that ask onlyServers.
 func (s *server) scope(r *http.Request) (all bool, project cluster.ProjectID, err error) {
 	if s.socket {
 		return true, "", nil
 	}
 	c := rest.CallerFrom(r.Context())
-	if err := c.RequireReader(); err != nil {
+	if err := c.RequireReader(); err != nil && !c.OnlyServers() {
 		return false, "", err
 	}
 	return c.Admin(), c.ProjectID(), nil
@@ -233,12 +233,11 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
 		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
 		r.Post("/users/{user}/reset-totp", handle(s.resetTOTP))
-		r.Get("/tokens", handle(s.listTokens))
-		r.Post("/tokens", reply(http.StatusCreated, s.createToken))
-		r.Delete("/tokens/{token}", handle(s.deleteToken))
+		s.joinTokenRoutes(r)
 		r.Get("/instances/{instance}/placement", handle(s.placement))
 		r.Get("/instances/{instance}/replica", handle(s.replica))
 		s.diskCopyRoutes(r)
+		s.serverAccessRoutes(r)
 	})
 	return r
 }
@@ -264,6 +263,12 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 func (s *server) overviewRoutes(r chi.Router) {
 	r.Get("/server-tree", s.scoped(s.serverTree))
 	r.Get("/capacity", s.scoped(s.showCapacity))
+}
+
+func (s *server) joinTokenRoutes(r chi.Router) {
+	r.Get("/tokens", handle(s.listTokens))
+	r.Post("/tokens", reply(http.StatusCreated, s.createToken))
+	r.Delete("/tokens/{token}", handle(s.deleteToken))
 }
 
 func (s *server) diskCopyRoutes(r chi.Router) {

@@ -22,7 +22,16 @@ type scopedRead struct {
 	*http.Request
 	view  *cluster.View
 	admin bool
-	own   cluster.ProjectID // empty on the local socket, and for a token of the whole system
+	own   cluster.ProjectID           // empty on the local socket, and for a token of the whole system
+	only  map[cluster.InstanceID]bool // see onlyServers
+}
+
+// onlyServers returns the granted servers of a caller who sees nothing else, and otherwise nil.
+func (s *server) onlyServers(r *http.Request) map[cluster.InstanceID]bool {
+	if s.socket || !rest.CallerFrom(r.Context()).OnlyServers() {
+		return nil
+	}
+	return rest.CallerFrom(r.Context()).Servers
 }
 
 // scoped serves a route for readers.
@@ -36,11 +45,17 @@ func (s *server) scoped(f func(*scopedRead) (any, error)) http.HandlerFunc {
 		if err != nil {
 			return nil, err
 		}
-		return f(&scopedRead{Request: r, view: view, admin: admin, own: own})
+		return f(&scopedRead{Request: r, view: view, admin: admin, own: own, only: s.onlyServers(r)})
 	})
 }
 
-func (r *scopedRead) sees(p cluster.ProjectID) bool { return r.admin || p != "" && p == r.own }
+func (r *scopedRead) sees(p cluster.ProjectID) bool {
+	return r.admin || p != "" && p == r.own && r.only == nil
+}
+
+func (r *scopedRead) seesServer(in *cluster.Instance) bool {
+	return r.sees(in.Project) || r.only[in.ID]
+}
 
 // visibleProject is the argument for those lists of a view that take "" for all projects.
 func (r *scopedRead) visibleProject() cluster.ProjectID {
@@ -52,7 +67,7 @@ func (r *scopedRead) visibleProject() cluster.ProjectID {
 
 // projectRef names a project, unless the caller may not see it.
 func (r *scopedRead) projectRef(id cluster.ProjectID) Ref {
-	if p, ok := r.view.Project(id); ok && r.sees(id) {
+	if p, ok := r.view.Project(id); ok && (r.sees(id) || id == r.own) {
 		return Ref{string(id), p.Name}
 	}
 	return Ref{}

@@ -22,7 +22,9 @@ type Found struct {
 	Address string `json:"address,omitempty"` // the address that matched
 }
 
-func (r *scopedRead) maySee(o *searchable) bool { return o.shared || r.sees(o.project) }
+func (r *scopedRead) maySee(o *searchable) bool {
+	return o.shared && r.only == nil || r.sees(o.project) || o.server && r.only[cluster.InstanceID(o.id)]
+}
 
 func (r *scopedRead) found(objectType string, o *searchable, address string) Found {
 	return Found{Type: objectType, ID: o.id, Name: o.name, Project: r.projectRef(o.project), Address: address}

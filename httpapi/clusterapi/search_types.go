@@ -12,6 +12,7 @@ type searchable struct {
 	id, name string
 	project  cluster.ProjectID // "": only administrators see the object, unless it is shared
 	shared   bool              // the caller may use it, whoever owns it
+	server   bool
 	address  string
 	ports    []cluster.PortID // their addresses count as the object's
 }
@@ -41,7 +42,7 @@ func typeOf[K ~string, T any](name string, get func(K) (*T, bool), all iter.Seq[
 }
 
 func describeInstance(in *cluster.Instance) searchable {
-	return searchable{id: string(in.ID), name: in.Spec.Name, project: in.Project, ports: in.Ports}
+	return searchable{id: string(in.ID), name: in.Spec.Name, project: in.Project, server: true, ports: in.Ports}
 }
 
 // searchTypes returns the types in the order of equally good results.

@@ -85,7 +85,7 @@ func (s *server) listTasks(r *scopedRead) (any, error) {
 
 // first reports whether the caller sees an object whose tasks have not been added yet.
 func (l *taskList) first(id string, project cluster.ProjectID) bool {
-	if l.seen[id] || !l.sees(project) {
+	if l.seen[id] || !l.sees(project) && !l.only[cluster.InstanceID(id)] {
 		return false
 	}
 	l.seen[id] = true

@@ -55,7 +55,7 @@ func (s *server) visibleInstance(r *http.Request) (view *cluster.View, in *clust
 	}
 	id := cluster.InstanceID(chi.URLParam(r, "instance"))
 	in, ok := view.Instance(id)
-	if !ok || !all && in.Project != project {
+	if !ok || !all && (in.Project != project || !rest.CallerFrom(r.Context()).SeesServer(in)) {
 		return nil, nil, false, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
 	return view, in, all, nil

@@ -22,12 +22,12 @@ const maxConsole = 100 << 10
 const DefaultConsoleLife = 10 * time.Minute
 
 var consoleActions = map[string]serverAction{
-	"os-getConsoleOutput": {rule: "os-console-output", who: member, guards: slowDespiteLock, body: consoleSchema, do: showConsole},
-	"os-getVNCConsole":    {rule: "os-remote-consoles", who: member, guards: despiteLock, until: 5, body: consoleTypes("novnc", "xvpvnc"), do: getConsole},
-	"os-getSPICEConsole":  {rule: "os-remote-consoles", who: member, guards: despiteLock, until: 5, body: consoleTypes("spice-html5"), do: getConsole},
-	"os-getRDPConsole":    {rule: "os-remote-consoles", who: member, guards: despiteLock, until: 5, body: consoleTypes("rdp-html5"), do: getConsole},
-	"os-getSerialConsole": {rule: "os-remote-consoles", who: member, guards: despiteLock, until: 5, body: consoleTypes("serial"), do: getConsole},
-	"os-getMKSConsole":    {rule: "os-remote-consoles", who: member, guards: despiteLock, until: 5, body: consoleTypes("webmks"), do: getConsole},
+	"os-getConsoleOutput": {rule: "os-console-output", who: operator, guards: slowDespiteLock, body: consoleSchema, do: showConsole},
+	"os-getVNCConsole":    {rule: "os-remote-consoles", who: operator, guards: despiteLock, until: 5, body: consoleTypes("novnc", "xvpvnc"), do: getConsole},
+	"os-getSPICEConsole":  {rule: "os-remote-consoles", who: operator, guards: despiteLock, until: 5, body: consoleTypes("spice-html5"), do: getConsole},
+	"os-getRDPConsole":    {rule: "os-remote-consoles", who: operator, guards: despiteLock, until: 5, body: consoleTypes("rdp-html5"), do: getConsole},
+	"os-getSerialConsole": {rule: "os-remote-consoles", who: operator, guards: despiteLock, until: 5, body: consoleTypes("serial"), do: getConsole},
+	"os-getMKSConsole":    {rule: "os-remote-consoles", who: operator, guards: despiteLock, until: 5, body: consoleTypes("webmks"), do: getConsole},
 }
 
 func consoleTypes(types ...any) *schema.Schema {

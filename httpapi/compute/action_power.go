@@ -11,10 +11,10 @@ import (
 )
 
 var powerActions = map[string]serverAction{
-	"os-start": {rule: "servers:start", who: member, guards: unlessLocked, do: startServer},
-	"os-stop":  {rule: "servers:stop", who: member, guards: unlessLocked, do: stopServer},
-	"reboot":   {rule: "servers:reboot", who: member, guards: unlessLocked, body: rebootSchema, do: rebootServer},
-	"powerOff": {rule: "servers:stop", who: member, guards: unlessLocked, do: powerOffServer},
+	"os-start": {rule: "servers:start", who: operator, guards: unlessLocked, do: startServer},
+	"os-stop":  {rule: "servers:stop", who: operator, guards: unlessLocked, do: stopServer},
+	"reboot":   {rule: "servers:reboot", who: operator, guards: unlessLocked, body: rebootSchema, do: rebootServer},
+	"powerOff": {rule: "servers:stop", who: operator, guards: unlessLocked, do: powerOffServer},
 }
 
 var rebootSchema = schema.Record(map[string]*schema.Schema{

@@ -9,10 +9,10 @@ import (
 
 // suspendActions keep a guest's memory while it does not run: pause in the host's memory, suspend on its disk.
 var suspendActions = map[string]serverAction{
-	"pause":   {rule: "os-pause-server:pause", who: member, guards: unlessLocked, do: changePower("pause", cluster.VMActive)},
-	"unpause": {rule: "os-pause-server:unpause", who: member, guards: unlessLocked, do: changePower("unpause", cluster.VMPaused)},
-	"suspend": {rule: "os-suspend-server:suspend", who: member, guards: unlessLocked, do: changePower("suspend", cluster.VMActive)},
-	"resume":  {rule: "os-suspend-server:resume", who: member, guards: unlessLocked, do: changePower("resume", cluster.VMSuspended)},
+	"pause":   {rule: "os-pause-server:pause", who: operator, guards: unlessLocked, do: changePower("pause", cluster.VMActive)},
+	"unpause": {rule: "os-pause-server:unpause", who: operator, guards: unlessLocked, do: changePower("unpause", cluster.VMPaused)},
+	"suspend": {rule: "os-suspend-server:suspend", who: operator, guards: unlessLocked, do: changePower("suspend", cluster.VMActive)},
+	"resume":  {rule: "os-suspend-server:resume", who: operator, guards: unlessLocked, do: changePower("resume", cluster.VMSuspended)},
 }
 
 // changePower makes the handler of a change of power that has a name, and one state to begin in.

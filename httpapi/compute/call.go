@@ -26,8 +26,9 @@ type links struct {
 type level int
 
 const (
-	anyone level = iota // everybody with a token
-	reader              // readers in a project, and administrators
+	anyone   level = iota // everybody with a token
+	reader                // readers in a project, and administrators
+	operator              // who may switch the power and use the consoles of the server in the path
 	member
 	admin
 )
@@ -100,7 +101,10 @@ func (c *call) allow(rule string, who level) error {
 func (c *call) may(who level) bool {
 	switch who {
 	case reader:
-		return c.Caller.Admin() || c.Caller.Project != nil && c.Caller.Has(cluster.RoleReader)
+		return c.Caller.Admin() || c.Caller.Project != nil && c.Caller.Has(cluster.RoleReader) || c.Caller.OnlyServers()
+	case operator:
+		id, _ := rest.CanonicalUUID(c.Param("server"))
+		return c.Caller.Operates(cluster.InstanceID(id))
 	case member:
 		return c.Caller.Admin() || c.Caller.Project != nil && c.Caller.Has(cluster.RoleMember)
 	case admin:

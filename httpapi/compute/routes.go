@@ -35,7 +35,7 @@ var serverRoutes = []route{
 	{post, "/servers/{server}/action", "servers:show", reader, 0, never, (*call).actOnServer},
 	{get, "/servers/{server}/os-instance-actions", "os-instance-actions:list", reader, 0, never, (*call).listActions},
 	{get, "/servers/{server}/os-instance-actions/{request}", "os-instance-actions:show", reader, 0, never, (*call).showAction},
-	{post, "/servers/{server}/remote-consoles", "os-remote-consoles", member, 6, never, (*call).createRemoteConsole},
+	{post, "/servers/{server}/remote-consoles", "os-remote-consoles", operator, 6, never, (*call).createRemoteConsole},
 	{get, "/servers/{server}/diagnostics", "os-server-diagnostics", admin, 0, never, (*call).showDiagnostics},
 	{get, "/servers/{server}/topology", "compute:server:topology:index", reader, 78, never, (*call).showTopology},
 }

@@ -79,6 +79,9 @@ func (c *call) serverQuery() (*serverQuery, error) {
 		}
 	}
 	q := &serverQuery{project: c.Caller.ProjectID(), page: page}
+	if c.Caller.OnlyServers() {
+		q.tests = append(q.tests, c.Caller.SeesServer)
+	}
 	for _, read := range []func(*serverQuery, url.Values) error{c.readScope, c.readTimes, c.readStates, c.readTexts, c.readFields, c.readTags} {
 		if err := read(q, v); err != nil {
 			return nil, err

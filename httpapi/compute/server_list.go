@@ -21,7 +21,7 @@ func (c *call) server() (*cluster.Instance, error) {
 		}
 		in, ok = c.View.Instance(cluster.InstanceID(canonical))
 	}
-	if !ok || !c.Caller.Sees(in.Project) {
+	if !ok || !c.Caller.SeesServer(in) {
 		return nil, noInstance(id)
 	}
 	return in, nil

@@ -178,7 +178,7 @@ func (c *call) marker(id string) (*cluster.Instance, error) {
 	if !ok {
 		in, ok = c.View.DeletedInstance(cluster.InstanceID(id))
 	}
-	if ok && c.Caller.Sees(in.Project) {
+	if ok && c.Caller.SeesServer(in) {
 		return in, nil
 	}
 	return nil, bad("marker [%s] not found", id)

@@ -3,6 +3,7 @@ package identity
 import (
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -10,6 +11,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/identity/internal/openid"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/directory"
 )
 
 // Config is what the service needs.
@@ -33,8 +35,11 @@ type server struct {
 	limiter *limiter
 
 	providers *openid.Clients
-	noRescope bool
-	outage    OutageDescriber
+
+	directories       directory.Client
+	askingDirectories atomic.Int32
+	noRescope         bool
+	outage            OutageDescriber
 }
 
 // Router gives the service. It expects to be mounted at /identity in a chi router, behind rest.RequestID.
@@ -68,6 +73,7 @@ func (s *server) authenticated(r chi.Router) {
 	r.Use(rest.Authenticate(s.backend, s.tokens, rest.KeystoneErrors))
 	r.Get("/auth/tokens", s.do(s.validateToken))
 	r.Delete("/auth/tokens", s.do(s.revokeToken))
+	r.Post("/auth/tokens/renew", s.do(s.renewToken))
 	r.Get("/auth/catalog", s.do(s.authCatalog))
 	r.Get("/auth/projects", s.do(s.authProjects))
 	r.Get("/auth/domains", s.do(s.authDomains))
@@ -91,6 +97,7 @@ func (s *server) authenticated(r chi.Router) {
 	s.roleRoutes(r)
 	s.assignmentRoutes(r)
 	s.providerRoutes(r)
+	s.directoryRoutes(r)
 }
 
 // do turns a handler that may fail into one that replies with its error.

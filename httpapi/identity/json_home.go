@@ -71,8 +71,14 @@ var homeResources = map[string]map[string]string{
 		"providers": providersPath, "provider": providersPath + "/{idp_id}",
 		"login_providers": "/auth/sso", "begin_login": "/auth/sso/{idp_id}/begin", "finish_login": "/auth/sso/{idp_id}/finish",
 	},
-	"KILONOVA-TOTP": {"enable": "/users/{user_id}/enable_totp", "disable": "/users/{user_id}/disable_totp"},
-	"s3tokens":      {"s3tokens": "/s3tokens"},
+	"KILONOVA-LDAP": {
+		"directories": directoriesPath, "directory": directoriesPath + "/{directory_id}", "test_directory": directoriesPath + "/{directory_id}/test",
+	},
+	"KILONOVA-SESSION": {"renew": "/auth/tokens/renew"},
+	"KILONOVA-TOTP": {
+		"enable": "/users/{user_id}/enable_totp", "disable": "/users/{user_id}/disable_totp", "recovery_codes": "/users/{user_id}/recovery_codes",
+	},
+	"s3tokens": {"s3tokens": "/s3tokens"},
 	"OS-TRUST": {
 		"trusts":      trustsPath,
 		"trust":       trustsPath + "/{trust_id}",

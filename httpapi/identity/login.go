@@ -164,12 +164,18 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if view, err = rest.View(r, s.backend); err != nil { // A directory's user may be new.
+		return err
+	}
 	if !rulesAllow(who.user, who.methods) {
 		return s.askForMoreMethods(w, r, view, who)
 	}
 	c, err := s.claim(view, who, &req.Auth.Scope)
 	if err != nil {
 		return err
+	}
+	if c.enter(r, view, who); who.password && who.parent == nil {
+		c.beginSession(r, view)
 	}
 	h, err := hold(view, c, c.Issued)
 	if err != nil {
@@ -252,6 +258,9 @@ func (s *server) prove(r *http.Request, view *cluster.View, in *identityInput, m
 func (s *server) provePassword(r *http.Request, view *cluster.View, ref *userRef) (*cluster.User, error) {
 	u := ref.find(view)
 	claimUser(r, u, cmp.Or(ref.Name, ref.ID))
+	if p, ok := ref.directoryOf(view, u); ok {
+		return s.proveInDirectory(r, view, p, ref)
+	}
 	who := clientOf(r, ref.account(u))
 	if err := s.limiter.allow(who, time.Now()); err != nil {
 		return nil, err

@@ -22,10 +22,11 @@ func (s *server) explainOutage(r *http.Request, in *identityInput, unavailable e
 		return unavailable
 	}
 	view, text := s.backend.Local(), s.outage.DescribeOutage()
-	if text == "" {
+	ref := &in.Password.User
+	if _, inDirectory := ref.directoryOf(view, ref.find(view)); text == "" || inDirectory {
 		return unavailable
 	}
-	u, err := s.provePassword(r, view, &in.Password.User)
+	u, err := s.provePassword(r, view, ref)
 	if err != nil || !rulesAllow(u, []string{methodPassword}) || !administersAProject(view, u) {
 		return unavailable
 	}

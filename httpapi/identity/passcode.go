@@ -76,6 +76,11 @@ func matchingStep(key []byte, passcode string, at time.Time) (found int64) {
 // is too easy to guess, and anyone could lock the user out with wrong ones.
 func (s *server) proveTOTP(r *http.Request, view *cluster.View, in *totpInput, p *proof) (*cluster.User, error) {
 	u := in.User.find(view)
+	if p.password && in.User.ID == "" { // A directory knows its user by several spellings of the name.
+		if _, ok := view.DirectoryOf(p.user.Domain); ok {
+			u = p.user
+		}
+	}
 	claimUser(r, u, cmp.Or(in.User.Name, in.User.ID))
 	if !p.password || u == nil || u.ID != p.user.ID {
 		return nil, refuse("passcode without the user's password")
@@ -100,22 +105,33 @@ func (s *server) usePasscode(ctx context.Context, view *cluster.View, u *cluster
 			try.Step = max(try.Step, matchingStep(key, passcode, time.Now()))
 		}
 	}
-	// rest.Change would answer a repeated Idempotency-Key with the first result, and so accept a
-	// passcode twice.
-	ctx, cancel := context.WithTimeout(ctx, passcodeTimeout)
-	defer cancel()
-	res, err := s.backend.Propose(ctx, cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: try})
-	switch {
-	case res.Err != nil && res.Err.Code == cluster.Forbidden:
+	if hash := recoveryHash(passcode); u.TOTP.Recovery.Has(hash) {
+		try.Recovery = hash
+	}
+	_, err := s.proposeUnaudited(ctx, try)
+	switch code := cluster.CodeOf(err); {
+	case code == cluster.Forbidden:
 		return lockedError(u)
-	case res.Err != nil:
+	case code == cluster.Conflict, code == cluster.NotFound:
 		return refuse("passcode was used before")
 	case err != nil:
 		return err
-	case try.Step == 0:
+	case try.Step == 0 && try.Recovery == "":
 		return refuse("wrong passcode")
 	}
 	return nil
+}
+
+// proposeUnaudited commits a step of a login, and returns the ID in its result. rest.Change would answer
+// a repeated Idempotency-Key with the first result, and so accept a passcode twice.
+func (s *server) proposeUnaudited(ctx context.Context, op cluster.Op) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, passcodeTimeout)
+	defer cancel()
+	res, err := s.backend.Propose(ctx, cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: op})
+	if res.Err != nil {
+		return "", res.Err
+	}
+	return made(res, ""), err
 }
 
 func lockedError(u *cluster.User) error {

@@ -327,7 +327,7 @@ func (s *server) authProjects(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.replyProjects(w, r, projectsOf(view, rest.CallerFrom(r.Context()).User.ID))
+	return s.replyProjects(w, r, enterable(r, view))
 }
 
 func (s *server) replyProjects(w http.ResponseWriter, r *http.Request, projects []*cluster.Project) error {

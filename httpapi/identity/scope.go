@@ -26,6 +26,9 @@ func (s *server) claim(view *cluster.View, p *proof, scope *scopeInput) (*claims
 		return c, bindCredential(view, c, p.cred, scope)
 	}
 	err := c.aim(view, p, scope)
+	if p.parent != nil && c.Trust == "" {
+		c.Until = p.parent.Until
+	}
 	if p.parent != nil && s.keepsScope(p.parent) && (err != nil || p.parent.scope() != c.scope() || c.Trust != "") { // whether there is such a scope is not told
 		return nil, cluster.Errorf(cluster.Forbidden, "You are not authorized to perform the requested action: rescope a scoped token.")
 	}
@@ -99,6 +102,9 @@ func findProject(view *cluster.View, scope *scopeInput) (cluster.ProjectID, erro
 		return "", refuse("unknown domain of a project")
 	}
 	p, ok := view.ProjectIn(d, ref.Name)
+	if _, ofDirectory := view.DirectoryOf(d); !ok && ofDirectory { // Many clients take one domain for user and project.
+		p, ok = view.ProjectNamed(ref.Name)
+	}
 	if !ok {
 		return "", refuse("unknown project")
 	}

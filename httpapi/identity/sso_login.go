@@ -39,19 +39,24 @@ func (s *server) ssoRoutes(r chi.Router) {
 	r.Post("/auth/sso/{idp}/finish", s.do(s.finishLogin))
 }
 
-// listLoginProviders gives a login page the enabled providers, and nothing of their configuration.
+// listLoginProviders gives a login page the enabled providers and directories, and none of their settings.
 func (s *server) listLoginProviders(w http.ResponseWriter, r *http.Request) error {
 	view, err := rest.View(r, s.backend)
 	if err != nil {
 		return err
 	}
-	all := []object{}
+	body := map[string][]object{"providers": {}}
 	for p := range view.IdentityProviders() {
-		if !p.Disabled {
-			all = append(all, object{"id": p.ID, "display_name": cmp.Or(p.DisplayName, p.ID)})
+		switch shown := (object{"id": p.ID, "display_name": cmp.Or(p.DisplayName, p.ID)}); {
+		case p.Disabled:
+		case p.Directory != nil:
+			shown["domain"] = refTo(view, p.Domain).Name
+			body["directories"] = append(body["directories"], shown)
+		default:
+			body["providers"] = append(body["providers"], shown)
 		}
 	}
-	rest.Reply(w, http.StatusOK, object{"providers": all})
+	rest.Reply(w, http.StatusOK, body)
 	return nil
 }
 
@@ -202,6 +207,7 @@ func (s *server) issueFederatedToken(w http.ResponseWriter, r *http.Request, p *
 	}
 	c := s.newClaims(view, cluster.UserID(made(res, "")), []string{methodOpenID})
 	c.expireBy(wholeSecond(c.Issued.Add(p.AuthorizationTTL)))
+	c.beginSession(r, view)
 	h, err := hold(view, c, c.Issued)
 	if err != nil {
 		return cluster.Errorf(cluster.Forbidden, "User %s is disabled.", user.Name)
@@ -230,10 +236,10 @@ func noMappedGroup(p *cluster.IdentityProvider, user openid.User) error {
 	return cluster.Errorf(cluster.Forbidden, "User %s is in no group that is mapped to a role. %s Ask an administrator for access.", user.Name, detail)
 }
 
-// federationOf returns the OS-FEDERATION member of a token's user, or nil for a local user.
+// federationOf returns the OS-FEDERATION member of a token's user, or nil for one with a password.
 func federationOf(view *cluster.View, id cluster.UserID) object {
 	f, ok := view.FederatedUser(id)
-	if !ok {
+	if !ok || protocolOf(view, f) != methodOpenID {
 		return nil
 	}
 	return object{"identity_provider": named{ID: f.Provider}, "protocol": named{ID: methodOpenID}, "groups": []named{}}
@@ -242,7 +248,7 @@ func federationOf(view *cluster.View, id cluster.UserID) object {
 // withFederation adds Keystone's "federated" member to the body of a federated user.
 func withFederation(view *cluster.View, id cluster.UserID, body object) object {
 	if f, ok := view.FederatedUser(id); ok {
-		body["federated"] = []object{{"idp_id": f.Provider, "protocols": []object{{"protocol_id": methodOpenID, "unique_id": f.Subject}}}}
+		body["federated"] = []object{{"idp_id": f.Provider, "protocols": []object{{"protocol_id": protocolOf(view, f), "unique_id": f.Subject}}}}
 	}
 	return body
 }
@@ -253,5 +259,12 @@ func (f filter) selectsAccount(view *cluster.View, id cluster.UserID) bool {
 	if !ok {
 		return !f.q.Has("idp_id") && !f.q.Has("protocol_id") && !f.q.Has("unique_id")
 	}
-	return f.is("idp_id", account.Provider) && f.is("protocol_id", methodOpenID) && f.is("unique_id", account.Subject)
+	return f.is("idp_id", account.Provider) && f.is("protocol_id", protocolOf(view, account)) && f.is("unique_id", account.Subject)
+}
+
+func protocolOf(view *cluster.View, f *cluster.FederatedUser) string {
+	if p, ok := view.IdentityProvider(f.Provider); ok && p.Directory != nil {
+		return "ldap"
+	}
+	return methodOpenID
 }

@@ -94,7 +94,9 @@ func (s *server) listProviders(w http.ResponseWriter, r *http.Request) error {
 	}
 	all := []object{}
 	for p := range view.IdentityProviders() {
-		all = append(all, renderProvider(r, view, p))
+		if p.Directory == nil {
+			all = append(all, renderProvider(r, view, p))
+		}
 	}
 	rest.Reply(w, http.StatusOK, object{"providers": all})
 	return nil
@@ -113,7 +115,7 @@ func (s *server) findProvider(r *http.Request, id string) (*cluster.View, *clust
 		return nil, nil, err
 	}
 	p, ok := view.IdentityProvider(id)
-	if !ok {
+	if !ok || p.Directory != nil {
 		return nil, nil, missing("identity provider", id)
 	}
 	return view, p, nil
@@ -184,7 +186,7 @@ func (s *server) updateProvider(w http.ResponseWriter, r *http.Request) error {
 	}
 	_, err = rest.Update(r, s.backend, func(view *cluster.View) (cluster.Op, error) {
 		old, ok := view.IdentityProvider(id)
-		if !ok {
+		if !ok || old.Directory != nil {
 			return nil, missing("identity provider", id)
 		}
 		if in.Revision != nil && *in.Revision != old.Revision && !rest.Repeats(r, view) {
@@ -212,7 +214,7 @@ func (s *server) deleteProvider(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	id := chi.URLParam(r, "idp")
-	if !view.AllKnow(cluster.FederationCommands) {
+	if p, ok := view.IdentityProvider(id); !view.AllKnow(cluster.FederationCommands) || ok && p.Directory != nil {
 		return missing("identity provider", id)
 	}
 	if _, err := rest.Change(r, s.backend, &cluster.DeleteIdentityProvider{ID: id}); err != nil {

@@ -1,7 +1,9 @@
 package identity
 
 import (
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -59,6 +61,8 @@ type tokenBody struct {
 	Catalog    []catalogEntry    `json:"catalog,omitzero"`
 	Credential *tokenCredential  `json:"application_credential,omitempty"`
 	Trust      *tokenTrust       `json:"OS-TRUST:trust,omitempty"`
+
+	Servers []cluster.InstanceID `json:"granted_servers,omitempty"` // Kilonova's own
 }
 
 func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *holding) tokenBody {
@@ -66,6 +70,7 @@ func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *
 		Methods:  c.Methods,
 		User:     tokenUser{Domain: refTo(view, h.user.Domain), ID: string(h.user.ID), Name: h.user.Name, Federation: federationOf(view, h.user.ID)},
 		AuditIDs: c.shownAudit(), Expires: rest.Keystone(c.Expires), Issued: rest.Keystone(c.Issued),
+		Servers: slices.Sorted(maps.Keys(h.servers)),
 	}
 	if h.project != nil {
 		no := false
@@ -118,6 +123,8 @@ func (s *server) subject(r *http.Request, action string) (*claims, *holding, err
 		return c, h, nil
 	case action == "revoke_token":
 		return c, h, requireSelfOrAdmin(r, h.user.ID, action)
+	case len(h.effective) == 0 && len(h.servers) > 0: // Another service might take its project for a role there.
+		return nil, nil, cluster.Errorf(cluster.NotFound, "Failed to validate token")
 	case caller.Has(rest.RoleService):
 		return c, h, nil
 	}
@@ -148,7 +155,7 @@ func (s *server) revokeToken(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := rest.Change(r, s.backend, &cluster.RevokeToken{Revocation: cluster.Revocation{Token: c.id(), Expires: c.lastValidation()}}); err != nil {
+	if _, err := rest.Change(r, s.backend, &cluster.RevokeToken{Revocation: cluster.Revocation{Token: c.id(), Expires: c.revokedUntil()}}); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)

@@ -50,6 +50,9 @@ type claims struct {
 	Trust cluster.TrustID `json:"t,omitempty"` // then User is its trustee
 	Key   string          `json:"k,omitempty"` // the ID of the EC2 credential that it was issued for
 	Grace bool            `json:"g,omitempty"` // its revocation is kept until expiredWindow after its expiry
+
+	Until   cluster.Time `json:"r,omitempty"` // it can be renewed until then; needs cluster.SessionCommands
+	Entered bool         `json:"n,omitempty"` // an administrator needs no role in Project; needs cluster.OperatorCommands
 }
 
 // expireBy makes the token expire no later than t, unless t is 0.

@@ -19,13 +19,17 @@ func (s *server) totpRoutes(r chi.Router) {
 		"A delegated token cannot change a second factor"))
 	r.Post("/users/{user}/enable_totp", s.do(s.enableTOTP))
 	r.Post("/users/{user}/disable_totp", s.do(s.disableTOTP))
+	r.Get("/users/{user}/recovery_codes", s.do(s.countRecoveryCodes))
+	r.Post("/users/{user}/recovery_codes", s.do(s.replaceRecoveryCodes))
 }
 
-// totpChange is the body of both routes, below the key "totp".
+// totpChange is the body of the routes, below the key "totp".
 type totpChange struct {
 	Password string `json:"password"`
 	Passcode string `json:"passcode"`
 	Secret   string `json:"secret"` // only to enable
+	// RecoveryCodes asks for codes in the response to enabling. It is ignored until all nodes are upgraded.
+	RecoveryCodes bool `json:"recovery_codes"`
 }
 
 // readTOTPChange reads a request about the caller's own second factor, and checks its password.
@@ -65,7 +69,7 @@ func asForbidden(err error, message string) error {
 // enableTOTP stores a secret once a passcode shows that the user's device has it. That passcode is
 // not used up, so the client can log in with it again at once.
 func (s *server) enableTOTP(w http.ResponseWriter, r *http.Request) error {
-	_, u, in, err := s.readTOTPChange(r)
+	view, u, in, err := s.readTOTPChange(r)
 	if err != nil {
 		return err
 	}
@@ -80,8 +84,17 @@ func (s *server) enableTOTP(w http.ResponseWriter, r *http.Request) error {
 	case matchingStep(key, in.Passcode, time.Now()) == 0:
 		return cluster.Errorf(cluster.Invalid, "The passcode is wrong. Check that the device has this secret and the right time.")
 	}
-	_, err = rest.Change(r, s.backend, &cluster.EnableTOTP{User: u.ID, Revision: u.Revision, Credential: rest.NewHexID(), Secret: in.Secret})
-	return s.replyDone(w, r, err)
+	op := &cluster.EnableTOTP{User: u.ID, Revision: u.Revision, Credential: rest.NewHexID(), Secret: in.Secret}
+	var codes []string
+	if in.RecoveryCodes && view.AllKnow(cluster.RecoveryCodeCommands) {
+		codes, op.Recovery = newRecoveryCodes()
+		r.Header.Del(rest.IdempotencyKeyHeader) // A repetition would show codes that were never stored.
+	}
+	if _, err = rest.Change(r, s.backend, op); err != nil || codes == nil {
+		return s.replyDone(w, r, err)
+	}
+	replyRecoveryCodes(w, codes)
+	return nil
 }
 
 func (s *server) disableTOTP(w http.ResponseWriter, r *http.Request) error {

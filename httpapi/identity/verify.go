@@ -21,7 +21,7 @@ func (t *Tokens) Verify(view *cluster.View, token string, now time.Time) (*rest.
 	}
 	return &rest.Caller{
 		User: h.user, Project: h.project, Domain: c.Domain, System: c.System, Roles: h.effective, TokenID: c.id(),
-		Trust: c.Trust, Credential: c.Cred, AccessRules: h.rules,
+		Trust: c.Trust, Credential: c.Cred, AccessRules: h.rules, Servers: h.servers,
 	}, nil
 }
 
@@ -32,7 +32,8 @@ type holding struct {
 	cred      *cluster.Credential
 	rules     []*cluster.AccessRule // of cred
 	trust     *cluster.Trust
-	effective []*cluster.Role // with all that they imply
+	effective []*cluster.Role             // with all that they imply
+	servers   map[cluster.InstanceID]bool // that are granted to the user in the project
 }
 
 // hold decides whether claims still hold, and what they give.
@@ -74,7 +75,7 @@ func hold(view *cluster.View, c *claims, now cluster.Time) (*holding, error) {
 	if h.cred != nil {
 		h.effective = view.Effective(slices.DeleteFunc(h.effective, func(r *cluster.Role) bool { return !slices.Contains(h.cred.Roles, r.ID) }))
 	}
-	if len(h.effective) == 0 {
+	if h.withoutRole(view, c); len(h.effective) == 0 && len(h.servers) == 0 {
 		return nil, refuse("user has no role in the token's scope")
 	}
 	return h, nil

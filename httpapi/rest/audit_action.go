@@ -27,6 +27,7 @@ const loginAction = "user.login"
 // readOnlyActions are POST and PUT requests that change nothing. They make no event.
 var readOnlyActions = map[string]bool{
 	"server.get_console_output": true, "volume.show_image_metadata": true, "ec2token.create": true, "s3token.create": true,
+	"token.renew": true,
 }
 
 // failureOnlyActions make an event only if they fail. Logins are too frequent, and the cluster
@@ -85,6 +86,7 @@ var pathRewrites = [][2]string{
 	{"backup", "clusters/backup"},
 	{"keys/{keys}/rotate", "clusters/rotate_keys/{keys}"},
 	{"system", "systems"},
+	{"ldap/directories", "directories"},
 	{"sso/providers", "identity_providers"},
 	{"sso/{idp}/finish", "tokens"},
 	{"identity_providers/{idp}/protocols/{protocol}", "tokens"},
@@ -94,6 +96,7 @@ var pathRewrites = [][2]string{
 var actionRenames = map[string]string{
 	"token.create":                    loginAction,
 	"token.delete":                    "token.revoke",
+	"user.add_recovery_code":          "user.replace_recovery_codes",
 	"user.add_password":               "user.change_password",
 	"server.add_interface":            "server.attach_interface",
 	"server.remove_interface":         "server.detach_interface",

@@ -56,6 +56,9 @@ func authenticate(r *http.Request, b Backend, v Verifier) (*Caller, error) {
 	x := exchangeOf(r)
 	caller.RequestID = x.requestID
 	x.caller = caller
+	if err := checkGrantRoute(r, caller); err != nil {
+		return nil, err
+	}
 	if x.admission != nil {
 		x.admission.learn(token, caller)
 	}

@@ -20,6 +20,8 @@ type Caller struct {
 	Trust       cluster.TrustID       // that the token was issued for; "": none
 	Credential  cluster.CredentialID  // the application credential that it was issued for; "": none
 	AccessRules []*cluster.AccessRule // if there are any, Authenticate refuses all other requests
+
+	Servers map[cluster.InstanceID]bool // those of the project that are granted to the user; see OnlyServers
 }
 
 // Has tells whether the caller holds a role, implied ones included.
@@ -57,7 +59,9 @@ func (c *Caller) require(role string) error {
 }
 
 // Sees tells whether the caller may know that something of a project exists. What it may not see is 404.
-func (c *Caller) Sees(p cluster.ProjectID) bool { return c.Admin() || p != "" && p == c.ProjectID() }
+func (c *Caller) Sees(p cluster.ProjectID) bool {
+	return c.Admin() || p != "" && p == c.ProjectID() && !c.OnlyServers()
+}
 
 type callerKey struct{}
 

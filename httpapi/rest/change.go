@@ -180,6 +180,13 @@ func View(r *http.Request, b Backend) (*cluster.View, error) {
 	return v, nil
 }
 
+// Refresh makes this node's latest view that of the request, which has proposed a command without Change.
+func Refresh(r *http.Request, b Backend) *cluster.View {
+	x := exchangeOf(r)
+	x.view = b.Local()
+	return x.view
+}
+
 // Await holds a request until this node's view is as done wants it, or for some time at most; what it reads next is new. Its slot serves others meanwhile. Unavailable
 // without a quorum, in the time that clients are promised.
 func Await(r *http.Request, b Backend, most time.Duration, done func(*cluster.View) bool) error {

@@ -18,8 +18,9 @@ import (
 
 // Route is the guards of one request.
 type Route struct {
-	Class  admission.Class
-	Server string // the ID of the server whose lock stops the request; empty if only its commands decide
+	Class   admission.Class
+	Server  string // the ID of the server whose lock stops the request; empty if only its commands decide
+	Pattern string // the method and the path, as Declared returns them
 }
 
 type declaration struct {
@@ -79,8 +80,9 @@ func Find(service string, r *http.Request) (Route, bool) {
 	all, patterns := table()
 	method, path := Normalize(service, r.Method, cmp.Or(r.URL.RawPath, r.URL.Path))
 	match := chi.NewRouteContext()
-	d, ok := all[method+" "+patterns.Find(match, method, path)]
-	return Route{d.class, match.URLParam(d.lock)}, ok
+	pattern := method + " " + patterns.Find(match, method, path)
+	d, ok := all[pattern]
+	return Route{d.class, match.URLParam(d.lock), pattern}, ok
 }
 
 // Declared returns the method and the pattern of every declared route, sorted.

@@ -225,6 +225,9 @@ func (p *Planner) securityGroup(ref cluster.SavedReference) (cluster.SecurityGro
 	}
 	var found []cluster.SecurityGroupID
 	for g := range p.View.SecurityGroupsOf(p.Project) {
+		if ref.ID != "" && g.Name == ref.Name+" from "+p.Backup.Saved.ProjectName { // the copy that a move to this project made
+			return g.ID, nil
+		}
 		if g.Name == ref.Name {
 			found = append(found, g.ID)
 		}

@@ -102,7 +102,7 @@ func (c *Cloud) Verify(view *cluster.View, token string, _ time.Time) (*rest.Cal
 		}
 	}
 	caller.Roles = view.Effective(view.RolesAt(u.ID, cluster.Place{Project: caller.ProjectID()}))
-	if len(caller.Roles) == 0 {
+	if caller.Servers = view.GrantedServers(u.ID, caller.ProjectID()); len(caller.Roles)+len(caller.Servers) == 0 {
 		return nil, refused
 	}
 	return caller, nil

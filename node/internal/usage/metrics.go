@@ -86,13 +86,13 @@ func (r *Recorder) HostMetrics() prometheus.Collector {
 	})
 }
 
-// InstanceMetrics exports the latest samples of this node's instances in the projects that visible
+// InstanceMetrics exports the latest samples of this node's instances that visible
 // accepts. It leaves out their usage while the hypervisor cannot be sampled.
-func (r *Recorder) InstanceMetrics(visible func(cluster.ProjectID) bool) prometheus.Collector {
+func (r *Recorder) InstanceMetrics(visible func(*cluster.Instance) bool) prometheus.Collector {
 	return collector(func(out chan<- prometheus.Metric) {
 		view := r.cfg.Cluster.Local()
 		for in := range view.InstancesOn(r.cfg.Node) {
-			if !visible(in.Project) {
+			if !visible(in) {
 				continue
 			}
 			project := ""

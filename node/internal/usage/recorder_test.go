@@ -187,7 +187,7 @@ func TestInstanceMetrics_EscapeNamesAndExpire(t *testing.T) {
 	f.sample(3)
 	scrape := func() string {
 		registry, w := prometheus.NewRegistry(), httptest.NewRecorder()
-		registry.MustRegister(f.here.InstanceMetrics(func(cluster.ProjectID) bool { return true }))
+		registry.MustRegister(f.here.InstanceMetrics(func(*cluster.Instance) bool { return true }))
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
 		return w.Body.String()
 	}

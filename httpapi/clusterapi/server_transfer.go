@@ -1,0 +1,88 @@
+package clusterapi
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// NewTransfer asks to move a server to another project, below the key "transfer". Both fields take an
+// ID or a name.
+type NewTransfer struct {
+	Project string `json:"project"`
+	Network string `json:"network,omitempty"` // for the NICs whose network the project cannot use
+}
+
+// Transfer describes the move of a server to another project, below the key "transfer".
+type Transfer struct {
+	Project Ref      `json:"project"`
+	Notes   []string `json:"notes"` // what else changes
+	// LostNetworks are the server's networks that the project cannot use, and Networks those that it can.
+	LostNetworks []Ref `json:"lost_networks"`
+	Networks     []Ref `json:"networks"`
+}
+
+func (c *backupCall) describeTransfer(in *cluster.Instance, project string) (*Transfer, error) {
+	if project == "" {
+		return nil, cluster.Errorf(cluster.Invalid, "The move needs a project.")
+	}
+	id, err := c.findProject(project)
+	if err != nil {
+		return nil, err
+	}
+	to, _ := c.view.Project(id)
+	x := &Transfer{Project: Ref{string(id), to.Name}, Notes: append([]string{}, c.view.TransferNotes(in, to)...), LostNetworks: []Ref{}, Networks: []Ref{}}
+	ports := c.view.PortsWithSubports(in)
+	for n := range c.view.Networks() {
+		if ref := (Ref{string(n.ID), n.Name}); c.view.MayUseNetwork(id, n) {
+			x.Networks = append(x.Networks, ref)
+		} else if slices.ContainsFunc(ports, func(p *cluster.Port) bool { return p.Network == n.ID }) {
+			x.LostNetworks = append(x.LostNetworks, ref)
+		}
+	}
+	return x, nil
+}
+
+func (c *backupCall) previewTransfer() (any, error) {
+	in, err := c.pathServer()
+	if err != nil {
+		return nil, err
+	}
+	x, err := c.describeTransfer(in, c.r.URL.Query().Get("project"))
+	return map[string]*Transfer{"transfer": x}, err
+}
+
+func (c *backupCall) transferServer() (any, error) {
+	in, err := c.pathServer()
+	body, bodyErr := rest.DecodeStrict[struct {
+		Transfer NewTransfer `json:"transfer"`
+	}](c.r)
+	if err = cmp.Or(err, bodyErr); err != nil {
+		return nil, err
+	}
+	x, err := c.describeTransfer(in, body.Transfer.Project)
+	if err != nil {
+		return nil, err
+	}
+	op := &cluster.TransferInstance{ID: in.ID, By: c.by(c.r), Project: cluster.ProjectID(x.Project.ID)}
+	if text := body.Transfer.Network; text != "" {
+		var found []*Ref
+		for _, n := range x.Networks {
+			if n.ID == text || n.Name == text {
+				found = append(found, &n)
+			}
+		}
+		if len(found) == 0 {
+			return nil, cluster.Errorf(cluster.NotFound, "Project %s has no network %.64q that it can use.", x.Project.Name, text)
+		}
+		n, err := only("Network", text, found, func(n *Ref) string { return n.ID })
+		if err != nil {
+			return nil, err
+		}
+		op.Network = cluster.NetworkID(n.ID)
+	}
+	_, err = c.change(op)
+	return map[string]*Transfer{"transfer": x}, err
+}
