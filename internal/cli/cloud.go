@@ -22,8 +22,9 @@ const computeVersion = "2.74"
 
 // cloudFlags are the flags that all commands share which use the cloud through OpenStack's API.
 type cloudFlags struct {
-	cloudName string
-	fixed     func(context.Context) (*cloud, error) // if set, it replaces the search for credentials
+	cloudName  string
+	loginQuery string                                // of the requests for a token
+	fixed      func(context.Context) (*cloud, error) // if set, it replaces the search for credentials
 }
 
 func (f *cloudFlags) add(cmd *cobra.Command) {
@@ -88,7 +89,7 @@ func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.logIn(cmd, creds)
+	return f.logInToProject(cmd, creds)
 }
 
 func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error) {
@@ -104,6 +105,9 @@ func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error
 	nodes := newNodeSet(creds, transport)
 	if nodes != nil {
 		next = &failoverTransport{nodes: nodes, notes: cmd.ErrOrStderr()}
+	}
+	if f.loginQuery != "" {
+		next = loginQueryTransport{next, f.loginQuery}
 	}
 	httpClient := http.Client{Transport: &retryTransport{next: next, notes: cmd.ErrOrStderr()}}
 	creds.Auth.AllowReauth = creds.Auth.TokenID == "" // a long --wait may outlive its token

@@ -115,7 +115,7 @@ func connectCluster(cmd *cobra.Command) (*clusterClient, error) {
 	if flag := cmd.Flags().Lookup("os-cloud"); flag != nil {
 		f.cloudName = flag.Value.String()
 	}
-	if f.cloudName == "" {
+	if f.cloudName == "" && projectToEnter(cmd) == "" { // The local socket is in no project.
 		var err error
 		if dir, err = dataDir(cmd.Flags()); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func connectCluster(cmd *cobra.Command) (*clusterClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := f.logIn(cmd, creds)
+	c, err := f.logInToProject(cmd, creds)
 	if err != nil {
 		return nil, err
 	}

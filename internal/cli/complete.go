@@ -47,6 +47,8 @@ var listers = map[string]lister{
 		all, err := c.recycleBin(ctx, false)
 		return namesOf(all, func(s clusterapi.ListedInstance) string { return s.Name }), err
 	},
+
+	"DIRECTORY": directoryNames,
 }
 
 // clusterLister is a lister for /cluster/v1.

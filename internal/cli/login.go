@@ -31,7 +31,7 @@ func newLoginCommand() *cobra.Command {
 		Args: cobra.MaximumNArgs(1), RunE: q.run, ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Long = `Logs in at a node's name, address or URL, and stores the token in ~/.config/kilonova/login.json. The
-password is not stored. Later commands use the token until it expires, unless --os-cloud, --data-dir or
+password is not stored. Later commands use and renew the token, unless --os-cloud, --data-dir or
 the OS_* variables name other credentials.
 
 The command asks for what it lacks, including the passcode of a second factor. If it does not know the
@@ -42,10 +42,10 @@ user and the project, so "kilonova login" alone renews a login.`
   kilonova login cloud.example.org --user ci --ca-file ca.pem --password-file secret.txt`
 	f := cmd.Flags()
 	f.StringVarP(&q.user, "user", "u", "", "user name")
-	f.StringVar(&q.domain, "domain", "", "domain of the user and the project (default: Default)")
+	f.StringVar(&q.domain, "domain", "", "domain or directory of the user and the project (default: Default)")
 	f.StringVar(&q.project, "project", "", "project to work in, by name or ID (default: the user's default or only project)")
 	f.StringVar(&q.passwordFile, "password-file", "", passwordFileUsage)
-	f.StringVar(&q.passcode, "passcode", "", "current passcode of the user's second factor")
+	f.StringVar(&q.passcode, "passcode", "", "current passcode of the user's second factor, or a recovery code")
 	f.StringVar(&q.caFile, "ca-file", "", "file with the cluster's CA certificate, ca.pem in a node's data directory")
 	return cmd
 }
@@ -144,7 +144,7 @@ func (s savedLogin) logIn(cmd *cobra.Command, auth gophercloud.AuthOptions) (*cl
 	if err != nil {
 		return nil, err
 	}
-	return (&cloudFlags{}).logIn(cmd, creds)
+	return (&cloudFlags{loginQuery: "session&enter"}).logIn(cmd, creds)
 }
 
 // chooseProject exchanges a token without a project for one of the user's only project, or of the chosen one.
@@ -187,7 +187,7 @@ func (s savedLogin) save(c *cloud) error {
 	if err := s.write(); err != nil {
 		return fmt.Errorf("save the login: %w", err)
 	}
-	c.note("Logged in as %s, in project %s, until %s.", s.User, c.tokenProject().Name, s.Expires.UTC().Format(time.RFC3339))
+	c.note("Logged in as %s, in project %s, until %s. Each command extends that.", s.User, c.tokenProject().Name, s.Expires.UTC().Format(time.RFC3339))
 	for _, name := range []string{"OS_CLOUD", "OS_AUTH_URL", "OS_CLIENT_CONFIG_FILE", envPrefix + "DATA_DIR"} {
 		if os.Getenv(name) != "" {
 			c.note("Warning: commands ignore this login while %s is set.", name)

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -95,4 +97,24 @@ func (s savedLogin) tokenCredentials() (credentials, error) {
 		return credentials{}, fmt.Errorf("the login of %s at %s has expired: run `kilonova login`, or `kilonova logout` to use other credentials", s.User, s.AuthURL)
 	}
 	return s.credentials(gophercloud.AuthOptions{TokenID: s.Token})
+}
+
+// renewLogin gives the saved login a full life again if the connection uses it. If that fails, as it
+// does with an older cluster, the login keeps its expiry.
+func (c *cloud) renewLogin(ctx context.Context) {
+	s, _ := readLogin()
+	identity, err := c.identityService()
+	if err != nil || s.Token != c.provider.Token() {
+		return
+	}
+	var answer struct {
+		Token struct {
+			Expires time.Time `json:"expires_at"`
+		}
+	}
+	res, err := identity.Post(ctx, identity.ServiceURL("auth/tokens/renew?nocatalog"), nil, &answer, &gophercloud.RequestOpts{OkCodes: []int{http.StatusCreated}})
+	if latest, _ := readLogin(); err == nil && latest.Token == s.Token { // Another command may have logged in or out meanwhile.
+		s.Token, s.Expires = res.Header.Get("X-Subject-Token"), answer.Token.Expires
+		_ = s.write()
+	}
 }

@@ -54,7 +54,7 @@ func TestCLI_NamesAndShortIDsAcrossProjects(t *testing.T) {
 		t.Errorf("the table for scripts has changed:\n%s", out)
 	}
 	screen, err := c.atTerminal("", "server list --all")
-	if person := `^NAME +PROJECT +STATUS .* ID\ntill +shop +ACTIVE .* ` + id[:8] + `\n$`; err != nil || !regexp.MustCompile(person).MatchString(screen) {
+	if person := `^NAME +PROJECT +STATUS .* ID\ntill +shop +running .* ` + id[:8] + `\n$`; err != nil || !regexp.MustCompile(person).MatchString(screen) {
 		t.Errorf("at a terminal: %v:\n%s", err, screen)
 	}
 	for _, kind := range []string{"network", "subnet", "port", "volume", "image", "node", "security-group", "security-group rule", "user"} {

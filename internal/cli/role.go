@@ -16,8 +16,9 @@ func newRoleCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "role", Short: "Manage the roles of users in projects (administrators only)"}
 	f.add(cmd)
 	add := newRoleChangeCommand(f, "add", "Give a user or group a role in a project")
-	add.Long = `Gives a user or group a role in a project. A reader can see the project's resources, and a member can
-also change them. The role admin, in any project, makes an administrator of the whole cloud.`
+	add.Long = `Gives a user or group a role in a project. A reader can see the project's resources, an operator can
+also switch servers on and off and use their consoles, and a member can change everything.
+The role admin, in any project, makes an administrator of the whole cloud.`
 	add.Example = `  kilonova role add member --user alice --project shop`
 	cmd.AddCommand(roleResource.listCommand(f), roleResource.showCommand(f), add,
 		newRoleChangeCommand(f, "remove", "Remove a role of a user or group in a project"), newAssignmentsCommand(f))

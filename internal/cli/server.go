@@ -55,6 +55,8 @@ func newServerCommand() *cobra.Command {
 		newSnapshotCommand(f), newBackupCommand(f), newServerSetCommand(f), newEvacuateCommand(f), newServerWhyCommand(f),
 		newServerRecoverCommand(f), newServerScrubCommand(f),
 		newServerHistoryCommand(f), newCDROMCommand(f), newServerNICCommand(f), newServerExecCommand(f))
+	cmd.AddCommand(newServerMoveProjectCommand(f), newServerOperatorCommand(f))
+	eachCommand(cmd, func(sub *cobra.Command) { addProjectFlag(f, sub) })
 	return cmd
 }
 
@@ -158,7 +160,7 @@ func (c *cloud) rows(ctx context.Context, list ...servers.Server) ([]serverRow, 
 	names := map[string]string{}
 	if len(list) > 0 {
 		all, err := imageResource.list(ctx, c, nil)
-		if err != nil {
+		if err != nil && !hasStatus(err, http.StatusForbidden) { // The operator of single servers sees no images.
 			return nil, err
 		}
 		for _, i := range all {

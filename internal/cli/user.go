@@ -21,7 +21,7 @@ func newUserCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "user", Short: "Manage users (administrators only)"}
 	f.add(cmd)
 	cmd.AddCommand(newUserCreateCommand(f), newUserSetCommand(f), userResource.listCommand(f), userResource.showCommand(f), userResource.deleteCommand(f))
-	cmd.AddCommand(newUserResetTOTPCommand())
+	cmd.AddCommand(newUserResetTOTPCommand(), newRecoveryCodesCommand(f))
 	return cmd
 }
 
