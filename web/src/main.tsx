@@ -4,6 +4,7 @@ import { createRoot } from "react-dom/client";
 import { BrowserRouter } from "react-router";
 import { queryClient } from "./api/query";
 import { App } from "./App";
+import { renewWhileUsed } from "./auth/renewal";
 import { applyTheme } from "./shell/theme";
 import "./styles/base.css";
 import "./styles/controls.css";
@@ -13,6 +14,7 @@ import "./styles/tools.css";
 import "./styles/tree.css";
 
 applyTheme();
+renewWhileUsed();
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <StrictMode>

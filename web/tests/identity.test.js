@@ -35,7 +35,7 @@ const presentStep = () => Math.floor(Date.now() / 30_000);
 
 suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
   /** Turns the second factor on. next() returns a passcode that is newer than the one that this used. */
-  const enrol = async (page, user, beforeSubmit) => {
+  const enrol = async (page, user, beforeSubmit, whileCodesShow) => {
     await choose(page, user.name, "Account");
     await click(page, "Turn on");
     await page.getByRole("img", { name: "QR code of the secret" }).waitFor();
@@ -43,8 +43,15 @@ suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
     await beforeSubmit?.();
     const step = presentStep();
     await submitDialog(page, { Password: user.password, Passcode: passcode(secret, step) });
+    const codes = (await page.getByRole("group", { name: "Recovery codes" }).textContent()).split("\n");
+    await whileCodesShow?.();
+    await click(page.getByRole("dialog"), "Close");
     await page.getByRole("button", { name: "Turn off" }).waitFor();
-    return { used: passcode(secret, step), next: () => passcode(secret, Math.max(step + 1, presentStep())) };
+    return {
+      codes,
+      used: passcode(secret, step),
+      next: () => passcode(secret, Math.max(step + 1, presentStep())),
+    };
   };
 
   await it("a user enrols, logs in with a passcode, and is reset by an administrator", async (t) => {
@@ -76,6 +83,27 @@ suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
     await act(admin, data.reader.name, "Reset second factor");
     await row(admin, data.reader.name).getByText("off", { exact: true }).waitFor();
     await connect(cluster, data.reader);
+  });
+
+  await it("a recovery code replaces a lost phone, once", async (t) => {
+    const page = await login(t, browser, cluster.url, data.reader);
+    const { codes } = await enrol(page, data.reader, undefined, () => checkScreen(page, "recovery-codes"));
+    const other = await newPage(t, browser, cluster.url);
+    await other.goto("/ui/account");
+    await other.getByLabel("User name").fill(data.reader.name);
+    await other.getByLabel("Password").fill(data.reader.password);
+    await click(other, "Log in");
+    await other.getByLabel("Passcode").fill(codes[0]);
+    await click(other, "Log in");
+    await other.getByText("You have 9 recovery codes left.").waitFor();
+    await checkScreen(other, "account-recovery-codes");
+    await click(other, "New recovery codes");
+    await other.getByLabel("Password").fill(data.reader.password);
+    await other.getByLabel("Passcode").fill(codes[0]);
+    await refused(other, /used before/);
+    await submitDialog(other, { Passcode: codes[1] });
+    await other.getByText("You have 10 recovery codes left.").waitFor();
+    await cluster.nodes[0].command("user", "reset-totp", data.reader.name);
   });
 
   await it("a user turns the second factor off", async (t) => {

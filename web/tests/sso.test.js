@@ -119,7 +119,7 @@ async function scenarios(it, { cluster, browser, data }, provider, groups) {
     await popup.goto(`${cluster.url}/ui/sso/other?code=of-other&state=${state}`, { waitUntil: "commit" });
     await page.getByText("The answer did not come from").waitFor();
     assert.deepEqual(
-      requests.filter((url) => url.endsWith("/finish")),
+      requests.filter((url) => url.includes("/finish")),
       [],
     );
   });

@@ -1,6 +1,7 @@
 import { useWatchedOutage } from "../api/outage";
 import { Button, Dialog, Notice, TextField } from "../components";
 import { QuorumAdvice } from "../components/QuorumAdvice";
+import { DomainChoice } from "./DomainChoice";
 import { PasswordForm } from "./PasswordForm";
 import { revoke, unrevoked } from "./revocation";
 import { logout, type Session } from "./session";
@@ -16,7 +17,9 @@ export function LoginPage() {
       <FailedRevocation />
       <NoQuorum />
       <div className="panel">
-        <PasswordForm who={(v) => ({ name: v.text("user"), domain: v.text("domain") || "Default" })}>
+        <PasswordForm
+          who={(v) => ({ name: v.text("user"), domain: v.raw("directory") || v.text("domain") || "Default" })}
+        >
           <TextField
             label="User name"
             name="user"
@@ -32,10 +35,7 @@ export function LoginPage() {
             autoComplete="current-password"
             required
           />
-          <details>
-            <summary>Domain</summary>
-            <TextField label="Domain" name="domain" defaultValue="Default" />
-          </details>
+          <DomainChoice />
         </PasswordForm>
         <SsoButtons />
       </div>

@@ -7,9 +7,9 @@ export function PasscodeField({ autoFocus }: { autoFocus?: boolean }) {
     <TextField
       label="Passcode"
       name="passcode"
-      inputMode="numeric"
+      autoCapitalize="none"
       autoComplete="one-time-code"
-      hint="The six digits from your authenticator app."
+      hint="The six digits from your authenticator app, or a recovery code."
       required
       autoFocus={autoFocus}
     />

@@ -1,19 +1,25 @@
 // Logging in and changing the project, with Keystone's token API.
 
 import { ApiError, identity, readJson, send } from "../api/http";
-import { currentSession, lastLogout, reportExpired, setSession, type Named, type Session } from "./session";
+import {
+  accessOf,
+  currentSession,
+  lastLogout,
+  reportExpired,
+  setSession,
+  type Named,
+  type TokenBody,
+} from "./session";
 
 const lastProjectKey = "kilonova.project";
 
-interface TokenBody {
-  token: { user: Session["user"]; project: Named; roles?: Named[] };
-}
-
-async function issueToken(auth: unknown): Promise<{ token: string; body: TokenBody["token"] }> {
-  const response = await send("POST", `${identity}/auth/tokens?nocatalog&explain_outage`, { body: { auth } });
+async function issueToken(auth: unknown): Promise<{ token: string; body: TokenBody }> {
+  const response = await send("POST", `${identity}/auth/tokens?nocatalog&explain_outage&session&enter`, {
+    body: { auth },
+  });
   return {
     token: response.headers.get("X-Subject-Token") ?? "",
-    body: (await readJson<TokenBody>(response)).token,
+    body: (await readJson<{ token: TokenBody }>(response)).token,
   };
 }
 
@@ -24,19 +30,19 @@ async function enterProject(unscopedToken: string, id: string, provider?: string
     scope: { project: { id } },
   });
   localStorage.setItem(lastProjectKey, id);
-  const roles = (body.roles ?? []).map((role) => role.name);
-  setSession({ unscopedToken, token, user: body.user, project: body.project, roles, provider, afterLogout });
+  setSession({ unscopedToken, token, ...accessOf(body), provider, afterLogout });
 }
 
 /** Completes a login from an unscoped token. It prefers the project that the user worked in last. */
 export async function loginWithToken(unscopedToken: string, provider?: string): Promise<void> {
-  const response = await send("GET", `${identity}/auth/projects`, {
-    headers: { "X-Auth-Token": unscopedToken },
-  });
-  const { projects } = await readJson<{ projects: (Named & { enabled: boolean })[] }>(response);
-  const usable = projects.filter((project) => project.enabled);
+  const list = async (query: string) => {
+    const headers = { "X-Auth-Token": unscopedToken };
+    const response = await send("GET", `${identity}/auth/projects${query}`, { headers });
+    return (await readJson<{ projects: Named[] }>(response)).projects;
+  };
+  const [own, enterable] = await Promise.all([list(""), list("?enter")]);
   const wanted = currentSession()?.project.id ?? localStorage.getItem(lastProjectKey);
-  const project = usable.find((p) => p.id === wanted) ?? usable[0];
+  const project = enterable.find((p) => p.id === wanted) ?? own[0] ?? enterable[0];
   if (!project) throw new Error("You have no role in any project. Ask an administrator for one.");
   await enterProject(unscopedToken, project.id, provider);
 }

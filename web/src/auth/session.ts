@@ -16,12 +16,36 @@ export interface Session {
   user: Named & { domain: Named };
   project: Named;
   roles: string[];
+  /** The IDs of the project's servers that the user operates without a role for that. */
+  servers?: string[];
+  /** When this browser got the token, and how long it lives. */
+  issued?: { at: number; lifeMs: number };
   /** The identity provider that the user logged in through, if any. */
   provider?: string;
   /** Whether a node has refused the token. The page stays as it is, under a login dialog. */
   expired?: boolean;
   /** What lastLogout returned when the login began. Any later logout ends the login. */
   afterLogout: string | null;
+}
+
+export interface TokenBody {
+  user: Session["user"];
+  project: Named;
+  roles?: Named[];
+  granted_servers?: string[];
+  issued_at: string;
+  expires_at: string;
+}
+
+/** Returns what a session takes from a project's token that has just arrived. */
+export function accessOf(body: TokenBody) {
+  return {
+    user: body.user,
+    project: body.project,
+    roles: (body.roles ?? []).map((role) => role.name),
+    servers: body.granted_servers,
+    issued: { at: Date.now(), lifeMs: Date.parse(body.expires_at) - Date.parse(body.issued_at) },
+  };
 }
 
 const storageKey = "kilonova.session";
@@ -100,12 +124,24 @@ export function useOptionalSession(): Session | null {
   return useSyncExternalStore(onSessionChange, currentSession);
 }
 
+interface Rights {
+  isAdmin: boolean;
+  canWrite: boolean;
+  /** The user sees nothing of the project but single servers. */
+  onlyServers: boolean;
+  /** Whether the user may switch the power and use the consoles of a server. */
+  operates: (server: { id: string }) => boolean;
+}
+
 /** Returns the login and what it may do. Only pages behind the login may call it. */
-export function useSession(): Session & { isAdmin: boolean; canWrite: boolean } {
+export function useSession(): Session & Rights {
   const s = useOptionalSession();
   if (!s) throw new Error("useSession was called outside the login.");
   const isAdmin = s.roles.includes("admin");
-  return { ...s, isAdmin, canWrite: isAdmin || s.roles.includes("member") };
+  const canWrite = isAdmin || s.roles.includes("member");
+  const onlyServers = !!s.servers && !s.roles.includes("reader");
+  const all = canWrite || onlyServers || s.roles.includes("operator");
+  return { ...s, isAdmin, canWrite, onlyServers, operates: ({ id }) => all || !!s.servers?.includes(id) };
 }
 
 const tabs = new BroadcastChannel(storageKey);

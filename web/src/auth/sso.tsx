@@ -66,7 +66,7 @@ async function loginThrough(provider: Provider, signal: AbortSignal): Promise<vo
       );
     }
     const body = { code, iss, code_verifier: authorization.code_verifier, redirect_uri: redirectUri };
-    const response = await send("POST", `${base}/finish`, { body, signal });
+    const response = await send("POST", `${base}/finish?session`, { body, signal });
     await loginWithToken(response.headers.get("X-Subject-Token") ?? "", provider.id);
   } finally {
     popup.close();

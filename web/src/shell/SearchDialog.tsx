@@ -70,7 +70,7 @@ const hasWord = (label: string, text = "") =>
 
 /** Returns what can be chosen: objects, pages, the actions on the best server, and the manual. */
 function useItems(answer: Answer | undefined): Item[] {
-  const { isAdmin, canWrite, project } = useSession();
+  const { isAdmin, operates, project } = useSession();
   const navigate = useNavigate();
   const actionsFor = useServerActions();
   const open =
@@ -92,7 +92,7 @@ function useItems(answer: Answer | undefined): Item[] {
   if (!server) return [...objects, ...links, ...manual];
   const foreign = server.tenant_id !== project.id;
   const actions = [
-    ...(canWrite ? [{ label: "Console", run: open(`/servers/${server.id}/console`) }] : []),
+    ...(operates(server) ? [{ label: "Console", run: open(`/servers/${server.id}/console`) }] : []),
     ...actionsFor(server).filter((action) => !action.disabled),
   ]
     .filter(({ label }) => hasWord(label, verb))

@@ -1,7 +1,7 @@
 // The frame around every page behind the login.
 
 import { useEffect, useRef, useState } from "react";
-import { Link, NavLink, Route, Routes, useLocation, useNavigate } from "react-router";
+import { Link, Navigate, NavLink, Route, Routes, useLocation, useNavigate } from "react-router";
 import { identity } from "../api/client";
 import { poll, useList } from "../api/query";
 import { switchProject } from "../auth/login";
@@ -21,7 +21,7 @@ import { nameOf } from "../format";
 import { ShutdownBanner } from "../pages/hosts/Shutdown";
 import { IncidentBanner } from "../pages/incident/story";
 import { unfinishedSteps } from "../pages/servers/followUp";
-import { areas } from "./areas";
+import { areas, mayUse } from "./areas";
 import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
 import { helpFor, manualUrl } from "./manual";
@@ -33,7 +33,8 @@ import { applyTheme } from "./theme";
 const preloadAfterMs = 1000;
 
 export function Shell() {
-  const { isAdmin } = useSession();
+  const session = useSession();
+  const { isAdmin, onlyServers } = session;
   const { pathname } = useLocation();
   const [navigationOpen, setNavigationOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
@@ -84,7 +85,15 @@ export function Shell() {
               <Route
                 key={path}
                 path={path ? `${path}/*` : "/"}
-                element={adminOnly && !isAdmin ? <AdminOnly /> : <Content />}
+                element={
+                  onlyServers && !mayUse(session, { path }) ? (
+                    <Navigate to="/servers" replace />
+                  ) : adminOnly && !isAdmin ? (
+                    <AdminOnly />
+                  ) : (
+                    <Content />
+                  )
+                }
               />
             ))}
             <Route path="*" element={<NotFound />} />
@@ -98,8 +107,8 @@ export function Shell() {
 }
 
 function Navigation({ onNavigate }: { onNavigate: () => void }) {
-  const { isAdmin } = useSession();
-  const visible = areas.filter((area) => area.label && (isAdmin || !area.adminOnly));
+  const session = useSession();
+  const visible = areas.filter((area) => area.label && mayUse(session, area));
   return (
     <nav aria-label="Main">
       {[...new Set(visible.map((area) => area.group))].map((group) => (
@@ -136,9 +145,8 @@ function ProjectSwitch() {
   const { project } = useSession();
   const navigate = useNavigate();
   const { pathname } = useLocation();
-  const projects = useList<Named>(`${identity}/auth/projects`, "projects", { every: poll.slow }).data ?? [
-    project,
-  ];
+  const projects = useList<Named>(`${identity}/auth/projects?enter`, "projects", { every: poll.slow })
+    .data ?? [project];
   const change = async (id: string) => {
     // A detail page shows an object of the project that the user is leaving.
     await navigate(`/${pathname.split("/")[1] ?? ""}`);

@@ -76,3 +76,13 @@ export const areas: Area[] = [
   { path: "groups", label: "User groups", group: "Cluster", adminOnly: true, page: Groups },
   { path: "settings", label: "Settings", group: "Cluster", adminOnly: true, page: Settings },
 ];
+
+/** All that the operator of single servers can use. */
+const operatorAreas = ["servers", "events", "account"];
+
+export function mayUse(
+  { isAdmin, onlyServers }: { isAdmin: boolean; onlyServers: boolean },
+  { path, adminOnly }: { path: string; adminOnly?: boolean },
+): boolean {
+  return onlyServers ? operatorAreas.includes(path) : isAdmin || !adminOnly;
+}

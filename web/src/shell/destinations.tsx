@@ -6,7 +6,7 @@ import { readJson, send } from "../api/client";
 import { useSession } from "../auth/session";
 import { openDialog } from "../components";
 import { ShutdownDialog } from "../pages/hosts/Shutdown";
-import { areas } from "./areas";
+import { areas, mayUse } from "./areas";
 import { manualRoot } from "./manual";
 
 export interface Item {
@@ -57,7 +57,8 @@ const others: Destination[] = [
   { label: "Mail alerts", to: "/settings/mail", words: "email notifications smtp alarms", needs: "admin" },
   { label: "Webhooks", to: "/settings/webhooks", words: "alerts notifications alarms", needs: "admin" },
   { label: "Single sign-on", to: "/settings/sso", words: "sso oidc login", needs: "admin" },
-  { label: "Account", to: "/account", words: "password totp 2fa mfa second factor api token" },
+  { label: "LDAP and Active Directory", to: "/settings/ldap", words: "login domain", needs: "admin" },
+  { label: "Account", to: "/account", words: "password totp 2fa mfa second factor recovery codes api token" },
   { label: "First steps", to: "/start", words: "setup wizard guide", needs: "member" },
   {
     label: "Choose servers to shut down",
@@ -84,11 +85,14 @@ function covers(phrase: string, text: string): boolean {
 
 /** Returns the pages and jobs that match, those with the text in their label first. */
 export function useDestinations(text = ""): Item[] {
-  const { isAdmin, canWrite } = useSession();
+  const session = useSession();
+  const { isAdmin, canWrite } = session;
   const navigate = useNavigate();
   const all: Destination[] = [
     ...areas.flatMap(({ label, path, adminOnly }) =>
-      label && (isAdmin || !adminOnly) ? [{ label, to: `/${path}`, words: areaWords[path] }] : [],
+      label && mayUse(session, { path, adminOnly })
+        ? [{ label, to: `/${path}`, words: areaWords[path] }]
+        : [],
     ),
     {
       label: "Busiest servers",

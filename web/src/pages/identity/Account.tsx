@@ -1,4 +1,5 @@
 import { api, ApiError, cluster, send } from "../../api/client";
+import { poll, useGet } from "../../api/query";
 import type { Reply } from "../../api/schemas";
 import { loginWithPassword } from "../../auth/login";
 import { useSession } from "../../auth/session";
@@ -16,7 +17,7 @@ import {
 import { nameOf, printable } from "../../format";
 import { cloudsYaml } from "./clouds";
 import { Credentials } from "./Credentials";
-import { routeOf } from "./directory";
+import { routeOf, type User } from "./directory";
 import { newPassword, NewPasswordFields } from "./password";
 import { SecondFactor } from "./SecondFactor";
 
@@ -64,7 +65,9 @@ async function downloadCa() {
 }
 
 export default function Account() {
-  const { user, project, roles, provider } = useSession();
+  const { user, project, roles, provider, onlyServers } = useSession();
+  const federated = useGet<{ user: User }>(routeOf("user", user.id), { every: poll.slow }).data?.user
+    .federated;
   const auth = { username: user.name, user_domain_name: user.domain.name, project_id: project.id };
   return (
     <Page title="Account">
@@ -74,7 +77,8 @@ export default function Account() {
             boxed
             title="Login"
             actions={
-              !provider && (
+              !provider &&
+              !federated && (
                 <Button small onClick={() => openDialog(<ChangePasswordDialog />)}>
                   Change password
                 </Button>
@@ -89,7 +93,10 @@ export default function Account() {
                 !!provider && ["Single sign-on", printable(provider)],
                 ["Project", nameOf(project)],
                 ["Project ID", <code>{project.id}</code>],
-                ["Roles", printable(roles.toSorted().join(", "))],
+                [
+                  "Roles",
+                  onlyServers ? "Operator of single servers" : printable(roles.toSorted().join(", ")),
+                ],
               ]}
             />
           </Section>
@@ -122,7 +129,7 @@ export default function Account() {
           </p>
         </Section>
       </div>
-      <Credentials />
+      {!onlyServers && <Credentials />}
     </Page>
   );
 }

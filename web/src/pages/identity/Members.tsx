@@ -36,6 +36,7 @@ interface Member extends Named {
 const roleHints: Record<string, string | undefined> = {
   admin: "Administers the whole cluster, not only this project.",
   member: "Creates and changes the project's resources.",
+  operator: "Sees the project's resources, starts and stops servers, and uses their consoles.",
   reader: "Sees the project's resources.",
 };
 
@@ -186,7 +187,7 @@ export function Members({ projectId }: { projectId: string }) {
           <Table
             label="Members"
             rows={members}
-            empty="The project has no members. Nobody can work in it, not even an administrator."
+            empty="The project has no members. Only administrators can work in it."
             columns={[
               {
                 title: "Name",

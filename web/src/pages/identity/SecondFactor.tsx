@@ -18,6 +18,7 @@ import {
   TextField,
 } from "../../components";
 import { hasSecondFactor, routeOf, type User } from "./directory";
+import { RecoveryCodes, showRecoveryCodes, type NewCodes } from "./RecoveryCodes";
 
 const QrCode = lazy(() => import("./QrCode"));
 
@@ -46,9 +47,13 @@ function TurnOnDialog() {
       success="Turned on the second factor."
       onSubmit={async (values) => {
         const [password, passcode] = [values.raw("password"), values.text("passcode")];
-        await api.post(`${routeOf("user", user.id)}/enable_totp`, { totp: { secret, password, passcode } });
+        const totp = { secret, password, passcode, recovery_codes: true };
+        const codes = await api.post<NewCodes | undefined>(`${routeOf("user", user.id)}/enable_totp`, {
+          totp,
+        });
         // The change has revoked the tokens. If this login fails, the next request asks for another.
         await loginWithPassword(user.name, password, user.domain.name, passcode).catch(() => undefined);
+        if (codes) showRecoveryCodes(codes);
       }}
     >
       <p>Scan this code with an authenticator app, or type the secret into it.</p>
@@ -107,10 +112,13 @@ export function SecondFactor() {
       <Loaded query={query}>
         {() =>
           on ? (
-            <p>
-              <Badge tone="good">on</Badge> You log in with your password and a passcode. If you lose your
-              phone, an administrator can reset this.
-            </p>
+            <>
+              <p>
+                <Badge tone="good">on</Badge> You log in with your password and a passcode. If you lose your
+                phone, use a recovery code, or ask an administrator to reset this.
+              </p>
+              <RecoveryCodes />
+            </>
           ) : (
             <p>
               <Badge>off</Badge> With a passcode from an authenticator app, a stolen password is not enough to

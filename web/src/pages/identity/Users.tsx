@@ -173,7 +173,7 @@ export default function Users() {
                 title: "Second factor",
                 optional: true,
                 cell: (user) =>
-                  !user.federated &&
+                  user.federated?.[0]?.protocols[0]?.protocol_id !== "openid" &&
                   (hasSecondFactor(user) ? <Badge tone="good">on</Badge> : <Badge>off</Badge>),
               },
               {

@@ -24,7 +24,7 @@ export interface Entry extends Named {
 export interface User extends Entry {
   email?: string | null;
   /** Only users of an identity provider have this. They cannot have a password. */
-  federated?: { idp_id: string }[];
+  federated?: { idp_id: string; protocols: { protocol_id: string }[] }[];
   options: { multi_factor_auth_enabled?: boolean; multi_factor_auth_rules?: string[][] };
 }
 

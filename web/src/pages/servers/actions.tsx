@@ -8,6 +8,7 @@ import { BackUpDialog } from "../backups/dialogs";
 import { MoveDialog } from "../pools/moves";
 import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
+import { ProjectDialog } from "./ProjectDialog";
 import { ResizeDialog } from "./ResizeDialog";
 import { act, type Server } from "./server";
 import { CloneDialog, TakeSnapshotDialog } from "./snapshotDialogs";
@@ -23,6 +24,8 @@ interface Rule {
   duringTask?: boolean;
   /** Whether members can do it to a locked server. */
   despiteLock?: boolean;
+  /** Whether an operator can do it too. */
+  operator?: boolean;
   danger?: boolean;
 }
 
@@ -33,18 +36,20 @@ const capturable = "active stopped paused suspended";
 const anyTime = { duringTask: true, despiteLock: true };
 
 const power: Lifecycle[] = [
-  { label: "Start", states: "stopped", body: { "os-start": null } },
-  { label: "Unpause", states: "paused", body: { unpause: null } },
-  { label: "Resume", states: "suspended", body: { resume: null } },
+  { label: "Start", operator: true, states: "stopped", body: { "os-start": null } },
+  { label: "Unpause", operator: true, states: "paused", body: { unpause: null } },
+  { label: "Resume", operator: true, states: "suspended", body: { resume: null } },
   { label: "Unarchive", states: "shelved shelved_offloaded", body: { unshelve: null } },
   {
     label: "Stop",
+    operator: true,
     states: "active error",
     body: { "os-stop": null },
     warning: "The guest is asked to shut down, and by default is powered off if it does not.",
   },
   {
     label: "Power off",
+    operator: true,
     states: "active paused error",
     duringTask: true,
     body: { powerOff: null },
@@ -52,12 +57,14 @@ const power: Lifecycle[] = [
   },
   {
     label: "Reboot",
+    operator: true,
     states: "active",
     body: { reboot: { type: "SOFT" } },
     warning: "The guest is asked to shut down, and is then started again.",
   },
   {
     label: "Hard reboot",
+    operator: true,
     states: `${capturable} error`,
     duringTask: true,
     body: { reboot: { type: "HARD" } },
@@ -65,12 +72,14 @@ const power: Lifecycle[] = [
   },
   {
     label: "Pause",
+    operator: true,
     states: "active",
     body: { pause: null },
     warning: "The guest stops running until you unpause it. Its memory stays in use.",
   },
   {
     label: "Suspend",
+    operator: true,
     states: "active",
     body: { suspend: null },
     warning: "Its memory is saved to disk, and the guest stops running until you resume it.",
@@ -104,6 +113,12 @@ const move: Lifecycle[] = [
     states: "resized",
     body: { revertResize: null },
     warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
+  },
+  {
+    label: "Move to project",
+    states: `${capturable} shelved_offloaded`,
+    adminOnly: true,
+    dialog: ProjectDialog,
   },
   { label: "Live migrate", states: "active paused", adminOnly: true, dialog: LiveMigrate },
   { label: "Cold migrate", states: "active stopped", adminOnly: true, dialog: ColdMigrate },
@@ -154,12 +169,12 @@ function run(action: Lifecycle, server: Server): void {
 
 /** Returns a function that lists the actions that the user's role and a server's state allow. */
 export function useServerActions(): (server: Server) => Action[] {
-  const { isAdmin, canWrite } = useSession();
+  const { isAdmin, canWrite, operates } = useSession();
   return (server) => {
     const state = server["OS-EXT-STS:vm_state"];
     const task = server["OS-EXT-STS:task_state"];
-    const offered = ({ states, when, adminOnly }: Rule) =>
-      (adminOnly ? isAdmin : canWrite) &&
+    const offered = ({ states, when, adminOnly, operator }: Rule) =>
+      (adminOnly ? isAdmin : operator ? operates(server) : canWrite) &&
       (states ? states.split(" ").includes(state) : state !== "soft-delete") &&
       (when?.(server) ?? true);
     return lifecycle.filter(offered).map((action) => ({

@@ -1,6 +1,7 @@
 import { Route, Routes } from "react-router";
 import { Page, Tabs } from "../../components";
 import { ClusterSettings } from "./ClusterSettings";
+import { Directories } from "./Directories";
 import { KeyRotation } from "./KeyRotation";
 import { Mail } from "./Mail";
 import { SingleSignOn } from "./SingleSignOn";
@@ -11,6 +12,7 @@ const tabs = [
   { path: "/keys", label: "Key rotation", content: <KeyRotation /> },
   { path: "/webhooks", label: "Webhooks", content: <Webhooks /> },
   { path: "/mail", label: "Mail", content: <Mail /> },
+  { path: "/ldap", label: "LDAP and Active Directory", content: <Directories /> },
   { path: "/sso", label: "Single sign-on", content: <SingleSignOn /> },
 ];
 

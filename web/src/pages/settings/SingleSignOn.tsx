@@ -2,64 +2,49 @@
 
 import { useState } from "react";
 import { api, identity } from "../../api/client";
-import { poll, useList } from "../../api/query";
-import type { Named } from "../../auth/session";
+import { useList } from "../../api/query";
 import { redirectUriOf } from "../../auth/sso";
 import {
   Button,
   CheckField,
-  confirmDelete,
   CopyBlock,
   FormDialog,
   Loaded,
   openDialog,
-  perform,
   Section,
-  SelectField,
   Status,
   Table,
   TextAreaField,
   TextField,
   type FormValues,
 } from "../../components";
-import { printable } from "../../format";
+import {
+  Mappings,
+  providerActions,
+  update,
+  words,
+  type Provider as AnyProvider,
+  type ProviderKind,
+} from "./providers";
 
-interface Mapping {
-  group: string;
-  project: string;
-  role: string;
-}
-
-interface Provider {
-  id: string;
-  revision: number;
-  display_name: string;
-  enabled: boolean;
+interface Provider extends AnyProvider {
   issuer: string;
   client_id: string;
   has_client_secret: boolean;
-  ca_certificate: string;
   audiences: string[];
   scopes: string[];
   user_claim: string;
   groups_claim: string;
   /** In minutes. */
   authorization_ttl: number;
-  mappings: (Mapping & { project_name: string; role_name: string })[];
-  users: number;
 }
 
-const providersPath = `${identity}/sso/providers`;
-const pathOf = (id: string) => `${providersPath}/${encodeURIComponent(id)}`;
-const update = (id: string, provider: object) => api.patch(pathOf(id), { provider });
-const words = (text: string) => text.split(/[\s,]+/).filter(Boolean);
-
-/** Changes the current mappings. The revision keeps another administrator's change from being lost. */
-async function changeMappings(id: string, change: (mappings: Mapping[]) => Mapping[]) {
-  const { provider } = await api.get<{ provider: Provider }>(pathOf(id));
-  const mappings = provider.mappings.map(({ group, project, role }) => ({ group, project, role }));
-  await update(id, { revision: provider.revision, mappings: change(mappings) });
-}
+const kind: ProviderKind = {
+  path: `${identity}/sso/providers`,
+  key: "provider",
+  noun: "identity provider",
+  groupHint: "Exactly as the provider sends it.",
+};
 
 function settingsOf(values: FormValues) {
   return {
@@ -131,8 +116,8 @@ function ProviderDialog({ provider }: { provider?: Provider }) {
       success={provider ? "Saved the provider." : "Added the provider. Map a group to let its users in."}
       onSubmit={(values) =>
         provider
-          ? update(provider.id, settingsOf(values))
-          : api.post(providersPath, { provider: { id: values.text("id"), ...settingsOf(values) } })
+          ? update(kind, provider.id, settingsOf(values))
+          : api.post(kind.path, { provider: { id: values.text("id"), ...settingsOf(values) } })
       }
     >
       {!provider && (
@@ -176,124 +161,8 @@ function ProviderDialog({ provider }: { provider?: Provider }) {
   );
 }
 
-function MappingDialog({ provider }: { provider: Provider }) {
-  const projects = useList<Named>(`${identity}/projects`, "projects", { every: poll.never });
-  const roles = useList<Named>(`${identity}/roles`, "roles", { every: poll.never });
-  const options = (items: Named[]) => items.map(({ id, name }) => ({ value: id, label: printable(name) }));
-  return (
-    <FormDialog
-      title={`Map a group of ${provider.display_name}`}
-      submitLabel="Map group"
-      success="Mapped the group."
-      disabled={!projects.data || !roles.data}
-      onSubmit={(values) =>
-        changeMappings(provider.id, (mappings) => [
-          ...mappings,
-          { group: values.text("group"), project: values.text("project"), role: values.text("role") },
-        ])
-      }
-    >
-      <TextField label="Group" name="group" required hint="Exactly as the provider sends it." />
-      <Loaded query={projects}>
-        {(all) => (
-          <SelectField
-            label="Project"
-            name="project"
-            required
-            options={[{ value: "", label: "Choose a project" }, ...options(all)]}
-          />
-        )}
-      </Loaded>
-      <Loaded query={roles}>
-        {(all) => (
-          <SelectField
-            label="Role"
-            name="role"
-            options={options(all)}
-            defaultValue={all.find((role) => role.name === "member")?.id}
-            hint="The role admin, on any project, administers the whole cloud."
-          />
-        )}
-      </Loaded>
-    </FormDialog>
-  );
-}
-
-function confirmDisable(provider: Provider) {
-  openDialog(
-    <FormDialog
-      title="Disable identity provider"
-      submitLabel="Disable"
-      danger
-      success="Disabled the provider."
-      onSubmit={() => update(provider.id, { enabled: false })}
-    >
-      <p>
-        Disable <strong>{provider.display_name}</strong>? Its users are logged out, and their application
-        credentials stop working.
-      </p>
-    </FormDialog>,
-  );
-}
-
-function providerActions(provider: Provider) {
-  const consequence = "Its users are deleted with their key pairs and application credentials. Servers stay.";
-  return [
-    { label: "Map a group", run: () => openDialog(<MappingDialog provider={provider} />) },
-    { label: "Edit", run: () => openDialog(<ProviderDialog provider={provider} />) },
-    provider.enabled
-      ? { label: "Disable", run: () => confirmDisable(provider) }
-      : {
-          label: "Enable",
-          run: () => perform(() => update(provider.id, { enabled: true }), "Enabled the provider."),
-        },
-    {
-      label: "Delete",
-      danger: true,
-      run: () =>
-        confirmDelete("identity provider", provider.id, () => api.delete(pathOf(provider.id)), consequence),
-    },
-  ];
-}
-
-function Mappings({ providers }: { providers: Provider[] }) {
-  const rows = providers.flatMap((provider) =>
-    provider.mappings.map((mapping) => ({
-      ...mapping,
-      provider,
-      id: JSON.stringify([provider.id, mapping.group, mapping.project, mapping.role]),
-      name: `${mapping.group} as ${mapping.role_name} in ${mapping.project_name}`,
-    })),
-  );
-  const remove = (row: (typeof rows)[number]) =>
-    changeMappings(row.provider.id, (mappings) =>
-      mappings.filter((m) => m.group !== row.group || m.project !== row.project || m.role !== row.role),
-    );
-  return (
-    <Table
-      label="Group mappings"
-      rows={rows}
-      empty="No group is mapped, so nobody can log in. Choose “Map a group” in a provider's menu."
-      columns={[
-        { title: "Group", cell: (row) => printable(row.group) },
-        { title: "Provider", cell: (row) => row.provider.id, optional: true },
-        { title: "Project", cell: (row) => printable(row.project_name) },
-        { title: "Role", cell: (row) => printable(row.role_name) },
-      ]}
-      actions={(row) => [
-        {
-          label: "Delete",
-          danger: true,
-          run: () =>
-            confirmDelete("mapping", row.name, () => remove(row), "The group's users lose the role at once."),
-        },
-      ]}
-    />
-  );
-}
-
 export function SingleSignOn() {
-  const providers = useList<Provider>(providersPath, "providers");
+  const providers = useList<Provider>(kind.path, "providers");
   return (
     <Section
       title="Identity providers"
@@ -318,11 +187,11 @@ export function SingleSignOn() {
                 { title: "Client ID", cell: (p) => p.client_id, optional: true },
                 { title: "Users", cell: (p) => p.users, numeric: true },
               ]}
-              actions={providerActions}
+              actions={(p) => providerActions(kind, p, <ProviderDialog provider={p} />)}
             />
             {all.length > 0 && (
               <Section title="Group mappings">
-                <Mappings providers={all} />
+                <Mappings kind={kind} providers={all} />
               </Section>
             )}
           </div>

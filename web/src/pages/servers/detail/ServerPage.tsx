@@ -12,10 +12,12 @@ import { ConsoleWindow, openConsoleWindow } from "../console/ConsoleWindow";
 import { ServerStatus } from "../display";
 import { misspelling } from "../metadataKeys";
 import { serverPath, useHostIsDown, type Server } from "../server";
+import { Access } from "./Access";
 import { Backups } from "./Backups";
 import { BootLog } from "./BootLog";
 import { Hardware } from "./Hardware";
 import { History, LastFailure } from "./History";
+import { OperatorSummary } from "./OperatorSummary";
 import { Placement } from "./Placement";
 import { Ports } from "./Ports";
 import { Snapshots } from "./Snapshots";
@@ -34,9 +36,10 @@ const prominent = [
 
 export function ServerPage({ id }: { id: string }) {
   const query = useGet<{ server: Server }>(serverPath(id), { every: poll.fast });
-  const { canWrite } = useSession();
+  const { operates, onlyServers } = useSession();
   const inWindow = useMatch("/servers/:id/window");
-  if (inWindow && canWrite) return <Loaded query={query}>{(data) => <ConsoleWindow {...data} />}</Loaded>;
+  if (inWindow && operates({ id }))
+    return <Loaded query={query}>{(data) => <ConsoleWindow {...data} />}</Loaded>;
   const server = query.data?.server;
   // After an error, the state and the actions that it allows are not known.
   const current = query.error ? undefined : server;
@@ -51,7 +54,7 @@ export function ServerPage({ id }: { id: string }) {
         {({ server }) => (
           <>
             <Notices server={server} />
-            <MoveNotice server={server.id} />
+            {!onlyServers && <MoveNotice server={server.id} />}
             <ServerTabs server={server} />
           </>
         )}
@@ -61,7 +64,7 @@ export function ServerPage({ id }: { id: string }) {
 }
 
 function ActionButtons({ server }: { server: Server }) {
-  const { canWrite } = useSession();
+  const { operates } = useSession();
   const actions = useServerActions()(server);
   const usual = server.status === "ERROR" ? [] : ["Stop", "Revert resize", "Live migrate"];
   const plain = useHostIsDown(server) ? ["Evacuate"] : usual;
@@ -70,7 +73,7 @@ function ActionButtons({ server }: { server: Server }) {
       {prominent.map((label) => (
         <ActionButton key={label} variant="primary" server={server} label={label} />
       ))}
-      {canWrite && <Button onClick={() => openConsoleWindow(server)}>Open console</Button>}
+      {operates(server) && <Button onClick={() => openConsoleWindow(server)}>Open console</Button>}
       {plain.map((label) => (
         <ActionButton key={label} server={server} label={label} />
       ))}
@@ -131,14 +134,18 @@ function Notices({ server }: { server: Server }) {
 }
 
 function ServerTabs({ server }: { server: Server }) {
-  const { isAdmin, canWrite } = useSession();
+  const { isAdmin, operates, onlyServers } = useSession();
   const base = `/servers/${server.id}`;
   const tabs = [
-    { label: "Summary", path: "", content: <Summary server={server} /> },
-    { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
-    { label: "Network", path: "/ports", content: <Ports server={server} /> },
-    { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
-    { label: "Backups", path: "/backups", content: <Backups server={server} /> },
+    {
+      label: "Summary",
+      path: "",
+      content: onlyServers ? <OperatorSummary server={server} /> : <Summary server={server} />,
+    },
+    !onlyServers && { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
+    !onlyServers && { label: "Network", path: "/ports", content: <Ports server={server} /> },
+    !onlyServers && { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
+    !onlyServers && { label: "Backups", path: "/backups", content: <Backups server={server} /> },
     {
       label: "Graphs",
       path: "/graphs",
@@ -149,18 +156,19 @@ function ServerTabs({ server }: { server: Server }) {
         />
       ),
     },
-    canWrite && {
+    operates(server) && {
       label: "Console",
       path: "/console",
       content: <Console key="vnc" server={server} kind="vnc" />,
     },
-    canWrite && {
+    operates(server) && {
       label: "Serial console",
       path: "/serial",
       content: <Console key="serial" server={server} kind="serial" />,
     },
-    canWrite && { label: "Boot log", path: "/log", content: <BootLog server={server} /> },
+    operates(server) && { label: "Boot log", path: "/log", content: <BootLog server={server} /> },
     { label: "History", path: "/history", content: <History server={server} /> },
+    isAdmin && { label: "Access", path: "/access", content: <Access server={server} /> },
     isAdmin && { label: "Placement", path: "/placement", content: <Placement server={server} /> },
   ].filter((tab) => !!tab);
   return (

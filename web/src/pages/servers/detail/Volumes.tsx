@@ -1,6 +1,7 @@
 import { Link } from "react-router";
 import { api, getAll, volume } from "../../../api/client";
 import { poll } from "../../../api/query";
+import { switchProject } from "../../../auth/login";
 import { useSession } from "../../../auth/session";
 import {
   Button,
@@ -8,6 +9,7 @@ import {
   FormDialog,
   Loaded,
   openDialog,
+  perform,
   Section,
   Status,
   Table,
@@ -93,7 +95,9 @@ export function Volumes({ server }: { server: Server }) {
         <Button onClick={() => openDialog(<AddDiskDialog server={server} />)}>Add disk</Button>
       ) : (
         // A new volume belongs to the project of the login.
-        <span className="muted">To add a new disk, switch to the server's project.</span>
+        <Button onClick={() => perform(() => switchProject(server.tenant_id))}>
+          Enter its project to add a disk
+        </Button>
       )}
     </>
   );
