@@ -143,6 +143,7 @@ test-networks: deps build ## run real guests on private networks, behind routers
 test-ui: deps build ## open every screen of the web UI in Chromium, and a real guest's consoles (root; STORY=regex)
 	@scripts/ui install
 	@GO='$(GO)' scripts/deps files
+	@GO='$(GO)' scripts/deps ldap
 	@$(LONG) -parallel 1 ./e2e/ui -run '$(STORY)'
 
 .PHONY: test-backups
