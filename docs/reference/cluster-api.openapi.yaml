@@ -2036,6 +2036,94 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Run a program in a server
       x-access: member
+  /instances/{instance}/operators:
+    get:
+      operationId: getInstancesByInstanceOperators
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  operators:
+                    items:
+                      $ref: '#/components/schemas/Operator'
+                    type: array
+                required:
+                  - operators
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List a server's operators
+      x-access: administrator
+    post:
+      operationId: postInstancesByInstanceOperators
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                operator:
+                  $ref: '#/components/schemas/NewOperator'
+              required:
+                - operator
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  operators:
+                    items:
+                      $ref: '#/components/schemas/Operator'
+                    type: array
+                required:
+                  - operators
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Add an operator
+      x-access: administrator
+  /instances/{instance}/operators/{operator}:
+    delete:
+      operationId: deleteInstancesByInstanceOperatorsByOperator
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: operator
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Remove an operator
+      x-access: administrator
   /instances/{instance}/placement:
     get:
       externalDocs:
@@ -2216,6 +2304,73 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Add the certificates of 2023 to a stopped server; BitLocker then asks for its recovery key unless it was suspended
       x-access: member
+  /instances/{instance}/transfer:
+    get:
+      operationId: getInstancesByInstanceTransfer
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: project
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  transfer:
+                    $ref: '#/components/schemas/Transfer'
+                required:
+                  - transfer
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Preview a move to another project
+      x-access: administrator
+    post:
+      operationId: postInstancesByInstanceTransfer
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                transfer:
+                  $ref: '#/components/schemas/NewTransfer'
+              required:
+                - transfer
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  transfer:
+                    $ref: '#/components/schemas/Transfer'
+                required:
+                  - transfer
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Move a server to another project
+      x-access: administrator
   /instances/{instance}/usage:
     get:
       externalDocs:
@@ -6576,6 +6731,15 @@ components:
       required:
         - descriptor
       type: object
+    NewOperator:
+      properties:
+        domain:
+          type: string
+        group:
+          type: string
+        user:
+          type: string
+      type: object
     NewPoolDrain:
       properties:
         bytes_per_second:
@@ -6680,6 +6844,15 @@ components:
           type: boolean
         power_off:
           type: boolean
+      type: object
+    NewTransfer:
+      properties:
+        network:
+          type: string
+        project:
+          type: string
+      required:
+        - project
       type: object
     NewVerification:
       properties:
@@ -6951,6 +7124,22 @@ components:
         - memory_total
         - disk_used
         - disk_total
+      type: object
+    Operator:
+      properties:
+        domain:
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        type:
+          type: string
+      required:
+        - type
+        - domain
+        - id
+        - name
       type: object
     Overview:
       properties:
@@ -8325,6 +8514,28 @@ components:
           type: integer
         zone:
           type: string
+      type: object
+    Transfer:
+      properties:
+        lost_networks:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        networks:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        notes:
+          items:
+            type: string
+          type: array
+        project:
+          $ref: '#/components/schemas/Ref'
+      required:
+        - project
+        - notes
+        - lost_networks
+        - networks
       type: object
     TreeGroup:
       properties:
