@@ -29,16 +29,28 @@ func (r *Run) admitFailover(ctx context.Context) error {
 	case r.nodesUp < 3 || len(r.hosts) < 2:
 		return errors.New("a failover needs three nodes that are up, two of them hypervisors")
 	}
-	var got struct {
-		Servers []struct {
-			Status string
-		}
+	return r.checkCutIsHarmless(ctx, r.admin)
+}
+
+// checkCutIsHarmless returns an error if the power cut would cost the quorum, or hit another project's server.
+func (r *Run) checkCutIsHarmless(ctx context.Context, c *client) error {
+	type forecast struct {
+		Node   string
+		Quorum bool
 	}
-	if err := r.admin.get(ctx, compute+"/servers/detail?all_tenants=1&host="+url.QueryEscape(r.Failover), &got); err != nil {
-		return fmt.Errorf("list the servers of %s: %w", r.Failover, err)
+	var check struct{ Nodes []forecast }
+	if err := c.get(ctx, own+"/check", &check); err != nil {
+		return fmt.Errorf("check the quorum: %w", err)
 	}
-	for _, s := range got.Servers {
-		if s.Status != "SHUTOFF" {
+	if !slices.Contains(check.Nodes, forecast{r.Failover, true}) {
+		return fmt.Errorf("the cluster would lose its quorum without %s", r.Failover)
+	}
+	servers, err := c.list(ctx, serverList, "all_tenants=1&host="+url.QueryEscape(r.Failover))
+	if err != nil {
+		return err
+	}
+	for _, s := range servers {
+		if s.Status != "SHUTOFF" && !r.owns(serverList, s) {
 			return fmt.Errorf("a power cut would hit the servers on %s: migrate or stop them first", r.Failover)
 		}
 	}
@@ -60,6 +72,9 @@ func (r *Run) checkFailover(ctx context.Context) error {
 	}
 	g, f := guests[0], Finding{Check: "failover", Subject: r.Failover, Result: OK}
 	err := r.awaitProtection(ctx, g)
+	if err == nil { // Minutes have passed since admitFailover.
+		err = r.checkCutIsHarmless(ctx, r.scratch)
+	}
 	if err == nil {
 		r.ask("Cut the power of %s now, by its plug or its BMC. Do not shut it down.", r.Failover)
 		f.Detail, err = r.awaitFailover(ctx, g)

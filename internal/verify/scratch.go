@@ -19,6 +19,9 @@ const (
 	description = "Created by kilonova cluster verify on "
 
 	deleteLimit = 3 * time.Minute
+
+	serverList = compute + "/servers/detail"
+	withBinned = "soft_deleted=true" // also the servers in the recycle bin
 )
 
 // record has the fields by which the resources of all services are told apart.
@@ -170,9 +173,23 @@ func (r *Run) deleteEach(ctx context.Context, path, query, suffix string) error 
 	})
 }
 
+// checkOnlyGuests returns an error if somebody has put a server of their own into the project.
+func (r *Run) checkOnlyGuests(ctx context.Context) error {
+	servers, err := r.scratch.list(ctx, serverList, withBinned)
+	for _, s := range servers {
+		if r.owns(serverList, s) && !strings.HasPrefix(s.Name, scratchName+"-") {
+			return fmt.Errorf("the project %s has the server %q, which is no test guest: move it to another project, or erase it", scratchName, s.Name)
+		}
+	}
+	return err
+}
+
 // deleteGuests deletes the servers, past any recycle bin, and their ports.
 func (r *Run) deleteGuests(ctx context.Context) error {
-	err := r.deleteAll(ctx, compute+"/servers/detail", "", func(s record) error {
+	if err := r.checkOnlyGuests(ctx); err != nil {
+		return err
+	}
+	err := r.deleteAll(ctx, serverList, withBinned, func(s record) error {
 		return r.scratch.post(ctx, compute+"/servers/"+s.ID+"/action", object{"forceDelete": nil}, nil)
 	})
 	if err != nil {
@@ -181,8 +198,11 @@ func (r *Run) deleteGuests(ctx context.Context) error {
 	return r.deleteEach(ctx, network+"/ports", "project_id="+r.project, "")
 }
 
-// sweep empties the project.
+// sweep empties the project. Another's server keeps it whole, because that may have volumes and backups.
 func (r *Run) sweep(ctx context.Context) error {
+	if err := r.checkOnlyGuests(ctx); err != nil {
+		return err
+	}
 	return errors.Join(r.deleteGuests(ctx),
 		r.deleteEach(ctx, own+"/backups", "", "?purge=true"),
 		r.deleteEach(ctx, "/volume/v3/volumes/detail", "", ""),

@@ -2,8 +2,11 @@ package verify
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -49,5 +52,51 @@ func TestOwns_OnlyWhatTheRunHasCreated(t *testing.T) {
 	if !r.owns("/ports", record{ProjectID: "scratch"}) || r.owns("/ports", record{Name: scratchName, ProjectID: "shop"}) ||
 		r.owns("/images", record{}) || r.owns("/flavors/detail", record{Name: scratchName + "-mine"}) {
 		t.Error("a run would delete another project's record, or keep its own")
+	}
+}
+
+// runAgainst returns a run whose API answers each request with the JSON that answer returns.
+func runAgainst(t *testing.T, answer func(*http.Request) string) *Run {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, answer(r)) }))
+	t.Cleanup(api.Close)
+	c := &client{http: api.Client(), base: api.URL}
+	return &Run{admin: c, scratch: c, project: "scratch"}
+}
+
+// A test guest is erased also from the recycle bin. With another server in the project, nothing is.
+func TestSweep_ErasesOnlyTestGuests(t *testing.T) {
+	for name, erased := range map[string]bool{scratchName + "-n1": true, "database": false} {
+		var changed atomic.Bool
+		err := runAgainst(t, func(r *http.Request) string {
+			switch {
+			case r.Method != http.MethodGet:
+				changed.Store(true)
+			case changed.Load():
+			case r.URL.Path == serverList && r.URL.Query().Get("soft_deleted") == "true":
+				return `{"servers": [{"id": "a", "tenant_id": "scratch", "name": "` + name + `"}]}`
+			case r.URL.Path == own+"/backups" && !erased:
+				return `{"backups": [{"id": "b", "project_id": "scratch"}]}`
+			}
+			return "{}"
+		}).sweep(t.Context())
+		if changed.Load() != erased || (err == nil) != erased {
+			t.Errorf("%s: erased is %t, with the error %v", name, changed.Load(), err)
+		}
+	}
+}
+
+// Three nodes are up in each case, as they also are when two of five voters are down.
+func TestAdmitFailover_SparesTheQuorumAndOtherServers(t *testing.T) {
+	for _, c := range []struct {
+		quorum        bool
+		project, want string
+	}{{true, "scratch", "<nil>"}, {false, "scratch", "lose its quorum"}, {true, "shop", "would hit the servers"}} {
+		r := runAgainst(t, func(*http.Request) string {
+			return fmt.Sprintf(`{"nodes": [{"node": "n2", "quorum": %t}], "servers": [{"status": "ACTIVE", "tenant_id": %q}]}`, c.quorum, c.project)
+		})
+		r.Failover, r.nodesUp, r.hosts = "n2", 3, []host{{Name: "n1"}, {Name: "n2"}}
+		if err := r.admitFailover(t.Context()); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
