@@ -18,6 +18,9 @@ import (
 
 const minDiskBytes = 1 << 30
 
+// poolLabel is the label of a pool's file system. The installer recognizes a pool by it, or by its mirror's name.
+const poolLabel = "kilonovapool"
+
 var poolName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // plan is what Format has found out before it writes.
@@ -214,7 +217,7 @@ func (h *Host) execute(ctx context.Context, pool string, p *plan) (err error) {
 	}
 	if !p.formatted {
 		// Discarding a large disk can take many minutes, so -K leaves it out.
-		args := []string{"-q", "-K", "-m", "reflink=1,uuid=" + p.id.String(), device}
+		args := []string{"-q", "-K", "-L", poolLabel, "-m", "reflink=1,uuid=" + p.id.String(), device}
 		if len(p.begun) > 0 || len(disks) == 2 { // A new mirror can expose the remains of a wiped partition.
 			args = slices.Insert(args, 0, "-f")
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,9 @@ const (
 	// settleTime lets NICs negotiate their links, and USB disks appear.
 	settleTime = 5 * time.Second
 )
+
+// poolLabel matches the labels that the package hostdisk gives a pool's disk, or the disks of its mirror.
+var poolLabel = regexp.MustCompile(`^(kilonovapool|(.*:)?kilonova-[0-9a-f]{8})$`)
 
 // serialPorts have a console. Serial-over-LAN is the first port on some servers, and the second on others.
 var serialPorts = []string{"ttyS0", "ttyS1"}
@@ -95,7 +99,7 @@ func (d disk) has(match func(disk) bool) bool {
 
 func (d disk) hasData() bool { return d.FSType != "" || d.PTType != "" || len(d.Children) > 0 }
 func (d disk) hasKilonova() bool {
-	return d.has(func(p disk) bool { return p.PartLabel == installedLabel })
+	return poolLabel.MatchString(d.Label) || d.has(func(p disk) bool { return p.PartLabel == installedLabel })
 }
 
 // unusable says why the disk cannot serve where it needs the given size, or returns "".

@@ -103,6 +103,9 @@ func (s *storagePlan) setPools(text string) error {
 			if d.IDLink == "" || strings.ContainsAny(d.IDLink, " \n") {
 				return fmt.Errorf(`%s has no link in /dev/disk/by-id: add it later with "kilonova pool add"`, d.Path)
 			}
+			if slices.ContainsFunc(s.machine.disks, func(other disk) bool { return other.Path != d.Path && other.IDLink == d.IDLink }) {
+				return fmt.Errorf(`%s shares its link in /dev/disk/by-id with another disk: add it later with "kilonova pool add"`, d.Path)
+			}
 			p.disks, taken = append(p.disks, d), append(taken, d)
 		}
 		pools = append(pools, p)
