@@ -135,8 +135,11 @@ func (a *Agent) follow(ctx context.Context, r *cluster.NodeRoll) (done bool, _ e
 	text, _ := os.ReadFile(attempt + ".status") // It is absent or empty while the hook runs.
 	ended, err := os.Stat(attempt + ".status")
 	switch status := strings.TrimSpace(string(text)); {
-	case r.Reboot && rebooted, !r.Reboot && status == "0":
+	case r.Reboot && rebooted:
 		return true, nil
+	case !r.Reboot && status == "0":
+		err := a.checkInstalled(ctx, r)
+		return err == nil, err
 	case status == lockedStatus:
 		return false, errors.New("the hook of a cancelled roll is still running")
 	case status == "" && rebooted:

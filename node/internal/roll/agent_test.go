@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostsystem"
+	"github.com/kilonova/kilonova/internal/hostsystem/hostsystemtest"
 	"github.com/kilonova/kilonova/node/failpoint"
 )
 
@@ -35,5 +37,26 @@ func TestFollow_RunsAHookThatWasRecordedButNotStarted(t *testing.T) {
 	}
 	if runs, err := os.ReadFile(hook + ".runs"); string(runs) != "ran\n" {
 		t.Errorf("the hook wrote %q: %v", runs, err)
+	}
+}
+
+// The host has version 1.0, and a hook of its own that succeeds without installing anything.
+func TestFollow_FailsUnlessThePackageIsInstalled(t *testing.T) {
+	a := &Agent{Hooks: t.TempDir(), Dir: filepath.Join(t.TempDir(), "roll"), Boot: "first",
+		System: &hostsystem.Host{Root: t.TempDir()}, Log: slog.New(slog.DiscardHandler)}
+	hostsystemtest.Run(t, a.System.Root, "create")
+	if err := errors.Join(os.Chmod(a.Hooks, 0o700), os.WriteFile(filepath.Join(a.Hooks, "upgrade"), []byte("#!/bin/sh\n"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for version, installed := range map[string]bool{"1.0": true, "1.1": false} {
+		var done bool
+		var err error
+		r := &cluster.NodeRoll{RollOptions: cluster.RollOptions{ID: version, Package: version}}
+		for began := time.Now(); !done && err == nil && time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
+			done, err = a.follow(t.Context(), r)
+		}
+		if done != installed || !done && (err == nil || !strings.Contains(err.Error(), "has not installed version 1.1")) {
+			t.Errorf("version %s: done is %t, with the error %v", version, done, err)
+		}
 	}
 }

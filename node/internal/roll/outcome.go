@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -56,6 +57,15 @@ func (a *Agent) outcome(ctx context.Context, r *cluster.NodeRoll) *cluster.RollO
 	}
 	o.NeedsReboot = r.Update && !r.Reboot && len(a.System.RebootReasons()) > 0
 	return o
+}
+
+// checkInstalled returns an error unless the roll's package is installed. A host's own hook may be
+// older than packages in rolls, and install another version or none.
+func (a *Agent) checkInstalled(ctx context.Context, r *cluster.NodeRoll) error {
+	if r.Package == "" || a.System.Installed(ctx)["kilonova"] == r.Package {
+		return nil
+	}
+	return fmt.Errorf("the upgrade hook has not installed version %s: make it install the file $KILONOVA_PACKAGE, or remove it", r.Package)
 }
 
 // ready reports whether the host's hook "ready" succeeds, or the host has none.
