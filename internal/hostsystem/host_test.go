@@ -110,3 +110,14 @@ func TestStage_KeepsOnlyWhatCanBeInstalled(t *testing.T) {
 		t.Errorf("the package is not installed (%v):\n%s", err, out)
 	}
 }
+
+func TestLog_OmitsOtherServicesAndSecrets(t *testing.T) {
+	h := &Host{Root: t.TempDir()}
+	const at = "2027-01-02T10:00:00Z n1 "
+	must(t, os.MkdirAll(h.Root+"/var/log", 0o700))
+	must(t, os.WriteFile(h.Root+"/var/log/syslog", []byte(at+"sshd[1]: hello\n"+at+"kernel: Command line: iscsi_password=hunter2 quiet\n"), 0o600))
+	lines, err := h.Log(t.Context(), 10, true)
+	if want := []string{at + "kernel: Command line: iscsi_password=REDACTED quiet"}; err != nil || !slices.Equal(lines, want) {
+		t.Errorf("got %q, %v", lines, err)
+	}
+}

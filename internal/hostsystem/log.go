@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/supportbundle"
 )
 
 // MaxLogLines is the most that Log returns.
@@ -17,7 +19,8 @@ const MaxLogLines = 5000
 var syslogLine = regexp.MustCompile(`^[^:]*:\d\d:\S* \S+ ([\w-]+)[\[:]`)
 
 // Log returns the last lines of Kilonova and libvirt, or else of the kernel, from the journal or from
-// syslog. Other services stay out, because their logs can hold the host's secrets.
+// syslog. Other services stay out, because their logs can hold the host's secrets. The lines are
+// redacted like those of a support bundle.
 func (h *Host) Log(ctx context.Context, count int, kernel bool) ([]string, error) {
 	if h.Unmanaged {
 		return nil, errUnmanaged
@@ -28,20 +31,21 @@ func (h *Host) Log(ctx context.Context, count int, kernel bool) ([]string, error
 		programs, filter = []string{"kernel"}, []string{"_TRANSPORT=kernel"}
 	}
 	if _, err := os.Stat(h.Root + "/run/systemd/journal"); err == nil {
-		return h.lines(ctx, append([]string{"journalctl", "--lines=" + strconv.Itoa(count), "--quiet", "--no-hostname", "--output=short-iso"}, filter...)...)
+		out, err := h.run(ctx, append([]string{"journalctl", "--lines=" + strconv.Itoa(count), "--quiet", "--no-hostname", "--output=short-iso"}, filter...)...)
+		return redactedLines(out), err
 	}
 	if _, err := os.Stat(h.Root + "/var/log/syslog"); err != nil {
 		return nil, errors.New("the host has neither a journal nor /var/log/syslog")
 	}
-	lines, err := h.lines(ctx, "tail", "--lines=50000", h.Root+"/var/log/syslog")
-	lines = slices.DeleteFunc(lines, func(line string) bool {
+	out, err := h.run(ctx, "tail", "--lines=50000", h.Root+"/var/log/syslog")
+	lines := slices.DeleteFunc(strings.Split(out, "\n"), func(line string) bool {
 		match := syslogLine.FindStringSubmatch(line)
 		return match == nil || !slices.Contains(programs, match[1])
 	})
-	return lines[max(0, len(lines)-count):], err
+	return redactedLines(strings.Join(lines[max(0, len(lines)-count):], "\n")), err
 }
 
-func (h *Host) lines(ctx context.Context, argv ...string) ([]string, error) {
-	out, err := h.run(ctx, argv...)
-	return slices.AppendSeq([]string{}, strings.FieldsFuncSeq(out, func(r rune) bool { return r == '\n' })), err
+func redactedLines(text string) []string {
+	text = string(supportbundle.Redact([]byte(text)))
+	return slices.AppendSeq([]string{}, strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' }))
 }

@@ -79,7 +79,7 @@ func Write(ctx context.Context, to io.Writer, folder string, c Config) error {
 	zipped := gzip.NewWriter(to)
 	archive := tar.NewWriter(zipped)
 	add := func(name string, text []byte) error {
-		text = redact(text)
+		text = Redact(text)
 		err := archive.WriteHeader(&tar.Header{Name: path.Join(folder, name), Mode: 0o600, Size: int64(len(text)), ModTime: time.Now()})
 		if err == nil {
 			_, err = archive.Write(text)

@@ -23,7 +23,7 @@ func TestRedact_RemovesSecretsAndKeepsTheRest(t *testing.T) {
 		`{"message":"login with password=hunter2","keep":1}`,
 		"token: hunter2\nkeep: 1", "<graphics passwd='hunter2' keep/>", "Authorization: Bearer hunter2 keep", "AWS_SECRET_KEY=hunter2 keep",
 	} {
-		got := redact([]byte(text))
+		got := Redact([]byte(text))
 		if bytes.Contains(got, []byte("hunter2")) || !bytes.Contains(got, []byte("keep")) || json.Valid([]byte(text)) != json.Valid(got) {
 			t.Errorf("%s became %s", text, got)
 		}

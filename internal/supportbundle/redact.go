@@ -17,7 +17,8 @@ var secrets = []struct {
 
 const secretName = `(?i)(password|passwd|passphrase|secret|secret[_-]key|token|authorization)`
 
-func redact(text []byte) []byte {
+// Redact replaces whatever looks like a secret in a text.
+func Redact(text []byte) []byte {
 	for _, s := range secrets {
 		text = s.pattern.ReplaceAll(text, []byte(s.with))
 	}

@@ -131,7 +131,7 @@ var layers = map[string][]string{
 	"internal/guestexec":     {},
 	"internal/guestid":       {},
 	"internal/hostdisk":      {"durable"},
-	"internal/hostsystem":    {"durable", "internal/testenv"},
+	"internal/hostsystem":    {"durable", "internal/supportbundle", "internal/testenv"},
 	"internal/hostnet":       {},
 	"internal/importjob":     {},
 	"internal/loopback":      {},
