@@ -169,6 +169,9 @@ func (c *CapacityRecorder) fetch(ctx context.Context, node cluster.NodeID, from 
 		}
 	}
 	all, err := decodeHistories(page.Histories)
+	for _, h := range all {
+		h.dropIfAhead(c.reader.local.now())
+	}
 	return all, page.Next, err
 }
 

@@ -110,6 +110,20 @@ func TestHistory_KeepsItsYearUnderAWrongClock(t *testing.T) {
 	wantTail(t, values(h, yearSpan, 2*week+time.Minute), -1, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5, 5)
 }
 
+// One voter has recorded with its clock two years ahead. The other copies from it, and keeps its year.
+func TestCapacity_IgnoresAVoterWhoseClockIsAhead(t *testing.T) {
+	f, voters, dir := newFixture(t), voterSet{}, t.TempDir()
+	for node, start := range map[cluster.NodeID]time.Duration{"right": 0, "ahead": 104 * week} {
+		voters[node] = NewCapacityRecorder(NewReader(f.recorder(node, filepath.Join(dir, "usage")), voters), voters, filepath.Join(dir, string(node)))
+		voters[node].histories["cluster/"] = steady(5, start, start+time.Minute)
+	}
+	f.clock = epoch.Add(time.Minute)
+	if err := voters["right"].copyFrom(t.Context(), "ahead"); err != nil {
+		t.Fatal(err)
+	}
+	wantTail(t, values(voters["right"].histories["cluster/"], yearSpan, time.Minute), -1, 5)
+}
+
 // oldPeer takes only the format of 0.3.0.
 type oldPeer struct{ *fixture }
 

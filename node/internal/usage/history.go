@@ -177,6 +177,16 @@ func (h *history) fill(other *history) {
 	h.merge(other)
 }
 
+// dropIfAhead empties the timelines that end more than a step after now. They are from a node whose
+// clock is ahead, and merging them would push the true points out.
+func (h *history) dropIfAhead(now time.Time) {
+	for i, sp := range spans {
+		if h[i].last() > sp.slot(now)+1 {
+			h[i] = timeline{}
+		}
+	}
+}
+
 // expired reports whether no range shows any of the history.
 func (h *history) expired(now time.Time) bool {
 	return h[yearSpan].last() <= spans[yearSpan].slot(now)-spans[yearSpan].steps
