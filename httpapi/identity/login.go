@@ -174,7 +174,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if c.enter(r, view, who); who.password && who.parent == nil {
+	if s.enter(r, view, c, who); who.password && who.parent == nil {
 		c.beginSession(r, view)
 	}
 	h, err := hold(view, c, c.Issued)

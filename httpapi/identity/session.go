@@ -28,9 +28,13 @@ func (c *claims) beginSession(r *http.Request, view *cluster.View) {
 	}
 }
 
-// enter lets an administrator into the token's project if the request asks for that.
-func (c *claims) enter(r *http.Request, view *cluster.View, p *proof) {
+// enter lets an administrator into the token's project if the request asks for that. A token that
+// must keep its scope cannot ask, because the role admin reaches beyond the project.
+func (s *server) enter(r *http.Request, view *cluster.View, c *claims, p *proof) {
 	query := r.URL.Query()
+	if p.parent != nil && s.keepsScope(p.parent) {
+		query.Del(enterParam)
+	}
 	asked := p.parent != nil && p.parent.Entered && p.parent.Project == c.Project || query.Get(enterParam) == cluster.RoleAdmin ||
 		query.Has(enterParam) && len(view.RolesAt(c.User, cluster.Place{Project: c.Project})) == 0
 	c.Entered = asked && c.Project != "" && !c.delegated() && mayEnter(view, c.User)

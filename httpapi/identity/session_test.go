@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/identity"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -118,4 +119,14 @@ func TestDirectory_DownOrMisused(t *testing.T) {
 		t.Errorf("the password is shown: %s", shown)
 	}
 	a.want(403, "POST", tokensPath, "", login("alice", "x"))
+}
+
+// With NoRescope, the holder of a reader's token cannot use it to enter as the administrator that its user is elsewhere.
+func TestEnter_ObeysNoRescope(t *testing.T) {
+	a := newAPIWith(t, identity.Config{NoRescope: true})
+	a.Must(&cluster.PutAssignment{Assignment: cluster.Assignment{User: a.Users["viewer"], Project: a.Projs["admin"], Role: a.Roles["admin"]}})
+	reader := a.login("viewer", projectScope("demo"))
+	a.want(403, "GET", "/v3/users", a.issue("?enter=admin", "", exchangeFor(reader, "demo")), "")
+	entered := a.issue("?enter=admin", "", exchangeFor(a.login("viewer", `"unscoped"`), "demo"))
+	a.want(200, "GET", "/v3/users", a.issue("", "", exchangeFor(entered, "demo")), "")
 }
