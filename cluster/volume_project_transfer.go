@@ -2,11 +2,12 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
 // transferVolumes moves the volumes of a server and their snapshots to another project. A snapshot
-// from which an image boots stays with that image.
+// that an image or a template needs stays with it.
 func (s volumeState) transferVolumes(x *transfer) *Error {
 	for _, old := range s.volumesOf(x.server.ID) {
 		name := cmp.Or(old.Name, string(old.ID))
@@ -22,7 +23,7 @@ func (s volumeState) transferVolumes(x *transfer) *Error {
 			if n.Status == SnapshotCreating || n.GroupSnapshot() != "" {
 				return x.refuse("a snapshot of the volume %s is being created, or belongs to a group snapshot.", name)
 			}
-			if !s.t.imageBootsFrom(n.ID) {
+			if !s.t.imageNeeds(n.ID) {
 				c := n.Clone()
 				c.Project = x.to.ID
 				s.saveSnapshot(c)
@@ -38,9 +39,10 @@ func (s volumeState) transferVolumes(x *transfer) *Error {
 	return nil
 }
 
-func (t *tables) imageBootsFrom(id SnapshotID) bool {
+func (t *tables) imageNeeds(id SnapshotID) bool {
 	for image := range values(&t.images) {
-		if strings.Contains(image.Properties[propMapping], string(id)) {
+		if strings.Contains(image.Properties[propMapping], string(id)) ||
+			image.Template != nil && slices.ContainsFunc(image.Template.Volumes, func(d MappedDisk) bool { return d.Snapshot == id }) {
 			return true
 		}
 	}

@@ -43,6 +43,42 @@ func TestTemplate_KeepsTheHardwareButNotTheIdentity(t *testing.T) {
 	if f, _ := l.Local().FirmwareState(made.ID); string(f.Variables) != "boot entries" || f.TPM != nil {
 		t.Errorf("its firmware state is %+v", f)
 	}
+
+	request["security_groups"] = []object{{"name": "db"}}
+	made = l.instance(l.create("demo", "filtered", request))
+	if p, _ := l.Local().Port(made.Ports[0]); p.SecurityGroups()[0] != group {
+		t.Errorf("with a group that is named, the first port is %+v", p)
+	}
+}
+
+// The snapshots of a template's volumes stay in its project when the saved server moves to another.
+func TestTemplate_OutlastsAMoveOfItsServer(t *testing.T) {
+	l := newLab(t)
+	volume := l.volume("demo", "local", nil)
+	id := l.create("demo", "gold", object{"networks": "none", "block_device_mapping_v2": []object{
+		{"uuid": l.image, "source_type": "image", "destination_type": "local", "boot_index": 0},
+		{"uuid": volume, "source_type": "volume", "destination_type": "volume"},
+	}})
+	l.settle()
+	l.boot(id)
+	l.settle()
+	l.shutOff(id)
+	template := l.act("demo", "2.90", id, object{"createTemplate": object{"name": "base"}}).want(202).text("image_id")
+	report := &cluster.ReportVolumes{Node: l.Node.ID}
+	for n := range l.Local().SnapshotsOf(volume) {
+		report.Snapshots = append(report.Snapshots, cluster.SnapshotReport{ID: n.ID, Generation: n.Generation, Format: "qcow2"})
+	}
+	l.Must(report)
+	l.carryOn(id, nil)
+
+	l.Must(&cluster.TransferInstance{ID: id, Project: l.Projs["other"]})
+	if v, _ := l.Local().Volume(volume); v.Project != l.Projs["other"] {
+		t.Errorf("the volume is in project %s", v.Project)
+	}
+	if n, _ := l.Local().Snapshot(report.Snapshots[0].ID); n.Project != l.Projs["demo"] {
+		t.Errorf("the template's snapshot is in project %s", n.Project)
+	}
+	l.create("demo", "copy", object{"kilonova:template": template, "imageRef": nil, "flavorRef": nil, "networks": nil})
 }
 
 // A server that is installed on a volume has its installer in a drive, from which it can be ejected.

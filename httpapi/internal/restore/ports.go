@@ -223,9 +223,11 @@ func (p *Planner) securityGroup(ref cluster.SavedReference) (cluster.SecurityGro
 	if g, ok := p.View.UsableSecurityGroup(p.Project, cluster.SecurityGroupID(ref.ID)); ok {
 		return g.ID, nil
 	}
+	// A template has no Saved, and a group that is asked for has the same text as its ID and its name.
+	saved := p.Backup.Saved != nil && ref.ID != "" && ref.ID != ref.Name
 	var found []cluster.SecurityGroupID
 	for g := range p.View.SecurityGroupsOf(p.Project) {
-		if ref.ID != "" && g.Name == ref.Name+" from "+p.Backup.Saved.ProjectName { // the copy that a move to this project made
+		if saved && g.Name == ref.Name+" from "+p.Backup.Saved.ProjectName { // the copy that a move to this project made
 			return g.ID, nil
 		}
 		if g.Name == ref.Name {
