@@ -20,6 +20,12 @@ func TestGuestConsoles(t *testing.T) {
 		"KILONOVA_CLOUDS="+s.CloudsFile(), "KILONOVA_URL="+g.Via.URL(), "KILONOVA_SERVER="+g.ID)
 }
 
+// An administrator verifies two real hosts from the Hosts page, and downloads a support bundle.
+func TestVerifyButton(t *testing.T) {
+	s := harness.NewCluster(t, cloud.Options{Nodes: 2})
+	runScript(t, nil, "guest/verify.js", "KILONOVA_CLOUDS="+s.CloudsFile(), "KILONOVA_URL="+s.Nodes[0].URL())
+}
+
 // A user creates servers from an ISO image. On a volume, the guest boots the CD and has an empty
 // disk of the typed size. With the settings of Windows, it has an Intel NIC and no virtio disk.
 func TestGuestInstaller(t *testing.T) {

@@ -22,8 +22,9 @@ const (
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // isolated runs a command in a network namespace that has only a loopback interface. Chromium aborts
-// its requests whenever an interface of its namespace changes, as other tests make them do.
-var isolated = []string{"unshare", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "-"}
+// its requests whenever an interface of its namespace changes, as other tests make them do. What
+// the command mounts ends with it.
+var isolated = []string{"unshare", "--net", "--mount", "sh", "-c", `ip link set lo up && exec "$@"`, "-"}
 
 // runIsolated runs a file of web/tests that starts its own cluster.
 func runIsolated(t *testing.T, name string) {

@@ -6,16 +6,18 @@ import readline from "node:readline";
 
 /**
  * Starts an SMTP server without TLS, which ends with the test t. It refuses the user "unknown", and
- * records the recipients of the mail that it accepts.
+ * records the recipients and the lines of the mail that it accepts.
  */
 export async function startMailServer(t, host) {
   const recipients = [];
+  const lines = [];
   const server = net.createServer((socket) => {
     const reply = (text) => socket.write(`${text}\r\n`);
     let inMessage = false;
     const read = (line) => {
       const [, recipient] = line.match(/^RCPT TO:<(.*)>/) ?? [];
       if (inMessage) {
+        lines.push(line);
         inMessage = line !== ".";
         if (!inMessage) reply("250 accepted");
       } else if (line === "DATA") {
@@ -38,5 +40,5 @@ export async function startMailServer(t, host) {
   });
   await once(server.listen(0, host), "listening");
   t.after(() => server.close());
-  return { address: `${host}:${server.address().port}`, recipients };
+  return { address: `${host}:${server.address().port}`, recipients, lines };
 }
