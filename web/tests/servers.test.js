@@ -270,7 +270,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     await page.getByLabel("Volume size").fill("20");
     await page.getByText("The volume starts empty").waitFor();
     const { volumeSizes } = await createBothWays(page, "kilonova", "from-iso");
-    assert.deepEqual(volumeSizes, [1, 20]);
+    assert.deepEqual(volumeSizes, [20]); // The installer is in a drive.
   });
 
   await it("a server boots from an existing volume", async (t) => {
