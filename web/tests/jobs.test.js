@@ -414,6 +414,7 @@ async function networking({ cluster, api, job, named }) {
     await user.navigate("Load balancers");
     await user.click("Create load balancer");
     await user.type("Name", "front");
+    await user.select("Subnet", "backend");
     await user.select("Protocol", "HTTPS (terminated)");
     await user.upload("Certificate", file("tls.pem", certificate + key));
     await user.click(`${server.name} (${address})`);
@@ -421,7 +422,7 @@ async function networking({ cluster, api, job, named }) {
     await user.submit("Create");
     await user.row(/shop\.example\s*expires\sin 29 days/).waitFor();
     await checkScreen(user.page, "load-balancer-certificate");
-    user.tookAtMost(own(9));
+    user.tookAtMost(own(11));
     await user.click("Actions");
     await user.click("Add floating IP");
     await user.submit("Add");
