@@ -47,7 +47,7 @@ type nodeTables struct {
 func (nodeTables) commands() []commandDef {
 	return slices.Concat(failoverHoldCommands(), shutdownCommands(), []commandDef{
 		op(KindInitCluster, "InitCluster", nodeState.initCluster).
-			guards(ungated, keepsCopies, noServer),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(KindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
 			guards(ungated, keepsCopies, noServer),
 		op(KindPutJoinToken, "PutJoinToken", nodeState.addJoinToken).
@@ -55,13 +55,13 @@ func (nodeTables) commands() []commandDef {
 		op(KindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken).
 			guards(ungated, keepsCopies, noServer),
 		op(KindEnrolNode, "EnrolNode", nodeState.enrolNode).
-			guards(ungated, keepsCopies, noServer),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(KindUpdateNode, "UpdateNode", nodeState.updateNode).
-			guards(ungated, keepsCopies, noServer),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(KindControlRoll, "ControlRoll", nodeState.controlRoll).
 			guards(RollCommands, keepsCopies, noServer),
 		op(KindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
-			guards(RollCommands, keepsCopies, noServer),
+			guards(RollCommands, keepsCopies, ignoresLock),
 		op(KindOfferDevices, "OfferDevices", nodeState.offerDevices).
 			guards(DedicatedHardwareCommands, keepsCopies, noServer),
 		op(KindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
@@ -89,7 +89,7 @@ func (nodeTables) commands() []commandDef {
 		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances).
 			guards(LeaseCommands, keepsCopies, ignoresLock),
 		op(KindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
-			guards(RecoveryCommands, skipsCopyCheck("the new cluster has none of the hosts"), noServer),
+			guards(RecoveryCommands, skipsCopyCheck("the new cluster has none of the hosts"), ignoresLock),
 		op(KindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
 			guards(RecoveryCommands, keepsCopies, noServer),
 		op(KindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
