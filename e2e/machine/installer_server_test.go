@@ -32,7 +32,8 @@ func TestInstaller_FitsAUsualServer(t *testing.T) {
 	tool(t, "mkfs.ext4", "-q", data, "2G")
 	lasting := strings.Fields("-drive if=none,format=raw,cache=unsafe,id=data,file=" + data + " -device virtio-blk-pci,drive=data,serial=data " +
 		"-netdev user,id=link2,restrict=on,ipv6=off -device virtio-net-pci,netdev=link2,romfile=,mac=52:54:00:00:02:01 -serial file:" + secondPort)
-	lost := strings.Fields("-drive if=none,format=qcow2,cache=unsafe,id=mirror,file=" + mirror + " -device virtio-blk-pci,drive=mirror,serial=mirror " +
+	// OVMF deletes the boot entry of a disk that has no boot index.
+	lost := strings.Fields("-drive if=none,format=qcow2,cache=unsafe,id=mirror,file=" + mirror + " -device virtio-blk-pci,drive=mirror,serial=mirror,bootindex=3 " +
 		"-netdev user,id=member,restrict=on,ipv6=off -device virtio-net-pci,netdev=member,romfile=,mac=52:54:00:00:01:01")
 	h := startInstaller(t, 1, newCable(t)[0], usualServer, slices.Concat(secureBoot(t), fromCD(iso), lost, lasting)...)
 	for _, text := range []string{"Copying the system", "Kilonova is installed", "Start the installed Kilonova"} {
