@@ -74,6 +74,7 @@ type Op interface {
 //	780-784  scrubs
 //	830-839  directories, operators, recovery codes and moves to another project
 //	860-864  templates
+//	900-919  SAN pools
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

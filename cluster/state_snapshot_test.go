@@ -88,6 +88,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.fillLayer7Tables()
 	w.fillTrafficTables()
 	w.fillDiskMoveTables()
+	w.fillSANTables()
 	w.do(dirPool("spare", first, "/spare"))
 	w.do(emptyPool("local", first, 10, ""))
 	w.do(&ReportStorageAlert{Alert: StorageAlert{Node: "n2", Kind: AlertDisk, Subject: "S1", Message: "disk S1 is failing"}})

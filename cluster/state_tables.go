@@ -61,6 +61,7 @@ type tables struct {
 	spaceTables
 	qosTables
 	storagePoolTables
+	sanTables
 	cephPoolTables
 	cephClientTables
 	volumeNoteTables

@@ -420,6 +420,9 @@ const (
 	// only SNI certificates, and setting the QoS policy of a virtual IP.
 	BalancerOptionCommands uint32 = 16
 
+	// SANCommands gates SAN pools, their holds and keys, and iSCSI portals.
+	SANCommands uint32 = 16
+
 	// StoragePoolCommands gates named directory pools, and the nodes' reports about all pools.
 	StoragePoolCommands uint32 = 16
 )

@@ -20,6 +20,7 @@ const (
 	PoolDir       PoolKind = "dir"        // a directory of its own on each node
 	PoolSharedDir PoolKind = "shared-dir" // one directory that all nodes mount
 	PoolCeph      PoolKind = "ceph"
+	PoolSAN       PoolKind = "san" // LVM on a LUN that all nodes see
 )
 
 // PoolRef is the kind and the name of a StoragePool as records store them, such as "dir:fast". It is
@@ -62,14 +63,14 @@ func (b VolumeBackend) Name() string { return b.name }
 // ClusterWide reports whether every node that has the backend can reach the data. Such data
 // survives the loss of a node, uses no node's disk capacity, and is never moved or replicated.
 // Otherwise the data is on the one node that its record names.
-func (b VolumeBackend) ClusterWide() bool { return b.kind == PoolSharedDir || b.kind == PoolCeph }
+func (b VolumeBackend) ClusterWide() bool { return b.kind == PoolSharedDir || b.Fences() }
 
 // NeedsOwner reports whether the cluster has to choose one node, the owner, to create, extend, copy
 // and delete the data. The record names the owner, and another node can take over from it.
 func (b VolumeBackend) NeedsOwner() bool { return b.ClusterWide() }
 
 // Fences reports whether the storage can shut a lost node out, which stops all its guests there.
-func (b VolumeBackend) Fences() bool { return b.kind == PoolCeph }
+func (b VolumeBackend) Fences() bool { return b.kind == PoolCeph || b.kind == PoolSAN }
 
 // noun returns what errors call the pool.
 func (b VolumeBackend) noun() string {
@@ -117,7 +118,7 @@ const (
 func traitName(pool string) string { return strings.ToUpper(strings.ReplaceAll(pool, "-", "_")) }
 
 // named reports whether the backend is a StoragePool.
-func (b VolumeBackend) named() bool { return b.Files() && !b.BuiltIn() }
+func (b VolumeBackend) named() bool { return b.Files() && !b.BuiltIn() || b.kind == PoolSAN }
 
 func (b VolumeBackend) ref() PoolRef {
 	if !b.named() {

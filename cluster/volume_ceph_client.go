@@ -25,6 +25,9 @@ const maxCephAddresses = 32
 
 // CephClient is one node as a client of one Ceph cluster. A blocklist applies to a whole Ceph
 // cluster, so all its pools share the record. A fenced node's record outlives the node.
+//
+// The clients of a SAN pool have such records too, so that both share the fence and its states. Ceph
+// is then StoragePool.FenceDomain, and the only address is the node's reservation key.
 type CephClient struct {
 	Ceph      string    `json:"ceph"` // see CephPool.Ceph
 	Node      NodeID    `json:"node"`
@@ -38,6 +41,9 @@ type CephClient struct {
 	// Problem says why the node cannot be fenced or its fence not be lifted, or that it is on the
 	// blocklist without a fence.
 	Problem string `json:"problem,omitempty"`
+
+	// Registering is set while the node may give its key to an array. It could undo a fence meanwhile.
+	Registering bool `json:"registering,omitempty" since:"16"`
 }
 
 // RecordCephAddresses is a node's report of the addresses that a Ceph cluster sees of it. Its guests
@@ -109,13 +115,16 @@ func (v *View) CephClusters() map[string][]*CephPool {
 	return pools
 }
 
-// CephOf returns the Ceph cluster that holds a volume, or "" if the volume is not in one.
+// CephOf returns the Ceph cluster that holds a volume, the fence domain of its SAN pool, or "".
 func (v *View) CephOf(vol *Volume) string { return tablesOf(v).cephOf(vol) }
 
 // Departed reports whether a node is no member any more, and cannot become one again.
 func (v *View) Departed(id NodeID) bool { return tablesOf(v).departed(id) }
 
 func (t *tables) cephOf(v *Volume) string {
+	if b := v.Backend(); b.kind == PoolSAN {
+		return sanFencePrefix + b.name
+	}
 	if name := v.Backend().Pool(); name != "" {
 		if p, ok := t.cephPool(name); ok {
 			return p.Ceph()
@@ -148,6 +157,7 @@ func (s volumeState) putCephClient(c *CephClient) {
 }
 
 func (s volumeState) dropCephClient(c *CephClient) {
+	s.dropSANHolds(c)
 	s.t.cephClients.Delete(c.key())
 	s.t.cephFenced.Delete(c.key())
 }

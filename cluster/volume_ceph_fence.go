@@ -92,7 +92,7 @@ func (*LiftCephFence) Kind() Kind       { return KindLiftCephFence }
 // guest its Ceph volumes yet. It returns nil if the node may.
 func (v *View) CephWait(id InstanceID, node NodeID) error {
 	t := tablesOf(v)
-	if t.cephPools.Len() == 0 {
+	if t.cephPools.Len()+t.storagePools.Len() == 0 {
 		return nil
 	}
 	for vol, a := range v.VolumesOf(id) {
@@ -108,18 +108,18 @@ func (t *tables) cephWait(v *Volume, node NodeID) string {
 	if ceph == "" {
 		return ""
 	}
-	pool := v.Backend().Pool()
+	pool := v.Backend().noun() + " " + v.Backend().name
 	own, ok := t.cephClient(ceph, node)
 	switch {
 	case !ok:
-		return "the host has not yet recorded its address for the Ceph pool " + pool
+		return "the host has not yet recorded its address for the " + pool
 	case own.Fence.State != "":
-		return "the host is fenced in the Ceph pool " + pool + " until its old guests are gone" + own.because()
+		return "the host is fenced in the " + pool + " until its old guests are gone" + own.because()
 	}
 	for c := range t.fencedCephClients(ceph) {
 		if c.Fence.Pending() && c.Fence.Covers(v.ID) {
 			return "node " + c.NodeName + " may still write to volume " + string(v.ID) +
-				", and is not yet fenced in the Ceph pool " + pool + c.because()
+				", and is not yet fenced in the " + pool + c.because()
 		}
 	}
 	return ""
@@ -145,25 +145,32 @@ func (s volumeState) advanceCephFence(o *AdvanceCephFence) ([]string, *Error) {
 	if !ok {
 		return nil, missingCephClient(o.Node)
 	}
+	added, removed := "Ceph's blocklist has "+strings.Join(c.Addresses, ", ")+".", "Ceph's blocklist no longer has "+strings.Join(c.Addresses, ", ")+"."
+	lost := "Its entry is missing from Ceph's blocklist, and will be added again. "
+	if p, ok := s.t.sanPoolOf(c); ok {
+		added, removed = "It cannot write to the pool "+p.Name+".", "It may use the pool "+p.Name+" again."
+		lost = "Its key is registered in the pool " + p.Name + ", and will be removed again. "
+	}
 	switch from := c.Fence.State; {
 	case c.Revision != o.Revision:
 		return nil, errFenceChanged(c)
 	case from == o.To:
 		s.noteCephProblem(c, clip(o.Problem, maxText))
+	case (o.To == CephFenceActive || from == CephFenceRequired) && s.t.sanFenceObstacle(c) != "":
+		return nil, Errorf(Conflict, "The node %s cannot be fenced, because %s.", c.NodeName, s.t.sanFenceObstacle(c))
 	case from == CephFenceRequired && o.To == CephFenceAdding:
 		if shared := c.SharedAddress(s.t.cephAddressUsers(c.Ceph)); shared != "" {
 			return nil, Errorf(Conflict, "%s", shared)
 		}
 		s.setCephFence(*c, o.To)
 	case from == CephFenceAdding && o.To == CephFenceActive:
-		s.announceFence(c, "node.fenced", false, "Ceph's blocklist has "+strings.Join(c.Addresses, ", ")+".")
+		s.announceFence(c, "node.fenced", false, added)
 		s.setCephFence(*c, o.To)
 	case from == CephFenceActive && o.To == CephFenceAdding:
-		s.announceFence(c, "node.fence_lost", true, "Its entry is missing from Ceph's blocklist, and will be added again. "+
-			"Its old guests may have written to their volumes in the meantime.")
+		s.announceFence(c, "node.fence_lost", true, lost+"Its old guests may have written to their volumes in the meantime.")
 		s.setCephFence(*c, o.To)
 	case from == CephFenceLifting && o.To == "":
-		s.announceFence(c, "node.unfenced", false, "Ceph's blocklist no longer has "+strings.Join(c.Addresses, ", ")+".")
+		s.announceFence(c, "node.unfenced", false, removed)
 		s.setCephFence(*c, o.To)
 	default:
 		return nil, Errorf(Invalid, "A fence cannot go from the state %q to %.16q.", from, o.To)
@@ -188,9 +195,13 @@ func (s volumeState) setCephFence(c CephClient, to CephFenceState) {
 	if to == "" {
 		c.Fence = CephFence{}
 	}
-	if to == "" && s.t.departed(c.Node) {
+	_, isSAN := s.t.sanPoolOf(&c) // A removed node cannot register there again.
+	if (to == "" || isSAN && !c.Fence.Pending()) && s.t.departed(c.Node) {
 		s.dropCephClient(&c)
 		return
+	}
+	if to == CephFenceActive {
+		s.dropSANHolds(&c)
 	}
 	s.putCephClient(&c)
 }
@@ -211,7 +222,10 @@ func (s volumeState) restartFencedGuests(o *RestartFencedGuests) ([]string, *Err
 	c := *old
 	c.Fence.Restarted = true
 	s.putCephClient(&c)
-	ids := []string{string(o.Node)}
+	ids, where := []string{string(o.Node)}, "Ceph"
+	if p, ok := s.t.sanPoolOf(old); ok {
+		where = "the pool " + p.Name
+	}
 	for _, was := range collect(s.t.instancesOn(o.Node)) {
 		runs := was.Wanted == WantOn || was.Wanted == WantPaused
 		idle := was.Op == nil && was.Status.Task == TaskNone && was.Status.VM != VMError && was.Status.VM != VMBuilding
@@ -225,7 +239,7 @@ func (s volumeState) restartFencedGuests(o *RestartFencedGuests) ([]string, *Err
 		in := was.Clone()
 		in.Wanted = WantOn
 		s.instance().powerOnAgain(in)
-		s.event().announceInstance(in, "server.fenced", true, "Its host was fenced in Ceph, so it lost its volumes and is restarted.")
+		s.event().announceInstance(in, "server.fenced", true, "Its host was fenced in "+where+", so it lost its volumes and is restarted.")
 		s.instance().saveInstance(in)
 		ids = append(ids, string(in.ID))
 	}

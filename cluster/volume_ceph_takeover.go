@@ -78,6 +78,7 @@ func (s volumeState) fenceRemoved(node NodeID, placed []*Instance) {
 			s.fenceWriter(grave.Instance, node)
 		}
 	}
+	s.leaveSANPools(node)
 	for _, c := range chosen(&s.t.cephClients, func(c *CephClient) bool { return c.Node == node && c.Fence.State == "" }) {
 		s.dropCephClient(c)
 	}

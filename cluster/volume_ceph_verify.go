@@ -42,8 +42,9 @@ func (c *verifier) cephClients() {
 	t := tablesOf(c.v)
 	states := []CephFenceState{"", CephFenceRequired, CephFenceAdding, CephFenceActive, CephFenceLifting}
 	for client := range values(&t.cephClients) {
+		_, isSAN := t.sanPoolOf(client)
 		switch f := &client.Fence; {
-		case len(t.cephPoolsIn(client.Ceph)) == 0:
+		case !isSAN && len(t.cephPoolsIn(client.Ceph)) == 0:
 			c.fail("node %s is a client of the Ceph cluster %s, which has no pool", client.Node, client.Ceph)
 		case len(client.Addresses) == 0:
 			c.fail("node %s is a client of the Ceph cluster %s without an address to fence", client.Node, client.Ceph)

@@ -6,6 +6,7 @@ func (volumeState) verify(c *verifier) {
 		c.storagePools()
 		c.cephPools()
 		c.cephClients()
+		c.sanHolds()
 		c.importJobs()
 	}
 }

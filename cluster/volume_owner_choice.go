@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// assignPoolOwner gives a new volume in a Ceph pool its owner, so that its image is created at once
+// assignPoolOwner gives a new volume in a Ceph or SAN pool its owner, so that its image is created at once
 // and a fault of the pool shows at once. Volumes are spread over the nodes by their IDs.
 func (s volumeState) assignPoolOwner(v *Volume, silent []NodeID) *Error {
 	b := v.Backend()
@@ -14,7 +14,7 @@ func (s volumeState) assignPoolOwner(v *Volume, silent []NodeID) *Error {
 	}
 	able := chosen(&s.t.nodes, func(n *Node) bool { return n.Host.Ready && n.ReachesBackend(b) && !s.t.isDead(n.ID) })
 	if len(able) == 0 {
-		return unsatisfiable("no node can reach the Ceph pool %s.", b.Name())
+		return unsatisfiable("no node can reach the %s %s.", b.noun(), b.Name())
 	}
 	preferred := slices.DeleteFunc(slices.Clone(able), func(n *Node) bool { return n.Service.Draining || slices.Contains(silent, n.ID) })
 	if len(preferred) > 0 {

@@ -10,12 +10,12 @@ import (
 // KeyPool is the flavor extra spec, and the scheduler hint, that names the pool of a root disk.
 const KeyPool = "kilonova:pool"
 
-// StoragePool is a named directory for volumes. It is a volume backend: a volume type selects it by
+// StoragePool is a named directory or a LUN for volumes. It is a volume backend: a volume type selects it by
 // giving Name as its SpecBackend. The built-in backends and Ceph pools have no such record. See
 // StoragePoolCommands.
 type StoragePool struct {
 	Name     string   `json:"name"` // lower-case letters, digits and hyphens; never changes
-	Kind     PoolKind `json:"kind"` // PoolDir or PoolSharedDir; never changes
+	Kind     PoolKind `json:"kind"` // not PoolCeph; never changes
 	Revision uint64   `json:"revision"`
 	Created  Time     `json:"created"`
 	Draining bool     `json:"draining,omitempty"` // its disks are being moved to other pools
@@ -23,6 +23,8 @@ type StoragePool struct {
 	// Directories has one entry for each node of a PoolDir, by node ID. A PoolSharedDir has a single
 	// entry without a node.
 	Directories []PoolDirectory `json:"directories,omitempty"`
+
+	LUN PoolLUN `json:"lun,omitzero"` // of a PoolSAN, which has no directory
 }
 
 // PoolDirectory is one directory of a StoragePool.
@@ -67,6 +69,8 @@ type PoolStatus struct {
 
 	Reflinks bool   `json:"reflinks,omitempty"`
 	Problem  string `json:"problem,omitempty"` // why the node cannot use the pool; may name paths
+
+	Paths []PoolPath `json:"paths,omitempty"` // to the LUN of a PoolSAN
 }
 
 type storagePoolTables struct {
@@ -186,7 +190,7 @@ func (v *View) HasPool(n *Node, b VolumeBackend) bool {
 // poolIsOn reports whether a pool exists and a node is meant to have it.
 func (t *tables) poolIsOn(name string, node NodeID) bool {
 	_, ok := t.backend(name)
-	if p, named := t.storagePools.Get(name); named {
+	if p, named := t.storagePools.Get(name); named && p.Kind != PoolSAN {
 		_, ok = p.DirectoryOn(node)
 	}
 	return ok

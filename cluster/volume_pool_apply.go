@@ -20,6 +20,9 @@ const (
 	maxPoolProblem  = 1024 // bytes
 )
 
+// MaxPoolPaths is how many paths a PoolStatus lists.
+const MaxPoolPaths = 64
+
 // AddStoragePool registers a pool together with a volume type of the same name, or adds nodes to a
 // pool of kind PoolDir.
 type AddStoragePool struct {
@@ -27,6 +30,7 @@ type AddStoragePool struct {
 	PoolKind    PoolKind        `json:"kind"`
 	Directories []PoolDirectory `json:"directories"`
 	TypeID      string          `json:"type_id"`
+	LUN         PoolLUN         `json:"lun,omitzero"`
 
 	// CheckedAt is the index of the state against which the nodes checked the directories. If it is
 	// set, the command is refused with Stale when a pool has changed since.
@@ -59,7 +63,7 @@ func (o *AddStoragePool) Check(v *View) error {
 }
 
 func (t *tables) checkNewPool(o *AddStoragePool) *Error {
-	if err := firstOf(t.checkPoolGate(), oneOf("The pool's kind", o.PoolKind, PoolDir, PoolSharedDir)); err != nil {
+	if err := firstOf(t.checkPoolGate(), oneOf("The pool's kind", o.PoolKind, PoolDir, PoolSharedDir, PoolSAN)); err != nil {
 		return err
 	}
 	b, exists := t.backend(o.Name)
@@ -71,14 +75,17 @@ func (t *tables) checkNewPool(o *AddStoragePool) *Error {
 	case exists && (b.kind != PoolDir || o.PoolKind != PoolDir):
 		return Errorf(Conflict, "The pool %s exists already, and is of kind %s.", o.Name, b.kind)
 	case !exists && t.storagePools.Len() >= maxStoragePools:
-		return Errorf(Conflict, "A cluster can have at most %d directory pools.", maxStoragePools)
-	case len(o.Directories) == 0:
+		return Errorf(Conflict, "A cluster can have at most %d pools besides those in Ceph.", maxStoragePools)
+	case o.PoolKind != PoolSAN && (len(o.Directories) == 0 || o.LUN != PoolLUN{}):
 		return Errorf(Invalid, "A pool needs a directory.")
 	}
 	if vt, taken := t.volumeType(o.Name); taken && !exists {
 		if name, _ := vt.capability(SpecBackend); name != o.Name {
 			return Errorf(Conflict, "The volume type %s exists and uses another backend. Choose another name for the pool.", o.Name)
 		}
+	}
+	if o.PoolKind == PoolSAN {
+		return t.checkNewLUN(o)
 	}
 	seen := map[NodeID]bool{}
 	for _, d := range o.Directories {
@@ -127,7 +134,7 @@ func (s volumeState) addStoragePool(o *AddStoragePool) ([]string, *Error) {
 	if err := s.t.checkNewPool(o); err != nil {
 		return nil, err
 	}
-	p := &StoragePool{Name: o.Name, Kind: o.PoolKind, Created: s.t.meta.Time}
+	p := &StoragePool{Name: o.Name, Kind: o.PoolKind, Created: s.t.meta.Time, LUN: o.LUN}
 	old, exists := s.t.storagePools.Get(o.Name)
 	if exists {
 		p = old.Clone()
@@ -139,8 +146,12 @@ func (s volumeState) addStoragePool(o *AddStoragePool) ([]string, *Error) {
 	if _, typed := s.t.volumeType(p.Name); typed || exists {
 		return []string{p.Name}, nil
 	}
+	about := "A file in the pool "
+	if p.Kind == PoolSAN {
+		about = "A logical volume in the pool "
+	}
 	_, err := s.saveVolumeType(&PutVolumeType{Type: VolumeType{
-		ID: o.TypeID, Name: p.Name, Description: "A file in the pool " + p.Name, Specs: map[string]string{SpecBackend: p.Name},
+		ID: o.TypeID, Name: p.Name, Description: about + p.Name, Specs: map[string]string{SpecBackend: p.Name},
 	}})
 	return []string{p.Name}, err
 }
@@ -152,12 +163,18 @@ func (s volumeState) reportPool(o *ReportPool) ([]string, *Error) {
 		s.t.checkPoolGate(), checkLines("The problem", now.Problem, maxPoolProblem), checkText("The file system", now.FileSystem),
 		checkAmount("The capacity", now.CapacityBytes, 0, maxBytes),
 		checkAmount("The used space", now.UsedBytes, 0, maxBytes),
+		checkAmount("The number of paths", int64(len(now.Paths)), 0, MaxPoolPaths),
 		checkAmount("The free space", now.FreeBytes, 0, maxBytes),
 	); err != nil {
 		return nil, err
 	}
 	if !s.node().hasNode(now.Node) || !s.t.poolIsOn(now.Pool, now.Node) {
 		return nil, Errorf(Stale, "The node does not have the pool %s.", clip(now.Pool, maxID))
+	}
+	for _, p := range now.Paths {
+		if err := checkText("The path", p.Device+p.Via); err != nil {
+			return nil, err
+		}
 	}
 	s.putPoolStatus(&now)
 	return []string{now.Pool}, nil

@@ -43,7 +43,8 @@ func (s volumeState) removeStoragePool(o *RemoveStoragePool) ([]string, *Error) 
 		for _, t := range chosen(&s.t.volumeTypes, func(t *VolumeType) bool { return t.Backend() == b }) {
 			_, _ = s.deleteVolumeType(&DeleteVolumeType{ID: t.ID}) // A project's default type stays.
 		}
-		s.t.storagePools.Delete(o.Name)
+		p, _ := s.t.storagePools.Delete(o.Name)
+		s.forgetSANPool(p)
 		s.forgetPool(o.Name)
 	}
 	for _, old := range chosen(&s.t.nodes, func(n *Node) bool { return n.ReachesBackend(b) && !s.t.poolIsOn(o.Name, n.ID) }) {

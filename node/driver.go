@@ -18,7 +18,7 @@ const (
 )
 
 // openDriver makes the hypervisor driver that the configuration names.
-func openDriver(cfg *Config, dir *dataDir, clusterID, boot string) (virt.Driver, error) {
+func openDriver(cfg *Config, dir *dataDir, clusterID, boot string, blocks virt.BlockDevices) (virt.Driver, error) {
 	if cfg.Witness {
 		return sim.New(sim.Config{Host: virt.Host{CPU: virt.CPU{Count: 1, Sockets: 1, Cores: 1, Threads: 1}}, File: dir.file(simFile), Sockets: dir.file(simSockets), HostBoot: boot})
 	}
@@ -50,7 +50,9 @@ func openDriver(cfg *Config, dir *dataDir, clusterID, boot string) (virt.Driver,
 		failpoint.OnOutage(outages(d))
 		return d, nil
 	}
-	d, err := libvirt.New(cfg.libvirtConfig(dir.path, clusterID))
+	c := cfg.libvirtConfig(dir.path, clusterID)
+	c.Blocks = blocks
+	d, err := libvirt.New(c)
 	if err != nil {
 		return nil, fmt.Errorf("open the libvirt driver: %w", err)
 	}

@@ -14,10 +14,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/internal/apicert"
-	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/printable"
-	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -33,6 +31,7 @@ var reportBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: inventoryEv
 // inventory keeps this node's record in the state true: what the machine has, whether the hypervisor answers, which
 // bridges there are.
 type inventory struct {
+	poolMonitors
 	cfg          *Config
 	self         cluster.NodeID
 	consensus    *consensus
@@ -44,9 +43,6 @@ type inventory struct {
 	skew         func() time.Duration // how far this host's clock is ahead of most others'; negative: behind
 	unfed        func() bool          // the hardware watchdog is another program's
 	reflinks     bool                 // local volumes can be copied with reflinks
-	sharedDir    *shareddir.Monitor
-	pools        *shareddir.Pools
-	cephPools    *cephpools.Monitor
 	networking   *networking
 	customCert   *apicert.Source
 	log          *slog.Logger
@@ -141,7 +137,8 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 		n.Host.Traits = slices.Sorted(slices.Values(append(n.Host.Traits, cluster.TraitSharedVolumes)))
 	}
 	pools, unreached := i.cephPoolFacts(view, have)
-	pools = append(pools, i.pools.Traits(view, have)...)
+	luns, troubles := i.san.Facts(view, have)
+	pools, unreached = slices.Concat(pools, i.pools.Traits(view, have), luns), allTroubles(append(troubles, unreached)...)
 	n.Host.Traits = orNil(slices.Compact(slices.Sorted(slices.Values(append(n.Host.Traits, pools...)))))
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string

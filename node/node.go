@@ -234,7 +234,8 @@ func (n *node) openHost() error {
 	if h.store, err = chunk.OpenStore(n.dir.path); err != nil {
 		return fmt.Errorf("open the image store: %w", err)
 	}
-	if h.driver, err = openDriver(n.cfg, n.dir, n.id.ClusterID, boot); err != nil {
+	san := n.openSAN()
+	if h.driver, err = openDriver(n.cfg, n.dir, n.id.ClusterID, boot, san); err != nil {
 		return err
 	}
 	files, err := volume.OpenUnchecked(n.dir.path, n.cfg.SharedDir, n.id.ClusterID)
@@ -246,7 +247,7 @@ func (n *node) openHost() error {
 	shared, named := n.openDirectories(files)
 	backends := volumes.Directories(files, n.id.Node, n.cfg.Log).WithDirectories(named.Store, n.id.Node, n.cfg.Log)
 	h.volumes = volumes.New(volumes.Config{
-		Node: n.id.Node, Cluster: n.state, Backends: backends.WithPools(pools, n.cfg.Log),
+		Node: n.id.Node, Cluster: n.state, Backends: backends.WithPools(pools, n.cfg.Log).WithSAN(san),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.bulk, Log: n.cfg.Log,
 		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
 		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange, GrowReplicated: h.replicas.growDisk,
@@ -279,10 +280,10 @@ func (n *node) openHost() error {
 	h.operations, h.backups, h.restores = n.openOperations(h), n.openBackups(h), n.openRestores(h)
 	h.inventory = &inventory{
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
-		sharedDir: shared, pools: named,
-		shortage: diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
+		poolMonitors: poolMonitors{sharedDir: shared, pools: named, cephPools: pools, san: san},
+		shortage:     diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
 		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
-		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(), cephPools: pools,
+		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(),
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil
@@ -351,6 +352,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
 	wg.Go(func() { n.host.images.RunRepair(ctx) })
 	wg.Go(func() { n.tendCephFence(ctx) })
+	wg.Go(func() { n.runSANFences(ctx) })
 	wg.Go(func() { n.checkBMCs(ctx) })
 	wg.Go(func() { n.runRollHooks(ctx) })
 	wg.Go(func() { n.runLinks(ctx) })

@@ -110,7 +110,7 @@ func (n *node) serve() (*servers, error) {
 	n.serveAPI(s, public, api)
 	streams := newStreams(n.state.raft)
 	peers := &http.Server{Handler: peer.Router(peer.Services{
-		Agreement: n.state, Pools: n.host.inventory.pools, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
+		Agreement: n.state, Pools: n.host.inventory.pools, SAN: n.host.inventory.san, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
 		System:  n.hostSystem(),
@@ -166,7 +166,7 @@ const handshakeGrace = 10 * time.Second
 func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 	ceph := n.newCephVerifier()
 	return clusterapi.Config{
-		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version, Pools: n.host.inventory.pools,
+		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version, Pools: n.host.inventory.pools, SAN: n.host.inventory.san,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{}, Stopper: n.host.power,
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
 		DeferredDelete: n.cfg.Lifecycle.DeferredDelete,

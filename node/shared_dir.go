@@ -31,6 +31,7 @@ func (i *inventory) wait(ctx context.Context, d time.Duration) bool {
 	case <-i.sharedDir.Changed():
 	case <-i.pools.Changed():
 	case <-i.cephPools.Changed():
+	case <-i.san.Changed():
 	case <-i.networking.changed:
 	case <-ctx.Done():
 		return false

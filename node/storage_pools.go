@@ -9,12 +9,21 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
+	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/node/internal/shareddir"
 	"github.com/kilonova/kilonova/virt/volume"
 )
 
 // cephSpaceEvery is how often a node asks Ceph how full a pool is.
 const cephSpaceEvery = time.Minute
+
+// poolMonitors check the pools of each kind.
+type poolMonitors struct {
+	sharedDir *shareddir.Monitor
+	pools     *shareddir.Pools
+	cephPools *cephpools.Monitor
+	san       *sanpools.Pools
+}
 
 // openDirectories returns the monitors of the shared directory and of the named pools.
 func (n *node) openDirectories(files *volume.Store) (*shareddir.Monitor, *shareddir.Pools) {
@@ -35,6 +44,7 @@ func (i *inventory) monitorPools(ctx context.Context) {
 		return
 	}
 	wg.Go(func() { i.pools.Run(ctx) })
+	wg.Go(func() { i.san.Run(ctx) })
 	measured := map[string]time.Time{} // by the ID of a Ceph pool
 	for backoff.Sleep(ctx, inventoryEvery) {
 		for record := range i.consensus.Local().CephPools() {

@@ -42,7 +42,8 @@ type DiskMove struct {
 	Bytes          int64 // the volume's size; a smaller disk grows to it at the pivot
 	BytesPerSecond int64 // limits the copy of the existing data, not the guest's writes; 0: no limit
 
-	// Create replaces the target with an empty one of exactly the given size.
+	// Create replaces the target with an empty one of exactly the given size. A block device
+	// gets the size Bytes instead, because QEMU cannot extend it.
 	Create func(ctx context.Context, bytes int64) error
 
 	// Progress is called whenever the copy has advanced. The total grows as the guest writes.

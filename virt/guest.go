@@ -105,6 +105,10 @@ type Disk struct {
 	SharedStorage bool // Path is on a file system that other hosts use, too
 	Buffered      bool // with SharedStorage: that file system has no direct I/O
 
+	// Block marks a Path that is a block device in a SAN pool, and exists only while BlockDevices has it
+	// open. While the guest is off, ResizeDisk and Capture may refuse such a disk with ErrNotRunning.
+	Block bool
+
 	// RBD is set for a volume in a Ceph pool. Path is then the URI by which qemu-img opens it on this
 	// node. While the guest is off, ResizeDisk and Capture may refuse such a disk with ErrNotRunning.
 	RBD *RBDImage

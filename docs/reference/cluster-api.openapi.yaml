@@ -2410,6 +2410,50 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a server's usage history
       x-access: reader
+  /iscsi-portals:
+    post:
+      externalDocs:
+        url: ../operations/san.md
+      operationId: postIscsiPortals
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                login:
+                  $ref: '#/components/schemas/ISCSILogin'
+              required:
+                - login
+              type: object
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Log all hypervisors in to an iSCSI array
+      x-access: administrator
+  /iscsi-portals/{portal}:
+    delete:
+      externalDocs:
+        url: ../operations/san.md
+      operationId: deleteIscsiPortalsByPortal
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: portal
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Forget an iSCSI portal
+      x-access: administrator
   /keys:
     get:
       externalDocs:
@@ -3275,6 +3319,29 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Resume a paused or failed roll
       x-access: administrator
+  /san:
+    get:
+      externalDocs:
+        url: ../operations/san.md
+      operationId: getSan
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  san:
+                    $ref: '#/components/schemas/SANSurvey'
+                required:
+                  - san
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Ask each hypervisor for its LUNs and its iSCSI name
+      x-access: administrator
   /search:
     get:
       externalDocs:
@@ -3893,6 +3960,49 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Move all disks out of a pool
+      x-access: administrator
+  /storage-pools/{pool}/grow:
+    post:
+      externalDocs:
+        url: ../operations/san.md
+      operationId: postStoragePoolsByPoolGrow
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Use all of a SAN pool's LUN
+      x-access: administrator
+  /storage-pools/{pool}/nodes/{node}/unfence:
+    post:
+      externalDocs:
+        url: ../operations/san.md
+      operationId: postStoragePoolsByPoolNodesByNodeUnfence
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Stop waiting for the fence of a removed node
       x-access: administrator
   /storage-pools/{pool}/undrain:
     post:
@@ -6132,6 +6242,29 @@ components:
         - total
         - free
       type: object
+    ISCSILogin:
+      properties:
+        password:
+          type: string
+        portals:
+          items:
+            type: string
+          type: array
+        user:
+          type: string
+      required:
+        - portals
+      type: object
+    ISCSIPortal:
+      properties:
+        address:
+          type: string
+        user:
+          type: string
+      required:
+        - address
+        - user
+      type: object
     ImportDisk:
       properties:
         bus:
@@ -7811,6 +7944,87 @@ components:
         - without
         - skipped
       type: object
+    SANFence:
+      properties:
+        node:
+          type: string
+        problem:
+          type: string
+        state:
+          description: '`required`, `adding`, `active` or `lifting`.'
+          type: string
+      required:
+        - node
+        - state
+        - problem
+      type: object
+    SANHost:
+      properties:
+        initiator:
+          type: string
+        luns:
+          items:
+            $ref: '#/components/schemas/SANLUN'
+          type: array
+        name:
+          type: string
+        problem:
+          type: string
+      required:
+        - name
+        - initiator
+        - problem
+        - luns
+      type: object
+    SANLUN:
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        model:
+          type: string
+        paths:
+          items:
+            $ref: '#/components/schemas/SANPath'
+          type: array
+        pool:
+          type: string
+        wwid:
+          type: string
+      required:
+        - wwid
+        - model
+        - bytes
+        - pool
+        - paths
+      type: object
+    SANPath:
+      properties:
+        device:
+          type: string
+        up:
+          type: boolean
+        via:
+          type: string
+      required:
+        - device
+        - via
+        - up
+      type: object
+    SANSurvey:
+      properties:
+        hosts:
+          items:
+            $ref: '#/components/schemas/SANHost'
+          type: array
+        portals:
+          items:
+            $ref: '#/components/schemas/ISCSIPortal'
+          type: array
+      required:
+        - portals
+        - hosts
+      type: object
     Sample:
       properties:
         count:
@@ -8243,8 +8457,10 @@ components:
         built_in:
           type: boolean
         kind:
-          description: '`dir`, `shared-dir` or `ceph`.'
+          description: '`dir`, `shared-dir`, `ceph` or `san`.'
           type: string
+        lun:
+          $ref: '#/components/schemas/StoragePoolLUN'
         name:
           type: string
         nodes:
@@ -8261,7 +8477,7 @@ components:
               type: object
           description: The total of all nodes; null for members, or if unknown.
         status:
-          description: '`ready`, `degraded` (some nodes cannot use it), `unavailable` or `draining`.'
+          description: '`ready`, `degraded` (some nodes cannot use it, or lack a path), `unavailable` or `draining`.'
           type: string
         volume_type:
           type: string
@@ -8290,10 +8506,33 @@ components:
           items:
             type: string
           type: array
+        san:
+          description: The WWID of a blank LUN.
+          type: string
         shared_dir:
           type: string
       required:
         - name
+      type: object
+    StoragePoolLUN:
+      properties:
+        fences:
+          items:
+            $ref: '#/components/schemas/SANFence'
+          type: array
+        lock:
+          description: The node that is changing the pool.
+          type: string
+        no_fence:
+          description: Why failover needs a BMC. It is empty if the array's fence is proved.
+          type: string
+        wwid:
+          type: string
+      required:
+        - wwid
+        - no_fence
+        - lock
+        - fences
       type: object
     StoragePoolNode:
       properties:
@@ -8304,6 +8543,10 @@ components:
         path:
           description: Empty for Ceph and for built-in pools.
           type: string
+        paths:
+          items:
+            $ref: '#/components/schemas/SANPath'
+          type: array
         problem:
           type: string
         reflinks:

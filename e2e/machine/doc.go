@@ -31,6 +31,8 @@
 // The sixth test powers one Debian 13 host off under a guest, and the seventh makes pools of a host's
 // disks and lets them fail. They run in "make test-machine".
 //
+// The test of a SAN gives two Debian 13 hosts an iSCSI target over two paths, in "make test-san".
+//
 // The tests of the installer boot the image that KILONOVA_ISO names, in "make test-installer". The test
 // of arm64 emulates a host of that architecture with KVM, in "make test-arm64".
 package machine

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/kilonova/kilonova/e2e/internal/lab"
 	"github.com/kilonova/kilonova/virt/libvirt"
 )
 
@@ -35,6 +36,9 @@ type host struct {
 	dir           string // holds its disk, its console's log and its agent's socket
 	agent         *agent
 	machine       []string // QEMU's program, and its arguments for the board and the CPU
+
+	site *lab.Host // where QEMU runs, with the tap device of its name for a cable; nil: on this machine
+	qemu *os.Process
 }
 
 func newHost(number int, dir string) *host {
@@ -96,22 +100,29 @@ func (h *host) boot(t *testing.T, image, files, mac string, cable *os.File, more
 	disk, shared := filepath.Join(h.dir, "disk.qcow2"), filepath.Join(h.dir, "files.iso")
 	tool(t, "qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, disk)
 	tool(t, "genisoimage", "-quiet", "-rock", "-follow-links", "-o", shared, files)
+	netdev, start := "socket,id=lan,fd=3", (*exec.Cmd).Start
+	if h.site != nil {
+		netdev, start = "tap,id=lan,script=no,downscript=no,ifname="+h.name, h.site.StartCommand
+	}
 	cmd := exec.Command(h.machine[0], "-name", h.name, "-nodefaults", "-display", "none", "-smp", "1", "-m", "2560",
 		"-uuid", uuid.NewString(), // libvirt does not migrate between hosts with the same UUID
 		"-drive", "file="+disk+",format=qcow2,if=none,id=system,cache=unsafe", "-device", "virtio-blk-pci,drive=system,serial=system,bootindex=1",
 		"-chardev", "socket,id=serial,server=on,wait=off,path="+filepath.Join(h.dir, "serial")+",logfile="+filepath.Join(h.dir, "console"),
 		"-serial", "chardev:serial", "-device", "virtio-rng-pci",
-		"-netdev", "socket,id=lan,fd=3", "-device", "virtio-net-pci,netdev=lan,romfile=,mac="+mac,
+		"-netdev", netdev, "-device", "virtio-net-pci,netdev=lan,romfile=,mac="+mac,
 		"-drive", "file="+shared+",format=raw,if=none,id=files,readonly=on", "-device", "virtio-blk-pci,drive=files,serial=files",
 		"-chardev", "socket,id=agent,path="+h.agent.socket+",server=on,wait=off",
 		"-device", "virtio-serial-pci", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
 	cmd.Args = slices.Concat(cmd.Args, h.machine[1:], more)
 	cmd.ExtraFiles, cmd.Stderr = []*os.File{cable}, os.Stderr
 	// Linux shares processors by session. The signal ends QEMU if the test is killed.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	if h.site == nil {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	}
+	if err := start(cmd); err != nil {
 		t.Fatal(err)
 	}
+	h.qemu = cmd.Process
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()

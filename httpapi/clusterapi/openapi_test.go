@@ -209,6 +209,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	config.Capacities = growingCapacity{}
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Systems = fakeSystems{}
+	config.SAN = blankSAN{}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))
@@ -240,6 +241,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.exchangeServerAccess()
 	e.exchangeImports()
 	e.exchangeStoragePools()
+	e.exchangeSAN()
 	e.exchangeBMCs()
 	e.exchangeImportJobs()
 	e.exchangeDiagnostics()

@@ -47,6 +47,7 @@ type Config struct {
 	Importer     ImportRunner       // nil: this node runs no imports
 	Ceph         CephVerifier       // nil: Ceph pools cannot be registered
 	Pools        PoolAdder          // nil: directory pools cannot be added
+	SAN          SAN                // nil: a SAN cannot be used
 	Disks        HostDisks          // nil: the hosts' disks cannot be listed or formatted
 	Systems      HostSystems        // nil: the hosts' updates and logs cannot be read
 	BMCs         BMCClient          // nil: BMCs cannot be used

@@ -31,6 +31,7 @@ type StoragePool struct {
 	// These are only for administrators.
 	Space *StoragePoolSpace `json:"space"` // nil if unknown
 	Nodes []StoragePoolNode `json:"nodes"` // by name
+	LUN   *StoragePoolLUN   `json:"lun,omitempty"`
 }
 
 // StoragePoolSpace is how full a pool is, as its nodes last reported.
@@ -50,6 +51,7 @@ type StoragePoolNode struct {
 	Reflinks bool              `json:"reflinks"`
 	Problem  string            `json:"problem"`
 	Space    *StoragePoolSpace `json:"space"` // nil if unknown, or if the pool is shared
+	Paths    []SANPath         `json:"paths,omitempty"`
 }
 
 // StoragePoolChange is the body of a request to add a pool or nodes of it, below the key "storage_pool".
@@ -59,6 +61,7 @@ type StoragePoolChange struct {
 	SharedDir string   `json:"shared_dir,omitempty"`
 	Nodes     []string `json:"nodes,omitempty"`   // for Dir; empty means all that lack the pool
 	Devices   []string `json:"devices,omitempty"` // instead of Dir, for one node
+	SAN       string   `json:"san,omitempty"`     // the WWID of a LUN, instead of all of these
 }
 
 // storagePoolRoutes adds the routes for pools to a router that admits members.
@@ -68,6 +71,7 @@ func (s *server) storagePoolRoutes(r chi.Router) {
 	r = r.With(s.administrators)
 	r.Post("/storage-pools", reply(http.StatusCreated, s.postStoragePool))
 	r.Delete("/storage-pools/{pool}", handle(s.removeStoragePool))
+	s.sanRoutes(r)
 }
 
 func missingPool(name string) error {
@@ -87,6 +91,7 @@ func poolNodes(view *cluster.View, b cluster.VolumeBackend) []StoragePoolNode {
 			node.Path = d.Path
 		}
 		if status, ok := view.PoolStatus(b, n.ID); ok {
+			node.Paths = RenderPaths(status.Paths)
 			if node.Reflinks, node.Problem = status.Reflinks, status.Problem; status.CapacityBytes > 0 {
 				node.Space = &StoragePoolSpace{CapacityBytes: status.CapacityBytes, UsedBytes: status.UsedBytes, FreeBytes: status.FreeBytes}
 			}
@@ -114,8 +119,11 @@ func renderStoragePool(view *cluster.View, b cluster.VolumeBackend, admin bool) 
 	}
 	if !slices.ContainsFunc(out.Nodes, func(n StoragePoolNode) bool { return n.Usable }) {
 		out.Status = "unavailable"
-	} else if out.Status == "ready" && slices.ContainsFunc(out.Nodes, func(n StoragePoolNode) bool { return !n.Usable }) {
+	} else if out.Status == "ready" && slices.ContainsFunc(out.Nodes, StoragePoolNode.degraded) {
 		out.Status = "degraded"
+	}
+	if p, ok := view.StoragePool(b.Name()); ok && admin && p.Kind == cluster.PoolSAN {
+		out.LUN = renderLUN(view, p)
 	}
 	if admin {
 		out.sumSpace(view, b)
@@ -123,6 +131,10 @@ func renderStoragePool(view *cluster.View, b cluster.VolumeBackend, admin bool) 
 		out.Nodes = []StoragePoolNode{}
 	}
 	return out
+}
+
+func (n StoragePoolNode) degraded() bool {
+	return !n.Usable || slices.ContainsFunc(n.Paths, func(p SANPath) bool { return !p.Up })
 }
 
 // sumSpace adds up the nodes' space. A shared pool counts once, as a node that can use it sees it.
@@ -192,6 +204,9 @@ func (s *server) postStoragePool(r *http.Request) (any, error) {
 	}](r)
 	if err != nil {
 		return nil, err
+	}
+	if body.Pool.SAN != "" {
+		return s.addSANPool(r, body.Pool)
 	}
 	if len(body.Pool.Devices) > 0 {
 		return s.addDevicePool(r, body.Pool)

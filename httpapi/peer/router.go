@@ -44,6 +44,7 @@ func Router(s Services) http.Handler {
 	h.importRoutes(r)
 	h.usageRoutes(r)
 	h.poolRoutes(r)
+	h.sanRoutes(r)
 	h.trafficRoutes(r)
 	h.powerRoutes(r)
 	return r

@@ -28,6 +28,7 @@ type Services struct {
 	Promiser   Promiser
 	Imports    Imports
 	Pools      PoolProber
+	SAN        SAN
 	HostDisks  HostDisks
 	System     *hostsystem.Host
 	Survivor   Survivor

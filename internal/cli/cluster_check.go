@@ -163,5 +163,6 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 			printLine(to, "%s: %s", n.Name, lack)
 		}
 	}
+	l.printUnfencedPools(ctx, to, res.Nodes)
 	return l.printMissingOverhead(ctx, to, res.Nodes)
 }

@@ -56,7 +56,7 @@ func newPoolCommand() *cobra.Command {
 		newPoolAddCommand(),
 		poolResource.listCommand(),
 		clusterCommand("show POOL", "Show a pool, with its space and problems on each node", cobra.ExactArgs(1), showPool),
-		newPoolRemoveCommand(),
+		newPoolRemoveCommand(), newPoolGrowCommand(), newPoolUnfenceCommand(),
 	)
 	return cmd
 }
@@ -74,6 +74,11 @@ func printPool(l *clusterClient, pool clusterapi.StoragePool) error {
 		return err
 	}
 	printLine(l.text, "")
+	if pool.LUN != nil {
+		printLUN(l.text, pool.LUN)
+		printLine(l.text, "")
+		return printList(l.out, sanNodeColumns, pool.Nodes)
+	}
 	return printList(l.out, poolNodeColumns, pool.Nodes)
 }
 
@@ -96,18 +101,23 @@ The directory must exist, with its file system mounted. Each node checks it firs
 changes unless all of them accept it.
 
 --device formats an empty disk of one node with XFS and mounts it; two devices become a mirror. A disk
-with any signature is refused. Repeat an interrupted command to finish it.`
+with any signature is refused. Repeat an interrupted command to finish it.
+
+--san makes a pool of LVM volumes on a blank LUN that all hosts see. It first has one host shut another out,
+to prove the array's fence. "kilonova san list" shows the WWIDs.`
 	cmd.Example = `  kilonova pool add fast --dir /srv/nvme
   kilonova pool add bulk --dir /srv/hdd --node n1 --node n2
   kilonova pool add safe --node n1 --device /dev/sdb --device /dev/sdc
-  kilonova pool add nas --shared-dir /mnt/nas`
+  kilonova pool add nas --shared-dir /mnt/nas
+  kilonova pool add array --san 3600a098038303053453f463045727a31`
 	cmd.Flags().StringVar(&c.Dir, "dir", "", "directory on each node's own disk")
 	cmd.Flags().StringVar(&c.SharedDir, "shared-dir", "", "directory on a shared file system (NFS, CephFS) that all nodes mount")
 	cmd.Flags().StringSliceVar(&c.Nodes, "node", nil, "node that gets the pool; may be given more than once (default: all that lack it)")
 	cmd.Flags().StringArrayVar(&c.Devices, "device", nil, "empty disk to format; give it twice for a mirror")
-	cmd.MarkFlagsOneRequired("dir", "shared-dir", "device")
-	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir", "device")
-	cmd.MarkFlagsMutuallyExclusive("node", "shared-dir")
+	cmd.Flags().StringVar(&c.SAN, "san", "", "`WWID` of a LUN on iSCSI, Fibre Channel, SAS or NVMe")
+	cmd.MarkFlagsOneRequired("dir", "shared-dir", "device", "san")
+	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir", "device", "san")
+	cmd.MarkFlagsMutuallyExclusive("node", "shared-dir", "san")
 	return cmd
 }
 

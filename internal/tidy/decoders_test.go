@@ -39,6 +39,9 @@ var decoders = map[string]string{
 	"internal/vmimport.ParseVMDK":    "FuzzDescriptors",
 	"internal/vmimport.inspect":      "it only calls virt/image.InspectFully",
 
+	"node/internal/sanpools.Pools.Inspect": "it only asks nodes",
+	"node/internal/sanpools.Pools.inspect": "wipefs and LVM read the LUN",
+
 	"internal/vmimport/v2v.ParseStaticAddress": "it splits a flag for net.ParseMAC and netip",
 
 	"internal/ovf.Parse":                   "FuzzDescriptors",

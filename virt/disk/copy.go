@@ -153,3 +153,9 @@ func (o CopyOptions) report(done, total int64) error {
 	}
 	return o.Progress(done, total)
 }
+
+// ReportActivity tells the CopyOptions of ctx that the preparation of a target has advanced.
+func ReportActivity(ctx context.Context, total int64) error {
+	o, _ := ctx.Value(optionsKey{}).(CopyOptions)
+	return o.report(0, total)
+}

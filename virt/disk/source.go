@@ -53,6 +53,9 @@ type Source struct {
 	Encrypted bool
 	Secret    []byte
 
+	// Acquire, if not nil, makes Location exist until release is called. Copy and Export call it.
+	Acquire func(context.Context) (release func(), err error)
+
 	header []byte // of the LUKS container whose stored ranges Reader decrypts
 }
 
@@ -70,6 +73,13 @@ func SourceOf(r virt.DiskReader) Source {
 func (s Source) read(ctx context.Context, use func(virt.ExportedDisk) error) error {
 	if s.Secret == nil && (s.Reader.File != nil || s.Location == "") {
 		return use(s.Reader)
+	}
+	if s.Acquire != nil {
+		release, err := s.Acquire(ctx)
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	if !IsRBD(s.Location) {
 		r, err := OpenIdle(s.Location, true)
@@ -146,8 +156,15 @@ func OpenIdle(path string, lock bool) (r virt.ExportedDisk, err error) {
 func FileReader(f *os.File) (virt.ExportedDisk, error) {
 	list := nbd.ExtentList{Extents: []virt.Extent{}}
 	size, err := f.Seek(0, io.SeekEnd)
-	if err == nil {
+	if err == nil && isDevice(f.Name()) { // It does not tell its holes.
+		list.Add(0, size)
+	} else if err == nil {
 		err = list.AddFile(context.Background(), f, size)
 	}
 	return virt.ExportedDisk{Format: string(Raw), Bytes: size, File: f, Extents: list.Extents, Close: f.Close}, err
+}
+
+func isDevice(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&os.ModeDevice != 0
 }

@@ -144,7 +144,7 @@ func clone(to, from *os.File, bytes int64) bool {
 }
 
 func (f *filling) checkSpace(bytes int64) error {
-	if f.location == "" || IsRBD(f.location) { // Ceph refuses writes by itself before it is full.
+	if f.location == "" || IsRBD(f.location) || isDevice(f.location) { // Their storage refuses writes by itself.
 		return nil
 	}
 	return checkFloor(f.location, bytes, f.options.Floor)

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,13 +160,21 @@ func (s *backupSession) checkIdle(ctx context.Context) error {
 
 // openFile opens a disk that the guest cannot write to.
 func (s *backupSession) openFile(ctx context.Context, view diskView, secret []byte, out *virt.DiskReader) error {
+	path := cmp.Or(view.Source.File, view.Source.Dev)
 	switch {
-	case view.Source.File == "":
+	case path == "":
 		return fmt.Errorf("it is not a file: %w", virt.ErrUnsupported)
 	case view.Source.Encryption.Secret.UUID != "" && secret == nil:
 		return errors.New("it is encrypted, and no passphrase was given")
 	}
-	file, err := nbd.Open(ctx, nbd.Source{Path: view.Source.File, Format: view.Driver.Type, Secret: secret})
+	if view.Source.Dev != "" {
+		release, err := s.driver.openBlock(ctx, path, virt.BlockUse{})
+		if err != nil {
+			return err
+		}
+		s.readers = append(s.readers, closerFunc(release))
+	}
+	file, err := nbd.Open(ctx, nbd.Source{Path: path, Format: view.Driver.Type, Secret: secret})
 	if err != nil {
 		return err
 	}

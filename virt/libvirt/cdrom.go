@@ -100,5 +100,5 @@ func (d *Driver) replaceSource(ctx context.Context, dom rpc.Domain, from rpc.Dom
 
 // isEmptyDrive reports whether a disk is a CD-ROM drive without a medium.
 func isEmptyDrive(d *libvirtxml.DomainDisk) bool {
-	return d.Device == "cdrom" && (d.Source == nil || d.Source.Network == nil && (d.Source.File == nil || d.Source.File.File == ""))
+	return d.Device == "cdrom" && (d.Source == nil || d.Source.Network == nil && d.Source.Block == nil && (d.Source.File == nil || d.Source.File.File == ""))
 }

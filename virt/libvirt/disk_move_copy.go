@@ -105,7 +105,7 @@ func (m *diskMove) liveJob(ctx context.Context) (copyJob, error) {
 
 // onTargetFile calls f if the target is a file, whose file system may hang.
 func (m *diskMove) onTargetFile(ctx context.Context, f func(path string) error) error {
-	if path := m.Target; filepath.IsAbs(path) {
+	if path := m.Target; filepath.IsAbs(path) && !m.Block {
 		return abandon.On(ctx, func() error { return f(path) })
 	}
 	return nil
@@ -197,7 +197,7 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 		return fmt.Errorf("it has %d bytes, but only %d are reserved", size, want.Bytes)
 	}
 	m.moveRecord = moveRecord{ID: want.ID, Disk: want.Disk, Volume: want.To.ID, Device: source.Target.Dev,
-		Target: plugPath(want.To), Bytes: want.Bytes, Synchronous: m.Synchronous}
+		Target: plugPath(want.To), Bytes: want.Bytes, Block: want.To.Block, Synchronous: m.Synchronous}
 	if err := m.at.saveMove(m.moveRecord); err != nil {
 		return err
 	}
@@ -217,6 +217,13 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 	}
 	if err = errors.Join(err, d.keepSecrets(ctx, []virt.Disk{want.To}), d.ownSharedDisk(ctx, want.To)); err != nil {
 		return err
+	}
+	if m.Block { // QEMU mirrors only between disks of one size.
+		release, err := d.openBlock(ctx, m.Target, virt.BlockUse{Write: true, Bytes: int64(size)})
+		if err != nil {
+			return err
+		}
+		defer release()
 	}
 	if err := d.activateDisks(ctx, m.dom); err != nil {
 		return err

@@ -39,7 +39,7 @@ func (m *diskMove) keepHoles(ctx context.Context, want virt.DiskMove) error {
 	if err != nil {
 		return err
 	}
-	if disk, _ := view.disk(m.Disk); disk.Mirror != nil && want.To.RBD == nil {
+	if disk, _ := view.disk(m.Disk); disk.Mirror != nil && want.To.RBD == nil && !m.Block {
 		options := qmpObject{ // All but the last must be as libvirt has set them.
 			"driver": "file", "node-name": "libvirt-" + disk.Mirror.Source.Index + "-storage", "filename": m.Target,
 			"cache": qmpObject{"direct": disk.Driver.Cache == "none", "no-flush": false}, "auto-read-only": true, "discard": "unmap",

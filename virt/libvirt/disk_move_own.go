@@ -82,6 +82,14 @@ func (m *diskMove) becomeVolume(ctx context.Context) error {
 	}
 	d, alias := m.driver, madePrefix+string(m.Disk)
 	size, err := d.capacity(ctx, m.dom, m.Device)
+	if err == nil && int64(size) < m.Bytes && m.Block {
+		var release func()
+		if release, err = d.openBlock(ctx, m.Target, virt.BlockUse{Write: true}); err == nil {
+			defer release()
+		} else {
+			err = fmt.Errorf("%w: %w", virt.ErrUnavailable, err)
+		}
+	}
 	if err == nil && int64(size) < m.Bytes {
 		err = tell(ctx, d.rpc, "resize disk", func(l *rpc.Libvirt) error {
 			return l.DomainBlockResize(m.dom, m.Device, uint64(m.Bytes), rpc.DomainBlockResizeBytes)

@@ -22,6 +22,7 @@ type moveRecord struct {
 	Device string      `json:"device"` // libvirt's name of the disk, such as vda
 	Target string      `json:"target"` // see plugPath
 	Bytes  int64       `json:"bytes"`
+	Block  bool        `json:"block,omitempty"` // the target is a block device
 
 	Synchronous bool `json:"synchronous,omitempty"` // the guest's writes may wait for the target
 	Switching   bool `json:"switching,omitempty"`   // the guest must not run until the move has ended

@@ -65,6 +65,8 @@ type Config struct {
 	Disks       Disks         // makes the guests' disks; nil: package disk does
 	Log         *slog.Logger  // nil: slog.Default()
 
+	Blocks virt.BlockDevices // nil: disks cannot be block devices
+
 	// AssumeMirrorFix allows copying the disks of running guests whatever their QEMU's version, for
 	// builds that have the fix for lost writes backported.
 	AssumeMirrorFix bool

@@ -98,10 +98,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err != nil {
 		return err
 	}
-	if err := d.keepSecrets(ctx, []virt.Disk{disk}); err != nil {
-		return err
-	}
-	if err := d.ownSharedDisk(ctx, disk); err != nil {
+	if err := errors.Join(d.keepSecrets(ctx, []virt.Disk{disk}), d.ownSharedDisk(ctx, disk)); err != nil {
 		return err
 	}
 	p, err := d.platform(ctx)
@@ -121,6 +118,11 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	}
 	has, live := f.live.disk(disk.ID)
 	was, defined := f.defined.disk(disk.ID)
+	release, err := d.openBlocksIf(ctx, f.on && !live, disk)
+	if err != nil {
+		return err
+	}
+	defer release()
 	if disk.Placed && live { // The definition gets the guest's name, which determines the address.
 		was = has
 	}
@@ -238,7 +240,7 @@ func (d *Driver) resizeDisk(ctx context.Context, id cluster.InstanceID, which vi
 	}
 	now, err := d.capacity(ctx, f.dom, dv.Target.Dev)
 	switch {
-	case err != nil || bytes > 0 && uint64(bytes) == now:
+	case err != nil || bytes > 0 && uint64(bytes) == now && dv.Source.Dev == "": // A device grows before its guest knows.
 		return err
 	case bytes <= 0 || uint64(bytes) < now:
 		return fmt.Errorf("cannot shrink the disk to %d bytes from %d: data would be lost", bytes, now)

@@ -225,6 +225,8 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 	d.Driver.Discard = "unmap"
 	if l.RBD != nil {
 		d.Source, d.Driver.Cache = rbdSource(l.RBD), "none" // A write is in Ceph when the guest sees it done.
+	} else if l.Block {
+		useBlockDevice(&d, l.path)
 	} else {
 		cacheAndLabel(&d, l.Disk, p)
 	}

@@ -102,6 +102,11 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if l.Sources, err = rbdSources(g.Disks); err != nil {
 		return l, err
 	}
+	release, err := d.openBlocks(ctx, g.Disks...)
+	if err != nil {
+		return l, err
+	}
+	defer release() // They stay while the cluster has the guest arrive here.
 	if err := at.make(g.DiskEpoch); err != nil {
 		return l, err
 	}
@@ -255,7 +260,7 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error 
 	if isEmptyDrive(d) {
 		return nil
 	}
-	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil {
+	if d.Alias == nil || d.Source == nil || d.Source.File == nil && d.Source.Network == nil && d.Source.Block == nil {
 		return errors.New("the domain has a disk that Kilonova does not manage")
 	}
 	path, id := l.Config, moved.diskOf(d.Alias.Name)
@@ -267,6 +272,8 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error 
 	}
 	if d.Source.File != nil {
 		d.Source.File.File = path
+	} else if d.Source.Block != nil {
+		d.Source.Block.Dev = path
 	} else if err := landRBD(d.Source.Network, l.Sources[id]); err != nil {
 		return fmt.Errorf("read the destination's source of disk %q: %w", d.Alias.Name, err)
 	}

@@ -43,9 +43,11 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	if err := errors.Join(err, d.mend(id), d.records.RemoveAll(id)); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
-	if err := d.ownSharedDisks(ctx, dom); err != nil {
+	release, err := d.prepareDisks(ctx, dom)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
+	defer release()
 	if err := d.prepareHardware(ctx, dom); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}

@@ -132,5 +132,5 @@ func (n blockNode) opens(path string) bool {
 	return n.File == path
 }
 
-// remote reports whether the disk is in a Ceph pool. The driver reaches it only through its guest.
-func (v diskView) remote() bool { return v.Source.Protocol != "" }
+// remote reports whether the disk is in a Ceph or SAN pool, and so has no file.
+func (v diskView) remote() bool { return v.Source.Protocol != "" || v.Source.Dev != "" }

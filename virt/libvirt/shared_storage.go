@@ -38,14 +38,15 @@ type labelView struct {
 	Relabel string `xml:"relabel,attr"`
 }
 
-// ownSharedDisks gives QEMU's user those disks of a domain whose owner libvirt does not change.
-func (d *Driver) ownSharedDisks(ctx context.Context, dom rpc.Domain) error {
+// prepareDisks gives QEMU's user those disks of a domain whose owner libvirt does not change, and
+// opens its block devices until release is called.
+func (d *Driver) prepareDisks(ctx context.Context, dom rpc.Domain) (release func(), err error) {
 	if d.cfg.mock() {
-		return nil
+		return func() {}, nil
 	}
 	v, err := d.look(ctx, dom, rpc.DomainXMLInactive)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, disk := range v.Disks {
 		for _, label := range disk.Source.Labels {
@@ -53,11 +54,11 @@ func (d *Driver) ownSharedDisks(ctx context.Context, dom rpc.Domain) error {
 				continue
 			}
 			if err := d.giveToQEMU(ctx, disk.Source.File); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	return nil
+	return d.openBlocksOf(ctx, dom, v.Disks)
 }
 
 // ownSharedDisk gives a disk to QEMU's user if it is on shared storage.

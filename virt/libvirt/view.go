@@ -60,6 +60,7 @@ type diskView struct {
 	} `xml:"driver"`
 	Source struct {
 		File       string      `xml:"file,attr"`
+		Dev        string      `xml:"dev,attr"` // instead of File
 		Protocol   string      `xml:"protocol,attr"`
 		Auth       encryption  `xml:"auth"`       // it names its secret in the same way
 		Index      string      `xml:"index,attr"` // of a running guest: the number in the names of its block nodes

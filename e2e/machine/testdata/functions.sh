@@ -19,14 +19,14 @@ await() {
 	echo "$output"
 }
 
-# configure NAME ADDRESS names the host and puts its only NIC into the bridge br0.
+# configure NAME ADDRESS [NIC] names the host and puts that NIC, or its only one, into the bridge br0.
 configure() {
 	local nic
 	echo "$1" >/etc/hostname
 	hostname "$1"
 	printf '127.0.0.1 localhost\n192.0.2.11 host1\n192.0.2.12 host2\n' >/etc/hosts
 	udevadm settle --timeout=600 # udev may still be about to rename the NIC.
-	nic=$(basename /sys/class/net/e*)
+	nic=${3:-$(basename /sys/class/net/e*)}
 	ip link add br0 address "$(cat "/sys/class/net/$nic/address")" type bridge
 	ip link set "$nic" master br0 up
 	ip address add "$2/24" dev br0
@@ -201,4 +201,34 @@ denials() {
 	journalctl --boot --output cat _TRANSPORT=kernel _TRANSPORT=audit >/tmp/journal
 	grep -q 'apparmor="STATUS"' /tmp/journal || echo "the journal has no messages from AppArmor"
 	grep -E 'apparmor="(DENIED|ALLOWED)"' /tmp/journal | grep -v 'name="/etc/ssl/openssl.cnf" .*comm="swtpm"' | sort -u
+}
+
+# configure_for_san NAME ADDRESS is configure for a host with two more NICs, which lead to an array.
+configure_for_san() {
+	local number=${1#host}
+	nic() { udevadm settle --timeout=600 && grep -lx "52:54:00:00:0$1:0$number" /sys/class/net/e*/address | cut -d/ -f5; }
+	configure "$1" "$2" "$(nic 0)"
+	ip address add "198.51.100.1$number/24" dev "$(nic 1)"
+	ip address add "203.0.113.1$number/24" dev "$(nic 2)"
+	ip link set "$(nic 1)" up
+	ip link set "$(nic 2)" up
+	echo "InitiatorName=iqn.2027-01.example:$1" >/etc/iscsi/initiatorname.iscsi
+	systemctl restart iscsid
+}
+
+mount_directory_of_host1() {
+	[ "$(hostname)" != host1 ] || export_directory no_root_squash
+	await 300 mount_directory
+}
+
+device_of() { echo "/sys/dev/block/$(stat -c %Hr:%Lr "$1")"; }
+paths_of() { grep -lx "naa.${1#3}" /sys/block/sd*/device/wwid | cut -d/ -f4 | sed 's,^,/dev/,'; }
+
+# guest_io ID DISK COMMAND has a guest's QEMU run a command of qemu-io on a virtio disk. QEMU logs its output.
+guest_io() {
+	local alias log=/var/log/libvirt/qemu/instance-$1.log
+	alias=$(virsh dumpxml "$1" --xpath "//disk[target/@dev='$2']/alias" | cut -d'"' -f2)
+	empty virsh qemu-monitor-command --hmp "$1" "qemu-io -d /machine/peripheral/$alias/virtio-backend \"$3\""
+	await 30 sh -c "tail -n 2 $log | grep '^\(read\|wrote\) 1048576/1048576'"
+	! grep 'failed' "$log"
 }

@@ -29,8 +29,8 @@ Trend:
   per_day: The growth, in the resource's unit.
   full_on: A date in UTC, for the state `filling`.
 StoragePool:
-  kind: '`dir`, `shared-dir` or `ceph`.'
-  status: '`ready`, `degraded` (some nodes cannot use it), `unavailable` or `draining`.'
+  kind: '`dir`, `shared-dir`, `ceph` or `san`.'
+  status: '`ready`, `degraded` (some nodes cannot use it, or lack a path), `unavailable` or `draining`.'
   space: The total of all nodes; null for members, or if unknown.
   nodes: The nodes that have the pool; empty for members.
 StoragePoolSpace:
@@ -41,6 +41,12 @@ StoragePoolNode:
 StoragePoolChange:
   nodes: With `dir`, names or IDs of nodes. The default is all that lack the pool.
   devices: One empty disk of one node to format, or two for a mirror.
+  san: The WWID of a blank LUN.
+StoragePoolLUN:
+  no_fence: Why failover needs a BMC. It is empty if the array's fence is proved.
+  lock: The node that is changing the pool.
+SANFence:
+  state: '`required`, `adding`, `active` or `lifting`.'
 HostSystem:
   reboot_reasons: Why installed updates need a reboot; empty if none does.
   updates_error: Why the pending updates are unknown.

@@ -38,6 +38,8 @@ type agent struct {
 	proc   string                      // where procfs is mounted
 	source func(netip.Addr) netip.Addr // see sourceAddress
 
+	checkWriters func(context.Context, *cluster.View, *cluster.CephClient) error // nil: checkKernel
+
 	probed   time.Time
 	routed   time.Time    // when due last compared the routes
 	monitors []netip.Addr // as of the last probe
@@ -147,7 +149,11 @@ func (a *agent) release(ctx context.Context, view *cluster.View, c *cluster.Ceph
 	if view.AwaitsTombstones(c) {
 		return nil // The reconciler is removing them.
 	}
-	if err := a.checkKernel(ctx, view, c); err != nil {
+	check := a.checkWriters
+	if check == nil {
+		check = a.checkKernel
+	}
+	if err := check(ctx, view, c); err != nil {
 		return err
 	}
 	return loop.Propose(ctx, a.Cluster, &cluster.ReleaseCephFence{Ceph: c.Ceph, Node: c.Node, Revision: c.Revision, Taken: c.Fence.Taken})
@@ -165,7 +171,7 @@ func (a *agent) kill(ctx context.Context, c *cluster.CephClient, guests []virt.D
 	}
 	var errs []error
 	for _, d := range guests {
-		a.Log.Warn("guest lost its Ceph volumes because this node is fenced, killing it", "instance", d.ID)
+		a.Log.Warn("guest lost its volumes because this node is fenced, killing it", "instance", d.ID)
 		if err := a.driver.Stop(ctx, d.ID, virt.Destroy); err != nil && !errors.Is(err, virt.ErrNotFound) {
 			errs = append(errs, fmt.Errorf("kill the guest of instance %s: %w", d.ID, err))
 		}

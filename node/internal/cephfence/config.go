@@ -51,22 +51,27 @@ type worker interface {
 
 // forEachCeph runs a worker for each Ceph cluster that has a pool, until ctx ends.
 func (c Config) forEachCeph(ctx context.Context, warning string, newWorker func(link) worker) {
+	forEach(ctx, c, (*cluster.View).CephClusters, warning, func(l link, _ []*cluster.CephPool) worker { return newWorker(l) })
+}
+
+// forEach runs a worker for each key of the map that list returns, until ctx ends.
+func forEach[T any](ctx context.Context, c Config, list func(*cluster.View) map[string]T, warning string, newWorker func(link, T) worker) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	running := map[string]context.CancelFunc{}
 	for ctx.Err() == nil {
 		view, changed := c.Cluster.Latest()
-		all := view.CephClusters()
-		for ceph := range all {
+		all := list(view)
+		for ceph, about := range all {
 			if running[ceph] == nil {
 				own, stop := context.WithCancel(ctx)
 				running[ceph] = stop
 				l := link{c, ceph}
-				wg.Go(func() { l.work(own, warning, newWorker(l)) })
+				wg.Go(func() { l.work(own, warning, newWorker(l, about)) })
 			}
 		}
 		for ceph, stop := range running {
-			if all[ceph] == nil {
+			if _, ok := all[ceph]; !ok {
 				stop()
 				delete(running, ceph)
 			}

@@ -3,6 +3,7 @@ package shareddir
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -60,9 +61,9 @@ func (p *Pools) Report(ctx context.Context, now cluster.PoolStatus) {
 	}
 	now.Node, now.Problem = p.cfg.Node, printable.Text(now.Problem, maxProblem)
 	if was, ok := view.PoolStatus(b, now.Node); ok {
-		if problem := now.Problem; problem != "" {
+		if problem, paths := now.Problem, now.Paths; problem != "" {
 			now = *was
-			now.Problem = problem
+			now.Problem, now.Paths = problem, paths
 		}
 		if !notable(*was, now) {
 			return
@@ -78,7 +79,7 @@ func (p *Pools) Report(ctx context.Context, now cluster.PoolStatus) {
 // notable reports whether a change is worth an entry in the Raft log. Space is, if it has moved by a
 // percent of the pool or by an eighth of what was free, or if its use has passed a multiple of 10 %.
 func notable(was, now cluster.PoolStatus) bool {
-	if was.Problem != now.Problem || was.Reflinks != now.Reflinks || was.FileSystem != now.FileSystem {
+	if was.Problem != now.Problem || was.Reflinks != now.Reflinks || was.FileSystem != now.FileSystem || !slices.Equal(was.Paths, now.Paths) {
 		return true
 	}
 	tenths := func(s cluster.PoolStatus) float64 {

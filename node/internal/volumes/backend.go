@@ -140,6 +140,7 @@ type Backends struct {
 	pools   *Pools             // may be nil
 
 	directories func(name string) (Backend, bool) // finds a named directory pool; may be nil
+	san         func(name string) (Backend, bool) // finds a SAN pool; may be nil
 }
 
 // named is the one place where a backend is chosen.
@@ -147,8 +148,11 @@ func (all Backends) named(name string) (Backend, error) {
 	if b, ok := all.builtIn[name]; ok {
 		return b, nil
 	}
-	if all.directories != nil {
-		if b, ok := all.directories(name); ok {
+	for _, find := range []func(string) (Backend, bool){all.directories, all.san} {
+		if find == nil {
+			continue
+		}
+		if b, ok := find(name); ok {
 			return b, nil
 		}
 	}

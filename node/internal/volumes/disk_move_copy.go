@@ -131,6 +131,12 @@ func (c *diskCopy) attempt(ctx context.Context) error {
 	}
 	target.ID, target.Secret = virt.DiskID(m.Volume), c.target.Secret
 	create := func(ctx context.Context, bytes int64) error {
+		if target.Block {
+			bytes, ctx = m.SizeGiB*bytesPerGiB, disk.WithCopyOptions(ctx, disk.CopyOptions{Progress: func(_, _ int64) error {
+				c.stall.Reset(moveStallTimeout)
+				return nil
+			}})
+		}
 		return c.write(ctx, func() error {
 			if err := to.Remove(ctx, c.target.Name, c.target.Owner); err != nil {
 				return err
@@ -180,14 +186,12 @@ func (c *diskCopy) copyIdle(ctx context.Context, to Backend) error {
 	}})
 	bytes := m.SizeGiB * bytesPerGiB
 	if c.volume != nil {
-		from, err := c.loop.disk(c.volume, refOf(c.volume))
+		from, release, err := c.idleSource(ctx)
 		if err != nil {
 			return err
 		}
-		if info, err := os.Stat(from.Path); err == nil && info.Size() < c.volume.File.SizeGiB*bytesPerGiB {
-			return fmt.Errorf("the volume's file is truncated to %d bytes", info.Size())
-		}
-		return Copy(ctx, to, c.target, Source{Location: from.Path, Format: from.Format, Encrypted: c.target.Secret != nil}, bytes)
+		defer release()
+		return Copy(ctx, to, c.target, from, bytes)
 	}
 	reader, ok := c.driver.(virt.Backups)
 	if !ok {
@@ -203,4 +207,19 @@ func (c *diskCopy) copyIdle(ctx context.Context, to Backend) error {
 		return fmt.Errorf("the disk has %d bytes, but only %d are reserved", from.Size, bytes)
 	}
 	return Copy(ctx, to, c.target, Source{Reader: virt.ExportedDisk{File: from, Bytes: from.Size, Extents: from.Data}}, bytes)
+}
+
+func (c *diskCopy) idleSource(ctx context.Context) (from Source, release func(), err error) {
+	b, err := c.loop.cfg.Backends.of(c.volume)
+	if err != nil {
+		return from, nil, err
+	}
+	d, err := b.Disk(refOf(c.volume))
+	if err == nil && d.Block {
+		return readIdle(ctx, b, refOf(c.volume))
+	}
+	if info, missing := os.Stat(d.Path); missing == nil && info.Size() < c.volume.File.SizeGiB*bytesPerGiB {
+		err = fmt.Errorf("the volume's file is truncated to %d bytes", info.Size())
+	}
+	return Source{Location: d.Path, Format: d.Format, Encrypted: c.target.Secret != nil}, func() {}, err
 }

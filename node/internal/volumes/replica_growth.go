@@ -18,6 +18,11 @@ func (l *Loop) growAttached(ctx context.Context, b Backend, vol *cluster.Volume,
 		}
 		return err
 	}
+	if vol.Backend().Kind() == cluster.PoolSAN { // QEMU cannot extend a block device.
+		if err := b.Grow(ctx, l.ownedRef(vol), bytes); err != nil {
+			return err
+		}
+	}
 	if l.cfg.GrowReplicated == nil || vol.Backend().ClusterWide() || vol.Traits.Multiattach {
 		return tell()
 	}

@@ -36,6 +36,13 @@ func (l *Loop) CheckRestored(ctx context.Context, in *cluster.Instance) error {
 
 // Location returns the path or the URI of a volume's data, for an import.
 func (l *Loop) Location(vol *cluster.Volume) (string, error) {
-	d, err := l.disk(vol, refOf(vol))
+	b, err := l.cfg.Backends.of(vol)
+	if lun, ok := b.(*sanBackend); ok {
+		err = lun.openForImport(refOf(vol))
+	}
+	if err != nil {
+		return "", err
+	}
+	d, err := b.Disk(refOf(vol))
 	return d.Path, err
 }

@@ -12,14 +12,29 @@ import {
 import { optionsOf } from "../../components/objects";
 import { useHosts } from "../hosts/nodes";
 import { storagePoolsUrl, type Pool } from "./pool";
+import { LunField } from "./san";
 
-/** Adds a pool in a directory, or another host to an existing pool. */
+const kinds = [
+  { value: "dir", label: "Local disks", hint: "Each host has a directory of its own." },
+  {
+    value: "shared-dir",
+    label: "Shared directory",
+    hint: "The hosts mount one NFS 4 export or CephFS at the same path.",
+  },
+  { value: "san", label: "SAN", hint: "All hosts see one LUN, over iSCSI, Fibre Channel, SAS or NVMe." },
+];
+
+/** Adds a pool, or another host to an existing pool. */
 export function AddPoolDialog({ pool }: { pool?: Pool }) {
-  const [shared, setShared] = useState(false);
+  const [kind, setKind] = useState("dir");
   const hosts = useHosts();
   const add = (v: FormValues) => {
-    const path = v.text("path");
-    const place = shared ? { shared_dir: path } : { dir: path, nodes: v.all("host").filter(Boolean) };
+    const place =
+      kind === "dir"
+        ? { dir: v.text("path"), nodes: v.all("host").filter(Boolean) }
+        : kind === "san"
+          ? { san: v.text("wwid") }
+          : { shared_dir: v.text("path") };
     return api.post(storagePoolsUrl, { storage_pool: { name: pool?.name ?? v.text("name"), ...place } });
   };
   const isMember = (id: string) => pool?.nodes.some((node) => node.id === id);
@@ -30,27 +45,26 @@ export function AddPoolDialog({ pool }: { pool?: Pool }) {
         <>
           <TextField label="Name" name="name" required hint="Lower-case letters, digits and hyphens." />
           <FieldGroup label="Kind">
-            <CheckField
-              type="radio"
-              name="kind"
-              label="Local disks"
-              hint="Each host has a directory of its own."
-              checked={!shared}
-              onChange={() => setShared(false)}
-            />
-            <CheckField
-              type="radio"
-              name="kind"
-              label="Shared directory"
-              hint="The hosts mount one NFS 4 export or CephFS at the same path."
-              checked={shared}
-              onChange={() => setShared(true)}
-            />
+            {kinds.map(({ value, label, hint }) => (
+              <CheckField
+                key={value}
+                type="radio"
+                name="kind"
+                label={label}
+                hint={hint}
+                checked={kind === value}
+                onChange={() => setKind(value)}
+              />
+            ))}
           </FieldGroup>
         </>
       )}
-      <TextField label="Path" name="path" required hint="A directory that exists, such as /srv/fast." />
-      {!shared && (
+      {kind === "san" ? (
+        <LunField />
+      ) : (
+        <TextField label="Path" name="path" required hint="A directory that exists, such as /srv/fast." />
+      )}
+      {kind === "dir" && (
         <Loaded query={hosts}>
           {(all) => (
             <SelectField

@@ -9,6 +9,7 @@ import {
   Menu,
   openDialog,
   Page,
+  perform,
   Properties,
   Section,
   Table,
@@ -21,6 +22,7 @@ import { HostLink } from "../hosts/parts";
 import { AddPoolDialog } from "./AddPoolDialog";
 import { DrainPoolDialog, Drains } from "./drains";
 import { kindOf, PoolBadge, poolRoute, spaceColumns, type Pool } from "./pool";
+import { LunNotices, Paths } from "./san";
 
 /** Returns the actions for a whole pool, or for its part on one host. */
 export function usePoolActions(): (pool: Pool, node?: string) => Actions {
@@ -35,12 +37,16 @@ export function usePoolActions(): (pool: Pool, node?: string) => Actions {
       added &&
         pool.kind === "dir" &&
         !node && { label: "Add a host", run: () => openDialog(<AddPoolDialog pool={pool} />) },
+      !!pool.lun && {
+        label: "Grow to the LUN’s size",
+        run: () => perform(() => api.post(`${poolRoute(pool.name)}/grow`), "The pool uses all of its LUN."),
+      },
       { label: "Drain", run: () => openDialog(<DrainPoolDialog pool={pool.name} node={node} />) },
       added &&
         confirmAction(
           "Remove",
           `Remove ${pool.name}${node ? ` from ${node}` : ""}`,
-          "It must hold no disks or snapshots. Its directory stays.",
+          "It must hold no disks or snapshots. Its directory or volume group stays.",
           remove,
         ),
     ];
@@ -73,6 +79,7 @@ function PoolHosts({ pool }: { pool: Pool }) {
             optional: true,
             cell: (node) => <code>{printable(node.path)}</code>,
           },
+          !!pool.lun && { title: "Paths", cell: (node) => <Paths paths={node.paths} /> },
           local && {
             title: "Snapshots",
             optional: true,
@@ -107,6 +114,7 @@ export function PoolPage() {
         {({ storage_pool: pool }) => (
           <>
             <Drains pool={pool.name} />
+            {pool.lun && <LunNotices lun={pool.lun} />}
             <Section
               boxed
               title="Details"
@@ -115,6 +123,7 @@ export function PoolPage() {
               <Properties
                 items={[
                   ["Kind", kindOf(pool)],
+                  ...(pool.lun ? [["LUN", printable(pool.lun.wwid)] as [string, ReactNode]] : []),
                   ["Volume type", printable(pool.volume_type)],
                   ...spaceColumns.map(({ title, cell }): [string, ReactNode] => [title, cell(pool)]),
                 ]}

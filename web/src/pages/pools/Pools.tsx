@@ -5,6 +5,7 @@ import { count } from "../../format";
 import { AddPoolDialog } from "./AddPoolDialog";
 import { kindOf, PoolBadge, poolPath, spaceColumns, usePools } from "./pool";
 import { usePoolActions } from "./PoolPage";
+import { IscsiDialog } from "./san";
 
 export function Pools() {
   const actions = usePoolActions();
@@ -13,9 +14,12 @@ export function Pools() {
       title="Pools"
       description="Used is what is written, also by others. Allocated is what disks and snapshots were promised."
       actions={
-        <DialogButton variant="primary" dialog={<AddPoolDialog />}>
-          Add a pool
-        </DialogButton>
+        <>
+          <DialogButton dialog={<IscsiDialog />}>Connect iSCSI</DialogButton>
+          <DialogButton variant="primary" dialog={<AddPoolDialog />}>
+            Add a pool
+          </DialogButton>
+        </>
       }
     >
       <Loaded query={usePools()}>

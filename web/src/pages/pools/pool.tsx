@@ -19,6 +19,7 @@ const kinds: Record<string, string | undefined> = {
   dir: "Local disks",
   "shared-dir": "Shared directory",
   ceph: "Ceph",
+  san: "SAN",
 };
 export const kindOf = (pool: Pool) => kinds[pool.kind] ?? pool.kind;
 

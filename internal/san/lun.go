@@ -1,0 +1,210 @@
+package san
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Host finds LUNs. The zero value is this host.
+type Host struct {
+	Sys string // where sysfs is mounted; "": /sys
+}
+
+// LUN is a disk with a world-wide identifier, over all of its paths.
+type LUN struct {
+	WWID  string // as multipath or the NVMe driver writes it
+	Model string
+	Bytes int64
+	Paths []Path
+
+	Device string // for I/O; empty for a SCSI disk that has no multipath map yet
+	NVMe   bool
+
+	Timeout time.Duration // after which the kernel aborts a command
+}
+
+// Path is one way to a LUN.
+type Path struct {
+	Device string // such as sdb, or nvme0 for a controller
+	Via    string // the transport and its address; empty for a local disk
+	Up     bool
+}
+
+// ErrNoLUN means that the host does not see a LUN.
+var ErrNoLUN = errors.New("the host does not see the LUN")
+
+var (
+	iscsiSession = regexp.MustCompile(`/session(\d+)/`)
+	fcPort       = regexp.MustCompile(`/(rport-[\d:-]+)/`)
+	nvmeDisk     = regexp.MustCompile(`^nvme\d+n\d+$`)
+)
+
+func (h Host) glob(pattern string) []string {
+	all, _ := filepath.Glob(filepath.Join(cmp.Or(h.Sys, "/sys"), pattern)) // The patterns are valid.
+	return all
+}
+
+func (h Host) attribute(path ...string) string {
+	return attribute(cmp.Or(h.Sys, "/sys"), filepath.Join(path...))
+}
+
+// attribute returns "" for one that is missing, as after a device was removed.
+func attribute(dir, name string) string {
+	text, _ := os.ReadFile(filepath.Join(dir, name))
+	return strings.TrimSpace(string(text))
+}
+
+func number(dir, name string) int64 {
+	n, _ := strconv.ParseInt(attribute(dir, name), 10, 64)
+	return n
+}
+
+// scsiWWID turns the kernel's form of an identifier into multipath's, or returns "" if it has none.
+func scsiWWID(id string) string {
+	if hex, ok := strings.CutPrefix(id, "naa."); ok {
+		return "3" + hex
+	}
+	if hex, ok := strings.CutPrefix(id, "eui."); ok {
+		return "2" + hex
+	}
+	return ""
+}
+
+// Is reports whether text names the LUN, also in the forms of ESXi, of lsblk and of an array's console.
+func (l *LUN) Is(text string) bool {
+	text = strings.ToLower(strings.ReplaceAll(strings.TrimSpace(text), ":", ""))
+	bare := strings.TrimPrefix(text, "0x")
+	return l.WWID == text || !l.NVMe && (l.WWID == scsiWWID(text) || l.WWID[1:] == bare) || l.WWID == "eui."+bare
+}
+
+// LUNs lists the disks by WWID. It reads only sysfs.
+func (h Host) LUNs() []*LUN {
+	all := map[string]*LUN{}
+	for _, dir := range h.glob("block/*") {
+		name := filepath.Base(dir)
+		if id := scsiWWID(attribute(dir, "device/wwid")); id != "" && strings.HasPrefix(name, "sd") {
+			l := cmp.Or(all[id], &LUN{WWID: id, Model: strings.TrimSpace(attribute(dir, "device/vendor") + " " + attribute(dir, "device/model"))})
+			l.Paths = append(l.Paths, Path{name, h.transport(dir), attribute(dir, "device/state") == "running"})
+			l.Bytes, l.Timeout = max(l.Bytes, number(dir, "size")*512), max(l.Timeout, time.Duration(number(dir, "device/timeout"))*time.Second)
+			all[id] = l
+		} else if id := attribute(dir, "wwid"); id != "" && nvmeDisk.MatchString(name) {
+			all[id] = &LUN{WWID: id, Model: attribute(dir, "device/model"), Bytes: number(dir, "size") * 512,
+				Device: "/dev/" + name, NVMe: true, Paths: nvmePaths(dir)}
+		}
+	}
+	for _, file := range h.glob("block/dm-*/dm/uuid") {
+		if id, ok := strings.CutPrefix(attribute(file, ""), "mpath-"); ok {
+			dir := filepath.Dir(filepath.Dir(file))
+			all[id] = cmp.Or(all[id], &LUN{WWID: id}) // It has lost all paths.
+			all[id].Device = "/dev/" + filepath.Base(dir)
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b *LUN) int { return cmp.Compare(a.WWID, b.WWID) })
+}
+
+func (h Host) transport(disk string) string {
+	real, _ := filepath.EvalSymlinks(disk)
+	if m := iscsiSession.FindStringSubmatch(real); m != nil {
+		return "iSCSI " + h.portalOf("connection"+m[1]+":0")
+	}
+	if m := fcPort.FindStringSubmatch(real); m != nil {
+		return "Fibre Channel " + h.attribute("class/fc_remote_ports", m[1], "port_name")
+	}
+	return ""
+}
+
+func (h Host) portalOf(connection string) string {
+	const class = "class/iscsi_connection"
+	return net.JoinHostPort(h.attribute(class, connection, "persistent_address"), h.attribute(class, connection, "persistent_port"))
+}
+
+// nvmePaths lists the controllers of a namespace, whose device is a subsystem or a single controller.
+func nvmePaths(namespace string) (paths []Path) {
+	states, _ := filepath.Glob(filepath.Join(namespace, "device/nvme*/transport"))
+	if len(states) == 0 {
+		states = []string{filepath.Join(namespace, "device/transport")}
+	}
+	for _, file := range states {
+		dir, _ := filepath.EvalSymlinks(filepath.Dir(file))
+		p := Path{Device: filepath.Base(dir), Up: attribute(dir, "state") == "live"}
+		if transport := attribute(file, ""); transport != "pcie" {
+			p.Via = "NVMe over " + transport + " " + attribute(dir, "address")
+		}
+		paths = append(paths, p)
+	}
+	return paths
+}
+
+// Find returns the LUN that text names. It has no side effect.
+func (h Host) Find(text string) (*LUN, error) {
+	all := h.LUNs()
+	if i := slices.IndexFunc(all, func(l *LUN) bool { return l.Is(text) }); i >= 0 {
+		return all[i], nil
+	}
+	return nil, ErrNoLUN
+}
+
+// Open is Find for a LUN that has a Device. It asks multipath for one, also over a single path, because
+// multipath could not take that path later while volumes use it.
+func (h Host) Open(ctx context.Context, text string) (*LUN, error) {
+	l, err := h.Find(text)
+	if err != nil || l.Device != "" {
+		return l, err
+	}
+	path := "/dev/" + l.Paths[0].Device
+	if _, err := run(ctx, Guard{}, "multipath", "-a", path); err != nil {
+		return l, err
+	}
+	_, err = run(ctx, Guard{}, "multipath", path)
+	for range 50 { // multipathd may create the map in its place.
+		if now, _ := h.Find(text); now != nil && now.Device != "" {
+			return now, nil
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return l, errors.Join(fmt.Errorf("multipath has made no map of %s: check that multipathd runs, and its blacklist", path), err)
+}
+
+// Scan asks the iSCSI and Fibre Channel adapters for new LUNs.
+func (h Host) Scan() {
+	for _, adapter := range append(h.glob("class/iscsi_host/*"), h.glob("class/fc_host/*")...) {
+		_ = h.write("- - -", "class/scsi_host", filepath.Base(adapter), "scan") // One without a link has no LUN.
+	}
+}
+
+func (h Host) write(text string, path ...string) error {
+	f, err := os.OpenFile(filepath.Join(cmp.Or(h.Sys, "/sys"), filepath.Join(path...)), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
+// Resize has the kernel and multipath notice that the array has extended a LUN. NVMe announces that itself.
+func (h Host) Resize(ctx context.Context, l *LUN) error {
+	if l.NVMe {
+		return nil
+	}
+	for _, p := range l.Paths {
+		if !p.Up {
+			return fmt.Errorf("its path %s over %s is down", p.Device, p.Via)
+		}
+		if err := h.write("1", "block", p.Device, "device/rescan"); err != nil {
+			return fmt.Errorf("rescan %s: %w", p.Device, err)
+		}
+	}
+	_, err := run(ctx, Guard{}, "multipathd", "resize", "map", h.attribute("block", filepath.Base(l.Device), "dm/name"))
+	return err
+}

@@ -1,0 +1,141 @@
+package san
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// allRegistrants is the type "write exclusive, all registrants". Every registered path may write, and
+	// the reservation does not end with the key that made it.
+	allRegistrants = "--prout-type=7"
+
+	// The exit statuses of sg_persist, from sg3_utils(8).
+	unitAttention       = 6
+	reservationConflict = 24
+)
+
+var listedKey = regexp.MustCompile(`(?m)^\s+0x([0-9a-f]{1,16})\s*$`)
+
+// Reservations works on the persistent reservations of a SCSI LUN, over those of its paths that are up.
+// A key is 16 hexadecimal digits.
+type Reservations struct {
+	LUN   *LUN
+	Guard Guard
+}
+
+// ErrNoPath means that all paths are down.
+var ErrNoPath = errors.New("no path to the LUN is up")
+
+// persist opens the device read-only. Otherwise udev would probe it again after each command.
+func (r Reservations) persist(ctx context.Context, p Path, args ...string) (out string, err error) {
+	for range 4 { // The array reports each change by another host once, in place of running a command.
+		if out, err = run(ctx, r.Guard, "sg_persist", append(args, "--no-inquiry", "--readonly", "--device=/dev/"+p.Device)...); statusOf(err) != unitAttention {
+			break
+		}
+	}
+	return out, err
+}
+
+// onAny returns the output of the first path that accepts a command.
+func (r Reservations) onAny(ctx context.Context, args ...string) (out string, err error) {
+	err = ErrNoPath
+	for _, p := range r.LUN.Paths {
+		if p.Up {
+			if out, err = r.persist(ctx, p, args...); err == nil {
+				break
+			}
+		}
+	}
+	return out, err
+}
+
+func (r Reservations) onEach(do func(Path) error) error {
+	if r.LUN.NVMe {
+		return errors.New("reservations on NVMe are not supported")
+	}
+	var errs []error
+	for _, p := range r.LUN.Paths {
+		if p.Up {
+			errs = append(errs, do(p))
+		}
+	}
+	if len(errs) == 0 {
+		return ErrNoPath
+	}
+	return errors.Join(errs...)
+}
+
+// Keys lists the registered keys, each once.
+func (r Reservations) Keys(ctx context.Context) (keys []string, err error) {
+	out, err := r.onAny(ctx, "--in", "--read-keys")
+	if err == nil && !strings.Contains(out, "PR generation=") {
+		err = fmt.Errorf("read the keys: sg_persist printed %.100q", out)
+	}
+	for _, m := range listedKey.FindAllStringSubmatch(out, -1) {
+		keys = append(keys, fmt.Sprintf("%016s", m[1]))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys), err
+}
+
+// Register gives each path a key in place of any other, and reserves the LUN. It asks the array to keep
+// both through a power loss, if the array can.
+func (r Reservations) Register(ctx context.Context, key string) error {
+	return r.onEach(func(p Path) error {
+		args := []string{"--out", "--register-ignore", "--param-sark=0x" + key}
+		_, err := r.persist(ctx, p, append(args, "--param-aptpl")...)
+		if err != nil {
+			_, err = r.persist(ctx, p, args...)
+		}
+		if err == nil {
+			err = r.reserve(ctx, p, key)
+		}
+		return err
+	})
+}
+
+func (r Reservations) reserve(ctx context.Context, p Path, key string) error {
+	_, err := r.persist(ctx, p, "--out", "--reserve", "--param-rk=0x"+key, allRegistrants)
+	return err
+}
+
+// Registered reports whether every path has the key. If so, the LUN is reserved.
+func (r Reservations) Registered(ctx context.Context, key string) (bool, error) {
+	all := true
+	err := r.onEach(func(p Path) error {
+		err := r.reserve(ctx, p, key)
+		if statusOf(err) == reservationConflict {
+			all, err = false, nil
+		}
+		return err
+	})
+	return all, err
+}
+
+// Unregister takes the key from each path.
+func (r Reservations) Unregister(ctx context.Context) error {
+	return r.onEach(func(p Path) error {
+		_, err := r.persist(ctx, p, "--out", "--register-ignore", "--param-sark=0")
+		return err
+	})
+}
+
+// Preempt removes another host's key, and reads back that it is gone and that the LUN is reserved. Writes
+// that the array has accepted may still complete, for at most the LUN's Timeout.
+func (r Reservations) Preempt(ctx context.Context, own, victim string) error {
+	_, refusal := r.onAny(ctx, "--out", "--preempt", "--param-rk=0x"+own, "--param-sark=0x"+victim, allRegistrants)
+	keys, err := r.Keys(ctx) // A key that is gone already is refused.
+	if err != nil || slices.Contains(keys, victim) || !slices.Contains(keys, own) {
+		return errors.Join(errors.New("the array has not removed the key"), refusal, err)
+	}
+	out, err := r.onAny(ctx, "--in", "--read-reservation")
+	if err == nil && !strings.Contains(out, "Write Exclusive, all registrants") {
+		err = errors.New("the array does not keep the reservation")
+	}
+	return err
+}

@@ -1,0 +1,191 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/node/internal/sanpools"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+const (
+	maxLUKSHeader = 16 << 20
+
+	// importLinger keeps a volume mapped between the requests of an import.
+	importLinger = 10 * time.Second
+)
+
+// sanBackend is the Backend that keeps each volume and each snapshot in a raw logical volume of a SAN
+// pool. A snapshot is a full copy.
+type sanBackend struct {
+	pool    *sanpools.Pool
+	imports *sync.Map // the paths that are mapped for an import
+}
+
+// WithSAN returns the backends with the SAN pools added.
+func (all Backends) WithSAN(pools *sanpools.Pools) Backends {
+	imports := new(sync.Map)
+	all.san = func(name string) (Backend, bool) {
+		p, ok := pools.Pool(name)
+		return &sanBackend{p, imports}, ok
+	}
+	return all
+}
+
+func logicalVolume(v Ref) string { return strings.TrimPrefix(imageOf(v), imagePrefix) }
+
+// Create implements Backend.
+func (b *sanBackend) Create(ctx context.Context, v Ref, from Source, bytes int64) error {
+	name := logicalVolume(v)
+	all, err := b.pool.List(ctx)
+	if err != nil {
+		return err
+	}
+	for other := range all { // One that another node is still filling stays until the volume is removed.
+		if strings.HasPrefix(other, name+sanpools.TemporaryInfix) {
+			_ = b.pool.Remove(ctx, other, v.Owner.confirm)
+		}
+	}
+	sized := false
+	if all[name] == nil {
+		err = b.pool.Produce(ctx, name, v.Owner.confirm, func(path string, create func(int64) error) error {
+			return disk.Copy(ctx, from, disk.Target{Location: path, Bytes: bytes, Secret: v.Secret, Create: create})
+		})
+		sized = err == nil && !(from.Encrypted && from.Verbatim(v.Secret))
+	}
+	if !sized && bytes > 0 && (err == nil || errors.Is(err, fs.ErrExist)) {
+		err = b.Grow(ctx, v, bytes)
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if v.Edition == 0 {
+		return nil
+	}
+	return b.removeMatching(ctx, v.Name, Ownership{}, func(suffix string) bool {
+		edition, err := strconv.ParseUint(strings.TrimPrefix(suffix, editionInfix), 10, 64)
+		return suffix == "" || err == nil && edition < v.Edition
+	})
+}
+
+// Grow implements Backend. A running guest's device grows too.
+func (b *sanBackend) Grow(ctx context.Context, v Ref, bytes int64) error {
+	name, header := logicalVolume(v), int64(0)
+	if v.Secret != nil {
+		header = maxLUKSHeader
+	}
+	all, err := b.pool.List(ctx)
+	if err != nil || all[name] != nil && all[name].Bytes >= bytes+header && !b.pool.IsOpen(name) {
+		return err
+	}
+	return b.pool.Grow(ctx, name, v.Owner.confirm, func(path string, have int64) (int64, error) {
+		if v.Secret == nil {
+			return bytes, nil
+		}
+		usable, err := disk.SizeLUKS(ctx, path)
+		return have - usable + bytes, err
+	})
+}
+
+// Remove implements Backend.
+func (b *sanBackend) Remove(ctx context.Context, name string, owner Ownership) error {
+	return b.removeMatching(ctx, name, owner, func(string) bool { return true })
+}
+
+func (b *sanBackend) removeMatching(ctx context.Context, name string, owner Ownership, match func(suffix string) bool) error {
+	all, err := b.pool.List(ctx)
+	for one := range all {
+		if suffix, ok := strings.CutPrefix(one, name); ok && (suffix == "" || suffix[0] == '.') && match(suffix) && err == nil {
+			err = b.pool.Remove(ctx, one, owner.confirm)
+		}
+	}
+	return err
+}
+
+// Disk implements Backend.
+func (b *sanBackend) Disk(v Ref) (virt.Disk, error) {
+	return virt.Disk{Path: b.pool.Path(logicalVolume(v)), Format: string(disk.Raw), Block: true}, nil
+}
+
+// openForImport maps a volume for writing, for a short time and then for as long as it is open.
+func (b *sanBackend) openForImport(v Ref) error {
+	name := logicalVolume(v)
+	if _, mapped := b.imports.Load(b.pool.Path(name)); mapped {
+		return nil
+	}
+	release, err := b.pool.Open(context.Background(), name, virt.BlockUse{Write: true}) // It has its own time limit.
+	if err == nil {
+		b.imports.Store(b.pool.Path(name), true)
+		time.AfterFunc(importLinger/2, func() { b.imports.Delete(b.pool.Path(name)) })
+		time.AfterFunc(importLinger, release)
+	}
+	return err
+}
+
+// InstantCopy implements Backend. An idle volume is its own copy, because no guest gets it until Release.
+func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse bool) (*InstantCopy, error) {
+	if inUse {
+		return nil, nil
+	}
+	release, err := b.pool.Open(ctx, logicalVolume(v), virt.BlockUse{})
+	if err != nil {
+		return nil, err
+	}
+	content := Source{Location: b.pool.Path(logicalVolume(v)), Format: string(disk.Raw), Encrypted: v.Secret != nil}
+	return &InstantCopy{
+		Take: func(context.Context) error { return nil }, Open: func() (Source, error) { return content, nil }, Release: release, Atomic: true,
+	}, nil
+}
+
+// KeepSnapshot implements Backend.
+func (b *sanBackend) KeepSnapshot(ctx context.Context, n SnapshotRef, from Source, secret []byte) error {
+	return b.Create(ctx, Ref{Name: n.Name, Secret: secret, Owner: n.Owner}, from, 0)
+}
+
+// FindSnapshot implements Backend.
+func (b *sanBackend) FindSnapshot(ctx context.Context, name string) (string, error) {
+	if all, err := b.pool.List(ctx); all[name] == nil {
+		return "", err
+	}
+	return string(disk.Raw), nil
+}
+
+// ReadSnapshot implements Backend.
+func (b *sanBackend) ReadSnapshot(n SnapshotRef) (Source, error) {
+	return Source{Location: b.pool.Path(n.Name), Format: string(disk.Raw), Acquire: func(ctx context.Context) (func(), error) {
+		return b.pool.Open(ctx, n.Name, virt.BlockUse{})
+	}}, nil
+}
+
+// Export implements Backend.
+func (b *sanBackend) Export(ctx context.Context, v Ref, from Source, purpose, format string) (string, func(), error) {
+	path := filepath.Join(b.pool.ScratchDir(), exportPrefix+v.Name+"-"+purpose)
+	release := func() { _ = os.Remove(path) } // RemoveTemporary tries again.
+	release()
+	err := os.MkdirAll(b.pool.ScratchDir(), 0o700)
+	if err == nil {
+		err = from.Export(ctx, path, disk.FormatOf(format))
+	}
+	if err != nil {
+		release()
+		return "", nil, fmt.Errorf("export the volume: %w", err)
+	}
+	return path, release, nil
+}
+
+// RemoveTemporary implements Backend.
+func (b *sanBackend) RemoveTemporary(v Ref) {
+	left, _ := filepath.Glob(filepath.Join(b.pool.ScratchDir(), exportPrefix+v.Name+"-*"))
+	for _, path := range left {
+		_ = os.Remove(path) // The next restart tries again.
+	}
+}
