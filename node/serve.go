@@ -86,7 +86,7 @@ func (n *node) serve() (*servers, error) {
 	tokens := identity.NewTokens(n.cfg.TokenLife)
 	clusterCfg := n.clusterConfig(tokens)
 	s.files = backupfiles.NewPool(n.cfg.Log)
-	clusterCfg.Files, clusterCfg.FilesObstacle = s.files, backupfiles.Obstacle
+	clusterCfg.Files = s.files
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)
 	importer := &imports.Writer{Node: n.id.Node, Cluster: n.state, Peers: n.transport.bulk, Path: func(v *cluster.Volume) (string, error) {

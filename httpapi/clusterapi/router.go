@@ -59,7 +59,6 @@ type Config struct {
 
 	Capacities     CapacityReader // nil: capacities have no history
 	DeferredDelete time.Duration  // as in the compute service
-	FilesObstacle  func() string  // says why Files cannot work on this host; may be nil
 
 	Planner MovePlanner // nil: no moves are suggested
 

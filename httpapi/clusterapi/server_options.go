@@ -34,8 +34,8 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 	}
 	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
 	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
-	if s.FilesObstacle != nil {
-		options.NoFileRestore = s.FilesObstacle()
+	if files, ok := s.Files.(interface{ Obstacle() string }); ok { // It says why it cannot work on this host.
+		options.NoFileRestore = files.Obstacle()
 	}
 	for _, t := range view.VolumeTypes() {
 		if (admin || t.OpenTo(project)) && !anyHostReaches(view, t.Backend()) {

@@ -36,7 +36,7 @@ var applianceDir = filepath.Join(cacheDir, "guestfs", "appliance")
 func newVMUser() int { return builderUID + 1 + rand.N(vmUIDs) }
 
 // Obstacle says why this host cannot read files from backups, or returns "".
-func Obstacle() string {
+func (*Pool) Obstacle() string {
 	var lack *cluster.Error
 	if _, err := checkHost(); errors.As(err, &lack) {
 		return lack.Message
