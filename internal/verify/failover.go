@@ -14,6 +14,7 @@ import (
 const (
 	cutLimit    = 10 * time.Minute
 	returnLimit = 20 * time.Minute // A server's self-test is slow.
+	noticeLimit = time.Minute      // A guest can fail over before its host is listed as down.
 	readLimit   = 2 * time.Second  // for the console of a host that may be off
 )
 
@@ -140,7 +141,13 @@ func (r *Run) checkReturn(ctx context.Context) {
 		}
 		return pending("It is not ready for servers")
 	}
-	if up() == nil { // Nobody has cut its power, or it has come back by itself.
+	down := func() error {
+		if up() == nil {
+			return pending("it is up")
+		}
+		return nil
+	}
+	if await(ctx, noticeLimit, down) != nil { // Nobody has cut its power, or it has come back by itself.
 		return
 	}
 	r.ask("Power %s on again.", r.Failover)
