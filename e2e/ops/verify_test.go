@@ -21,8 +21,9 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-// A healthy cluster passes, and an interrupted verification cleans up. A wrong MTU, a slow pool and a dead
-// guest link are then each blamed on their host. Without a quorum, a support bundle has that report.
+// A healthy cluster passes, and an interrupted verification cleans up. A wrong MTU on a host and on a path,
+// a slow pool and a dead guest link are then each blamed on their host.
+// Without a quorum, a support bundle has that report.
 func TestVerify_FindsPlantedFaults(t *testing.T) {
 	testenv.OnlyLong(t)
 	testenv.NeedPrograms(t, "mkfs.xfs", "fsfreeze")
@@ -59,12 +60,21 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 		t.Errorf("an interrupted verification ended with %v, and left\n%s\nof\n%s", err, inventory(s), before)
 	}
 
-	runOn(s, n2, "ip link set eth0 mtu 1280")
+	runOn(s, n1, "ip link set eth0 mtu 1400")
+	runOn(s, n2, "nft 'add table inet narrow; add chain inet narrow in { type filter hook input priority 0; }; "+
+		"add rule inet narrow in udp dport 4789 meta length > 1300 drop'") // No host can see such a switch port.
+	s.Eventually("the node reports its MTU", harness.ActLimit, func() error {
+		if shown := s.Kilonova(n1, "node", "show", n1.Name(), "-o", "json"); !strings.Contains(shown, `"tunnel_mtu": 1400`) {
+			return errors.New(shown)
+		}
+		return nil
+	})
 	s.Must(n3.Host.UnplugGuests())
 	thaw := slowPool(s, n1)
 	findings, err = verifies(s)
 	thaw()
-	want := []string{"failed link private networks on " + n2.Name(), "failed link network lan on " + n3.Name()}
+	want := []string{"failed link private networks on " + n1.Name(), "failed link private networks on " + n2.Name(),
+		"failed link network lan on " + n3.Name()}
 	if slow := " disk slow on " + n1.Name(); !slices.Contains(findings, "failed"+slow) && !slices.Contains(findings, "warning"+slow) {
 		t.Error("the slow pool was not found")
 	}

@@ -49,6 +49,31 @@ func (r *Run) createPrivateNetwork(ctx context.Context) (string, error) {
 	return r.scratch.create(ctx, network+"/networks", "network", object{"name": scratchName, "provider:network_type": "vxlan"})
 }
 
+// checkTunnelMTUs compares what the hosts report. No frame shows such a difference, because the network
+// that was just created has the smallest MTU.
+func (r *Run) checkTunnelMTUs(ctx context.Context) error {
+	var got struct{ Nodes []host }
+	if err := r.admin.get(ctx, own+"/nodes", &got); err != nil {
+		return fmt.Errorf("list the nodes: %w", err)
+	}
+	r.add(judgeTunnelMTUs(got.Nodes)...)
+	return nil
+}
+
+// judgeTunnelMTUs blames each host whose MTU is smaller than that of the median host.
+func judgeTunnelMTUs(all []host) (findings []Finding) {
+	all = slices.DeleteFunc(all, func(h host) bool { return h.TunnelMTU == 0 })
+	slices.SortStableFunc(all, func(a, b host) int { return a.TunnelMTU - b.TunnelMTU })
+	for _, h := range all {
+		if usual := all[len(all)/2]; h.TunnelMTU < usual.TunnelMTU {
+			findings = append(findings, Finding{"link", "private networks on " + h.Name, Failed,
+				fmt.Sprintf("Its tunnel interface has the MTU %d, and that of %s has %d. Older networks lose large frames there.",
+					h.TunnelMTU, usual.Name, usual.TunnelMTU), tunnelCures.narrow})
+		}
+	}
+	return findings
+}
+
 func (r *Run) checkProviderNetwork(ctx context.Context, n providerNetwork) {
 	subject, carried := "network "+n.Name, "untagged frames"
 	if n.Type == "vlan" {

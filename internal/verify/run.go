@@ -74,6 +74,9 @@ func (r *Run) check(ctx context.Context) error {
 		}
 	}
 	private, err := r.createPrivateNetwork(ctx)
+	if err == nil {
+		err = r.checkTunnelMTUs(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -107,6 +110,7 @@ type host struct {
 	Warnings     []string
 	Problems     []string `json:"network_problems"`
 	LinkProblems []string `json:"link_problems"`
+	TunnelMTU    int      `json:"tunnel_mtu"`
 }
 
 // checkHosts reports what the nodes say of themselves, and finds those that can run the test guest.

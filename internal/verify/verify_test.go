@@ -100,3 +100,20 @@ func TestAdmitFailover_SparesTheQuorumAndOtherServers(t *testing.T) {
 		}
 	}
 }
+
+// Only a host whose MTU is below the usual one is blamed. A witness has none.
+func TestJudgeTunnelMTUs_NamesTheNarrowHost(t *testing.T) {
+	for mtus, want := range map[[4]int]string{{1500, 1500, 1500, 0}: "", {1500, 9000, 1500, 1500}: "", {9000, 1500, 9000, 0}: "n1", {1280, 0, 0, 1500}: "n0"} {
+		var hosts []host
+		for i, mtu := range mtus {
+			hosts = append(hosts, host{Name: fmt.Sprint("n", i), TunnelMTU: mtu})
+		}
+		got := ""
+		for _, f := range judgeTunnelMTUs(hosts) {
+			got += strings.TrimPrefix(f.Subject, "private networks on ")
+		}
+		if got != want {
+			t.Errorf("with the MTUs %v, it blames %q, want %q", mtus, got, want)
+		}
+	}
+}
