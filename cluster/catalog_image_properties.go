@@ -31,7 +31,7 @@ var hardwareOptions = []hardwareOption{
 	{"hw_tpm_model", "hw:tpm_model", wordIn(tpmTIS, tpmCRB)},
 	{"hw_boot_menu", "hw:boot_menu", anyBool},
 	{"hw_machine_type", "", machineTypeName},
-	{"hw_disk_bus", "", wordIn("virtio", "scsi", "sata", "ide", "usb")},
+	{"hw_disk_bus", "", wordIn("virtio", "scsi", "sata", "ide", "usb", "xen")},
 	{"hw_cdrom_bus", "", wordIn("virtio", "scsi", "sata", "ide", "usb")},
 	{"hw_vif_model", "", wordIn("virtio", "e1000", "e1000e", "ne2k_pci", "pcnet", "rtl8139", "vmxnet3")},
 	{"hw_vif_multiqueue_enabled", "hw:vif_multiqueue_enabled", anyBool},

@@ -112,7 +112,7 @@ func (s *Spec) setDeviceModels(m DeviceModels) *Error {
 		}
 	}
 	l, err := NewDiskLayout(properties)
-	if err != nil {
+	if err != nil || HostBus(properties) != "" {
 		return Errorf(Invalid, "The disk bus %.64q is not supported.", m.DiskBus)
 	}
 	l.ISO, l.Drives = old.ISO, old.Drives

@@ -59,6 +59,7 @@ const (
 	BusIDE    = "ide"
 	BusSATA   = "sata"
 	BusUSB    = "usb"
+	BusXen    = "xen" // a guest that has it has no other; see Capabilities.Bus
 )
 
 // diskBuses lists the buses in the order in which Linux usually finds their disks. The order matters
@@ -69,6 +70,9 @@ var diskBuses = []string{BusVirtio, BusSCSI, BusIDE, BusSATA, BusUSB}
 // error has the code Invalid if a property names an unknown bus.
 func NewDiskLayout(properties map[string]string) (*DiskLayout, error) {
 	get := func(name string) string { return strings.ToLower(strings.TrimSpace(properties[name])) }
+	if bus := HostBus(properties); bus != "" {
+		return &DiskLayout{DiskBus: bus, CDROMBus: bus, ConfigBus: bus}, nil
+	}
 	for _, name := range []string{"hw_disk_bus", "hw_cdrom_bus"} {
 		if bus := get(name); bus != "" && !slices.Contains(diskBuses, bus) {
 			return nil, Errorf(Invalid, "The image property %s=%.64s is not supported: use one of %s",
@@ -102,6 +106,9 @@ func NewDiskLayout(properties map[string]string) (*DiskLayout, error) {
 func (l *DiskLayout) existing(bus string) string {
 	if bus == BusIDE && !l.IDE {
 		return BusSATA
+	}
+	if bus == BusVirtio && l.DiskBus == BusXen {
+		return BusXen
 	}
 	return bus
 }
@@ -277,6 +284,8 @@ func (d *GuestDisk) prefix() string {
 		return cdromPrefix
 	case d.Bus == BusVirtio:
 		return "/dev/vd"
+	case d.Bus == BusXen:
+		return "/dev/xvd"
 	}
 	return "/dev/sd"
 }
@@ -297,6 +306,9 @@ func deviceName(prefix string, n int) string {
 // sda and sr0, and 26 for vdaa. It returns false for anything else.
 func DeviceNumber(device string) (int, bool) {
 	name := strings.TrimPrefix(device, "/dev/")
+	if strings.HasPrefix(name, "xvd") {
+		name = name[1:]
+	}
 	if len(name) < 3 || len(name) > 5 {
 		return 0, false
 	}

@@ -70,7 +70,7 @@ func TestNewDiskLayout_ChoosesBuses(t *testing.T) {
 			t.Errorf("%q: disks, CD-ROMs and the config drive are on %s, want %s", properties, got, want)
 		}
 	}
-	if _, err := NewDiskLayout(map[string]string{"hw_disk_bus": "xen"}); CodeOf(err) != Invalid {
+	if _, err := NewDiskLayout(map[string]string{"hw_disk_bus": "fdc"}); CodeOf(err) != Invalid {
 		t.Errorf("an unknown bus gives %v", err)
 	}
 }
@@ -81,7 +81,7 @@ func TestDeviceNumber_InvertsDeviceName(t *testing.T) {
 			t.Errorf("%d is %s, and %s is %d", n, deviceName("/dev/sd", n), want, back)
 		}
 	}
-	for _, name := range []string{"", "/dev/vd", "/dev/vda1", "/dev/srx", "/dev/xvda", "/dev/null"} {
+	for _, name := range []string{"", "/dev/vd", "/dev/vda1", "/dev/srx", "/dev/xvd", "/dev/null"} {
 		if _, ok := DeviceNumber(name); ok {
 			t.Errorf("%q has a number", name)
 		}

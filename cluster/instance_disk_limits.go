@@ -61,7 +61,9 @@ func (l *DiskLayout) checkCapacity(disks []GuestDisk) *Error {
 		used, _ := DeviceNumber(d.Device) // On virtio and SCSI, the name determines the address.
 		limit, what := MaxVirtioDisks, "disks on the "+d.Bus+" bus"
 		switch {
-		case !slices.Contains(diskBuses, d.Bus) || d.CDROM && d.Bus == BusVirtio:
+		case l.DiskBus == BusXen && d.Bus == BusXen:
+			limit = MaxXenDisks
+		case l.DiskBus == BusXen || !slices.Contains(diskBuses, d.Bus) || d.CDROM && d.Bus == BusVirtio:
 			return Errorf(Invalid, "Disk %s cannot use the bus %.64q", d.ID, d.Bus)
 		case d.Bus == BusSCSI && scsi.Disks == 0:
 			return Errorf(Invalid, "The image property hw_scsi_model=%.64s is not supported: use one of %s",
@@ -82,6 +84,9 @@ func (l *DiskLayout) checkCapacity(disks []GuestDisk) *Error {
 	}
 	return nil
 }
+
+// MaxXenDisks is the limit for disks on the xen bus. The config drive comes after them.
+const MaxXenDisks = 26
 
 // tooManyDisks is Nova's message.
 const tooManyDisks = "The maximum allowed number of disk devices (%d) to attach to a single instance has been exceeded."

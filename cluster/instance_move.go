@@ -59,6 +59,9 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if o.What == OpLive && in.Held.Devices {
 		return Errorf(Conflict, "Instance %s has devices of its host, so it cannot migrate live. Migrate it cold instead.", o.ID)
 	}
+	if why := s.t.pinnedByDisks(in); why != "" && o.What == OpLive {
+		return Errorf(Conflict, "Instance %s cannot migrate live: %s. Migrate it cold instead.", o.ID, why)
+	}
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
 		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}

@@ -99,8 +99,10 @@ func (r Resources) Fits(limit Resources) bool {
 }
 
 // HostFacts is what a node found out about its hypervisor.
+//
+// tidy: its fields are released names, which cannot move into parts.
 type HostFacts struct {
-	Type       string   `json:"type"`    // "QEMU" or "fake", as Nova names it
+	Type       string   `json:"type"`    // "QEMU", "Xen" or "fake", as Nova names it
 	Version    int      `json:"version"` // major*1,000,000 + minor*1,000 + release
 	Arch       string   `json:"arch"`
 	CPUModel   string   `json:"cpu_model"`
@@ -126,6 +128,8 @@ type HostFacts struct {
 	Network  HostNetwork  `json:"network,omitzero"`  // see NetworkingCommands
 
 	Inventory HostInventory `json:"inventory,omitzero"`
+
+	Capabilities Capabilities `json:"capabilities,omitzero" since:"16"`
 }
 
 // Traits of nodes whose hypervisor gives its guests' processes more rights than they need, or starts them unasked.

@@ -17,7 +17,24 @@ func (v *View) WayOut(in *Instance) (kind OperationKind, why string) { return ta
 
 func (t *tables) wayOut(in *Instance) (kind OperationKind, why string) {
 	n, ok := t.nodes.Get(in.Node)
-	return in.WayOutIf(ok && n.Service.DrainCold)
+	return t.wayOutIf(in, ok && n.Service.DrainCold)
+}
+
+// WayOutIf is Instance.WayOutIf with what the instance's hypervisor can do.
+func (v *View) WayOutIf(in *Instance, cold bool) (kind OperationKind, why string) {
+	return tablesOf(v).wayOutIf(in, cold)
+}
+
+func (t *tables) wayOutIf(in *Instance, cold bool) (kind OperationKind, why string) {
+	kind, why = in.WayOutIf(cold)
+	switch pinned := t.pinnedByDisks(in); {
+	case kind != OpLive || pinned == "":
+		return kind, why
+	case cold && in.Status.VM == VMActive:
+		return OpMigrate, ""
+	default:
+		return "", pinned + ": stop it, or drain with --cold"
+	}
 }
 
 // WayOutIf is WayOut for a drain that, with cold, may stop a guest that cannot migrate live.

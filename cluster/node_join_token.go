@@ -85,6 +85,7 @@ func (w wording) checkNode(n *Node) *Error {
 		checkText("The CPU model", n.Host.CPUModel),
 		checkText("The CPU vendor", n.Host.CPUVendor),
 		n.Host.Platform.check(),
+		n.Host.Capabilities.check(),
 		n.Host.Network.check(),
 		n.Host.Inventory.check(),
 	)

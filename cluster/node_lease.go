@@ -204,7 +204,7 @@ func (t *tables) stays(in *Instance) string {
 	case in.Status.VM == VMError:
 		return "it is in error"
 	}
-	return cmp.Or(t.tied(in), t.doubted(in))
+	return cmp.Or(t.lacks(in, FeatureHA), t.tied(in), t.doubted(in))
 }
 
 // doubted says why an instance does not go on from its replica; "": nothing is against it. Its node was silent when the cluster was recovered, and the log may lack the last entries: by one of them the
@@ -223,7 +223,9 @@ func (t *tables) doubted(in *Instance) string {
 func (v *View) Stays(in *Instance) string { return tablesOf(v).stays(in) }
 
 // Protectable reports whether the instance asks for high availability and can fail over.
-func (v *View) Protectable(in *Instance) bool { return in.HA() && tablesOf(v).tied(in) == "" }
+func (v *View) Protectable(in *Instance) bool {
+	return in.HA() && tablesOf(v).lacks(in, FeatureHA) == "" && tablesOf(v).tied(in) == ""
+}
 
 // WantsProtection reports whether the instance is Protectable and failover is not paused. Its node
 // then confirms that with ProtectInstances.

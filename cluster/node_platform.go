@@ -128,7 +128,7 @@ func (v *View) CheckMachineType(properties map[string]string) error {
 	var example *HostPlatform
 	for n := range v.Nodes() {
 		switch p := &n.Host.Platform; {
-		case n.Witness:
+		case n.Witness || !n.Host.Capabilities.Has(FeatureHardwareOptions):
 		case !p.Known() || p.MachineType(name) != "":
 			return nil
 		default:

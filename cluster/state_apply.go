@@ -67,6 +67,9 @@ func (s *state) applyOp(op Op) (ids []string, refusal *Error, known bool) {
 	if !kind.Known() {
 		return nil, nil, false
 	}
+	if err := s.t.checkHypervisor(op); err != nil {
+		return nil, err, true
+	}
 	return schema.commands[kind].apply(s, op)
 }
 

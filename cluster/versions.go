@@ -423,6 +423,9 @@ const (
 	// SANCommands gates SAN pools, their holds and keys, and iSCSI portals.
 	SANCommands uint32 = 16
 
+	// CapabilityCommands gates HostFacts.Capabilities, and with them hosts that lack features of QEMU.
+	CapabilityCommands uint32 = 16
+
 	// StoragePoolCommands gates named directory pools, and the nodes' reports about all pools.
 	StoragePoolCommands uint32 = 16
 )

@@ -87,6 +87,9 @@ func (s volumeState) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume,
 	if err := firstOf(checkID("Attachment", a.ID), checkText("The device", a.Device), checkText("The tag", a.Tag)); err != nil {
 		return nil, err
 	}
+	if err := s.t.checkVolumeFeatures(in, v, &a); err != nil {
+		return nil, err
+	}
 	device, err := s.chooseDevice(in, v.ID, have, a)
 	if err != nil {
 		return nil, err

@@ -68,6 +68,9 @@ func (t *tables) planDiskMoves(o *MoveDisks) ([]*DiskMove, *Error) {
 		return nil, missing("Pool", clip(o.Pool, maxID))
 	}
 	in, disks, err := t.disksToMove(o, to)
+	if err == nil && in != nil {
+		err = t.checkDiskChange(in, to)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -113,6 +113,9 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	ctx, cancel := context.WithTimeout(ctx, inventoryTimeout)
 	defer cancel()
 	host, err := i.driver.Host(ctx)
+	if err == nil && host.Capabilities.Missing() != nil && !view.AllKnow(cluster.CapabilityCommands) {
+		err = fmt.Errorf("a %s host cannot take servers until all nodes are upgraded", host.Type)
+	}
 	i.advertise(host)
 	if err != nil {
 		n.Host.Ready = false
@@ -127,6 +130,9 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	}
 	if view.AllKnow(cluster.BMCCommands) {
 		n.Host.UUID = host.UUID
+	}
+	if view.AllKnow(cluster.CapabilityCommands) {
+		n.Host.Capabilities = host.Capabilities
 	}
 	n.Host.Network = i.networkFacts(view)
 	unpinned := i.addHardware(ctx, view, n, have, host.Inventory)
@@ -216,6 +222,9 @@ func listed(strange []string) []string {
 
 func (i *inventory) capacity(h virt.Host) cluster.Capacity {
 	r := i.cfg.Capacity
+	if !h.Capabilities.Has(cluster.FeatureMemoryOvercommit) {
+		r.Memory = min(r.Memory, 1)
+	}
 	return cluster.Capacity{
 		VCPUs: int64(h.CPU.Count), MemoryMiB: h.MemoryMiB, DiskGiB: h.DiskGiB,
 		VCPURatio: thousandths(r.CPU), MemoryRatio: thousandths(r.Memory), DiskRatio: thousandths(r.Disk),

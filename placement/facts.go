@@ -56,6 +56,9 @@ func (f *facts) key() string {
 		writePart(&b, strconv.Itoa(n))
 	}
 	writePart(&b, strconv.FormatBool(h.KVM))
+	for _, s := range []string{string(h.Capabilities.Modes), string(h.Capabilities.Features), h.Capabilities.Bus} {
+		writePart(&b, s)
+	}
 	p := &h.Platform
 	for _, s := range []string{p.Accelerator, p.CPU.Vendor, p.CPU.Model, p.CPU.Signature, p.CPUModel, p.DefaultMachine} {
 		writePart(&b, s)

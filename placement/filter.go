@@ -24,6 +24,7 @@ const (
 	FilterTraits       = "traits"
 	FilterCapabilities = "compute_capabilities"
 	FilterImage        = "image_properties"
+	FilterHypervisor   = "hypervisor"
 	FilterNetworks     = "networks"
 	FilterMachineType  = "machine_type"
 	FilterCPUFlags     = "cpu_flags"
@@ -69,6 +70,7 @@ var filters = []filter{
 	{FilterAvoid, onNode, whyAvoid},
 	{FilterState, onState, whyState},
 	{FilterZone, onFacts, whyZone},
+	{FilterHypervisor, onFacts, whyHypervisor},
 	{FilterAggregates, onFacts, whyAggregates},
 	{FilterTraits, onFacts, whyTraits},
 	{FilterCapabilities, onFacts, whyCapabilities},
@@ -91,7 +93,7 @@ var filters = []filter{
 // of a server group, because applying the command looks at nothing else. It must also be able to run the guest at all.
 func (f *filter) applies(r *Request) bool {
 	return !r.Forced || f.scope == onRoom || f.name == FilterHost || f.name == FilterGroup || f.name == FilterLive || f.name == FilterMachineType ||
-		f.name == FilterHardware
+		f.name == FilterHardware || f.name == FilterHypervisor
 }
 
 func whyHost(r *Request, s subject) string {
@@ -188,7 +190,7 @@ func whyImage(r *Request, s subject) string {
 	if h := r.needs.hypervisor; h != "" && !s.facts.runsType(h) {
 		return "does not offer " + h
 	}
-	if m := r.needs.mode; m != "" && m != "hvm" {
+	if m := r.needs.mode; !s.facts.host.Capabilities.Runs(m) {
 		return "does not run guests of mode " + m
 	}
 	if v := r.needs.version; v != "" && !versionMeets(s.facts.host.Version, v) {
@@ -204,7 +206,7 @@ func Unsuited(n *cluster.Node, properties map[string]string) string {
 	r.needs.readImage(properties)
 	r.needs.sort()
 	s := subject{node: n, facts: factsOf(n, nil)}
-	return cmp.Or(whyTraits(&r, s), whyImage(&r, s), whyMachineType(&r, s))
+	return cmp.Or(whyTraits(&r, s), whyImage(&r, s), whyHypervisor(&r, s), whyMachineType(&r, s))
 }
 
 func whyNetworks(r *Request, s subject) string {

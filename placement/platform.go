@@ -24,7 +24,7 @@ func (n *liveNeeds) encode() string {
 		return ""
 	}
 	s := &n.source
-	return fmt.Sprintf("%#v", []any{n.guest, s.Platform, s.Arch, s.KVM, s.Version, s.CPUVendor, s.CPUModel, cpuTraits(s)})
+	return fmt.Sprintf("%#v", []any{n.guest, s.Platform, s.Arch, s.KVM, s.Version, s.CPUVendor, s.CPUModel, cpuTraits(s), s.Capabilities})
 }
 
 // withPlatform returns the request of an instance that moves, with what its platform demands.
@@ -95,6 +95,8 @@ func whyLive(r *Request, s subject) string {
 		return ""
 	case n.source.Arch != to.Arch:
 		return fmt.Sprintf("runs %s, not %s", to.Arch, n.source.Arch)
+	case !n.source.Capabilities.Has(cluster.FeatureCPUModels):
+		return whyFixedCPU(&n.source, to)
 	case n.guest.Accelerator != "" && to.Platform.Known():
 		return cmp.Or(whyGuest(&n.guest, to), whyConfiguredModel(n, r.needs.cpu.Granted, &to.Platform))
 	}

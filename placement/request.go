@@ -65,6 +65,8 @@ type needs struct {
 	hypervisor string       // lower case; "": any
 	version    string       // of the hypervisor, e.g. ">=6.0,<9"; "": any
 	mode       string       // lower case; "": any
+	bus        string       // see cluster.Capabilities.Bus
+	features   []cluster.FeatureNeed
 	labels     []string
 	free       []string // see cluster.FreeHardware.Labels
 	machine    string   // machine type or alias; "": any
@@ -259,20 +261,20 @@ func isOwnResource(class string) bool {
 // readImage takes from an image's properties what ImagePropertiesFilter and the image's traits ask.
 func (n *needs) readImage(properties map[string]string) {
 	n.arch = cmp.Or(cluster.ImageArchitecture(properties), unnamedArch)
-	n.hypervisor = strings.ToLower(firstOf(properties, "img_hv_type", "hypervisor_type"))
+	n.hypervisor = cluster.ImageHypervisor(properties)
 	for k, want := range properties {
 		if trait, ok := strings.CutPrefix(k, "trait:"); ok && cluster.ParseWord(want) == "required" {
 			n.traits = append(n.traits, trait)
 		}
 	}
 	n.version = firstOf(properties, "img_hv_requested_version", "hypervisor_version_requires")
-	n.mode = strings.ToLower(firstOf(properties, "hw_vm_mode", "vm_mode"))
+	n.mode, n.bus = cluster.ImageMode(properties), cluster.HostBus(properties)
 	n.machine = cluster.ExplicitMachineType(properties)
 }
 
 // readHardware asks for the traits that the guest's firmware and devices need.
 func (n *needs) readHardware(spec *cluster.Spec) {
-	n.cpu = spec.Hardware().CPU
+	n.cpu, n.features = spec.Hardware().CPU, spec.FeatureNeeds()
 	for _, need := range spec.HostNeeds() {
 		if need.Forbidden {
 			n.forbidden = append(n.forbidden, need.Trait)
@@ -308,6 +310,10 @@ func (n *needs) encode() string {
 	var b strings.Builder
 	for _, s := range []string{n.zone, n.arch, n.hypervisor, n.version, n.mode, n.machine, string(n.cpu.Required), string(n.cpu.Granted), n.live.encode()} {
 		writePart(&b, s)
+	}
+	writePart(&b, n.bus+strconv.Itoa(len(n.features)))
+	for _, need := range n.features {
+		writePart(&b, need.Option)
 	}
 	for _, list := range [][]string{n.traits, n.forbidden, n.resources, n.labels, n.free} {
 		writePart(&b, strconv.Itoa(len(list)))

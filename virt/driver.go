@@ -70,6 +70,12 @@ type Driver interface {
 	Close() error
 }
 
+// VethUser is a Driver that cannot open tap devices. The node gives each switched port a veth pair
+// in place of one, and NIC.Tap names the end that the switch keeps.
+type VethUser interface {
+	UsesVeths()
+}
+
 // StopMode says how a domain is powered off.
 type StopMode int
 
@@ -89,7 +95,7 @@ type Event struct {
 
 // Host describes a hypervisor's resources and capabilities.
 type Host struct {
-	Type          string // as Nova names it: "QEMU" or "fake"
+	Type          string // as Nova names it: "QEMU", "Xen" or "fake"
 	Version       int    // major*1,000,000 + minor*1,000 + release, as libvirt counts
 	CPU           CPU
 	MemoryMiB     int64 // physical memory of the host
@@ -105,6 +111,9 @@ type Host struct {
 	EmulatorNames []string        // machine emulators found, e.g. "x86_64"
 
 	UUID string // the machine's system UUID, which libvirt takes from SMBIOS; "": not known
+
+	// Capabilities declares what the driver can do. The cluster refuses the rest before it reaches the driver.
+	Capabilities cluster.Capabilities
 
 	Platform cluster.HostPlatform // zero: the driver is no PlatformReporter
 

@@ -27,9 +27,12 @@ type ExecResult guestexec.Result
 
 // exec is allowed to those who may rebuild the server, since they could replace its system anyway.
 func (s *server) exec(r *http.Request) (any, error) {
-	_, in, admin, err := s.visibleInstance(r)
+	view, in, admin, err := s.visibleInstance(r)
 	if err == nil && !admin {
 		err = rest.CallerFrom(r.Context()).RequireMember()
+	}
+	if err == nil {
+		err = view.CheckFeature(in, cluster.FeatureGuestAgent)
 	}
 	if err != nil {
 		return nil, err

@@ -62,6 +62,9 @@ type Hardware struct {
 
 	Architecture string `json:"architecture,omitempty"` // x86_64 or aarch64
 
+	Hypervisor  string            `json:"hypervisor,omitempty"`  // QEMU, Xen or fake
+	Unsupported []cluster.Feature `json:"unsupported,omitempty"` // what its hypervisor lacks
+
 	Platform *Platform `json:"platform,omitempty"` // absent until all nodes are upgraded
 
 	BMC *BMC `json:"bmc,omitempty"`
@@ -216,6 +219,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}
+	out.Hypervisor, out.Unsupported = n.Host.Type, n.Host.Capabilities.Missing()
 	out.Links = linksOf(view, n.ID, m.Up)
 	if !m.Up {
 		out.State = "down"
@@ -257,10 +261,12 @@ func exposed(h *cluster.HostFacts) []string {
 		return nil
 	}
 	var out []string
-	if !h.KVM {
+	if !h.KVM && h.Capabilities.Bus == "" { // Any other hypervisor does not run its guests in QEMU.
 		out = append(out, "no KVM: guests run under slow emulation, which QEMU does not treat as a security boundary")
 	}
-	if h.Confinement == "none" {
+	if h.Confinement == "none" && h.Capabilities.Bus != "" {
+		out = append(out, "the QEMU that serves a guest's disks and devices runs as root without confinement: a guest that escapes from it controls the host")
+	} else if h.Confinement == "none" {
 		out = append(out, "no AppArmor or SELinux confines QEMU: a guest that escapes from QEMU has the privileges of libvirt's QEMU user")
 	}
 	if slices.Contains(h.Traits, cluster.TraitGuestsAsRoot) {
@@ -272,7 +278,7 @@ func exposed(h *cluster.HostFacts) []string {
 	if slices.Contains(h.Traits, cluster.TraitGuestsAtBoot) {
 		out = append(out, "libvirt-guests starts guests at boot: a guest that has failed over to another node would run twice and corrupt its disks (set ON_BOOT=ignore in /etc/default/libvirt-guests)")
 	}
-	if !h.Watchdog {
+	if !h.Watchdog && h.Capabilities.Has(cluster.FeatureHA) {
 		out = append(out, "no hardware watchdog, or another program uses it: if the kernel hangs and then resumes, a guest that has failed over to another node may briefly run twice")
 	}
 	return out

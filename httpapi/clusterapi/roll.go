@@ -154,7 +154,7 @@ func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOpt
 			return o, cluster.Errorf(cluster.Conflict, "The cluster would lose its quorum while the node %s reboots. Shut the cluster down instead.", n.Name)
 		}
 		for in := range view.InstancesOn(n.ID) {
-			if kind, why := in.WayOutIf(o.Cold); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {
+			if kind, why := view.WayOutIf(in, o.Cold); o.Reboot && kind == "" && in.KeepsHostUp() && !in.Busy() && !in.OnItsWay() {
 				return o, cluster.Errorf(cluster.Conflict, "The server %s cannot leave the node %s: %s.", in.Spec.Name, n.Name, why)
 			}
 		}

@@ -21,6 +21,9 @@ func triggerCrashDump(c *call, in *cluster.Instance, raw json.RawMessage) error 
 	if err := c.allowedIn(in, "trigger_crash_dump", states); err != nil {
 		return err
 	}
+	if err := c.View.CheckFeature(in, cluster.FeatureDiagnostics); err != nil {
+		return err
+	}
 	if c.Inside == nil {
 		return unsupported("trigger_crash_dump")
 	}

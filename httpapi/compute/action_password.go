@@ -26,6 +26,9 @@ func changePassword(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	if err := c.allowedIn(in, "changePassword", []cluster.VMState{cluster.VMActive}); err != nil {
 		return err
 	}
+	if err := c.View.CheckFeature(in, cluster.FeatureGuestAgent); err != nil {
+		return err
+	}
 	if c.Inside == nil {
 		return unsupported("changePassword")
 	}

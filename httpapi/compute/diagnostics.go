@@ -32,6 +32,9 @@ func (c *call) showDiagnostics() error {
 	case in.Status.Power != cluster.PowerRunning:
 		return conflict("Cannot 'get_diagnostics' instance %s while it is in power state %s", in.ID, powerWords[in.Status.Power])
 	}
+	if err := c.View.CheckFeature(in, cluster.FeatureDiagnostics); err != nil {
+		return err
+	}
 	d, err := c.Inside.Diagnostics(c.R.Context(), in)
 	if err != nil {
 		return err

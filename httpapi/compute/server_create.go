@@ -77,8 +77,8 @@ func (c *call) createServer() error {
 // decide checks the request, and works out all that its command needs.
 func (o *order) decide() error {
 	for _, step := range []func() error{o.refuseUnsupported, o.readTemplate, o.describe, o.readFirmwareState, o.readDevices, o.chooseImage,
-		o.takeTemplateHardware, o.overrideImageProperties, o.chooseArchitecture, o.chooseFlavor, o.takeTemplateLayout, o.mayReplicate, o.chooseKey,
-		o.schedule, o.chooseHardware, o.takeTemplateFirmware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
+		o.takeTemplateHardware, o.overrideImageProperties, o.chooseArchitecture, o.chooseHypervisor, o.chooseFlavor, o.takeTemplateLayout, o.mayReplicate,
+		o.chooseKey, o.schedule, o.chooseHardware, o.takeTemplateFirmware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err
 		}

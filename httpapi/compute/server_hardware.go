@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"maps"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -13,13 +14,39 @@ func (o *order) chooseArchitecture() (err error) {
 	return err
 }
 
-// rebuildArchitecture is chooseArchitecture for a rebuild. An image that names no architecture is
+// chooseHypervisor ties new servers to Xen, say, if the image, the zone and the host allow no other.
+// It comes before schedule, because the layout of the disks depends on it.
+func (o *order) chooseHypervisor() error {
+	zone, forced, _ := strings.Cut(o.want.Zone, ":")
+	host, node, _ := strings.Cut(forced, ":")
+	host = cmp.Or(o.want.Host, o.want.Hypervisor, host, node)
+	o.spec.Boot.Properties = o.View.WithHypervisor(o.spec.Boot.Properties, func(n *cluster.Node) bool {
+		return n.Name == host || host == "" && (zone == "" || o.View.ZoneOf(n) == zone)
+	})
+	return o.checkBusKnown(o.spec.Boot.Properties)
+}
+
+func (c *call) checkBusKnown(properties map[string]string) error {
+	if bus := cluster.HostBus(properties); bus != "" && !c.View.AllKnow(cluster.CapabilityCommands) {
+		return errLayoutGate("the disk bus " + bus)
+	}
+	return nil
+}
+
+// rebuildArchitecture is chooseArchitecture and chooseHypervisor for a rebuild.
+// An image that names no architecture is
 // taken to have the server's, even if hosts of another one have joined since it was created.
 func (c *call) rebuildArchitecture(in *cluster.Instance, properties map[string]string) (map[string]string, error) {
 	if cluster.ImageArchitecture(in.Spec.Boot.Properties) == cluster.ArchArm64 {
 		named := map[string]string{"architecture": cluster.ArchArm64}
 		maps.Copy(named, properties)
 		properties = named
+	}
+	if err := c.checkBusKnown(properties); err != nil {
+		return nil, err
+	}
+	if in.Spec.HostBus() != "" {
+		properties = c.View.WithHypervisor(properties, func(n *cluster.Node) bool { return n.ID == in.Node })
 	}
 	return c.View.WithArchitecture(properties)
 }

@@ -179,6 +179,13 @@ func (p *renderer) versioned(j *writer, in *cluster.Instance, e extent) {
 	if v >= 16 && (!e.summary || v >= 75) {
 		p.hostStatus(j, in)
 	}
+	if missing := p.c.View.HypervisorOf(in).Capabilities.Missing(); missing != nil {
+		j.key("kilonova:unsupported").open('[')
+		for _, f := range missing {
+			j.str(string(f))
+		}
+		j.close(']')
+	}
 	if v >= 9 {
 		j.fieldTruth("locked", in.Spec.Locked != "")
 	}

@@ -22,6 +22,7 @@ var filterTexts = map[string]string{
 	"different_host":                 "against the hint different_host",
 	"near_host":                      "not near the requested address",
 	"availability_zone":              "in another availability zone",
+	"hypervisor":                     "with a hypervisor that cannot run the server",
 	"aggregate_instance_extra_specs": "not in an aggregate that the flavor requires",
 	"traits":                         "a required trait is missing, or a forbidden one is present",
 	"compute_capabilities":           "without a capability that the flavor requires",

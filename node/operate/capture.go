@@ -81,6 +81,9 @@ func (w *work) save(ctx context.Context, in *cluster.Instance, path string) erro
 	}
 	ctx, cancel := withCopyLimit(ctx, in.Resources().DiskGiB<<30)
 	defer cancel()
+	if view, _ := w.Cluster.Latest(); in.Wanted == cluster.WantOn && view.CheckFeature(in, cluster.FeatureLiveSnapshots) != nil {
+		w.note(ctx, "pausing the guest to copy its disk", nil)
+	}
 	gone := false
 	err := w.Driver.Capture(ctx, in.ID, []virt.Copy{{Disk: virt.DiskRoot, Path: path, Quiesced: in.Spec.MustQuiesce()}}, true, func(percent int) {
 		w.progressed()

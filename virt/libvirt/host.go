@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirtxml"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -54,7 +55,7 @@ func (d *Driver) host(ctx context.Context) (virt.Host, error) {
 		CPU: node.cpu, KVM: d.kvmProved(ctx, p), Confinement: confinement(caps),
 		EmulatorNames: emulators(caps), Bridges: bridges("/sys/class/net"),
 	}
-	h.UUID = caps.Host.UUID
+	h.UUID, h.Capabilities = caps.Host.UUID, cluster.QEMUCapabilities()
 	h.CPU.Arch, h.CPU.Model, h.CPU.Vendor = caps.Host.CPU.Arch, caps.Host.CPU.Model, caps.Host.CPU.Vendor
 	if h.DiskGiB, h.DiskFreeGiB, err = d.store.room(); err != nil {
 		return virt.Host{}, err

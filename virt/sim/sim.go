@@ -150,6 +150,7 @@ func New(cfg Config) (*Driver, error) {
 func (c *Config) fill() {
 	h := &c.Host
 	h.Type = orElse(h.Type, "fake")
+	h.Capabilities = orElse(h.Capabilities, cluster.QEMUCapabilities())
 	if c.Now == nil {
 		c.Now = time.Now
 	}

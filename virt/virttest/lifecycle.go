@@ -21,6 +21,9 @@ func hostSaysWhatItOffers(s *scenario) {
 	if h.DiskFreeGiB > h.DiskGiB || h.DiskGiB < 0 {
 		s.Errorf("%d of %d GiB of disk are free", h.DiskFreeGiB, h.DiskGiB)
 	}
+	if h.Capabilities.Modes == "" {
+		s.Error("the driver declares no capabilities")
+	}
 	if h.Confinement == "" {
 		s.Error("confinement is not reported")
 	}

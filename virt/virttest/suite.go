@@ -3,6 +3,8 @@ package virttest
 import (
 	"slices"
 	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // testCase is a named test of the suite.
@@ -14,8 +16,29 @@ type testCase struct {
 // Run runs every conformance test against backends that setup creates.
 func Run(t *testing.T, setup Setup) {
 	for _, c := range slices.Concat(life, power, parts, copies, backups, inside) {
-		t.Run(c.name, func(t *testing.T) { c.scenario(begin(t, setup)) })
+		t.Run(c.name, func(t *testing.T) {
+			s := begin(t, setup)
+			if f, ok := neededFeatures[c.name]; ok {
+				host, err := s.Driver.Host(s.ctx)
+				if s.must("describe host", err); !host.Capabilities.Has(f) {
+					t.Skipf("the driver does not declare %s", f.Text())
+				}
+			}
+			c.scenario(s)
+		})
 	}
+}
+
+// neededFeatures has the tests that a driver must pass only if it declares a feature.
+var neededFeatures = map[string]cluster.Feature{
+	"Build_ForARescueLeavesTheRootAlone":   cluster.FeatureRescue,
+	"ResizeDisk_GrowsAndNeverShrinks":      cluster.FeatureLiveDiskChanges,
+	"Migrate_CarriesTheGuestWithItsMemory": cluster.FeatureBlockMigration,
+	"Migrate_OfAPausedGuestLeavesItPaused": cluster.FeatureBlockMigration,
+	"Migrate_ToAnOlderNodeGoesOnAtOnce":    cluster.FeatureBlockMigration,
+	"Migrate_AbortedRunsInOnePlace":        cluster.FeatureMigrationControl,
+	"Diagnostics_TellWhatRuns":             cluster.FeatureDiagnostics,
+	"Crash_NeedsAGuestThatRuns":            cluster.FeatureDiagnostics,
 }
 
 var life = []testCase{

@@ -179,6 +179,8 @@ Node:
   limit: Total capacity.
   kvm: Whether guests use KVM.
   architecture: 'The processors'' architecture: `x86_64` or `aarch64`.'
+  hypervisor: '`QEMU`, `Xen` or `fake`.'
+  unsupported: The [features that its hypervisor lacks](../operations/xen.md#what-xen-hosts-lack).
   platform: 'What guests get: `accelerator`, `cpu_mode`, `cpu_model` and the default `machine_type`. Also the host''s
     `cpu_vendor`, and its closest named model as `host_cpu`.'
   bridges: The bridge of each provider network.

@@ -40,7 +40,7 @@ func (d *Director) nextReturn(view *cluster.View, n *cluster.Node) (next *cluste
 		if !ok {
 			continue
 		}
-		switch kind, _ := in.WayOut(); {
+		switch kind, _ := view.WayOutIf(in, false); {
 		case in.OnItsWay():
 			moving++
 		case in.Node == n.ID, d.tried[id], n.Service.Draining, n.Service.Disabled:

@@ -7,6 +7,7 @@ import { CheckField, FieldGroup, FormDialog, SelectField, TextField, toast } fro
 import type { ApiObject } from "../../components/objects";
 import { count, nameOf, parseTime } from "../../format";
 import { PoolField } from "../pools/pool";
+import { pauseWarning } from "../servers/server";
 import { backupsUrl, useHasTarget, type Backup } from "./backup";
 import { ExcludeField, ServerField, TargetField, VolumeField } from "./fields";
 import { ProtectionField, protectionOf } from "./protection";
@@ -59,7 +60,9 @@ export function BackUpDialog({ server, volume }: { server?: ApiObject; volume?: 
       <TargetField />
       <ProtectionField />
       {serverId && <ExcludeField server={serverId} value={exclude} onChange={setExclude} />}
-      {kind === "server" && <p>The guest keeps running. All its disks are saved as of one moment.</p>}
+      {kind === "server" && (
+        <p>{pauseWarning(source) || "The guest keeps running."} All its disks are saved as of one moment.</p>
+      )}
     </FormDialog>
   );
 }

@@ -191,8 +191,11 @@ function Summary({ host }: { host: Host }) {
               ],
               hypervisor && [
                 "Platform",
-                words(platform?.accelerator ?? (host.kvm ? "kvm" : "no KVM"), platform?.machine_type),
+                host.unsupported
+                  ? words(host.hypervisor)
+                  : words(platform?.accelerator ?? (host.kvm ? "kvm" : "no KVM"), platform?.machine_type),
               ],
+              !!host.unsupported && ["Unsupported", words(...host.unsupported)],
               !!platform?.cpu_mode && ["Guest CPU", words(platform.cpu_mode, platform.cpu_model)],
               !!platform?.host_cpu && ["Host CPU", words(platform.host_cpu)],
               hypervisor && [

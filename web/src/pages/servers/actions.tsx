@@ -10,7 +10,7 @@ import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
 import { ProjectDialog } from "./ProjectDialog";
 import { ResizeDialog } from "./ResizeDialog";
-import { act, type Server } from "./server";
+import { act, lacks, type Server } from "./server";
 import { CloneDialog, TakeSnapshotDialog } from "./snapshotDialogs";
 import { SaveAsTemplate } from "./templates";
 
@@ -19,6 +19,8 @@ interface Rule {
   /** The values of vm_state in which the API takes the action. Without it, all but soft-delete. */
   states?: string;
   when?: (server: Server) => boolean;
+  /** Whether its hypervisor cannot do it. */
+  unsupported?: (server: Server) => boolean;
   adminOnly?: boolean;
   /** Whether the action is possible while another task runs. */
   duringTask?: boolean;
@@ -99,8 +101,18 @@ const data: Lifecycle[] = [
   { label: "Clone", states: capturable, despiteLock: true, dialog: CloneDialog },
   { label: "Save as template", states: capturable, despiteLock: true, dialog: SaveAsTemplate },
   { label: "Save as image", states: capturable, despiteLock: true, dialog: dialogs.SaveAsImage },
-  { label: "Move disks", states: "active paused stopped", dialog: MoveDialog },
-  { label: "Rescue", states: "active stopped error", dialog: dialogs.Rescue },
+  {
+    label: "Move disks",
+    states: "active paused stopped",
+    unsupported: (server) => lacks(server, "live-disk-changes") && server.status !== "SHUTOFF",
+    dialog: MoveDialog,
+  },
+  {
+    label: "Rescue",
+    states: "active stopped error",
+    unsupported: (server) => lacks(server, "rescue"),
+    dialog: dialogs.Rescue,
+  },
   { label: "Leave rescue mode", states: "rescued", body: { unrescue: null } },
   { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
 ];
@@ -120,7 +132,13 @@ const move: Lifecycle[] = [
     adminOnly: true,
     dialog: ProjectDialog,
   },
-  { label: "Live migrate", states: "active paused", adminOnly: true, dialog: LiveMigrate },
+  {
+    label: "Live migrate",
+    states: "active paused",
+    unsupported: (server) => lacks(server, "block-migration") && !!server.image,
+    adminOnly: true,
+    dialog: LiveMigrate,
+  },
   { label: "Cold migrate", states: "active stopped", adminOnly: true, dialog: ColdMigrate },
   {
     label: "Evacuate",
@@ -182,6 +200,7 @@ export function useServerActions(): (server: Server) => Action[] {
       group: action.group,
       danger: action.danger,
       disabled:
+        (action.unsupported?.(server) && `The hypervisor of ${nameOf(server)} cannot do this.`) ||
         (server.locked && !isAdmin && !action.despiteLock && `${nameOf(server)} is locked.`) ||
         (!!task && !action.duringTask && `${nameOf(server)} is busy: ${plainState(task)}.`),
       run: () => run(action, server),

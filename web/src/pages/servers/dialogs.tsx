@@ -7,7 +7,7 @@ import { nameOf } from "../../format";
 import { ChoiceField } from "./ChoiceField";
 import { bootable, loadImages, optionsOf } from "./choices";
 import { DeleteDialog } from "./DeleteDialog";
-import { act, serverPath, type Server } from "./server";
+import { act, pauseWarning, serverPath, type Server } from "./server";
 
 interface Props {
   server: Server;
@@ -83,7 +83,7 @@ export function SaveAsImage({ server }: Props) {
       fields={<TextField label="Image name" name="name" defaultValue={name} required maxLength={255} />}
     >
       Saves {server.image ? "its root disk" : "a snapshot of each of its volumes"} as an image, from which you
-      can create servers. It is listed under Images.
+      can create servers. It is listed under Images. {pauseWarning(server)}
     </ActionDialog>
   );
 }

@@ -38,6 +38,18 @@ export interface Server {
   "OS-EXT-STS:vm_state": string;
   "OS-EXT-STS:task_state": string | null;
   "OS-EXT-STS:power_state": number;
+  /** The features that its hypervisor lacks. */
+  "kilonova:unsupported"?: string[];
+}
+
+/** Whether the server's hypervisor lacks a feature. */
+export function lacks(server: object | undefined, feature: string): boolean {
+  return !!(server as Partial<Server> | undefined)?.["kilonova:unsupported"]?.includes(feature);
+}
+
+/** Says what a snapshot or a backup does to the guest, if it does anything. */
+export function pauseWarning(server: object | undefined): string | false {
+  return lacks(server, "live-snapshots") && "The guest is paused while its disks are copied.";
 }
 
 export const haKey = "kilonova:ha";

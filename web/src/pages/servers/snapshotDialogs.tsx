@@ -5,6 +5,7 @@ import { FormDialog, TextField, type FormValues } from "../../components";
 import type { ApiObject } from "../../components/objects";
 import { nameOf, parseTime } from "../../format";
 import { PoolField } from "../pools/pool";
+import { pauseWarning } from "./server";
 import {
   cloneServer,
   cloneSnapshot,
@@ -23,7 +24,10 @@ export function TakeSnapshotDialog({ server }: { server: ApiObject }) {
       success={`Taking a snapshot of ${nameOf(server)}.`}
       onSubmit={(v) => takeSnapshot(server.id, v.text("name"), v.optional("description"))}
     >
-      <p>Keeps all its disks as they are now, without its memory, so that you can roll back to them.</p>
+      <p>
+        Keeps all its disks as they are now, without its memory, so that you can roll back to them.{" "}
+        {pauseWarning(server)}
+      </p>
       <TextField label="Name" name="name" defaultValue={name} required maxLength={255} />
       <TextField label="Description" name="description" maxLength={255} />
     </FormDialog>

@@ -27,6 +27,7 @@ const exclusions: Record<string, string> = {
   traits: "without the required traits",
   compute_capabilities: "without the capabilities that the flavor asks for",
   image_properties: "unable to run the image",
+  hypervisor: "with a hypervisor that cannot run it",
   networks: "not connected to the server's networks",
   machine_type: "without the server's machine type",
   live_migration: "not compatible for live migration",
