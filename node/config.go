@@ -112,7 +112,7 @@ type seams struct {
 // Hypervisor says what runs the guests.
 type Hypervisor struct {
 	Driver        string // "libvirt" or "sim"
-	VirtType      string // "auto", "kvm" or "qemu"
+	VirtType      string // "auto", "kvm", "qemu" or "xen"
 	LibvirtSocket string
 	Shutdown      time.Duration // that a guest has to shut down before its power is cut, unless its image says how long; Nova's shutdown_timeout
 	HooksDir      string        // see DefaultHooksDir
@@ -298,8 +298,11 @@ func (h *Hypervisor) validate() error {
 	switch h.VirtType {
 	case "auto", "kvm", "qemu":
 		return nil
+	case "xen":
+		return unless(h.Driver == "libvirt" && h.cpuMode() == "" && h.DedicatedCPUs == "",
+			"--virt-type xen cannot be combined with --driver sim, --cpu-mode, --cpu-model or --cpu-dedicated-set")
 	}
-	return fmt.Errorf("--virt-type %q is not auto, kvm or qemu", h.VirtType)
+	return fmt.Errorf("--virt-type %q is not auto, kvm, qemu or xen", h.VirtType)
 }
 
 func (c *Config) commandVersion() uint32 {

@@ -70,6 +70,9 @@ func (c *Config) libvirtConfig(dataDir, clusterID string) libvirt.Config {
 // An enrolled node is refused only a model that does not exist. A host can lose a model through a
 // microcode update, and its daemon must still vote and manage its guests.
 func CheckCPU(ctx context.Context, c Config) error {
+	if !c.Witness && c.Hypervisor.VirtType == string(libvirt.Xen) {
+		return checkXenBoot(&c)
+	}
 	if c.Witness || c.Hypervisor.Driver != "libvirt" || c.Hypervisor.cpuMode() == "" {
 		return nil
 	}
@@ -86,6 +89,18 @@ func CheckCPU(ctx context.Context, c Config) error {
 		return fmt.Errorf("--cpu-mode and --cpu-model: %w", err)
 	case errors.Is(err, libvirt.ErrUnusableCPU):
 		c.Log.Error("this host cannot provide the configured CPU, the node will accept no new instances", "err", err)
+	}
+	return nil
+}
+
+// checkXenBoot keeps a host that does not run Xen from enrolling. An enrolled node must still vote,
+// and its inventory reports the problem.
+func checkXenBoot(c *Config) error {
+	if _, err := os.Stat(filepath.Join(c.DataDir, identityFile)); err == nil {
+		return nil
+	}
+	if err := libvirt.CheckXenBoot(); err != nil {
+		return fmt.Errorf("--virt-type xen: %w", err)
 	}
 	return nil
 }

@@ -51,6 +51,13 @@ func openDriver(cfg *Config, dir *dataDir, clusterID, boot string, blocks virt.B
 		return d, nil
 	}
 	c := cfg.libvirtConfig(dir.path, clusterID)
+	if c.VirtType == libvirt.Xen {
+		d, err := libvirt.NewXen(c)
+		if err != nil {
+			return nil, fmt.Errorf("open the Xen driver: %w", err)
+		}
+		return d, nil
+	}
 	c.Blocks = blocks
 	d, err := libvirt.New(c)
 	if err != nil {

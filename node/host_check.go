@@ -63,6 +63,11 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		_, err := os.Stat(filepath.Join("/sys/class/net", cfg.Bridges[label], "bridge"))
 		add("network "+label, true, unless(err == nil, "there is no bridge named %s", cfg.Bridges[label]))
 	}
+	if cfg.Hypervisor.VirtType == string(libvirt.Xen) {
+		add("Xen", true, libvirt.CheckXen(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check")))
+		add("file system", false, checkReflinks(absolute(cfg.DataDir)))
+		return all
+	}
 	ready, err := libvirt.CheckReadiness(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check"))
 	if add("libvirt", true, err); err == nil {
 		add("KVM", cfg.Hypervisor.VirtType == string(libvirt.KVM), ready.KVM)

@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/network"
 	"github.com/kilonova/kilonova/node/internal/printable"
 	"github.com/kilonova/kilonova/node/operate"
+	"github.com/kilonova/kilonova/virt"
 )
 
 // DefaultPortConnections is the default of Networks.PortConnections.
@@ -59,10 +60,11 @@ func (n *node) openNetworking() *networking {
 		w.without.Problems = []string{"private networks are not available: " + err.Error()}
 		return w
 	}
+	_, veths := n.host.driver.(virt.VethUser)
 	w.loop = network.New(network.Config{
 		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir,
 		Tunnel:  network.TunnelSettings{Bind: netip.MustParseAddr(n.cfg.Bind), Address: n.cfg.TunnelAddress, MTU: n.cfg.TunnelMTU},
-		Bridges: n.cfg.Bridges, GuestVeths: simulated, Forwarders: n.cfg.dnsForwarders, PortConnections: n.cfg.portConnections(),
+		Bridges: n.cfg.Bridges, GuestVeths: simulated || veths, Forwarders: n.cfg.dnsForwarders, PortConnections: n.cfg.portConnections(),
 		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
 		Up: func(id cluster.NodeID) bool {
 			up, _ := n.members.Liveness(id)

@@ -194,6 +194,9 @@ type Landing struct {
 	// NIC move from a bridge to a tap device or back.
 	Interfaces map[string]string `json:"interfaces,omitempty"`
 
+	// Definition is the whole domain there, in the format of a hypervisor that needs none of the above.
+	Definition string `json:"definition,omitempty"`
+
 	// Sources has the source there of each disk in a Ceph pool, in the format of the hypervisor. It has
 	// the pool's current monitors and user, and no key.
 	Sources map[DiskID]string `json:"sources,omitempty"`

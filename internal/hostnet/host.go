@@ -34,7 +34,7 @@ var errAborted = errors.New("the daemon is stopping")
 type Config struct {
 	Dir        *netns.Dir // the Host closes it
 	Tunnel     netip.Addr // the host's address for VXLAN
-	GuestVeths bool       // guests are namespaces on veths, not virtual machines on taps
+	GuestVeths bool       // guests are on veths, not on taps
 	Log        *slog.Logger
 
 	PortConnections int // see vswitch.Config and RaiseLimits

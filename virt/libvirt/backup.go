@@ -120,6 +120,9 @@ func (s *backupSession) open(ctx context.Context) (err error) {
 			return fmt.Errorf("disk %s: %w", want.ID, err)
 		}
 	}
+	if d.cfg.xen() {
+		return s.copyWhilePaused(ctx, filters)
+	}
 	s.trackIdleChanges(ctx)
 	if err := s.prepareFilters(ctx, filters); err != nil {
 		return err

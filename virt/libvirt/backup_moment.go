@@ -31,6 +31,9 @@ func (s *backupSession) takeOnlyMoment(ctx context.Context) (err error) {
 // takeMoment inserts the filters and calls AtMoment, with no write of the guest in between.
 func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter) (err error) {
 	d, r := s.driver, s.request
+	if d.cfg.xen() {
+		return s.copyWhilePaused(ctx, filters)
+	}
 	unlock, err := d.takeOverPause(ctx, s.domain.dom)
 	if err != nil {
 		return err

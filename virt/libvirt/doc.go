@@ -1,5 +1,6 @@
 // Package libvirt is the hypervisor driver for real guests. It runs QEMU through the local
-// libvirtd.
+// libvirtd. XenDriver runs Xen guests with the same connection, files and metadata; the rest of
+// this text is about Driver.
 //
 // The driver speaks libvirt's RPC protocol over the local UNIX socket, so a host needs no network
 // listener for libvirtd, no SSH and no cgo. Build turns a virt.Guest into domain XML, disks and a

@@ -63,7 +63,7 @@ func (d *Driver) setClock(ctx context.Context, id cluster.InstanceID) {
 }
 
 func (d *Driver) sendTime(ctx context.Context, id cluster.InstanceID) error {
-	if d.cfg.mock() {
+	if d.cfg.mock() || d.cfg.xen() {
 		return nil
 	}
 	dom, err := d.needRunning(ctx, id)

@@ -22,6 +22,7 @@ import (
 type domainView struct {
 	Type   string `xml:"type,attr"`
 	Number string `xml:"id,attr"` // libvirt gives one to a domain that has a guest
+	OSType string `xml:"os>type"`
 	sizeView
 	Metadata struct {
 		Ours []struct {
@@ -79,6 +80,7 @@ type diskView struct {
 			File string `xml:"file,attr"`
 		} `xml:"source"`
 	} `xml:"backingStore"`
+	Serial    string    `xml:"serial"`
 	ReadOnly  *struct{} `xml:"readonly"`
 	Shareable *struct{} `xml:"shareable"`
 	Mirror    *struct {
@@ -266,7 +268,7 @@ func parseView(text string) (domainView, error) {
 	if err := xml.Unmarshal([]byte(text), &v); err != nil {
 		return v, fmt.Errorf("read definition: %w", err)
 	}
-	return v.withMoves(), nil
+	return v.withXenAliases().withMoves(), nil
 }
 
 // viewLife is how long a view is believed without a look. What this driver changes and what libvirt tells of are
@@ -336,7 +338,7 @@ func (d *Driver) viewOf(ctx context.Context, dom rpc.Domain, active bool) (domai
 	if ticket == nil {
 		return v, nil
 	}
-	if active {
+	if active && !d.cfg.xen() {
 		if v, busy := d.busyView(ctx, dom); busy {
 			return v, nil // It is not remembered, because the job may change the domain.
 		}

@@ -137,7 +137,7 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 			d.views.forget(instanceID(e.Dom.UUID))
 			d.emit(virt.Event{ID: instanceID(e.Dom.UUID)})
 			// A guest also resumes when it starts, is restored or has migrated here.
-			if rpc.DomainEventType(e.Event) == rpc.DomainEventResumed && !d.cfg.mock() {
+			if rpc.DomainEventType(e.Event) == rpc.DomainEventResumed && !d.cfg.mock() && !d.cfg.xen() {
 				d.wg.Go(func() { d.applyCPUWeight(ctx, e.Dom) })
 			}
 		case e, ok := <-events.removals:

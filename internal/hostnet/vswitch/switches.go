@@ -23,7 +23,7 @@ type Config struct {
 	// Zero is no limit.
 	PortConnections int
 
-	// GuestVeths replaces each tap by a veth pair, for guests that are namespaces. The far end is
+	// GuestVeths replaces each tap by a veth pair, for namespaces and Xen guests. The far end is
 	// named GuestVethName, has the port's MAC, and is left down in the host's namespace.
 	GuestVeths bool
 }
