@@ -164,12 +164,16 @@ test-ceph: build ## install Ceph, and test RBD volumes, fencing, S3 backups and 
 
 .PHONY: test-machine
 test-machine: deps deb ## install the package on an emulated Debian 12 and 13, and run KVM guests and NFS there: about two hours (root)
-	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine -run '$(STORY)' -skip 'TestInstaller|TestArm64|TestSAN'
+	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine -run '$(STORY)' -skip 'TestInstaller|TestArm64|TestSAN|TestXen'
 
 .PHONY: test-san
 test-san: deps deb ## share an iSCSI target between two emulated Debian 13 hosts, and break its paths and a host (root)
 	@scripts/deps san
 	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) ./e2e/machine -run 'TestSAN.*/$(STORY)'
+
+.PHONY: test-xen
+test-xen: deps build ## take guests through their life cycle on emulated Xen hosts, beside a QEMU host (root)
+	@$(LONG) ./e2e/machine -run 'TestXen.*/$(STORY)'
 
 .PHONY: test-installer
 test-installer: installer ## install two emulated hosts from the installer's image, and boot a guest on their cluster (root)

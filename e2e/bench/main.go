@@ -182,6 +182,7 @@ func measurements() []measurement {
 		{"migration-pause", "the pause of a live migration with 8 GiB of used memory, compared with 1 GiB", measureMigrationPause},
 		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"disk-move", "a running guest's disk moves to another pool", measureDiskMove},
+		{"xen-start", "a guest starts on an emulated Xen host", measureXenStart},
 		{"scattered/snapshot", "snapshots of a guest whose disk has 100,000 extents", measureFragmentedSnapshot},
 		{"scattered/move", "a cold move of 400 MiB that are scattered over 1 TiB", measureScatteredMove},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},

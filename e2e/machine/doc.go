@@ -33,6 +33,8 @@
 //
 // The test of a SAN gives two Debian 13 hosts an iSCSI target over two paths, in "make test-san".
 //
+// The test of Xen boots two Debian 13 hosts into Xen, beside a lab host with QEMU, in "make test-xen".
+//
 // The tests of the installer boot the image that KILONOVA_ISO names, in "make test-installer". The test
 // of arm64 emulates a host of that architecture with KVM, in "make test-arm64".
 package machine

@@ -62,6 +62,7 @@ type system struct {
 	arm64    bool
 	packages []string
 	setup    string // a script that finishes the tree in $1; $2 is the mirror
+	hook     string // an option of mmdebstrap that runs a command while it unpacks
 	rootMiB  int
 	grub     bool // it boots with its own GRUB, and has no boot partition
 	treeOnly bool // no disk is made, and the result is the directory with the tree
@@ -152,6 +153,9 @@ func (s system) bootstrap(ctx context.Context, root, mirror string) error {
 	command := []string{"mmdebstrap"}
 	if s.arm64 {
 		command = arm64Bootstrap
+	}
+	if s.hook != "" {
+		command = append(slices.Clone(command), s.hook)
 	}
 	return run(ctx, "", command[0], slices.Concat(command[1:], []string{"--mode=root", "--variant=minbase", "--quiet",
 		"--include=" + strings.Join(s.packages, ","),

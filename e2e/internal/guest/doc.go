@@ -9,7 +9,8 @@
 // client of the metadata service to it. BuildDebian builds a stock Debian 12 with cloud-init, and
 // BuildHost one that is itself a hypervisor. BuildNetworkHost has Debian's network managers instead.
 // BuildBare combines a kernel and busybox for a machine that only runs a script. BuildUEFI makes a
-// boot loader that counts in a UEFI variable and in the TPM.
+// boot loader that counts in a UEFI variable and in the TPM. BuildXenHost and BuildXenGuest make a Xen
+// host and a small guest for it.
 //
 // The small guest writes one fact per line to its serial console:
 //

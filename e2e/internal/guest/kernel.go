@@ -19,6 +19,7 @@ const busyboxPath = "/bin/busybox"
 var wantedModules = []string{
 	"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_net", "ext4", "isofs", "ata_piix", "ahci", "sd_mod", "sr_mod", "e1000",
 	"button", "evdev", "virtio-rng", "virtio_balloon", "virtio_console", "virtio_mem", "8021q", "pvpanic-mmio",
+	"xen-blkfront", "xen-netfront",
 }
 
 // kernel is one of Debian's as its package lays it out, installed on this machine or only unpacked.

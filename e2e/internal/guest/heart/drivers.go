@@ -58,7 +58,7 @@ func readDrivers() (*drivers, error) {
 func (d *drivers) look() {
 	for more := true; more; {
 		more = false
-		for _, bus := range []string{"acpi", "pci", "virtio", "scsi"} {
+		for _, bus := range []string{"acpi", "pci", "virtio", "scsi", "xen"} {
 			devices, _ := os.ReadDir("/sys/bus/" + bus + "/devices")
 			for _, device := range devices {
 				at := filepath.Join("/sys/bus", bus, "devices", device.Name(), "modalias")

@@ -9,12 +9,17 @@ import (
 )
 
 // serialTTY is where orders come from. What is printed there goes to the console's log as well.
-const serialTTY = "/dev/ttyS0"
+func serialTTY() string {
+	if strings.Contains(fact("/proc/cmdline"), "console=hvc0") { // A PVH guest of Xen has no serial port.
+		return "/dev/hvc0"
+	}
+	return "/dev/ttyS0"
+}
 
 // listen carries out what comes in on the serial console. An order is a line "do NAME COMMAND": the shell runs the command,
 // and each line that it prints comes back as "SAID NAME ...", and at last "DONE NAME status=0". "leave" powers off.
 func (h *heart) listen() {
-	in, err := os.OpenFile(serialTTY, os.O_RDONLY|syscall.O_NOCTTY, 0)
+	in, err := os.OpenFile(serialTTY(), os.O_RDONLY|syscall.O_NOCTTY, 0)
 	if err != nil {
 		h.say("DEAF %v", err)
 		return

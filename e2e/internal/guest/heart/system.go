@@ -45,7 +45,7 @@ func (h *heart) findDisks() map[string][]string {
 	for began := time.Now(); ; time.Sleep(diskPoll) {
 		h.drivers.look()
 		found := map[string][]string{}
-		for _, pattern := range []string{"/dev/vd*", "/dev/sd*", "/dev/sr*"} {
+		for _, pattern := range []string{"/dev/vd*", "/dev/sd*", "/dev/sr*", "/dev/xvd*"} {
 			devices, _ := filepath.Glob(pattern)
 			for _, d := range devices {
 				if l := labelOf(d); l == rootLabel || l == configLabel {
@@ -102,7 +102,7 @@ var tools = sync.OnceFunc(func() {
 func quieten() {
 	const consoleLevel = 8 // of syslog(2)
 	_, _, _ = syscall.Syscall(syscall.SYS_SYSLOG, consoleLevel, 0, 1)
-	f, err := os.OpenFile(serialTTY, os.O_RDWR|syscall.O_NOCTTY, 0)
+	f, err := os.OpenFile(serialTTY(), os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		return
 	}
