@@ -7080,6 +7080,9 @@ components:
           description: How many of its servers are HA-protected.
           format: int64
           type: integer
+        hypervisor:
+          description: '`QEMU`, `Xen` or `fake`.'
+          type: string
         id:
           type: string
         instances:
@@ -7177,6 +7180,11 @@ components:
           type: integer
         unprotected:
           description: An older name for `warnings`.
+          items:
+            type: string
+          type: array
+        unsupported:
+          description: The [features that its hypervisor lacks](../operations/xen.md#what-xen-hosts-lack).
           items:
             type: string
           type: array
