@@ -192,6 +192,7 @@ test-unit: ## run the tests that need neither root nor libvirt
 .PHONY: sim
 sim: ## simulate SEEDS=100 clusters in virtual time, from FIRST=1 on; a failure prints how to run its seed again
 	@$(PLAIN) test -trimpath ./e2e/sim -run 'TestSim$$|TestRebalance' -count=1 -timeout 0 -v -args -seeds $(SEEDS) -first-seed $(FIRST) -jobs $(JOBS) -calm $(CALM) | grep -v '^ *\(=== RUN\|--- PASS\)'
+	@$(PLAIN) test -trimpath ./cluster -run TestSANLock -count=1 -timeout 0 -args -san-seeds $(SEEDS)
 
 .PHONY: fuzz
 fuzz: ## let every fuzz test search for inputs that break it, FUZZTIME=20s each, an hour or less (a part of them: FUZZ=regex)
@@ -231,6 +232,7 @@ trove: deps build ## let Debian's Trove start PostgreSQL in a real guest, then g
 .PHONY: crash
 crash: deps build ## kill daemons and leaders at every step of every operation, with simulated guests (a part of it: CUES=regex)
 	@$(LONG) ./e2e/crash -run 'TestCrash$$' -args -whole -clusters $(CLUSTERS) -only '$(CUES)'
+	@[ -n '$(CUES)' ] || { scripts/deps san && $(LONG) ./node/internal/sanpools -run TestCrash; }
 
 .PHONY: chaos
 chaos: deps build ## inject faults into five hosts while clients use them, for DURATION=10m, from SEED (root; CHAOS='-long -driver libvirt ...')
@@ -241,6 +243,7 @@ bench: deps build ## print the promised figures of speed and size, beside this m
 	@scripts/deps etcd
 	@scripts/deps drbd
 	@scripts/deps files
+	@scripts/deps san
 	@$(BUILD) -o bin/bench ./e2e/bench
 	@CGO_ENABLED=0 GOFLAGS="$${GOFLAGS:-} -trimpath" $(WITH_GO) exec bin/bench --kilonova bin/kilonova $(BENCH)
 

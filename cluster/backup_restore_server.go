@@ -241,6 +241,9 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 		return nil, err
 	}
 	if in.Node != "" {
+		if err := s.t.checkSANTakes(volumes); err != nil {
+			return nil, err
+		}
 		r.setSpace(s.t.replacementSpace(b, after, volumes, disks))
 		if err := s.checkReplacementFits(b, after, volumes, r.space()); err != nil {
 			return nil, err

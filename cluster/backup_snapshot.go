@@ -75,13 +75,13 @@ type ServerSnapshotFiles struct {
 // ObsoleteSnapshotCopy permits a node to remove the files of a ServerSnapshot at one location.
 type ObsoleteSnapshotCopy struct {
 	At    VolumePlace `json:"at"`
-	Pools bool        `json:"pools,omitempty"` // it also removes the disks in Ceph pools
+	Pools bool        `json:"pools,omitempty"` // it also removes the disks in Ceph and SAN pools
 }
 
 // DiskName returns the name under which a storage backend keeps disk number i at a location.
 func (n *ServerSnapshot) DiskName(i int, place uint64) string {
 	name := n.ID + "-disk" + strconv.Itoa(i)
-	if n.Disks[i].Pool != "" { // It never moves.
+	if n.Disks[i].Backend().ClusterWide() { // It never moves.
 		return name
 	}
 	return name + "-" + strconv.FormatUint(place, 10)
@@ -116,7 +116,7 @@ func (n *ServerSnapshot) dropBase() {
 // SizeGiB returns the size of all disks, and of those that are files on a node.
 func (n *ServerSnapshot) SizeGiB() (total, local int64) {
 	for _, d := range n.Disks {
-		if total += d.SizeGiB; d.Pool == "" {
+		if total += d.SizeGiB; !d.Backend().ClusterWide() {
 			local += d.SizeGiB
 		}
 	}
@@ -129,7 +129,7 @@ func (n *ServerSnapshot) DependsOn(node NodeID) bool {
 }
 
 func (n *ServerSnapshot) hasFiles() bool {
-	return slices.ContainsFunc(n.Disks, func(d ServerSnapshotDisk) bool { return d.Pool == "" })
+	return slices.ContainsFunc(n.Disks, func(d ServerSnapshotDisk) bool { return !d.Backend().ClusterWide() })
 }
 
 func (n *ServerSnapshot) hasData() bool {

@@ -206,12 +206,12 @@ func (s backupState) endServerSnapshot(old *ServerSnapshot, status ServerSnapsho
 	s.saveServerSnapshot(n)
 }
 
-// poolRemover returns a node that can remove a snapshot's disks in Ceph if its own node cannot, or "".
+// poolRemover returns a node that can remove a snapshot's disks in Ceph or on a SAN if its own node cannot, or "".
 func (s backupState) poolRemover(n *ServerSnapshot) NodeID {
 	own, exists := s.t.nodes.Get(n.Files.At.Node)
 	for _, d := range n.Disks {
-		if n.hasData() && d.Pool != "" && (!exists || !own.ReachesBackend(poolBackend(d.Pool))) {
-			return s.volume().chooseOwner(poolBackend(d.Pool), "")
+		if n.hasData() && d.Backend().ClusterWide() && (!exists || !own.ReachesBackend(d.Backend())) {
+			return s.volume().chooseOwner(d.Backend(), "")
 		}
 	}
 	return ""

@@ -126,8 +126,8 @@ func (s backupState) removeServerSnapshotsFrom(c nodeChange) {
 		}
 		n = n.clone()
 		successor := NodeID("")
-		if i := slices.IndexFunc(n.Disks, func(d ServerSnapshotDisk) bool { return d.Pool != "" }); i >= 0 && !c.restoring {
-			successor = s.volume().chooseOwner(poolBackend(n.Disks[i].Pool), gone)
+		if i := slices.IndexFunc(n.Disks, func(d ServerSnapshotDisk) bool { return d.Backend().ClusterWide() }); i >= 0 && !c.restoring {
+			successor = s.volume().chooseOwner(n.Disks[i].Backend(), gone)
 		}
 		if n.Files.At.Node == gone {
 			n.Files.At.Node = successor

@@ -35,6 +35,12 @@ func (t *tables) admitServerSnapshot(n *ServerSnapshot) *Error {
 	for i := 0; i < len(n.Disks) && why == ""; i++ {
 		n.Disks[i].UsedGiB, why = t.firstCharge(n.Disks[i].Backend(), node)
 	}
+	layers := sanSpace{}
+	for _, d := range n.Disks {
+		if err := layers.add(t, d.Backend(), d.SizeGiB); err != nil {
+			return err
+		}
+	}
 	need := n.Space()
 	if why = cmp.Or(why, t.poolShortage(node, need)); why != "" {
 		return Errorf(Conflict, "No snapshot can be taken: the host of server %s %s.", n.Server, why)

@@ -21,6 +21,10 @@ type CephFence struct {
 	TakenAt Time   `json:"taken_at,omitempty"`
 
 	Restarted bool `json:"restarted,omitempty"` // RestartFencedGuests was applied
+
+	// Mapped are the logical volumes that a client of a SAN pool held when its fence became active. It is
+	// sorted, and never changed in place.
+	Mapped []string `json:"mapped,omitempty" since:"16"`
 }
 
 // CephFenceState is how far a fence has come.
@@ -201,7 +205,7 @@ func (s volumeState) setCephFence(c CephClient, to CephFenceState) {
 		return
 	}
 	if to == CephFenceActive {
-		s.dropSANHolds(&c)
+		c.Fence.Mapped = slices.Compact(slices.Sorted(slices.Values(append(s.dropSANHolds(&c), c.Fence.Mapped...))))
 	}
 	s.putCephClient(&c)
 }

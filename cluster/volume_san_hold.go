@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"iter"
 	"regexp"
 	"slices"
@@ -29,6 +30,8 @@ type SANHold struct {
 	Node     NodeID  `json:"node"`
 	Mode     SANMode `json:"mode"`
 	Revision uint64  `json:"revision"`
+
+	Volume VolumeID `json:"volume,omitempty"` // for whose guest the node has taken it
 }
 
 // HoldSAN takes a hold, or changes its mode. Hold.Revision is that of the node's present hold, or 0,
@@ -51,12 +54,6 @@ func (*ReleaseSAN) Kind() Kind { return KindReleaseSAN }
 
 func (h *SANHold) key() string { return key(h.Pool, h.Name, string(h.Node)) }
 
-// volume returns the ID with which the names of all logical volumes of a volume begin.
-func (h *SANHold) volume() VolumeID {
-	const uuidLength = 36
-	return VolumeID(h.Name[:min(len(h.Name), uuidLength)])
-}
-
 func (s volumeState) putSANHold(h *SANHold) { s.t.sanHolds.Set(h.key(), h) }
 
 // SANHold finds a node's hold on a logical volume.
@@ -75,7 +72,7 @@ func (t *tables) sanHoldsOf(pool string, node NodeID) []*SANHold {
 
 // SANArriving reports whether a guest that has the hold's volume is migrating live to the hold's node.
 func (v *View) SANArriving(h *SANHold) bool {
-	return tablesOf(v).migratesWith(h.volume(), func(m *Move) bool { return m.To == h.Node })
+	return tablesOf(v).migratesWith(h.Volume, func(m *Move) bool { return m.To == h.Node })
 }
 
 func (t *tables) migratesWith(id VolumeID, match func(*Move) bool) bool {
@@ -91,10 +88,10 @@ func (t *tables) compatible(a, b *SANHold) bool {
 	if a.Mode == SANAlone || b.Mode == SANAlone {
 		return false
 	}
-	if v, ok := t.volumes.Get(a.volume()); ok && v.Traits.Multiattach || a.Mode == SANRead && b.Mode == SANRead {
+	if v, ok := t.volumes.Get(a.Volume); ok && v.Traits.Multiattach || a.Mode == SANRead && b.Mode == SANRead {
 		return true
 	}
-	return a.Mode == b.Mode && t.migratesWith(a.volume(), func(m *Move) bool { return m.To == a.Node && m.From == b.Node })
+	return a.Mode == b.Mode && t.migratesWith(a.Volume, func(m *Move) bool { return m.To == a.Node && m.From == b.Node })
 }
 
 // SANWait says for whom a node must wait before it gets a hold, or returns "". lost is set if HoldSAN
@@ -139,7 +136,7 @@ func (s volumeState) holdSAN(o *HoldSAN) ([]string, *Error) {
 	if err = firstOf(err, oneOf("The mode", h.Mode, SANRead, SANWrite, SANAlone)); err != nil {
 		return nil, err
 	}
-	if !sanVolumeName.MatchString(h.Name) || h.Name == SANMetadata && h.Mode != SANAlone {
+	if !sanVolumeName.MatchString(h.Name) || len(h.Volume) > maxID || h.Name == SANMetadata && h.Mode != SANAlone {
 		return nil, Errorf(Invalid, "%.100q is not the name of a logical volume.", h.Name)
 	}
 	if old, _ := lookup(&s.t.sanHolds, h.key()); old.Revision != h.Revision {
@@ -148,7 +145,7 @@ func (s volumeState) holdSAN(o *HoldSAN) ([]string, *Error) {
 	switch why, lost := s.t.sanWait(&h); {
 	case lost != "":
 		c, _ := s.t.cephClient(p.FenceDomain(), lost)
-		s.requireFence(*c, h.volume())
+		s.requireFence(*c, cmp.Or(h.Volume, VolumeID(h.Name)))
 		return nil, nil
 	case why != "":
 		return nil, Errorf(Conflict, "%s", why)
@@ -176,13 +173,26 @@ func (s volumeState) releaseSAN(o *ReleaseSAN) ([]string, *Error) {
 	return []string{h.Name}, nil
 }
 
-// dropSANHolds ends the holds of a client that can no longer write.
-func (s volumeState) dropSANHolds(c *CephClient) {
+// dropSANHolds ends the holds of a client that can no longer write, and returns their names.
+func (s volumeState) dropSANHolds(c *CephClient) (mapped []string) {
 	if p, ok := s.t.sanPoolOf(c); ok {
 		for _, h := range s.t.sanHoldsOf(p.Name, c.Node) {
 			s.t.sanHolds.Delete(h.key())
+			mapped = append(mapped, h.Name)
 		}
 	}
+	return mapped
+}
+
+// SANReader names a fenced node whose guests may still read a logical volume, or returns "".
+func (v *View) SANReader(pool, name string) string {
+	t := tablesOf(v)
+	for c := range t.fencedCephClients(sanFencePrefix + pool) {
+		if n, _ := lookup(&t.nodes, c.Node); c.Fence.State == CephFenceActive && !n.Dead() && slices.Contains(c.Fence.Mapped, name) {
+			return c.NodeName
+		}
+	}
+	return ""
 }
 
 // sanHolds checks that each holder can be fenced, and that an exclusive hold is the only one.

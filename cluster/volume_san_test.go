@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 )
 
 const someSAN = "san:array"
+
+var sanSeeds = flag.Uint64("san-seeds", 12, "the number of random histories of a SAN pool's lock")
 
 func sanPool(name, noFence string) *AddStoragePool {
 	return &AddStoragePool{Name: name, PoolKind: PoolSAN, TypeID: "t-" + name, LUN: PoolLUN{WWID: "3600-" + name, ID: "pv", NoFence: noFence}}
@@ -96,7 +99,13 @@ func TestHoldSAN_PassesOnOnlyBehindAFence(t *testing.T) {
 	w.do(w.sanFenceStep(first, CephFenceActive))
 	w.do(w.sanHold("n2", SANMetadata, SANAlone))
 	w.refuse(w.sanHold(first, "v", SANWrite), Conflict, "is fenced")
+	if w.s.View().SANReader("array", "v") == "" || w.s.View().SANReader("array", "other") != "" {
+		t.Errorf("the fenced host is not known to read just its volume: %+v", w.sanClient(first).Fence)
+	}
 	w.refuse(&RegisterSANKey{Pool: "array", Node: first, Key: "000000000000000f", Revision: w.sanClient(first).Revision, Registering: true}, Conflict, "fenced")
+	if w.do(&LoseNode{Node: first}); w.s.View().SANReader("array", "v") != "" {
+		t.Error("a host that is confirmed dead still counts as a reader")
+	}
 }
 
 // Neither an array without a fence nor a host that may still register is fenced before that host is off.
@@ -184,7 +193,7 @@ func (m *sanModel) step(node NodeID) {
 // findsSecondWriter reports whether two nodes ever believed that they had the lock, and could write.
 func findsSecondWriter(t *testing.T, planted string) bool {
 	nodes := []NodeID{first, "n2", "n3"}
-	for seed := range uint64(12) {
+	for seed := range max(*sanSeeds, 12) {
 		m := &sanModel{testCluster: sanCluster(t, ""), random: rand.New(rand.NewPCG(seed, 0)), planted: planted,
 			locks: map[NodeID]*SANHold{}, pending: map[NodeID]string{}, keys: map[NodeID]string{}}
 		for _, node := range nodes {
@@ -214,5 +223,15 @@ func TestSANLock_HasOneWriterInARandomHistory(t *testing.T) {
 		if !findsSecondWriter(t, planted) {
 			t.Errorf("the planted fault %q was not found", planted)
 		}
+	}
+}
+
+// A server snapshot's disk on a SAN is no file of a host, so it keeps its name when the server moves.
+func TestServerSnapshot_OnASANDoesNotMove(t *testing.T) {
+	pool, _ := sanCluster(t, "").s.View().Pool("array")
+	n := &ServerSnapshot{ID: "n", Disks: []ServerSnapshotDisk{{SizeGiB: 1}}}
+	n.Disks[0].setBackend(pool)
+	if _, local := n.SizeGiB(); n.hasFiles() || local > 0 || n.DiskName(0, 1) != n.DiskName(0, 2) {
+		t.Errorf("it has %d GiB in files, and the names %s and %s", local, n.DiskName(0, 1), n.DiskName(0, 2))
 	}
 }

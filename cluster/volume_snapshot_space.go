@@ -72,7 +72,7 @@ func (t *tables) admitSnapshot(n *VolumeSnapshot, node *Node) *Error {
 	case why != "":
 		return Errorf(NoRoom, "The node %s %s", node.Name, why)
 	case n.Backend().ClusterWide():
-		return t.checkPoolTakes(n.Backend(), 0)
+		return t.checkPoolTakes(n.Backend(), layerGiB(n.Backend(), n.SizeGiB))
 	}
 	n.File.UsedGiB = gib
 	return t.checkSpace(node, n.space())

@@ -56,6 +56,10 @@ type BackupRequest struct {
 	// Disks are the instance's own disks and attached volumes that are files. The list may be empty.
 	Disks []BackupDisk
 
+	// Layers are the new top layers to which a running guest switches at the moment, before AtMoment.
+	// They count among Checkpoints, and as Disks for Snapshot.
+	Layers []Layer
+
 	// Quiesce freezes the file systems of a running guest for the moment, if its agent answers.
 	Quiesce bool
 

@@ -201,6 +201,9 @@ type Landing struct {
 	// the pool's current monitors and user, and no key.
 	Sources map[DiskID]string `json:"sources,omitempty"`
 
+	// Layers has the block devices that the destination holds for each disk in a SAN pool.
+	Layers map[DiskID]BlockLayers `json:"layers,omitempty"`
+
 	// Pinning is where the guest's threads and memory are there.
 	Pinning Pinning `json:"pinning,omitzero"`
 

@@ -207,6 +207,8 @@ func measurements() []measurement {
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"backup-changes", "what a backup reads after a stop or a move, on a sparse disk of 1 TiB", measureBackupChanges},
 		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},
+		{"san/writes", "a guest's synced writes to a logical volume, compared with plain libvirt", measureSANWrites},
+		{"san/metadata", "new volumes and snapshots in SAN pools of 50 and of 500", measureSANMetadata},
 		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
 		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
 		{"networks/routers", "500 routers with networks on one host", measureManyRouters},

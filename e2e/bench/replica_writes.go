@@ -83,6 +83,10 @@ func (r *replicated) order(ctx context.Context, line, marker string) (string, ti
 	if err != nil {
 		return "", 0, err
 	}
+	return typeOnConsole(ctx, path, line, marker)
+}
+
+func typeOnConsole(ctx context.Context, path, line, marker string) (string, time.Duration, error) {
 	socket, err := os.OpenFile(path, unix.O_PATH, 0) // The path is too long for a socket address.
 	if err != nil {
 		return "", 0, err

@@ -96,7 +96,8 @@ func (s *sanSite) formCluster(t *testing.T) {
 	both := []*host{s.host1, s.host2}
 	stepOnAll(t, both, "it has booted", `systemctl is-system-running --wait || true; configure_for_san $name $address`)
 	stepOnAll(t, both, "the package is installed", `dpkg --install /mnt/kilonova.deb`)
-	const settings = ` --bridge lan=br0 --virt-type kvm --live-migration-downtime 30s --token-life 12h --enrol-only; systemctl start kilonova`
+	const settings = ` --bridge lan=br0 --virt-type kvm --live-migration-downtime 30s --token-life 12h --enrol-only
+		systemctl start kilonova || await 600 systemctl is-active kilonova # A busy host needs a second attempt.`
 	const token = `await 300 kilonova node token create | grep -o 'kn1[^ ]*'`
 	s.host1.step(t, "a cluster is created", `kilonova node init --bind `+s.host1.address+settings)
 	s.step(t, "the witness has joined", `kilonova node join `+s.host1.address+` --bind 192.0.2.1 --witness --enrol-only --token `+s.host1.value(t, "there is a join token", token))

@@ -16,6 +16,7 @@ func TestSAN_TwoHostsShareALUN(t *testing.T) {
 	s.addPool(t)
 	s.startConfined(t)
 	t.Run("PathsMigrationAndFence", s.breakPathsAndAHost)
+	t.Run("Layers", s.changeLayers)
 	t.Run("Volumes", s.operateVolumes)
 	t.Run("MovesAndBackups", s.moveAndBackUp)
 	t.Run("LUNs", s.changeLUNs)
@@ -63,7 +64,12 @@ func (s *sanSite) startConfined(t *testing.T) {
 		denials | empty grep -Ev 'profile="virt-aa-helper" name="/dev/kilonova/|/queue/zoned"' # Neither probe is needed.
 		udevadm info --query property "$(device_of /dev/kilonova/array/*)" | grep -x DM_UDEV_DISABLE_DISK_RULES_FLAG=1
 		[ -z "$(lvs --noheadings 2>/dev/null)" ]`)
-	s.step(t, "it is deleted", `kilonova server delete $wait first`)
+	s.step(t, "it gets three snapshots", `for name in one two three; do kilonova snapshot create first $name; done; writes first; layers 4`)
+	s.host1.step(t, "libvirt denies it writes to them, as after each change of a device", `virsh dumpxml `+id+` |
+		/usr/lib/libvirt/virt-aa-helper --replace --uuid libvirt-`+id+`
+		grep 'deny "/dev/kilonova/' /etc/apparmor.d/libvirt/libvirt-`+id+`.files`)
+	s.step(t, "the oldest is merged all the same", `kilonova snapshot delete first one; await 600 layers 3; writes first
+		kilonova server delete $wait first`)
 	stepOnAll(t, []*host{s.host1, s.host2}, "AppArmor is off", `echo 'security_driver = "none"' >>/etc/libvirt/qemu.conf; systemctl restart libvirtd`)
 }
 
@@ -74,10 +80,13 @@ func (s *sanSite) breakPathsAndAHost(t *testing.T) {
 			unplug $cable; await 120 pool_shows '^host1 .* DOWN'; writes web
 			plug $cable; await 180 pool_shows '^Status +ready'; writes web
 		done`)
-	s.step(t, "it migrates live", `kilonova server migrate web --live --host host2 $wait; on web host2; writes web; ! last web start`)
+	s.step(t, "it migrates live with a snapshot", `kilonova snapshot create web one; kilonova server migrate web --live --host host2 $wait; on web host2; writes web; ! last web start`)
 	s.host1.step(t, "its old map is gone", `await 60 empty find /dev/kilonova -type b`)
-	count := s.step(t, "it has a count", `last web count 2>/dev/null`)
+	s.failOver(t)
+}
 
+func (s *sanSite) failOver(t *testing.T) {
+	count := s.step(t, "it has a count", `writes web >/dev/null; last web count 2>/dev/null`)
 	must(t, s.host2.qemu.Signal(syscall.SIGSTOP))
 	s.step(t, "it fails over from a frozen host, with its writes", `await 600 on web host1; await 600 is server web ACTIVE; found web `+count+`
 		pool_shows 'fence of host2 is active'; unplug host2`)
@@ -93,6 +102,31 @@ func (s *sanSite) breakPathsAndAHost(t *testing.T) {
 		kilonova server delete $wait web`)
 }
 
+// changeLayers tells copies of a disk apart by the count that a guest finds on each.
+func (s *sanSite) changeLayers(t *testing.T) {
+	s.step(t, "a guest runs", `await 300 layers 0; `+createOnSAN+`--host host1 shop; writes shop`)
+	s.step(t, "it gets two snapshots while it writes", `
+		last shop count >before; kilonova snapshot create shop one; last shop count >after; writes shop
+		kilonova snapshot create shop two; writes shop; layers 3`)
+	s.step(t, "it is rolled back to the first", `
+		kilonova server set shop --shutdown-timeout 0s
+		kilonova snapshot rollback shop one --yes; await 300 is server shop ACTIVE
+		await 300 started_between shop $(cat before) $(($(cat after) + 1)); writes shop`)
+	s.step(t, "a clone of its running disk boots on the other host", `
+		count=$(last shop count)
+		api /volume/v3/volumes "{\"volume\": {\"name\": \"clone\", \"source_volid\": \"$(root_of shop)\"}}"
+		await 300 is volume clone available
+		kilonova server create --volume clone --flavor tiny --network none --host host2 $wait twin; found twin $count
+		kilonova server delete $wait twin; await 120 kilonova volume delete clone`)
+	s.step(t, "its disk grows, and all layers are merged under it", `
+		kilonova volume extend $(root_of shop) --size 2 $wait; booted=$(last shop start)
+		kilonova snapshot delete shop two; kilonova snapshot delete shop one; await 600 layers 1
+		writes shop; same $booted $(last shop start)`)
+	s.step(t, "it migrates, and starts again with its writes", `
+		kilonova server migrate shop --live --host host2 $wait; writes shop; count=$(last shop count)
+		kilonova server reboot shop --hard $wait; await 300 started_between shop $count 1000000; kilonova server delete $wait shop`)
+}
+
 const sanLUN1 = "360000000000000000e00000000010001"
 
 func (s *sanSite) operateVolumes(t *testing.T) {
@@ -104,11 +138,9 @@ func (s *sanSite) operateVolumes(t *testing.T) {
 		sleep 10; count=$(last db count); sleep 10; same $count $(last db count)
 		plug host1a; plug host1b; writes db; same 0 $(last db start); await 180 pool_shows '^Status +ready'`)
 	s.step(t, "a plain and an encrypted volume are attached and extended", `
-		curl -sS --fail-with-body --cacert $OS_CACERT -H "X-Auth-Token: $OS_TOKEN" -H 'Content-Type: application/json' https://192.0.2.1:8774/volume/v3/types \
-			-d '{"volume_type": {"name": "locked", "extra_specs": {"volume_backend_name": "array"}}}' >type.json
-		curl -sS --fail-with-body --cacert $OS_CACERT -H "X-Auth-Token: $OS_TOKEN" -H 'Content-Type: application/json' \
-			https://192.0.2.1:8774/volume/v3/types/$(python3 -c 'import json; print(json.load(open("type.json"))["volume_type"]["id"])')/encryption \
-			-d '{"encryption": {"provider": "luks", "control_location": "front-end"}}'
+		api /volume/v3/types '{"volume_type": {"name": "locked", "extra_specs": {"volume_backend_name": "array"}}}' >type.json
+		api /volume/v3/types/$(python3 -c 'import json; print(json.load(open("type.json"))["volume_type"]["id"])')/encryption \
+			'{"encryption": {"provider": "luks", "control_location": "front-end"}}'
 		kilonova volume create --size 1 --pool array $wait plain; kilonova volume create --size 1 --type locked $wait secret
 		for volume in plain secret; do kilonova volume attach $volume db $wait; kilonova volume extend $volume --size 2 $wait; done`)
 	s.host1.step(t, "QEMU writes to the added parts", `for disk in vdb vdc; do
@@ -143,12 +175,12 @@ func (s *sanSite) moveAndBackUp(t *testing.T) {
 		kilonova server delete $wait restored`)
 	s.step(t, "it migrates cold", `
 		count=$(last app count); kilonova server set app --shutdown-timeout 0s
-		kilonova server migrate app --host host2 $wait; kilonova server confirm app $wait || true; on app host2; found app $count
+		kilonova server migrate app --host host2 --yes $wait; kilonova server confirm app $wait; on app host2; found app $count
 		kilonova server delete $wait app`)
 	s.step(t, "a disk is imported", `
-		kilonova import run guest.raw --flavor tiny --pool array --name imported; writes imported
+		kilonova import run guest.raw --disk-bus virtio --flavor tiny --pool array --name imported; writes imported
 		kilonova server delete $wait imported
-		for volume in $(kilonova volume list -o csv | tail -n +2 | cut -d, -f1); do await 300 kilonova volume delete $volume; done`)
+		for volume in $(kilonova volume list --columns id --no-header); do await 300 kilonova volume delete $volume; done`)
 }
 
 func (s *sanSite) changeLUNs(t *testing.T) {

@@ -35,11 +35,14 @@ type Volume struct {
 	Name    string
 	Bytes   int64    // that may be mapped
 	Extents []Extent // all that it has
+	Role
+
+	tags []string
 }
 
 // Contents is what a group's metadata says.
 type Contents struct {
-	Volumes          map[string]*Volume
+	Volumes          Layers
 	Bytes, FreeBytes int64
 }
 
@@ -150,7 +153,7 @@ func (g Group) List(ctx context.Context) (Contents, error) {
 	if err == nil && len(rows) == 0 {
 		err = errors.New("the LUN has no volume group")
 	}
-	c := Contents{Volumes: map[string]*Volume{}}
+	c := Contents{Volumes: Layers{}}
 	for _, row := range rows {
 		n := func(field string) int64 { value, _ := strconv.ParseInt(row[field], 10, 64); return value }
 		if strings.ReplaceAll(row["pv_uuid"], "-", "") != g.Label() || n("pv_count") != 1 || n("vg_extent_size") != extentBytes {
@@ -162,7 +165,7 @@ func (g Group) List(ctx context.Context) (Contents, error) {
 		}
 		v := c.Volumes[name]
 		if v == nil {
-			v = &Volume{Name: name}
+			v = &Volume{Name: name, Role: roleOf(name, row["lv_tags"]), tags: strings.Split(row["lv_tags"], ",")}
 			v.Bytes, _ = strconv.ParseInt(tagged(row["lv_tags"], bytesTag), 10, 64)
 		}
 		if n("seg_start") != v.Allocated() {
@@ -171,6 +174,7 @@ func (g Group) List(ctx context.Context) (Contents, error) {
 		v.Extents = append(v.Extents, Extent{n("pe_start") + n("pvseg_start")*extentBytes, n("pvseg_size") * extentBytes})
 		c.Volumes[name] = v
 	}
+	c.Volumes.skipMerged()
 	return c, err
 }
 
@@ -189,10 +193,14 @@ func extents(bytes int64) string { return strconv.FormatInt((bytes+extentBytes-1
 
 func sizeTag(bytes int64) string { return bytesTag + strconv.FormatInt(bytes, 10) }
 
-// Create adds a volume. It holds what earlier volumes have left there.
+// Create adds a raw volume, which has its own name. It holds what earlier volumes have left there.
 func (g Group) Create(ctx context.Context, name string, bytes int64) error {
-	return g.change(ctx, "lvcreate", "--activate", "n", "--zero", "n", "--wipesignatures", "n", "--extents", extents(bytes),
-		"--addtag", sizeTag(bytes), "--name", name, g.Name())
+	return g.create(ctx, name, bytes)
+}
+
+func (g Group) create(ctx context.Context, name string, bytes int64, args ...string) error {
+	return g.change(ctx, "lvcreate", append(args, "--activate", "n", "--zero", "n", "--wipesignatures", "n", "--extents", extents(bytes),
+		"--addtag", sizeTag(bytes), "--name", name, g.Name())...)
 }
 
 // Extend gives a volume the extents for a size. They count only after SetSize.
@@ -203,9 +211,13 @@ func (g Group) Extend(ctx context.Context, v *Volume, bytes int64) error {
 	return g.change(ctx, "lvextend", "--extents", extents(bytes), g.Name()+"/"+v.Name)
 }
 
-// SetSize records another size of a volume.
-func (g Group) SetSize(ctx context.Context, v *Volume, bytes int64) error {
-	return g.change(ctx, "lvchange", "--deltag", sizeTag(v.Bytes), "--addtag", sizeTag(bytes), g.Name()+"/"+v.Name)
+// SetSize records another size of a volume, and of a qcow2 layer also the size that its guest sees.
+func (g Group) SetSize(ctx context.Context, v *Volume, bytes, virtual int64) error {
+	old, fresh := []string{sizeTag(v.Bytes)}, []string{sizeTag(bytes)}
+	if v.Parent != "" {
+		old, fresh = append(old, virtualSizeTag(v.Virtual)), append(fresh, virtualSizeTag(virtual))
+	}
+	return g.retag(ctx, v, old, fresh)
 }
 
 // Rename fails if the new name is taken.

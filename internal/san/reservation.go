@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// allRegistrants is the type "write exclusive, all registrants". Every registered path may write, and
-	// the reservation does not end with the key that made it.
-	allRegistrants = "--prout-type=7"
+	// registrantsOnly is the type "write exclusive, registrants only". Every registered path may write, and
+	// whoever preempts the holder takes the reservation over. With "all registrants", tgt goes on using the
+	// holder's freed record instead.
+	registrantsOnly = "--prout-type=5"
 
 	// The exit statuses of sg_persist, from sg3_utils(8).
 	unitAttention       = 6
@@ -83,37 +84,57 @@ func (r Reservations) Keys(ctx context.Context) (keys []string, err error) {
 	return slices.Compact(keys), err
 }
 
-// Register gives each path a key in place of any other, and reserves the LUN. It asks the array to keep
-// both through a power loss, if the array can.
+// Register gives each path a key in place of any other, and reserves the LUN.
 func (r Reservations) Register(ctx context.Context, key string) error {
-	return r.onEach(func(p Path) error {
-		args := []string{"--out", "--register-ignore", "--param-sark=0x" + key}
-		_, err := r.persist(ctx, p, append(args, "--param-aptpl")...)
-		if err != nil {
-			_, err = r.persist(ctx, p, args...)
-		}
-		if err == nil {
-			err = r.reserve(ctx, p, key)
-		}
+	if err := r.onEach(func(p Path) error { return r.register(ctx, p, "--register-ignore", "--param-sark=0x"+key) }); err != nil {
 		return err
-	})
+	}
+	return r.reserve(ctx, key)
 }
 
-func (r Reservations) reserve(ctx context.Context, p Path, key string) error {
-	_, err := r.persist(ctx, p, "--out", "--reserve", "--param-rk=0x"+key, allRegistrants)
+// register asks the array to keep keys and reservation through a power loss, if the array can.
+func (r Reservations) register(ctx context.Context, p Path, args ...string) error {
+	_, err := r.persist(ctx, p, slices.Concat(args, []string{"--out", "--param-aptpl"})...)
+	if err != nil && statusOf(err) != reservationConflict {
+		_, err = r.persist(ctx, p, append(args, "--out")...)
+	}
 	return err
 }
 
-// Registered reports whether every path has the key. If so, the LUN is reserved.
+// reserve reserves the LUN, unless any key has.
+func (r Reservations) reserve(ctx context.Context, key string) error {
+	if r.checkReserved(ctx) == nil {
+		return nil
+	}
+	_, refusal := r.onAny(ctx, "--out", "--reserve", "--param-rk=0x"+key, registrantsOnly)
+	if err := r.checkReserved(ctx); err != nil {
+		return errors.Join(err, refusal)
+	}
+	return nil
+}
+
+func (r Reservations) checkReserved(ctx context.Context) error {
+	out, err := r.onAny(ctx, "--in", "--read-reservation")
+	if err == nil && !strings.Contains(out, "Write Exclusive, registrants only") {
+		err = errors.New("the array does not keep the reservation")
+	}
+	return err
+}
+
+// Registered reports whether every path has the key. If so, and without an error, the LUN is reserved. It
+// replaces the key with itself, which the array refuses on a path that lacks it.
 func (r Reservations) Registered(ctx context.Context, key string) (bool, error) {
 	all := true
 	err := r.onEach(func(p Path) error {
-		err := r.reserve(ctx, p, key)
+		err := r.register(ctx, p, "--register", "--param-rk=0x"+key, "--param-sark=0x"+key)
 		if statusOf(err) == reservationConflict {
 			all, err = false, nil
 		}
 		return err
 	})
+	if all && err == nil {
+		err = r.reserve(ctx, key)
+	}
 	return all, err
 }
 
@@ -128,14 +149,10 @@ func (r Reservations) Unregister(ctx context.Context) error {
 // Preempt removes another host's key, and reads back that it is gone and that the LUN is reserved. Writes
 // that the array has accepted may still complete, for at most the LUN's Timeout.
 func (r Reservations) Preempt(ctx context.Context, own, victim string) error {
-	_, refusal := r.onAny(ctx, "--out", "--preempt", "--param-rk=0x"+own, "--param-sark=0x"+victim, allRegistrants)
+	_, refusal := r.onAny(ctx, "--out", "--preempt", "--param-rk=0x"+own, "--param-sark=0x"+victim, registrantsOnly)
 	keys, err := r.Keys(ctx) // A key that is gone already is refused.
 	if err != nil || slices.Contains(keys, victim) || !slices.Contains(keys, own) {
 		return errors.Join(errors.New("the array has not removed the key"), refusal, err)
 	}
-	out, err := r.onAny(ctx, "--in", "--read-reservation")
-	if err == nil && !strings.Contains(out, "Write Exclusive, all registrants") {
-		err = errors.New("the array does not keep the reservation")
-	}
-	return err
+	return r.checkReserved(ctx)
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // maxDocWords limits the hand-written Markdown files, counted as "wc -w" does.
-const maxDocWords = 126_400
+const maxDocWords = 127_000
 
 var generatedPages = []string{"docs/reference/commands.md", "docs/reference/metrics.md", "docs/reference/settings.md"}
 

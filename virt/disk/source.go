@@ -53,8 +53,11 @@ type Source struct {
 	Encrypted bool
 	Secret    []byte
 
-	// Acquire, if not nil, makes Location exist until release is called. Copy and Export call it.
-	Acquire func(context.Context) (release func(), err error)
+	// Acquire, if not nil, makes the disk's devices exist until release is called. See Acquired.
+	Acquire func(context.Context) (layers virt.BlockLayers, release func(), err error)
+
+	// Frozen marks block devices that never change, so that a copy in their pool can be a layer on them.
+	Frozen bool
 
 	header []byte // of the LUKS container whose stored ranges Reader decrypts
 }
@@ -68,19 +71,29 @@ func SourceOf(r virt.DiskReader) Source {
 	return Source{Reader: virt.ExportedDisk{File: spanReader{r}, Bytes: r.Size, Extents: r.Data}, header: r.Header}
 }
 
+// Acquired returns the source with a Location that exists until release is called. Copy and Export call it.
+func (s Source) Acquired(ctx context.Context) (_ Source, release func(), err error) {
+	if s.Acquire == nil {
+		return s, func() {}, nil
+	}
+	layers, release, err := s.Acquire(ctx)
+	if err == nil {
+		s.Location, s.Format, s.Acquire = layers[0], layers.Format(0), nil
+	}
+	return s, release, err
+}
+
 // read calls use with the open source, decrypted if it has a Secret. It locks a file as QEMU does,
 // so it fails if a guest may write to the file, and no guest opens it meanwhile.
 func (s Source) read(ctx context.Context, use func(virt.ExportedDisk) error) error {
 	if s.Secret == nil && (s.Reader.File != nil || s.Location == "") {
 		return use(s.Reader)
 	}
-	if s.Acquire != nil {
-		release, err := s.Acquire(ctx)
-		if err != nil {
-			return err
-		}
-		defer release()
+	s, release, err := s.Acquired(ctx)
+	if err != nil {
+		return err
 	}
+	defer release()
 	if !IsRBD(s.Location) {
 		r, err := OpenIdle(s.Location, true)
 		if err != nil {

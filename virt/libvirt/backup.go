@@ -29,6 +29,7 @@ type backupSession struct {
 	result  virt.Backup
 
 	shutdown *shutdownRecorder // nil for a backup
+	yields   bool              // it is a merge, which any backup interrupts
 
 	ctx    context.Context // its cause says why the backup can no longer be read
 	cancel context.CancelCauseFunc
@@ -57,7 +58,7 @@ func (d *Driver) openBackup(ctx context.Context, id cluster.InstanceID, r virt.B
 		return nil, fmt.Errorf("the series %q contains a slash", r.Series)
 	}
 	s := &backupSession{driver: d, id: id, request: r, opened: make(chan struct{}), released: make(chan struct{})}
-	if r.Snapshot && len(r.Disks) == 0 {
+	if r.Snapshot && len(r.Disks)+len(r.Layers) == 0 {
 		s.result.Close = func() error { return nil }
 		return &s.result, s.takeOnlyMoment(ctx)
 	}
@@ -124,11 +125,10 @@ func (s *backupSession) open(ctx context.Context) (err error) {
 		return s.copyWhilePaused(ctx, filters)
 	}
 	s.trackIdleChanges(ctx)
-	if err := s.prepareFilters(ctx, filters); err != nil {
-		return err
-	}
-	if err := s.takeMoment(ctx, filters); err != nil {
-		return err
+	for _, step := range []func(context.Context, []*backupFilter) error{s.prepareLayers, s.prepareFilters, s.takeMoment, s.finishLayers} {
+		if err := step(ctx, filters); err != nil {
+			return err
+		}
 	}
 	for _, f := range filters {
 		if err := s.export(ctx, f); err != nil {
@@ -163,7 +163,7 @@ func (s *backupSession) checkIdle(ctx context.Context) error {
 
 // openFile opens a disk that the guest cannot write to.
 func (s *backupSession) openFile(ctx context.Context, view diskView, secret []byte, out *virt.DiskReader) error {
-	path := cmp.Or(view.Source.File, view.Source.Dev)
+	path, format := cmp.Or(view.Source.File, view.Source.Dev), view.Driver.Type
 	switch {
 	case path == "":
 		return fmt.Errorf("it is not a file: %w", virt.ErrUnsupported)
@@ -171,13 +171,17 @@ func (s *backupSession) openFile(ctx context.Context, view diskView, secret []by
 		return errors.New("it is encrypted, and no passphrase was given")
 	}
 	if view.Source.Dev != "" {
-		release, err := s.driver.openBlock(ctx, path, virt.BlockUse{})
+		volume, err := s.driver.store.volumeOf(s.id, view)
 		if err != nil {
 			return err
 		}
-		s.readers = append(s.readers, closerFunc(release))
+		layers, release, err := s.driver.openBlock(ctx, volume, virt.BlockUse{})
+		if err != nil {
+			return err
+		}
+		path, format, s.readers = layers[0], layers.Format(0), append(s.readers, closerFunc(release))
 	}
-	file, err := nbd.Open(ctx, nbd.Source{Path: path, Format: view.Driver.Type, Secret: secret})
+	file, err := nbd.Open(ctx, nbd.Source{Path: path, Format: format, Secret: secret})
 	if err != nil {
 		return err
 	}

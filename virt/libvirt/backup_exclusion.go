@@ -41,7 +41,7 @@ func (d *Driver) registerBackup(ctx context.Context, s *backupSession) error {
 		closed, free := b.closed, b.open[s.id] == nil && b.excluded[s.id] == 0
 		if free && !closed {
 			d.addSession(s)
-		} else if other := b.open[s.id]; other != nil && s.request.Snapshot && !other.request.Snapshot {
+		} else if other := b.open[s.id]; other != nil && (other.yields || s.request.Snapshot && !other.request.Snapshot) {
 			other.interrupt("a snapshot of the server was started")
 		}
 		b.mu.Unlock()
@@ -61,11 +61,14 @@ func (d *Driver) registerBackup(ctx context.Context, s *backupSession) error {
 
 // registerShutdown makes s the open session for a caller that has excluded backups, unless another
 // operation has done so too.
-func (d *Driver) registerShutdown(s *backupSession) bool {
+func (d *Driver) registerShutdown(s *backupSession) bool { return d.registerAlone(s, 1) }
+
+// registerAlone makes s the open session if there is none, and only the caller has excluded backups, so often.
+func (d *Driver) registerAlone(s *backupSession, excluded int) bool {
 	b := &d.backups
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	free := !b.closed && b.open[s.id] == nil && b.excluded[s.id] == 1
+	free := !b.closed && b.open[s.id] == nil && b.excluded[s.id] == excluded
 	if free {
 		d.addSession(s)
 	}

@@ -58,8 +58,8 @@ func (s *backupSession) takeMoment(ctx context.Context, filters []*backupFilter)
 	}()
 
 	atMoment := func() error {
-		if r.AtMoment == nil {
-			return nil
+		if err := s.switchLayers(ctx); err != nil || r.AtMoment == nil {
+			return err
 		}
 		return r.AtMoment(ctx)
 	}

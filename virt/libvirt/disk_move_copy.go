@@ -84,7 +84,7 @@ func (m *diskMove) job(ctx context.Context) (copyJob, error) {
 	var jobs []copyJob
 	err := m.driver.qmp(ctx, m.dom, "query-block-jobs", nil, &jobs)
 	for _, j := range jobs {
-		if strings.HasPrefix(j.ID, "copy-"+m.Device+"-") { // libvirt's name
+		if strings.HasPrefix(j.ID, m.jobKind()+"-"+m.Device+"-") { // libvirt's name
 			return j, nil
 		}
 	}
@@ -198,7 +198,7 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 	}
 	m.moveRecord = moveRecord{ID: want.ID, Disk: want.Disk, Volume: want.To.ID, Device: source.Target.Dev,
 		Target: plugPath(want.To), Bytes: want.Bytes, Block: want.To.Block, Synchronous: m.Synchronous}
-	if err := m.at.saveMove(m.moveRecord); err != nil {
+	if err := d.store.beginMove(m.id, m.moveRecord); err != nil {
 		return err
 	}
 	allow, err := d.excludeBackups(ctx, m.id, fmt.Sprintf("disk %s is moving to another pool", want.Disk), want.Disk)
@@ -219,7 +219,7 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 		return err
 	}
 	if m.Block { // QEMU mirrors only between disks of one size.
-		release, err := d.openBlock(ctx, m.Target, virt.BlockUse{Write: true, Bytes: int64(size)})
+		_, release, err := d.openBlock(ctx, m.Target, virt.BlockUse{Write: true, Bytes: int64(size)})
 		if err != nil {
 			return err
 		}

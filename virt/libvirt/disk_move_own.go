@@ -84,7 +84,7 @@ func (m *diskMove) becomeVolume(ctx context.Context) error {
 	size, err := d.capacity(ctx, m.dom, m.Device)
 	if err == nil && int64(size) < m.Bytes && m.Block {
 		var release func()
-		if release, err = d.openBlock(ctx, m.Target, virt.BlockUse{Write: true}); err == nil {
+		if _, release, err = d.openBlock(ctx, m.Target, virt.BlockUse{Write: true}); err == nil {
 			defer release()
 		} else {
 			err = fmt.Errorf("%w: %w", virt.ErrUnavailable, err)

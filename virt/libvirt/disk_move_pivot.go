@@ -165,13 +165,16 @@ func (m *diskMove) cancel(ctx context.Context) error {
 // EndDiskMove implements virt.DiskMover.
 func (d *Driver) EndDiskMove(ctx context.Context, id cluster.InstanceID, switched bool) error {
 	m, err := d.openMove(ctx, id)
+	if m.Merged != "" { // Its move has not begun, or has ended.
+		return nil
+	}
 	if errors.Is(err, virt.ErrNotRunning) {
 		err = nil
 	} else if err == nil && m.ID != "" {
 		err = m.end(ctx, switched)
 	}
 	if err == nil {
-		err = removeFile(m.at.moving())
+		err = d.store.endMove(id, m.ID)
 	}
 	if err != nil {
 		return fmt.Errorf("end the disk move of %s: %w", id, err)

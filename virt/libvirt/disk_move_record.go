@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
@@ -22,7 +24,8 @@ type moveRecord struct {
 	Device string      `json:"device"` // libvirt's name of the disk, such as vda
 	Target string      `json:"target"` // see plugPath
 	Bytes  int64       `json:"bytes"`
-	Block  bool        `json:"block,omitempty"` // the target is a block device
+	Block  bool        `json:"block,omitempty"`  // the target is a block device
+	Merged string      `json:"merged,omitempty"` // the layer that is merged into the target; "": it is a copy
 
 	Synchronous bool `json:"synchronous,omitempty"` // the guest's writes may wait for the target
 	Switching   bool `json:"switching,omitempty"`   // the guest must not run until the move has ended
@@ -59,6 +62,44 @@ func (p place) saveMove(r moveRecord) error {
 		return err
 	}
 	return durable.Replace(p.moving(), text)
+}
+
+// moveRecords is held while a record is created or removed, because merges run beside the cluster's moves.
+var moveRecords sync.Mutex
+
+// beginMove saves the record of a move, unless the instance has another.
+func (s store) beginMove(id cluster.InstanceID, r moveRecord) error {
+	moveRecords.Lock()
+	defer moveRecords.Unlock()
+	at, err := s.at(id)
+	if err != nil {
+		return err
+	}
+	if other, err := s.moveOf(id); err != nil || other.ID != "" && other.ID != r.ID {
+		return cmp.Or(err, errDiskMoving)
+	}
+	return at.saveMove(r)
+}
+
+// endMove removes the record of a move, if the instance still has that one.
+func (s store) endMove(id cluster.InstanceID, move string) error {
+	moveRecords.Lock()
+	defer moveRecords.Unlock()
+	at, err := s.at(id)
+	if err != nil {
+		return err
+	}
+	if r, err := s.moveOf(id); err != nil || r.ID != move {
+		return err
+	}
+	return removeFile(at.moving())
+}
+
+func (r moveRecord) jobKind() string {
+	if r.Merged != "" {
+		return "commit"
+	}
+	return "copy"
 }
 
 // checkNotSwitching refuses to change a guest between PivotDisk and EndDiskMove.
@@ -100,12 +141,17 @@ func (s store) needsBuild(id cluster.InstanceID) bool {
 
 // DiskMoves implements virt.DiskMover.
 func (d *Driver) DiskMoves(context.Context) (map[cluster.InstanceID]string, error) {
-	entries, err := os.ReadDir(d.store.root)
+	return d.store.moves(false)
+}
+
+// moves returns the IDs of either the merges or the other moves.
+func (s store) moves(merges bool) (map[cluster.InstanceID]string, error) {
+	entries, err := os.ReadDir(s.root)
 	moves := map[cluster.InstanceID]string{}
 	for _, e := range entries {
 		id := cluster.InstanceID(e.Name())
-		r, readErr := d.store.moveOf(id)
-		if err = errors.Join(err, readErr); r.ID != "" {
+		r, readErr := s.moveOf(id)
+		if err = errors.Join(err, readErr); r.ID != "" && merges == (r.Merged != "") {
 			moves[id] = r.ID
 		}
 	}

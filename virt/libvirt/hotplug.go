@@ -118,7 +118,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	}
 	has, live := f.live.disk(disk.ID)
 	was, defined := f.defined.disk(disk.ID)
-	release, err := d.openBlocksIf(ctx, f.on && !live, disk)
+	layers, release, err := d.openLayersIf(ctx, f.on && !live, id, disk)
 	if err != nil {
 		return err
 	}
@@ -133,6 +133,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 		return err
 	}
 	element := renderDisk(l, p)
+	useLayers(&element, layers)
 	useIOThread(element, f.live.IOThreads > 0 && f.defined.IOThreads > 0)
 	if disk.Placed && p.domainType != mockDomain {
 		if l.number, _ = cluster.DeviceNumber(l.dev); l.cdrom && l.number >= firstCDROMTarget {
@@ -153,7 +154,7 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err != nil {
 		return err
 	}
-	return d.attach(ctx, f, plug{l.alias, plugPath(disk)}, string(text), f.flags(live, defined))
+	return d.attach(ctx, f, plug{l.alias, append(layers, plugPath(disk))[0]}, string(text), f.flags(live, defined))
 }
 
 // AttachedVolumes implements virt.VolumeLister.

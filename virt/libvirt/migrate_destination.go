@@ -102,14 +102,14 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if l.Sources, err = rbdSources(g.Disks); err != nil {
 		return l, err
 	}
-	release, err := d.openBlocks(ctx, g.Disks...)
-	if err != nil {
-		return l, err
-	}
-	defer release() // They stay while the cluster has the guest arrive here.
 	if err := at.make(g.DiskEpoch); err != nil {
 		return l, err
 	}
+	var release func()
+	if l.Layers, release, err = d.openBlocks(ctx, g.Stamp.Instance, g.Disks...); err != nil {
+		return l, err
+	}
+	defer release() // They stay while the cluster has the guest arrive here.
 	for _, one := range layDisks(g, h, at) {
 		if one.alias == configAlias {
 			l.Config = one.path
@@ -270,10 +270,15 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error 
 	if path == "" {
 		return fmt.Errorf("the destination does not expect disk %q", d.Alias.Name)
 	}
+	if d.Source.Block != nil {
+		if len(l.Layers[id]) == 0 {
+			return fmt.Errorf("the destination has no block device for disk %q", d.Alias.Name)
+		}
+		useLayers(d, l.Layers[id])
+		return nil
+	}
 	if d.Source.File != nil {
 		d.Source.File.File = path
-	} else if d.Source.Block != nil {
-		d.Source.Block.Dev = path
 	} else if err := landRBD(d.Source.Network, l.Sources[id]); err != nil {
 		return fmt.Errorf("read the destination's source of disk %q: %w", d.Alias.Name, err)
 	}
@@ -333,6 +338,11 @@ func restampWhole(all string, s virt.Stamp) (string, error) {
 
 // landingXMLs gives the definitions that the running domain and its stored one get at the destination.
 func (d *Driver) landingXMLs(ctx context.Context, dom rpc.Domain, l virt.Landing) (running, stored string, err error) {
+	for disk, want := range l.Layers {
+		if _, have, err := d.liveLayers(ctx, dom, disk); err != nil || !slices.Equal(have, want) {
+			return "", "", errors.Join(err, fmt.Errorf("the layers of disk %s are being changed", disk))
+		}
+	}
 	for flags, into := range map[rpc.DomainXMLFlags]*string{
 		rpc.DomainXMLMigratable | rpc.DomainXMLSecure:                         &running,
 		rpc.DomainXMLMigratable | rpc.DomainXMLSecure | rpc.DomainXMLInactive: &stored,

@@ -73,6 +73,7 @@ type diskView struct {
 		Bus string `xml:"bus,attr"`
 	} `xml:"target"`
 	Backing struct {
+		Index  string `xml:"index,attr"`
 		Format struct {
 			Type string `xml:"type,attr"`
 		} `xml:"format"`

@@ -50,9 +50,12 @@ found() {
 	[ "$(last "$1" start)" -ge "$2" ] || { echo "it found $(last "$1" start), want $2" && return 1; }
 }
 
+started_between() { [ "$(last "$1" start)" -ge "$2" ] && [ "$(last "$1" start)" -le "$3" ]; }
+
+api() { curl -sS --fail-with-body --cacert "$OS_CACERT" -H "X-Auth-Token: $OS_TOKEN" -H 'Content-Type: application/json' "https://192.0.2.1:8774$1" -d "$2"; }
 on() { kilonova server show "$1" | grep -E "^Host +$2\$"; }
 pool_shows() { kilonova pool show "${2:-array}" | grep -E "$1"; }
-root_of() { kilonova server show "$1" -o json | python3 -c 'import json, sys; print(json.load(sys.stdin)["os-extended-volumes:volumes_attached"][0]["id"])'; }
+root_of() { kilonova server show "$1" | sed -n 's/^Volumes *//p'; }
 
 # volumes prints the logical volumes as LVM finds them in a copy of the LUN's metadata, with no cluster.
 volumes() {
@@ -61,3 +64,4 @@ volumes() {
 	lvs --foreign --devices "$device" --readonly --driverloaded n --noheadings --options lv_name 2>/dev/null
 	losetup --detach "$device"
 }
+layers() { same "$1" "$(volumes | wc -l)"; }

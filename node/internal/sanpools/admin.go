@@ -124,8 +124,8 @@ func (ps *Pools) prove(ctx context.Context, survivor, victim *cluster.Node, wwid
 		on *cluster.Node
 		peer.SANStep
 	}{
+		{victim, peer.SANStep{Step: stepRegister, Key: lost}}, // The reservation must outlast its holder.
 		{survivor, peer.SANStep{Step: stepRegister, Key: kept}},
-		{victim, peer.SANStep{Step: stepRegister, Key: lost}},
 		{victim, peer.SANStep{Step: stepWrite}},
 		{survivor, peer.SANStep{Step: stepPreempt, Key: kept, Victim: lost}},
 		{victim, peer.SANStep{Step: stepShutOut}},

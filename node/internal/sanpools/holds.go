@@ -19,15 +19,22 @@ const (
 
 // hold takes a hold, or changes its mode. It waits for other nodes for at most patience.
 func (p *Pool) hold(ctx context.Context, name string, mode cluster.SANMode, patience time.Duration) (cluster.SANHold, error) {
+	return p.holdFor(ctx, "", name, mode, patience)
+}
+
+// holdFor is hold for a layer of a volume.
+func (p *Pool) holdFor(ctx context.Context, volume cluster.VolumeID, name string, mode cluster.SANMode, patience time.Duration) (cluster.SANHold, error) {
 	for began := time.Now(); ; {
-		want := cluster.SANHold{Pool: p.name, Name: name, Node: p.Node, Mode: mode}
+		want := cluster.SANHold{Pool: p.name, Name: name, Node: p.Node, Mode: mode, Volume: volume}
 		_, changed := p.Cluster.Latest()
 		view, err := p.Cluster.Read(ctx)
 		if err != nil {
 			return want, unavailable("take %s in the pool %s: %v", name, p.name, err)
 		}
 		if have, ok := view.SANHold(p.name, name, p.Node); ok {
-			want.Revision = have.Revision
+			if want.Revision = have.Revision; volume == "" || view.SANArriving(have) { // Clones share a layer.
+				want.Volume = have.Volume
+			}
 		}
 		why, lost := view.SANWait(&want)
 		if why == "" || lost != "" { // A hold that is there already is renewed, which outdates a late release.

@@ -17,7 +17,7 @@ import (
 
 const (
 	// probeEvery is how soon a node notices a path that has lost its key without going down.
-	probeEvery = 15 * time.Second
+	probeEvery = 30 * time.Second
 
 	// Keys begin with "KN" and a letter for their purpose, so that an administrator can tell them apart.
 	nodeKeyPrefix  = "4b4e4e"

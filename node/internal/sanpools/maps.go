@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -30,6 +29,8 @@ type use struct {
 	turn             chan struct{} // has a token while the map or the hold is being changed
 	entered          int           // callers that have the turn or wait for it
 	readers, writers int           // calls of Open that are not released
+	pins             int           // calls of Freeze that are not released
+	yield            func()        // ends the merge that has the turn; nil: none has
 }
 
 // enter waits for the turn of a logical volume. If ctx has ended, it only takes a turn that is free.
@@ -37,7 +38,9 @@ func (p *Pool) enter(ctx context.Context, name string) (u *use, leave func(), er
 	p.mu.Lock()
 	u = cmp.Or(p.uses[name], &use{turn: make(chan struct{}, 1)})
 	p.uses[name] = u
-	u.entered++
+	if u.entered++; u.yield != nil && ctx.Err() == nil {
+		u.yield()
+	}
 	p.mu.Unlock()
 	leave = func() { <-u.turn; p.count(name, u, &u.entered, -1) }
 	select {
@@ -58,7 +61,7 @@ func (p *Pool) enter(ctx context.Context, name string) (u *use, leave func(), er
 func (p *Pool) count(name string, u *use, which *int, by int) (readers, writers int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if *which += by; u.entered+u.readers+u.writers == 0 {
+	if *which += by; u.entered+u.readers+u.writers+u.pins == 0 {
 		delete(p.uses, name)
 	}
 	return u.readers, u.writers
@@ -68,39 +71,11 @@ func (p *Pool) users(name string, u *use) (readers, writers int) {
 	return p.count(name, u, &u.entered, 0)
 }
 
-// Open maps a logical volume, as virt.BlockDevices describes. While it is open for reading, nothing
-// writes to it on any node, unless it is a multiattach volume. A missing one is fs.ErrNotExist.
-func (p *Pool) Open(ctx context.Context, name string, how virt.BlockUse) (release func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
-	defer cancel()
-	lun, err := p.usable(ctx)
-	if err != nil {
-		return nil, err
-	}
-	u, leave, err := p.enter(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
-	mode, mine := cluster.SANWrite, &u.writers
-	if !how.Write {
-		mode, mine = cluster.SANRead, &u.readers
-	}
-	if err := p.checkMode(ctx, name, u, mode); err != nil {
-		return nil, err
-	}
-	if _, err := p.hold(ctx, name, mode, holdWithin); err != nil {
-		return nil, err
-	}
-	v, err := p.find(ctx, name)
-	if err == nil {
-		err = p.mapUpTo(lun, v, min(cmp.Or(how.Bytes, v.Bytes), v.Bytes))
-	}
-	if err != nil {
-		return nil, err
-	}
-	p.count(name, u, mine, 1)
-	return sync.OnceFunc(func() { p.count(name, u, mine, -1) }), nil
+// isUsed reports whether this process uses a logical volume, which a guest may do besides.
+func (p *Pool) isUsed(u *use) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return u.readers+u.writers+u.pins > 0
 }
 
 // checkMode refuses to mix readers and writers on this node.
@@ -129,6 +104,13 @@ func (p *Pool) find(ctx context.Context, name string) (*san.Volume, error) {
 		err = fmt.Errorf("the pool %s has no logical volume %s: %w", p.name, name, fs.ErrNotExist)
 	}
 	return all[name], err
+}
+
+func (p *Pool) paths(chain []*san.Volume) (layers virt.BlockLayers) {
+	for _, v := range chain {
+		layers = append(layers, p.Path(v.Name))
+	}
+	return layers
 }
 
 // mapUpTo leaves a map alone that is open and has that size, because the extents of a volume that is
@@ -165,7 +147,7 @@ func (p *Pool) sweep(ctx context.Context) {
 		slices.Sort(names)
 		for _, name := range slices.Compact(names) {
 			if u, leave, err := p.enter(noWait, name); err == nil {
-				errs = append(errs, p.settle(ctx, name, u))
+				errs = append(errs, p.settle(ctx, name, u, cluster.SANWrite))
 				leave()
 			}
 		}
@@ -176,26 +158,49 @@ func (p *Pool) sweep(ctx context.Context) {
 	}
 }
 
-// settle ends the map and the hold of a logical volume that nothing uses. The caller has its turn.
-func (p *Pool) settle(ctx context.Context, name string, u *use) error {
+// settle ends the map and the hold of a logical volume that nothing uses, and otherwise gives the hold the
+// mode that its users need. One that a guest may write to gets the mode top. The caller has the turn.
+func (p *Pool) settle(ctx context.Context, name string, u *use, top cluster.SANMode) error {
 	view, _ := p.Cluster.Latest()
 	hold, held := view.SANHold(p.name, name, p.Node)
-	if readers, writers := p.users(name, u); readers+writers > 0 || held && view.SANArriving(hold) {
-		return nil
-	}
+	readers, _ := p.users(name, u)
 	open, err := p.mapper.IsOpen(name)
 	switch {
 	case err != nil:
-	case !open:
+		return err
+	case !open && !p.isUsed(u) && !(held && view.SANArriving(hold)):
 		if err = p.mapper.Unmap(name); err == nil && held {
 			err = p.release(ctx, &cluster.ReleaseSAN{Hold: *hold})
 		}
-	case p.fence(view) == "" && (!held || hold.Mode == cluster.SANAlone): // after a crash, or a quorum recovery
-		ctx, cancel := context.WithTimeout(ctx, releaseWithin)
-		defer cancel()
-		_, err = p.hold(ctx, name, cluster.SANWrite, 0)
+		return err
+	case p.fence(view) != "", held && hold.Mode == cluster.SANRead:
+		return nil
+	case held && hold.Mode == cluster.SANWrite && !p.isFrozen(p.lastListing(), name):
+		return nil
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), openWithin)
+	defer cancel()
+	all, err := p.List(ctx) // A hold is missing after a quorum recovery, and exclusive after a change or a crash.
+	if err != nil {
+		return err
+	}
+	if p.isFrozen(all, name) || readers > 0 {
+		top = cluster.SANRead
+	}
+	_, err = p.hold(ctx, name, top, 0)
 	return err
+}
+
+// isFrozen reports whether a layer has another on it, and this node's guest cannot be writing to it. That
+// guest may not have switched to a new layer yet, or may have merged it. If nobody has seen it do the first,
+// the layer stays held for writing until Tidy has merged the two.
+func (p *Pool) isFrozen(all san.Layers, name string) bool {
+	if all[name] == nil {
+		return false
+	}
+	children := all.Children()
+	child := onlyChild(children, all[name])
+	return len(children[name]) > 0 && (child == nil || len(children[child.Name]) > 0 || !p.IsOpen(name))
 }
 
 // CheckIdle returns an error while anything that this node has begun may still write to the LUN.

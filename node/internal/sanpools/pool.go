@@ -42,6 +42,8 @@ type Pool struct {
 	mu     sync.Mutex
 	uses   map[string]*use // by the name of a logical volume
 	health health
+	latest san.Layers // from a recent listing
+	stuck  string     // why Tidy has failed
 
 	// Owned by the check that is under way.
 	scanned, probed time.Time
@@ -90,6 +92,12 @@ func (p *Pool) lastHealth() health {
 	return p.health
 }
 
+func (p *Pool) lastListing() san.Layers {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.latest
+}
+
 // usable returns the LUN, unless the latest check has found a problem.
 func (p *Pool) usable(ctx context.Context) (*san.LUN, error) {
 	select {
@@ -105,7 +113,7 @@ func (p *Pool) usable(ctx context.Context) (*san.LUN, error) {
 }
 
 // List reads the pool's logical volumes from the LUN.
-func (p *Pool) List(ctx context.Context) (map[string]*san.Volume, error) {
+func (p *Pool) List(ctx context.Context) (san.Layers, error) {
 	lun, err := p.usable(ctx)
 	if err != nil {
 		return nil, err
@@ -132,6 +140,7 @@ func (p *Pool) read(ctx context.Context, lun *san.LUN) (san.Contents, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.latest = contents.Volumes
 	p.health.space, p.health.measured = san.Contents{Bytes: contents.Bytes, FreeBytes: contents.FreeBytes}, time.Now()
 	return contents, nil
 }
@@ -230,6 +239,9 @@ func (p *Pool) checkLUN(ctx context.Context, lun *san.LUN) (warning string, err 
 	if err == nil && time.Since(p.lastHealth().measured) > measureEvery {
 		err = p.measure(ctx, lun)
 	}
+	p.mu.Lock()
+	warning = cmp.Or(warning, p.stuck)
+	p.mu.Unlock()
 	if len(down) > 0 {
 		warning = fmt.Sprintf("%d of its %d paths are down (%s)", len(down), len(lun.Paths), strings.Join(slices.Compact(down), ", "))
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -17,9 +18,11 @@ import (
 	"github.com/kilonova/kilonova/internal/san"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/node/internal/cephfence"
+	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/node/internal/sanpools/santest"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const mib = 1 << 20
@@ -33,9 +36,14 @@ type site struct {
 	one, two *sanpools.Pool
 }
 
-func newSite(t *testing.T) *site {
+func newArray(t *testing.T) *site {
 	testenv.Slow(t)
-	s := &site{Array: santest.New(t), t: t}
+	testenv.NeedPrograms(t, "qemu-img", "qemu-io")
+	return &site{Array: santest.New(t, 512*mib), t: t}
+}
+
+func newSite(t *testing.T) *site {
+	s := newArray(t)
 	n := s.Node.Clone()
 	pool, _ := s.Local().Pool("array")
 	n.ID, n.Name, n.Address, n.Voter, n.Host.Traits = "two", "two", "192.0.2.2", cluster.VoterAuto, []string{pool.Trait()}
@@ -46,10 +54,15 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) start(node cluster.NodeID) *sanpools.Pool {
-	pools, _ := s.Start(node)
-	p, _ := pools.Pool("array")
-	s.eventually("the pool is usable", func() error { _, err := p.List(s.t.Context()); return err })
+	p, _ := s.startWith(node, s.Backend)
 	return p
+}
+
+func (s *site) startWith(node cluster.NodeID, c loop.Cluster) (p *sanpools.Pool, stop func()) {
+	pools, stop := s.Start(node, c)
+	p, _ = pools.Pool("array")
+	s.eventually("the pool is usable", func() error { _, err := p.List(s.t.Context()); return err })
+	return p, stop
 }
 
 func (s *site) must(err error) {
@@ -86,10 +99,12 @@ func (s *site) produce(p *sanpools.Pool, name string, content []byte, size int64
 
 func (s *site) read(p *sanpools.Pool, name string) []byte {
 	s.t.Helper()
-	release, err := p.Open(s.t.Context(), name, virt.BlockUse{})
+	layers, release, err := p.Open(s.t.Context(), name, virt.BlockUse{})
 	s.must(err)
 	defer release()
-	content, err := os.ReadFile(p.Path(name))
+	file := filepath.Join(s.t.TempDir(), "raw")
+	s.must(disk.Convert(s.t.Context(), layers[0], disk.Format(layers.Format(0)), file, disk.Raw))
+	content, err := os.ReadFile(file)
 	s.must(err)
 	return content
 }
@@ -126,10 +141,7 @@ func TestProduce_TwoNodesTakeTurns(t *testing.T) {
 // The LUN is full of old data. Neither a new volume nor an added part shows any.
 func TestGrow_ShowsNoOldData(t *testing.T) {
 	s := newSite(t)
-	lun, err := os.OpenFile(s.Device, os.O_WRONLY, 0)
-	s.must(err)
-	_, err = lun.WriteAt(bytes.Repeat([]byte("old!"), 4*mib), 68*mib)
-	s.must(errors.Join(err, lun.Sync(), lun.Close()))
+	s.fillWithOldData()
 	s.must(s.produce(s.one, "v", []byte("new"), mib))
 	s.must(s.two.Grow(t.Context(), "v", allowed, func(string, int64) (int64, error) { return 9 * mib, nil }))
 	if got := s.read(s.one, "v"); len(got) != 9*mib || string(bytes.TrimRight(got, "\x00")) != "new" {
@@ -141,14 +153,14 @@ func TestGrow_ShowsNoOldData(t *testing.T) {
 func TestOpen_KeepsAVolumeFromTheOtherNode(t *testing.T) {
 	s := newSite(t)
 	s.must(s.produce(s.one, "v", nil, mib))
-	release, err := s.one.Open(t.Context(), "v", virt.BlockUse{Write: true})
+	_, release, err := s.one.Open(t.Context(), "v", virt.BlockUse{Write: true})
 	s.must(err)
 	guest, err := os.Open(s.one.Path("v"))
 	s.must(err)
 	release()
 	for what, try := range map[string]func(context.Context) error{
-		"read":      func(ctx context.Context) error { _, err := s.two.Open(ctx, "v", virt.BlockUse{}); return err },
-		"read here": func(ctx context.Context) error { _, err := s.one.Open(ctx, "v", virt.BlockUse{}); return err },
+		"read":      func(ctx context.Context) error { _, _, err := s.two.Open(ctx, "v", virt.BlockUse{}); return err },
+		"read here": func(ctx context.Context) error { _, _, err := s.one.Open(ctx, "v", virt.BlockUse{}); return err },
 		"remove":    func(ctx context.Context) error { return s.two.Remove(ctx, "v", allowed) },
 		"grow":      func(ctx context.Context) error { return s.two.Grow(ctx, "v", allowed, nil) },
 	} {
@@ -160,7 +172,7 @@ func TestOpen_KeepsAVolumeFromTheOtherNode(t *testing.T) {
 	}
 	s.must(guest.Close())
 	s.must(s.two.Remove(t.Context(), "v", allowed))
-	if _, err := s.one.Open(t.Context(), "v", virt.BlockUse{}); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := s.one.Open(t.Context(), "v", virt.BlockUse{}); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the removed volume opens with %v", err)
 	}
 }
@@ -199,13 +211,13 @@ func TestFence_TakesAVolumeFromALostNode(t *testing.T) {
 		})
 	}
 	s.must(s.produce(s.one, "v", nil, mib))
-	release, err := s.one.Open(ctx, "v", virt.BlockUse{Write: true})
+	_, release, err := s.one.Open(ctx, "v", virt.BlockUse{Write: true})
 	s.must(err)
 	old := s.Keys()[lost]
 	s.Must(&cluster.BeginTerm{Term: "t", Leader: "two"})
 	s.Must(&cluster.LoseNode{Node: lost, Term: "t"})
 	runFences("two", s.two)
-	_, err = s.two.Open(ctx, "v", virt.BlockUse{Write: true})
+	_, _, err = s.two.Open(ctx, "v", virt.BlockUse{Write: true})
 	if s.must(err); old == "" || s.Keys()[lost] != "" {
 		t.Fatalf("the keys are %v, and the lost node had %q", s.Keys(), old)
 	}

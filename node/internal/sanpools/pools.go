@@ -117,11 +117,18 @@ func (ps *Pools) Pool(name string) (*Pool, bool) {
 	return ps.pools[record.LUN.ID], true
 }
 
+func (ps *Pools) poolOf(path string) (*Pool, error) {
+	if p, ok := ps.Pool(filepath.Base(filepath.Dir(path))); ok {
+		return p, nil
+	}
+	return nil, fmt.Errorf("%s is in no SAN pool", path)
+}
+
 // OpenBlock implements virt.BlockDevices.
-func (ps *Pools) OpenBlock(ctx context.Context, path string, use virt.BlockUse) (release func(), err error) {
-	p, ok := ps.Pool(filepath.Base(filepath.Dir(path)))
-	if !ok {
-		return nil, fmt.Errorf("open %s: it is in no SAN pool", path)
+func (ps *Pools) OpenBlock(ctx context.Context, path string, use virt.BlockUse) (layers virt.BlockLayers, release func(), err error) {
+	p, err := ps.poolOf(path)
+	if err != nil {
+		return nil, nil, err
 	}
 	return p.Open(ctx, filepath.Base(path), use)
 }

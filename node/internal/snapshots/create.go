@@ -74,7 +74,7 @@ func (t *capture) run(ctx context.Context) error {
 	if err := t.Volumes.CheckRestored(ctx, in); err != nil {
 		return err
 	}
-	m := &volumes.Moment{Driver: t.Driver, Server: in.ID, Request: virt.BackupRequest{Snapshot: true, RequireQuiesce: in.Spec.MustQuiesce()}}
+	m := &volumes.Moment{Driver: t.Driver, Server: in.ID, Keep: true, Request: virt.BackupRequest{Snapshot: true, RequireQuiesce: in.Spec.MustQuiesce()}}
 	defer m.Close()
 	for i, d := range t.snapshot.Disks {
 		t.report.Bytes = append(t.report.Bytes, d.Bytes)

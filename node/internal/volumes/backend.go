@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -96,6 +97,7 @@ type Ref struct {
 	Name    string // unique among the backend's volumes and snapshots
 	Edition uint64 // increases each time the volume is reimaged
 	Secret  []byte // LUKS passphrase; nil if the volume is not encrypted
+	Flat    bool   // several guests may share it, so it gets no qcow2 layers
 	Owner   Ownership
 }
 
@@ -141,6 +143,7 @@ type Backends struct {
 
 	directories func(name string) (Backend, bool) // finds a named directory pool; may be nil
 	san         func(name string) (Backend, bool) // finds a SAN pool; may be nil
+	sanPools    *sanpools.Pools                   // may be nil
 }
 
 // named is the one place where a backend is chosen.

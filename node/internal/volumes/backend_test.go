@@ -90,13 +90,11 @@ func (s subject) create(name, text string) Ref {
 // content returns the size of a source and its bytes without the trailing zeros.
 func (s subject) content(from Source) (string, int, error) {
 	path := filepath.Join(s.TempDir(), "raw")
-	if from.Acquire != nil {
-		release, err := from.Acquire(s.Context())
-		if err != nil {
-			return "", 0, err
-		}
-		defer release()
+	from, release, err := from.Acquired(s.Context())
+	if err != nil {
+		return "", 0, err
 	}
+	defer release()
 	if err := disk.Convert(s.Context(), from.Location, disk.Format(from.Format), path, disk.Raw); err != nil {
 		return "", 0, err
 	}

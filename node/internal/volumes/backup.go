@@ -72,10 +72,10 @@ func (l *Loop) ReadIdle(ctx context.Context, view *cluster.View, d cluster.Plann
 			from, err = b.ReadSnapshot(SnapshotRef{Name: string(d.Snapshot.ID), Format: d.Snapshot.File.Format})
 			from.Encrypted = d.Snapshot.Secret != nil
 		}
-		if err == nil && from.Acquire != nil {
-			release, err = from.Acquire(ctx)
+		if err != nil {
+			return from, release, err
 		}
-		return from, release, err
+		return from.Acquired(ctx)
 	case d.Volume == nil:
 		return from, release, errors.New("only the hypervisor can read a server's own disk")
 	}

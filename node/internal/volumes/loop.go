@@ -87,6 +87,9 @@ func (l *Loop) Run(ctx context.Context) {
 	workers.Go(func() { l.watchGuests(ctx) })
 	sharedWorkers.Go(func() { l.moveDisks(ctx) })
 	sharedWorkers.Go(func() { l.measureSnapshots(ctx) })
+	if l.cfg.Backends.sanPools != nil {
+		sharedWorkers.Go(func() { l.tidyLayers(ctx) })
+	}
 	if l.cfg.Backends.pools != nil {
 		sharedWorkers.Go(func() { l.sweepPools(ctx) })
 	}

@@ -28,6 +28,10 @@ type InstantCopy struct {
 
 	Atomic bool   // Take shows one point in time even while the guest writes
 	Idle   string // the path of a file that is its own copy, for as long as no guest opens it
+
+	Layer *virt.Layer // to which the disk's guest switches at the moment, before Take; nil: it need not
+
+	Finish func(context.Context) error // if not nil, is called after the moment, when no guest waits any more
 }
 
 // Moment fixes the content of several disks at one point in time, for a snapshot, a clone, an image
@@ -38,6 +42,7 @@ type Moment struct {
 	Request virt.BackupRequest          // Add and Take fill in the disks and the callback
 	Also    func(context.Context) error // is called at the moment, if it is not nil
 	Limit   time.Duration               // replaces MomentLimit, if it is not 0
+	Keep    bool                        // each volume's copy stays in its pool, as a snapshot or a clone
 
 	Opened virt.Backup // set by Take: what the hypervisor reads
 
@@ -49,6 +54,9 @@ type Moment struct {
 // Add adds a disk with its instant copy. If that is nil, the hypervisor reads the disk.
 func (m *Moment) Add(d virt.BackupDisk, c *InstantCopy) {
 	if c != nil {
+		if c.Layer != nil {
+			m.Request.Layers = append(m.Request.Layers, virt.Layer{Disk: d.ID, Path: c.Layer.Path, Parent: c.Layer.Parent})
+		}
 		m.instant, m.sources, m.closers = append(m.instant, c), append(m.sources, c.Open), append(m.closers, c.Release)
 		return
 	}
@@ -59,6 +67,16 @@ func (m *Moment) Add(d virt.BackupDisk, c *InstantCopy) {
 
 // Take fixes the content. The error is virt.ErrNotFound if the domain or one of its disks is missing.
 func (m *Moment) Take(ctx context.Context) error {
+	err := m.take(ctx)
+	for _, c := range m.instant {
+		if err == nil && c.Finish != nil {
+			err = c.Finish(ctx)
+		}
+	}
+	return err
+}
+
+func (m *Moment) take(ctx context.Context) error {
 	r := m.Request
 	r.Quiesce, r.Checkpoints, r.Atomic = true, len(m.instant), m.Also == nil
 	for _, c := range m.instant {

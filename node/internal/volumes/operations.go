@@ -59,7 +59,7 @@ func (l *Loop) source(ctx context.Context, view *cluster.View, vol *cluster.Volu
 	if original.Secret != nil && !slices.Equal(original.Secret, vol.Secret) {
 		return from, release, fmt.Errorf("volume %s is encrypted with another passphrase", s.Volume)
 	}
-	return l.read(ctx, original)
+	return l.read(ctx, original, vol.Backend() == original.Backend() && vol.Secret == nil && !vol.Traits.Multiattach)
 }
 
 // removeTemporary deletes the temporary copies that a killed daemon left behind in one
@@ -121,7 +121,7 @@ func (l *Loop) grow(ctx context.Context, view *cluster.View, b Backend, vol *clu
 
 // upload makes an image of a volume.
 func (l *Loop) upload(ctx context.Context, b Backend, vol *cluster.Volume) error {
-	from, release, err := l.read(ctx, vol)
+	from, release, err := l.read(ctx, vol, false)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -26,9 +27,9 @@ func readIdle(ctx context.Context, b Backend, v Ref) (from Source, release func(
 	return from, c.Release, err
 }
 
-// read is readIdle for a volume that a guest may have.
-func (l *Loop) read(ctx context.Context, vol *cluster.Volume) (from Source, release func(), err error) {
-	m, err := l.takeMoment(ctx, "", vol)
+// read is readIdle for a volume that a guest may have. See Moment for keep.
+func (l *Loop) read(ctx context.Context, vol *cluster.Volume, keep bool) (from Source, release func(), err error) {
+	m, err := l.takeMoment(ctx, "", keep, vol)
 	if err != nil {
 		return from, nil, err
 	}
@@ -45,12 +46,12 @@ func gently(ctx context.Context, from Source) context.Context {
 
 // takeMoment fixes the content of some volumes of a server, or of a single volume if server is
 // empty. After a success the caller closes the result.
-func (l *Loop) takeMoment(ctx context.Context, server cluster.InstanceID, all ...*cluster.Volume) (*Moment, error) {
+func (l *Loop) takeMoment(ctx context.Context, server cluster.InstanceID, keep bool, all ...*cluster.Volume) (*Moment, error) {
 	view, err := l.cfg.Cluster.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m := &Moment{Request: virt.BackupRequest{Snapshot: true}}
+	m := &Moment{Request: virt.BackupRequest{Snapshot: true}, Keep: keep}
 	m.Driver, _ = l.cfg.Driver.(virt.Backups)
 	if in, ok := view.Instance(server); ok && in.Node != "" {
 		m.Server, m.Request.RequireQuiesce = server, in.Spec.MustQuiesce()
@@ -69,7 +70,7 @@ func (l *Loop) takeMoment(ctx context.Context, server cluster.InstanceID, all ..
 		err := take()
 		if errors.Is(err, virt.ErrNotFound) && server == "" { // No guest here has it, as the file's lock confirms.
 			m.Close()
-			m = &Moment{}
+			m = &Moment{Keep: keep}
 			return take()
 		}
 		return err
@@ -94,7 +95,13 @@ func (l *Loop) AddVolume(ctx context.Context, m *Moment, vol *cluster.Volume, in
 	if err != nil {
 		return err
 	}
-	c, err := b.InstantCopy(ctx, l.localRef(vol), inUse)
+	c, err := (*InstantCopy)(nil), sanpools.ErrNoLayer
+	if lun, ok := b.(*sanBackend); ok && m.Keep && !vol.Traits.ReadOnly {
+		c, err = lun.freeze(ctx, l.localRef(vol))
+	}
+	if errors.Is(err, sanpools.ErrNoLayer) {
+		c, err = b.InstantCopy(ctx, l.localRef(vol), inUse)
+	}
 	if err == nil {
 		m.Add(virt.BackupDisk{ID: virt.DiskID(vol.ID), Secret: vol.Secret}, c)
 	}

@@ -15,7 +15,7 @@ func refOf(v *cluster.Volume) Ref { return refAt(v, v.File.Place) }
 // refAt identifies the copy of a volume at a place. Each move or replica of a volume has its own
 // place number.
 func refAt(v *cluster.Volume, place uint64) Ref {
-	return Ref{Name: v.FolderAt(place), Secret: v.Secret, Edition: v.File.Edition}
+	return Ref{Name: v.FolderAt(place), Secret: v.Secret, Edition: v.File.Edition, Flat: v.Traits.Multiattach}
 }
 
 // ownedRef is refOf for an operation that changes the volume.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -19,7 +20,7 @@ func (l *Loop) growAttached(ctx context.Context, b Backend, vol *cluster.Volume,
 		return err
 	}
 	if vol.Backend().Kind() == cluster.PoolSAN { // QEMU cannot extend a block device.
-		if err := b.Grow(ctx, l.ownedRef(vol), bytes); err != nil {
+		if err := b.Grow(ctx, l.ownedRef(vol), bytes); err != nil && err != sanpools.ErrGuestMustGrow {
 			return err
 		}
 	}

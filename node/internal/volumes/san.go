@@ -24,8 +24,8 @@ const (
 	importLinger = 10 * time.Second
 )
 
-// sanBackend is the Backend that keeps each volume and each snapshot in a raw logical volume of a SAN
-// pool. A snapshot is a full copy.
+// sanBackend is the Backend that keeps volumes and snapshots in the logical volumes of a SAN pool. Snapshots
+// and clones share qcow2 layers where they can, and are otherwise raw copies.
 type sanBackend struct {
 	pool    *sanpools.Pool
 	imports *sync.Map // the paths that are mapped for an import
@@ -34,6 +34,7 @@ type sanBackend struct {
 // WithSAN returns the backends with the SAN pools added.
 func (all Backends) WithSAN(pools *sanpools.Pools) Backends {
 	imports := new(sync.Map)
+	all.sanPools = pools
 	all.san = func(name string) (Backend, bool) {
 		p, ok := pools.Pool(name)
 		return &sanBackend{p, imports}, ok
@@ -56,10 +57,15 @@ func (b *sanBackend) Create(ctx context.Context, v Ref, from Source, bytes int64
 		}
 	}
 	sized := false
-	if all[name] == nil {
-		err = b.pool.Produce(ctx, name, v.Owner.confirm, func(path string, create func(int64) error) error {
-			return disk.Copy(ctx, from, disk.Target{Location: path, Bytes: bytes, Secret: v.Secret, Create: create})
+	if all.Top(name) == nil {
+		err = b.onFrozen(ctx, from, v.Secret == nil && !v.Flat, func(frozen string) error {
+			return b.pool.Clone(ctx, name, frozen, bytes, v.Owner.confirm)
 		})
+		if errors.Is(err, sanpools.ErrNoLayer) {
+			err = b.pool.Produce(ctx, name, v.Owner.confirm, func(path string, create func(int64) error) error {
+				return disk.Copy(ctx, from, disk.Target{Location: path, Bytes: bytes, Secret: v.Secret, Create: create})
+			})
+		}
 		sized = err == nil && !(from.Encrypted && from.Verbatim(v.Secret))
 	}
 	if !sized && bytes > 0 && (err == nil || errors.Is(err, fs.ErrExist)) {
@@ -84,7 +90,7 @@ func (b *sanBackend) Grow(ctx context.Context, v Ref, bytes int64) error {
 		header = maxLUKSHeader
 	}
 	all, err := b.pool.List(ctx)
-	if err != nil || all[name] != nil && all[name].Bytes >= bytes+header && !b.pool.IsOpen(name) {
+	if top := all.Top(name); err != nil || top != nil && top.Parent == "" && top.Bytes >= bytes+header && !b.pool.IsOpen(top.Name) {
 		return err
 	}
 	return b.pool.Grow(ctx, name, v.Owner.confirm, func(path string, have int64) (int64, error) {
@@ -103,7 +109,7 @@ func (b *sanBackend) Remove(ctx context.Context, name string, owner Ownership) e
 
 func (b *sanBackend) removeMatching(ctx context.Context, name string, owner Ownership, match func(suffix string) bool) error {
 	all, err := b.pool.List(ctx)
-	for one := range all {
+	for _, one := range all.Names() {
 		if suffix, ok := strings.CutPrefix(one, name); ok && (suffix == "" || suffix[0] == '.') && match(suffix) && err == nil {
 			err = b.pool.Remove(ctx, one, owner.confirm)
 		}
@@ -122,7 +128,11 @@ func (b *sanBackend) openForImport(v Ref) error {
 	if _, mapped := b.imports.Load(b.pool.Path(name)); mapped {
 		return nil
 	}
-	release, err := b.pool.Open(context.Background(), name, virt.BlockUse{Write: true}) // It has its own time limit.
+	layers, release, err := b.pool.Open(context.Background(), name, virt.BlockUse{Write: true}) // It has its own time limit.
+	if err == nil && (len(layers) > 1 || layers[0] != b.pool.Path(name)) {
+		release()
+		err = fmt.Errorf("volume %s has had a snapshot, or is a clone", v.Name)
+	}
 	if err == nil {
 		b.imports.Store(b.pool.Path(name), true)
 		time.AfterFunc(importLinger/2, func() { b.imports.Delete(b.pool.Path(name)) })
@@ -136,11 +146,11 @@ func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse bool) (*Insta
 	if inUse {
 		return nil, nil
 	}
-	release, err := b.pool.Open(ctx, logicalVolume(v), virt.BlockUse{})
+	layers, release, err := b.pool.Open(ctx, logicalVolume(v), virt.BlockUse{})
 	if err != nil {
 		return nil, err
 	}
-	content := Source{Location: b.pool.Path(logicalVolume(v)), Format: string(disk.Raw), Encrypted: v.Secret != nil}
+	content := Source{Location: layers[0], Format: layers.Format(0), Encrypted: v.Secret != nil}
 	return &InstantCopy{
 		Take: func(context.Context) error { return nil }, Open: func() (Source, error) { return content, nil }, Release: release, Atomic: true,
 	}, nil
@@ -148,12 +158,16 @@ func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse bool) (*Insta
 
 // KeepSnapshot implements Backend.
 func (b *sanBackend) KeepSnapshot(ctx context.Context, n SnapshotRef, from Source, secret []byte) error {
-	return b.Create(ctx, Ref{Name: n.Name, Secret: secret, Owner: n.Owner}, from, 0)
+	err := b.onFrozen(ctx, from, true, func(frozen string) error { return b.pool.Keep(ctx, n.Name, frozen, n.Owner.confirm) })
+	if errors.Is(err, sanpools.ErrNoLayer) {
+		return b.Create(ctx, Ref{Name: n.Name, Secret: secret, Owner: n.Owner}, from, 0)
+	}
+	return err
 }
 
 // FindSnapshot implements Backend.
 func (b *sanBackend) FindSnapshot(ctx context.Context, name string) (string, error) {
-	if all, err := b.pool.List(ctx); all[name] == nil {
+	if all, err := b.pool.List(ctx); all.Top(name) == nil {
 		return "", err
 	}
 	return string(disk.Raw), nil
@@ -161,9 +175,10 @@ func (b *sanBackend) FindSnapshot(ctx context.Context, name string) (string, err
 
 // ReadSnapshot implements Backend.
 func (b *sanBackend) ReadSnapshot(n SnapshotRef) (Source, error) {
-	return Source{Location: b.pool.Path(n.Name), Format: string(disk.Raw), Acquire: func(ctx context.Context) (func(), error) {
+	acquire := func(ctx context.Context) (virt.BlockLayers, func(), error) {
 		return b.pool.Open(ctx, n.Name, virt.BlockUse{})
-	}}, nil
+	}
+	return Source{Location: b.pool.Path(n.Name), Format: string(disk.Raw), Frozen: true, Acquire: acquire}, nil
 }
 
 // Export implements Backend.

@@ -11,8 +11,8 @@ import (
 func TestSAN_Conformance(t *testing.T) {
 	testenv.Slow(t)
 	testBackend(t, func(t *testing.T) Backend {
-		array := santest.New(t)
-		pools, _ := array.Start(array.Node.ID)
+		array := santest.New(t, 256*mib)
+		pools, _ := array.Start(array.Node.ID, array.Backend)
 		b, err := Backends{}.WithSAN(pools).named("array")
 		if err != nil {
 			t.Fatal(err)

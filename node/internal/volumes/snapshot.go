@@ -45,7 +45,7 @@ func (l *Loop) snapshot(ctx context.Context, view *cluster.View, one *cluster.Vo
 		}
 		all, group = append(all, vol), append(group, newSnapshot{l.snapshotRef(n), backend, vol.Secret})
 	}
-	err := keepTogether(ctx, group, func() (*Moment, error) { return l.takeMoment(ctx, server, all...) })
+	err := keepTogether(ctx, group, func() (*Moment, error) { return l.takeMoment(ctx, server, true, all...) })
 	reports := make([]cluster.SnapshotReport, len(members))
 	for i, n := range members {
 		reports[i] = cluster.SnapshotReport{ID: n.ID, Generation: n.Generation, Format: group[i].Format}

@@ -1,5 +1,6 @@
 // Package santest is a SAN for tests: real LVM on a loop device, more loop devices in place of the device
-// mapper, and reservations that are only recorded. It needs root.
+// mapper, and reservations that are only recorded. A volume with several extents is mapped as a copy, which
+// is written back when the map ends. It needs root.
 package santest
 
 import (
@@ -23,27 +24,30 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 	"github.com/kilonova/kilonova/internal/san"
 	"github.com/kilonova/kilonova/internal/testenv"
+	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/sanpools"
 )
 
-// Array is a cluster with the pool "array", on a LUN of 256 MiB.
+// Array is a cluster with the pool "array".
 type Array struct {
 	*resttest.Cloud
 	Device string
 
-	t    *testing.T
+	t    testing.TB
 	mu   sync.Mutex
 	keys map[cluster.NodeID]string
+
+	hosts map[cluster.NodeID]*host
 }
 
-// New returns an array whose pool no node has formatted yet.
-func New(t *testing.T) *Array {
+// New returns an array with a LUN of so many bytes, which no node has formatted yet.
+func New(t testing.TB, bytes int64) *Array {
 	testenv.NeedRoot(t)
 	testenv.NeedPrograms(t, "lvm", "losetup")
 	t.Setenv("LVM_SYSTEM_DIR", t.TempDir()) // LVM saves its backups there.
 	file := filepath.Join(t.TempDir(), "lun")
-	a := &Array{Cloud: resttest.NewCloud(t), t: t, keys: map[cluster.NodeID]string{}}
-	err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 256<<20))
+	a := &Array{Cloud: resttest.NewCloud(t), t: t, keys: map[cluster.NodeID]string{}, hosts: map[cluster.NodeID]*host{}}
+	err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, bytes))
 	if err == nil {
 		a.Device, err = losetup("--find", "--show", file)
 	}
@@ -63,21 +67,25 @@ func losetup(args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// Start runs a node's pools until stop is called or the test ends.
-func (a *Array) Start(node cluster.NodeID) (pools *sanpools.Pools, stop func()) {
-	h := &host{array: a, node: node, dir: a.t.TempDir()}
-	pools = sanpools.New(sanpools.Config{Node: node, ClusterID: "c1", Dir: a.t.TempDir(), Cluster: a.Backend, Host: h,
+// Start runs a node's pools until stop is called or the test ends. The node's maps outlast that.
+func (a *Array) Start(node cluster.NodeID, c loop.Cluster) (pools *sanpools.Pools, stop func()) {
+	h := a.hosts[node]
+	if h == nil {
+		h = &host{array: a, node: node, dir: a.t.TempDir(), data: a.t.TempDir()}
+		a.hosts[node] = h
+		a.t.Cleanup(func() {
+			for _, name := range h.Names() {
+				_ = h.detach(name)
+			}
+		})
+	}
+	pools = sanpools.New(sanpools.Config{Node: node, ClusterID: "c1", Dir: h.data, Cluster: c, Host: h,
 		Report: func(context.Context, cluster.PoolStatus) {}, Log: slog.New(slog.NewTextHandler(a.t.Output(), nil))})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { pools.Run(ctx) })
 	stop = func() { cancel(); wg.Wait() }
-	a.t.Cleanup(func() {
-		stop()
-		for _, name := range h.Names() {
-			_ = h.detach(name)
-		}
-	})
+	a.t.Cleanup(stop)
 	return pools, stop
 }
 
@@ -86,7 +94,9 @@ type host struct {
 	sanpools.Host
 	array *Array
 	node  cluster.NodeID
-	dir   string
+	dir   string   // of the maps
+	data  string   // the node's own directory
+	maps  sync.Map // the extents, by name
 }
 
 func (h *host) Open(_ context.Context, wwid string) (*san.LUN, error) {
@@ -98,17 +108,38 @@ func (h *host) Reservations(*san.LUN, san.Guard) sanpools.Reservations { return 
 func (h *host) Path(name string) string                                { return filepath.Join(h.dir, name) }
 
 func (h *host) Map(name, lun string, extents []san.Extent) error {
-	if len(extents) != 1 {
-		return fmt.Errorf("a loop device cannot join %d extents", len(extents))
+	if old, ok := h.maps.Load(name); ok && slices.Equal(old.([]san.Extent), extents) {
+		return nil
 	}
-	if err := h.detach(name); err != nil {
-		return err
+	err := h.detach(name)
+	args := []string{"--direct-io=on", fmt.Sprint("--offset=", extents[0].Offset), fmt.Sprint("--sizelimit=", extents[0].Length), lun}
+	if err == nil && len(extents) > 1 {
+		args, err = []string{filepath.Join(h.data, name)}, h.copyExtents(name, extents, false)
 	}
-	device, err := losetup("--find", "--show", "--direct-io=on", fmt.Sprint("--offset=", extents[0].Offset), fmt.Sprint("--sizelimit=", extents[0].Length), lun)
 	if err != nil {
 		return err
 	}
+	device, err := losetup(append([]string{"--find", "--show"}, args...)...)
+	if err != nil {
+		return err
+	}
+	h.maps.Store(name, extents)
 	return os.Symlink(device, h.Path(name))
+}
+
+// copyExtents copies a volume to its file, or back, past the cache of the LUN.
+func (h *host) copyExtents(name string, extents []san.Extent, back bool) (err error) {
+	var at int64
+	for _, e := range extents {
+		from, to, skip, seek, direct := h.array.Device, filepath.Join(h.data, name), e.Offset, at, "iflag=direct"
+		if back {
+			from, to, skip, seek, direct = to, from, seek, skip, "oflag=direct"
+		}
+		err = errors.Join(err, exec.Command("dd", "if="+from, "of="+to, "bs=1M", fmt.Sprint("skip=", skip), fmt.Sprint("seek=", seek), fmt.Sprint("count=", e.Length),
+			direct, "iflag=skip_bytes,count_bytes", "oflag=seek_bytes", "conv=notrunc").Run())
+		at += e.Length
+	}
+	return err
 }
 
 func (h *host) detach(name string) error {
@@ -117,6 +148,9 @@ func (h *host) detach(name string) error {
 		return nil
 	}
 	_, err = losetup("--detach", device)
+	if old, _ := h.maps.LoadAndDelete(name); len(old.([]san.Extent)) > 1 {
+		err = errors.Join(err, h.copyExtents(name, old.([]san.Extent), true))
+	}
 	return errors.Join(err, os.Remove(h.Path(name)))
 }
 
