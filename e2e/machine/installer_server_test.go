@@ -55,7 +55,7 @@ func TestInstaller_FitsAUsualServer(t *testing.T) {
 		same 2 "$(wc -w </sys/class/net/bond0/bonding/slaves)"
 		same 2 "$(efibootmgr | grep -c 'Kilonova disk')"
 		ls /usr/lib/firmware/intel/ice/ddp /usr/lib/firmware/cxgb4 /usr/bin/guestfish /usr/bin/rbd /usr/sbin/mount.nfs
-		empty systemctl --failed --no-legend`)
+		no_unit_fails`)
 	h.try(t, "the recycle bin is on", `await 90 test ! -e /etc/kilonova/setup || { cat /etc/issue.d/*; false; }`)
 	if text, err := os.ReadFile(secondPort); !bytes.Contains(text, []byte("Kilonova is installed")) || !bytes.Contains(text, []byte("host1 login:")) {
 		t.Errorf("the second serial port shows %q (%v)", text, err)

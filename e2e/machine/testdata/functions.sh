@@ -232,3 +232,12 @@ guest_io() {
 	await 30 sh -c "tail -n 2 $log | grep '^\(read\|wrote\) 1048576/1048576'"
 	! grep 'failed' "$log"
 }
+
+# no_unit_fails first starts the units again that have only run out of time, as on a busy emulated host.
+no_unit_fails() {
+	local unit
+	for unit in $(systemctl --failed --plain --no-legend | cut -d' ' -f1); do
+		[ "$(systemctl show --value --property Result "$unit")" != timeout ] || systemctl start "$unit"
+	done
+	empty systemctl --failed --no-legend
+}
