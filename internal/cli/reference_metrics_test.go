@@ -132,7 +132,11 @@ func TestReference_MetricsPageIsCurrent(t *testing.T) {
 	c.furnish()
 	c.must("server create web --image debian --flavor small --network lan --wait")
 	c.scheduleBackups()
-	all := c.scrape()
+	var all map[string]metric
+	waitUntil(t, "the node has reported its pool", func() bool { // That can follow the server by some seconds.
+		all = c.scrape()
+		return all["kilonova_pool_used_bytes"].kind != ""
+	})
 	for _, name := range declaredMetrics(t) {
 		if _, ok := all[name]; !ok {
 			t.Errorf("the node does not export %s: make this test cause the event that it counts", name)
