@@ -2,7 +2,6 @@ package san
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,7 +61,8 @@ func (g Group) lvm(ctx context.Context, changes bool, command string, args ...st
 		args = append(args, "--readonly")
 	}
 	config := fmt.Sprintf(`devices{filter=["a|.*|"] global_filter=["a|.*|"] hints="none" issue_discards=0 obtain_device_list_from_udev=0} `+
-		`global{activation=0 use_lvmlockd=0 metadata_read_only=%d system_id_source="lvmlocal"} local{system_id=%q} backup{archive=0 backup=%d}`,
+		`global{activation=0 use_lvmlockd=0 metadata_read_only=%d system_id_source="lvmlocal"} local{system_id=%q} backup{archive=0 backup=%d} `+
+		`report{aligned=0 prefixes=0 columns_as_rows=0 compact_output=0 compact_output_cols="" list_item_separator=","} log{prefix="" command_names=0 report_command_log=0}`,
 		readOnly, groupPrefix+g.Cluster, 1-readOnly)
 	out, err := run(ctx, guard, "lvm", slices.Concat([]string{command, "--devices", g.Device, "--config", config}, args)...)
 	if err != nil && strings.Contains(strings.ToLower(err.Error()), "insufficient free") {
@@ -76,22 +76,22 @@ func (g Group) change(ctx context.Context, command string, args ...string) error
 	return err
 }
 
-// report returns the rows of a report in JSON.
-func (g Group) report(ctx context.Context, command, fields string, args ...string) ([]map[string]string, error) {
-	out, err := g.lvm(ctx, false, command, append(args, "--reportformat", "json", "--units", "b", "--nosuffix", "--options", fields)...)
-	var got struct {
-		Report []map[string][]map[string]string
+// report returns the rows of a report, each with the fields in their given order. No name or tag has the separator.
+func (g Group) report(ctx context.Context, fields string, args ...string) (rows [][]string, err error) {
+	out, err := g.lvm(ctx, false, "pvs", append(args, "--reportformat", "basic", "--noheadings", "--separator", "|",
+		"--units", "b", "--nosuffix", "--options", fields, g.Device)...)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = json.Unmarshal([]byte(out), &got)
-	}
-	var rows []map[string]string
-	for _, section := range got.Report {
-		for _, some := range section {
-			rows = append(rows, some...)
+	columns := strings.Count(fields, ",") + 1
+	for line := range strings.Lines(out) {
+		row := strings.Split(strings.TrimSpace(line), "|")
+		if len(row) != columns {
+			return nil, fmt.Errorf("lvm has printed the unexpected line %q", line)
 		}
+		rows = append(rows, row)
 	}
-	return rows, err
+	return rows, nil
 }
 
 // Format creates the group on a LUN without a signature, or finishes that.
@@ -105,8 +105,8 @@ func (g Group) Format(ctx context.Context, pool, wwid string) error {
 	if err != nil {
 		return err
 	}
-	rows, err := g.report(ctx, "pvs", "vg_name", g.Device)
-	if err != nil || len(rows) == 1 && rows[0]["vg_name"] == g.Name() {
+	rows, err := g.report(ctx, "vg_name")
+	if err != nil || len(rows) == 1 && rows[0][0] == g.Name() {
 		return err
 	}
 	return g.change(ctx, "vgcreate", "--physicalextentsize", "4m", "--setautoactivation", "n",
@@ -120,14 +120,15 @@ func (g Group) CheckBlank(ctx context.Context, wwid string) error {
 		return err
 	}
 	what := "it has the signature " + strings.Join(slices.Compact(found), " and ")
-	if rows, _ := g.report(ctx, "pvs", "vg_name,vg_systemid,vg_tags", "--foreign", g.Device); len(rows) == 1 {
-		owner, ours := strings.CutPrefix(rows[0]["vg_systemid"], groupPrefix)
-		switch pool := tagged(rows[0]["vg_tags"], "pool="); {
-		case !ours && rows[0]["vg_name"] != "":
-			what = "it has the LVM volume group " + rows[0]["vg_name"]
+	if rows, _ := g.report(ctx, "vg_name,vg_systemid,vg_tags", "--foreign"); len(rows) == 1 {
+		group, tags := rows[0][0], rows[0][2]
+		owner, ours := strings.CutPrefix(rows[0][1], groupPrefix)
+		switch pool := tagged(tags, "pool="); {
+		case !ours && group != "":
+			what = "it has the LVM volume group " + group
 		case !ours:
-		case tagged(rows[0]["vg_tags"], "wwid=") != wwid:
-			what = "it is a clone of the LUN " + tagged(rows[0]["vg_tags"], "wwid=") + ", with the pool " + pool
+		case tagged(tags, "wwid=") != wwid:
+			what = "it is a clone of the LUN " + tagged(tags, "wwid=") + ", with the pool " + pool
 		case owner != g.Cluster:
 			what = "it has the pool " + pool + " of another Kilonova cluster"
 		default:
@@ -148,31 +149,44 @@ func tagged(tags, prefix string) string {
 
 // List reads the metadata. It may fail while another host changes that, but never shows half a change.
 func (g Group) List(ctx context.Context) (Contents, error) {
-	rows, err := g.report(ctx, "pvs", "pv_uuid,pv_count,pe_start,vg_size,vg_free,vg_extent_size,pvseg_start,pvseg_size,lv_name,lv_tags,segtype,seg_start",
-		"--segments", "--sort", "lv_name,seg_start", g.Device)
+	const (
+		uuid = iota
+		devices
+		firstExtentAt
+		groupBytes
+		freeBytes
+		bytesPerExtent
+		startOnDevice // in extents
+		length        // in extents
+		name
+		tags
+		kind
+		startInVolume // in bytes
+	)
+	rows, err := g.report(ctx, "pv_uuid,pv_count,pe_start,vg_size,vg_free,vg_extent_size,pvseg_start,pvseg_size,lv_name,lv_tags,segtype,seg_start",
+		"--segments", "--sort", "lv_name,seg_start")
 	if err == nil && len(rows) == 0 {
 		err = errors.New("the LUN has no volume group")
 	}
-	c := Contents{Volumes: Layers{}}
-	for _, row := range rows {
-		n := func(field string) int64 { value, _ := strconv.ParseInt(row[field], 10, 64); return value }
-		if strings.ReplaceAll(row["pv_uuid"], "-", "") != g.Label() || n("pv_count") != 1 || n("vg_extent_size") != extentBytes {
+	c := Contents{Volumes: make(Layers, len(rows))}
+	for i, row := range rows {
+		n := func(field int) int64 { value, _ := strconv.ParseInt(row[field], 10, 64); return value }
+		if row[uuid] != rows[0][uuid] || i == 0 && strings.ReplaceAll(row[uuid], "-", "") != g.Label() || n(devices) != 1 || n(bytesPerExtent) != extentBytes {
 			return c, errors.New("the LUN does not have the pool's volume group, or other devices were added to that")
 		}
-		name := row["lv_name"]
-		if c.Bytes, c.FreeBytes = n("vg_size"), n("vg_free"); name == "" || row["segtype"] != "linear" {
+		if c.Bytes, c.FreeBytes = n(groupBytes), n(freeBytes); row[name] == "" || row[kind] != "linear" {
 			continue
 		}
-		v := c.Volumes[name]
+		v := c.Volumes[row[name]]
 		if v == nil {
-			v = &Volume{Name: name, Role: roleOf(name, row["lv_tags"]), tags: strings.Split(row["lv_tags"], ",")}
-			v.Bytes, _ = strconv.ParseInt(tagged(row["lv_tags"], bytesTag), 10, 64)
+			v = &Volume{Name: row[name], Role: roleOf(row[name], row[tags]), tags: strings.Split(row[tags], ",")}
+			v.Bytes, _ = strconv.ParseInt(tagged(row[tags], bytesTag), 10, 64)
 		}
-		if n("seg_start") != v.Allocated() {
-			return c, fmt.Errorf("the logical volume %s is not linear", name)
+		if n(startInVolume) != v.Allocated() {
+			return c, fmt.Errorf("the logical volume %s is not linear", v.Name)
 		}
-		v.Extents = append(v.Extents, Extent{n("pe_start") + n("pvseg_start")*extentBytes, n("pvseg_size") * extentBytes})
-		c.Volumes[name] = v
+		v.Extents = append(v.Extents, Extent{n(firstExtentAt) + n(startOnDevice)*extentBytes, n(length) * extentBytes})
+		c.Volumes[v.Name] = v
 	}
 	c.Volumes.skipMerged()
 	return c, err
