@@ -169,6 +169,7 @@ func (s *sanSite) moveAndBackUp(t *testing.T) {
 		for pool in array local array; do kilonova server move-disks app --pool $pool; writes app; done
 		same 0 $(last app start)`)
 	s.step(t, "it is backed up and restored", `
+		unset KILONOVA_DATA_DIR; OS_AUTH_URL=https://192.0.2.11:8774/identity/v3 # The witness lacks the directory.
 		kilonova backup target add nas --dir /srv/shared
 		count=$(last app count); kilonova backup create --server app --name one
 		kilonova backup restore one --name restored --yes; found restored $count
@@ -178,7 +179,9 @@ func (s *sanSite) moveAndBackUp(t *testing.T) {
 		kilonova server migrate app --host host2 --yes $wait; kilonova server confirm app $wait; on app host2; found app $count
 		kilonova server delete $wait app`)
 	s.step(t, "a disk is imported", `
-		kilonova import run guest.raw --disk-bus virtio --flavor tiny --pool array --name imported; writes imported
+		echo "<domain type='kvm'><name>old</name><memory unit='MiB'>64</memory><vcpu>1</vcpu><os><type arch='x86_64'>hvm</type></os><devices>
+			<disk type='file' device='disk'><driver type='raw'/><source file='$site/guest.raw'/><target dev='vda' bus='virtio'/></disk></devices></domain>" >old.xml
+		kilonova import run old.xml --flavor tiny --pool array --name imported; writes imported
 		kilonova server delete $wait imported
 		for volume in $(kilonova volume list --columns id --no-header); do await 300 kilonova volume delete $volume; done`)
 }
@@ -189,11 +192,16 @@ func (s *sanSite) changeLUNs(t *testing.T) {
 		refused 'is a clone of the LUN' kilonova pool add clone --san $(lun 3)
 		kilonova volume create --size 1 --pool array $wait beside; kilonova volume delete beside`)
 	s.step(t, "a LUN with sectors of 4 KiB boots a guest", `
-		truncate --size 3G lun4; add_lun 4 --blocksize 4096
+		mkdir thin; mount -t tmpfs -o size=300M thin thin; truncate --size 3G thin/lun4; ln -s thin/lun4 .; add_lun 4 --blocksize 4096
 		kilonova pool add native --san $(lun 4); await 120 pool_shows '^Status +ready' native
-		kilonova server create --image counter --flavor tiny --network none --pool native $wait big; writes big
-		refused 'of the 3 GiB needed' kilonova volume create --size 3 --pool native too-large
-		kilonova server delete $wait big`)
+		kilonova server create --image counter --flavor tiny --network none --pool native --host host2 $wait big; writes big
+		refused 'of the 3 GiB needed' kilonova volume create --size 3 --pool native too-large`)
+	s.step(t, "it pauses while the array is full, and loses no write", `
+		kilonova server pause $wait big; kilonova snapshot create big one # Its next write needs new space.
+		refused 'No space left' dd if=/dev/zero of=thin/filler bs=1M
+		kilonova server unpause big; await 180 shows host2 'the pool native: guests are paused'
+		count=$(last big count); sleep 10; same $count $(last big count)
+		rm thin/filler; writes big; same 0 $(last big start); kilonova server delete $wait big`)
 	s.step(t, "that pool grows with its LUN, and is removed", `
 		truncate --size 6G lun4; array --op update --mode logicalunit --tid 1 --lun 4 --params online=0,path=$site/lun4,online=1
 		kilonova pool grow native; await 120 pool_shows '^Size +5\.9' native

@@ -177,3 +177,10 @@ func withLayers(text string, all map[virt.DiskID]virt.BlockLayers, save func(str
 type closerFunc func()
 
 func (f closerFunc) Close() error { f(); return nil }
+
+// BlockObserver is an optional interface of Config.Blocks.
+type BlockObserver interface {
+	// BlockFailed says that a guest was paused because of an error of the disk with that path, which may
+	// be no block device. It must not block.
+	BlockFailed(path string)
+}

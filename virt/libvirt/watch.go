@@ -154,6 +154,9 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 			}
 			if m, ok := e.(*rpc.DomainEventCallbackIOErrorMsg); ok {
 				d.crash.failed.Store(instanceID(m.Msg.Dom.UUID), true)
+				if blocks, ok := d.cfg.Blocks.(BlockObserver); ok {
+					blocks.BlockFailed(m.Msg.SrcPath)
+				}
 			}
 		case <-tick.C:
 			if err := ping(ctx, k); err != nil {

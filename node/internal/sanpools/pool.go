@@ -26,6 +26,9 @@ const (
 	// hungAfter outlasts the time in which iSCSI and multipath notice a dead path with their defaults.
 	hungAfter = 30 * time.Second
 
+	// failureLasts outlasts the time between two attempts of a guest that a failed request has paused.
+	failureLasts = 30 * time.Second
+
 	listAttempts = 3
 )
 
@@ -44,6 +47,7 @@ type Pool struct {
 	health health
 	latest san.Layers // from a recent listing
 	stuck  string     // why Tidy has failed
+	failed time.Time  // when a guest's request has last failed
 
 	// Owned by the check that is under way.
 	scanned, probed time.Time
@@ -240,6 +244,9 @@ func (p *Pool) checkLUN(ctx context.Context, lun *san.LUN) (warning string, err 
 		err = p.measure(ctx, lun)
 	}
 	p.mu.Lock()
+	if time.Since(p.failed) < failureLasts {
+		warning = "guests are paused because the array fails their requests, as a thin one does when it is full"
+	}
 	warning = cmp.Or(warning, p.stuck)
 	p.mu.Unlock()
 	if len(down) > 0 {
