@@ -283,7 +283,7 @@ func (h *Hypervisor) validate() error {
 	if h.Driver != "libvirt" && h.Driver != "sim" {
 		return fmt.Errorf("--driver %q is not libvirt or sim", h.Driver)
 	}
-	if s := h.Sim; h.Driver == "sim" && (s.VCPUs < 1 || s.MemoryMiB < 1 || s.DiskGiB < 1 || s.BootDelay < 0) {
+	if s := h.Sim; h.Simulated() && (s.VCPUs < 1 || s.MemoryMiB < 1 || s.DiskGiB < 1 || s.BootDelay < 0) {
 		return errors.New("--sim-vcpus, --sim-memory-mib and --sim-disk-gib must be above 0, and --sim-boot-delay must not be negative")
 	}
 	if s := h.Sim; s.Cells < 0 || s.Cells > cluster.MaxHostCells || s.GPUs < 0 || s.GPUs > 128 || s.HugePages < 0 || s.HugePages > s.MemoryMiB/2/int64(max(1, s.Cells)) {

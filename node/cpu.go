@@ -35,7 +35,7 @@ func (h *Hypervisor) validateCPU() error {
 	default:
 		return fmt.Errorf("--cpu-mode %q is not auto, host-model, host-passthrough, custom or maximum", mode)
 	}
-	if h.Driver == "sim" {
+	if h.Simulated() {
 		return h.simPlatform().Describe(&virt.Host{})
 	}
 	return nil

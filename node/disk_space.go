@@ -77,7 +77,7 @@ func (n *node) anotherIsFull() bool {
 // raftReserve returns the bytes that are set aside for the Raft log. Simulated nodes get few, because
 // hundreds of them may share one disk.
 func (c *Config) raftReserve() int64 {
-	if c.Hypervisor.Driver == "sim" {
+	if c.Hypervisor.Simulated() {
 		return 4 << 20
 	}
 	return 128 << 20

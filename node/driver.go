@@ -17,13 +17,16 @@ const (
 	simSockets = "sim"      // its sockets
 )
 
+// Simulated reports whether the host is only simulated, so that the node must leave the real one alone.
+func (h *Hypervisor) Simulated() bool { return h.Driver == "sim" }
+
 // openDriver makes the hypervisor driver that the configuration names.
 func openDriver(cfg *Config, dir *dataDir, clusterID, boot string, blocks virt.BlockDevices) (virt.Driver, error) {
 	if cfg.Witness {
 		return sim.New(sim.Config{Host: virt.Host{CPU: virt.CPU{Count: 1, Sockets: 1, Cores: 1, Threads: 1}}, File: dir.file(simFile), Sockets: dir.file(simSockets), HostBoot: boot})
 	}
 	h := cfg.Hypervisor
-	if h.Driver == "sim" {
+	if h.Simulated() {
 		bridges := map[string]bool{}
 		for _, b := range cfg.Bridges {
 			bridges[b] = true // a simulated host has every bridge that it is told of

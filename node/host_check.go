@@ -52,7 +52,7 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		add("connection to the cluster", true, checkMemberPorts(ctx, member))
 	}
 	add("clock", false, checkClock())
-	if cfg.Witness || cfg.Hypervisor.Driver == "sim" {
+	if cfg.Witness || cfg.Hypervisor.Simulated() {
 		return all
 	}
 	for _, p := range hostPrograms {

@@ -164,7 +164,7 @@ func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot strin
 	cfg := lease.Config{Node: n.id.Node, Cluster: n.state, Driver: driver, Board: board, Boot: boot, Log: n.cfg.Log}
 	cfg.Peers = n.transport.client
 	cfg.Guests, _ = driver.(lease.Guests)
-	if n.cfg.Hypervisor.Driver != "sim" {
+	if !n.cfg.Hypervisor.Simulated() {
 		cfg.Guests = lease.Processes(procDir)
 		cfg.Watch = (&watchdog{board: board, log: n.dir.file("watchdog.log")}).run
 		// A former build may have armed one that cannot be disarmed, and since then it has to be fed until the machine is booted: the board is gone then, too.
@@ -178,7 +178,7 @@ func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot strin
 
 // leaseFileDir is the directory of the lease file, which this node shares with its watchdog.
 func (n *node) leaseFileDir() string {
-	if os.Geteuid() == 0 && n.cfg.Hypervisor.Driver != "sim" {
+	if os.Geteuid() == 0 && !n.cfg.Hypervisor.Simulated() {
 		return filepath.Join(runtimeDir, string(n.id.Node))
 	}
 	return n.dir.file("lease")

@@ -14,7 +14,7 @@ func (killingLease) Kill(id cluster.InstanceID) error { return lease.KillGuest(p
 
 // guestLease returns the lease as the reconciler uses it.
 func (n *node) guestLease(h *lease.Holder) reconcile.Lease {
-	if n.cfg.Hypervisor.Driver == "sim" {
+	if n.cfg.Hypervisor.Simulated() {
 		return h
 	}
 	return killingLease{h}

@@ -47,7 +47,7 @@ type networking struct {
 // its record, and attaches guests directly to provider bridges.
 func (n *node) openNetworking() *networking {
 	w := &networking{changed: make(chan struct{}, 1), latest: n.state.Latest}
-	simulated := n.cfg.Hypervisor.Driver == "sim"
+	simulated := n.cfg.Hypervisor.Simulated()
 	if n.cfg.Witness || simulated && !n.cfg.Hypervisor.Sim.Networks {
 		w.without.Ready, w.without.HAProxy = !n.cfg.Witness, !n.cfg.Witness
 		return w

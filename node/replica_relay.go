@@ -40,7 +40,7 @@ type relayOrder struct {
 // startRelay hands the mirrors of this node's guests to a process that outlives the daemon, and
 // returns when that listens.
 func (n *node) startRelay(disks []mirror.RelayedDisk) error {
-	if len(disks) == 0 || n.cfg.Hypervisor.Driver == "sim" { // Simulated guests end with the daemon.
+	if len(disks) == 0 || n.cfg.Hypervisor.Simulated() { // Simulated guests end with the daemon.
 		return nil
 	}
 	order := relayOrder{DataDir: n.dir.path, Disks: disks, Addresses: map[cluster.NodeID]string{}, DataAddress: n.cfg.DataAddress}

@@ -22,7 +22,7 @@ func (n *node) runRollHooks(ctx context.Context) {
 	}
 	(&roll.Agent{
 		Node: n.id.Node, Cluster: n.state, Hooks: n.hooksDir(), Dir: n.dir.file("roll"), Boot: boot,
-		Simulated: n.cfg.Hypervisor.Driver == "sim", System: system, Log: n.cfg.Log,
+		Simulated: n.cfg.Hypervisor.Simulated(), System: system, Log: n.cfg.Log,
 	}).Run(ctx)
 }
 
@@ -32,7 +32,7 @@ func (n *node) hooksDir() string { return absolute(cmp.Or(n.cfg.Hypervisor.Hooks
 // root in its data directory.
 func (n *node) hostSystem() *hostsystem.Host {
 	h := &hostsystem.Host{Staging: absolute(n.dir.file("packages")), Consent: n.hooksDir() + "/allow-uploads"}
-	if n.cfg.Hypervisor.Driver == "sim" {
+	if n.cfg.Hypervisor.Simulated() {
 		root := absolute(n.dir.file("system"))
 		if _, err := os.Stat(root + "/etc/apt/apt.conf"); err == nil {
 			h.Root = root

@@ -16,7 +16,7 @@ func (n *node) openSAN() *sanpools.Pools {
 		Node: n.id.Node, ClusterID: n.id.ClusterID, Dir: n.dir.file(sanPoolsDir), Cluster: n.state, Peers: n.transport.bulk, Log: n.cfg.Log,
 		Report: func(ctx context.Context, s cluster.PoolStatus) { n.host.inventory.pools.Report(ctx, s) },
 	}
-	if !n.cfg.Witness && n.cfg.Hypervisor.Driver != "sim" {
+	if !n.cfg.Witness && !n.cfg.Hypervisor.Simulated() {
 		c.Host = sanpools.Linux{}
 	}
 	return sanpools.New(c)

@@ -29,7 +29,7 @@ type poolMonitors struct {
 func (n *node) openDirectories(files *volume.Store) (*shareddir.Monitor, *shareddir.Pools) {
 	shared := shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log})
 	return shared, shareddir.NewPools(shareddir.PoolsConfig{
-		Node: n.id.Node, ClusterID: n.id.ClusterID, DataDir: n.dir.path, Simulated: n.cfg.Hypervisor.Driver == "sim",
+		Node: n.id.Node, ClusterID: n.id.ClusterID, DataDir: n.dir.path, Simulated: n.cfg.Hypervisor.Simulated(),
 		Cluster: n.state, Shared: shared, Peers: n.transport.bulk, Log: n.cfg.Log,
 	})
 }

@@ -22,7 +22,7 @@ var (
 // watchDisks manages the host's disks only in a systemd service, since systemd makes the mounts.
 func (n *node) watchDisks(s *servers) *storagewatch.Disks {
 	_, err := os.Stat("/run/systemd/system") // See sd_booted(3).
-	host := hostdisk.Local(err == nil && os.Getenv("NOTIFY_SOCKET") != "" && n.cfg.Hypervisor.Driver != "sim")
+	host := hostdisk.Local(err == nil && os.Getenv("NOTIFY_SOCKET") != "" && !n.cfg.Hypervisor.Simulated())
 	disks := &storagewatch.Disks{Host: host, Node: n.id.Node, DataDir: n.dir.path, SharedDir: n.cfg.SharedDir, Cluster: n.state, Log: n.cfg.Log}
 	s.after.begin(disks.Run)
 	return disks

@@ -40,7 +40,7 @@ func hostMemoryMiB() int64 {
 // --reserved-memory-mib, and returns the flags to save. An enrolled node keeps its capacity.
 func sizeMemoryReserve(flags *pflag.FlagSet, cfg *node.Config, memoryMiB int64) []string {
 	_, err := os.Stat(node.IdentityFile(cfg.DataDir))
-	if !errors.Is(err, os.ErrNotExist) || memoryMiB <= largeHostMiB || cfg.Witness || cfg.Hypervisor.Driver == "sim" {
+	if !errors.Is(err, os.ErrNotExist) || memoryMiB <= largeHostMiB || cfg.Witness || cfg.Hypervisor.Simulated() {
 		return nil
 	}
 	cfg.Capacity.GuestOverheadMiB = guestOverheadMiB
