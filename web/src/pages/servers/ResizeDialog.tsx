@@ -6,7 +6,7 @@ import { nameOf } from "../../format";
 import { useServerOptions } from "../volumes/volume";
 import { flavorOptions, loadFlavors, useLoad } from "./choices";
 import { requested } from "./dialogs";
-import { act, describeSize, hotAddKey, isTrue, type FlavorSize, type Server } from "./server";
+import { act, describeSize, hotAddKey, isTrue, lacks, type FlavorSize, type Server } from "./server";
 import { flavorRefOf, sameSize, SizeFields, sizeOf, type TypedSize } from "./size";
 
 /** The memory in MiB from which a server can grow while it runs, unless its metadata says otherwise. */
@@ -15,6 +15,7 @@ const hotAddMemory = 2048;
 /** Returns why a running server cannot take the size without a restart. The API knows further reasons. */
 function whyNotLive(server: Server, size: FlavorSize): string | undefined {
   const now = server.flavor;
+  if (lacks(server, "live-resize")) return "Its hypervisor cannot resize a running server.";
   if (size.vcpus < now.vcpus || size.ram < now.ram) return "A running guest cannot give up vCPUs or memory.";
   const asked = server.metadata[hotAddKey] ?? now.extra_specs?.[hotAddKey];
   const hotAdd = asked ? isTrue(asked) : now.ram >= hotAddMemory;

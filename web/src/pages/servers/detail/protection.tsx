@@ -24,7 +24,7 @@ import { isRestorable, useServerBackups } from "../../backups/backup";
 import { ActionButton } from "../actions";
 import { protectServer, requestCopies, unprotectServer, useProtection } from "../protect";
 import { DiscardCopyDialog, RecoverDialog } from "../RecoverDialog";
-import { replicasKey, type Server } from "../server";
+import { lacks, replicasKey, type Server } from "../server";
 import { useServerSnapshots } from "../snapshots";
 import { ReplicaProgress } from "./ReplicaProgress";
 import { ScrubStatus } from "./ScrubStatus";
@@ -103,7 +103,8 @@ function HighAvailability({ server, protection }: Props & { protection: Protecti
           () => protectServer(server, protection),
           `Turned on high availability for ${nameOf(server)}.`,
         );
-  const control = canWrite && (
+  const impossible = !on && lacks(server, "ha");
+  const control = canWrite && !impossible && (
     <input type="checkbox" role="switch" id={switchId} checked={on} onChange={toggle} />
   );
   return (
@@ -111,6 +112,7 @@ function HighAvailability({ server, protection }: Props & { protection: Protecti
       {protection.ha === "off" && (
         <>
           <Badge>Off</Badge> It stays down if its host dies.
+          {impossible && " Its hypervisor has no high availability."}
         </>
       )}
       {protection.ha === "protected" && (
@@ -154,7 +156,7 @@ function Replica({ server, protection }: Props & { protection: Protection }) {
       </p>
     </FormDialog>
   );
-  const add = protection.replica === "off" && !needless && (
+  const add = protection.replica === "off" && !needless && !lacks(server, "replicas") && (
     <DialogButton small variant={protection.needs_replica ? "primary" : "secondary"} dialog={dialog}>
       Add replica
     </DialogButton>
