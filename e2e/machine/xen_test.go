@@ -52,8 +52,6 @@ func (s *xenSite) operate(t *testing.T) {
 		continues web kilonova backup create --server web --name backup`)
 	s.step(t, "it reboots softly", `reboots web kilonova server reboot $wait web; log web | grep -a 'GUEST POWEROFF'`)
 	s.step(t, "it reboots hard", `reboots web kilonova server reboot --hard $wait web`)
-	s.step(t, "it reboots by itself, and its NIC works", `order() { guest web '(sleep 3; reboot -f) >/dev/null 2>&1 &'; }; reboots web order
-		log web | grep -a 'GUEST READY' | tail -n 1 | grep "ip=$(address_of web)"`)
 	s.step(t, "it stops and starts", `cycle() { kilonova server stop $wait web; kilonova server start $wait web; }; reboots web cycle`+hasVolume)
 	s.step(t, "it is resized", `reboots web kilonova server resize --flavor large $wait web; kilonova server confirm $wait web
 		same 4194304 "$(guest web 'cat /sys/block/xvda/size')"`+hasVolume)
@@ -71,7 +69,9 @@ func (s *xenSite) connect(t *testing.T) {
 		create --image plain --network private peer; on peer site; create --image pvh --network private inside
 		await 600 counted inside; await 60 counted peer`)
 	const addresses = `peer=$(address_of peer) inside=$(address_of inside) port=$(openstack port list --server inside -f value -c ID)` + "\n"
-	s.step(t, "they reach each other through the tunnel", addresses+`await 60 pings inside $peer; pings peer $inside`)
+	s.step(t, "they reach each other through the tunnel", addresses+`await 60 pings inside $peer; await 60 pings peer $inside`)
+	s.step(t, "it reboots by itself, which gives it another interface", addresses+`
+		order() { guest inside '(sleep 3; reboot -f) >/dev/null 2>&1 &'; }; reboots inside order; await 60 pings peer $inside`)
 	s.step(t, "a security group closes the Xen guest", addresses+`
 		openstack security group create closed; openstack port set --no-security-group --security-group closed $port
 		await 60 cannot_ping peer $inside

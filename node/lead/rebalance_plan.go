@@ -154,7 +154,7 @@ func (p *planner) candidates(from *plannedHost, resource int) (all []candidate) 
 	// Moving an idle guest helps nobody: it must bring a point, half a CPU or 1 GiB.
 	least := min(0.01, load{0.5, 1024}[resource]/from.size[resource])
 	for _, in := range from.guests {
-		if kind, _ := p.view.WayOutIf(in, false); in.Held.Epoch != 0 || in.Spec.Locked != "" || kind == "" && in.Spec.HostBus() != "" {
+		if kind, _ := p.view.WayOutIf(in, false); in.Held.Epoch != 0 || in.Spec.Locked != "" || kind == "" && p.view.CheckFeature(in, cluster.FeatureBlockMigration) != nil {
 			continue
 		}
 		demand, replica := p.model.guests[in.ID].value(), in.CurrentReplica()

@@ -9,10 +9,11 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// declineSuspend handles the error of a save. If the host has no space for the memory, the guest is
-// unharmed, so its instance stays active and only the action fails.
+// declineSuspend handles the error of a save. If the driver has refused it, as for lack of space, the
+// guest is unharmed, so its instance stays active and only the action fails.
 func (j *job) declineSuspend(ctx context.Context, err error) error {
-	if !errors.Is(err, virt.ErrNoSpace) || j.in.Status.Task != cluster.TaskSuspending || !j.view.AllKnow(cluster.GuestCPUCommands) {
+	refused := errors.Is(err, virt.ErrNoSpace) || errors.Is(err, virt.ErrUnsupported)
+	if !refused || j.in.Status.Task != cluster.TaskSuspending || !j.view.AllKnow(cluster.GuestCPUCommands) {
 		return err
 	}
 	j.loop.Log.Warn("failed to suspend instance, leaving it running", "instance", j.id, "err", err)

@@ -87,6 +87,7 @@ type Driver struct {
 	crash         crashes
 	views         views
 	forceRequests sync.Map      // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
+	xenStarts     sync.Map      // has the rpc.UUID of each Xen domain that this driver is starting
 	freezes       instanceLocks // held while a guest's file systems are frozen, or may be
 	backups       backupState
 	pauses        briefPauses

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -20,6 +21,16 @@ import (
 
 // quietTime is how long the files of a paused guest must stay unchanged before they are copied.
 const quietTime = 100 * time.Millisecond
+
+// fitSettled is fitForGood for a domain that libvirt is not replacing. A change would otherwise reach
+// only the definition, and not the guest that is about to run.
+func (x *XenDriver) fitSettled(ctx context.Context, id cluster.InstanceID) (deviceChange, error) {
+	f, err := x.base.fitForGood(ctx, id)
+	if err == nil && !f.on {
+		err = x.base.awaitXenOff(ctx, f.dom)
+	}
+	return f, err
+}
 
 // changeDevice attaches or detaches a device in the places that flags names, if any.
 func (x *XenDriver) changeDevice(ctx context.Context, dom rpc.Domain, device interface{ Marshal() (string, error) },
@@ -41,7 +52,7 @@ func (x *XenDriver) AttachDisk(ctx context.Context, id cluster.InstanceID, d vir
 }
 
 func (x *XenDriver) attachDisk(ctx context.Context, id cluster.InstanceID, d virt.Disk) error {
-	f, err := x.base.fitForGood(ctx, id)
+	f, err := x.fitSettled(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -70,7 +81,7 @@ func (x *XenDriver) DetachDisk(ctx context.Context, id cluster.InstanceID, which
 }
 
 func (x *XenDriver) detachDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID) error {
-	f, err := x.base.fitForGood(ctx, id)
+	f, err := x.fitSettled(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -92,6 +103,9 @@ func (x *XenDriver) detachDisk(ctx context.Context, id cluster.InstanceID, which
 func (x *XenDriver) ResizeDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID, bytes int64) error {
 	if s, err := x.stateOf(ctx, id); err != nil || s.up() {
 		return cmp.Or(err, xenLacks(cluster.FeatureLiveDiskChanges))
+	}
+	if err := awaitBackend(ctx, id); err != nil {
+		return err
 	}
 	return x.base.ResizeDisk(ctx, id, which, bytes)
 }
@@ -143,6 +157,9 @@ func (s *backupSession) copyWhilePaused(ctx context.Context, disks []*backupFilt
 // the requests that it had made before the pause.
 func (s *backupSession) whileQuiet(ctx context.Context, do func() error) error {
 	if !s.domain.on {
+		if err := awaitBackend(ctx, s.id); err != nil {
+			return err
+		}
 		return do()
 	}
 	changes := func() (all [][2]int64) {
@@ -181,6 +198,11 @@ func (x *XenDriver) CaptureAt(ctx context.Context, id cluster.InstanceID, copies
 
 // Export implements virt.Disks.
 func (x *XenDriver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64) ([]virt.ExportedDisk, error) {
+	if s, err := x.stateOf(ctx, id); errors.Is(err, virt.ErrNotFound) || err == nil && !s.up() {
+		if err := awaitBackend(ctx, id); err != nil {
+			return nil, err
+		}
+	}
 	return x.base.Export(ctx, id, epoch)
 }
 

@@ -7,13 +7,17 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -59,7 +63,7 @@ func (x *XenDriver) receive(ctx context.Context, g virt.Guest) (virt.Landing, er
 	return l, cmp.Or(at.make(g.DiskEpoch), makeConfigDrive(g, at))
 }
 
-// Migrate implements virt.Mover. libxl reports no progress.
+// Migrate implements virt.Mover. Its progress has only the bytes that were sent.
 func (x *XenDriver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, o virt.MigrateOptions, progress func(cluster.MoveProgress)) error {
 	if len(o.CopyDisks) > 0 {
 		return xenLacks(cluster.FeatureBlockMigration)
@@ -85,23 +89,45 @@ func (x *XenDriver) migrate(ctx context.Context, id cluster.InstanceID, l virt.L
 		return cmp.Or(err, fmt.Errorf("%w: a Xen guest takes part in its migration, so it must not be paused", virt.ErrUnsupported))
 	}
 	live, err := d.readDomain(ctx, dom, 0)
-	if err != nil {
-		return err
+	if err != nil || live.ID == nil {
+		return cmp.Or(err, virt.ErrNotRunning)
 	}
 	definition, err := xenLanded(live, l.Definition)
-	if err != nil {
+	if err = cmp.Or(err, checkNICNumbers(ctx, strconv.Itoa(*live.ID))); err != nil {
 		return err
 	}
 	if progress != nil {
-		progress(cluster.MoveProgress{})
+		defer reportSentBytes(ctx, int32(*live.ID), progress)()
 	}
 	const flags = rpc.MigrateLive | rpc.MigratePeer2peer | rpc.MigrateTunnelled | rpc.MigratePersistDest | rpc.MigrateUndefineSource | rpc.MigratePaused
 	params := []rpc.TypedParam{{Field: rpc.MigrateParamDestXML, Value: *rpc.NewTypedParamValueString(definition)}}
 	defer d.views.forget(id)
-	return d.slowly(ctx, "migrate domain", func(c *rpc.Libvirt) error {
+	err = d.slowly(ctx, "migrate domain", func(c *rpc.Libvirt) error {
 		_, err := c.DomainMigratePerform3Params(dom, rpc.OptString{"xen+unix:///system?socket=" + url.QueryEscape(l.Libvirt)}, params, nil, flags)
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return awaitBackend(ctx, id) // The destination must not read the disks before this host's last write.
+}
+
+// reportSentBytes reports the progress of a migration until stop is called. libxl itself has no figures.
+func reportSentBytes(ctx context.Context, domain int32, progress func(cluster.MoveProgress)) (stop func()) {
+	progress(cluster.MoveProgress{})
+	ctx, cancel := context.WithCancel(ctx)
+	var reporting sync.WaitGroup
+	reporting.Go(func() {
+		for helper := 0; backoff.Sleep(ctx, time.Second); {
+			if helper == 0 {
+				helper = saveHelper(domain)
+			}
+			if sent := writtenBytes(helper); sent > 0 {
+				progress(cluster.MoveProgress{MemoryProcessed: sent})
+			}
+		}
+	})
+	return func() { cancel(); reporting.Wait() }
 }
 
 // xenLanded returns the destination's definition with the devices of the running guest, in its order
@@ -154,8 +180,8 @@ func (x *XenDriver) dropCaches(ctx context.Context, id cluster.InstanceID) error
 	return nil
 }
 
-// AbortMigrate cannot end a migration. After one that has failed, it powers off a guest that Xen
-// has left suspended.
+// AbortMigrate ends a migration whose stream has broken, which libvirt would wait for forever. It
+// powers off a guest that Xen has left suspended, so it is not offered to users.
 func (x *XenDriver) AbortMigrate(ctx context.Context, id cluster.InstanceID) error {
 	dom, err := x.base.find(ctx, id)
 	var j job
@@ -163,13 +189,16 @@ func (x *XenDriver) AbortMigrate(ctx context.Context, id cluster.InstanceID) err
 		j, err = x.base.jobOf(ctx, dom, false)
 	}
 	if err == nil && j.kind != rpc.DomainJobNone {
-		return xenLacks(cluster.FeatureMigrationControl)
+		if helper := saveHelper(dom.ID); helper != 0 {
+			_ = unix.Kill(helper, unix.SIGTERM) // The caller tries again.
+		}
+		return fmt.Errorf("%w: the domain's job has not ended yet", virt.ErrUnavailable)
 	}
 	if err == nil {
 		err = x.destroyIfSuspended(ctx, dom)
 	}
 	if errors.Is(err, virt.ErrNotFound) {
-		return nil
+		return awaitBackend(ctx, id)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -90,7 +91,7 @@ func (x *XenDriver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt
 		have, ok := v.nic(n.MAC)
 		return ok && have.Source.Bridge == nic.Source.Bridge.Bridge
 	}
-	f, err := x.base.fitForGood(ctx, id)
+	f, err := x.fitSettled(ctx, id)
 	if err != nil || same(f.live) && same(f.defined) {
 		return err
 	}
@@ -102,7 +103,7 @@ func (x *XenDriver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt
 
 // DetachNIC implements virt.Devices.
 func (x *XenDriver) DetachNIC(ctx context.Context, id cluster.InstanceID, mac string) error {
-	f, err := x.base.fitForGood(ctx, id)
+	f, err := x.fitSettled(ctx, id)
 	if err == nil {
 		_, live := f.live.nic(mac)
 		_, defined := f.defined.nic(mac)
@@ -116,6 +117,24 @@ func (x *XenDriver) DetachNIC(ctx context.Context, id cluster.InstanceID, mac st
 		return fmt.Errorf("detach NIC %s from %s: %w", mac, id, err)
 	}
 	return nil
+}
+
+// checkNICNumbers refuses to save or migrate a running domain whose NICs are not numbered from 0 on.
+// libvirt restores them with such numbers, and the guest would take a renumbered NIC for a new one.
+func checkNICNumbers(ctx context.Context, domain string) error {
+	devices := "/libxl/" + domain + "/device"
+	listing, err := xenTool(ctx, "xenstore-ls", "-f", devices)
+	var numbers []int
+	for line := range strings.Lines(listing) {
+		var n int
+		if _, err := fmt.Sscanf(line, devices+"/vif/%d =", &n); err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	if len(numbers) > 0 && slices.Max(numbers) >= len(numbers) {
+		return fmt.Errorf("%w: Xen would renumber the guest's NICs, because one was detached: reboot the server first", virt.ErrUnsupported)
+	}
+	return err
 }
 
 // Protect does nothing, because the switch filters every NIC.

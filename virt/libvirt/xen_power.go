@@ -55,9 +55,29 @@ func (d *Driver) xenState(ctx context.Context, dom rpc.Domain) (xenState, error)
 			return s, cmp.Or(err, read()) // A reboot may have ended since the first look.
 		}
 		persistent, err := l.DomainIsPersistent(dom)
-		s.rebooting, s.arriving = rpc.DomainShutoffReason(s.reason) == rpc.DomainShutoffShutdown, persistent == 0
+		_, starting := d.xenStarts.Load(dom.UUID) // The reason is then still that of its last shutdown.
+		s.rebooting, s.arriving = rpc.DomainShutoffReason(s.reason) == rpc.DomainShutoffShutdown && !starting, persistent == 0
 		return s, err
 	})
+}
+
+// awaitXenOff returns when nothing uses the disks of a domain that libvirt has shown as shut off.
+func (d *Driver) awaitXenOff(ctx context.Context, dom rpc.Domain) error {
+	s, err := d.xenState(ctx, dom)
+	if _, starting := d.xenStarts.Load(dom.UUID); err != nil || s.up() || starting {
+		return cmp.Or(err, fmt.Errorf("%w: the guest is starting or rebooting", virt.ErrUnavailable))
+	}
+	return awaitBackend(ctx, instanceID(dom.UUID))
+}
+
+// create returns a call that starts a domain. The call may outlast its caller.
+func (x *XenDriver) create(dom rpc.Domain, flags rpc.DomainCreateFlags) func(*rpc.Libvirt) error {
+	return func(l *rpc.Libvirt) error {
+		x.base.xenStarts.Store(dom.UUID, true)
+		defer x.base.xenStarts.Delete(dom.UUID)
+		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
+		return err
+	}
 }
 
 // Domains lists every domain except dom0.
@@ -132,6 +152,9 @@ func (x *XenDriver) start(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	defer allow()
+	if err := d.awaitXenOff(ctx, f.dom); err != nil {
+		return err
+	}
 	for _, disk := range f.live.Disks {
 		if err := checkUnlocked(disk.Source.File); err != nil {
 			return err
@@ -151,17 +174,14 @@ func (x *XenDriver) start(ctx context.Context, id cluster.InstanceID) error {
 	if err := removeFile(xenSavedFile(f.dom)); err != nil { // libvirt would restore what a failed save has left.
 		return err
 	}
-	err = tell(ctx, d.rpc, "create domain", func(l *rpc.Libvirt) error { return l.DomainCreate(f.dom) })
+	err = tell(ctx, d.rpc, "create domain", x.create(f.dom, 0))
 	return d.unless(ctx, err, f.dom, true)
 }
 
 // restore lets the guest run only when its saved memory is gone for good. After a power failure, that
 // memory would be restored over newer disks.
 func (x *XenDriver) restore(ctx context.Context, dom rpc.Domain) error {
-	err := x.base.slowly(ctx, "restore domain", func(l *rpc.Libvirt) error {
-		_, err := l.DomainCreateWithFlags(dom, uint32(rpc.DomainStartPaused))
-		return err
-	})
+	err := x.base.slowly(ctx, "restore domain", x.create(dom, rpc.DomainStartPaused))
 	if err = cmp.Or(x.base.unless(ctx, err, dom, true), durable.SyncDir(xenSavedDir)); err != nil {
 		return err
 	}
@@ -219,7 +239,7 @@ func (x *XenDriver) destroy(ctx context.Context, dom rpc.Domain) error {
 		return err
 	}
 	d.crash.set(id, true)
-	return d.unsave(ctx, dom)
+	return cmp.Or(d.unsave(ctx, dom), awaitBackend(ctx, id))
 }
 
 // Remove implements virt.Driver.
@@ -276,6 +296,9 @@ func (x *XenDriver) save(ctx context.Context, id cluster.InstanceID) error {
 	if saved, err := d.hasSaved(ctx, f.dom); err != nil || !saved {
 		return cmp.Or(err, virt.ErrNotRunning)
 	}
+	if err := awaitBackend(ctx, id); err != nil {
+		return err
+	}
 	file, err := os.Open(xenSavedFile(f.dom))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // This libvirt has it elsewhere.
@@ -287,6 +310,9 @@ func (x *XenDriver) save(ctx context.Context, id cluster.InstanceID) error {
 
 func (x *XenDriver) writeMemory(ctx context.Context, f deviceChange) error {
 	d, id := x.base, instanceID(f.dom.UUID)
+	if err := checkNICNumbers(ctx, f.live.Number); err != nil {
+		return err
+	}
 	var space unix.Statfs_t
 	if unix.Statfs(xenSavedDir, &space) == nil {
 		release, err := d.caps.saving.reserve(f.live.memoryMiB()*mib, int64(space.Bavail)*space.Bsize)

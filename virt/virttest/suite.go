@@ -2,9 +2,11 @@ package virttest
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/virt"
 )
 
 // testCase is a named test of the suite.
@@ -23,6 +25,9 @@ func Run(t *testing.T, setup Setup) {
 				if s.must("describe host", err); !host.Capabilities.Has(f) {
 					t.Skipf("the driver does not declare %s", f.Text())
 				}
+			}
+			if _, veths := s.Driver.(virt.VethUser); veths && strings.HasPrefix(c.name, "Protect_") {
+				t.Skip("the node's switch filters this driver's NICs")
 			}
 			c.scenario(s)
 		})

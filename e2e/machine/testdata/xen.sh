@@ -93,7 +93,7 @@ found() {
 	echo "found $count after $2"
 	[ "$count" -ge "$(cut -d' ' -f2 <<<"$2")" ] && intact "$1"
 }
-intact() { log "$1" | empty grep -aE 'GUEST (LOST|FOREIGN|UNWRITTEN|NODISK)'; }
+intact() { log "$1" | empty grep -aE 'GUEST (LOST|FOREIGN|UNWRITTEN|NODISK|NOCONFIG|NONIC)'; }
 
 # guest SERVER COMMAND runs a command through the serial console, and has its output and status.
 guest() {

@@ -42,6 +42,10 @@ func mountKernel() error {
 
 // findDisks loads the drivers and gives the disks that have one of the two labels, in the order of their names.
 func (h *heart) findDisks() map[string][]string {
+	wait := diskWait
+	if _, err := os.Stat("/sys/bus/xen/devices/vbd-51712"); err == nil { // Xen adds its disks, from this first one on, in the background.
+		wait = 2 * time.Minute
+	}
 	for began := time.Now(); ; time.Sleep(diskPoll) {
 		h.drivers.look()
 		found := map[string][]string{}
@@ -53,7 +57,7 @@ func (h *heart) findDisks() map[string][]string {
 				}
 			}
 		}
-		if len(found) == 2 || time.Since(began) > diskWait {
+		if len(found) == 2 || time.Since(began) > wait {
 			return found
 		}
 	}
