@@ -26,9 +26,6 @@ const (
 	// hungAfter outlasts the time in which iSCSI and multipath notice a dead path with their defaults.
 	hungAfter = 30 * time.Second
 
-	// failureLasts outlasts the time between two attempts of a guest that a failed request has paused.
-	failureLasts = 30 * time.Second
-
 	listAttempts = 3
 )
 
@@ -244,11 +241,9 @@ func (p *Pool) checkLUN(ctx context.Context, lun *san.LUN) (warning string, err 
 		err = p.measure(ctx, lun)
 	}
 	p.mu.Lock()
-	if time.Since(p.failed) < failureLasts {
-		warning = "guests are paused because the array fails their requests, as a thin one does when it is full"
-	}
 	warning = cmp.Or(warning, p.stuck)
 	p.mu.Unlock()
+	warning = cmp.Or(p.reportPausedGuests(ctx), warning)
 	if len(down) > 0 {
 		warning = fmt.Sprintf("%d of its %d paths are down (%s)", len(down), len(lun.Paths), strings.Join(slices.Compact(down), ", "))
 	}

@@ -133,15 +133,6 @@ func (ps *Pools) OpenBlock(ctx context.Context, path string, use virt.BlockUse) 
 	return p.Open(ctx, filepath.Base(path), use)
 }
 
-// BlockFailed has the pool of a guest's disk warn for a while. The guest tries again every few seconds.
-func (ps *Pools) BlockFailed(path string) {
-	if p, err := ps.poolOf(path); err == nil && p.Path(filepath.Base(path)) == path {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.failed = time.Now()
-	}
-}
-
 // Facts returns the traits of the pools that this node can use, and what is wrong. Until the first check
 // of a pool has ended, its trait stays as in have, so that a restart does not take the node's work away.
 func (ps *Pools) Facts(view *cluster.View, have *cluster.Node) (traits, troubles []string) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -71,4 +72,21 @@ func TestProduce_NamesAFullArray(t *testing.T) {
 			t.Errorf("the other volume begins with %q", got[:4])
 		}
 	})
+}
+
+func TestBlockFailed_BecomesAnAlertUntilGuestsRunAgain(t *testing.T) {
+	s := newArray(t)
+	pools, _ := s.Start(s.Node.ID, s.Backend)
+	p, _ := pools.Pool("array")
+	pools.BlockFailed(p.Path("volume"))
+	for _, want := range []bool{true, false} {
+		for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			_, raised := s.Local().StorageAlert(s.Node.ID, cluster.AlertUnavailable, "array")
+			if _, troubles := pools.Facts(s.Local(), &s.Node); raised == want && strings.Contains(fmt.Sprint(troubles), "paused") == want {
+				break
+			} else if time.Now().After(deadline) {
+				t.Fatalf("the alert is raised: %t, want %t; troubles: %q", raised, want, troubles)
+			}
+		}
+	}
 }
