@@ -94,7 +94,8 @@ func (s *sanSite) step(t *testing.T, what, script string) string {
 
 func (s *sanSite) formCluster(t *testing.T) {
 	both := []*host{s.host1, s.host2}
-	stepOnAll(t, both, "it has booted", `systemctl is-system-running --wait || true; configure_for_san $name $address`)
+	stepOnAll(t, both, "it has booted", `systemctl is-system-running --wait || true; configure_for_san $name $address
+		echo 'security_driver = "none"' >>/etc/libvirt/qemu.conf; systemctl try-restart libvirtd # See runConfined.`)
 	stepOnAll(t, both, "the package is installed", `dpkg --install /mnt/kilonova.deb`)
 	const settings = ` --bridge lan=br0 --virt-type kvm --live-migration-downtime 30s --token-life 12h --enrol-only
 		systemctl start kilonova || await 600 systemctl is-active kilonova # A busy host needs a second attempt.`

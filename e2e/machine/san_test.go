@@ -14,12 +14,12 @@ func TestSAN_TwoHostsShareALUN(t *testing.T) {
 	s := newSANSite(t)
 	s.formCluster(t)
 	s.addPool(t)
-	s.startConfined(t)
 	t.Run("PathsMigrationAndFence", s.breakPathsAndAHost)
 	t.Run("Layers", s.changeLayers)
 	t.Run("Volumes", s.operateVolumes)
 	t.Run("MovesAndBackups", s.moveAndBackUp)
 	t.Run("LUNs", s.changeLUNs)
+	t.Run("AppArmor", s.runConfined)
 	if !t.Failed() {
 		s.step(t, "no logical volume is left", `await 300 empty volumes`)
 		stepOnAll(t, []*host{s.host1, s.host2}, "no map is left", `await 60 empty find /dev/kilonova -type b`)
@@ -56,9 +56,10 @@ func (s *sanSite) addPool(t *testing.T) {
 
 const createOnSAN = `kilonova server create --image counter --flavor tiny --network none --pool array $wait `
 
-// startConfined then turns AppArmor off, because an emulated host takes a minute for each profile.
-func (s *sanSite) startConfined(t *testing.T) {
-	s.step(t, "a guest writes to the pool", createOnSAN+`--host host1 first; writes first`)
+// runConfined is the only subtest with AppArmor, because an emulated host takes a minute for each profile.
+func (s *sanSite) runConfined(t *testing.T) {
+	s.host1.step(t, "AppArmor is on", `sed -i '/^security_driver/d' /etc/libvirt/qemu.conf; systemctl restart libvirtd; virsh capabilities | grep apparmor`)
+	s.step(t, "a guest writes to the pool", `await 300 layers 0; await 300 shows host1 '"status": "enabled"'; `+createOnSAN+`--host host1 first; writes first`)
 	id := s.step(t, "it has an ID", `id_of server first 2>/dev/null`)
 	s.host1.step(t, "AppArmor confines it, and neither udev nor LVM looks into its volume", `confined `+id+`
 		denials | empty grep -Ev 'profile="virt-aa-helper" name="/dev/kilonova/|/queue/zoned"' # Neither probe is needed.
@@ -70,7 +71,6 @@ func (s *sanSite) startConfined(t *testing.T) {
 		grep 'deny "/dev/kilonova/' /etc/apparmor.d/libvirt/libvirt-`+id+`.files`)
 	s.step(t, "the oldest is merged all the same", `kilonova snapshot delete first one; await 600 layers 3; writes first
 		kilonova server delete $wait first`)
-	stepOnAll(t, []*host{s.host1, s.host2}, "AppArmor is off", `echo 'security_driver = "none"' >>/etc/libvirt/qemu.conf; systemctl restart libvirtd`)
 }
 
 func (s *sanSite) breakPathsAndAHost(t *testing.T) {
