@@ -130,9 +130,9 @@ time_start() {
 time_virsh_start() {
 	local began
 	virsh dumpxml "$1" | sed '/<uuid>/d; /<metadata>/,/<\/metadata>/d; s/<name>instance-.*</<name>twin</' >/tmp/twin.xml
-	virsh --quiet 'define /tmp/twin.xml; echo ready; start twin; echo started; destroy twin; undefine twin' |
-		while read -r line; do
-			[ "$line" != ready ] || began=$EPOCHREALTIME
-			[ "$line" != started ] || echo $(((${EPOCHREALTIME/./} - ${began/./}) / 1000))
+	virsh --quiet 'define /tmp/twin.xml; echo ready/; start twin; echo started/; destroy twin; undefine twin' |
+		while read -r -d / line; do # virsh ends no line.
+			[[ $line != *ready ]] || began=$EPOCHREALTIME
+			[[ $line != *started ]] || echo $(((${EPOCHREALTIME/./} - ${began/./}) / 1000))
 		done
 }
