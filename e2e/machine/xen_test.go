@@ -83,7 +83,10 @@ func (s *xenSite) connect(t *testing.T) {
 	s.step(t, "it gets and loses a second NIC", `
 		openstack port create --network private second; openstack server add port inside second
 		await 120 guest inside '[ -e /sys/class/net/eth1 ]'; guest inside 'dhcp eth1; ip address show eth1' | grep 'inet 10.0.0.'
+		openstack port create --network private third; openstack server add port inside third
 		openstack server remove port inside second; await 120 guest inside '[ ! -e /sys/class/net/eth1 ]'`)
+	s.step(t, "it is not suspended, because Xen would renumber its third NIC", `
+		continues inside refused 'would renumber' kilonova server suspend $wait inside; is server inside ACTIVE`)
 	s.step(t, "neither server moves to the other kind of host", `
 		refused 'the server is for xen' kilonova server migrate --host site $wait inside
 		refused 'not for that hypervisor' kilonova server migrate --host host1 $wait peer

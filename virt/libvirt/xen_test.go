@@ -1,9 +1,14 @@
 package libvirt
 
 import (
+	"context"
 	"errors"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
@@ -77,4 +82,39 @@ func TestShowsSuspended_ReadsTheStateOfXL(t *testing.T) {
 			t.Errorf("%s: %t", state, got)
 		}
 	}
+}
+
+func TestCheckNICNumbers_RefusesAGap(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	for numbers, refused := range map[string]bool{"": false, "0 1": false, "1": true, "0 2": true} {
+		script := "#!/bin/sh\necho \"$2/vbd/51712 = \"\nfor n in " + numbers + "; do echo \"$2/vif/$n = \"; echo \"$2/vif/$n/mac = \"; done\n"
+		if err := os.WriteFile(dir+"/xenstore-ls", []byte(script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := checkNICNumbers(t.Context(), "5"); errors.Is(err, virt.ErrUnsupported) != refused || !refused && err != nil {
+			t.Errorf("NICs %q: %v", numbers, err)
+		}
+	}
+}
+
+func TestAwaitBackend_WaitsForTheGuestsQEMU(t *testing.T) {
+	id := cluster.InstanceID(uuid.NewString())
+	qemu := exec.Command("sh", "-c", "echo; read line", "qemu", "-name", namePrefix+string(id))
+	input, _ := qemu.StdinPipe()
+	output, _ := qemu.StdoutPipe()
+	if err := qemu.Start(); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = output.Read(make([]byte, 1)) // Its arguments are visible only now.
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if own, other := awaitBackend(ended, id), awaitBackend(ended, "another"); !errors.Is(own, virt.ErrUnavailable) || other != nil {
+		t.Errorf("while it runs: %v; for another guest: %v", own, other)
+	}
+	input.Close()
+	if err := awaitBackend(t.Context(), id); err != nil {
+		t.Error(err)
+	}
+	_ = qemu.Wait()
 }
