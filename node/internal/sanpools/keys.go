@@ -19,10 +19,15 @@ const (
 	// probeEvery is how soon a node notices a path that has lost its key without going down.
 	probeEvery = 30 * time.Second
 
+	// registerWithin is how long the pool's users wait for a registration that has failed.
+	registerWithin = 20 * time.Second
+
 	// Keys begin with "KN" and a letter for their purpose, so that an administrator can tell them apart.
 	nodeKeyPrefix  = "4b4e4e"
 	proofKeyPrefix = "4b4e50"
 )
+
+var errRegister = errors.New("register with the array")
 
 func newKey(prefix string) string {
 	var random [5]byte
@@ -51,7 +56,7 @@ func (p *Pool) keepKey(ctx context.Context, lun *san.LUN) (warning string, err e
 		}
 	}
 	if err := p.register(ctx, lun); err != nil {
-		return "", fmt.Errorf("register with the array: %w", err)
+		return "", fmt.Errorf("%w: %w", errRegister, err)
 	}
 	return "", nil
 }

@@ -58,6 +58,7 @@ type health struct {
 	lun              *san.LUN
 	space            san.Contents // without volumes
 	measured         time.Time
+	patience         time.Time // until when the problem may be over soon
 }
 
 func newPool(all *Pools, record *cluster.StoragePool) *Pool {
@@ -99,7 +100,8 @@ func (p *Pool) lastListing() san.Layers {
 	return p.latest
 }
 
-// usable returns the LUN, unless the latest check has found a problem.
+// usable returns the LUN, unless the latest check has found a problem. It gives a failed registration, as
+// after a path has returned, some time for its next attempts.
 func (p *Pool) usable(ctx context.Context) (*san.LUN, error) {
 	select {
 	case <-p.checked:
@@ -107,6 +109,9 @@ func (p *Pool) usable(ctx context.Context) (*san.LUN, error) {
 		return nil, unavailable("the pool %s has not been checked yet", p.name)
 	}
 	h := p.lastHealth()
+	for time.Now().Before(h.patience) && backoff.Sleep(ctx, 100*time.Millisecond) {
+		h = p.lastHealth()
+	}
 	if h.problem != "" {
 		return nil, unavailable("the pool %s cannot be used: %s", p.name, h.problem)
 	}
@@ -210,6 +215,11 @@ func (p *Pool) check(ctx context.Context) health {
 	}
 	if err != nil {
 		h.problem, h.warning = err.Error(), ""
+	}
+	if errors.Is(err, errRegister) {
+		if h.patience = p.lastHealth().patience; h.patience.IsZero() {
+			h.patience = time.Now().Add(registerWithin)
+		}
 	}
 	return h
 }

@@ -1,11 +1,13 @@
 package sanpools_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/testenv"
+	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -88,5 +91,28 @@ func TestBlockFailed_BecomesAnAlertUntilGuestsRunAgain(t *testing.T) {
 				t.Fatalf("the alert is raised: %t, want %t; troubles: %q", raised, want, troubles)
 			}
 		}
+	}
+}
+
+// briefOutage fails the first reads of the cluster's state.
+type briefOutage struct {
+	loop.Cluster
+	reads atomic.Int32
+}
+
+func (c *briefOutage) Read(ctx context.Context) (*cluster.View, error) {
+	if c.reads.Add(1) <= 2 {
+		return nil, errors.New("no quorum is reachable")
+	}
+	return c.Cluster.Read(ctx)
+}
+
+func TestList_OutlastsAFailedRegistration(t *testing.T) {
+	s := newArray(t)
+	outage := &briefOutage{Cluster: s.Backend}
+	pools, _ := s.Start(s.Node.ID, outage)
+	p, _ := pools.Pool("array")
+	if _, err := p.List(t.Context()); err != nil || outage.reads.Load() <= 2 {
+		t.Errorf("after %d reads: %v", outage.reads.Load(), err)
 	}
 }
