@@ -53,14 +53,15 @@ func measureSANWrites(ctx context.Context, b *bench) error {
 			if err := errors.Join(os.Chmod(dir, 0o755), startOnBlocks(ctx, host, dir, id, pool)); err != nil {
 				return err
 			}
-			if _, err := host.Run(ctx, "virsh", "attach-disk", id, devices[0].path, "vdd", "--cache", "none", "--io", "native"); err != nil {
+			// The guest has its config drive as vdd.
+			if _, err := host.Run(ctx, "virsh", "attach-disk", id, devices[0].path, "vde", "--cache", "none", "--io", "native"); err != nil {
 				return err
 			}
 			console := filepath.Join(dir, "instances", id, "serial.sock")
-			if _, _, err := typeOnConsole(ctx, console, "do load until [ -b /dev/vdd ]; do sleep 1; done", "DONE load status="); err != nil {
+			if _, _, err := typeOnConsole(ctx, console, "do load until [ -b /dev/vde ]; do sleep 1; done", "DONE load status="); err != nil {
 				return err
 			}
-			writers := []writer{{name: "plain libvirt", device: "/dev/vdd"}, {name: "a volume", device: "/dev/vdb", goal: minSANWriteRatio},
+			writers := []writer{{name: "plain libvirt", device: "/dev/vde"}, {name: "a volume", device: "/dev/vdb", goal: minSANWriteRatio},
 				{name: "a volume with a snapshot", device: "/dev/vdc"}}
 			for i, w := range writers {
 				writers[i].ask = func(ctx context.Context, arguments string) (string, error) {
@@ -83,7 +84,7 @@ func startOnBlocks(ctx context.Context, host *lab.Host, dir, id string, pool giv
 	if err != nil {
 		return err
 	}
-	socket, err := host.Path(libvirt.DefaultSocket)
+	socket, err := host.Path(libvirtSocket)
 	if err != nil {
 		return err
 	}
