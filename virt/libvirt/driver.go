@@ -87,7 +87,6 @@ type Driver struct {
 	crash         crashes
 	views         views
 	forceRequests sync.Map      // *forceRequest by cluster.InstanceID: of the migrations from here that this driver began
-	xenStarts     sync.Map      // has the rpc.UUID of each Xen domain that this driver is starting
 	freezes       instanceLocks // held while a guest's file systems are frozen, or may be
 	backups       backupState
 	pauses        briefPauses
@@ -110,6 +109,7 @@ type testSettings struct {
 type domainLocks struct {
 	nicLocks   instanceLocks // of changes of cards, and of starts: what was decided last is done last
 	mirrorEnds instanceLocks // held while mirrors are ended, or must not be
+	xenStarts  sync.Map      // has the rpc.UUID of each Xen domain that this driver is starting
 }
 
 // background is the work of a Driver that Close ends.
