@@ -70,11 +70,11 @@ func (c *Config) libvirtConfig(dataDir, clusterID string) libvirt.Config {
 // An enrolled node is refused only a model that does not exist. A host can lose a model through a
 // microcode update, and its daemon must still vote and manage its guests.
 func CheckCPU(ctx context.Context, c Config) error {
-	if !c.Witness && c.Hypervisor.VirtType == string(libvirt.Xen) {
-		return checkXenBoot(&c)
-	}
-	if c.Witness || c.Hypervisor.Driver != "libvirt" || c.Hypervisor.cpuMode() == "" {
+	if c.Witness || c.Hypervisor.Driver != "libvirt" {
 		return nil
+	}
+	if err := checkBoot(&c); err != nil || c.Hypervisor.cpuMode() == "" {
+		return err
 	}
 	dataDir, err := filepath.Abs(c.DataDir)
 	if err = errors.Join(err, c.Hypervisor.validateCPU()); err != nil {
@@ -93,14 +93,14 @@ func CheckCPU(ctx context.Context, c Config) error {
 	return nil
 }
 
-// checkXenBoot keeps a host that does not run Xen from enrolling. An enrolled node must still vote,
-// and its inventory reports the problem.
-func checkXenBoot(c *Config) error {
+// checkBoot keeps a host that was not booted into its hypervisor from enrolling. An enrolled node must
+// still vote, and its inventory reports the problem.
+func checkBoot(c *Config) error {
 	if _, err := os.Stat(filepath.Join(c.DataDir, identityFile)); err == nil {
 		return nil
 	}
-	if err := libvirt.CheckXenBoot(); err != nil {
-		return fmt.Errorf("--virt-type xen: %w", err)
+	if err := libvirt.VirtType(c.Hypervisor.VirtType).CheckBoot(); err != nil {
+		return fmt.Errorf("--virt-type %s: %w", c.Hypervisor.VirtType, err)
 	}
 	return nil
 }

@@ -54,15 +54,8 @@ func openDriver(cfg *Config, dir *dataDir, clusterID, boot string, blocks virt.B
 		return d, nil
 	}
 	c := cfg.libvirtConfig(dir.path, clusterID)
-	if c.VirtType == libvirt.Xen {
-		d, err := libvirt.NewXen(c)
-		if err != nil {
-			return nil, fmt.Errorf("open the Xen driver: %w", err)
-		}
-		return d, nil
-	}
 	c.Blocks = blocks
-	d, err := libvirt.New(c)
+	d, err := libvirt.Open(c)
 	if err != nil {
 		return nil, fmt.Errorf("open the libvirt driver: %w", err)
 	}

@@ -63,20 +63,8 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		_, err := os.Stat(filepath.Join("/sys/class/net", cfg.Bridges[label], "bridge"))
 		add("network "+label, true, unless(err == nil, "there is no bridge named %s", cfg.Bridges[label]))
 	}
-	if cfg.Hypervisor.VirtType == string(libvirt.Xen) {
-		add("Xen", true, libvirt.CheckXen(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check")))
-		add("file system", false, checkReflinks(absolute(cfg.DataDir)))
-		return all
-	}
-	ready, err := libvirt.CheckReadiness(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check"))
-	if add("libvirt", true, err); err == nil {
-		add("KVM", cfg.Hypervisor.VirtType == string(libvirt.KVM), ready.KVM)
-		add("live migration", false, ready.Mirrors)
-		add("libvirt-guests", true, unless(ready.Revives == "", "it starts guests at boot that may have failed over: set ON_BOOT=ignore in %s", ready.Revives))
-	}
-	firmware, _ := filepath.Glob("/usr/share/qemu/firmware/*.json") // The pattern is valid.
-	add("UEFI", false, unless(len(firmware) > 0, "servers cannot boot with UEFI: install the package ovmf, or qemu-efi-aarch64 on arm64"))
-	_, err = os.Stat(watchdogDevice)
+	libvirt.CheckHost(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check"), add)
+	_, err := os.Stat(watchdogDevice)
 	add("hardware watchdog", false, unless(err == nil, "there is no %s, so nothing resets this host if its kernel hangs", watchdogDevice))
 	add("file system", false, checkReflinks(absolute(cfg.DataDir)))
 	return all

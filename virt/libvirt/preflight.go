@@ -2,6 +2,9 @@ package libvirt
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -10,6 +13,37 @@ import (
 // qemuProbeTimeout limits the wait for a libvirt that has just been installed. It probes each QEMU
 // binary before its first answer, which takes minutes on a slow host.
 const qemuProbeTimeout = 10 * time.Minute
+
+// CheckBoot returns an error if the host must be booted differently to run guests of this type.
+func (t VirtType) CheckBoot() error {
+	if t == Xen {
+		return checkXenBoot()
+	}
+	return nil
+}
+
+// CheckHost examines the hypervisor of cfg.VirtType without changing it, and reports each check. The
+// problem is nil if the check has passed. The driver cannot work with the problem of a required one.
+func CheckHost(ctx context.Context, cfg Config, report func(check string, required bool, problem error)) {
+	if cfg.VirtType == Xen {
+		report("Xen", true, checkXen(ctx, cfg))
+		return
+	}
+	ready, err := CheckReadiness(ctx, cfg)
+	if report("libvirt", true, err); err == nil {
+		report("KVM", cfg.VirtType == KVM, ready.KVM)
+		report("live migration", false, ready.Mirrors)
+		if ready.Revives != "" {
+			err = fmt.Errorf("it starts guests at boot that may have failed over: set ON_BOOT=ignore in %s", ready.Revives)
+		}
+		report("libvirt-guests", true, err)
+	}
+	var noFirmware error
+	if found, _ := filepath.Glob("/usr/share/qemu/firmware/*.json"); len(found) == 0 { // The pattern is valid.
+		noFirmware = errors.New("servers cannot boot with UEFI: install the package ovmf, or qemu-efi-aarch64 on arm64")
+	}
+	report("UEFI", false, noFirmware)
+}
 
 // Readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
 type Readiness struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// Xen is the VirtType of a host that was booted into Xen. NewXen creates its driver.
+// Xen is the VirtType of a host that was booted into Xen. Open creates its driver.
 const Xen VirtType = "xen"
 
 const (
@@ -54,7 +54,20 @@ var (
 	_ virt.DiskMover      = (*XenDriver)(nil)
 )
 
-// NewXen is New for Xen. It ignores the URI, the VirtType and the CPU settings.
+// Open returns the driver of cfg.VirtType.
+func Open(cfg Config) (driver virt.Driver, err error) {
+	if cfg.VirtType == Xen {
+		driver, err = NewXen(cfg)
+	} else {
+		driver, err = New(cfg)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return driver, nil
+}
+
+// NewXen is New for Xen. It ignores the URI, the VirtType, the CPU settings and Blocks.
 func NewXen(cfg Config) (*XenDriver, error) {
 	if strings.Contains(cfg.DataDir, ",") {
 		return nil, fmt.Errorf("data directory %q: Xen cannot use a path with a comma", cfg.DataDir)
@@ -71,24 +84,24 @@ func NewXen(cfg Config) (*XenDriver, error) {
 }
 
 func (c Config) forXen() Config {
-	c.URI, c.VirtType, c.CPUMode, c.CPUModel = xenURI, QEMU, "", ""
+	c.URI, c.VirtType, c.CPUMode, c.CPUModel, c.Blocks = xenURI, QEMU, "", "", nil
 	return c
 }
 
 func (c Config) xen() bool { return c.URI == xenURI }
 
-// CheckXenBoot returns an error unless this system is the control domain of Xen.
-func CheckXenBoot() error {
+// checkXenBoot returns an error unless this system is the control domain of Xen.
+func checkXenBoot() error {
 	if text, _ := os.ReadFile("/proc/xen/capabilities"); !strings.Contains(string(text), "control_d") {
 		return errors.New("this host was not booted into Xen: install the package xen-system-amd64, and reboot into its entry in the boot menu")
 	}
 	return nil
 }
 
-// CheckXen examines a host without changing it. It fails if libvirt cannot run Xen guests.
-func CheckXen(ctx context.Context, cfg Config) error {
+// checkXen examines a host without changing it. It fails if libvirt cannot run Xen guests.
+func checkXen(ctx context.Context, cfg Config) error {
 	cfg, err := cfg.forXen().withDefaults()
-	if err = cmp.Or(err, CheckXenBoot()); err != nil {
+	if err = cmp.Or(err, checkXenBoot()); err != nil {
 		return err
 	}
 	k := newLink(cfg.Socket, cfg.URI, cfg.CallTimeout, cfg.Log)
@@ -101,7 +114,7 @@ func CheckXen(ctx context.Context, cfg Config) error {
 
 // Host returns this host's resources and capabilities.
 func (x *XenDriver) Host(ctx context.Context) (virt.Host, error) {
-	if err := CheckXenBoot(); err != nil {
+	if err := checkXenBoot(); err != nil {
 		return virt.Host{}, err
 	}
 	h, err := x.host(ctx)
