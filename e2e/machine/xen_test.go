@@ -100,6 +100,7 @@ func (s *xenSite) bootHVM(t *testing.T) {
 	s.hosts[0].step(t, "its screen is on a UNIX socket, and on no port", `
 		curl -s --http0.9 --max-time 10 --unix-socket $data/instances/*/vnc.sock http://vnc >/tmp/greeting || true
 		grep -a '^RFB' /tmp/greeting; ss -Hltnp | empty grep qemu`)
+	s.hosts[0].step(t, "its root disk is a full copy", `qemu-img info -U $data/instances/*/disks-*/disk.root >/tmp/root; empty grep backing /tmp/root`)
 	s.step(t, "it is saved as an image", `continues pc kilonova server snapshot $wait --name pc pc`)
 	s.step(t, "it obeys the power button", `kilonova server stop $wait pc; log pc | grep -a 'GUEST POWEROFF'; kilonova server delete $wait pc`)
 }

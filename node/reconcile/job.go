@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // job is what one worker does for one instance.
@@ -103,7 +105,7 @@ func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
 	j.readsBefore = j.loop.slots.reads.begun.Load()
 	switch a.Kind {
 	case virt.ActionBuild:
-		return j.bounded(ctx, func(ctx context.Context) error { return j.build(ctx, a, o) })
+		return j.inTurn(ctx, disk.WithStallLimit, func(ctx context.Context) error { return j.build(ctx, a, o) }) // It may copy an image.
 	case virt.ActionStart, virt.ActionUnpause:
 		if j.seen.Saved { // reading a large memory takes minutes, and others wait for a slot
 			ctx, cancel := context.WithTimeout(ctx, saveTimeout)
@@ -284,6 +286,11 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 
 // bounded runs one of the costly actions in its turn.
 func (j *job) bounded(ctx context.Context, f func(context.Context) error) error {
+	return j.inTurn(ctx, context.WithTimeout, f)
+}
+
+// inTurn is bounded with a choice of how startTimeout applies.
+func (j *job) inTurn(ctx context.Context, limit func(context.Context, time.Duration) (context.Context, context.CancelFunc), f func(context.Context) error) error {
 	slots := j.loop.slots.others
 	if j.usesCeph() {
 		slots = j.loop.slots.ceph
@@ -294,7 +301,7 @@ func (j *job) bounded(ctx context.Context, f func(context.Context) error) error 
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := limit(ctx, startTimeout)
 	defer cancel()
 	return f(ctx)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -145,6 +146,14 @@ func WithCopyOptions(ctx context.Context, o CopyOptions) context.Context {
 		BytesPerSecond: cmp.Or(o.BytesPerSecond, outer.BytesPerSecond), Gentle: o.Gentle || outer.Gentle, Floor: o.Floor, Speed: o.Speed,
 		Progress: func(done, total int64) error { return errors.Join(o.report(done, total), outer.report(done, total)) },
 	})
+}
+
+// WithStallLimit returns a context that is cancelled after limit. The progress of a copy under it renews the limit.
+func WithStallLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	timer := time.AfterFunc(limit, cancel)
+	renew := func(_, _ int64) error { timer.Reset(limit); return nil }
+	return WithCopyOptions(ctx, CopyOptions{Progress: renew}), func() { timer.Stop(); cancel() }
 }
 
 func (o CopyOptions) report(done, total int64) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 const (
@@ -48,11 +49,26 @@ func (x *XenDriver) build(ctx context.Context, g virt.Guest) error {
 	if err := d.makeFiles(ctx, g, at); err != nil {
 		return err
 	}
+	if dom.OS.Type.Type == cluster.ModeHVM && hasRoot(g) {
+		if err := flattenRoot(ctx, g, at); err != nil {
+			return err
+		}
+	}
 	defer d.views.forget(g.Stamp.Instance)
 	if err := d.define(ctx, definition); err != nil {
 		return err
 	}
 	return removeFile(at.pivoted())
+}
+
+// flattenRoot gives an HVM guest its own copy of its image. QEMU opens the disk twice, as an emulated
+// one for the boot loader and as a paravirtual one, and each caches the qcow2 metadata. A boot loader's
+// write to an overlay would allocate a cluster that the kernel then does not see.
+func flattenRoot(ctx context.Context, g virt.Guest, at place) error {
+	if err := awaitBackend(ctx, g.Stamp.Instance); err != nil {
+		return err
+	}
+	return disk.Flatten(ctx, at.disk(g.DiskEpoch, virt.DiskRoot))
 }
 
 // describe checks a guest, and returns its definition and the place of its files.

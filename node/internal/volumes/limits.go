@@ -101,11 +101,9 @@ func within(ctx context.Context, limit time.Duration, do func(context.Context) e
 	if limit == 0 {
 		return do(ctx)
 	}
-	limited, cancel := context.WithCancel(ctx)
+	limited, cancel := disk.WithStallLimit(ctx, limit)
 	defer cancel()
-	timer := time.AfterFunc(limit, cancel)
-	defer timer.Stop()
-	err := do(disk.WithCopyOptions(limited, disk.CopyOptions{Progress: func(_, _ int64) error { timer.Reset(limit); return nil }}))
+	err := do(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: the operation did not finish within %s", disk.ErrTimeLimit, limit)
 	}
