@@ -57,10 +57,15 @@ func (p product) temp() string { return filepath.Join(p.work(), filepath.Base(p.
 // cannot add any to those of this one: what it made is cleared away before this one looks what is there.
 func produceAll(ctx context.Context, all []product, mode fs.FileMode, make func(temps []string) error) error {
 	if err := missing(all); errors.Is(err, fs.ErrExist) {
+		// A crash just after a file got its name leaves an empty work directory. One with a file stays,
+		// because a later owner may be making another edition in it.
+		for _, p := range all {
+			_ = clearWork(filepath.Dir(p.path), os.Remove)
+		}
 		return err
 	}
 	for _, p := range all {
-		if err := clearWork(filepath.Dir(p.path)); err != nil {
+		if err := clearWork(filepath.Dir(p.path), os.RemoveAll); err != nil {
 			return err
 		}
 	}
@@ -118,14 +123,14 @@ func name(all []product) error {
 }
 
 // clearWork removes what earlier owners, and earlier attempts, left unfinished. If one of them is still at it, its file never gets a name.
-func clearWork(dir string) error {
+func clearWork(dir string, remove func(path string) error) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), workPrefix) {
-			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
+			if err := remove(filepath.Join(dir, e.Name())); err != nil {
 				return err
 			}
 		}

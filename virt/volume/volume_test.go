@@ -274,6 +274,8 @@ func TestTenure_OfTheOldTenderIsOver(t *testing.T) {
 			t.Errorf("%s by the old tender: %v", what, err)
 		}
 	}
+	// An attempt that is killed just after it has named its file leaves this.
+	must(t, os.Mkdir(filepath.Join(filepath.Dir(path), workPrefix+"b-2"), workMode))
 	must(t, s.Make(ctx, late, Origin{Path: raw, Format: "raw"}, mib)) // it is there already, and stays
 	begins(t, path, "guest")
 	for _, dir := range []string{"v", "n", "m"} {
