@@ -262,7 +262,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     await act(page, `${web1}:8080`, "Remove");
     assert.deepEqual(await members(), [`${web2}:8080 1`]);
     await act(page, "pool tcp-80", "Remove health check");
-    await row(page, "no monitor").waitFor();
+    await row(page, "not monitored").waitFor();
     await page.getByText("No health check.").waitFor();
     await act(page, "pool tcp-80", "Add health check");
     await click(page, "Add listener");

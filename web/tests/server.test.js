@@ -125,7 +125,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Add replica" }).click();
     await submitDialog(page);
     await page
-      .locator("dt:text-is('High availability') + dd")
+      .locator("dt:has-text('High availability') + dd")
       .getByText("Protected", { exact: true })
       .waitFor();
   });
