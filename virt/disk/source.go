@@ -71,6 +71,29 @@ func SourceOf(r virt.DiskReader) Source {
 	return Source{Reader: virt.ExportedDisk{File: spanReader{r}, Bytes: r.Size, Extents: r.Data}, header: r.Header}
 }
 
+// DescribeContainer sets Header and Stored from the file of the LUKS volume that out decrypts.
+func DescribeContainer(path string, out *virt.DiskReader) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	file, err := FileReader(f)
+	const maxHeader = 16 << 20
+	header := file.Bytes - out.Size
+	if err != nil || header <= 0 || header > maxHeader {
+		return err
+	}
+	for _, e := range file.Extents {
+		if start, end := max(e.Offset, header), e.Offset+e.Length; start < end {
+			out.Stored = append(out.Stored, virt.Extent{Offset: start - header, Length: end - start})
+		}
+	}
+	out.Header = make([]byte, header)
+	_, err = f.ReadAt(out.Header, 0)
+	return err
+}
+
 // Acquired returns the source with a Location that exists until release is called. Copy and Export call it.
 func (s Source) Acquired(ctx context.Context) (_ Source, release func(), err error) {
 	if s.Acquire == nil {

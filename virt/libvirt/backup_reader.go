@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync"
 
@@ -65,25 +64,11 @@ func (r *snapshotReader) data(ctx context.Context, image []virt.Extent) ([]virt.
 // describeContainer sets Header and Stored from the file of a LUKS volume. A block that has become a
 // hole since the moment was saved before that. No read may be under way.
 func (r *snapshotReader) describeContainer(path string, out *virt.DiskReader) error {
-	f, err := os.Open(path)
-	if err != nil {
+	if err := disk.DescribeContainer(path, out); err != nil || out.Header == nil {
 		return err
 	}
-	defer f.Close()
-	file, err := disk.FileReader(f)
-	const maxHeader = 16 * mib
-	header := file.Bytes - out.Size
-	if err != nil || header <= 0 || header > maxHeader {
-		return err
-	}
-	for _, e := range file.Extents {
-		if start, end := max(e.Offset, header), e.Offset+e.Length; start < end {
-			out.Stored = append(out.Stored, virt.Extent{Offset: start - header, Length: end - start})
-		}
-	}
-	out.Header, out.Stored = make([]byte, header), union(out.Stored, r.scratch.Saved(0, out.Size))
-	_, err = f.ReadAt(out.Header, 0)
-	return errors.Join(err, r.checkIntact(0))
+	out.Stored = union(out.Stored, r.scratch.Saved(0, out.Size))
+	return r.checkIntact(0)
 }
 
 func union(a, b []virt.Extent) (merged []virt.Extent) {

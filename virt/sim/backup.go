@@ -145,6 +145,11 @@ func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.
 			}
 			b.copies = append(b.copies, c)
 			reader.ReaderAt, reader.Size, reader.Data = c, c.Size, c.Data
+			if req.Snapshot && want.Secret != nil {
+				if err := disk.DescribeContainer(r.Storage.Volumes[i].Path, &reader); err != nil {
+					return fmt.Errorf("disk %s: %w", want.ID, err)
+				}
+			}
 		} else {
 			return fmt.Errorf("disk %s: %w", want.ID, virt.ErrNotFound)
 		}
