@@ -133,7 +133,8 @@ func (l *Loop) failed(o outcome, m *memory) {
 		l.hint(virt.Event{ID: o.id}) // it may have been done all the same
 	}
 	m.half = m.half || o.half
-	if o.half || errors.Is(o.err, virt.ErrNotRunning) || errors.Is(o.err, virt.ErrNotFound) {
+	mayBePaused := o.failed == virt.ActionStart && errors.Is(o.err, virt.ErrUnavailable) // A start can have several steps.
+	if o.half || mayBePaused || errors.Is(o.err, virt.ErrNotRunning) || errors.Is(o.err, virt.ErrNotFound) {
 		m.since = l.begun + 1 // what is known of it is an old picture: by that, one that stands still would be started, which changes nothing
 	}
 	if deleted {

@@ -61,8 +61,10 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 	}
 	err = d.createDomain(ctx, id, dom, flags, restores)
 	if how&rpc.DomainStartPaused == 0 {
-		if !isHeld(err) { // A domain is already active while an earlier start is in progress.
-			err = d.unless(ctx, err, dom, true)
+		if err != nil && !isHeld(err) { // A domain is already active while an earlier start is in progress.
+			if err = d.unless(ctx, err, dom, true); err == nil && flags == how {
+				err = d.checkNotLeftPaused(ctx, dom)
+			}
 		}
 	} else if on, lookErr := d.active(ctx, dom); fromLibvirt(err) && lookErr == nil && on {
 		err = errIsOn // somebody else has started it
@@ -83,6 +85,16 @@ func (d *Driver) powerOn(ctx context.Context, id cluster.InstanceID, how rpc.Dom
 		return fmt.Errorf("start %s: %w", id, err)
 	}
 	return nil
+}
+
+// checkNotLeftPaused keeps a repeated start from counting as done if the first one created the domain
+// paused, and then lost libvirt's answer. The caller must look again, and decide whether it may run.
+func (d *Driver) checkNotLeftPaused(ctx context.Context, dom rpc.Domain) error {
+	now, err := d.power(ctx, dom)
+	if err == nil && now == virt.PowerPaused {
+		return fmt.Errorf("%w: an earlier start has left the domain paused", virt.ErrUnavailable)
+	}
+	return err
 }
 
 // createDomain asks libvirt to start the domain's QEMU, from saved memory if restores is set.

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -95,6 +96,23 @@ func TestQEMU_RestoredGuestRunsOnlyAfterItsSavedMemoryIsDeleted(t *testing.T) {
 	if d := b.seen(); d.Saved || d.Power != virt.PowerOff {
 		t.Errorf("after QEMU has ended, the domain is %+v", d)
 	}
+}
+
+// libvirtd can die after it has restored a guest and deleted its saved memory, but before it answers.
+func TestQEMU_RepeatedStartDoesNotPassOffAPausedGuestAsRunning(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	before, _ := b.count()
+	dom, err := b.driver.find(b.ctx, b.id)
+	b.must("find", err)
+	b.must("restore", b.driver.createDomain(b.ctx, b.id, dom, rpc.DomainStartPaused, true))
+	if err := b.driver.Start(b.ctx, b.id); !errors.Is(err, virt.ErrUnavailable) {
+		t.Fatalf("Start returned %v, and the domain is %+v", err, b.seen())
+	}
+	b.must("unpause", b.driver.Unpause(b.ctx, b.id))
+	b.counted(before + 2)
+	b.must("start a running guest", b.driver.Start(b.ctx, b.id))
 }
 
 // The test restores the files that libvirtd leaves when it is killed between the end of QEMU and the
