@@ -4,6 +4,7 @@ import {
   checkScreen,
   choose,
   createServer,
+  eventually,
   hostileName,
   login,
   navigate,
@@ -381,8 +382,8 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
       name: "worker",
       flavorRef: flavor.id,
       networks: [{ uuid: workers.id }],
-      min_count: 15,
-      max_count: 15,
+      min_count: 25,
+      max_count: 25,
     });
     await api("POST", `${octavia}/loadbalancers`, {
       loadbalancer: { name: "front", vip_subnet_id: data.subnet.id },
@@ -392,7 +393,11 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
 
     const page = await open(t, data.member, "Networks");
     const link = (name) => page.getByLabel("Network topology").getByRole("link", { name, exact: true });
-    await link("and 3 more").waitFor();
+    // How many fit depends on the page's width.
+    await eventually("every worker to be shown or counted", async () => {
+      const [more = ""] = await link(/^and \d+ more$/).allTextContents();
+      return (await link(/^Server worker/).count()) + Number(/\d+/.exec(more)?.[0]) === 25;
+    });
     await checkScreen(page, "networks");
     for (const [name, heading] of [
       ["External network public", "public"],
