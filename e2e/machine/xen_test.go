@@ -107,7 +107,8 @@ func (s *xenSite) bootHVM(t *testing.T) {
 
 // timeStarts alternates starts through the API with those of virsh. "make bench" reads its last line.
 func (s *xenSite) timeStarts(t *testing.T) {
-	id := s.step(t, "a server is off", `create --image pvh --network private idle >/dev/null; kilonova server power-off $wait idle >/dev/null; id_of server idle`)
+	s.step(t, "a server is off", `create --image pvh --network private idle; kilonova server power-off $wait idle`)
+	id := s.step(t, "it has an ID", `id_of server idle`)
 	var ratios []float64
 	for range 5 {
 		ours, err := strconv.ParseFloat(s.step(t, "it starts", `time_start idle`), 64)
