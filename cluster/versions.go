@@ -9,7 +9,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 16
+const CommandVersion uint32 = 17
 
 // Version 3 added leases and automatic failover.
 const (
@@ -428,4 +428,11 @@ const (
 
 	// StoragePoolCommands gates named directory pools, and the nodes' reports about all pools.
 	StoragePoolCommands uint32 = 16
+)
+
+// Version 17 added proofs of the copies that stay, and one check of a login.
+const (
+	// ProofCommands gates deleting a copy of a disk only after the one that stays has been checked,
+	// copies that are set aside, disks that are lost with their pool, and keeping disputed copies.
+	ProofCommands uint32 = 17
 )
