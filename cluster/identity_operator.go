@@ -82,7 +82,11 @@ func (v *View) ServerGrants(id InstanceID) iter.Seq[ServerGrant] {
 
 // GrantedServers returns the servers of a project that are granted to a user or the user's groups.
 func (v *View) GrantedServers(u UserID, p ProjectID) (granted map[InstanceID]bool) {
-	for _, in := range tablesOf(v).serversGrantedTo(u) {
+	return tablesOf(v).grantedServers(u, p)
+}
+
+func (t *tables) grantedServers(u UserID, p ProjectID) (granted map[InstanceID]bool) {
+	for _, in := range t.serversGrantedTo(u) {
 		if in.Project == p {
 			if granted == nil {
 				granted = map[InstanceID]bool{}

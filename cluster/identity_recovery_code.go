@@ -59,3 +59,17 @@ func (s identityState) spendRecoveryCode(u *User, hash string) *Error {
 	})
 	return nil
 }
+
+// dropRecoveryCodes deletes the codes of a user whose secret is deleted or replaced. The new revision
+// refuses codes that were requested with a passcode of the old secret.
+func (s identityState) dropRecoveryCodes(id UserID) {
+	if old, ok := s.t.users.Get(id); ok && s.t.allKnow(LoginCommands) {
+		u := *old
+		u.TOTP.Recovery, u.Revision = "", s.t.meta.Index
+		s.putUser(&u)
+	}
+}
+
+func (t *tables) hasTOTPSecret(id UserID) bool {
+	return slices.ContainsFunc(collect(t.credentialsOfUser(id)), func(c *UserCredential) bool { return c.Type == CredentialTOTP })
+}

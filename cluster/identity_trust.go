@@ -134,8 +134,8 @@ func (t *tables) trustGrant(id TrustID, now Time) (TrustGrant, *Error) {
 	chain := t.trustChain(trust)
 	for _, link := range chain {
 		for _, id := range []UserID{link.Trustor, link.Trustee} {
-			u, ok := t.users.Get(id)
-			if !ok || u.Disabled || t.domainOff(u.Domain) {
+			u, enabled := t.enabledUser(id)
+			if !enabled {
 				return TrustGrant{}, Errorf(Forbidden, "A trustor or trustee of the trust is disabled.")
 			}
 			if t.federatedLoginEnded(id, now) {

@@ -108,7 +108,7 @@ func (t *tables) credentialsOfUser(u UserID) iter.Seq[*UserCredential] {
 
 func (s identityState) putUserCredential(c *UserCredential) {
 	if old, ok := s.t.userCredentials.Get(c.ID); ok {
-		s.dropUserCredential(old)
+		s.unindexUserCredential(old)
 	}
 	s.t.userCredentials.Set(c.ID, c)
 	s.t.userCredentialsOf.Set(key(string(c.User), c.ID), c.ID)
@@ -116,6 +116,13 @@ func (s identityState) putUserCredential(c *UserCredential) {
 }
 
 func (s identityState) dropUserCredential(c *UserCredential) {
+	s.unindexUserCredential(c)
+	if c.Type == CredentialTOTP {
+		s.dropRecoveryCodes(c.User)
+	}
+}
+
+func (s identityState) unindexUserCredential(c *UserCredential) {
 	s.t.userCredentials.Delete(c.ID)
 	s.t.userCredentialsOf.Delete(key(string(c.User), c.ID))
 	reindex(&s.t.accessKeys, c.Access, "", c.ID)
@@ -148,6 +155,12 @@ func (s identityState) saveUserCredential(o *PutUserCredential) ([]string, *Erro
 	}
 	if id, ok := s.t.accessKeys.Get(c.Access); ok && id != c.ID {
 		return nil, Errorf(Conflict, "Another credential has the same access key.")
+	}
+	if old.Type == CredentialTOTP && (c.Blob != old.Blob || c.Type != old.Type || c.User != old.User) {
+		s.dropRecoveryCodes(old.User)
+	}
+	if c.Type == CredentialTOTP && !s.t.hasTOTPSecret(c.User) { // An earlier version may have left codes behind.
+		s.dropRecoveryCodes(c.User)
 	}
 	c.Revision = s.t.meta.Index
 	s.putUserCredential(&c)

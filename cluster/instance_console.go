@@ -30,6 +30,10 @@ type ConsoleToken struct {
 	// Credential is the application credential that the API token was issued for, if any. It needs
 	// ConsoleCredentialCommands.
 	Credential CredentialID `json:"credential,omitempty"`
+
+	// Login is that of the API token. If it is set, it alone decides about the requester's access. It
+	// needs LoginCommands.
+	Login *Login `json:"login,omitempty" since:"17"`
 }
 
 // Limits of console tokens.

@@ -108,6 +108,23 @@ func (t *tables) consoleAllowed(c *ConsoleToken) *Error {
 
 // mayLook tells whether the user who asked for a token would be given one now.
 func (t *tables) mayLook(c *ConsoleToken, in *Instance) bool {
+	if c.Login == nil {
+		return t.mayLookWithoutLogin(c, in)
+	}
+	a, reason := t.checkLogin(c.Login, t.meta.Time)
+	return reason == "" && (a.Servers[in.ID] || rolesOpenConsole(a.Roles, c.Login.Project, in))
+}
+
+// rolesOpenConsole reports whether the roles in a project let their holder use an instance's console.
+func rolesOpenConsole(roles []*Role, p ProjectID, in *Instance) bool {
+	return slices.ContainsFunc(roles, func(r *Role) bool {
+		return r.Name == RoleAdmin || (r.Name == RoleMember || r.IsOperator()) && p == in.Project
+	})
+}
+
+// mayLookWithoutLogin judges a token from before LoginCommands. It must decide as older nodes do, so
+// new cases belong in checkLogin.
+func (t *tables) mayLookWithoutLogin(c *ConsoleToken, in *Instance) bool {
 	u, ok := t.users.Get(c.User)
 	if !ok || u.Disabled || u.PasswordSet > c.Created || t.domainOff(u.Domain) || t.domainOff(c.Domain) {
 		return false
@@ -133,9 +150,7 @@ func (t *tables) mayLook(c *ConsoleToken, in *Instance) bool {
 		grant, _ := t.trustGrant(c.Trust, t.meta.Time) // a trust that is no longer valid gives no roles
 		roles = grant.Roles
 	}
-	return slices.ContainsFunc(roles, func(r *Role) bool {
-		return r.Name == RoleAdmin || (r.Name == RoleMember || r.IsOperator()) && c.Project == in.Project
-	}) || t.operatesWithoutRole(c, in)
+	return rolesOpenConsole(roles, c.Project, in) || t.operatesWithoutRole(c, in)
 }
 
 func (s instanceState) recordAction(o *RecordAction) ([]string, *Error) {

@@ -435,4 +435,7 @@ const (
 	// ProofCommands gates deleting a copy of a disk only after the one that stays has been checked,
 	// copies that are set aside, disks that are lost with their pool, and keeping disputed copies.
 	ProofCommands uint32 = 17
+
+	// LoginCommands gates ConsoleToken.Login, and deleting recovery codes with their secret.
+	LoginCommands uint32 = 17
 )

@@ -145,6 +145,10 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 	if c.View.AllKnow(cluster.ConsoleCredentialCommands) {
 		credential = c.Caller.Credential
 	}
+	var login *cluster.Login
+	if c.View.AllKnow(cluster.LoginCommands) {
+		login = c.Caller.Login
+	}
 	secret := rest.NewUUID()
 	// Not through change: a repetition under the same Idempotency-Key needs a token of its own, since the first is kept nowhere.
 	_, err := c.Backend.Propose(c.R.Context(), cluster.Command{
@@ -152,7 +156,7 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 		Op: &cluster.AddConsoleToken{Life: c.ConsoleLife, Token: cluster.ConsoleToken{
 			Hash: consoleHash(secret), Instance: in.ID, Kind: cluster.ConsoleKind(kind),
 			Project: c.Caller.ProjectID(), Domain: c.Caller.Domain, User: c.Caller.User.ID, Asked: c.Caller.TokenID,
-			Trust: c.Caller.Trust, Credential: credential,
+			Trust: c.Caller.Trust, Credential: credential, Login: login,
 		}},
 	})
 	if err != nil {
@@ -177,6 +181,9 @@ const anyConsole = 31
 func (c *call) showConsoleToken() error {
 	token, ok := c.View.ConsoleToken(consoleHash(c.Param("token")))
 	if !ok || token.Used {
+		return notFound("Token not found")
+	}
+	if err := c.View.ConsoleSessionAllowed(token, cluster.At(time.Now())); err != nil && err.Code == cluster.Forbidden {
 		return notFound("Token not found")
 	}
 	if c.Version < anyConsole {

@@ -25,8 +25,9 @@ const (
 )
 
 const (
-	// recheckEvery is how often a session is checked if the state does not change.
-	recheckEvery = 10 * time.Second
+	// recheckEvery is how often a session is checked if the state does not change. A credential or a
+	// trust can expire without a change.
+	recheckEvery = 2 * time.Second
 
 	// maxLag is how long a session continues on a node that cannot learn of revocations. It leaves
 	// an operator time to use a console during an outage.

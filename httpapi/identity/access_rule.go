@@ -39,6 +39,9 @@ func renderRule(r *http.Request, rule *cluster.AccessRule) ruleBody {
 
 // rulesOf returns the access rules of an application credential. Apply keeps a rule while it is in use.
 func rulesOf(view *cluster.View, c *cluster.Credential) []*cluster.AccessRule {
+	if c == nil {
+		return nil
+	}
 	var rules []*cluster.AccessRule
 	for _, id := range c.AccessRules {
 		rule, _ := view.AccessRule(c.User, id)

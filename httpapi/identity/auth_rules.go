@@ -100,7 +100,7 @@ func (s *server) proveReceipt(r *http.Request, view *cluster.View, p *proof) err
 	if err != nil {
 		return refuse("receipt is no longer valid")
 	}
-	p.user, p.password = h.user, true
+	p.user, p.password = h.User, true
 	p.used(methodPassword)
 	return nil
 }

@@ -40,9 +40,5 @@ func (a *BasicAuth) Verify(r *http.Request, view *cluster.View) (*rest.Caller, e
 	if err != nil {
 		return nil, err
 	}
-	h, err := hold(view, c, c.Issued)
-	if err != nil {
-		return nil, err
-	}
-	return &rest.Caller{User: h.user, Project: h.project, Roles: h.effective, AccessRules: h.rules}, nil
+	return callerOf(view, c, c.Issued.Std())
 }

@@ -118,7 +118,7 @@ func (s *server) s3Token(w http.ResponseWriter, r *http.Request) error {
 
 // signer checks a signed request that a service forwards, and returns the claims of a token for the
 // credential that signed it.
-func (s *server) signer(r *http.Request, action string, check func(*signedRequest, string) error) (*cluster.View, *claims, *holding, error) {
+func (s *server) signer(r *http.Request, action string, check func(*signedRequest, string) error) (*cluster.View, *claims, *cluster.Access, error) {
 	if caller := rest.CallerFrom(r.Context()); !caller.Admin() && !caller.Has(rest.RoleService) {
 		return nil, nil, nil, forbid(action)
 	}

@@ -60,6 +60,7 @@ func Router(c Config) http.Handler {
 		r.MethodNotAllowed(methodNotAllowed)
 		r.Get("/", orJSONHome("", version))
 		r.Post("/auth/tokens", s.do(s.login))
+		r.With(s.authenticateLogout).Delete("/auth/tokens", s.do(s.revokeToken))
 		r.Post("/users/{user}/password", s.do(s.changePassword))
 		s.ssoRoutes(r)
 		r.Group(s.authenticated)
@@ -72,7 +73,6 @@ func Router(c Config) http.Handler {
 func (s *server) authenticated(r chi.Router) {
 	r.Use(rest.Authenticate(s.backend, s.tokens, rest.KeystoneErrors))
 	r.Get("/auth/tokens", s.do(s.validateToken))
-	r.Delete("/auth/tokens", s.do(s.revokeToken))
 	r.Post("/auth/tokens/renew", s.do(s.renewToken))
 	r.Get("/auth/catalog", s.do(s.authCatalog))
 	r.Get("/auth/projects", s.do(s.authProjects))

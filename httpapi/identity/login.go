@@ -272,7 +272,7 @@ func (s *server) provePassword(r *http.Request, view *cluster.View, ref *userRef
 	case !ok:
 		s.limiter.failed(who, time.Now())
 		return nil, refuse("wrong password or unknown user")
-	case u.Disabled:
+	case u.Disabled || view.DomainOff(u.Domain):
 		return nil, refuse("user is disabled")
 	}
 	s.limiter.passed(who)
@@ -282,7 +282,7 @@ func (s *server) provePassword(r *http.Request, view *cluster.View, ref *userRef
 // proveToken takes a token for another one. As in Keystone one that is void is not found there, while whoever asks for something else with it is not let in.
 func (s *server) proveToken(view *cluster.View, token string, p *proof) (*cluster.User, error) {
 	c, err := s.tokens.read(view, token)
-	var h *holding
+	var h *cluster.Access
 	if err == nil {
 		h, err = hold(view, c, now(view))
 	}
@@ -295,9 +295,9 @@ func (s *server) proveToken(view *cluster.View, token string, p *proof) (*cluste
 	if c.Trust != "" || c.Key != "" {
 		return nil, cluster.Errorf(cluster.Forbidden, "A token of a trust or an EC2 credential cannot be exchanged for another token.")
 	}
-	p.parent, p.cred = c, h.cred
+	p.parent, p.cred = c, h.Credential
 	p.used(c.Methods...)
-	return h.user, nil
+	return h.User, nil
 }
 
 func (s *server) proveCredential(r *http.Request, view *cluster.View, in *credentialInput, p *proof) (*cluster.User, error) {

@@ -38,7 +38,7 @@ func administersAProject(view *cluster.View, u *cluster.User) bool {
 	at := now(view)
 	for p := range view.Projects() {
 		h, err := hold(view, &claims{User: u.ID, Project: p.ID, Index: view.Index(), Issued: at, Expires: at + 1}, at)
-		if err == nil && (&rest.Caller{User: u, Project: p, Roles: h.effective}).Admin() {
+		if err == nil && (&rest.Caller{User: u, Project: p, Roles: h.Roles}).Admin() {
 			return true
 		}
 	}

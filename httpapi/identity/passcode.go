@@ -104,9 +104,9 @@ func (s *server) usePasscode(ctx context.Context, view *cluster.View, u *cluster
 		if key, err := decodeSecret("blob", c.Blob); err == nil {
 			try.Step = max(try.Step, matchingStep(key, passcode, time.Now()))
 		}
-	}
-	if hash := recoveryHash(passcode); u.TOTP.Recovery.Has(hash) {
-		try.Recovery = hash
+		if hash := recoveryHash(passcode); u.TOTP.Recovery.Has(hash) { // Without a secret, no code counts.
+			try.Recovery = hash
+		}
 	}
 	_, err := s.proposeUnaudited(ctx, try)
 	switch code := cluster.CodeOf(err); {

@@ -80,3 +80,16 @@ func (s *server) replaceRecoveryCodes(w http.ResponseWriter, r *http.Request) er
 	replyRecoveryCodes(w, codes)
 	return nil
 }
+
+// dropRecoveryCodesInUpgrade deletes the codes before a TOTP secret is deleted or replaced. Apply does
+// that by itself once all nodes are upgraded.
+func (s *server) dropRecoveryCodesInUpgrade(r *http.Request, secret *cluster.UserCredential) error {
+	view, err := rest.View(r, s.backend)
+	if err != nil || secret.Type != cluster.CredentialTOTP || view.AllKnow(cluster.LoginCommands) {
+		return err
+	}
+	if u, ok := view.User(secret.User); ok && u.TOTP.Recovery != "" {
+		_, err = s.proposeUnaudited(r.Context(), &cluster.SetRecoveryCodes{User: u.ID})
+	}
+	return err
+}

@@ -55,18 +55,6 @@ func enterable(r *http.Request, view *cluster.View) []*cluster.Project {
 
 func (c *claims) delegated() bool { return c.Cred != "" || c.Trust != "" || c.Key != "" }
 
-// withoutRole finds what a user has in a project apart from roles there: the role admin if the token
-// has entered the project, and the granted servers.
-func (h *holding) withoutRole(view *cluster.View, c *claims) {
-	if c.Project == "" || c.delegated() {
-		return
-	}
-	if admin, ok := view.RoleNamed(cluster.RoleAdmin); ok && c.Entered && !slices.Contains(h.effective, admin) && view.Administers(c.User) {
-		h.effective = view.Effective(append(h.effective, admin))
-	}
-	h.servers = view.GrantedServers(c.User, c.Project)
-}
-
 // renewToken replaces the caller's token by one with a full life. It keeps the audit IDs, so
 // revoking any token of a session ends the session.
 func (s *server) renewToken(w http.ResponseWriter, r *http.Request) error {
@@ -87,6 +75,9 @@ func (s *server) renewToken(w http.ResponseWriter, r *http.Request) error {
 	h, err := hold(view, &c, c.Issued)
 	if err != nil {
 		return err
+	}
+	if !rulesAllow(h.User, c.Methods) { // An administrator has required a second factor since the login.
+		return errRulesNotMet
 	}
 	token, err := s.tokens.sign(view, &c)
 	if err != nil {

@@ -65,16 +65,16 @@ type tokenBody struct {
 	Servers []cluster.InstanceID `json:"granted_servers,omitempty"` // Kilonova's own
 }
 
-func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *holding) tokenBody {
+func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *cluster.Access) tokenBody {
 	b := tokenBody{
 		Methods:  c.Methods,
-		User:     tokenUser{Domain: refTo(view, h.user.Domain), ID: string(h.user.ID), Name: h.user.Name, Federation: federationOf(view, h.user.ID)},
+		User:     tokenUser{Domain: refTo(view, h.User.Domain), ID: string(h.User.ID), Name: h.User.Name, Federation: federationOf(view, h.User.ID)},
 		AuditIDs: c.shownAudit(), Expires: rest.Keystone(c.Expires), Issued: rest.Keystone(c.Issued),
-		Servers: slices.Sorted(maps.Keys(h.servers)),
+		Servers: slices.Sorted(maps.Keys(h.Servers)),
 	}
-	if h.project != nil {
+	if h.Project != nil {
 		no := false
-		b.Project, b.IsDomain = &tokenProject{Domain: refTo(view, h.project.Domain), ID: string(h.project.ID), Name: h.project.Name}, &no
+		b.Project, b.IsDomain = &tokenProject{Domain: refTo(view, h.Project.Domain), ID: string(h.Project.ID), Name: h.Project.Name}, &no
 	}
 	if c.System {
 		b.System = map[string]bool{"all": true}
@@ -83,16 +83,16 @@ func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *
 		d := refTo(view, c.Domain)
 		b.Domain = &d
 	}
-	for _, role := range h.effective {
+	for _, role := range h.Roles {
 		b.Roles = append(b.Roles, tokenRole{string(role.ID), role.Name})
 	}
-	if (h.project != nil || c.System || c.Domain != "") && !r.URL.Query().Has("nocatalog") {
+	if (h.Project != nil || c.System || c.Domain != "") && !r.URL.Query().Has("nocatalog") {
 		b.Catalog = s.catalogFor(r, view, c)
 	}
-	if h.cred != nil {
-		b.Credential = &tokenCredential{ID: string(h.cred.ID), Name: h.cred.Name, Restricted: !h.cred.Unrestricted, AccessRules: bareRules(h.rules)}
+	if h.Credential != nil {
+		b.Credential = &tokenCredential{ID: string(h.Credential.ID), Name: h.Credential.Name, Restricted: !h.Credential.Unrestricted, AccessRules: bareRules(rulesOf(view, h.Credential))}
 	}
-	if t := h.trust; t != nil {
+	if t := h.Trust; t != nil {
 		b.Trust = &tokenTrust{ID: string(t.ID), Trustor: named{ID: string(t.Trustor)}, Trustee: named{ID: string(t.Trustee)}, Impersonation: t.Impersonation}
 	}
 	return b
@@ -100,7 +100,7 @@ func (s *server) renderToken(r *http.Request, view *cluster.View, c *claims, h *
 
 // subject reads the token that a request is about, and lets only its holder, readers of everything, services and
 // administrators have to do with it.
-func (s *server) subject(r *http.Request, action string) (*claims, *holding, error) {
+func (s *server) subject(r *http.Request, action string) (*claims, *cluster.Access, error) {
 	view, err := rest.View(r, s.backend)
 	if err != nil {
 		return nil, nil, err
@@ -112,7 +112,9 @@ func (s *server) subject(r *http.Request, action string) (*claims, *holding, err
 	}
 	checked := *c
 	if filterOf(r).asked("allow_expired") {
-		checked.Expires = c.lastValidation()
+		if checked.Expires = c.lastValidation(); action == "revoke_token" {
+			checked.Expires = c.revokedUntil()
+		}
 	}
 	h, err := hold(view, &checked, now(view))
 	if err != nil {
@@ -122,13 +124,13 @@ func (s *server) subject(r *http.Request, action string) (*claims, *holding, err
 	case caller.User.ID == c.User: // the trustee holds a token that impersonates the trustor
 		return c, h, nil
 	case action == "revoke_token":
-		return c, h, requireSelfOrAdmin(r, h.user.ID, action)
-	case len(h.effective) == 0 && len(h.servers) > 0: // Another service might take its project for a role there.
+		return c, h, requireSelfOrAdmin(r, h.User.ID, action)
+	case len(h.Roles) == 0 && len(h.Servers) > 0: // Another service might take its project for a role there.
 		return nil, nil, cluster.Errorf(cluster.NotFound, "Failed to validate token")
 	case caller.Has(rest.RoleService):
 		return c, h, nil
 	}
-	return c, h, requireSelfOrRead(r, h.user.ID, action)
+	return c, h, requireSelfOrRead(r, h.User.ID, action)
 }
 
 func (s *server) validateToken(w http.ResponseWriter, r *http.Request) error {
@@ -136,7 +138,7 @@ func (s *server) validateToken(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if version, _ := strconv.ParseFloat(r.Header.Get(accessRulesHeader), 64); len(h.rules) > 0 && version < 1 {
+	if version, _ := strconv.ParseFloat(r.Header.Get(accessRulesHeader), 64); h.Credential != nil && len(h.Credential.AccessRules) > 0 && version < 1 {
 		return cluster.Errorf(cluster.NotFound,
 			"Failed to validate token: it has access rules, and only a service that sends the header %s enforces them.", accessRulesHeader)
 	}

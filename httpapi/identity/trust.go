@@ -260,8 +260,8 @@ func (c *claims) bindTrust(view *cluster.View, id cluster.TrustID) error {
 }
 
 // useTrust consumes a use of the token's trust, if their number is limited.
-func (s *server) useTrust(r *http.Request, c *claims, h *holding) error {
-	if h.trust == nil || !h.trust.Limited {
+func (s *server) useTrust(r *http.Request, c *claims, h *cluster.Access) error {
+	if h.Trust == nil || !h.Trust.Limited {
 		return nil
 	}
 	// Every login returns a new token, so a repeated one must consume another use.

@@ -246,7 +246,11 @@ func (s *server) updateUserCredential(w http.ResponseWriter, r *http.Request) er
 		if old.Type == cluster.CredentialTOTP && (c.Type != old.Type || c.User != old.User) { // That would reveal the secret.
 			return nil, cluster.Errorf(cluster.Invalid, "The type and the user of a TOTP credential cannot be changed.")
 		}
-		return s.putCredential(r, c, action)
+		op, err := s.putCredential(r, c, action)
+		if err == nil && c.Blob != old.Blob {
+			err = s.dropRecoveryCodesInUpgrade(r, old)
+		}
+		return op, err
 	})
 	if err != nil {
 		return err
@@ -259,6 +263,9 @@ func (s *server) deleteUserCredential(w http.ResponseWriter, r *http.Request) er
 	c, err := s.userCredentialOf(r)
 	if err == nil {
 		err = cmp.Or(requireSelfOrAdmin(r, c.User, "delete_credential"), checkMayChangeSecret(r, c))
+	}
+	if err == nil {
+		err = s.dropRecoveryCodesInUpgrade(r, c)
 	}
 	if err == nil {
 		_, err = rest.Change(r, s.backend, &cluster.DeleteUserCredential{ID: c.ID})

@@ -17,7 +17,7 @@ type Verifier interface {
 
 // Authenticate lets only requests with a valid token through, and tells handlers their Caller. Tokens are judged against
 // the view that the rest of the request sees, so a revocation holds on every node from its acknowledgement on.
-// It also enforces the access rules of application credentials.
+// It also enforces the access rules of application credentials, and ends a transfer with its login.
 func Authenticate(b Backend, v Verifier, errs Errors) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,7 +29,7 @@ func Authenticate(b Backend, v Verifier, errs Errors) func(http.Handler) http.Ha
 				errs.Fail(w, r, err)
 				return
 			}
-			next.ServeHTTP(w, r.WithContext(WithCaller(r.Context(), caller)))
+			serveWhileLoggedIn(w, r.WithContext(WithCaller(r.Context(), caller)), b, caller, next)
 		})
 	}
 }

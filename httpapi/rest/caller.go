@@ -22,6 +22,8 @@ type Caller struct {
 	AccessRules []*cluster.AccessRule // if there are any, Authenticate refuses all other requests
 
 	Servers map[cluster.InstanceID]bool // those of the project that are granted to the user; see OnlyServers
+
+	Login *cluster.Login // what the token was issued for; whatever outlasts the request checks it again
 }
 
 // Has tells whether the caller holds a role, implied ones included.

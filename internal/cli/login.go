@@ -223,6 +223,9 @@ func newLogoutCommand() *cobra.Command {
 
 func (s savedLogin) revoke(cmd *cobra.Command) error {
 	if time.Now().After(s.Expires) {
+		if err := s.revokeExpired(cmd.Context()); err != nil {
+			printLine(cmd.ErrOrStderr(), "Warning: the login has expired, but consoles that it opened may stay open: %v", err)
+		}
 		return nil
 	}
 	c, err := s.logIn(cmd, gophercloud.AuthOptions{TokenID: s.Token})

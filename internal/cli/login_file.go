@@ -118,3 +118,28 @@ func (c *cloud) renewLogin(ctx context.Context) {
 		_ = s.write()
 	}
 }
+
+// revokeExpired ends the consoles of a login whose token can no longer open a connection.
+func (s savedLogin) revokeExpired(ctx context.Context) error {
+	creds, err := s.credentials(gophercloud.AuthOptions{})
+	if err != nil || s.Token == "" {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodDelete, gophercloud.NormalizeURL(s.AuthURL)+"auth/tokens?allow_expired=true", nil)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("X-Auth-Token", s.Token)
+	req.Header.Set("X-Subject-Token", s.Token)
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig, transport.DisableKeepAlives = creds.TLS, true
+	res, err := (&http.Client{Transport: transport, Timeout: 5 * time.Second}).Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode >= http.StatusInternalServerError { // A refusal means that the login has ended already.
+		return fmt.Errorf("the cluster answered %s", res.Status)
+	}
+	return nil
+}

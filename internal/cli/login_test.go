@@ -107,6 +107,23 @@ func TestCLI_Login(t *testing.T) {
 	}
 }
 
+// A console outlives the token of its login, so a logout revokes a token that has expired, too.
+func TestCLI_LogoutRevokesAnExpiredLogin(t *testing.T) {
+	c := startNode(t)
+	c.must("login %s", c.addAlice())
+	valid, _ := readLogin()
+	expired := valid
+	expired.Expires = time.Now()
+	if err := expired.write(); err != nil {
+		t.Fatal(err)
+	}
+	c.contains(c.notes("logout"), "Logged out.")
+	if err := valid.write(); err != nil {
+		t.Fatal(err)
+	}
+	c.fails("`kilonova login` as alice", "network list")
+}
+
 // A service account's home is /dev/null. Its scripts go on to their other credentials.
 func TestReadLogin_FindsNoneInAHomeThatIsNoDirectory(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", "")

@@ -65,7 +65,7 @@ suite("logging in", { size: 1 }, async (it, { cluster, browser, data }) => {
     await unloaded.goto("about:blank");
     const { token } = await sessionOf(page);
     const unreachable = (route) => route.abort();
-    await page.context().route(`**${tokens}`, unreachable);
+    await page.context().route(`**${tokens}*allow_expired*`, unreachable);
     await choose(page, data.member.name, "Log out");
     await page.getByRole("alert").getByText("did not confirm that your token was revoked").waitFor();
     await checkScreen(page, "logout-failed", { expectError: true });
@@ -76,7 +76,7 @@ suite("logging in", { size: 1 }, async (it, { cluster, browser, data }) => {
     }
     await validate(token);
 
-    await page.context().unroute(`**${tokens}`, unreachable);
+    await page.context().unroute(`**${tokens}*allow_expired*`, unreachable);
     await page.getByRole("button", { name: "Try again" }).click();
     await page.getByRole("alert").waitFor({ state: "detached" });
     await awaitRevoked(token);

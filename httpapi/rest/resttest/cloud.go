@@ -101,6 +101,9 @@ func (c *Cloud) Verify(view *cluster.View, token string, _ time.Time) (*rest.Cal
 			return nil, refused
 		}
 	}
+	caller.Login = &cluster.Login{
+		User: u.ID, Project: caller.ProjectID(), System: caller.System, Tokens: []cluster.TokenID{caller.TokenID}, Issued: view.Time(), Index: view.Index(),
+	}
 	caller.Roles = view.Effective(view.RolesAt(u.ID, cluster.Place{Project: caller.ProjectID()}))
 	if caller.Servers = view.GrantedServers(u.ID, caller.ProjectID()); len(caller.Roles)+len(caller.Servers) == 0 {
 		return nil, refused

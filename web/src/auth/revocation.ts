@@ -12,7 +12,9 @@ export const unrevoked = createStore<string | null>(null);
 export async function revoke(token: string): Promise<void> {
   const headers = { "X-Auth-Token": token, "X-Subject-Token": token };
   try {
-    await send("DELETE", `${identity}/auth/tokens`, { headers, signal: AbortSignal.timeout(timeoutMs) });
+    const signal = AbortSignal.timeout(timeoutMs);
+    // The consoles of a login outlive its token, so an expired one is revoked too.
+    await send("DELETE", `${identity}/auth/tokens?allow_expired=true`, { headers, signal });
   } catch (error) {
     const alreadyInvalid = error instanceof ApiError && [401, 404].includes(error.status);
     if (!alreadyInvalid) return unrevoked.set(token);
