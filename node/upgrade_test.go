@@ -28,6 +28,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			cfg := l.config(1) // another address than it had
 			cfg.Name = ""
 			unpack(t, filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.tar.gz", version)), cfg.DataDir)
+			if version >= 16 {
+				unpackPool(t, version)
+			}
 			id, err := (&dataDir{path: cfg.DataDir}).enrolment()
 			if err != nil {
 				t.Fatal(err)
@@ -57,6 +60,7 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				creates += 4
 			}
 			f.get("/cluster/v1/events?action=server.create", &log)
+			log.Events = slices.DeleteFunc(log.Events, func(e cluster.EventJSON) bool { return e.Action != "server.create" })
 			if len(log.Events) != creates || !slices.ContainsFunc(log.Events, func(e cluster.EventJSON) bool { return e.Object.Name == made }) {
 				t.Errorf("the events of creates are %+v", log.Events)
 			}
@@ -76,12 +80,12 @@ var releasedCommandSets = func() (sets []uint32) {
 // so that old and new nodes can exchange snapshots and agree on the state hash.
 func TestUpgrade_SnapshotOfEachReleaseIsReproduced(t *testing.T) {
 	for _, version := range releasedCommandSets {
-		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) { reproduceSnapshot(t, version) })
+		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) { reproduceSnapshot(t, fmt.Sprintf("v%d.snapshot", version)) })
 	}
 }
 
-func reproduceSnapshot(t *testing.T, version uint32) {
-	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.snapshot", version)))
+func reproduceSnapshot(t *testing.T, name string) *cluster.View {
+	saved, err := os.ReadFile(filepath.Join("testdata", "upgrade", name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,6 +103,7 @@ func reproduceSnapshot(t *testing.T, version uint32) {
 	if !bytes.Equal(written.Bytes(), saved) {
 		t.Error("the snapshot changed when it was written back")
 	}
+	return state.View()
 }
 
 // A backup of each release is restored as a new cluster that has the original one's resources.
@@ -247,7 +252,7 @@ func (f *fixture) holds(version uint32) {
 		{14, "/load-balancer/v2/lbaas/loadbalancers", "loadbalancers", "name", "front"},
 		{14, "/cluster/v1/backup-targets", "backup_targets", "name", "vault"},
 		{14, "/cluster/v1/backups", "backups", "status", "available"},
-		{14, "/cluster/v1/backup-schedules", "backup_schedules", "time_zone", "Europe/Berlin"},
+		{14, "/cluster/v1/backup-schedules?all_projects=true", "backup_schedules", "time_zone", "Europe/Berlin"},
 		{14, "/cluster/v1/webhooks", "webhooks", "name", "alerts"},
 		{15, "/cluster/v1/server-snapshots", "server_snapshots", "status", "available"},
 		{15, "/key-manager/v1/secrets", "secrets", "name", "seal"},
@@ -288,6 +293,9 @@ func (f *fixture) holds(version uint32) {
 	}
 	if version >= 8 {
 		f.holdsTogether()
+	}
+	if version >= 16 {
+		f.holdsStorage()
 	}
 	if version >= 15 {
 		f.holdsCopies()

@@ -41,8 +41,11 @@ var byCommit = regexp.MustCompile(`^(?:0\.0\.0-\d+-g|v0\.0\.0-\d{14}-)([0-9a-f]{
 // Display returns the release number for a version that names the commit of a release, and any
 // other version unchanged.
 func Display(version string) string {
-	if version == "0.3.0-dev.1596" { // 0.3.0 was released with the number of a development build.
+	switch version { // These were released with the numbers of development builds.
+	case "0.3.0-dev.1596":
 		return "0.3.0"
+	case "0.4.0-dev.1944":
+		return "0.4.0"
 	}
 	if m := byCommit.FindStringSubmatch(version); m != nil {
 		for _, r := range All {

@@ -17,6 +17,7 @@ func TestDisplay_NamesOnlyTheCommitsOfReleases(t *testing.T) {
 		"0.0.0-1267-g98a5d2d1":               "",
 		"0.3.0-dev.1400":                     "",
 		"0.3.0-dev.1596":                     "0.3.0",
+		"0.4.0-dev.1944":                     "0.4.0",
 		"devel":                              "",
 	} {
 		if want == "" {
