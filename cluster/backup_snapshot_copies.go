@@ -49,8 +49,34 @@ func (n *ServerSnapshot) Incoming(node NodeID) (VolumePlace, bool) {
 
 // ServerSnapshotSurvives reports whether a snapshot would stay usable if one more host were lost.
 func (v *View) ServerSnapshotSurvives(n *ServerSnapshot) bool {
-	up := slices.DeleteFunc(n.Complete(), func(at VolumePlace) bool { return tablesOf(v).isDead(at.Node) })
+	up := slices.DeleteFunc(n.Complete(), func(at VolumePlace) bool { return tablesOf(v).snapshotOutOfReach(n, at.Node) })
 	return len(up) > 1 || n.Status == ServerSnapshotAvailable && !n.hasFiles()
+}
+
+// snapshotOutOfReach reports whether a node is dead, or cannot use a pool with a file of a snapshot.
+func (t *tables) snapshotOutOfReach(n *ServerSnapshot, node NodeID) bool {
+	return t.isDead(node) || slices.ContainsFunc(n.Disks, func(d ServerSnapshotDisk) bool { return t.poolFailed(node, d.Backend()) })
+}
+
+// loseSnapshotCopy gives up the copy at a location, so that it is made again. The last copy stays, with a
+// fault. It returns false unless the snapshot had a complete copy there.
+func (s backupState) loseSnapshotCopy(id string, at VolumePlace, note string) bool {
+	old, ok := s.t.serverSnapshots.Get(id)
+	if !ok || !slices.Contains(old.Complete(), at) || s.t.isRestored(BackupID(id)) {
+		return false
+	}
+	n, why := old.clone(), eventText("The copy on "+s.node().nodeName(at.Node)+" is lost: "+note+".", maxBackupFault)
+	if at == n.Files.At && !n.Files.promote(func(NodeID) bool { return true }) {
+		if n.Fault == why {
+			return true
+		}
+		n.Fault = why
+	}
+	n.Files.dropCopies(func(c SnapshotCopy) bool { return c.At == at })
+	s.announceServerSnapshot(n, "server_snapshot.replicated", true, why)
+	s.saveServerSnapshot(n)
+	s.touchServerSnapshots(n.Server)
+	return true
 }
 
 func (f *ServerSnapshotFiles) copyOn(node NodeID) *SnapshotCopy {
@@ -98,10 +124,10 @@ func (s backupState) settleSnapshotCopies(old *ServerSnapshot, in *Instance) *Se
 	f := &n.Files
 	switch {
 	case s.t.isRestored(BackupID(n.ID)): // Its end settles the snapshot again.
-	case !s.t.isDead(in.Node) && f.promote(func(node NodeID) bool { return node == in.Node }):
+	case !s.t.snapshotOutOfReach(n, in.Node) && f.promote(func(node NodeID) bool { return node == in.Node }):
 		f.cancelMove()
-	case s.t.isDead(f.At.Node):
-		f.promote(func(node NodeID) bool { return !s.t.isDead(node) })
+	case s.t.snapshotOutOfReach(n, f.At.Node):
+		f.promote(func(node NodeID) bool { return !s.t.snapshotOutOfReach(n, node) })
 	}
 	wanted, r := s.t.asksReplica(in), in.CurrentReplica()
 	if wanted && r != nil && in.Op == nil && f.At.Node == in.Node && f.Next.Node == "" {
@@ -111,7 +137,7 @@ func (s backupState) settleSnapshotCopies(old *ServerSnapshot, in *Instance) *Se
 		}
 	}
 	// A complete copy stays until the copies that replace it are complete.
-	replaced := f.At.Node == in.Node && in.Op == nil && !s.t.isDead(in.Node) && (!wanted || r != nil && n.PlaceOn(r.Node) != 0)
+	replaced := f.At.Node == in.Node && in.Op == nil && !s.t.snapshotOutOfReach(n, in.Node) && (!wanted || r != nil && n.PlaceOn(r.Node) != 0)
 	f.dropCopies(func(c SnapshotCopy) bool {
 		beside := wanted && in.ReplicaOn(c.At.Node) != nil && c.At.Node != in.Node
 		return !beside && (replaced || !c.Complete)

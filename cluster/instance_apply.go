@@ -10,6 +10,7 @@ func (s instanceState) saveInstance(in *Instance) {
 	s.ageReplica(in)
 	s.outgrowReplica(in)
 	s.settleThird(in)
+	s.settleDispute(in)
 	s.settleCopies(in)
 	in.forgetFormerMedia()
 	s.renameDisksAtBoot(in)
@@ -160,7 +161,8 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Cannot 'delete' instance %s, which has local volumes that must be kept: %s", o.ID, why)
 	}
-	if (in.givenUp() || in.Copies.Damage != nil && !in.Copies.Damage.Changed || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
+	_, poolFailed := s.t.failedPool(in)
+	if (in.givenUp() || poolFailed || in.Copies.Damage != nil && !in.Copies.Damage.Changed || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
 		s.keepCopied(in)
 	}
 	for _, v := range s.volume().volumesOf(in.ID) {

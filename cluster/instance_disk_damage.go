@@ -93,16 +93,25 @@ func (s instanceState) reportReplicaDamage(in *Instance, o *ReportDiskDamage) ([
 	if r := in.CurrentReplica(); r == nil || r.Node != o.Node || r.Epoch != o.Replica || in.Op != nil {
 		return nil, Errorf(Stale, "Instance %s, or its replica, was changed in the meantime", o.ID)
 	}
-	s.event().announceInstance(in, "server.disk_damaged", true, "in the replica on "+s.node().nodeName(o.Node)+", "+o.Note)
-	if !s.promoteThird(in, o.Note) {
-		s.setReplica(in, ReplicaStale, o.Note)
+	s.outdateDamaged(in, o.Node, o.Note)
+	s.saveInstance(in)
+	return []string{string(o.ID)}, nil
+}
+
+// outdateDamaged gives up the replica or the third copy on a node because it is damaged.
+func (s instanceState) outdateDamaged(in *Instance, node NodeID, why string) {
+	epoch := in.ReplicaOn(node).Epoch
+	s.event().announceInstance(in, "server.disk_damaged", true, "in the replica on "+s.node().nodeName(node)+", "+why)
+	switch {
+	case in.Replica == nil || in.Replica.Node != node:
+		s.outdateThird(in, why)
+	case !s.promoteThird(in, why):
+		s.setReplica(in, ReplicaStale, why)
 	}
 	in.Copies.Kept = slices.Clone(in.Copies.Kept)
 	for i, c := range in.Copies.Kept {
-		in.Copies.Kept[i].Damaged = c.Damaged || c.Node == o.Node && c.Epoch == o.Replica
+		in.Copies.Kept[i].Damaged = c.Damaged || c.Node == node && c.Epoch == epoch
 	}
-	s.saveInstance(in)
-	return []string{string(o.ID)}, nil
 }
 
 // betweenNodes reports whether the other end of the instance's move may have its guest or its disks.
@@ -134,4 +143,34 @@ func (v *View) SettledVolumes(in *Instance) (all []*Volume) {
 		}
 	}
 	return all
+}
+
+// loseVolumeCopy treats the loss of a volume's file as damage to the copy of an instance's disks that
+// includes it. It returns false if no copy does, or if the instance has no other.
+func (s instanceState) loseVolumeCopy(old *Instance, v *Volume, at VolumePlace, note string) bool {
+	why := clip("volume "+string(v.ID)+" is damaged: "+note, maxText)
+	if at == v.File.At() {
+		_, replicated := old.CurrentReplica().Copy(v.ID)
+		kept := slices.ContainsFunc(old.Copies.Kept, func(c KeptCopy) bool { _, has := c.Volume(v.ID); return has })
+		if old.Node != at.Node || !replicated && !kept {
+			return false
+		}
+		if old.Copies.Damage != nil {
+			return true
+		}
+		_, err := s.reportDiskDamage(&ReportDiskDamage{Node: at.Node, ID: old.ID, Epoch: old.Epoch, Generation: old.Generation,
+			Note: why, Stopped: old.rests()})
+		return err == nil
+	}
+	r := old.ReplicaOn(at.Node)
+	if c, ok := r.Copy(v.ID); !ok || c.Place != at.Place || r.State == ReplicaStale {
+		return false
+	}
+	if old.givenUp() { // Its next node checks the files before it starts the guest.
+		return false
+	}
+	in := old.Clone()
+	s.outdateDamaged(in, at.Node, why)
+	s.saveInstance(in)
+	return true
 }

@@ -2,6 +2,7 @@ package cluster
 
 func (instanceState) verify(c *verifier) {
 	c.instances()
+	c.setAsideCopies()
 	c.groups()
 	c.hardwareClaims()
 }
@@ -12,12 +13,16 @@ func (instanceState) settleSteps() []settleStep {
 		settleAt(stageCascade, instanceState.startDue),
 		settleAt(stageConverge, instanceState.ageTouched),
 		settleAt(stageConverge, instanceState.releaseHardware).evenIfRefused(),
+		settleAt(stageCompare, instanceState.setAsideReleased),
 	}
 }
 
 func (s instanceState) nodeChanged(c nodeChange) {
 	if c.kind == nodeLeaving {
 		s.removeInstancesFrom(c)
+	}
+	if c.kind == nodeRemoved {
+		s.withdrawSetAsideCopies(c.node.ID)
 	}
 }
 

@@ -13,6 +13,8 @@ type DiskCopies struct {
 	Kept   []KeptCopy  `json:"kept,omitempty"`  // oldest first
 	Damage *DiskDamage `json:"damage,omitempty"`
 	Scrub  *Scrub      `json:"scrub,omitempty"`
+
+	Dispute *DiskDispute `json:"dispute,omitempty"`
 }
 
 // KeptCopy is an outdated but consistent state of an instance's disks: a replica as it was when it
@@ -76,12 +78,15 @@ func (s instanceState) discardCopy(o *DiscardCopy) ([]string, *Error) {
 		return nil, err
 	}
 	c, ok := old.KeptCopy(o.Copy)
+	aside, isAside := s.t.setAsideNumbered(o.ID, o.Copy)
 	switch {
+	case !ok && isAside && o.Node == "":
+		return s.applyDropSetAsideCopy(&DropSetAsideCopy{Node: aside.Copy.Node, ID: aside.ID})
 	case !ok:
 		return nil, missingCopy(o.ID, o.Copy)
 	case old.RecoversFrom() == o.Copy:
 		return nil, Errorf(Conflict, "Instance %s is being recovered from copy %d.", o.ID, o.Copy)
-	case o.Node != "" && (o.Node != old.Node || c.Pinned || s.t.primaryFailed(old)):
+	case o.Node != "" && (o.Node != old.Node || c.Pinned || s.t.primaryFailed(old) || s.t.disputed(old)):
 		return nil, Errorf(Stale, "Copy %d of instance %s is still needed.", o.Copy, o.ID)
 	}
 	in := old.Clone()
@@ -90,7 +95,13 @@ func (s instanceState) discardCopy(o *DiscardCopy) ([]string, *Error) {
 		s.event().announceInstance(in, "server.copy_not_kept", false,
 			fmt.Sprintf("The resynchronization of the replica overwrites %s: %s", s.t.describeCopy(c), o.Note))
 	}
+	if in.Copies.Dispute != nil && !in.hasOtherSide() {
+		in.endDispute()
+	}
 	s.saveInstance(in)
+	if s.former.instances = nil; isAside && aside.Recovery.Place == 0 { // A copy that is discarded is not set aside.
+		s.dropSetAsideCopy(aside)
+	}
 	return []string{string(o.ID)}, nil
 }
 
@@ -117,7 +128,8 @@ func (t *tables) describeCopy(c KeptCopy) string {
 
 // primaryFailed reports whether the disks on the instance's own node are damaged or out of reach.
 func (t *tables) primaryFailed(in *Instance) bool {
-	return in.Copies.Damage != nil || t.isDead(in.Node)
+	_, poolFailed := t.failedPool(in)
+	return in.Copies.Damage != nil || t.isDead(in.Node) || poolFailed
 }
 
 // keepCopy records a copy of the disks that the instance had before the present command.
@@ -167,17 +179,7 @@ func (s instanceState) keepSource(in *Instance, op *Operation) {
 	}
 	c := KeptCopy{Node: m.From, Time: op.Began, Epoch: m.WasDisk, DiskGiB: in.Spec.resourcesAs(&m.Was).DiskGiB,
 		Note: "the server has moved to its replica's node"}
-	for v := range s.t.local(in.ID) {
-		var newest *OrphanedFile
-		for f := range prefixed(&s.t.orphanedFiles, key(string(m.From), string(v.ID), "")) {
-			if f.Whole && (newest == nil || f.Place > newest.Place) {
-				newest = f
-			}
-		}
-		if newest != nil {
-			c.Volumes = append(c.Volumes, ReplicaVolume{ID: v.ID, Place: newest.Place, SizeGiB: newest.SizeGiB, Storage: newest.Storage})
-		}
-	}
+	c.Volumes = s.t.volumesLeftOn(in, m.From)
 	s.keepCopy(in, c)
 }
 
@@ -265,11 +267,11 @@ func (t *tables) checkEvacuation(in *Instance) *Error {
 func (t *tables) checkReleasable(in *Instance, v *Volume) *Error {
 	_, atRisk := in.CurrentReplica().Copy(v.ID)
 	if atRisk { // keepCopied saves it, unless it is in doubt which file is right.
-		atRisk = in.Copies.Damage != nil && in.Copies.Damage.Changed
+		atRisk = in.Copies.Damage != nil && in.Copies.Damage.Changed || t.disputed(in)
 	} else {
 		atRisk = slices.ContainsFunc(in.Copies.Kept, func(c KeptCopy) bool { _, has := c.Volume(v.ID); return has })
 	}
-	if !atRisk || !t.primaryFailed(in) || in.Mode.away() {
+	if !atRisk || !t.disputed(in) && (!t.primaryFailed(in) || in.Mode.away()) {
 		return nil
 	}
 	return Errorf(Conflict, "The last good data of volume %s may be in a copy of the disks of instance %s. An administrator "+
@@ -279,6 +281,9 @@ func (t *tables) checkReleasable(in *Instance, v *Volume) *Error {
 // checkNoNeededCopies refuses to remove a node that has a copy which no replica will replace.
 func (t *tables) checkNoNeededCopies(n *Node) *Error {
 	for in := range values(&t.instances) {
+		if r := in.ReplicaOn(n.ID); r != nil && r.State != ReplicaStale && t.disputed(in) {
+			return Errorf(Conflict, "The copies of the disks of instance %s differ. Run `kilonova server recover %[1]s` first.", in.ID)
+		}
 		for _, c := range in.Copies.Kept {
 			if c.Node == n.ID && (c.Pinned || t.primaryFailed(in)) {
 				return Errorf(Conflict, "Instance %s would lose %s. Run `kilonova server recover %s` first.", in.ID, t.describeCopy(c), in.ID)

@@ -5,25 +5,34 @@ type LastCopyRisk struct {
 	Instance InstanceID
 	Keeper   NodeID // the node with the remaining copy
 	Dead     bool   // that node is already declared dead
+
+	// Volume is set instead of Instance for an op after which the second copy of a detached volume is out of date.
+	Volume VolumeID
 }
 
 func (t *tables) lastCopyRisk(in *Instance, keeper NodeID) LastCopyRisk {
-	return LastCopyRisk{in.ID, keeper, t.isDead(keeper)}
+	return LastCopyRisk{Instance: in.ID, Keeper: keeper, Dead: t.isDead(keeper)}
 }
 
 // LastCopyRisks returns the instances of whose disks an op may discard a copy: the current replica,
 // or one end of a move that awaits confirmation. It follows the guards that the command declares.
 //
-// If the node with the other copy has failed and the failure is not yet detected, the op would
-// discard the last copy. Apply cannot know that, so the proposer first checks that the node
-// answers.
+// If the other copy or its node has failed and the failure is not yet detected, the op would outdate
+// the last good copy. Apply cannot know that, so the proposer first has that node check its files.
 func (v *View) LastCopyRisks(op Op) (risks []LastCopyRisk) {
 	t, guard := tablesOf(v), guardsOf(op).copies
 	if guard.risks != nil {
 		return guard.risks(v, op)
 	}
+	if o, ok := op.(attachingOp); ok && t.allKnow(ProofCommands) {
+		for _, id := range o.attaches() {
+			if vol, ok := t.volumes.Get(id); ok && vol.File.Copy.Serves() && !t.outOfReach(vol.File.Node, vol) {
+				risks = append(risks, LastCopyRisk{Volume: id, Keeper: vol.File.Node})
+			}
+		}
+	}
 	if guard.outdated == nil {
-		return nil
+		return risks
 	}
 	for _, id := range guard.outdated(v, op) {
 		if in, ok := t.instances.Get(id); ok && in.Node != "" && in.CurrentReplica() != nil {
@@ -55,4 +64,42 @@ func (o *EndMove) risks(v *View) []LastCopyRisk {
 		return []LastCopyRisk{t.lastCopyRisk(in, from)}
 	}
 	return []LastCopyRisk{t.lastCopyRisk(in, in.Node)}
+}
+
+// attachingOp is an op that lets guests write to existing volumes.
+type attachingOp interface {
+	attaches() []VolumeID
+}
+
+func (o *AttachVolume) attaches() []VolumeID { return []VolumeID{o.Volume} }
+
+func (o *CreateInstances) attaches() (all []VolumeID) {
+	for i := range o.Items {
+		for _, v := range o.Items[i].Volumes {
+			if v.Existing != "" {
+				all = append(all, v.Existing)
+			}
+		}
+	}
+	return all
+}
+
+func (o *UnshelveInstance) risks(v *View) (risks []LastCopyRisk) {
+	t := tablesOf(v)
+	for vol := range t.local(o.ID) {
+		if vol.File.Copy.Serves() && !t.outOfReach(vol.File.Node, vol) && t.allKnow(ProofCommands) {
+			risks = append(risks, LastCopyRisk{Volume: vol.ID, Keeper: vol.File.Node})
+		}
+	}
+	return risks
+}
+
+// risks has one if a volume in the replica outlives the instance, and would be left with the file on a
+// node that is not known to have failed.
+func (o *DeleteInstance) risks(v *View) []LastCopyRisk {
+	t := tablesOf(v)
+	if in, ok := t.instances.Get(o.ID); ok && t.allKnow(ProofCommands) && !in.givenUp() && !t.primaryFailed(in) && t.leavesVolumes(in) {
+		return []LastCopyRisk{t.lastCopyRisk(in, in.Node)}
+	}
+	return nil
 }

@@ -126,6 +126,7 @@ func (s instanceState) acceptPrimary(in *Instance, by By) *Error {
 		s.dropReplica(in)
 	}
 	s.pinCopies(in, why)
+	s.resolveDispute(in)
 	in.Copies.Damage, in.Wanted, in.Mode.Rescue = nil, WantOn, nil
 	s.powerOnAgain(in)
 	in.Status.Task = hardRebootTransition.task
@@ -150,6 +151,10 @@ func (s instanceState) recoverFromReplica(in *Instance, by By) *Error {
 	if moved, err := s.switchToReplica(in, by); err != nil {
 		s.failOperation(moved, err.Message)
 		s.saveInstance(moved)
+	} else if s.t.disputed(moved) {
+		s.pinCopies(moved, "an operator chose the replica")
+		s.resolveDispute(moved)
+		s.saveInstance(moved)
 	}
 	return nil
 }
@@ -172,6 +177,10 @@ func (s instanceState) switchToReplica(in *Instance, by By) (*Instance, *Error) 
 
 func (s instanceState) beginRecovery(in *Instance, number uint64) *Error {
 	c, ok := in.KeptCopy(number)
+	if aside, found := s.t.setAsideNumbered(in.ID, number); found && !ok {
+		c, ok = aside.Copy, true
+		in.Copies.Kept = append(slices.Clip(in.Copies.Kept), c)
+	}
 	if !ok {
 		return missingCopy(in.ID, number)
 	}
@@ -268,5 +277,8 @@ func (s instanceState) switchToCopy(in *Instance, r Replica, c KeptCopy) (*Insta
 	s.event().announceInstance(in, "server.recovered", false, "The server starts from "+s.t.describeCopy(c)+".")
 	in.dropCopies(func(one KeptCopy) bool { return one.Number == c.Number })
 	s.pinCopies(in, "an operator chose another copy")
+	if s.t.disputed(in) {
+		in.endDispute()
+	}
 	return in, nil
 }

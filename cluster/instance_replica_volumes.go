@@ -266,7 +266,7 @@ func (s instanceState) keepCopied(in *Instance) {
 // VolumeOutlives reports whether a volume survives the forced removal of its node, because it has
 // its own current copy or is in the current replica of its instance.
 func (v *View) VolumeOutlives(vol *Volume) bool {
-	return vol.File.Copy.Serves() && !tablesOf(v).isDead(vol.File.Copy.Node) || slices.ContainsFunc(vol.Attachments, func(a Attachment) bool {
+	return vol.File.Copy.Serves() && !tablesOf(v).outOfReach(vol.File.Copy.Node, vol) || slices.ContainsFunc(vol.Attachments, func(a Attachment) bool {
 		in, ok := v.Instance(a.Instance)
 		if ok {
 			_, ok = in.CurrentReplica().Copy(vol.ID)
@@ -301,6 +301,10 @@ func (t *tables) promoted(v *Volume) *Error {
 func (t *tables) bereft(in *Instance, v *Volume) *Error {
 	if in.AwaitsRecovery() {
 		return invalidVolume("Volume %s cannot be changed, attached or detached now: a disk of instance %s is damaged.", v.ID, in.ID)
+	}
+	if pool, failed := t.failedPool(in); failed && in.CurrentReplica() != nil {
+		return invalidVolume("Volume %s cannot be changed, attached or detached now: the host of instance %s cannot use the pool %s, and "+
+			"its replica may be the last copy. Wait for the failover, or run `kilonova server recover %[2]s`.", v.ID, in.ID, pool.name)
 	}
 	if in.Node == "" || in.CurrentReplica() == nil || !t.isDead(in.Node) && t.doubted(in) == "" || !t.allKnow(ReplicaCatchUpCommands) {
 		return nil

@@ -94,7 +94,7 @@ func (instanceTables) commands() []commandDef {
 		op(KindSetPower, "SetPower", instanceState.setPower).
 			guards(ungated, outdatesReplicaIf((*SetPower).endsMirror), obeysLock),
 		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
-			guards(ungated, skipsCopyCheck("both copies are to be deleted"), obeysLock),
+			guards(ungated, discardsCopy((*DeleteInstance).risks).except("both copies of its own disks are to be deleted"), obeysLock),
 		op(KindReportInstances, "ReportInstances", instanceState.reportInstances).
 			guards(ungated, reportedByHost, ignoresLock),
 		op(KindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
@@ -116,7 +116,7 @@ func (instanceTables) commands() []commandDef {
 		op(KindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation).
 			guards(ungated, reportedByHost, ignoresLock),
 		op(KindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance).
-			guards(ungated, keepsCopies, obeysLock),
+			guards(ungated, discardsCopy((*UnshelveInstance).risks), obeysLock),
 		op(KindRestoreInstance, "RestoreInstance", instanceState.restoreInstance).
 			guards(ungated, keepsCopies, obeysLock),
 		op(KindResetInstance, "ResetInstance", instanceState.resetInstance).

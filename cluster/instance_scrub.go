@@ -86,7 +86,8 @@ type ScrubOutcome struct {
 	Result   ScrubResult    `json:"result,omitempty"`
 	Copies   []ScrubCopy    `json:"copies,omitempty"`
 	Findings []ScrubFinding `json:"findings,omitempty"`
-	Note     string         `json:"note,omitempty"` // the findings in words
+	Note     string         `json:"note,omitempty"`   // the findings in words
+	Chosen   bool           `json:"chosen,omitempty"` // an operator has ended the DiskDispute
 }
 
 // ScrubResult says what became of a scrub's findings.
@@ -108,9 +109,10 @@ func (i *Instance) Scrub() Scrub {
 	return *i.Copies.Scrub
 }
 
-// CopiesDiffer reports whether the last scrub left the choice of a copy to an operator.
+// CopiesDiffer reports whether a scrub has left the choice of a copy to an operator, who has not made it.
 func (i *Instance) CopiesDiffer() bool {
-	return i.Replica != nil && i.Scrub().Last.Result == ScrubDiffers
+	s := i.Copies.Scrub
+	return i.Copies.Dispute != nil || i.Replica != nil && s != nil && s.Last.Result == ScrubDiffers && !s.Last.Chosen
 }
 
 // unreadableOn reports whether the last scrub could not read the copy on a node. The next copy there is
@@ -148,7 +150,7 @@ func (i *Instance) ScrubbedReplicas() []*Replica {
 // followed by another as soon as a copy has been replaced.
 func (v *View) ScrubDue(in *Instance, now time.Time) bool {
 	copies, s := v.ScrubCopies(in), in.Scrub()
-	replaced := len(s.Last.Findings) > 0 && !SameFiles(copies, s.Last.Copies) &&
+	replaced := in.Copies.Dispute == nil && len(s.Last.Findings) > 0 && !SameFiles(copies, s.Last.Copies) &&
 		(s.Last.Result == ScrubDiffers || len(copies) >= len(s.Last.Copies))
 	days := v.Settings().Scrubs.IntervalDays()
 	old := days > 0 && now.Sub(cmp.Or(s.Last.Ended, in.Times.Created).Std()) >= time.Duration(days)*24*time.Hour

@@ -101,7 +101,10 @@ func (p *ScrubProgress) valid() bool {
 // copy that was made of a disputed one would now decide the vote. So is an outvoted primary, because the
 // third copy is written from the replica, and repeats its faults.
 func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
-	again := len(in.Scrub().Last.Findings) > 0
+	again, disputed := len(in.Scrub().Last.Findings) > 0, s.t.disputed(in)
+	if disputed && len(p.Findings) == 0 { // These may all be copies of one side.
+		p.Findings = in.Scrub().Last.Findings
+	}
 	in.Copies.Scrub = &Scrub{Last: ScrubOutcome{Ended: s.t.meta.Time, Result: ScrubClean, Copies: p.Copies,
 		Findings: p.Findings, Note: s.describeFindings(p.Findings)}}
 	last := &in.Copies.Scrub.Last
@@ -114,7 +117,9 @@ func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 	case len(p.Findings) == 0:
 		s.putInstance(in)
 	case again || outvoted || !s.repairReplicas(in, p.Copies, wrong, why):
-		last.Result = ScrubDiffers
+		if last.Result = ScrubDiffers; in.Copies.Dispute == nil && s.t.allKnow(ProofCommands) {
+			in.Copies.Dispute = in.dispute()
+		}
 		s.event().announceInstance(in, "server.copies_differ", true, why)
 		s.putInstance(in)
 	case wrong(p.Copies[0]):

@@ -27,9 +27,16 @@ func (*FailOverInstance) Kind() Kind { return KindFailOverInstance }
 func (v *View) LostStorage(in *Instance) (VolumeBackend, bool) { return tablesOf(v).lostStorage(in) }
 
 func (t *tables) lostStorage(in *Instance) (VolumeBackend, bool) {
-	if t.isDead(in.Node) || in.Wanted != WantOn || in.Status.VM != VMActive || in.Op != nil ||
-		in.Mode.Restore != "" || in.Copies.Damage != nil || !t.restartable(in) {
+	if t.isDead(in.Node) || in.Op != nil || in.Mode.Restore != "" || in.Copies.Damage != nil || !t.restartable(in) {
 		return VolumeBackend{}, false
+	}
+	if in.Wanted != WantOn || in.Status.VM != VMActive {
+		if in.Status.VM == VMBuilding || !t.allKnow(ProofCommands) {
+			return VolumeBackend{}, false
+		}
+		if in.Wanted != WantOn { // It can wait for shared storage, but its own pool may be lost for good.
+			return t.failedPool(in)
+		}
 	}
 	n, _ := t.nodes.Get(in.Node)
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
@@ -56,7 +63,8 @@ func (s instanceState) failOverInstance(o *FailOverInstance) ([]string, *Error) 
 	from, _ := s.t.nodes.Get(in.Node)
 	s.event().announceInstance(in, "server.storage_lost", true, unreachable(from, backend).Message+".")
 	s.restartElsewhere(in, By{}, true)
-	ids, err := s.placeMove(&PlaceMove{ID: o.ID, Operation: in.Op.ID, Node: o.Node, Explanation: o.Explanation})
+	ids, err := s.placeMove(&PlaceMove{ID: o.ID, Operation: in.Op.ID, Node: o.Node, Explanation: o.Explanation,
+		Answers: s.t.allKnow(ProofCommands)})
 	if err != nil {
 		return nil, err
 	}

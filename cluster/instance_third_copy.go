@@ -191,7 +191,7 @@ func (s instanceState) thirdAfterFailover(in *Instance, answers bool) *Replica {
 		return r
 	}
 	s.keepReplica(in, c, r.Note)
-	if !answers && in.Mode.Await == "" && in.Wanted == WantOn && !in.Op.Move.Stopped && s.t.misses(in) == "" && !s.t.parted(in) {
+	if !answers && !s.t.disputed(in) && in.Mode.Await == "" && in.Wanted == WantOn && !in.Op.Move.Stopped && s.t.misses(in) == "" && !s.t.parted(in) {
 		r.State, r.Round, r.Behind = ReplicaBuilding, 2, true
 		r.Repair = ReplicaRepair{Pending: true, Unstarted: true, WasThird: true}
 	}

@@ -8,6 +8,9 @@ func nodeKey(n NodeID, i InstanceID) string { return key(string(n), string(i)) }
 func (s instanceState) putInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	old, had := s.t.instances.Set(in.ID, in)
+	if had {
+		s.former.noteInstance(old)
+	}
 	if had && old.Node != in.Node {
 		s.t.byNode.Delete(old)
 	}

@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 	if s.t.authority != nil {
 		return nil, s.t.wording.errorf(Conflict, "The cluster %s already exists", s.t.authority.ClusterID)
@@ -165,6 +167,9 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	s.putNode(&n)
 	s.instance().heardOf(n.ID)
 	s.volume().adoptOwnerless(&n)
+	if !slices.Equal(old.Host.Traits, n.Host.Traits) && s.t.allKnow(ProofCommands) {
+		s.notifyNodeChange(nodeChange{kind: nodePoolsChanged, node: &n})
+	}
 	return []string{string(n.ID)}, nil
 }
 

@@ -241,7 +241,9 @@ func (v *View) ProtectedOn(node NodeID) iter.Seq[*Instance] {
 	return resolved(&tablesOf(v).protected, &tablesOf(v).instances, string(node)+sep)
 }
 
-func (i *Instance) protected() bool { return i.Replica != nil || i.Protected() || i.HA() }
+func (i *Instance) protected() bool {
+	return i.Replica != nil || i.Protected() || i.HA() || i.Copies.Dispute != nil
+}
 
 // comesTo tells whether the instance's guest may be on its way to a node, or there already.
 func (i *Instance) comesTo(node NodeID) bool {

@@ -18,6 +18,10 @@ const (
 	AlertUnavailable StorageAlertKind = "unavailable" // a pool is not mounted or does not answer
 	AlertDisk        StorageAlertKind = "disk"        // a disk is failing
 	AlertMirror      StorageAlertKind = "mirror"      // a RAID array is degraded
+
+	// AlertUnproved means that a node keeps a released copy of a disk because the copy that should stay has
+	// failed its check. See ProofCommands.
+	AlertUnproved StorageAlertKind = "unproved"
 )
 
 // alertActions are the events of a warning, of a critical alert and of the end of either.
@@ -26,13 +30,14 @@ var alertActions = map[StorageAlertKind][3]string{
 	AlertUnavailable: {"storage_pool.unavailable", "storage_pool.unavailable", "storage_pool.recovered"},
 	AlertDisk:        {"node.disk_failing", "node.disk_failing", "node.disk_recovered"},
 	AlertMirror:      {"node.mirror_degraded", "node.mirror_degraded", "node.mirror_recovered"},
+	AlertUnproved:    {"node.copy_held", "node.copy_held", "node.copy_released"},
 }
 
 // StorageAlert is a present problem of a pool or a disk. Its first three fields identify it.
 type StorageAlert struct {
 	Node     NodeID           `json:"node,omitempty"` // empty for a pool that the nodes share
 	Kind     StorageAlertKind `json:"kind"`
-	Subject  string           `json:"subject"` // a pool's name, a disk's serial number or an array's UUID
+	Subject  string           `json:"subject"` // a pool's name, a disk's serial number, an array's UUID, or the ID of a server, volume or snapshot
 	Critical bool             `json:"critical,omitempty"`
 	Message  string           `json:"message"`
 }
@@ -87,8 +92,12 @@ func (s nodeState) reportStorageAlert(o *ReportStorageAlert) ([]string, *Error) 
 		return nil, Errorf(Conflict, "Storage cannot be watched until all nodes are upgraded.")
 	}
 	a := o.Alert
+	kinds := []StorageAlertKind{AlertSpace, AlertUnavailable, AlertDisk, AlertMirror}
+	if s.t.allKnow(ProofCommands) {
+		kinds = append(kinds, AlertUnproved)
+	}
 	if err := firstOf(
-		oneOf("The alert's kind", a.Kind, AlertSpace, AlertUnavailable, AlertDisk, AlertMirror),
+		oneOf("The alert's kind", a.Kind, kinds...),
 		checkText("The subject", a.Subject), checkLines("The message", a.Message, maxPoolProblem),
 	); err != nil {
 		return nil, err
@@ -113,7 +122,7 @@ func (s nodeState) reportStorageAlert(o *ReportStorageAlert) ([]string, *Error) 
 }
 
 func (s nodeState) announceAlert(action string, a *StorageAlert, failed bool) {
-	if a.Kind == AlertDisk || a.Kind == AlertMirror {
+	if a.Kind == AlertDisk || a.Kind == AlertMirror || a.Kind == AlertUnproved {
 		s.event().announceNode(action, a.Node, failed, a.Message)
 		return
 	}

@@ -26,6 +26,9 @@ type state struct {
 	// unsettledClaims are the nodes and instances whose claims may be unnecessary now; see releaseHardware.
 	unsettledClaims []string
 
+	// former are the records that the present command has replaced; see setAsideReleased.
+	former formerRecords
+
 	// announced are the events that the present command has caused so far; see announce.
 	announced []*LogEvent
 

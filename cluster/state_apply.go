@@ -31,7 +31,7 @@ func (s *state) applyCommand(c *Command) (Result, error) {
 		return s.t.repeated(o, c), nil
 	}
 	s.touched, s.copied = s.touched[:0], s.copied[:0]
-	s.announced = s.announced[:0]
+	s.announced, s.former = s.announced[:0], formerRecords{}
 	logged := s.t.logsEvents()
 	var object eventObject
 	if c.Audit != nil {
@@ -43,6 +43,7 @@ func (s *state) applyCommand(c *Command) (Result, error) {
 	}
 	s.runStage(stageCascade, refusal != nil)
 	s.runStage(stageConverge, refusal != nil)
+	s.runStage(stageCompare, refusal != nil)
 	if refusal != nil {
 		ids = nil
 	}

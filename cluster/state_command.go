@@ -75,6 +75,7 @@ type Op interface {
 //	830-839  directories, operators, recovery codes and moves to another project
 //	860-864  templates
 //	900-919  SAN pools
+//	930-939  copies that are set aside or lost
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

@@ -67,7 +67,8 @@ type settleStage int
 const (
 	stageExpire   settleStage = iota // before a command: drop records that are too old
 	stageCascade                     // after a command: end what depended on something that it changed
-	stageConverge                    // last: bring the records that were touched up to date
+	stageConverge                    // then: bring the records that were touched up to date
+	stageCompare                     // last: compare records with what they were before the command
 	settleStages
 )
 
@@ -114,6 +115,7 @@ const (
 	nodeServiceSet   nodeChangeKind = iota // an operator enabled or disabled it, or forced it down or up
 	nodeDeclaredDead                       // its lease has ended, or an operator confirmed its loss
 	nodeReturned                           // it is back after it was declared dead
+	nodePoolsChanged                       // it has lost or regained a pool; see ProofCommands
 	nodeLeaving                            // it is being removed, and its record is still there
 	nodeRemoved                            // its record is gone, so it cannot be chosen for anything
 )

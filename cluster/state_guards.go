@@ -73,6 +73,12 @@ func discardsCopy[P Op](risks func(P, *View) []LastCopyRisk) copyGuard {
 	return copyGuard{risks: func(v *View, op Op) []LastCopyRisk { return risks(op.(P), v) }}
 }
 
+// except says why the command may give up a replica without the check in the cases that have no risk.
+func (g copyGuard) except(reason string) copyGuard {
+	g.exempt = reason
+	return g
+}
+
 // skipsCopyCheck is for a command that may give up a replica while the server's host is down.
 func skipsCopyCheck(reason string) copyGuard { return copyGuard{exempt: reason} }
 

@@ -82,6 +82,7 @@ type tables struct {
 	backupScheduleTables
 	serverSnapshotTables
 	diskMoveTables
+	setAsideTables
 }
 
 // meta is what belongs to no table.
@@ -100,6 +101,7 @@ type meta struct {
 	AggregateCount  int64  `json:"aggregate_count,omitempty"`
 	AggregateIndex  uint64 `json:"aggregate_index,omitempty"` // at which an aggregate changed last
 	AttachmentCount int64  `json:"attachment_count,omitempty"`
+	SetAsideCount   uint64 `json:"set_aside_count,omitempty"`
 
 	Term TermID `json:"term,omitempty"` // the leadership that was begun last
 

@@ -37,6 +37,9 @@ func (s volumeState) attachVolume(o *AttachVolume) ([]string, *Error) {
 		if err := s.t.bereft(in, v); err != nil {
 			return nil, err
 		}
+		if n, ok := s.t.nodes.Get(in.Node); ok && s.t.poolFailed(in.Node, v.Backend()) {
+			return nil, unreachable(n, v.Backend())
+		}
 	}
 	if in.Node != "" {
 		if err := s.bringVolume(c, in.Node); err != nil {

@@ -71,7 +71,7 @@ func (v *View) MayCopyVolume(vol *Volume, now Time) bool {
 
 // mayCopyVolume asks last what takes a look at all volumes of a node.
 func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
-	return v.WantsCopy() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.isDead(v.File.Node) && !t.written(v) && t.unread(v)
+	return v.WantsCopy() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
 }
 
 // lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied.
@@ -81,9 +81,9 @@ func (t *tables) lacksCopy(v *Volume, now Time) bool {
 	return !ok || c.Old != 0 || n.DeadForGood() || t.shedsCopy(n, v) || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
 }
 
-// shedsCopy reports whether a node, or the volume's pool on it, is being emptied.
+// shedsCopy reports whether a node is being emptied, or the volume's pool on it is being emptied or has failed.
 func (t *tables) shedsCopy(n *Node, v *Volume) bool {
-	return n.Emptied() || t.drainedOnlyOn(v.Backend(), n.ID)
+	return n.Emptied() || t.drainedOnlyOn(v.Backend(), n.ID) || t.poolFailed(n.ID, v.Backend())
 }
 
 // copyHolds tells whether the copy of a volume is all that is to be wished for, so that no other is needed.
@@ -118,7 +118,7 @@ func (v *View) VolumeCopyDue(vol *Volume, node NodeID) (place uint64, due bool) 
 }
 
 // VolumeTwofold reports whether a volume's current data is on two nodes, neither of which is
-// declared dead.
+// declared dead or has lost its pool.
 func (v *View) VolumeTwofold(vol *Volume) bool {
-	return vol.File.Copy.Serves() && !tablesOf(v).isDead(vol.File.Node) && !tablesOf(v).isDead(vol.File.Copy.Node)
+	return vol.File.Copy.Serves() && !tablesOf(v).outOfReach(vol.File.Node, vol) && !tablesOf(v).outOfReach(vol.File.Copy.Node, vol)
 }

@@ -140,7 +140,7 @@ func (s volumeState) replaceCopies(volumes []*Volume, node NodeID) {
 // mayExchange tells whether the copy of a volume can be the file: it has all, and no server is where the file is that has the volume or had it. What reads the file there is waited for, unless
 // that node is dead: then it fails, or is begun anew where the copy is.
 func (t *tables) mayExchange(v *Volume) bool {
-	return v.File.Copy.Serves() && !t.written(v) && (t.isDead(v.File.Node) || t.unread(v))
+	return v.File.Copy.Serves() && !t.written(v) && !t.poolFailed(v.File.Copy.Node, v.Backend()) && (t.outOfReach(v.File.Node, v) || t.unread(v))
 }
 
 // exchange makes the copy of a volume the file, and the file the copy. Nothing is copied, because the two are equal; nothing writes to either.
@@ -190,7 +190,7 @@ func (s volumeState) settleCopies() {
 		}
 		v, f, past := old.Clone(), &old.File, s.t.writtenPast(old)
 		switch {
-		case f.Whole && s.t.isDead(f.Node) && !s.t.isDead(f.Next.Node) && !s.t.written(old): // nobody reads it there any more
+		case f.Whole && s.t.outOfReach(f.Node, old) && !s.t.outOfReach(f.Next.Node, old) && !s.t.written(old): // nobody reads it there any more
 			s.volumeArrives(old)
 			continue
 		case f.Whole:
@@ -205,7 +205,7 @@ func (s volumeState) settleCopies() {
 			s.leaveNextCopy(v)
 		case past && f.Copy.Serves():
 			v.File.Copy.Old = max(1, s.t.meta.Time)
-		case s.t.isDead(f.Node) && !s.t.isDead(f.Copy.Node) && s.t.mayExchange(old):
+		case s.t.outOfReach(f.Node, old) && !s.t.isDead(f.Copy.Node) && s.t.mayExchange(old):
 			s.exchange(v)
 		default:
 			continue

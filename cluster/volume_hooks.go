@@ -27,7 +27,7 @@ func (s volumeState) nodeChanged(c nodeChange) {
 			s.failImportJobsOn(n)
 		}
 		s.touchCopies(n.ID)
-	case nodeReturned:
+	case nodeReturned, nodePoolsChanged:
 		s.touchCopies(n.ID)
 	case nodeRemoved:
 		s.endDiskMovesOn(n.ID)

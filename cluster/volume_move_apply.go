@@ -224,11 +224,7 @@ func (s volumeState) announceDiskMove(m *DiskMove, message string) {
 	if in, ok := s.t.instances.Get(m.Instance); ok {
 		s.event().announceInstance(in, "server.disk_moved", !m.Switched(), message)
 	} else if v, ok := s.t.volumes.Get(m.Volume); ok {
-		e := &LogEvent{
-			Action: "volume.moved", Failed: !m.Switched(), Message: message, ObjectType: "volume", Object: string(v.ID), ObjectName: v.Name,
-		}
-		s.event().setEventProject(e, v.Project)
-		s.event().announce(e)
+		s.announceVolume(v, "volume.moved", !m.Switched(), message)
 	}
 }
 

@@ -22,13 +22,14 @@ func (s volumeState) replaceOwnDisk(m *DiskMove) {
 			Boot: root, FlavorRoot: root, DeleteOnTermination: true, Replaces: m.Disk,
 		}},
 	}
+	s.takeMovedType(v, m)
+	s.instance().setAsideMovedDisk(in, m.Disk, v)
 	if root {
 		v.ImageMetadata = s.t.rootImageMetadata(in)
 		in.Spec.Image, in.Images, in.Epochs.RootMoved = "", withoutBootDisk(in.Images), in.Epoch
 	}
 	in.Spec.Boot.markMoved(m.Disk)
 	in.Generation++
-	s.takeMovedType(v, m)
 	s.saveVolume(v)
 	s.instance().saveInstance(in)
 }

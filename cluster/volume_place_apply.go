@@ -89,6 +89,8 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 			"Volume %s cannot leave node %s while it is attached to several instances", v.ID, from.Name)
 	case s.t.isDead(v.File.Node):
 		return Errorf(Conflict, "Volume %s is on node %s, which is dead", v.ID, from.Name)
+	case v.File.SizeGiB > 0 && s.t.poolFailed(v.File.Node, v.Backend()) && !s.t.replicatedTo(v, to):
+		return unreachable(from, v.Backend())
 	case !n.ReachesBackend(v.Backend()):
 		return unreachable(n, v.Backend())
 	case v.Backend().named() && s.t.replicatedTo(v, to): // volumesAccept knows whether that copy becomes the file.

@@ -27,6 +27,7 @@ func (s volumeState) putVolume(v *Volume) {
 	old, had := s.t.volumes.Get(v.ID)
 	if had {
 		s.unindexVolume(old)
+		s.former.noteVolume(old, v)
 	}
 	s.instance().touch(v)
 	s.backup().touchBackupsOfVolume(v)

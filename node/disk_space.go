@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/node/internal/images"
 )
 
@@ -33,7 +34,7 @@ type diskSpace struct{ dir string }
 // shortage says in one line that there is too little room; "" when there is enough, or when nobody can tell.
 func (s diskSpace) shortage() string {
 	var fs unix.Statfs_t
-	if err := unix.Statfs(s.dir, &fs); err != nil {
+	if err := reclaim.Statfs(s.dir, &fs); err != nil {
 		return ""
 	}
 	return tooLittle(fs.Bavail*uint64(fs.Bsize), s.dir)

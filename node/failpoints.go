@@ -9,6 +9,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/imports"
 	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/roll"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/internal/snapshots"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 )
@@ -22,7 +23,8 @@ const (
 
 // Points lists all failpoints of this package.
 func Points() []string {
-	return slices.Concat([]string{PointCommitted}, volumes.Points(), snapshots.Points(), restores.Points(), imports.Points(), roll.Points())
+	return slices.Concat([]string{PointCommitted}, volumes.Points(), snapshots.Points(), restores.Points(), imports.Points(), roll.Points(),
+		setaside.Points())
 }
 
 // committed comes by the place behind a commit. Its error is what a leader that loses its power leaves whoever proposed with.

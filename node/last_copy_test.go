@@ -66,9 +66,12 @@ func TestLeadership_RetiresNoCopyOfASilentHost(t *testing.T) {
 	retire := cluster.Command{Time: cluster.At(time.Now()), Op: &cluster.RetireReplica{ID: id, Epoch: in.Epoch, Replica: r.Epoch}}
 	for _, alive := range []bool{false, true} {
 		asked := 0
-		l := &leaderState{Cluster: h, answers: func(_ context.Context, node cluster.NodeID, _ time.Duration) bool {
+		l := &leaderState{Cluster: h, prove: func(_ context.Context, _ *cluster.View, risk cluster.LastCopyRisk, _ time.Duration) error {
 			asked++
-			return alive || node != home
+			if !alive && risk.Keeper == home {
+				return context.DeadlineExceeded
+			}
+			return nil
 		}}
 		for range 2 {
 			if _, err := l.Propose(t.Context(), retire); (err == nil) != alive {

@@ -28,6 +28,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/lognames"
 	"github.com/kilonova/kilonova/node/internal/power"
 	"github.com/kilonova/kilonova/node/internal/restores"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/node/lead"
@@ -81,6 +82,7 @@ type host struct {
 	localStops      *localguests.Stops
 	operations      operations
 	replicas        replicas
+	setAside        *setaside.Store
 	inventory       *inventory
 	volumes         *volumes.Loop
 	backups         *backups.Loop
@@ -244,14 +246,17 @@ func (n *node) openHost() error {
 	}
 	n.openImages(h)
 	pools := cephpools.New(cephpools.Config{Dir: n.dir.file(cephPoolsDir), Cluster: n.state, Log: n.cfg.Log, CheckNamespaces: n.checkRBDNamespaces})
-	shared, named := n.openDirectories(files)
+	h.setAside = n.openSetAside(h)
+	shared, named := n.openDirectories(files, h.setAside.ReportOutdated)
 	backends := volumes.Directories(files, n.id.Node, n.cfg.Log).WithDirectories(named.Store, n.id.Node, n.cfg.Log)
 	h.volumes = volumes.New(volumes.Config{
 		Node: n.id.Node, Cluster: n.state, Backends: backends.WithPools(pools, n.cfg.Log).WithSAN(san),
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.bulk, Log: n.cfg.Log,
 		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
 		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange, GrowReplicated: h.replicas.growDisk,
+		SetAside: h.setAside,
 	})
+	h.setAside.Volumes = h.volumes
 	board, err := lease.OpenStore(n.leaseFileDir())
 	if err != nil {
 		return err
@@ -270,7 +275,7 @@ func (n *node) openHost() error {
 		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
 		Disks: h.replicas.disks(), Busy: h.busy, Starts: min(max(2, runtime.NumCPU()), maxStarts), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
-		Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
+		ReleaseDisks: h.setAside.ReleaseDisks, Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
 		Settled: func() {
 			if err := durable.Replace(n.dir.file(incarnationFile), []byte(boot)); err != nil {
 				n.cfg.Log.Warn("failed to record this boot of the host, the next daemon start may treat it as a reboot", "err", err)
@@ -309,7 +314,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{
-		Cluster: &leaderState{Cluster: raft, answers: n.state.answers}, Chooser: n.state.chooser, Hints: n.members.hints, Lifecycle: n.cfg.Lifecycle,
+		Cluster: &leaderState{Cluster: raft, prove: n.state.prove}, Chooser: n.state.chooser, Hints: n.members.hints, Lifecycle: n.cfg.Lifecycle,
 		Duties: []lead.Duty{members.attend, n.state.loseSilent, n.newRollDirector().Attend}, Log: n.cfg.Log,
 		Measure: n.measure,
 	}).Run(ctx)
@@ -346,6 +351,7 @@ func (n *node) run(ctx context.Context) error {
 	wg.Go(func() { n.host.inventory.run(ctx) })
 	wg.Go(func() { n.host.inventory.monitorPools(ctx) })
 	wg.Go(func() { n.host.volumes.Run(ctx) })
+	wg.Go(func() { n.host.setAside.Run(ctx) })
 	wg.Go(func() { n.host.backups.Run(ctx) })
 	wg.Go(func() { n.runSnapshots(ctx) })
 	wg.Go(func() { n.watchRestoreTests(ctx) })

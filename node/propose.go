@@ -40,7 +40,8 @@ type consensus struct {
 	at          string // where this node's peer port is
 	chooser     *lead.Chooser
 	barrier     *sharedBarrier
-	renewals    *sharedBarrier // for the leases that this node grants
+	renewals    *sharedBarrier   // for the leases that this node grants
+	copies      peer.CopyChecker // this node's; see checkLastCopy
 	bmcGate     bmcfence.LeaseGate
 	instruments *instruments
 	monitor     atomic.Pointer[lease.Monitor] // of the term in which this node leads; nil: it grants no leases

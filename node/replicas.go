@@ -8,6 +8,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/internal/diskcopies"
 	"github.com/kilonova/kilonova/node/internal/scrub"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/node/reconcile"
@@ -30,12 +31,16 @@ func (n *node) openReplicas(h *host) replicas {
 	if keeper, able := h.driver.(diskcopies.Driver); able {
 		r.guard = diskcopies.New(diskcopies.Config{
 			Node: n.id.Node, Dir: n.dir.path, Cluster: n.state, Driver: keeper, Volumes: h.volumes, DirectoryOf: h.volumes.DirectoryOf, Log: n.cfg.Log,
+			SetAside: h.setAside,
 		})
 		copies = r.guard
 	}
 	r.receiver = mirror.NewReceiver(mirror.ReceiverConfig{
 		Node: n.id.Node, Cluster: n.state, Driver: driver, Images: h.images, Volumes: h.volumes, Log: n.cfg.Log, Copies: copies,
 		Peers: n.transport.bulk,
+		Release: func(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error {
+			return h.setAside.Release(ctx, remove, setaside.OfServer(id, disk))
+		},
 	})
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{

@@ -4286,6 +4286,49 @@ paths:
           $ref: '#/components/responses/Error'
       summary: End this node's verification, which then cleans up
       x-access: administrator
+  /volumes/{volume}/copies:
+    get:
+      operationId: getVolumesByVolumeCopies
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: volume
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DiskCopies'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the copies of a volume
+      x-access: administrator
+  /volumes/{volume}/copies/{copy}:
+    delete:
+      operationId: deleteVolumesByVolumeCopiesByCopy
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: volume
+          required: true
+          schema:
+            type: string
+        - in: path
+          name: copy
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete a copy of a volume that is set aside
+      x-access: administrator
   /volumes/{volume}/import:
     put:
       externalDocs:
@@ -4402,6 +4445,29 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show what an import has written so far
       x-access: member
+  /volumes/{volume}/recover:
+    post:
+      operationId: postVolumesByVolumeRecover
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: volume
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ServerRecovery'
+        required: true
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Give a volume the content of one of its copies
+      x-access: administrator
   /webhooks:
     get:
       externalDocs:
@@ -5587,6 +5653,10 @@ components:
         recovering:
           description: The copy that is being checked and put in place.
           type: string
+        set_aside:
+          items:
+            $ref: '#/components/schemas/DiskCopy'
+          type: array
       required:
         - copies
       type: object
@@ -5596,6 +5666,9 @@ components:
           description: When the copy last had every write; null if it is incomplete.
           format: date-time
           nullable: true
+          type: string
+        expires_at:
+          format: date-time
           type: string
         id:
           description: '`primary`, `replica`, or the number of a kept copy.'
@@ -5621,6 +5694,8 @@ components:
             - incomplete
             - changed
             - damaged
+            - unavailable
+            - set-aside
           type: string
       required:
         - id
@@ -7459,6 +7534,8 @@ components:
       properties:
         build:
           $ref: '#/components/schemas/ReplicaBuild'
+        copies_differ:
+          type: boolean
         disk_damaged:
           description: Whether a local disk is damaged, or was changed while the server was off.
           type: boolean
@@ -7478,6 +7555,8 @@ components:
         needs_replica:
           description: Whether it is unprotected because it has local disks and asks for no replica.
           type: boolean
+        pool_failed:
+          type: boolean
         reason:
           description: Why it is unprotected. Only administrators see the names of hosts.
           type: string
@@ -7490,6 +7569,9 @@ components:
             - current
             - stale
           type: string
+        set_aside_copies:
+          format: int64
+          type: integer
         third:
           enum:
             - missing

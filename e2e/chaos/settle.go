@@ -193,7 +193,7 @@ func (t *testCluster) account(ctx context.Context) (*audit.Account, error) {
 		if err != nil {
 			return nil, err
 		}
-		a.Left[p.Name()] = append(audit.Files(dir, "volumes"), audit.Files(dir, "captures")...)
+		a.Left[p.Name()] = audit.DataFiles(dir)
 		a.LookAtKeptCopies(p.Name(), dir)
 	}
 	a.Hosts = t.runHistory.Hosts()

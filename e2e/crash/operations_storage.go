@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"path/filepath"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/audit"
@@ -15,6 +17,8 @@ func storageOperations() []operation {
 	detached := []step{{makeVolume, ""}, {attachVolume, "ACTIVE"}, {volumeAttached, ""}, {detachVolume, "ACTIVE"}, {volumeFree, ""}}
 	return []operation{
 		{name: "retype-volume", action: "detach_volume", before: detached, do: step{retype(audit.SharedType), ""}, done: active, memory: true},
+		{name: "recover-volume", action: "detach_volume", before: detached, do: step{recoverVolume, ""}, done: active, memory: true,
+			points: "set-aside/"},
 		{name: "retype-boot-volume", action: "start", before: []step{{act("os-stop", nil), "SHUTOFF"}}, do: step{retypeAndStart, ""},
 			done: active, undone: stopped, volume: true, shared: true},
 		{name: "move-volume-snapshot", action: "detach_volume", before: detached, do: step{moveVolumeSnapshot, ""}, done: active, memory: true,
@@ -72,4 +76,43 @@ func drainVolumes(ctx context.Context, p *trial) error {
 		return err
 	})
 	return errors.Join(err, p.api().post(ctx, path+"/undrain", nil, nil))
+}
+
+// recoverVolume sets the volume's file aside by a retype, recovers the volume from it, and discards it.
+// The trial then checks its mark.
+func recoverVolume(ctx context.Context, p *trial) error {
+	if err := retype(audit.SharedType)(ctx, p); err != nil {
+		return err
+	}
+	t, path := p.runner.cluster, "/cluster/v1/volumes/"+p.extra
+	var got clusterapi.DiskCopies
+	before := t.volumeFiles(p.extra)
+	if err := p.api().get(ctx, path+"/copies", &got); err != nil || len(got.SetAside) != 1 {
+		return errors.Join(err, fmt.Errorf("the copies are %+v", got))
+	}
+	chosen := got.SetAside[0].ID
+	if err := t.poll(ctx, func() error { // A change of the volume's owner cancels a recovery.
+		got = clusterapi.DiskCopies{}
+		err, files := p.api().get(ctx, path+"/copies", &got), t.volumeFiles(p.extra)
+		if err != nil || got.Recovering == "" && got.Fault == "" && len(files) == 1 && files[0] != before[0] {
+			return err
+		}
+		if got.Recovering == "" && len(files) == 1 {
+			err = p.api().post(ctx, path+"/recover", clusterapi.ServerRecovery{Copy: chosen}, nil)
+		}
+		return errors.Join(err, fmt.Errorf("the volume has the files %q and the copies %+v", files, got))
+	}); err != nil {
+		return err
+	}
+	if err := p.api().ask(ctx, http.MethodDelete, path+"/copies/"+chosen, nil, nil); err != nil {
+		return err
+	}
+	return t.poll(ctx, func() error {
+		for _, n := range t.peers {
+			if left, _ := filepath.Glob(filepath.Join(n.Dir, "set-aside", p.extra+"*")); len(left) > 0 { // The pattern is valid.
+				return fmt.Errorf("the discarded copy %q is still there", left)
+			}
+		}
+		return nil
+	})
 }

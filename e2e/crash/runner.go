@@ -279,7 +279,7 @@ func (t *testCluster) account(ctx context.Context) (*audit.Account, error) {
 	t.catchUp(t.peers...)
 	a.Hosts = t.runHistory.Hosts()
 	for _, p := range t.peers {
-		a.Left[p.Name] = append(audit.Files(p.Dir, "volumes"), audit.Files(p.Dir, "captures")...)
+		a.Left[p.Name] = audit.DataFiles(p.Dir)
 	}
 	a.Left["the shared directory"] = audit.Files(t.shared(), "volumes")
 	return a, nil

@@ -54,6 +54,8 @@ var unmetPlaces = map[string]string{
 	"snapshots/opened":               "e2e/backups kills the daemon there",
 	"snapshots/written":              "as before it",
 	"restores/snapshot/written":      "none of them rolls a server back",
+	"set-aside/recovered":            "none of them recovers a volume",
+	"set-aside/proved":               "a copy is deleted apart from the operation that released it; make crash covers that",
 	"disk-move/begun":                "none of them moves a disk to another pool",
 	"disk-move/created":              "as before it",
 	"disk-move/copied":               "as before it",

@@ -19,12 +19,18 @@ const (
 	replicaCopy = "replica"
 )
 
-// DiskCopy is one set of a server's local disks.
+// Two of the states of a copy.
+const (
+	unavailableCopy = "unavailable" // its pool has failed on a node that is up
+	setAsideState   = "set-aside"
+)
+
+// DiskCopy is one set of a server's local disks, or one file of a volume.
 type DiskCopy struct {
 	ID     string `json:"id"` // primary, replica, or the number of a kept copy
 	Node   string `json:"node"`
 	NodeUp bool   `json:"node_up"`
-	State  string `json:"state"` // current, outdated, incomplete, changed, damaged
+	State  string `json:"state"` // current, outdated, incomplete, changed, damaged, unavailable, set-aside
 
 	// ConsistentAt is when the copy last had every write. It is null if the copy is incomplete.
 	ConsistentAt *time.Time `json:"consistent_at"`
@@ -32,13 +38,18 @@ type DiskCopy struct {
 	Note   string `json:"note,omitempty"`
 	Pinned bool   `json:"pinned"` // it stays until it is discarded
 
+	// ExpiresAt is when a copy that is set aside is deleted. It goes earlier if its space is needed, and stays
+	// for as long as the copy in use fails its check.
+	ExpiresAt *time.Time `json:"expires_at,omitempty"`
+
 	// MissingVolumes were attached later. A recovery from this copy detaches them.
 	MissingVolumes []cluster.VolumeID `json:"missing_volumes,omitempty"`
 }
 
-// DiskCopies lists the copies of a server's disks, newest first.
+// DiskCopies lists the copies of a server's disks or of a volume, newest first.
 type DiskCopies struct {
 	Copies     []DiskCopy `json:"copies"`
+	SetAside   []DiskCopy `json:"set_aside,omitempty"`  // released in the last day
 	Recovering string     `json:"recovering,omitempty"` // the copy that is being checked and put in place
 	Fault      string     `json:"fault,omitempty"`      // why the last recovery failed
 }
@@ -53,18 +64,18 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, members := DiskCopies{Copies: []DiskCopy{}}, s.Members.Members()
-	add := func(node cluster.NodeID, c DiskCopy) {
-		if n, ok := view.Node(node); ok {
-			c.Node, c.NodeUp = n.Name, members[node].Up && !view.DeclaredDead(node)
-			out.Copies = append(out.Copies, c)
-		}
-	}
+	out := s.newCopyList(view)
+	add := out.add
 	latest := time.Now().UTC().Truncate(time.Second)
 	if n, ok := view.Node(in.Node); ok && n.Lost != nil {
 		latest = downSince(view, n, n.Lost.At.Std())
 	}
 	primary := DiskCopy{ID: primaryCopy, State: "current", ConsistentAt: &latest}
+	if pool, failed := view.FailedPool(in); failed {
+		primary.State, primary.Note = unavailableCopy, "the node cannot use the pool "+pool.Name()
+	} else if in.CopiesDiffer() {
+		primary.Note = "a scrub found that " + in.DisputeNote()
+	}
 	if d := in.Copies.Damage; d != nil {
 		if primary.State, primary.Note, primary.ConsistentAt = "damaged", d.Note, new(d.Since.Std()); d.Changed {
 			primary.State = "changed"
@@ -87,12 +98,56 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 		if kept.Damaged {
 			c.State = "damaged"
 		}
-		for _, v := range view.VolumesMissingFrom(in, kept) {
-			c.MissingVolumes = append(c.MissingVolumes, v.ID)
-		}
-		add(kept.Node, c)
+		add(kept.Node, withMissingVolumes(view, in, kept, c))
 	}
-	return out, nil
+	for _, aside := range slices.Backward(slices.Collect(view.SetAsideOf(string(in.ID)))) {
+		if _, chosen := in.KeptCopy(aside.Copy.Number); !chosen {
+			c := setAsideCopy(view, aside, strconv.FormatUint(aside.Copy.Number, 10), string(in.ID))
+			add(aside.Copy.Node, withMissingVolumes(view, in, aside.Copy, c))
+		}
+	}
+	return out.DiskCopies, nil
+}
+
+// copyList collects copies with the names of their nodes.
+type copyList struct {
+	DiskCopies
+	add func(cluster.NodeID, DiskCopy) // leaves out a copy that is on no node
+}
+
+func (s *server) newCopyList(view *cluster.View) *copyList {
+	out, members := &copyList{DiskCopies: DiskCopies{Copies: []DiskCopy{}}}, s.Members.Members()
+	out.add = func(node cluster.NodeID, c DiskCopy) {
+		if n, ok := view.Node(node); ok {
+			c.Node, c.NodeUp = n.Name, members[node].Up && !view.DeclaredDead(node)
+			if c.State == setAsideState {
+				out.SetAside = append(out.SetAside, c)
+			} else {
+				out.Copies = append(out.Copies, c)
+			}
+		}
+	}
+	return out
+}
+
+func withMissingVolumes(view *cluster.View, in *cluster.Instance, kept cluster.KeptCopy, c DiskCopy) DiskCopy {
+	for _, v := range view.VolumesMissingFrom(in, kept) {
+		c.MissingVolumes = append(c.MissingVolumes, v.ID)
+	}
+	return c
+}
+
+// setAsideCopy describes a copy of the server or the volume with the ID owner.
+func setAsideCopy(view *cluster.View, aside *cluster.SetAsideCopy, id, owner string) DiskCopy {
+	c := DiskCopy{ID: id, State: setAsideState, ConsistentAt: new(aside.Copy.Time.Std()), Note: aside.Copy.Note,
+		ExpiresAt: new(aside.Released.Add(cluster.SetAsideFor).Std())}
+	if aside.Copy.Damaged {
+		c.Note = "it was reported as damaged: " + c.Note
+	}
+	if alert, held := view.StorageAlert(aside.Copy.Node, cluster.AlertUnproved, owner); held {
+		c.Note, c.ExpiresAt = c.Note+"; "+alert.Message, nil
+	}
+	return c
 }
 
 func (s *server) recoverServer(r *http.Request) (any, error) {
@@ -127,4 +182,13 @@ func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
 	}
 	_, err = rest.Change(r, s.Backend, op)
 	return err
+}
+
+// addDisputed names the instances of a node whose copies differ although they no longer have a replica.
+func (c *Check) addDisputed(view *cluster.View, node cluster.NodeID) {
+	for in := range view.ProtectedOn(node) {
+		if in.Replica == nil && in.CopiesDiffer() {
+			c.Damaged.add(string(in.ID) + ": " + in.DisputeNote())
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // replicated creates the instance i3, which has a current replica on another node.
@@ -54,4 +55,20 @@ func TestCopies_AreListedAndChosen(t *testing.T) {
 	if c := got.Copies; len(c) != 2 || c[0].State != "current" || c[1].ID != "1" || !c[1].Pinned || c[1].Node != "node-0" {
 		t.Errorf("the copies are %+v", c)
 	}
+}
+
+// exchangeVolumeCopies moves a volume to another node, and recovers it from the source's file.
+func (e *exchanges) exchangeVolumeCopies(to cluster.NodeID) {
+	id := cluster.VolumeID(rest.NewUUID())
+	generation := func() uint64 { v, _ := e.Local().Volume(id); return v.Generation }
+	e.Must(&cluster.ScheduleVolume{Volume: cluster.Volume{ID: id, Project: e.Projs["demo"], User: e.Users["demo"], SizeGiB: 1, Type: "local"},
+		Hints: cluster.VolumeHints{Instance: "i3"}})
+	e.Must(&cluster.ReportVolumes{Node: e.Node.ID, Volumes: []cluster.VolumeReport{{ID: id, Generation: generation(), SizeGiB: 1}}})
+	e.Must(&cluster.MoveVolume{ID: id, Node: to})
+	e.Must(&cluster.ReportVolumes{Node: to, Volumes: []cluster.VolumeReport{{ID: id, Generation: generation(), Came: 1}}})
+	path := "/volumes/" + string(id)
+	e.do("GET "+path+"/copies", "")
+	e.do("POST "+path+"/recover", `{"copy":"1"}`)
+	e.Must(&cluster.FinishVolumeRecovery{Node: e.Node.ID, Copy: 1, Place: 2})
+	e.do("DELETE "+path+"/copies/1", "")
 }

@@ -282,6 +282,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("GET /instances/i3/copies", "")
 	e.do("POST /instances/i3/recover", `{"copy":"primary"}`)
 	e.do("DELETE /instances/i3/copies/1", "")
+	e.exchangeVolumeCopies(lost)
 	e.Must(&cluster.RecordCephAddresses{Ceph: "fsid-one", Node: lost, Addresses: []string{"10.0.0.2"}})
 	e.do("POST /nodes/node-0/confirm-dead", "")
 	e.Must(&cluster.RecoverCluster{ID: "r", Leader: e.Node.ID, Lost: []cluster.NodeID{lost}})

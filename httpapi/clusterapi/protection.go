@@ -36,6 +36,15 @@ type Protection struct {
 
 	// KeptCopies counts the outdated copies of its disks from which an administrator can recover it.
 	KeptCopies int `json:"kept_copies,omitempty"`
+
+	// SetAsideCopies counts the copies that were released in the last day, and can still be recovered.
+	SetAsideCopies int `json:"set_aside_copies,omitempty"`
+
+	// CopiesDiffer is true from a scrub that finds no majority for its disks until an administrator chooses.
+	CopiesDiffer bool `json:"copies_differ,omitempty"`
+
+	// PoolFailed is true while its host cannot use the pool of one of its local volumes.
+	PoolFailed bool `json:"pool_failed,omitempty"`
 }
 
 func (s *server) protection(r *http.Request) (any, error) {
@@ -48,6 +57,11 @@ func (s *server) protection(r *http.Request) (any, error) {
 
 func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
 	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: in.Copies.Damage != nil, KeptCopies: len(in.Copies.Kept)}
+	p.CopiesDiffer = in.CopiesDiffer()
+	_, p.PoolFailed = view.FailedPool(in)
+	for range view.SetAsideOf(string(in.ID)) {
+		p.SetAsideCopies++
+	}
 	switch c := in.Replica; {
 	case c != nil && c.Of != in.Epoch:
 		p.Replica = string(cluster.ReplicaStale)

@@ -275,6 +275,9 @@ func (s *server) diskCopyRoutes(r chi.Router) {
 	r.Get("/instances/{instance}/copies", handle(s.listCopies))
 	r.Delete("/instances/{instance}/copies/{copy}", handle(s.discardCopy))
 	r.Post("/instances/{instance}/recover", handle(s.recoverServer))
+	r.Get("/volumes/{volume}/copies", handle(s.listVolumeCopies))
+	r.Delete("/volumes/{volume}/copies/{copy}", handle(s.discardVolumeCopy))
+	r.Post("/volumes/{volume}/recover", handle(s.recoverVolume))
 	r.Get("/instances/{instance}/scrub", handle(s.showScrub))
 	r.Post("/instances/{instance}/scrub", handle(s.requestScrub))
 }

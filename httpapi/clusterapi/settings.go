@@ -313,7 +313,7 @@ func CheckCluster(c Config, view *cluster.View) Check {
 		if d := in.Copies.Damage; d != nil {
 			res.Damaged.add(string(in.ID) + ": " + d.Note)
 		} else if in.CopiesDiffer() {
-			res.Damaged.add(string(in.ID) + ": " + in.Scrub().Last.Note)
+			res.Damaged.add(string(in.ID) + ": " + in.DisputeNote())
 		}
 		if c := in.CurrentReplica(); c != nil {
 			res.Replicas.Current++
@@ -323,6 +323,7 @@ func CheckCluster(c Config, view *cluster.View) Check {
 			}
 		}
 	}
+	res.addDisputed(view, "") // A shelved server has no node.
 	for in := range view.InstancesWithThird() {
 		if !view.AsksThird(in) {
 			continue
@@ -334,6 +335,7 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	}
 	res.countVolumes(view)
 	for n := range view.Nodes() {
+		res.addDisputed(view, n.ID)
 		f := s.forecast(view, n)
 		f.Replicas = kept[n.ID]
 		f.Quorum = keepsQuorum(n.ID)

@@ -33,6 +33,7 @@ func Router(s Services) http.Handler {
 	r.Get("/v1/chunks/{hash}", h.chunk)
 	r.Post("/v1/blobs/{root}/pull", h.pull)
 	r.Post(scrubPath, h.hashCopy)
+	r.Post(copyCheckPath, h.checkCopy)
 	r.Get("/v1/instances/{id}/console", h.console)
 	h.streamRoutes(r)
 	h.guestRoutes(r)

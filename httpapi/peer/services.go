@@ -33,6 +33,7 @@ type Services struct {
 	System     *hostsystem.Host
 	Survivor   Survivor
 	Scrubs     Scrubs
+	Copies     CopyChecker
 	Usage      UsageStore
 	GuestLoads GuestLoadStore
 	Capacities CapacityStore

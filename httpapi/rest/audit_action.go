@@ -105,6 +105,7 @@ var actionRenames = map[string]string{
 	"server.set_volume_attachment":    "server.update_volume_attachment",
 	"server.add_remote_console":       "server.create_console",
 	"server.remove_copy":              "server.discard_copy",
+	"volume.remove_copy":              "volume.discard_copy",
 	"server.remove_migration":         "server.abort_migration",
 	"server.remove_server_password":   "server.clear_password",
 	"volume.data":                     "volume.import",

@@ -24,6 +24,7 @@ var copyColumns = []column[clusterapi.DiskCopy]{
 		}
 		return consistentAt(c)
 	}},
+	{"Age", "age", copyAge},
 	{"Pinned", "pinned", func(c clusterapi.DiskCopy) any { return c.Pinned }},
 	{"Note", "note", func(c clusterapi.DiskCopy) any {
 		if len(c.MissingVolumes) > 0 {
@@ -41,99 +42,118 @@ func consistentAt(c clusterapi.DiskCopy) string {
 	return c.ConsistentAt.UTC().Format(time.RFC3339)
 }
 
-// serverRecovery holds the flags of "server recover".
-type serverRecovery struct {
+// copyAge is how far a copy that is not in use is behind.
+func copyAge(c clusterapi.DiskCopy) any {
+	if c.ConsistentAt == nil || c.State == "current" {
+		return nil
+	}
+	return max(0, time.Since(*c.ConsistentAt)).Truncate(time.Second).String()
+}
+
+// copyRecovery is "server recover" or "volume recover", with its flags.
+type copyRecovery struct {
+	noun, verb, participle string // such as server, start and started
+
 	from, discard string
 	wait          waitFlags
 	question      confirmation
 }
 
-func newServerRecoverCommand(f *cloudFlags) *cobra.Command {
-	var r serverRecovery
-	cmd := f.command("recover SERVER", "List the copies of a server's disks, or start it from one (administrators only)", cobra.ExactArgs(1),
-		func(cmd *cobra.Command, c *cloud, args []string) error { return r.run(cmd.Context(), c, args[0]) })
-	cmd.Long = `Lists the surviving copies of a replicated server's disks, with the time at which each was last
-consistent. With --from, it starts the server from one of them. The server must be stopped, have a
-damaged disk, or be on a host that is declared dead. Power such a host off first.
-
-Copies that may have other data than the chosen one are pinned: they stay until you discard them.`
-	cmd.Flags().StringVar(&r.from, "from", "", "start the server from this copy, or from the copy on this node")
-	cmd.Flags().StringVar(&r.discard, "discard", "", "delete the kept copy with this number")
+func (r *copyRecovery) add(cmd *cobra.Command, from string) {
+	cmd.Flags().StringVar(&r.from, "from", "", from)
+	cmd.Flags().StringVar(&r.discard, "discard", "", "delete the copy with this number")
 	cmd.MarkFlagsMutuallyExclusive("from", "discard")
 	r.wait.add(cmd)
 	r.question.add(cmd)
+}
+
+func newServerRecoverCommand(f *cloudFlags) *cobra.Command {
+	r := copyRecovery{noun: "server", verb: "start", participle: "started"}
+	cmd := f.command("recover SERVER", "List the copies of a server's disks, or start it from one (administrators only)", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, c *cloud, args []string) error {
+			compute, server, err := c.serverNamed(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if recovered, err := r.run(cmd.Context(), c, "/instances/"+server.ID, server.Name); !recovered {
+				return err
+			}
+			return c.finish(cmd.Context(), compute, server, "ACTIVE", r.wait.limit)
+		})
+	cmd.Long = `Lists the surviving copies of a server's disks, also those that were set aside in the last 24 hours,
+with the time at which each was last consistent. With --from, it starts the server from one of them.
+The server must be stopped, have a damaged disk, or be on a host that is declared dead. Power such a
+host off first.
+
+Copies that may have other data than the chosen one are pinned: they stay until you discard them.`
+	r.add(cmd, "start the server from this copy, or from the copy on this node")
 	return cmd
 }
 
-func (r *serverRecovery) run(ctx context.Context, c *cloud, arg string) error {
-	compute, server, err := c.serverNamed(ctx, arg)
-	if err != nil {
-		return err
-	}
+// run acts on the server or the volume at a path. It reports whether it has waited for a recovery that succeeded.
+func (r *copyRecovery) run(ctx context.Context, c *cloud, path, name string) (recovered bool, err error) {
 	l, err := c.cluster()
 	if err != nil {
-		return err
+		return false, err
 	}
-	path := "/instances/" + server.ID
+	subject := r.noun + " " + name
 	var all clusterapi.DiskCopies
 	if err := l.call(ctx, http.MethodGet, path+"/copies", nil, &all); err != nil {
-		return doing("list the copies of server "+server.Name, err)
+		return false, doing("list the copies of "+subject, err)
 	}
-	if r.from == "" && r.discard == "" {
-		return printCopies(c.out, all)
+	if all.Copies = append(all.Copies, all.SetAside...); r.from == "" && r.discard == "" {
+		return false, r.print(c.out, all)
 	}
 	chosen, err := findCopy(all.Copies, r.from+r.discard)
 	if err != nil {
-		return err
+		return false, err
 	}
 	what := fmt.Sprintf("copy %s on %s (%s)", chosen.ID, chosen.Node, strings.TrimSpace(chosen.State+" "+consistentAt(chosen)))
 	if r.discard != "" {
-		if err := r.question.ask(c.out, "Delete %s of server %s?", what, server.Name); err != nil {
-			return err
+		if err := r.question.ask(c.out, "Delete %s of %s?", what, subject); err != nil {
+			return false, err
 		}
 		if err := l.call(ctx, http.MethodDelete, path+"/copies/"+chosen.ID, nil, nil); err != nil {
-			return doing("discard "+what, err)
+			return false, doing("discard "+what, err)
 		}
 		c.out.say("Discarded %s.", what)
-		return nil
+		return false, nil
 	}
-	if err := r.question.ask(c.out, "Start server %s from %s?", server.Name, what); err != nil {
-		return err
+	capital := func(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+	if err := r.question.ask(c.out, "%s %s from %s?", capital(r.verb), subject, what); err != nil {
+		return false, err
 	}
 	if err := l.call(ctx, http.MethodPost, path+"/recover", clusterapi.ServerRecovery{Copy: chosen.ID}, nil); err != nil {
-		return doing("recover server "+server.Name, err)
+		return false, doing("recover "+subject, err)
 	}
-	if c.out.say("Server %s is being started from %s.", server.Name, what); !r.wait.wait {
-		return nil
+	if c.out.say("%s is being %s from %s.", capital(subject), r.participle, what); !r.wait.wait {
+		return false, nil
 	}
-	err = c.wait(ctx, "server "+server.Name, r.wait.limit, func(ctx context.Context) (string, bool, error) {
+	err = c.wait(ctx, subject, r.wait.limit, func(ctx context.Context) (string, bool, error) {
 		var now clusterapi.DiskCopies
 		err := l.call(ctx, http.MethodGet, path+"/copies", nil, &now)
 		if now.Fault != "" && chosen.ID != "primary" {
-			err = fmt.Errorf("recover server %s: %s", server.Name, now.Fault)
+			err = fmt.Errorf("recover %s: %s", subject, now.Fault)
 		}
 		return "checking the copy", now.Recovering == "", err
 	})
-	if err != nil {
-		return err
-	}
-	return c.finish(ctx, compute, server, "ACTIVE", r.wait.limit)
+	return err == nil, err
 }
 
-func printCopies(out printer, all clusterapi.DiskCopies) error {
+func (r *copyRecovery) print(out printer, all clusterapi.DiskCopies) error {
 	err := printList(out, copyColumns, all.Copies)
 	switch {
 	case all.Recovering != "":
-		out.say("Copy %s is being checked, and the server will then start from it.", all.Recovering)
+		out.say("Copy %s is being checked, and the %s will then %s from it.", all.Recovering, r.noun, r.verb)
 	case all.Fault != "":
 		out.say("The last recovery failed: %s", all.Fault)
 	case len(all.Copies) > 1:
-		out.say("To start the server from one of them, add --from COPY.")
+		out.say("To %s the %s from one of them, add --from COPY.", r.verb, r.noun)
 	}
 	return err
 }
 
-// findCopy finds a copy by its ID, or by its node if that has only one.
+// findCopy finds a copy by its ID, or by its node if that has only one besides those that are set aside.
 func findCopy(all []clusterapi.DiskCopy, name string) (clusterapi.DiskCopy, error) {
 	if i := slices.IndexFunc(all, func(c clusterapi.DiskCopy) bool { return c.ID == name }); i >= 0 {
 		return all[i], nil
@@ -144,6 +164,9 @@ func findCopy(all []clusterapi.DiskCopy, name string) (clusterapi.DiskCopy, erro
 		if choices = append(choices, c.ID+" (on "+c.Node+")"); c.Node == name {
 			there = append(there, c)
 		}
+	}
+	if inUse := slices.DeleteFunc(slices.Clone(there), func(c clusterapi.DiskCopy) bool { return c.State == "set-aside" }); len(inUse) > 0 {
+		there = inUse
 	}
 	if len(there) != 1 {
 		return clusterapi.DiskCopy{}, fmt.Errorf("%q does not name one copy; the copies are: %s", name, strings.Join(choices, ", "))

@@ -78,6 +78,8 @@ var decoders = map[string]string{
 	"node/internal/backupfiles.parseStats":        "FuzzParseStats",
 	"node/internal/network.parseAddress":          "addresses that Apply has checked",
 	"node/internal/network.parsePrefix":           "addresses that Apply has checked",
+	"node/internal/setaside.parseName":            "the names that this node gave its files",
+	"node/internal/shareddir.parseStamp":          "one number, which strconv reads",
 	"node/internal/blockdiff.decode":              "FuzzDecode",
 	"node/internal/network.parseMAC":              "addresses that Apply has checked",
 	"cluster.Hash.UnmarshalBinary":                "FuzzDecodeEntry", "cluster.parsePools": "addresses that Apply has checked",

@@ -1,25 +1,27 @@
 package tidy
 
 import (
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// maxDocWords limits the hand-written Markdown files, counted as "wc -w" does.
-const maxDocWords = 127_000
-
-var generatedPages = []string{"docs/reference/commands.md", "docs/reference/metrics.md", "docs/reference/settings.md"}
+// maxManualWords limits what every user reads: the README, and the pages that the manual's index lists under
+// "The manual". They are counted as "wc -w" does.
+const maxManualWords = 13_000
 
 func TestDocs_StayWithinTheirWordBudget(t *testing.T) {
-	words := 0
-	for name, text := range textFiles(t, isMarkdown) {
-		if !slices.Contains(generatedPages, name) {
-			words += len(strings.Fields(text))
-		}
+	const folder = "docs/operations/"
+	pages := textFiles(t, isMarkdown)
+	_, index, _ := strings.Cut(pages[folder+"README.md"], "\n## The manual\n")
+	index, _, _ = strings.Cut(index, "\n## ")
+	links := regexp.MustCompile(`\]\(([a-z-]+\.md)\)`).FindAllStringSubmatch(index, -1)
+	words := len(strings.Fields(pages["README.md"]))
+	for _, link := range links {
+		words += len(strings.Fields(pages[folder+link[1]]))
 	}
-	if words > maxDocWords {
-		t.Errorf("the hand-written docs have %d words, and the limit is %d: remove what is outdated or stated twice",
-			words, maxDocWords)
+	if len(links) == 0 || words > maxManualWords {
+		t.Errorf("the README and the %d pages of the manual have %d words, and the limit is %d: move details to a page for look-up",
+			len(links), words, maxManualWords)
 	}
 }

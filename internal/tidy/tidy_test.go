@@ -142,6 +142,7 @@ var layers = map[string][]string{
 	"internal/xmltree":       {},
 	"internal/rbd":           {},
 	"internal/san":           {},
+	"internal/reclaim":       {},
 	"internal/release":       {},
 	"internal/testenv":       {"internal/loopback"},
 	"internal/tlscipher":     {},
@@ -157,7 +158,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/nbd", "internal/nvram", "internal/release", "internal/tlscipher", "node/internal/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/internal/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "internal/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

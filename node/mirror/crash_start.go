@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/virt"
 	files "github.com/kilonova/kilonova/virt/disk"
 )
@@ -32,6 +33,9 @@ func (k *Sender) prepareRepair(ctx context.Context, view *cluster.View, in *clus
 		return nil, nil
 	}
 	marked, err := k.recentWrites(ctx, in)
+	if errors.Is(err, virt.ErrDamaged) && view.AllKnow(cluster.SurvivingCopyCommands) {
+		return nil, k.reportOutdated(ctx, in, err)
+	}
 	if err != nil {
 		k.Log.Info("found no usable record of recent writes, the replica will be compared in full", "instance", in.ID, "err", err)
 		return nil, nil
@@ -73,6 +77,17 @@ func (k *Sender) prepareRepair(ctx context.Context, view *cluster.View, in *clus
 		return nil, nil
 	}
 	return func(ctx context.Context) error { return c.startOwing(ctx, alone) }, nil
+}
+
+// errOutdatedDisk refuses the start of a guest from a disk that has lost writes.
+var errOutdatedDisk = cluster.Errorf(cluster.Unavailable, "a disk is older than the record of its writes")
+
+// reportOutdated keeps a disk that has gone back in time from overwriting its replica.
+func (k *Sender) reportOutdated(ctx context.Context, in *cluster.Instance, cause error) error {
+	k.Log.Error("found a disk that has lost writes, its other copies are kept", "instance", in.ID, "err", cause)
+	err := loop.Propose(ctx, k.Cluster, &cluster.ReportDiskDamage{Node: k.Node, ID: in.ID, Epoch: in.Epoch, Generation: in.Generation,
+		Note: errOutdatedDisk.Message, Stopped: true})
+	return errors.Join(errOutdatedDisk, err)
 }
 
 // recentWrites returns the marked regions of a guest that is off and has had no I/O error.

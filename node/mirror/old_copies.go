@@ -58,19 +58,29 @@ func (r *Receiver) sweepOldCopies(ctx context.Context, driver virt.Resyncer) {
 				continue
 			}
 			for _, disk := range r.unneeded(view, id, disks) {
-				err = errors.Join(err, driver.DropOldCopy(id, disk))
+				err = errors.Join(err, r.release(ctx, id, disk, func() error { return driver.DropOldCopy(id, disk) }))
 			}
 		}
-		if err != nil {
+		if err != nil && cluster.CodeOf(err) != cluster.Unavailable { // A missing proof has its alert.
 			r.Log.Warn("failed to delete old copies of disks, will retry", "err", err)
 		}
 	}
 }
 
-// unneeded returns the old copies of an instance that are to be deleted; "" stands for all. A former
+func (r *Receiver) release(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error {
+	if r.Release == nil || disk == "" {
+		return remove()
+	}
+	return r.Release(ctx, id, disk, remove)
+}
+
+// unneeded returns the old copies of an instance that are to be deleted; "" stands for their empty directory. A former
 // primary reserves no space for volumes, so it keeps those only if a new replica is about to be built.
 func (r *Receiver) unneeded(view *cluster.View, id cluster.InstanceID, disks []virt.DiskID) []virt.DiskID {
 	if !view.KeepsOldCopy(id, r.Node) {
+		if len(disks) > 0 {
+			return disks
+		}
 		return []virt.DiskID{""}
 	}
 	in, _ := view.Instance(id)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -36,7 +37,7 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 	if start, err = k.prepareClean(ctx, view, in, now); start == nil && in.Epoch == now.Epoch {
 		start, err = k.prepareRepair(ctx, view, now)
 	}
-	if start != nil {
+	if start != nil || errors.Is(err, errOutdatedDisk) {
 		return start, err
 	}
 	return nil, k.say(ctx, now, cluster.ReplicaStale, "the guest was restarted")

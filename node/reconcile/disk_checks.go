@@ -43,3 +43,17 @@ func (j *job) doChecked(ctx context.Context, i int, o *outcome) (err error) {
 	}
 	return err
 }
+
+// removeDisks carries out an ActionRemoveDisks.
+func (j *job) removeDisks(ctx context.Context, a virt.Action) error {
+	release := j.loop.ReleaseDisks
+	if release == nil {
+		release = func(_ context.Context, _ virt.Tombstone, remove func() error) error { return remove() }
+	}
+	return release(ctx, virt.Tombstone{Instance: a.ID, Node: j.loop.Node, Epoch: a.Stamp.Epoch, Keep: a.Keep}, func() error {
+		if before := j.loop.BeforeRemoveDisks; before != nil {
+			before(ctx, a.ID, a.Stamp.Epoch, a.Keep)
+		}
+		return j.loop.Driver.RemoveDisks(ctx, a.ID, a.Stamp.Epoch, a.Keep)
+	})
+}

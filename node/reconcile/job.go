@@ -273,10 +273,7 @@ func (j *job) switchOff(ctx context.Context, a virt.Action, o *outcome) error {
 		}
 		o.known, o.domain = true, nil
 	case virt.ActionRemoveDisks:
-		if before := j.loop.BeforeRemoveDisks; before != nil {
-			before(ctx, a.ID, a.Stamp.Epoch, a.Keep)
-		}
-		if err := driver.RemoveDisks(ctx, a.ID, a.Stamp.Epoch, a.Keep); err != nil {
+		if err := j.removeDisks(ctx, a); err != nil {
 			return err
 		}
 		o.gone = &a.Stamp

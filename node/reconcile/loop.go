@@ -110,6 +110,9 @@ type Config struct {
 	// BeforeRemoveDisks is called before virt.Driver.RemoveDisks, and may move the disks away. It may be nil.
 	BeforeRemoveDisks func(ctx context.Context, id cluster.InstanceID, through, keep uint64)
 
+	// ReleaseDisks calls remove for the disks of a tombstone, unless that could destroy their last copy. It may be nil.
+	ReleaseDisks func(ctx context.Context, t virt.Tombstone, remove func() error) error
+
 	// StopPending reports whether root has stopped an instance on this host, and the state does not say
 	// so yet. The loop neither starts nor reports such an instance. It may be nil.
 	StopPending func(*cluster.Instance) bool

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/reclaim"
 )
 
 // What images and copies of volumes leave free of the disk that they share with the node's own log: a twentieth, at most 1 GiB. A node whose log cannot be
@@ -31,6 +33,11 @@ func checkFloor(dir string, bytes int64, floor func(capacity int64) int64) error
 	free, reserve := disk.Bavail*block, min(disk.Blocks*block/reserveShare, reserveMost)
 	if floor != nil {
 		reserve = max(reserve, uint64(floor(int64(disk.Blocks*block))))
+	}
+	if disk.Blocks > 0 && free < reserve+uint64(bytes) {
+		if reclaim.Ensure(dir, int64(reserve)+bytes); unix.Statfs(dir, &disk) == nil {
+			free = disk.Bavail * block
+		}
 	}
 	if disk.Blocks > 0 && free < reserve+uint64(bytes) { // Some network file systems report no size.
 		return fmt.Errorf("%w: %d MiB are free, %d are needed, and %d are kept in reserve", ErrFull, free>>20, uint64(bytes)>>20, reserve>>20)

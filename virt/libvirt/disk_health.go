@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -26,6 +28,28 @@ func (d *Driver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.Dis
 		return "", "", fmt.Errorf("%q is not one of an instance's own disks", which)
 	}
 	return at.disk(epoch, which), formatOf(which), at.adopt(epoch)
+}
+
+// OwnDisks lists the own disks that this host has of an instance, by epoch.
+func (d *Driver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+	at, err := d.store.at(id)
+	if err != nil {
+		return nil, err
+	}
+	epochs, err := at.epochs()
+	all := map[uint64][]virt.DiskID{}
+	for _, epoch := range epochs {
+		entries, readErr := os.ReadDir(at.disks(epoch))
+		if !errors.Is(readErr, fs.ErrNotExist) {
+			err = errors.Join(err, readErr)
+		}
+		for _, e := range entries {
+			if name, ours := strings.CutPrefix(e.Name(), diskPrefix); ours && madePattern.MatchString(name) {
+				all[epoch] = append(all[epoch], virt.DiskID(name))
+			}
+		}
+	}
+	return all, err
 }
 
 // SaveDisk implements virt.DiskKeeper.

@@ -14,6 +14,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -136,7 +137,7 @@ func bridges(sysClassNet string) map[string]bool {
 // room gives the size of the instances' file system and what is free of it, in GiB.
 func (s store) room() (total, free int64, err error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(s.root, &st); err != nil {
+	if err := reclaim.Statfs(s.root, &st); err != nil {
 		return 0, 0, fmt.Errorf("measure %s: %w", s.root, err)
 	}
 	block := uint64(st.Bsize)

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -36,17 +37,11 @@ func (d *Driver) KeepOldDisks(ctx context.Context, id cluster.InstanceID, throug
 	if _, defined, err := d.usedFiles(ctx, id); err != nil || defined {
 		return err
 	}
-	epochs, err := at.epochs()
-	for _, epoch := range epochs {
-		if epoch > through || epoch == keep {
-			continue
-		}
-		entries, readErr := os.ReadDir(at.disks(epoch))
-		err = errors.Join(err, readErr)
-		for _, e := range entries {
-			name, ours := strings.CutPrefix(e.Name(), diskPrefix)
-			if ours && madePattern.MatchString(name) && virt.DiskID(name) != virt.DiskRescue {
-				err = errors.Join(err, d.KeepOldVolume(id, virt.DiskID(name), filepath.Join(at.disks(epoch), e.Name())))
+	epochs, err := d.OwnDisks(id)
+	for _, epoch := range slices.Sorted(maps.Keys(epochs)) {
+		for _, which := range epochs[epoch] {
+			if epoch <= through && epoch != keep && which != virt.DiskRescue {
+				err = errors.Join(err, d.KeepOldVolume(id, which, at.disk(epoch, which)))
 			}
 		}
 	}

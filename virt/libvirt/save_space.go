@@ -9,6 +9,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -31,6 +32,10 @@ func (d *Driver) reserveSaveSpace(ctx context.Context, dom rpc.Domain) (release 
 	}
 	size, err := d.memorySize(ctx, dom)
 	if err != nil {
+		return nil, err
+	}
+	reclaim.Ensure(d.seen(savedDir), 2*size)
+	if err := unix.Statfs(d.seen(savedDir), &fs); err != nil {
 		return nil, err
 	}
 	free := int64(fs.Bavail) * fs.Bsize

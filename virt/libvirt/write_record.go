@@ -146,11 +146,27 @@ func (d *Driver) renewFilters(ctx context.Context, dom rpc.Domain, p virt.CopyPa
 			r.Age()
 			records[disk], err = r, g.renew(ctx)
 		}
+		if err == nil {
+			err = noteWritten(r, v.Source.File)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("disk %s: %w", disk, err)
 		}
 	}
 	return records, nil
+}
+
+// noteWritten stores the modification time of a disk that QEMU has just flushed. That flush does not make
+// the time durable.
+func noteWritten(r *writerecord.Record, path string) error {
+	mark, err := markOf(path)
+	if err == nil {
+		err = syncMarked(path)
+	}
+	if err == nil {
+		r.SetWritten(mark.Written)
+	}
+	return err
 }
 
 func recordLabel(p virt.CopyPair, disk virt.DiskID, m virt.DiskMark) string {

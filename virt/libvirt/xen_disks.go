@@ -250,3 +250,18 @@ func (x *XenDriver) DiskMoves(ctx context.Context) (map[cluster.InstanceID]strin
 func (x *XenDriver) RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, which virt.DiskID) error {
 	return x.base.RemoveMovedDisk(ctx, id, epoch, which)
 }
+
+// OwnDisks is Driver.OwnDisks.
+func (x *XenDriver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+	return x.base.OwnDisks(id)
+}
+
+// OwnDiskFile is that of virt.DiskKeeper.
+func (x *XenDriver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.DiskID) (path, format string, err error) {
+	return x.base.OwnDiskFile(id, epoch, which)
+}
+
+// SaveDisk is that of virt.DiskKeeper.
+func (x *XenDriver) SaveDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID, path string) error {
+	return x.base.SaveDisk(id, epoch, which, path)
+}

@@ -18,6 +18,17 @@ func (d *Driver) OwnDiskFile(cluster.InstanceID, uint64, virt.DiskID) (path, for
 	return "", "", nil
 }
 
+// OwnDisks lists the own disks that this host has of an instance, by epoch.
+func (d *Driver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all := map[uint64][]virt.DiskID{}
+	for _, f := range d.records[id].Storage.Files {
+		all[f.Epoch] = append(all[f.Epoch], f.ID)
+	}
+	return all, nil
+}
+
 // SaveDisk implements virt.DiskKeeper.
 func (d *Driver) SaveDisk(id cluster.InstanceID, epoch uint64, disk virt.DiskID, path string) error {
 	saved, err := locked(d, OpMakeReplica, func() ([]byte, error) {

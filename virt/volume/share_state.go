@@ -18,6 +18,8 @@ type shareState struct {
 	id      string // that the directory must have; "": any
 	trouble error  // as SetShareState was told
 	overdue *int   // identifies a confirmation that timed out and has not returned; nil: there is none
+
+	current func() error // see ConfirmWith; may be nil
 }
 
 // errUnusable is ErrNoShare for a node that has a shared directory. Users may read it, so it leaves
@@ -43,6 +45,10 @@ func (s *Store) SetShareState(id string, trouble error) {
 	defer state.mu.Unlock()
 	state.id, state.trouble, state.overdue = id, trouble, nil
 }
+
+// ConfirmWith adds a check that the directory must pass before each use, beside that of its marker files.
+// It is called before the Store is used.
+func (s *Store) ConfirmWith(check func() error) { s.share.state.current = check }
 
 // Shares reports whether the node can use the shared directory now. It is false once the directory
 // is unmounted or another cluster has taken it over.
@@ -92,6 +98,9 @@ func (s *share) confirm(id string) error {
 		}
 		if found, err := s.read(idFile); err != nil || found != id {
 			return fmt.Errorf("%s does not have the ID %s any more", s, id)
+		}
+		if s.state.current != nil {
+			return s.state.current()
 		}
 		return nil
 	})

@@ -229,6 +229,11 @@ func (a *Account) volumeViolations(known map[string]*Server) []string {
 	}
 	for host, files := range a.Left {
 		for _, f := range files {
+			if name, ok := strings.CutPrefix(f, "set-aside/"); ok { // It may stay for as long as its disk exists.
+				if id, _, _ := strings.Cut(name, "_"); there[id] || known[id] != nil {
+					continue
+				}
+			}
 			if id, ok := strings.CutPrefix(f, "volumes/"); !ok || !there[VolumeOf(id)] {
 				all = append(all, fmt.Sprintf("%s has the file %s left", host, f))
 			}

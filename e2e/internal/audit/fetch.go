@@ -54,6 +54,11 @@ func Ask(ctx context.Context, get func(ctx context.Context, path string, into an
 	return a, a.askCopies(ctx, get)
 }
 
+// DataFiles lists the files in a data directory that each belong to a server or a volume, or must be gone.
+func DataFiles(dir string) []string {
+	return slices.Concat(Files(dir, "volumes"), Files(dir, "captures"), Files(dir, "set-aside"))
+}
+
 // Files lists what is in a folder of a node's data directory, or of the one that nodes share, as Account.Left has it; nothing if it is not there. Files that are being made below it are named,
 // too.
 func Files(dir, folder string) []string {

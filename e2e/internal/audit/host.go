@@ -52,7 +52,7 @@ func (a *Account) Look(ctx context.Context, name string, h Host) error {
 	if a.Networking[name], err = NetworkObjects(h); err != nil {
 		return fmt.Errorf("look at %s: %w", name, err)
 	}
-	a.Left[name] = append(Files(dir, "volumes"), Files(dir, "captures")...)
+	a.Left[name] = DataFiles(dir)
 	a.LookAtKeptCopies(name, dir)
 	for id := range held {
 		half, err := filepath.Glob(filepath.Join(dir, "instances", id, "capture.*"))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -103,7 +104,11 @@ func (g *Guard) BeforeChange(ctx context.Context, id cluster.InstanceID, grows c
 	if why == "" {
 		return g.forgetMark(id, virt.DiskID(grows))
 	}
-	if g.report(ctx, in, &cluster.ReportDiskDamage{Note: why, Changed: true, Stopped: true}) == nil {
+	report := &cluster.ReportDiskDamage{Note: why, Changed: true, Stopped: true}
+	if damage, _ := findDamage(ctx, files); damage != "" { // Nobody has to decide whether that was intended.
+		report.Note, report.Changed = damage, false
+	}
+	if g.report(ctx, in, report) == nil {
 		_ = g.forgetMarks(id) // At worst the operator has to accept the change twice.
 	}
 	return refusal
@@ -198,7 +203,7 @@ func (g *Guard) reportRunning(ctx context.Context, in *cluster.Instance, why str
 				ready++
 			}
 		}
-		report.Unmirrored = ready < len(ownDisks(in))+len(r.Volumes)
+		report.Unmirrored = ready < len(setaside.OwnDisksOf(in))+len(r.Volumes)
 	}
 	return g.report(ctx, in, report)
 }

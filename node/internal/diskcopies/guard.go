@@ -13,8 +13,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/mirror"
-	"github.com/kilonova/kilonova/node/reconcile"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -38,6 +38,9 @@ type Config struct {
 	Driver  Driver
 	Volumes mirror.Volumes
 	Log     *slog.Logger
+
+	// SetAside releases the files of copies. If it is nil, they are deleted at once.
+	SetAside *setaside.Store
 
 	// DirectoryOf returns the directory of a named pool that only this node uses, while that is usable.
 	DirectoryOf func(cluster.VolumeBackend) (string, error)
@@ -110,19 +113,9 @@ func (f file) name() string {
 // optional reports whether the driver may create the disk later, as it does after a resize.
 func (f file) optional() bool { return f.volume == nil && f.id != virt.DiskRoot }
 
-func ownDisks(in *cluster.Instance) (all []virt.DiskID) {
-	if !in.Spec.Boot.Volume {
-		all = append(all, virt.DiskRoot)
-	}
-	for _, d := range reconcile.OwnDisks(in) {
-		all = append(all, d.ID)
-	}
-	return all
-}
-
 // filesAt returns the files of an instance's own disks of an epoch, and those of the volumes.
 func (g *Guard) filesAt(view *cluster.View, in *cluster.Instance, epoch uint64, volumes []cluster.ReplicaVolume) (all []file, err error) {
-	for _, id := range ownDisks(in) {
+	for _, id := range setaside.OwnDisksOf(in) {
 		path, format, err := g.Driver.OwnDiskFile(in.ID, epoch, id)
 		if err != nil {
 			return nil, err
@@ -134,8 +127,8 @@ func (g *Guard) filesAt(view *cluster.View, in *cluster.Instance, epoch uint64, 
 	for _, at := range volumes {
 		if v, ok := view.Volume(at.ID); ok {
 			path, err := g.Volumes.CopyPath(v, at)
-			if err != nil {
-				return nil, err
+			if err != nil { // The pool may return, or the server fail over.
+				return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not accessible: %v", v.ID, err)
 			}
 			all = append(all, file{virt.DiskID(v.ID), path, disk.Raw, at.SizeGiB << 30, v})
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -194,7 +195,7 @@ func TestKeptCopy_OutlastsOverwritingAndRemoval(t *testing.T) {
 			t.Errorf("the kept copy has %q (%v)", text, err)
 		}
 		p.replicaIs(cluster.ReplicaCurrent)
-		if p.replica.sweep(t.Context(), p.Local()); !missing(instanceDir(p.replica.Dir, "a")) {
+		if p.replica.sweep(t.Context(), p.Local()); !missing(setaside.KeptDir(p.replica.Dir, "a")) {
 			t.Error("the kept copy is not deleted")
 		}
 	}

@@ -17,13 +17,10 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
-
-// keptDir has the saved files of kept copies, as INSTANCE/NUMBER/DISK. Each pool has its own, because a
-// file is saved as a hard link.
-const keptDir = "kept-copies"
 
 // maxCatchUpCopy is the most data of one disk that is copied before a catch-up where the file system has
 // no reflinks. A catch-up takes seconds, and the server has no current replica while it waits.
@@ -32,15 +29,11 @@ const maxCatchUpCopy = 2 << 30
 // copyWait is how long a peer's request waits for a copy before it is told to ask again.
 const copyWait = 3 * time.Second
 
-func instanceDir(root string, id cluster.InstanceID) string {
-	return filepath.Join(root, keptDir, filepath.Base(string(id)))
-}
-
 func keptFile(root string, id cluster.InstanceID, number uint64, disk virt.DiskID) string {
-	return filepath.Join(instanceDir(root, id), strconv.FormatUint(number, 10), filepath.Base(string(disk)))
+	return filepath.Join(setaside.KeptDir(root, id), strconv.FormatUint(number, 10), filepath.Base(string(disk)))
 }
 
-// root returns the directory that has a pool's keptDir. The zero ReplicaVolume, which stands for an
+// root returns the directory that has a pool's kept copies. The zero ReplicaVolume, which stands for an
 // instance's own disks, is in the default pool.
 func (g *Guard) root(pool cluster.VolumeBackend) (string, error) {
 	if pool.Default() {
@@ -55,7 +48,7 @@ func (g *Guard) lock(root string) *sync.Mutex {
 	return mu.(*sync.Mutex)
 }
 
-// save gives a disk of a kept copy its name in keptDir, unless it has one. The error wraps
+// save gives a disk of a kept copy its name in setaside.KeptDir, unless it has one. The error wraps
 // fs.ErrNotExist if the copy has no such disk.
 func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCopy, which virt.DiskID) (path string, err error) {
 	at, ok := c.Volume(cluster.VolumeID(which))
@@ -70,6 +63,16 @@ func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCo
 	}
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return "", err
+	}
+	for aside := range view.SetAsideOf(string(id)) { // An operator has chosen a copy that was set aside.
+		if aside.Copy.Number != c.Number || g.SetAside == nil {
+			continue
+		}
+		if from, err := g.SetAside.Find(aside, which); err == nil {
+			return path, disk.Link(from, path)
+		} else if aside.Saved || !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
 	}
 	v, isVolume := view.Volume(cluster.VolumeID(which))
 	if !isVolume {
@@ -106,7 +109,7 @@ func (g *Guard) BeforeRemove(id cluster.InstanceID, through uint64) (err error) 
 		return nil
 	}
 	for _, c := range in.Copies.Kept {
-		for _, which := range slices.Concat(ownDisks(in), movedDisks(view, in)) {
+		for _, which := range slices.Concat(setaside.OwnDisksOf(in), movedDisks(view, in)) {
 			if c.Node == g.Node && c.Epoch <= through {
 				err = errors.Join(err, g.saveBeforeRemoval(view, id, c, which))
 			}
@@ -145,15 +148,19 @@ func (g *Guard) BeforeRemoveVolume(v *cluster.Volume, place uint64) (err error) 
 
 // BeforeWrite implements mirror.Copies.
 func (g *Guard) BeforeWrite(ctx context.Context, view *cluster.View, in *cluster.Instance, which virt.DiskID, rebuild bool) error {
-	if err := g.checkReplica(ctx, view, in, which); err != nil || !rebuild && !in.Replica.Behind {
+	compared := in.Replica.Third.Source != 0 && in.Replica.State == cluster.ReplicaBuilding
+	if err := g.checkReplica(ctx, view, in, which); err != nil || !rebuild && !in.Replica.Behind && !compared {
 		return err
 	}
 	at, _ := in.Replica.Copy(cluster.VolumeID(which))
 	root, err := g.root(at.Backend())
 	if err == nil {
-		err = g.dropUnlisted(root, view, in)
+		err = g.dropUnlisted(ctx, root, view, in.ID)
 	}
-	if err != nil {
+	if err == nil {
+		err = g.SetAside.BeforeOverwrite(ctx, in.ID, which, root)
+	}
+	if err != nil || !rebuild && !in.Replica.Behind {
 		return err
 	}
 	for _, c := range in.Copies.Kept {
@@ -249,14 +256,12 @@ func (g *Guard) sweep(ctx context.Context, view *cluster.View) {
 }
 
 func (g *Guard) sweepIn(ctx context.Context, root string, view *cluster.View) {
-	entries, _ := os.ReadDir(filepath.Join(root, keptDir))
+	entries, _ := os.ReadDir(setaside.KeptDir(root, ""))
 	for _, e := range entries {
 		id := cluster.InstanceID(e.Name())
 		var err error
-		if in, ok := view.Instance(id); ok {
-			err = g.dropUnlisted(root, view, in)
-		} else if g.isDeleted(ctx, id) {
-			err = g.remove(instanceDir(root, id))
+		if _, ok := view.Instance(id); ok || g.isDeleted(ctx, id) {
+			err = g.dropUnlisted(ctx, root, view, id)
 		}
 		if err != nil {
 			g.Log.Warn("failed to delete a copy of disks that is no longer needed, will retry", "instance", id, "err", err)
@@ -276,30 +281,37 @@ func (g *Guard) isDeleted(ctx context.Context, id cluster.InstanceID) bool {
 	return !ok
 }
 
-// dropUnlisted deletes the copies that an instance has had and no longer has, and the files of deleted
-// volumes. The view may be old.
-func (g *Guard) dropUnlisted(root string, view *cluster.View, in *cluster.Instance) (err error) {
-	entries, _ := os.ReadDir(instanceDir(root, in.ID))
+// dropUnlisted releases the copies that an instance has had and no longer has, and the files of deleted
+// volumes. The view may be old, unless it lacks the instance.
+func (g *Guard) dropUnlisted(ctx context.Context, root string, view *cluster.View, id cluster.InstanceID) (err error) {
+	dir := setaside.KeptDir(root, id)
+	in, exists := view.Instance(id)
+	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		number, notOurs := strconv.ParseUint(e.Name(), 10, 64)
-		c, listed := in.KeptCopy(number)
-		if notOurs == nil && !listed && number <= in.Copies.Count {
-			err = errors.Join(err, g.remove(filepath.Join(instanceDir(root, in.ID), e.Name())))
+		var c cluster.KeptCopy
+		listed := notOurs != nil || exists && number > in.Copies.Count
+		if exists && !listed {
+			c, listed = in.KeptCopy(number)
+		}
+		if !listed {
+			err = errors.Join(err, g.release(ctx, root, id, number, ""))
 		}
 		for _, v := range c.Volumes {
 			if _, ok := view.Volume(v.ID); !ok {
-				err = errors.Join(err, g.remove(keptFile(root, in.ID, number, virt.DiskID(v.ID))))
+				err = errors.Join(err, g.release(ctx, root, id, number, virt.DiskID(v.ID)))
 			}
 		}
 	}
 	g.lock(root).Lock()
 	defer g.lock(root).Unlock()
-	_ = os.Remove(instanceDir(root, in.ID)) // It fails unless the directory is empty.
+	_ = unix.Rmdir(dir) // It fails unless the directory is empty.
 	return err
 }
 
-// remove deletes a file or a directory in keptDir, and ends the copying there.
-func (g *Guard) remove(path string) error {
+// release gives up one saved file of a kept copy, or with "" all of them, and ends their copying.
+func (g *Guard) release(ctx context.Context, root string, id cluster.InstanceID, number uint64, which virt.DiskID) error {
+	path := keptFile(root, id, number, which)
 	g.mu.Lock()
 	for file, j := range g.copying {
 		if rel, err := filepath.Rel(path, file); err == nil && filepath.IsLocal(rel) {
@@ -308,5 +320,15 @@ func (g *Guard) remove(path string) error {
 		}
 	}
 	g.mu.Unlock()
-	return os.RemoveAll(path)
+	var released []setaside.File
+	entries, err := os.ReadDir(keptFile(root, id, number, ""))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range entries {
+		if name := virt.DiskID(e.Name()); name == which || which == "" && filepath.Ext(e.Name()) == "" { // Temporary files have a suffix.
+			released = append(released, setaside.OfKeptCopy(id, number, root, keptFile(root, id, number, name)))
+		}
+	}
+	return g.SetAside.Release(ctx, func() error { return os.RemoveAll(path) }, released...)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/reconcile"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
@@ -65,7 +66,7 @@ func (g *Guard) stageRecovery(ctx context.Context, seen *cluster.Instance) error
 
 func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Instance) error {
 	c, _ := in.KeptCopy(in.RecoversFrom())
-	for _, which := range ownDisks(in) {
+	for _, which := range setaside.OwnDisksOf(in) {
 		path, err := g.save(view, in.ID, c, which)
 		if which != virt.DiskRoot && errors.Is(err, fs.ErrNotExist) || which == virt.DiskSwap && in.Resources().DiskGiB != c.DiskGiB {
 			continue // A resize has added or changed it since.

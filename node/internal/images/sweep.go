@@ -59,6 +59,11 @@ func (s *Store) sweepOnce(ctx context.Context, view *cluster.View, grace time.Du
 		}
 	}
 	s.warning.Store("")
+	for c := range view.SetAsideOn(s.self) {
+		for _, img := range c.Copy.Base {
+			roots = append(roots, img.Root)
+		}
+	}
 	for in := range view.Instances() {
 		for _, img := range in.Needs() {
 			roots = append(roots, img.Root)

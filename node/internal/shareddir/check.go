@@ -32,6 +32,9 @@ func (m *Monitor) check(ctx context.Context, prepared bool) (string, error) {
 	if err == nil && !prepared {
 		err = m.watch(ctx, m.cfg.Store.PrepareShare)
 	}
+	if err == nil && m.cfg.remembered != "" {
+		err = m.checkStamp(ctx, view)
+	}
 	if err == nil {
 		err = m.watch(ctx, func() error { m.measure(!prepared); return nil })
 	}

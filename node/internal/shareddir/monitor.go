@@ -44,8 +44,10 @@ type Config struct {
 	Cluster Cluster
 	Log     *slog.Logger
 
-	pool        cluster.PoolDirectory // zero for the built-in shared directory
-	every, hung time.Duration         // Tests shorten checkEvery and hungAfter.
+	pool        cluster.PoolDirectory                            // zero for the built-in shared directory
+	remembered  string                                           // the file with the pool's last stamp; empty if it has none
+	outdated    func(ctx context.Context, since time.Time) error // see PoolsConfig
+	every, hung time.Duration                                    // Tests shorten checkEvery and hungAfter.
 }
 
 // exclusive reports whether no other node uses the directory.
@@ -71,6 +73,8 @@ type Monitor struct {
 	cfg     Config
 	known   chan struct{} // closed when there is a first result
 	changed chan struct{}
+
+	stamps sync.Mutex // held while the remembered stamp is replaced
 
 	mu       sync.Mutex
 	status   Status
@@ -117,6 +121,11 @@ func (m *Monitor) Run(ctx context.Context) {
 		if !backoff.Sleep(ctx, retryEvery) {
 			return
 		}
+	}
+	if m.cfg.remembered != "" {
+		var stamps sync.WaitGroup
+		defer stamps.Wait()
+		stamps.Go(func() { m.keepStamp(ctx) })
 	}
 	prepared := false
 	for {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -25,6 +26,10 @@ type PoolsConfig struct {
 	Shared *Monitor // of the built-in shared directory; the caller runs it
 	Peers  Peers
 	Log    *slog.Logger
+
+	// Outdated is called for a pool of this node alone that has lost what was written after a time, or with
+	// the zero time everything. The pool is unusable until the call has succeeded. It may be nil.
+	Outdated func(ctx context.Context, pool string, since time.Time) error
 }
 
 // Pools keeps a volume store and a Monitor for each named pool that this node has, and reports the
@@ -62,7 +67,14 @@ func (p *Pools) monitor(pool *cluster.StoragePool) (*Monitor, error) {
 	}
 	c := p.cfg.Shared.cfg
 	c.Dir, c.Store, c.Log, c.pool = d.Path, store, p.cfg.Log.With("pool", pool.Name), d
+	if c.exclusive() && p.cfg.Outdated != nil {
+		c.remembered = filepath.Join(p.cfg.DataDir, stampsDir, filepath.Base(d.ID))
+		c.outdated = func(ctx context.Context, since time.Time) error { return p.cfg.Outdated(ctx, pool.Name, since) }
+	}
 	m := New(c)
+	if c.remembered != "" {
+		store.ConfirmWith(m.confirmStamp)
+	}
 	m.changed, p.monitors[d.ID] = p.changed, m
 	return m, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -28,11 +29,13 @@ type poolHost struct {
 	other string // the directory that the second node finds at any path; "": there is no such node
 }
 
-func newPoolHost(t *testing.T) *poolHost {
+func newPoolHost(t *testing.T) *poolHost { return newStampingHost(t, nil) }
+
+func newStampingHost(t *testing.T, outdated func(context.Context, string, time.Time) error) *poolHost {
 	h := &poolHost{t: t, cloud: resttest.NewCloud(t), root: t.TempDir()}
 	shared := start(t, h.cloud, "")
 	h.Pools = NewPools(PoolsConfig{Node: h.cloud.Node.ID, ClusterID: "c1", DataDir: h.dir("data"), Simulated: true,
-		Cluster: h.cloud, Shared: shared.Monitor, Peers: secondNode{h}, Log: shared.cfg.Log})
+		Cluster: h.cloud, Shared: shared.Monitor, Peers: secondNode{h}, Log: shared.cfg.Log, Outdated: outdated})
 	var wg sync.WaitGroup
 	wg.Go(func() { h.Run(t.Context()) })
 	t.Cleanup(wg.Wait)

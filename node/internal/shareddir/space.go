@@ -4,6 +4,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/reclaim"
 )
 
 // measurement describes a directory's file system.
@@ -15,7 +16,7 @@ type measurement struct {
 
 func (m *measurement) read(dir string) {
 	var fs unix.Statfs_t
-	if unix.Statfs(dir, &fs) == nil { // A directory of unknown size is still usable.
+	if reclaim.Statfs(dir, &fs) == nil { // A directory of unknown size is still usable.
 		m.capacity, m.used, m.free = int64(fs.Blocks)*fs.Frsize, int64(fs.Blocks-fs.Bfree)*fs.Frsize, int64(fs.Bavail)*fs.Frsize
 	}
 }

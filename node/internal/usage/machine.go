@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/procfs/blockdevice"
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -46,7 +47,7 @@ func (m Machine) HostUsage(context.Context) (virt.HostUsage, error) {
 		return virt.HostUsage{}, errors.New("read memory usage: MemTotal or MemAvailable is missing")
 	}
 	var fs unix.Statfs_t
-	if err := unix.Statfs(m.DataDir, &fs); err != nil {
+	if err := reclaim.Statfs(m.DataDir, &fs); err != nil {
 		return virt.HostUsage{}, fmt.Errorf("read free space of %s: %w", m.DataDir, err)
 	}
 	// As in df, the blocks that are reserved for root are neither used nor available.

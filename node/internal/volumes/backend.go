@@ -32,6 +32,10 @@ type Backend interface {
 	// Remove deletes the volume or snapshot with the given name. A missing one is not an error.
 	Remove(ctx context.Context, name string, owner Ownership) error
 
+	// FindDamage opens a volume that may be in use, and returns what is wrong with it, or "". An error
+	// says nothing about the volume.
+	FindDamage(ctx context.Context, v Ref, bytes int64) (string, error)
+
 	// Disk returns a disk with only the fields set that tell the hypervisor where the data is.
 	Disk(v Ref) (virt.Disk, error)
 

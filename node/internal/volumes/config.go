@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -39,6 +40,9 @@ type Config struct {
 	Publisher Publisher
 	Sources   operate.DiskSources // reads volumes from other nodes
 	Log       *slog.Logger
+
+	// SetAside releases the copies of disks. If it is nil, they are deleted at once.
+	SetAside *setaside.Store
 
 	// Replicating reports whether a replica of the volume is being created on this node. It may be nil.
 	Replicating func(cluster.VolumeID) bool

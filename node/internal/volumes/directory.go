@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 	"github.com/kilonova/kilonova/virt/volume"
@@ -25,6 +26,7 @@ const (
 type directory struct {
 	store  *volume.Store
 	shared bool
+	named  bool // it is a StoragePool
 	node   cluster.NodeID
 	log    *slog.Logger
 }
@@ -72,6 +74,21 @@ func (d *directory) Grow(ctx context.Context, v Ref, bytes int64) error {
 // Remove implements Backend.
 func (d *directory) Remove(ctx context.Context, name string, owner Ownership) error {
 	return storeError(d.store.Remove(ctx, name, d.shared, storeOwnership(owner)))
+}
+
+// FindDamage implements Backend.
+func (d *directory) FindDamage(ctx context.Context, v Ref, bytes int64) (string, error) {
+	path, err := d.store.Path(d.file(v))
+	if err != nil {
+		return "", storeError(err)
+	}
+	why, err := setaside.FindDamage(ctx, path, bytes)
+	if why != "" && d.named { // A pool that has just been unmounted looks empty.
+		if _, err := d.store.CheckShare(""); err != nil {
+			return "", fmt.Errorf("%w: %w", ErrBackendUnavailable, err)
+		}
+	}
+	return why, err
 }
 
 // Disk implements Backend.

@@ -16,7 +16,7 @@ type PoolStores func(name string) (store *volume.Store, shared bool)
 func (all Backends) WithDirectories(stores PoolStores, node cluster.NodeID, log *slog.Logger) Backends {
 	all.directories = func(name string) (Backend, bool) {
 		store, shared := stores(name)
-		return &directory{store: store, shared: shared, node: node, log: log}, store != nil
+		return &directory{store: store, shared: shared, named: true, node: node, log: log}, store != nil
 	}
 	return all
 }

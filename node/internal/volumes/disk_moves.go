@@ -185,7 +185,10 @@ func (w *diskMove) end(ctx context.Context, switched bool) error {
 }
 
 func (w *diskMove) removeOwnDisk(ctx context.Context, m *cluster.DiskMove) error {
-	if err := w.driver.RemoveMovedDisk(ctx, m.Instance, m.Run.DiskEpoch, virt.DiskID(m.Disk)); err != nil {
+	store, disk := w.loop.cfg.SetAside, virt.DiskID(m.Disk)
+	err := store.Release(ctx, func() error { return w.driver.RemoveMovedDisk(ctx, m.Instance, m.Run.DiskEpoch, disk) },
+		store.OwnDisk(m.Instance, m.Run.DiskEpoch, disk))
+	if err != nil {
 		return err
 	}
 	if err := failpoint.Hit(ctx, pointMoveCleaned); err != nil {

@@ -124,6 +124,15 @@ func (b *rbdBackend) Create(ctx context.Context, v Ref, from Source, bytes int64
 	return b.ensure(ctx, v, bytes, func(temp string) error { return b.fill(ctx, temp, v.Secret, from, bytes) })
 }
 
+// FindDamage implements Backend.
+func (b *rbdBackend) FindDamage(ctx context.Context, v Ref, _ int64) (string, error) {
+	exists, err := b.exists(ctx, imageOf(v))
+	if err == nil && !exists {
+		return "its image is missing", nil
+	}
+	return "", b.explain(err)
+}
+
 // Grow implements Backend.
 func (b *rbdBackend) Grow(ctx context.Context, v Ref, bytes int64) error {
 	return b.explain(b.grow(ctx, imageOf(v), v, bytes))

@@ -117,6 +117,15 @@ func (b *sanBackend) removeMatching(ctx context.Context, name string, owner Owne
 	return err
 }
 
+// FindDamage implements Backend. It reads the LUN's metadata, and maps nothing that a guest may have.
+func (b *sanBackend) FindDamage(ctx context.Context, v Ref, _ int64) (string, error) {
+	all, err := b.pool.List(ctx)
+	if err == nil && all.Top(logicalVolume(v)) == nil {
+		return "its logical volume is missing", nil
+	}
+	return "", err
+}
+
 // Disk implements Backend.
 func (b *sanBackend) Disk(v Ref) (virt.Disk, error) {
 	return virt.Disk{Path: b.pool.Path(logicalVolume(v)), Format: string(disk.Raw), Block: true}, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
@@ -56,7 +57,7 @@ func (l *Loop) RemoveSnapshotDisk(ctx context.Context, n *cluster.ServerSnapshot
 	if err != nil {
 		return err
 	}
-	return b.Remove(ctx, n.DiskName(i, place), Ownership{})
+	return l.cfg.SetAside.Release(ctx, func() error { return b.Remove(ctx, n.DiskName(i, place), Ownership{}) }, setaside.InPlace(n.ID))
 }
 
 // SnapshotSource returns the content of a snapshot's disk, from this node's copy.

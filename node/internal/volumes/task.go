@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -204,7 +205,7 @@ func (l *Loop) runTask(ctx context.Context, what task) error {
 		err, r.Retyped = l.retype(ctx, b, vol), vol.Retype.Place
 	case removeVolume:
 		ref := l.ownedRef(vol)
-		err, r.Gone = b.Remove(ctx, ref.Name, ref.Owner), true
+		err, r.Gone = l.cfg.SetAside.Release(ctx, func() error { return b.Remove(ctx, ref.Name, ref.Owner) }, setaside.InPlace(what.id)), true
 	}
 	if errors.Is(err, errSuperseded) {
 		return nil
@@ -235,7 +236,7 @@ func (l *Loop) runSnapshotTask(ctx context.Context, view *cluster.View, n *clust
 	switch kind {
 	case removeSnapshot:
 		ref := l.snapshotRef(n)
-		err, r[0].Gone = b.Remove(ctx, ref.Name, ref.Owner), true
+		err, r[0].Gone = l.cfg.SetAside.Release(ctx, func() error { return b.Remove(ctx, ref.Name, ref.Owner) }, setaside.InPlace(string(n.ID))), true
 	case revertVolume:
 		err, r[0].Reverted = l.revert(ctx, view, b, n), n.File.RevertPlace
 	default:

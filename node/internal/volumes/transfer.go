@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
@@ -193,11 +194,17 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 	if l.cfg.Replicating != nil && l.cfg.Replicating(all[at].Volume) {
 		err = errors.Join(err, cluster.Errorf(cluster.Unavailable, "a replica of volume %s is being created", all[at].Volume)) // perhaps here
 	}
+	var file setaside.File
 	if err == nil {
-		err = l.offerObsolete(view, all[at])
+		file, err = l.releasedFile(view, all[at])
 	}
 	if err == nil {
-		err = b.Remove(ctx, folder, Ownership{})
+		err = l.cfg.SetAside.Release(ctx, func() error {
+			if err := l.offerObsolete(view, all[at]); err != nil {
+				return err
+			}
+			return b.Remove(ctx, folder, Ownership{})
+		}, file)
 	}
 	if err == nil {
 		err = failpoint.Hit(ctx, volumePoint(removeObsoleteCopy, "after"))

@@ -26,6 +26,7 @@ type header struct {
 	Size     int64             // of the disk, in bytes
 	Until    int64             // in Unix nanoseconds: a later change of the disk was not recorded
 	Complete bool              // the copies are equal outside the marked regions
+	Written  int64             // in Unix nanoseconds: the disk was durably modified this late; 0 in records of 0.4.0
 }
 
 func (h header) sectors() int64 { return 2 + h.Size/regionBytes/sectorRegions }

@@ -93,7 +93,7 @@ func (r *Record) close() {
 }
 
 // Check returns an error unless the record is complete, has this label, and was still kept when its
-// disk was last written.
+// disk was last written. The error wraps virt.ErrDamaged if the disk has gone back in time.
 func (r *Record) Check(label string, written time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,6 +102,9 @@ func (r *Record) Check(label string, written time.Time) error {
 		return errors.New("the record is incomplete")
 	case r.header.Label != sha256.Sum256([]byte(label)):
 		return errors.New("the record is that of another file or replica")
+	case written.Before(time.Unix(0, r.header.Written)):
+		return fmt.Errorf("%w: it was last written at %s, but had been at %s", virt.ErrDamaged,
+			written.UTC().Format(time.RFC3339), time.Unix(0, r.header.Written).UTC().Format(time.RFC3339))
 	case written.After(time.Unix(0, r.header.Until)):
 		return errors.New("the disk was written after the record had ended")
 	}
@@ -236,6 +239,13 @@ func (r *Record) ClearOlder() {
 			delete(r.regions, n)
 		}
 	}
+}
+
+// SetWritten notes a durable modification time of the disk. The next call of Complete stores it.
+func (r *Record) SetWritten(at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.header.Written = at.UnixNano()
 }
 
 // Complete durably declares that the copies are equal outside the marked regions.

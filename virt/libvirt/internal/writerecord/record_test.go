@@ -2,6 +2,7 @@ package writerecord
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -124,5 +125,17 @@ func TestStore_IsHandedOverThroughARelay(t *testing.T) {
 	write(3 << 30)
 	if _, err := os.Stat(next.path(name)); !os.IsNotExist(err) {
 		t.Errorf("the record has missed a write and is still there: %v", err)
+	}
+}
+
+// A mirror of two disks starts from its outdated half. The record is newer than the file that it finds.
+func TestRecord_RefusesADiskThatHasGoneBackInTime(t *testing.T) {
+	r, reload := newRecord(t)
+	written := time.Now()
+	r.SetWritten(written)
+	must(t, r.Complete())
+	must(t, reload().Check("label", written))
+	if err := reload().Check("label", written.AddDate(0, -1, 0)); !errors.Is(err, virt.ErrDamaged) {
+		t.Errorf("the check of an older file gives %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import type { Server } from "./server";
 type Copy = Schemas["DiskCopy"];
 
 const instancePath = (server: Server) => `${cluster}/instances/${encodeURIComponent(server.id)}`;
+const unusable = ["incomplete", "unavailable"];
 const isKept = ({ id }: Copy) => id !== "primary" && id !== "replica";
 
 function label(copy: Copy): string {
@@ -30,9 +31,9 @@ function describe({ consistent_at: time, note, missing_volumes: missing }: Copy)
 function Copies({ server, allowed }: { server: Server; allowed: (copy: Copy) => boolean }) {
   return (
     <Loaded query={useGet<Schemas["DiskCopies"]>(`${instancePath(server)}/copies`)}>
-      {({ copies, recovering, fault }) => (
+      {({ copies, set_aside: setAside = [], recovering, fault }) => (
         <FieldGroup label="Copy">
-          {copies.map((copy) => (
+          {[...copies, ...setAside].map((copy) => (
             <CheckField
               key={copy.id}
               type="radio"
@@ -59,7 +60,7 @@ export function RecoverDialog({ server }: { server: Server }) {
       verb="Recover"
       danger
       onSubmit={(v) => api.post(`${instancePath(server)}/recover`, { copy: v.text("copy") })}
-      fields={<Copies server={server} allowed={(copy) => copy.node_up && copy.state !== "incomplete"} />}
+      fields={<Copies server={server} allowed={(copy) => copy.node_up && !unusable.includes(copy.state)} />}
     >
       Starts the server from the copy that you choose. Copies that may have other data are kept until you
       discard them. If the server’s host is down, make sure that it is powered off.

@@ -233,10 +233,22 @@ function Scrub({ server, protection }: Props & { protection: Protection }) {
   );
 }
 
+function copyProblem(protection: Protection): { badge: string; text: string } | null {
+  if (protection.disk_damaged) {
+    return { badge: "Damaged", text: "A disk is damaged, or was changed while the server was off." };
+  }
+  if (protection.copies_differ) return { badge: "Differ", text: "A scrub found that the copies differ." };
+  if (protection.pool_failed && protection.replica === "current") {
+    return { badge: "Unavailable", text: "The server’s host cannot use the pool of a disk." };
+  }
+  return null;
+}
+
 function DiskCopies({ server, protection }: Props & { protection: Protection }) {
   const { isAdmin } = useSession();
-  const { disk_damaged: damaged, kept_copies: kept } = protection;
-  if (!damaged && !kept) return null;
+  const kept = !!(protection.kept_copies ?? protection.set_aside_copies);
+  const problem = copyProblem(protection);
+  if (!problem && !kept) return null;
   const control = isAdmin && (
     <div className="row">
       <DialogButton small dialog={<RecoverDialog server={server} />}>
@@ -251,10 +263,10 @@ function DiskCopies({ server, protection }: Props & { protection: Protection }) 
   );
   return (
     <Row name="Disk copies" control={control}>
-      {damaged ? (
+      {problem ? (
         <>
-          <Badge tone="bad">Damaged</Badge> A disk is damaged, or was changed while the server was off. An
-          administrator chooses the copy to start from.
+          <Badge tone="bad">{problem.badge}</Badge> {problem.text} An administrator chooses the copy to start
+          from.
         </>
       ) : (
         <>
