@@ -438,4 +438,10 @@ const (
 
 	// LoginCommands gates ConsoleToken.Login, and deleting recovery codes with their secret.
 	LoginCommands uint32 = 17
+
+	// UserFaultCommands gates recording why a user of a directory cannot be rechecked.
+	UserFaultCommands uint32 = 17
+
+	// ConsentCommands adds nodes that say whether they take a package before it is sent.
+	ConsentCommands uint32 = 17
 )

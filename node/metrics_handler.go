@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/identity"
@@ -14,17 +15,18 @@ import (
 )
 
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and
-// serves all metrics. Those of instances are only for callers who may see the instances.
+// serves all metrics. Those of instances and backup schedules are only for callers who may see them.
 func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, recorder *usage.Recorder) http.Handler {
 	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api}, n.host.networking)
 	n.exportCertificateExpiries()
-	public := promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{})
 	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {
-		if c == nil || c.RequireReader() != nil && !c.OnlyServers() {
-			return public
+		owned, reads := prometheus.NewRegistry(), c != nil && c.RequireReader() == nil
+		if reads || c != nil && c.OnlyServers() {
+			owned.MustRegister(recorder.InstanceMetrics(c.SeesServer))
 		}
-		instances := prometheus.NewRegistry()
-		instances.MustRegister(recorder.InstanceMetrics(c.SeesServer))
-		return promhttp.HandlerFor(prometheus.Gatherers{n.metrics, instances}, promhttp.HandlerOpts{})
+		if n.state.raft.IsLeader() {
+			owned.MustRegister(scheduleCollector{n.state.Local().BackupSchedules(), func(p cluster.ProjectID) bool { return reads && c.Sees(p) }})
+		}
+		return promhttp.HandlerFor(prometheus.Gatherers{n.metrics, owned}, promhttp.HandlerOpts{})
 	})
 }

@@ -55,7 +55,6 @@ func (*healthCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		hasLeaderDesc, leaseDesc, protectedDesc, readyDesc,
 		nodeUpDesc, nodeDeadDesc, quorumDesc, outcomeDesc, reserveDesc, replicasDesc, replicasReadyDesc,
-		scheduleFailuresDesc, scheduleLastRunDesc,
 		cephFencesDesc, cephProblemsDesc,
 		poolUsedDesc, poolFreeDesc, storageAlertDesc,
 	} {
@@ -97,7 +96,6 @@ func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
 	collectPoolSpace(w, view, n.id.Node)
 	if n.state.raft.IsLeader() {
 		c.collectCluster(w, view)
-		collectSchedules(w, view)
 		collectCephFences(w, view)
 	}
 }

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"iter"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -15,11 +17,33 @@ var (
 		"When the last run of an enabled schedule began, or 0 if it has not run. Leader only.", bySchedule, nil)
 )
 
-func collectSchedules(w gaugeWriter, view *cluster.View) {
-	for s := range view.BackupSchedules() {
-		if !s.Disabled {
+// scheduleCollector exports the backup schedules of the projects that a caller sees. It adds up the
+// failures of all others under empty labels, so that the alert fires without credentials too.
+type scheduleCollector struct {
+	schedules iter.Seq[*cluster.BackupSchedule]
+	sees      func(cluster.ProjectID) bool
+}
+
+// Describe implements prometheus.Collector.
+func (scheduleCollector) Describe(out chan<- *prometheus.Desc) {
+	out <- scheduleFailuresDesc
+	out <- scheduleLastRunDesc
+}
+
+// Collect implements prometheus.Collector.
+func (c scheduleCollector) Collect(out chan<- prometheus.Metric) {
+	w, hidden := gaugeWriter(out), 0.0
+	for s := range c.schedules {
+		switch {
+		case s.Disabled:
+		case c.sees(s.Project):
 			w.number(scheduleFailuresDesc, float64(s.Run.Failures), string(s.Project), s.Name)
 			w.number(scheduleLastRunDesc, s.Run.Began.Sub(0).Seconds(), string(s.Project), s.Name)
+		default:
+			hidden += float64(s.Run.Failures)
 		}
+	}
+	if hidden > 0 {
+		w.number(scheduleFailuresDesc, hidden, "", "")
 	}
 }

@@ -74,6 +74,7 @@ func (s *server) startVerification(r *http.Request) (any, error) {
 }
 
 func (s *server) supportBundle(w http.ResponseWriter, r *http.Request) {
+	rest.AuditRead(r) // A bundle holds the host's logs, and names from all projects.
 	var archive bytes.Buffer
 	name, err := s.Diagnostics.WriteSupportBundle(r.Context(), &archive)
 	if err != nil {

@@ -25,7 +25,8 @@ type HostSystems interface {
 	ReadLog(ctx context.Context, node cluster.NodeID, lines int, kernel bool) ([]string, error)
 
 	// StagePackage returns the package's version if the host can install it. Administrators are not
-	// trusted with the hosts, so without fromRoot the host must have allowed uploads.
+	// trusted with the hosts, so without fromRoot the host must have allowed uploads. Without data, it
+	// checks only that; the node must know cluster.ConsentCommands.
 	StagePackage(ctx context.Context, node cluster.NodeID, roll string, data []byte, fromRoot bool) (version string, err error)
 }
 

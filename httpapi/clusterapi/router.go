@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -113,6 +114,8 @@ type server struct {
 	streams streamCounts
 	builds  cluster.BuildQueue
 	tickets *recent.Map[string, *ticket] // of download links
+
+	readingPackage sync.Mutex // held while the package of an upgrade is in memory
 }
 
 // Router serves the API to callers with a token. Most routes are for administrators only. It

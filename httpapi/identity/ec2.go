@@ -27,6 +27,7 @@ type ec2Body struct {
 }
 
 func renderEC2Credential(r *http.Request, c *cluster.UserCredential) ec2Body {
+	auditSecretRead(r, c)
 	blob, _ := ec2BlobOf(c) // it was checked when it was stored
 	return ec2Body{
 		User: c.User, Project: c.Project, Access: c.Access, Secret: blob.Secret, Trust: rest.OrNull(string(c.Trust)),

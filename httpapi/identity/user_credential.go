@@ -58,11 +58,20 @@ func renderUserCredential(r *http.Request, c *cluster.UserCredential) object {
 	blob := c.Blob
 	if c.Type == cluster.CredentialTOTP && r.Method != http.MethodPost {
 		blob = ""
+	} else {
+		auditSecretRead(r, c)
 	}
 	return withExtra(c.Attributes, object{
 		"id": c.ID, "user_id": c.User, "project_id": textOrNull(c.Project), "type": c.Type, "blob": blob,
 		"links": selfLink{v3URL(r) + "/credentials/" + c.ID},
 	})
+}
+
+// auditSecretRead records a request that is shown the secret of another user.
+func auditSecretRead(r *http.Request, c *cluster.UserCredential) {
+	if rest.CallerFrom(r.Context()).User.ID != c.User {
+		rest.AuditRead(r)
+	}
 }
 
 // checkDelegated refuses a delegated token access to a credential that has more rights than the

@@ -12,6 +12,7 @@ import (
 
 // download gives an image's bytes, or a range of them.
 func (s *server) download(w http.ResponseWriter, r *http.Request) error {
+	rest.AuditRead(r) // An image may be the snapshot of a server's disk.
 	view, err := rest.View(r, s.Backend)
 	if err != nil {
 		return err

@@ -34,10 +34,16 @@ func (s *server) hostSystemRoutes(r chi.Router) {
 		answer(w, lines, err)
 	})
 	r.Put(hostSystemPath+"/packages/{roll}", func(w http.ResponseWriter, r *http.Request) {
+		body, fromRoot := http.MaxBytesReader(w, r.Body, hostsystem.MaxPackageBytes), r.URL.Query().Get("root") == "true"
+		if err := s.System.CheckConsent(fromRoot); err != nil || r.ContentLength == 0 {
+			_, _ = io.Copy(io.Discard, body) // A sender that is cut off would not learn why.
+			answer(w, "", err)
+			return
+		}
 		var version string
-		data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, hostsystem.MaxPackageBytes))
+		data, err := io.ReadAll(body)
 		if err == nil {
-			version, err = s.System.Stage(r.Context(), chi.URLParam(r, "roll"), data, r.URL.Query().Get("root") == "true")
+			version, err = s.System.Stage(r.Context(), chi.URLParam(r, "roll"), data, fromRoot)
 		}
 		answer(w, version, err)
 	})
@@ -61,6 +67,7 @@ func (c *Client) ReadLog(ctx context.Context, node cluster.NodeID, count int, ke
 }
 
 // StagePackage gives a node the package for a roll, and returns its version if the host can install it.
+// Without data, it only asks whether the host consents.
 func (c *Client) StagePackage(ctx context.Context, node cluster.NodeID, roll string, data []byte, fromRoot bool) (version string, err error) {
 	err = c.call(ctx, http.MethodPut, node, hostSystemPath+"/packages/"+url.PathEscape(roll)+"?root="+strconv.FormatBool(fromRoot), data, &version)
 	return version, err

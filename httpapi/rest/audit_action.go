@@ -84,6 +84,7 @@ var pathRewrites = [][2]string{
 	{"devices/withdraw", "clusters/withdraw_devices"},
 	{"recovery", "clusters/recover"},
 	{"backup", "clusters/backup"},
+	{"support-bundle", "clusters/download_support_bundle"},
 	{"keys/{keys}/rotate", "clusters/rotate_keys/{keys}"},
 	{"system", "systems"},
 	{"ldap/directories", "directories"},
@@ -121,6 +122,15 @@ var actionRenames = map[string]string{
 	"backup.download_link":            "backup.create_download_link",
 	"secret.payload":                  "secret.read_payload",
 	"node.delete":                     "node.remove",
+}
+
+// readRenames name the audited GET requests that share their path with a change.
+var readRenames = map[string]string{
+	"image.file":              "image.download",
+	"credential.create":       "credential.read_secret",
+	"credential.update":       "credential.read_secret",
+	"user.add_ec2_credential": "user.read_ec2_credential",
+	"user.set_ec2_credential": "user.read_ec2_credential",
 }
 
 // bodyActions are the actions that the body of a request to ".../action" can name. A value replaces
@@ -199,7 +209,9 @@ func actionOf(method, pattern, verb string) (routeAction, bool) {
 		verb = "update"
 	}
 	a.action = a.objectType + "." + verb
-	if renamed, ok := actionRenames[a.action]; ok {
+	if renamed, ok := readRenames[a.action]; ok && (method == http.MethodGet || method == http.MethodHead) {
+		a.action, a.create = renamed, false
+	} else if renamed, ok := actionRenames[a.action]; ok {
 		a.action = renamed
 	}
 	if a.action == loginAction {

@@ -101,6 +101,8 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 	call(bob, "POST", "/compute/v2.1/servers", fmt.Sprintf(`{"server":{"name":"theirs","imageRef":%q,"flavorRef":%q,"networks":[{"uuid":%q}]}}`,
 		c.one("image show debian")["id"], c.one("flavor show small")["id"], c.one("network show lan")["id"]))
 
+	c.scheduleBackups()
+
 	const secret = "a secret of some length"
 	credentials := "/identity/v3/users/" + user + "/application_credentials"
 	credential := func(name, rules string) string {
@@ -118,7 +120,7 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 	}{
 		{"nobody", nil, "200"},
 		{"a proxy's user", basic("alice", "x"), "200"},
-		{"an administrator", []string{"X-Auth-Token", admin}, "200 ours theirs tenant"},
+		{"an administrator", []string{"X-Auth-Token", admin}, "200 ours theirs tenant all"},
 		{"a member", []string{"X-Auth-Token", bob}, "200 theirs tenant"},
 		{"a member's credential", basic(plain, secret), "200 theirs tenant"},
 		{"a credential for metrics", basic(credential("metrics", `{"service":"metrics","method":"GET","path":"/metrics"}`), secret), "200 theirs tenant"},
@@ -129,7 +131,7 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 	} {
 		status, _, text := c.request(http.MethodGet, "/metrics", "", scrape.headers...)
 		got := fmt.Sprint(status)
-		for _, name := range []string{"ours", "theirs", "tenant"} {
+		for _, name := range []string{"ours", "theirs", "tenant", "all"} { // The last is the administrator's backup schedule.
 			if strings.Contains(text, `"`+name+`"`) {
 				got += " " + name
 			}

@@ -24,15 +24,23 @@ const (
 // Staged returns the path of the package that was staged under an ID.
 func (h *Host) Staged(id string) string { return filepath.Join(h.Staging, filepath.Base(id)+".deb") }
 
-// Stage keeps a package of Kilonova if this host can install it, and returns its version. A package
-// runs its scripts as root, so it needs the file Consent unless it comes from root on a node.
-func (h *Host) Stage(ctx context.Context, id string, data []byte, fromRoot bool) (version string, err error) {
+// CheckConsent returns an error unless this host takes packages. A package runs its scripts as root, so
+// it needs the file Consent unless it comes from root on a node.
+func (h *Host) CheckConsent(fromRoot bool) error {
 	if h.Unmanaged {
-		return "", errUnmanaged
+		return errUnmanaged
 	}
 	if _, err := os.Stat(h.Consent); err != nil && !fromRoot {
-		return "", fmt.Errorf(`it takes packages through the API only if root has created the file %s. `+
+		return fmt.Errorf(`it takes packages through the API only if root has created the file %s. `+
 			`Otherwise run "kilonova cluster roll --upgrade --package FILE" as root on any node`, h.Consent)
+	}
+	return nil
+}
+
+// Stage keeps a package of Kilonova if this host consents and can install it, and returns its version.
+func (h *Host) Stage(ctx context.Context, id string, data []byte, fromRoot bool) (version string, err error) {
+	if err := h.CheckConsent(fromRoot); err != nil {
+		return "", err
 	}
 	earlier, _ := filepath.Glob(h.Staged("*"))
 	for _, path := range earlier {

@@ -202,7 +202,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The last run of backup schedule {{ $labels.schedule }} did not save everything."
+          summary: "The last run of backup schedule {{ or $labels.schedule `(name hidden)` }} did not save everything."
           description: Run kilonova backup schedule list, and read its last fault.
 
       - alert: KilonovaBackupDamaged
