@@ -49,6 +49,8 @@ type RecheckedUser struct {
 	Groups []string `json:"groups,omitempty"`
 	// Revoked says why the user may no longer log in. It ends the login and takes all roles away.
 	Revoked string `json:"revoked,omitempty"`
+	// Fault says why the user could not be checked. It needs UserFaultCommands.
+	Fault string `json:"fault,omitempty" since:"17"`
 }
 
 // Kind implements Op.
@@ -64,7 +66,34 @@ func (v *View) DirectoryOf(d DomainID) (*IdentityProvider, bool) {
 	return nil, false
 }
 
-// sameGroup compares two names of groups. Those of a directory ignore case.
+// GroupsOfMappings returns the groups that the mappings name, sorted and without duplicates.
+func (p *IdentityProvider) GroupsOfMappings() (groups []string) {
+	for _, m := range p.Mappings {
+		groups = append(groups, m.Group)
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
+// MappedRolesLost returns the event for a directory's user who has lost roles since an earlier view. The
+// proposer records it, not Apply, because new rules for groups take effect before all nodes are upgraded.
+func (v *View) MappedRolesLost(before *View, id UserID) (_ ReportedEvent, ok bool) {
+	var lost []string
+	for a := range before.AssignmentsOf(string(id)) {
+		project, _ := lookup(&tablesOf(before).projects, a.Project)
+		if role, found := before.Role(a.Role); found && !v.Assigned(a) {
+			lost = append(lost, role.Name+" in "+project.Name)
+		}
+	}
+	slices.Sort(lost)
+	return ReportedEvent{Audit: Audit{
+		Action: "user.roles_removed", ObjectType: "user", Object: string(id), Admin: true,
+		Detail: "The user's groups in the directory no longer give " + strings.Join(lost, ", ") + ". `kilonova ldap test` shows the groups and mappings.",
+	}}, len(lost) > 0
+}
+
+// sameGroup compares two names of groups. Those of a directory ignore case. Its commands carry the text
+// of the mappings that apply, which only the directory can decide.
 func (p *IdentityProvider) sameGroup(a, b string) bool {
 	return a == b || p.Directory != nil && strings.EqualFold(a, b)
 }
@@ -136,11 +165,18 @@ func (s identityState) recheckUser(p *IdentityProvider, f FederatedUser, found R
 	if f.Groups = p.MappedGroups(found.Groups); found.Revoked != "" {
 		f.Groups = nil
 	}
+	u, _ := lookup(&s.t.users, f.User)
+	if found.Fault != "" && f.Fault == "" {
+		s.event().announce(&LogEvent{
+			Action: "directory.user_unchecked", Failed: true, Message: "User " + u.Name + ": " + found.Fault,
+			ObjectType: "directory", Object: p.ID, ObjectName: p.ID,
+		})
+	}
+	f.Fault = eventText(found.Fault, maxPropertyLen)
 	s.putFederatedUser(&f)
 	s.assignMappedRoles(p, &f)
 	if found.Revoked != "" && f.LoggedIn != 0 {
 		s.endFederatedLogins([]*FederatedUser{&f})
-		u, _ := lookup(&s.t.users, f.User)
 		s.event().announce(&LogEvent{Action: "user.revoked", Message: found.Revoked, ObjectType: "user", Object: string(u.ID), ObjectName: u.Name})
 	}
 }

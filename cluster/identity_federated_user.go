@@ -16,6 +16,8 @@ type FederatedUser struct {
 	Groups   []string `json:"groups,omitempty"`    // those that a mapping named at the latest login
 	Asserted Time     `json:"asserted,omitempty"`  // when the provider stated Groups
 	LoggedIn Time     `json:"logged_in,omitempty"` // 0: the latest login was ended
+
+	Fault string `json:"fault,omitempty" since:"17"` // why the user's entry in a directory could not be rechecked
 }
 
 // maxFederatedUsers limits the users of all providers together.
@@ -112,7 +114,7 @@ func (s identityState) recordFederatedLogin(o *RecordFederatedLogin) ([]string, 
 		f.Groups, f.Asserted = groups, asserted
 		u.Name, u.Email = s.freeUserName(&u, o.Name), o.Email
 	}
-	u.Revision, f.LoggedIn = s.t.meta.Index, s.t.meta.Time
+	u.Revision, f.LoggedIn, f.Fault = s.t.meta.Index, s.t.meta.Time, ""
 	s.putUser(&u)
 	s.putFederatedUser(&f)
 	s.assignMappedRoles(p, &f)

@@ -2,7 +2,10 @@ package people
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -103,4 +106,18 @@ func (p *person) eventually(words, command string) {
 func (p *person) logIn(name, password string, args ...string) (string, error) {
 	ca := filepath.Join(p.cluster.Nodes[0].Dir, "ca.pem")
 	return p.try(password, "login --password-file -", append([]string{p.cluster.Nodes[1].Addr, "--ca-file", ca, "--user", name}, args...)...)
+}
+
+// passwordStatus returns the status of one login to the domain corp. The command line would retry a 429.
+func (p *person) passwordStatus(name, password string) int {
+	ca, err := os.ReadFile(filepath.Join(p.cluster.Nodes[0].Dir, "ca.pem"))
+	p.must("", err)
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(ca)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	body := fmt.Sprintf(`{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":%q,"domain":{"name":"corp"},"password":%q}}}}}`, name, password)
+	res, err := client.Post("https://"+p.cluster.Nodes[1].Addr+":8774/identity/v3/auth/tokens", "application/json", strings.NewReader(body))
+	p.must("", err)
+	defer res.Body.Close()
+	return res.StatusCode
 }

@@ -2,7 +2,6 @@ package identity
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"reflect"
 	"slices"
@@ -56,12 +55,23 @@ func renderDirectory(r *http.Request, view *cluster.View, p *cluster.IdentityPro
 	body := object{
 		"schema": d.Schema, "urls": d.URLs, "bind_dn": d.BindDN, "base_dn": d.BaseDN, "group_base_dn": d.GroupBaseDN,
 		"user_attribute": d.UserAttribute, "user_filter": d.UserFilter, "recheck_seconds": int64(d.Recheck / time.Second),
-		"fault": p.Fault, "links": selfLink{v3URL(r) + directoriesPath + "/" + p.ID},
+		"fault": p.Fault, "user_faults": userFaults(view, p), "links": selfLink{v3URL(r) + directoriesPath + "/" + p.ID},
 	}
 	for _, field := range []string{"id", "display_name", "enabled", "domain_id", "revision", "ca_certificate", "mappings", "users"} {
 		body[field] = shared[field]
 	}
 	return body
+}
+
+// userFaults lists the users whose entries could not be rechecked, unless they are disabled here.
+func userFaults(view *cluster.View, p *cluster.IdentityProvider) []object {
+	faults := []object{}
+	for f := range view.FederatedUsersOf(p.ID) {
+		if u, ok := view.User(f.User); ok && f.Fault != "" && !u.Disabled {
+			faults = append(faults, object{"user_id": u.ID, "user_name": u.Name, "fault": f.Fault})
+		}
+	}
+	return faults
 }
 
 func (s *server) listDirectories(w http.ResponseWriter, r *http.Request) error {
@@ -90,12 +100,18 @@ func (s *server) findDirectory(r *http.Request, id string) (*cluster.View, *clus
 	return nil, nil, missing("directory", id)
 }
 
+// replyDirectory shows a directory. After a change, it also says which mappings match no group.
 func (s *server) replyDirectory(w http.ResponseWriter, r *http.Request, id string, status int) error {
 	view, p, err := s.findDirectory(r, id)
-	if err == nil {
-		rest.Reply(w, status, object{"directory": renderDirectory(r, view, p)})
+	if err != nil {
+		return err
 	}
-	return err
+	body := renderDirectory(r, view, p)
+	if r.Method == http.MethodPost || r.Method == http.MethodPatch {
+		body["warnings"] = s.mappingWarnings(r, p)
+	}
+	rest.Reply(w, status, object{"directory": body})
+	return nil
 }
 
 func (s *server) showDirectory(w http.ResponseWriter, r *http.Request) error {
@@ -204,6 +220,9 @@ func (s *server) changeDirectory(r *http.Request, view *cluster.View, old *clust
 	err := s.askDirectory(r, &p, func(c *directory.Conn) error {
 		complete, err := c.Complete()
 		if err == nil {
+			err = c.CheckRights()
+		}
+		if err == nil {
 			*d = cluster.Directory(complete)
 		}
 		return err
@@ -248,68 +267,4 @@ func (in *directoryInput) applySettings(d *cluster.Directory) error {
 		return cluster.Errorf(cluster.Invalid, "The directory's settings are not valid: %v.", err)
 	}
 	return nil
-}
-
-// testDirectory says what a login of a user would find. It checks a password only if one is sent, and
-// stores nothing.
-func (s *server) testDirectory(w http.ResponseWriter, r *http.Request) error {
-	if err := requireAdmin(r, "test_directory"); err != nil {
-		return err
-	}
-	in, err := rest.DecodeStrict[struct {
-		User     string  `json:"user"`
-		Password *string `json:"password"`
-	}](r)
-	if err != nil {
-		return err
-	}
-	view, p, err := s.findDirectory(r, chi.URLParam(r, "directory"))
-	switch {
-	case err != nil:
-		return err
-	case strings.TrimSpace(in.User) == "" || len(in.User) > maxDirectoryName:
-		return invalid("user", "It must be a name of 1 to %d bytes", maxDirectoryName)
-	case in.Password != nil && *in.Password == "":
-		return cluster.Errorf(cluster.Invalid, "The password must not be empty.")
-	}
-	var u *directory.User
-	var server string
-	err = s.askDirectory(r, p, func(c *directory.Conn) (err error) {
-		server = c.URL
-		if u, err = c.UserNamed(in.User); err != nil || in.Password == nil || u.Disabled {
-			return err
-		}
-		return c.CheckPassword(u, *in.Password)
-	})
-	switch {
-	case errors.Is(err, directory.ErrNoUser):
-		return cluster.Errorf(cluster.NotFound, "User %.80q cannot log in: %v.", in.User, err)
-	case errors.Is(err, directory.ErrPassword):
-		return cluster.Errorf(cluster.Forbidden, "User %.80q cannot log in: %v.", in.User, err)
-	case err != nil:
-		return cluster.Errorf(cluster.Conflict, "The directory cannot be used: %v.", err)
-	case u.Disabled:
-		return cluster.Errorf(cluster.Forbidden, "User %.80q cannot log in: the account is disabled or has expired.", in.User)
-	}
-	rest.Reply(w, http.StatusOK, object{"test": renderTest(view, p, u, server, in.Password != nil)})
-	return nil
-}
-
-func renderTest(view *cluster.View, p *cluster.IdentityProvider, u *directory.User, server string, checked bool) object {
-	groups, roles, mapped := []string{}, []string{}, p.MappedGroups(u.GroupNames())
-	for _, g := range u.Groups {
-		groups = append(groups, g.Name)
-	}
-	for _, m := range p.Mappings {
-		if slices.Contains(mapped, m.Group) {
-			project, _ := view.Project(m.Project) // deleting either removes the mapping
-			role, _ := view.Role(m.Role)
-			roles = append(roles, role.Name+" in "+project.Name)
-		}
-	}
-	slices.Sort(roles)
-	return object{
-		"server": server, "name": u.Name, "dn": u.DN, "unique_id": u.ID, "email": u.Email,
-		"groups": groups, "roles": slices.Compact(roles), "password_checked": checked,
-	}
 }

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"strings"
@@ -54,48 +55,88 @@ func (s *server) proveInDirectory(r *http.Request, view *cluster.View, p *cluste
 	case len(ref.Name) > maxDirectoryName || len(ref.Password) > maxPassword || ref.ID == "" && strings.TrimSpace(ref.Name) == "":
 		return nil, refuse("name or password is empty or too long")
 	}
-	asked := now(view)
-	var found *directory.User
+	login := &directoryLogin{asked: now(view)}
 	err := s.askDirectory(r, p, func(c *directory.Conn) (err error) {
 		if account, ok := view.FederatedUser(cluster.UserID(ref.ID)); ok {
-			found, err = c.UserWithID(account.Subject)
+			login.user, err = c.UserWithID(account.Subject)
 		} else {
-			found, err = c.UserNamed(ref.Name)
+			login.user, err = c.UserNamed(ref.Name)
 		}
-		if err != nil {
-			return err
+		if err == nil {
+			err = s.checkDirectoryPassword(r, c, p, login.user, ref.Password)
 		}
-		if found.Disabled { // A server without a password policy would accept its password.
-			return directory.ErrPassword
+		if login.throttled = errors.Is(err, errSlowDown); login.throttled {
+			return nil // Another server would not help.
 		}
-		return c.CheckPassword(found, ref.Password)
+		if err == nil && login.user.Problem == nil {
+			_, login.mapped, err = groupsOf(c, p, login.user)
+		}
+		return err
 	})
 	switch {
 	case errors.Is(err, directory.ErrNoUser), errors.Is(err, directory.ErrPassword):
 		s.limiter.failed(who, time.Now())
 		return nil, refuse(err.Error())
 	case err != nil:
-		rest.Log(r).Warn("failed to use directory, the login is refused", "directory", p.ID, "err", err)
+		rest.Log(r).Warn("failed to use directory, the login is refused", "directory", p.ID, "user_name", rest.ClaimedUser(r), "err", err)
 		return nil, cluster.Errorf(cluster.Unavailable, "Directory %s is not available. Try again later. Local users can still log in.", p.ID)
+	case login.throttled:
+		return nil, errSlowDown
+	case login.user.Problem != nil:
+		return nil, cluster.Errorf(cluster.Forbidden, "Your password is right, but your account cannot be checked: %v. Ask an administrator.", login.user.Problem)
 	}
 	s.limiter.passed(who)
-	return s.recordDirectoryLogin(r, p, found, asked)
+	return s.recordDirectoryLogin(r, p, login)
+}
+
+// directoryLogin is what a directory has said about a login.
+type directoryLogin struct {
+	asked     cluster.Time
+	user      *directory.User
+	mapped    []string // the groups of the mappings that apply
+	throttled bool     // the password was not checked
+}
+
+// checkDirectoryPassword counts guesses for the entry, because a directory takes many spellings and
+// several attributes for its name.
+func (s *server) checkDirectoryPassword(r *http.Request, c *directory.Conn, p *cluster.IdentityProvider, u *directory.User, password string) error {
+	return s.limiter.guess(r.Context(), clientOf(r, "entry "+p.ID+" "+cmp.Or(u.ID, u.DN)), func() (bool, error) {
+		if u.Disabled { // A server without a password policy would accept its password.
+			return false, directory.ErrPassword
+		}
+		err := c.CheckPassword(u, password)
+		return err == nil, err
+	})
+}
+
+// groupsOf returns a user's groups, and the groups of the mappings that apply to the user.
+func groupsOf(c *directory.Conn, p *cluster.IdentityProvider, u *directory.User) (groups []directory.Group, mapped []string, err error) {
+	if groups, err = c.Groups(u); err == nil {
+		mapped, err = c.Matching(p.GroupsOfMappings(), groups)
+	}
+	return groups, p.MappedGroups(mapped), err
 }
 
 // recordDirectoryLogin creates or updates the user, and sets the user's roles.
-func (s *server) recordDirectoryLogin(r *http.Request, p *cluster.IdentityProvider, found *directory.User, asked cluster.Time) (*cluster.User, error) {
+func (s *server) recordDirectoryLogin(r *http.Request, p *cluster.IdentityProvider, login *directoryLogin) (*cluster.User, error) {
+	found, before := login.user, s.backend.Local()
 	email := found.Email
 	if len(email) > maxDirectoryName || !utf8.ValidString(email) || strings.ContainsFunc(email, unicode.IsControl) {
 		email = "" // It must not keep the user out.
 	}
 	id, err := s.proposeUnaudited(r.Context(), &cluster.RecordFederatedLogin{
 		Provider: p.ID, Subject: found.ID, NewUser: cluster.UserID(rest.NewHexID()),
-		Name: found.Name, Email: email, Groups: p.MappedGroups(found.GroupNames()), Asserted: asked,
+		Name: found.Name, Email: email, Groups: login.mapped, Asserted: login.asked,
 	})
 	if err != nil {
 		return nil, err
 	}
 	view := rest.Refresh(r, s.backend)
+	if e, lost := view.MappedRolesLost(before, cluster.UserID(id)); lost {
+		if _, err := s.proposeUnaudited(context.WithoutCancel(r.Context()), &cluster.RecordEvents{Events: []cluster.ReportedEvent{e}}); err != nil {
+			rest.Log(r).Warn("failed to record that a user has lost roles, the login continues", "user", id, "what", e.Audit.Detail, "err", err)
+		}
+	}
 	u, ok := view.User(cluster.UserID(id))
 	switch {
 	case !ok || u.Disabled:

@@ -1,7 +1,9 @@
 package identity
 
 import (
+	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -29,6 +31,7 @@ type limiter struct {
 	clients   *failures[client]
 	addresses *failures[string]
 	known     *recent.Map[client, struct{}] // who has logged in: a flood from their address does not keep them out
+	guessing  sync.Map                      // client -> chan struct{} that is closed when its guess is answered
 }
 
 // client is an account as tried from an address.
@@ -74,4 +77,32 @@ func (l *limiter) knows(c client) bool {
 func (l *limiter) passed(c client) {
 	l.clients.forget(c)
 	l.known.Put(c, struct{}{})
+}
+
+// guess calls check unless the client has failed too often, and counts a wrong guess. A client's guesses
+// take turns, so sending many at once gains none. Its address is not charged.
+func (l *limiter) guess(ctx context.Context, c client, check func() (right bool, _ error)) error {
+	answered := make(chan struct{})
+	for {
+		other, busy := l.guessing.LoadOrStore(c, answered)
+		if !busy {
+			break
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	defer close(answered)
+	defer l.guessing.Delete(c)
+	if l.clients.full(c, time.Now()) {
+		return errSlowDown
+	}
+	l.clients.add(c, time.Now())
+	right, err := check()
+	if right {
+		l.clients.forget(c)
+	}
+	return err
 }

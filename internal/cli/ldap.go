@@ -27,6 +27,33 @@ type ldapDirectory struct {
 	Mappings      []ssoMapping `json:"mappings"`
 	Users         int          `json:"users"`
 	Fault         string       `json:"fault"`
+	UserFaults    []userFault  `json:"user_faults"`
+	Warnings      []string     `json:"warnings"` // only in the answer to a change
+}
+
+// userFault says why a user's entry could not be rechecked.
+type userFault struct {
+	User  string `json:"user_name"`
+	Fault string `json:"fault"`
+}
+
+func (f userFault) String() string { return "user " + f.User + ": " + f.Fault }
+
+// fault returns why the directory is unreachable, or else the first fault of a user.
+func (d ldapDirectory) fault() string {
+	switch {
+	case d.Fault != "" || len(d.UserFaults) == 0:
+		return d.Fault
+	case len(d.UserFaults) == 1:
+		return d.UserFaults[0].String()
+	}
+	return fmt.Sprintf("%v (and %d more)", d.UserFaults[0], len(d.UserFaults)-1)
+}
+
+func (c *cloud) warnOfMappings(warnings []string) {
+	for _, text := range warnings {
+		c.note("Warning: %s", text)
+	}
 }
 
 var ldapResource = resource[ldapDirectory]{
@@ -37,7 +64,7 @@ var ldapResource = resource[ldapDirectory]{
 		{"Enabled", "enabled", func(d ldapDirectory) any { return d.Enabled }},
 		{"Servers", "urls", func(d ldapDirectory) any { return d.URLs }},
 		{"Users", "users", func(d ldapDirectory) any { return d.Users }},
-		{"Fault", "fault", func(d ldapDirectory) any { return d.Fault }},
+		{"Fault", "fault", func(d ldapDirectory) any { return d.fault() }},
 	},
 	details: []column[ldapDirectory]{
 		{"Display name", "display_name", func(d ldapDirectory) any { return d.DisplayName }},
@@ -49,6 +76,7 @@ var ldapResource = resource[ldapDirectory]{
 		{"User attribute", "user_attribute", func(d ldapDirectory) any { return d.UserAttribute }},
 		{"User filter", "user_filter", func(d ldapDirectory) any { return d.UserFilter }},
 		{"Recheck", "recheck", func(d ldapDirectory) any { return (time.Duration(d.Recheck) * time.Second).String() }},
+		{"User faults", "user_faults", func(d ldapDirectory) any { return namesOf(d.UserFaults, userFault.String) }},
 		{"Mappings", "mappings", func(d ldapDirectory) any {
 			return namesOf(d.Mappings, func(m ssoMapping) string { return m.Group + "=" + m.ProjectName + ":" + m.RoleName })
 		}},
@@ -105,7 +133,7 @@ func newLDAPAddCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return doing("add directory "+args[0], err)
 			}
-			if len(d.Mappings) == 0 {
+			if c.warnOfMappings(d.Warnings); len(d.Mappings) == 0 {
 				c.note("Give a group a role with: kilonova ldap set %s --map GROUP=PROJECT:ROLE", d.ID)
 			}
 			c.note("Users log in with: kilonova login --domain %s", d.ID)
@@ -133,7 +161,13 @@ func newLDAPSetCommand(f *cloudFlags) *cobra.Command {
 			return nothingToChange(cmd)
 		}
 		fields["revision"] = d.Revision
-		return ldapResource.update(cmd.Context(), c, http.MethodPatch, d, "", fields)
+		changed, err := ldapResource.send(cmd.Context(), c, http.MethodPatch, ldapResource.pathOf(d.ID), fields)
+		if err != nil {
+			return doing("update directory "+d.ID, err)
+		}
+		c.warnOfMappings(changed.Warnings)
+		c.out.say("Changed directory %s.", ldapResource.label(changed))
+		return ldapResource.print(c, changed)
 	})
 	cmd.Long = `Changes only what the flags name. --map adds to the mappings, and --url replaces the servers.`
 	o.add(cmd)
@@ -159,6 +193,7 @@ func newLDAPDeleteCommand(f *cloudFlags) *cobra.Command {
 type ldapTest struct {
 	Server, Name, DN string
 	Groups, Roles    []string
+	Warnings         []string
 	Checked          bool `json:"password_checked"`
 }
 
@@ -175,7 +210,7 @@ func newLDAPTestCommand(f *cloudFlags) *cobra.Command {
 		if err := ldapResource.in(c).call(cmd.Context(), http.MethodPost, ldapResource.pathOf(args[0])+"/test", body, "test", &t); err != nil {
 			return doing("test directory "+args[0], err)
 		}
-		if len(t.Roles) == 0 {
+		if c.warnOfMappings(t.Warnings); len(t.Roles) == 0 {
 			c.note("None of the user's groups is mapped to a role.")
 		}
 		return printOne(c.out, []column[ldapTest]{

@@ -79,6 +79,8 @@ type Conn struct {
 
 	settings Settings
 	ldap     *ldap.Conn
+	openLDAP *bool              // nil until it is needed
+	resolved map[string][]Group // by the name or DN of a mapping
 }
 
 // Do calls ask with one server after another, until it returns nil, ErrNoUser or ErrPassword. If all
@@ -107,16 +109,34 @@ func (c *Client) Do(ctx context.Context, s Settings, ca string, ask func(*Conn) 
 func with(ctx context.Context, server string, s Settings, ca string, ask func(*Conn) error) error {
 	conn, err := connect(ctx, server, ca)
 	if err != nil {
-		return err
+		return explainCertificate(err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if err := conn.Bind(s.BindDN, s.BindPassword); ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
+	c := &Conn{URL: server, settings: s, ldap: conn, resolved: map[string][]Group{}}
+	if err := c.bindServiceAccount(); err != nil {
+		return err
+	}
+	return ask(c)
+}
+
+func (c *Conn) bindServiceAccount() error {
+	if err := c.ldap.Bind(c.settings.BindDN, c.settings.BindPassword); ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials) {
 		return errors.New("the service account's name or password is wrong")
 	} else if err != nil {
 		return fmt.Errorf("log in as the service account: %w", err)
 	}
-	return ask(&Conn{URL: server, settings: s, ldap: conn})
+	return nil
+}
+
+// explainCertificate says what to do about the certificate that Samba generates for itself, which has
+// no subject alternative name and often a negative serial number. The libraries report both only as text.
+func explainCertificate(err error) error {
+	if text := err.Error(); strings.Contains(text, "negative serial number") || strings.Contains(text, "legacy Common Name") ||
+		strings.Contains(text, "doesn't contain any IP SANs") {
+		return fmt.Errorf("%w: issue a new certificate for the server, with a positive serial number and the URL's host as a subject alternative name", err)
+	}
+	return err
 }
 
 // connect returns a connection that TLS protects.
@@ -166,7 +186,7 @@ func connect(ctx context.Context, server, ca string) (*ldap.Conn, error) {
 const activeDirectoryOID = "1.2.840.113556.1.4.800"
 
 // Complete returns the settings with the schema, the base DN and the user attribute that they lack, as
-// the server's root entry suggests. It checks that the service account can read the base DNs.
+// the server's root entry suggests, and uses them from then on. It checks that the service account can read the base DNs.
 func (c *Conn) Complete() (Settings, error) {
 	s := c.settings
 	root, err := c.entry("", "supportedCapabilities", "defaultNamingContext", "namingContexts")
@@ -187,14 +207,17 @@ func (c *Conn) Complete() (Settings, error) {
 			return s, fmt.Errorf("read the base DN %s: %w", dn, err)
 		}
 	}
+	c.settings = s
 	return s, nil
 }
+
+var errNoEntry = errors.New("it does not exist, or the service account cannot read it")
 
 func (c *Conn) entry(dn string, attributes ...string) (*ldap.Entry, error) {
 	found, err := c.ldap.Search(&ldap.SearchRequest{BaseDN: dn, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: attributes})
 	switch {
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultReferral), err == nil && len(found.Entries) == 0:
-		return nil, errors.New("it does not exist, or the service account cannot read it")
+		return nil, errNoEntry
 	case err != nil:
 		return nil, err
 	}
@@ -207,6 +230,16 @@ func (c *Conn) search(base, filter string, attributes ...string) ([]*ldap.Entry,
 	found, err := c.ldap.SearchWithPaging(&ldap.SearchRequest{BaseDN: base, Scope: ldap.ScopeWholeSubtree, Filter: filter, Attributes: attributes}, pageSize)
 	if err != nil {
 		return nil, fmt.Errorf("search %s: %w", base, err)
+	}
+	return found.Entries, nil
+}
+
+// first returns up to n entries of a search. A server's own limit is an error if it cuts off the second.
+func (c *Conn) first(n int, request *ldap.SearchRequest) ([]*ldap.Entry, error) {
+	request.SizeLimit = n
+	found, err := c.ldap.Search(request)
+	if err != nil && !(ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded) && found != nil && len(found.Entries) > 1) {
+		return nil, fmt.Errorf("search %s: %w", request.BaseDN, err)
 	}
 	return found.Entries, nil
 }

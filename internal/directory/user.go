@@ -2,13 +2,10 @@ package directory
 
 import (
 	"cmp"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-ldap/ldap/v3"
 )
@@ -20,28 +17,53 @@ type User struct {
 	DN       string
 	Name     string
 	Email    string
-	Disabled bool    // or expired; a lockout after wrong passwords does not count
-	Groups   []Group // at any depth
+	Disabled bool // or expired; a lockout after wrong passwords does not count
+
+	// Problem says why the entry cannot be judged, such as an attribute that cannot be read. It names
+	// the entry. Such a user must not be let in.
+	Problem error
+
+	entry *ldap.Entry
 }
 
-// Group is a group that a user is in.
-type Group struct{ Name, DN string }
-
-// GroupNames returns the names and the DNs of the user's groups. A mapping may have either.
-func (u *User) GroupNames() (names []string) {
-	for _, g := range u.Groups {
-		names = append(names, g.Name, g.DN)
-	}
-	return names
-}
-
-// UserNamed finds a user by the login name, which in Active Directory may be the principal name too.
+// UserNamed finds a user by the login name. Active Directory also knows a user by the principal name,
+// and by the account name with its domain, as in CORP\alice or alice@corp.example.
 func (c *Conn) UserNamed(name string) (*User, error) {
 	filter := equals(c.settings.UserAttribute, name)
-	if c.settings.Schema == ActiveDirectory {
-		filter = "(|" + filter + equals("userPrincipalName", name) + ")"
+	if c.settings.Schema != ActiveDirectory {
+		return c.user(filter)
 	}
-	return c.user(filter)
+	if domain, account, ok := strings.Cut(name, `\`); ok {
+		return c.userInDomain(domain, account)
+	}
+	u, err := c.user("(|" + filter + equals("userPrincipalName", name) + ")")
+	if account, domain, ok := strings.Cut(name, "@"); ok && err == ErrNoUser { // not if several have the name
+		return c.userInDomain(domain, account)
+	}
+	return u, err
+}
+
+// userInDomain finds an account of the domain with a NetBIOS name or a DNS name.
+func (c *Conn) userInDomain(domain, account string) (*User, error) {
+	if domain == "" || account == "" {
+		return nil, ErrNoUser
+	}
+	root, err := c.entry("", "configurationNamingContext")
+	if err != nil {
+		return nil, fmt.Errorf("read the root entry: %w", err)
+	}
+	partitions, err := c.search("CN=Partitions,"+root.GetEqualFoldAttributeValue("configurationNamingContext"),
+		"(&(nETBIOSName=*)(|"+equals("nETBIOSName", domain)+equals("dnsRoot", domain)+"))", "nCName")
+	if err != nil {
+		return nil, err
+	}
+	u, err := c.user(equals("sAMAccountName", account))
+	if err == nil && !slices.ContainsFunc(partitions, func(e *ldap.Entry) bool {
+		return strings.EqualFold(domainOf(e.GetEqualFoldAttributeValue("nCName")), domainOf(u.DN))
+	}) {
+		return nil, ErrNoUser
+	}
+	return u, err
 }
 
 // UserWithID finds a user by User.ID.
@@ -56,8 +78,8 @@ func (c *Conn) UserWithID(id string) (*User, error) {
 	return c.user(equals("objectGUID", string(guid)))
 }
 
-// CheckPassword returns ErrPassword unless the user can log in with the password. Afterwards the
-// connection is no longer the service account's, so this must be its last use.
+// CheckPassword returns ErrPassword unless the user can log in with the password. After an error, the
+// connection is no longer the service account's.
 func (c *Conn) CheckPassword(u *User, password string) error {
 	if password == "" {
 		return ErrPassword
@@ -66,106 +88,89 @@ func (c *Conn) CheckPassword(u *User, password string) error {
 	if ldap.IsErrorAnyOf(err, ldap.LDAPResultInvalidCredentials, ldap.LDAPResultInappropriateAuthentication, ldap.LDAPResultConstraintViolation) {
 		return ErrPassword
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.bindServiceAccount()
+}
+
+// userSearch returns the search for the users who also match a filter.
+func (c *Conn) userSearch(filter string) *ldap.SearchRequest {
+	s := &c.settings
+	attributes := []string{"objectClass", "entryUUID", "uid", "gidNumber"}
+	for _, lock := range ldapLocks {
+		attributes = append(attributes, lock.attribute)
+	}
+	if s.Schema == ActiveDirectory {
+		filter += "(objectCategory=person)(objectClass=user)"
+		attributes = []string{"objectGUID", "objectSid", "primaryGroupID", "userAccountControl", "accountExpires", "adminCount"}
+	}
+	return &ldap.SearchRequest{
+		BaseDN: s.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: "(&" + filter + s.UserFilter + ")",
+		Attributes: append(attributes, s.UserAttribute, "mail"),
+	}
 }
 
 func (c *Conn) user(filter string) (*User, error) {
-	s := &c.settings
-	attributes := []string{s.UserAttribute, "mail", "entryUUID", "pwdAccountLockedTime", "nsAccountLock", "shadowExpire"}
-	if s.Schema == ActiveDirectory {
-		filter += "(objectCategory=person)(objectClass=user)"
-		attributes = []string{s.UserAttribute, "mail", "objectGUID", "objectSid", "primaryGroupID", "userAccountControl", "accountExpires"}
-	}
-	found, err := c.search(s.BaseDN, "(&"+filter+s.UserFilter+")", attributes...)
+	found, err := c.first(2, c.userSearch(filter))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(found) == 0:
 		return nil, ErrNoUser
 	case len(found) > 1:
-		return nil, fmt.Errorf("%w: %d entries have the name", ErrNoUser, len(found))
+		return nil, fmt.Errorf("%w: both %s and %s have the name", ErrNoUser, found[0].DN, found[1].DN)
 	}
-	e := found[0]
-	u := &User{DN: e.DN, Name: e.GetEqualFoldAttributeValue(s.UserAttribute), Email: e.GetEqualFoldAttributeValue("mail")}
-	if s.Schema == ActiveDirectory {
-		u.ID, u.Disabled = hex.EncodeToString(e.GetEqualFoldRawAttributeValue("objectGUID")), disabledInAD(e, time.Now())
-		u.Groups, err = c.groupsInAD(e)
+	return c.userOf(found[0])
+}
+
+func (c *Conn) userOf(e *ldap.Entry) (_ *User, err error) {
+	u := &User{DN: e.DN, Name: e.GetEqualFoldAttributeValue(c.settings.UserAttribute), Email: e.GetEqualFoldAttributeValue("mail"), entry: e}
+	id := "entryUUID"
+	if c.settings.Schema == ActiveDirectory {
+		id = "objectGUID"
+		u.ID = hex.EncodeToString(e.GetEqualFoldRawAttributeValue(id))
+		u.readStateInAD()
 	} else {
-		u.ID, u.Disabled = e.GetEqualFoldAttributeValue("entryUUID"), disabledInLDAP(e, time.Now())
-		u.Groups, err = c.groupsInLDAP(u)
+		u.ID, err = e.GetEqualFoldAttributeValue(id), c.readStateInLDAP(u)
 	}
-	if err == nil && (u.ID == "" || u.Name == "") {
-		err = fmt.Errorf("the service account cannot read the UUID or the attribute %s of %s", s.UserAttribute, e.DN)
+	for _, needed := range []string{id, c.settings.UserAttribute} {
+		if len(e.GetEqualFoldRawAttributeValue(needed)) == 0 {
+			u.Problem = cmp.Or(u.Problem, fmt.Errorf("%s has no %s, or the service account cannot read it", e.DN, needed))
+		}
 	}
-	slices.SortFunc(u.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
 	return u, err
 }
 
-// number returns the value of a numeric attribute, or 0 if the entry has none.
-func number(e *ldap.Entry, attribute string) int64 {
-	n, _ := strconv.ParseInt(e.GetEqualFoldAttributeValue(attribute), 10, 64)
-	return n
-}
-
-func disabledInAD(e *ldap.Entry, now time.Time) bool {
-	const (
-		accountDisable = 0x2
-		ticksPerSecond = 10_000_000
-		secondsTo1970  = 11_644_473_600 // from 1601, when Windows' time begins
-	)
-	expires := number(e, "accountExpires") // 0 and the largest number mean never
-	return number(e, "userAccountControl")&accountDisable != 0 || expires != 0 && expires/ticksPerSecond-secondsTo1970 <= now.Unix()
-}
-
-// disabledInLDAP knows the permanent lock of OpenLDAP's password policy, that of 389 Directory Server,
-// and the expiry of a shadow account, which is in days since 1970.
-func disabledInLDAP(e *ldap.Entry, now time.Time) bool {
-	expires := number(e, "shadowExpire")
-	return e.GetEqualFoldAttributeValue("pwdAccountLockedTime") == "000001010000Z" ||
-		strings.EqualFold(e.GetEqualFoldAttributeValue("nsAccountLock"), "true") || expires > 0 && expires <= now.Unix()/(24*60*60)
-}
-
-func (c *Conn) groups(filter, nameAttribute string) (groups []Group, err error) {
-	found, err := c.search(cmp.Or(c.settings.GroupBaseDN, c.settings.BaseDN), filter, nameAttribute)
+// CheckRights returns an error if the service account can judge hardly any user. It looks at a sample,
+// since single entries may be hidden on purpose. The settings must be complete.
+func (c *Conn) CheckRights() error {
+	const sample = 200
+	found, err := c.first(sample, c.userSearch("("+c.settings.UserAttribute+"=*)"))
+	if ldap.IsErrorAnyOf(err, ldap.LDAPResultSizeLimitExceeded, ldap.LDAPResultTimeLimitExceeded, ldap.LDAPResultAdminLimitExceeded,
+		ldap.LDAPResultUnwillingToPerform, ldap.LDAPResultInsufficientAccessRights) {
+		return nil // The server does not list its users. Each login still checks its own entry.
+	}
+	if err != nil {
+		return err
+	}
+	var problems []error
+	readable := 0
 	for _, e := range found {
-		groups = append(groups, Group{Name: cmp.Or(e.GetEqualFoldAttributeValue(nameAttribute), e.DN), DN: e.DN})
-	}
-	return groups, err
-}
-
-// groupsInAD lets the server follow the chain of memberships. A user's primary group, usually Domain
-// Users, does not list the user: its SID is the user's with primaryGroupID as the last four bytes.
-func (c *Conn) groupsInAD(e *ldap.Entry) ([]Group, error) {
-	const inChain = "member:1.2.840.113556.1.4.1941:"
-	filter := equals(inChain, e.DN)
-	if sid := e.GetEqualFoldRawAttributeValue("objectSid"); len(sid) > 4 {
-		sid = binary.LittleEndian.AppendUint32(slices.Clone(sid[:len(sid)-4]), uint32(number(e, "primaryGroupID")))
-		primary, err := c.groups(equals("objectSid", string(sid)), "sAMAccountName")
-		if err != nil {
-			return nil, err
-		}
-		for _, g := range primary {
-			filter += equals("distinguishedName", g.DN) + equals(inChain, g.DN)
-		}
-	}
-	return c.groups("(&(objectClass=group)(|"+filter+"))", "sAMAccountName")
-}
-
-// groupsInLDAP follows the memberships one level at a time. Groups may contain each other.
-func (c *Conn) groupsInLDAP(u *User) (all []Group, err error) {
-	member := func(dn string) string { return equals("member", dn) + equals("uniqueMember", dn) }
-	seen := map[string]bool{}
-	for filter := member(u.DN) + equals("memberUid", u.Name); filter != ""; {
-		level, err := c.groups("(|"+filter+")", "cn")
-		if err != nil {
-			return nil, err
-		}
-		filter = ""
-		for _, g := range level {
-			if !seen[g.DN] {
-				seen[g.DN], all, filter = true, append(all, g), filter+member(g.DN)
+		u, err := c.userOf(e)
+		switch {
+		case err != nil:
+			return err
+		case u.Problem != nil:
+			problems = append(problems, u.Problem)
+		case e.GetEqualFoldAttributeValue("adminCount") != "1": // Protected accounts have permissions of their own.
+			if readable++; readable > 1 { // The first may be the service account itself.
+				return nil
 			}
 		}
 	}
-	return all, nil
+	if len(problems) > 0 {
+		return problems[0]
+	}
+	return nil
 }

@@ -214,6 +214,7 @@ var owners = map[string][]string{
 	"github.com/coreos/go-oidc":           {"httpapi/identity", "internal/cli"}, // the client, and the tests' provider
 	"golang.org/x/oauth2":                 {"httpapi/identity"},
 	"github.com/yuin/goldmark":            {"httpapi/internal/manual"},
+	"github.com/go-asn1-ber/asn1-ber":     {"internal/directory"},
 	"github.com/go-ldap/ldap":             {"internal/directory"},
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
 	"github.com/stmcginnis/gofish":        {"internal/bmc"},

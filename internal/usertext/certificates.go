@@ -51,6 +51,8 @@ func readCertificates(data []byte) (all []*x509.Certificate, others []string, er
 		switch {
 		case bad != nil && b.Type == "TRUSTED CERTIFICATE": // its settings may say that it is not to be trusted
 			err = cmp.Or(err, fmt.Errorf("block %d has OpenSSL's trust settings: remove them with `openssl x509 -in FILE`", i+1))
+		case bad != nil && strings.Contains(bad.Error(), "negative serial number"): // Samba generates such certificates.
+			err = cmp.Or(err, fmt.Errorf("block %d has a negative serial number, which RFC 5280 forbids: issue a new certificate", i+1))
 		case bad != nil || len(certificates) == 0:
 			err = cmp.Or(err, fmt.Errorf("block %d is not a valid certificate: %w", i+1, cmp.Or(bad, errors.New("it is empty"))))
 		}

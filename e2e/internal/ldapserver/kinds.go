@@ -3,6 +3,7 @@ package ldapserver
 import (
 	"encoding/base64"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -21,7 +22,7 @@ func (s *Server) addGroups(class string) {
 }
 
 // OpenLDAP starts slapd. It takes a DN with an empty password for an anonymous login, as Active
-// Directory does. Its groups loop and staff contain each other.
+// Directory does. Its groups loop and staff contain each other. Every user may read all but passwords.
 func OpenLDAP(t *testing.T) *Server {
 	testenv.NeedPrograms(t, "slapd", "ldapmodify")
 	s := newServer(t)
@@ -33,6 +34,7 @@ include /etc/ldap/schema/nis.schema
 include /etc/ldap/schema/inetorgperson.schema
 modulepath /usr/lib/ldap
 moduleload back_mdb
+moduleload ppolicy
 allow bind_anon_dn
 security tls=1
 TLSCertificateFile DIR/cert.pem
@@ -48,9 +50,20 @@ access to * by users read
 	s.argv = []string{"slapd", "-d", "none", "-f", config, "-h", s.URL() + " ldap://" + s.Address}
 	s.Start()
 	s.Apply(fmt.Sprintf("dn: %s\nobjectClass: domain\n\ndn: %s\nobjectClass: organizationalUnit\n\ndn: %s\nobjectClass: organizationalUnit\n", Base, s.users, s.groups))
-	for _, name := range people {
+	s.AddUser = func(name string) {
 		s.Apply(fmt.Sprintf("dn: %s\nobjectClass: inetOrgPerson\nobjectClass: shadowAccount\ncn: %s\nsn: %[2]s\nmail: %[2]s@corp.example\nuserPassword: %s\n",
 			s.User(name), name, Password))
+	}
+	s.LetRead = func(attributes ...string) {
+		text, err := os.ReadFile(config)
+		s.must(err)
+		before, _, _ := strings.Cut(string(text), "by anonymous auth\n")
+		s.write("slapd.conf", fmt.Sprintf("%sby anonymous auth\naccess to attrs=entry,%s by dn.exact=%q read\n", before, strings.Join(attributes, ","), s.BindDN))
+		s.Stop()
+		s.Start()
+	}
+	for _, name := range people {
+		s.AddUser(name)
 	}
 	s.addGroups("objectClass: groupOfNames")
 	s.Apply(fmt.Sprintf("dn: %s\nobjectClass: groupOfNames\nmember: %s\n", s.Group("loop"), s.Group("staff")))
@@ -84,10 +97,27 @@ func Samba(t *testing.T) *Server {
 	for _, c := range []byte(`"` + Password + `"`) {
 		quoted = append(quoted, c, 0)
 	}
-	for _, name := range people {
+	s.AddUser = func(name string) {
 		s.Apply(fmt.Sprintf("dn: %s\nobjectClass: user\nsAMAccountName: %s\nuserPrincipalName: %[2]s@corp.example\nuserAccountControl: 512\nunicodePwd:: %s\n",
 			s.User(name), name, base64.StdEncoding.EncodeToString(quoted)))
 	}
+	for _, name := range people {
+		s.AddUser(name)
+	}
 	s.addGroups("objectClass: group\nsAMAccountName: NAME")
 	return s
+}
+
+// Harden empties the group of Samba through which every user may read all attributes of the others.
+func (s *Server) Harden() {
+	s.Modify("cn=Pre-Windows 2000 Compatible Access,cn=Builtin,"+Base, "delete: member")
+}
+
+// GrantAccountRestrictions lets Samba's users read the property set of that name of all users.
+func (s *Server) GrantAccountRestrictions() {
+	const rule = "(OA;CIIO;RP;4c164200-20c0-11d0-a768-00aa006e0529;bf967aba-0de6-11d0-a285-00aa003049e2;AU)"
+	if out, err := exec.Command("samba-tool", "dsacl", "set", "--URL", filepath.Join(s.dir, "private/sam.ldb"),
+		"--configfile", filepath.Join(s.dir, "etc/smb.conf"), "--objectdn", Base, "--sddl", rule).CombinedOutput(); err != nil {
+		s.t.Fatalf("samba-tool: %v\n%s", err, out)
+	}
 }

@@ -40,6 +40,10 @@ type Server struct {
 	// Disable and Enable are the changes, in LDIF, that switch an account off and on.
 	Disable, Enable string
 
+	AddUser func(name string)
+	// LetRead restarts OpenLDAP so that only the service account can read, and only these attributes.
+	LetRead func(attributes ...string)
+
 	t             *testing.T
 	dir, admin    string
 	users, groups string // the DNs of their containers

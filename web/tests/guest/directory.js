@@ -29,7 +29,10 @@ suite("directories", { size: 1 }, async (it, { cluster, browser, data }) => {
       Project: { label: "shop" },
       Role: { label: "operator" },
     });
+    await act(page, "corp", "Map a group", { Group: "stuff", Project: { label: "shop" } });
+    await page.getByText('The mapping of "stuff" matches no group').waitFor();
     await act(page, "corp", "Edit", { "Display name": "Corp LDAP" });
+    await page.locator(".toast.bad").getByRole("button", { name: "Dismiss" }).click();
     await page.getByRole("cell", { name: "operator", exact: true }).waitFor();
     await checkScreen(page, "directories");
 
@@ -39,6 +42,7 @@ suite("directories", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByLabel("User name").fill("alice");
     await click(page, "Test");
     await page.getByText("operator in shop").waitFor();
+    await page.getByRole("dialog").getByText("matches no group").waitFor();
     await checkScreen(page, "directory-test");
 
     const alice = await newPage(t, browser, cluster.url);

@@ -41,6 +41,7 @@ interface Directory extends Provider {
   user_attribute: string;
   user_filter: string;
   fault: string;
+  user_faults?: { user_id: string; user_name: string; fault: string }[];
 }
 
 interface LoginTest {
@@ -49,6 +50,7 @@ interface LoginTest {
   roles: string[];
   server: string;
   password_checked: boolean;
+  warnings?: string[];
 }
 
 const kind: ProviderKind = {
@@ -168,6 +170,11 @@ function TestDialog({ directory }: { directory: Directory }) {
             ]}
           />
         )}
+        {found?.warnings?.map((text) => (
+          <Notice key={text} tone="warn">
+            {printable(text)}
+          </Notice>
+        ))}
       </Form>
     </Dialog>
   );
@@ -176,6 +183,17 @@ function TestDialog({ directory }: { directory: Directory }) {
 function DirectoryStatus({ directory: { enabled, fault } }: { directory: Directory }) {
   if (enabled && fault) return <Badge tone="bad">unreachable</Badge>;
   return <Status value={enabled ? "enabled" : "disabled"} />;
+}
+
+function UserFaults({ directory: { id, enabled, user_faults: faults = [] } }: { directory: Directory }) {
+  const [first, ...others] = faults;
+  if (!enabled || !first) return null;
+  return (
+    <Notice tone="warn">
+      The user {printable(first.user_name)} of {id} cannot be rechecked: {printable(first.fault)}.
+      {others.length > 0 && ` Other such users: ${others.length}. The event log names them.`}
+    </Notice>
+  );
 }
 
 export function Directories() {
@@ -201,6 +219,9 @@ export function Directories() {
                   {printable(fault)}
                 </Notice>
               ))}
+            {all.map((d) => (
+              <UserFaults key={d.id} directory={d} />
+            ))}
             <Table
               label="Directories"
               rows={all}

@@ -13,6 +13,7 @@ import {
   SelectField,
   Table,
   TextField,
+  toast,
 } from "../../components";
 import { printable } from "../../format";
 
@@ -41,8 +42,14 @@ export interface ProviderKind {
 }
 
 export const pathOf = (kind: ProviderKind, id: string) => `${kind.path}/${encodeURIComponent(id)}`;
-export const update = (kind: ProviderKind, id: string, fields: object) =>
-  api.patch(pathOf(kind, id), { [kind.key]: fields });
+
+/** Changes a provider, and shows a directory's warnings about mappings that match no group. */
+export async function update(kind: ProviderKind, id: string, fields: object) {
+  const body = { [kind.key]: fields };
+  const { directory } = await api.patch<{ directory?: { warnings?: string[] } }>(pathOf(kind, id), body);
+  if (directory?.warnings?.length) toast(printable(directory.warnings.join(" ")), "bad");
+}
+
 export const words = (text: string) => text.split(/[\s,]+/).filter(Boolean);
 
 /** Changes the current mappings. The revision keeps another administrator's change from being lost. */
