@@ -166,11 +166,36 @@ func (s instanceState) loseVolumeCopy(old *Instance, v *Volume, at VolumePlace, 
 	if c, ok := r.Copy(v.ID); !ok || c.Place != at.Place || r.State == ReplicaStale {
 		return false
 	}
-	if old.givenUp() { // Its next node checks the files before it starts the guest.
-		return false
-	}
 	in := old.Clone()
 	s.outdateDamaged(in, at.Node, why)
+	if old.givenUp() && old.Op.Step == StepPlacing && old.CurrentReplica() != nil && in.CurrentReplica() == nil {
+		s.failOperation(in, clip("The replica cannot be used: "+why, maxText)) // It must not start with new disks instead.
+	}
 	s.saveInstance(in)
 	return true
+}
+
+// damageCopiesIn marks the kept and set-aside copies that need what a node's pool was given after a time.
+func (s instanceState) damageCopiesIn(node NodeID, pool string, since Time) {
+	outdated := func(c KeptCopy) bool {
+		return c.Node == node && c.Time > since && !c.Damaged &&
+			slices.ContainsFunc(c.Volumes, func(v ReplicaVolume) bool { return v.Backend().Name() == pool })
+	}
+	for _, old := range collect(prefixed(&s.t.setAside, string(node)+sep)) {
+		if c := *old; outdated(c.Copy) {
+			c.Copy.Damaged = true
+			s.putSetAsideCopy(&c)
+		}
+	}
+	for _, old := range collect(values(&s.t.instances)) {
+		if !slices.ContainsFunc(old.Copies.Kept, outdated) {
+			continue
+		}
+		in := old.Clone()
+		in.Copies.Kept, in.Revision = slices.Clone(in.Copies.Kept), s.t.meta.Index
+		for i, c := range in.Copies.Kept {
+			in.Copies.Kept[i].Damaged = c.Damaged || outdated(c)
+		}
+		s.putInstance(in)
+	}
 }

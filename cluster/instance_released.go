@@ -90,8 +90,10 @@ func (s instanceState) setAsideOfServer(old, in *Instance) {
 			s.setAsideDetached(in, c)
 			continue
 		}
-		if chosen, ok := s.t.setAsideNumbered(in.ID, c.Number); ok { // It has been recovered from, or discarded.
-			s.dropSetAsideCopy(chosen)
+		if chosen, ok := s.t.setAsideNumbered(in.ID, c.Number); ok { // It was chosen for a recovery.
+			if c.Number == old.RecoversFrom() && in.Node == c.Node {
+				s.dropSetAsideCopy(chosen)
+			}
 			continue
 		}
 		r := in.ReplicaOn(c.Node)

@@ -43,8 +43,8 @@ type SetAsideCopy struct {
 
 func (c *SetAsideCopy) key() string { return key(string(c.Copy.Node), sortable(c.ID)) }
 
-// owners returns the IDs of the server and the volumes that can be recovered from the copy.
-func (c *SetAsideCopy) owners() (all []string) {
+// Owners returns the IDs of the server and the volumes that can be recovered from the copy.
+func (c *SetAsideCopy) Owners() (all []string) {
 	if c.Copy.Number != 0 {
 		all = append(all, string(c.Server))
 	}
@@ -91,14 +91,14 @@ func (setAsideTables) tables() []tableDef {
 
 func (s instanceState) putSetAsideCopy(c *SetAsideCopy) {
 	s.t.setAside.Set(c.key(), c)
-	for _, owner := range c.owners() {
+	for _, owner := range c.Owners() {
 		s.t.setAsideOf.Set(key(owner, sortable(c.ID)), c.key())
 	}
 }
 
 func (s instanceState) dropSetAsideCopy(c *SetAsideCopy) {
 	s.t.setAside.Delete(c.key())
-	for _, owner := range c.owners() {
+	for _, owner := range c.Owners() {
 		s.t.setAsideOf.Delete(key(owner, sortable(c.ID)))
 	}
 }

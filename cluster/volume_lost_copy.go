@@ -11,6 +11,11 @@ type ReportLostCopy struct {
 	Edition  uint64      `json:"edition,omitempty"`  // VolumeFile.Edition
 	Snapshot string      `json:"snapshot,omitempty"` // the ID of a ServerSnapshot, instead of Volume
 	Note     string      `json:"note"`               // what is wrong, such as "its file is missing"
+
+	// Pool stands instead of Volume for the kept and set-aside copies in that pool of At.Node. Those that
+	// were consistent after Since are marked as damaged.
+	Pool  string `json:"pool,omitempty"`
+	Since Time   `json:"since,omitempty"`
 }
 
 // Kind implements Op.
@@ -55,6 +60,9 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 	lost := false
 	switch {
 	case o.At.Node == "":
+	case o.Pool != "":
+		s.instance().damageCopiesIn(o.At.Node, o.Pool, o.Since)
+		return nil, nil
 	case o.Snapshot != "":
 		lost = s.backup().loseSnapshotCopy(o.Snapshot, o.At, o.Note)
 	case ok && v.File.Edition == o.Edition && v.File.SizeGiB > 0 && !v.File.Remove && !v.Backend().ClusterWide():

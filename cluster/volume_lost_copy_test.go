@@ -95,7 +95,7 @@ func TestLostCopy_OfTheOnlyFile(t *testing.T) {
 	w.do(lostCopy(second))
 	w.refuse(lostCopy(second), Stale, "no longer in use")
 	w.do(lostCopy(w.volume("v").File.At()))
-	if v := w.status("v", VolumeError); !v.Lost() || v.File.Node != first {
+	if v := w.status("v", VolumeError); !v.Lost() || v.File.Node != first || w.s.View().MayCopyVolume(v, w.now) {
 		t.Errorf("the volume is %+v", v)
 	}
 }
@@ -117,5 +117,38 @@ func TestLostCopy_OfAServer(t *testing.T) {
 	w.do(lostCopy(w.volume("v").File.At()))
 	if in := w.instance("a"); in.Copies.Damage == nil || !in.GivenUp() {
 		t.Errorf("it is %+v", in)
+	}
+}
+
+// The replica turns out to be lost while the server waits for its failover. The server starts neither
+// from it nor with new disks.
+func TestLostCopy_OfTheReplicaEndsAFailover(t *testing.T) {
+	w := inPool(t)
+	file, _ := w.instance("a").Replica.Copy("v")
+	w.do(lostCopy(w.volume("v").File.At()))
+	w.do(lostCopy(VolumePlace{"n2", file.Place}))
+	if in := w.instance("a"); in.CurrentReplica() != nil || in.Op != nil || in.Node != first || in.Status.VM != VMError {
+		t.Errorf("it is %+v", in)
+	}
+}
+
+// A pool that has gone back in time has damaged the copies that were consistent later.
+func TestLostCopy_OfTheFormerCopiesInAPool(t *testing.T) {
+	w := inPool(t)
+	w.migrates("n3")
+	damaged := func(pool string, since Time) (aside, kept bool) {
+		for _, node := range []NodeID{first, "n2"} {
+			w.do(&ReportLostCopy{At: VolumePlace{Node: node}, Pool: pool, Since: since, Note: "its pool has gone back"})
+		}
+		return w.setsAside("a", string(first)+":1")[0].Copy.Damaged, w.instance("a").Copies.Kept[0].Damaged
+	}
+	for _, c := range []struct {
+		pool  string
+		since Time
+		want  bool
+	}{{"other", 0, false}, {"ssd", w.s.View().Time(), false}, {"ssd", 0, true}} {
+		if aside, kept := damaged(c.pool, c.since); aside != c.want || kept != c.want {
+			t.Errorf("%+v: the set-aside copy is damaged: %v; the kept one: %v", c, aside, kept)
+		}
 	}
 }

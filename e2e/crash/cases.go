@@ -14,9 +14,19 @@ const waveSize = 12 // trials at the same time
 // which need no hypervisor.
 func allCases(heard []crashpoint.Case) []crashpoint.Case {
 	return slices.DeleteFunc(crashpoint.All(heard, kill, crashpoint.Leader, failing, outage), func(c crashpoint.Case) bool {
+		if strings.HasPrefix(c.Point, "set-aside/") && !reachesSetAside(c) {
+			return true
+		}
 		return c.Fault == outage && (strings.HasPrefix(c.Point, crashpoint.BehindCommits) ||
 			strings.HasPrefix(c.Point, "imports/") || strings.HasPrefix(c.Point, "roll/"))
 	})
+}
+
+// reachesSetAside reports whether every run of an operation reaches a point at which a copy is set aside
+// or deleted. Other operations may end, or have their server deleted, before a node releases its files.
+func reachesSetAside(c crashpoint.Case) bool {
+	return c.Operation == "recover-volume" ||
+		c.Point == "set-aside/linked" && c.Hit == 1 && (c.Operation == "live-migrate" || c.Operation == "live-migrate-volume")
 }
 
 // kind is what two cases have in common of which one is enough: the daemon killed at a place, or anything else during an operation.

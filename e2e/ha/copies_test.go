@@ -41,8 +41,8 @@ func stopGuest(g *harness.Guest) {
 }
 
 // A byte flips in the primary of three copies, a scrub finds it, and the server migrates before anybody
-// has chosen. Both good copies stay. Later the only copy in use is destroyed after a move, and the server
-// continues from the source's, which was set aside.
+// has chosen. Both good copies stay. Later two moves each release the only good copy, and the server
+// continues from where that was set aside.
 func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	testenv.OnlyLong(t)
 	t.Parallel()
@@ -75,18 +75,22 @@ func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	d.volume = s.MakeVolume("data", nil)
 	d.Attach(d.volume)
 	for _, device := range d.devices() {
-		writeMarker(d.Guest, device, "moved")
+		writeMarker(d.Guest, device, scrubMarker)
 	}
 	migratesLive(d.Guest, s.Nodes[1])
 	stopGuest(d.Guest)
-	s.Must(os.Truncate(d.file(s.Nodes[1], "instances/"+d.ID+"/disks-*/disk.root"), 0))
+	s.Must(os.Truncate(d.root(s.Nodes[1]), 0))
 	s.Must(os.Truncate(d.volumeFile(s.Nodes[1]), 0))
-	t.Log(d.Kilonova(d.Via, "server", "recover", d.ID))
-	d.Kilonova(d.Via, "server", "recover", d.ID, "--from", d.copyOn(d.home, "set-aside").ID, "--wait")
-	d.Guest = s.AwaitBooted(d.ID)
-	for _, device := range d.devices() {
-		wantMarker(d.Guest, device, "moved")
-	}
+	d.recoversFromSetAside(d.home)
+
+	asksReplicas(d.Guest, "2")
+	d.replica = d.AwaitReplica("")
+	d.flip(d.home)
+	migratesLive(d.Guest, bystander(d.Guest))
+	d.AwaitReplica("") // It is made from the wrong copy, and the only right one is released.
+	stopGuest(d.Guest)
+	d.recoversFromSetAside(d.replica)
+
 	s.Remove(d.Via, d.ID)
 	s.Kilonova(d.Via, "volume", "delete", d.volume)
 	s.Eventually("the copies are erased with their disks", harness.ActLimit, func() error {
@@ -97,6 +101,16 @@ func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func (d *damaged) recoversFromSetAside(on *cloud.Node) {
+	d.T.Helper()
+	d.T.Log(d.Kilonova(d.Via, "server", "recover", d.ID))
+	d.Kilonova(d.Via, "server", "recover", d.ID, "--from", d.copyOn(on, "set-aside").ID, "--wait")
+	d.Guest = d.AwaitBooted(d.ID)
+	for _, device := range d.devices() {
+		wantMarker(d.Guest, device, scrubMarker)
+	}
 }
 
 // The disk of a stopped HA server's pool is replaced by an empty one, and later the pool of its next host

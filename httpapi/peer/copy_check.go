@@ -20,6 +20,7 @@ type CopyChecker interface {
 // CopyCheck names what is to be checked.
 type CopyCheck struct {
 	ID       string `json:"id"`                 // of a server for its own disks, a volume, a snapshot or an image
+	Disk     string `json:"disk,omitempty"`     // an own disk of the server that has to exist already
 	Volumes  bool   `json:"volumes,omitempty"`  // the server's local volumes, too
 	Thorough bool   `json:"thorough,omitempty"` // also what takes longer for a large disk
 }

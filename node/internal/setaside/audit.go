@@ -144,5 +144,11 @@ func (s *Store) ReportOutdated(ctx context.Context, pool string, since time.Time
 			return err
 		}
 	}
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	former := &cluster.ReportLostCopy{At: cluster.VolumePlace{Node: s.Node}, Pool: pool, Note: why}
+	if !since.IsZero() {
+		former.Since = cluster.At(since.Add(-clockMargin))
+	}
+	return loop.Propose(ctx, s.Cluster, former)
 }

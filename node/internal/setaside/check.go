@@ -109,7 +109,7 @@ func (s *Store) checkServer(ctx context.Context, view *cluster.View, in *cluster
 		why := missingFile
 		if slices.Contains(epochs[in.DiskEpoch()], which) {
 			why, err = s.findOwnDamage(ctx, in, which, r.Thorough)
-		} else if which != virt.DiskRoot && !r.Thorough { // After a resize, the driver creates it at the next start.
+		} else if which == virt.DiskSwap || which != virt.DiskRoot && string(which) != r.Disk { // After a resize, the driver creates it at the next start.
 			continue
 		}
 		if why != "" {

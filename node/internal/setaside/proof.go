@@ -32,6 +32,7 @@ type survivor struct {
 	nodes   []cluster.NodeID // any one of them proves it
 	problem string           // why the state knows that no proof is possible
 	subject string           // what users call the disk
+	disk    string           // of a server: which of its own disks is released, if it is one
 }
 
 // survivorOf finds the copy that stays when a file is released.
@@ -43,10 +44,10 @@ func survivorOf(view *cluster.View, n name) survivor {
 		return survivorOfVolume(view, v)
 	}
 	if snap, ok := view.Snapshot(cluster.SnapshotID(n.id)); ok && !snap.File.Remove && snap.File.Format != "" {
-		return survivor{true, n.id, []cluster.NodeID{snap.File.Node}, "", "snapshot " + n.id}
+		return survivor{exists: true, id: n.id, nodes: []cluster.NodeID{snap.File.Node}, subject: "snapshot " + n.id}
 	}
 	if snap, ok := view.ServerSnapshot(n.id); ok && snap.Complete() != nil {
-		return survivor{true, n.id, []cluster.NodeID{snap.Files.At.Node}, "", "snapshot " + n.id}
+		return survivor{exists: true, id: n.id, nodes: []cluster.NodeID{snap.Files.At.Node}, subject: "snapshot " + n.id}
 	}
 	return survivor{}
 }
@@ -60,7 +61,7 @@ func survivorOfServer(view *cluster.View, in *cluster.Instance, disk string) sur
 			return survivorOfVolume(view, v)
 		}
 	}
-	s := survivor{exists: true, id: string(in.ID), nodes: []cluster.NodeID{in.Node}, subject: "server " + string(in.ID)}
+	s := survivor{exists: true, id: string(in.ID), nodes: []cluster.NodeID{in.Node}, disk: disk, subject: "server " + string(in.ID)}
 	switch img, shelved := view.Image(in.Mode.Shelved); {
 	case in.Copies.Damage != nil:
 		s.problem = in.Copies.Damage.Note
@@ -78,7 +79,9 @@ func survivorOfVolume(view *cluster.View, v *cluster.Volume) survivor {
 		return survivor{}
 	}
 	s := survivor{exists: true, id: string(v.ID), nodes: []cluster.NodeID{v.File.Node}, subject: "volume " + string(v.ID)}
-	if lost || v.File.Old != 0 {
+	if v.Lost() {
+		s.problem = v.Fault
+	} else if lost || v.File.Old != 0 {
 		s.problem = "the volume has lost its newest file"
 	}
 	for _, a := range v.Attachments {
@@ -137,8 +140,8 @@ func (s *Store) ask(ctx context.Context, view *cluster.View, stays survivor, tho
 			continue
 		}
 		// A node that is silent must not hold up this node for as long as a thorough check may take.
-		if err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id}, callTimeout); err == nil && thorough {
-			err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Thorough: true}, thoroughTimeout)
+		if err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Disk: stays.disk}, callTimeout); err == nil && thorough {
+			err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Disk: stays.disk, Thorough: true}, thoroughTimeout)
 		}
 		if refusal := new(cluster.Error); errors.As(err, &refusal) {
 			err = fmt.Errorf("on %s, %s", n.Name, refusal.Message)

@@ -143,9 +143,6 @@ func (s *Store) BeforeOverwrite(ctx context.Context, server cluster.InstanceID, 
 	if err := s.prove(ctx, subject, false); err != nil {
 		return err
 	}
-	d := s.directory(root)
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	names, err := list(root)
 	recorded := recordsOn(view, s.Node)
 	for _, n := range names {

@@ -103,6 +103,12 @@ func (m *move) write(path string) {
 	m.must(errors.Join(os.WriteFile(path, []byte("data"), 0o600), os.Truncate(path, 1<<30)))
 }
 
+// repair puts the destination's file back, and resets the volume's status as an operator would.
+func (m *move) repair() {
+	m.write(m.current)
+	m.Must(&cluster.UpdateVolume{ID: volumeID, Status: cluster.VolumeAvailable})
+}
+
 func (m *move) volume() *cluster.Volume {
 	v, _ := m.Local().Volume(volumeID)
 	return v
@@ -158,7 +164,7 @@ func TestSweep_DeletesNothingWithoutAProof(t *testing.T) {
 				t.Errorf("the alert is %q, want %q", m.alert(), want)
 			}
 			m.unreachable = false
-			m.write(m.current)
+			m.repair()
 			if m.after(retryProofEvery, false); m.alert() != "" {
 				t.Errorf("the alert %q stays", m.alert())
 			}
@@ -211,6 +217,10 @@ func TestRelease_WaitsInPlaceForItsProof(t *testing.T) {
 		}
 	}
 	m.write(m.current)
+	if err := m.release(InPlace(volumeID)); err == nil {
+		t.Error("a file that was reported as lost counts as a proof")
+	}
+	m.repair()
 	m.must(m.release(InPlace(volumeID)))
 }
 
@@ -246,4 +256,16 @@ func TestRecoverVolume_ContinuesFromTheCopy(t *testing.T) {
 	if _, err := f.Read(head); string(head) != "data" || v.File.Node != m.Node.ID || v.Status != cluster.VolumeAvailable {
 		t.Errorf("the volume is %+v, and begins with %q (%v)", v, head, err)
 	}
+}
+
+// A copy of several disks keeps its record until each of them has its proof.
+func TestDelete_KeepsTheRecordThatAnotherDiskNeeds(t *testing.T) {
+	m := newMove(t)
+	m.setAside()
+	m.unreachable = true
+	record := slices.Collect(m.Local().SetAsideOn(m.Node.ID))[0]
+	if err := m.source.delete(t.Context(), m.source.Dir, name{id: "a", disk: "root"}, record); cluster.CodeOf(err) != cluster.Unavailable {
+		t.Errorf("the answer is %v", err)
+	}
+	m.after(0, true)
 }

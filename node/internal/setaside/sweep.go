@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,7 +34,6 @@ type directory struct {
 	device      atomic.Uint64
 	reclaimable atomic.Int64 // bytes
 
-	mu     sync.Mutex    // held while a file is deleted or replaced
 	proved map[name]bool // The first proof for these has succeeded. Only sweep uses it.
 }
 
@@ -104,12 +102,14 @@ func (s *Store) sweep(ctx context.Context, d *directory) {
 		switch proved[e.name] = d.proved[e.name] && !failing; {
 		case failing && time.Since(tried) < retryProofEvery && survivorOf(view, e.name).exists:
 			continue
+		case s.isHeld(view, e, retryProofEvery) && !failing:
+			continue
 		case due:
 			asked, err = true, errors.Join(err, s.deleteProved(ctx, d, e.name, false))
 		case !proved[e.name]:
 			asked, proved[e.name] = true, s.prove(ctx, e.name, true) == nil
 		}
-		if !due && proved[e.name] && !view.Recovers(e.record) {
+		if !due && proved[e.name] && !view.Recovers(e.record) && !s.isHeld(view, e, forgetAfter) {
 			reclaimable += e.bytes
 		}
 		if asked { // A proof can take long.
@@ -122,6 +122,14 @@ func (s *Store) sweep(ctx context.Context, d *directory) {
 	if err != nil && ctx.Err() == nil {
 		s.Log.Warn("failed to delete a copy that is set aside, will retry", "err", err)
 	}
+}
+
+// isHeld reports whether the proof for any disk of a file's copy has failed within a time.
+func (s *Store) isHeld(view *cluster.View, e entry, within time.Duration) bool {
+	return e.record != nil && ownerExists(view, e.id) && slices.ContainsFunc(e.record.Owners(), func(id string) bool {
+		tried, failing := s.failing(id)
+		return failing && time.Since(tried) < within
+	})
 }
 
 // isDue reports whether a file is to be deleted as soon as there is a proof.
@@ -148,8 +156,6 @@ func (s *Store) deleteProved(ctx context.Context, d *directory, n name, early bo
 	if err := failpoint.Hit(failpoint.Within(ctx, n.id), pointProved); err != nil {
 		return err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	view, _ := s.Cluster.Latest() // The proof has brought it up to date.
 	c := recordsOn(view, s.Node).of(n)
 	switch {
@@ -162,8 +168,14 @@ func (s *Store) deleteProved(ctx context.Context, d *directory, n name, early bo
 }
 
 // delete removes a file that has its proof. The record goes first, so that nobody chooses it meanwhile.
+// The other disks of the copy cannot be recovered without the record, so they need their proofs, too.
 func (s *Store) delete(ctx context.Context, root string, n name, c *cluster.SetAsideCopy) error {
 	if c != nil {
+		for _, id := range slices.DeleteFunc(c.Owners(), func(id string) bool { return id == n.id }) {
+			if err := s.prove(ctx, name{id: id}, false); err != nil {
+				return err
+			}
+		}
 		if err := s.dropRecord(ctx, c); err != nil {
 			return err
 		}
@@ -196,7 +208,7 @@ func (s *Store) freeSpace(ctx context.Context, d *directory, wanted func(capacit
 	view, _ := s.Cluster.Latest()
 	all, _ := s.entries(d, view) // sweep logs the error.
 	for _, e := range all {
-		if _, failing := s.failing(e.id); failing || e.bytes == 0 {
+		if _, failing := s.failing(e.id); failing || e.bytes == 0 || s.isHeld(view, e, forgetAfter) {
 			continue
 		}
 		if err := s.deleteProved(ctx, d, e.name, true); err != nil && ctx.Err() == nil {

@@ -179,7 +179,7 @@ const storageLabels: Record<string, string | undefined> = {
   unavailable: "pool down",
   disk: "disk health",
   mirror: "degraded",
-  unproved: "Copy kept",
+  unproved: "copy kept",
 };
 
 function storageProblem({ kind, node, subject, critical, message }: Check["storage"][number]): Problem {
