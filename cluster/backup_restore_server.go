@@ -20,6 +20,10 @@ type RestoreServerBackup struct {
 	// Root, if set, is a new volume that takes the place of the server's own root disk. Apply chooses
 	// its size, and of its attachment only the ID counts.
 	Root *NewVolume `json:"root,omitempty" since:"16"`
+
+	// Unprivileged leaves out the saved images that the project cannot use, and the granted CPU
+	// features that Spec does not have too.
+	Unprivileged bool `json:"unprivileged,omitempty" since:"17"`
 }
 
 // ReplaceServer gives the server that a backup saved the disks of that backup. Its flavor, ports and
@@ -64,8 +68,8 @@ func (t *tables) replacedVolume(id InstanceID, saved *SavedVolume) (*Volume, boo
 }
 
 // planRestoredServer works out what a server with the given spec boots with after a restore. present
-// are the images that it has now.
-func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, present []BootImage) (RestoredServer, *Error) {
+// are the images that it has now. Unless user is empty, it gets no other image that this project cannot use.
+func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, present []BootImage, user ProjectID) (RestoredServer, *Error) {
 	saved := b.Saved.Server
 	boot := saved.Spec.Boot
 	boot.Moved = b.movedDisks()
@@ -76,13 +80,15 @@ func (t *tables) planRestoredServer(b *Backup, id InstanceID, spec *Spec, presen
 		case img.Part == BootDisk && b.Kind == backupOfSnapshot: // See ServerSnapshot.Base.
 			plan.Images = append(plan.Images, img)
 		case img.Part == BootDisk: // The restored root disk stands alone.
-		case ok && stored.Data.Root == img.Root || slices.Contains(present, img):
+		case ok && stored.Data.Root == img.Root && (user == "" || stored.OpenTo(user)) || slices.Contains(present, img):
 			plan.Images = append(plan.Images, img)
 		case boot.Layout != nil && boot.Layout.Drives > 0 && slices.Contains(driveParts[:], img.Part): // Its drive stays empty.
 		case img.Part == BootCDROM && boot.Layout != nil:
 			layout := *boot.Layout
 			layout.ISO = false
 			boot.Layout = &layout
+		case ok && stored.Data.Root == img.Root:
+			return plan, Errorf(Forbidden, "The server boots with the %s in image %s, which the project cannot use.", img.Part, img.Image)
 		default:
 			return plan, Errorf(Conflict, "The server boots with the %s in image %s, which is not part of the %s and is "+
 				"no longer available. Upload the same file again with that ID.", img.Part, img.Image, b.noun())
@@ -149,9 +155,16 @@ func (s backupState) restoreServerBackup(o *RestoreServerBackup) ([]string, *Err
 }
 
 func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]string, *Error) {
-	plan, err := s.t.planRestoredServer(b, o.Server.ID, &o.Spec, nil)
+	var user ProjectID
+	if o.Unprivileged {
+		user = o.Project
+	}
+	plan, err := s.t.planRestoredServer(b, o.Server.ID, &o.Spec, nil, user)
 	if err != nil {
 		return nil, err
+	}
+	if o.Unprivileged {
+		plan.Boot.GrantedCPUFlags = plan.Boot.GrantedCPUFlags.Common(o.Spec.Boot.GrantedCPUFlags)
 	}
 	root, err := s.t.planRootVolume(b, o, &plan)
 	if err != nil {
@@ -223,7 +236,11 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 		present = in.Images
 	}
 	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Node: in.Node}
-	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present); err != nil {
+	var user ProjectID
+	if !o.Restore.AnyProject && s.t.allKnow(NewOwnerCommands) {
+		user = in.Project
+	}
+	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present, user); err != nil {
 		return nil, err
 	}
 	volumes, disks, err := s.replacedVolumes(o, b, in)

@@ -75,3 +75,58 @@ func (t *tables) scheduleTransferNotes(x *transfer) (notes []string) {
 	}
 	return notes
 }
+
+// transferDescriptions changes what the snapshots and backups of a moved server say about it, as the
+// move has changed the server. in is the server with its new ports.
+func (s backupState) transferDescriptions(x *transfer, in *Instance) {
+	for _, old := range collect(s.t.snapshotsOfServer(in.ID)) {
+		n := old.clone()
+		n.Saved = s.t.contentsFor(x, in, old.Saved)
+		s.saveServerSnapshot(n)
+	}
+	q := BackupQuery{Project: x.to.ID, Source: string(in.ID)}
+	changed := func(old *Backup) *Backup {
+		b := *old
+		b.Saved = s.t.contentsFor(x, in, old.Saved)
+		return &b
+	}
+	for _, b := range collect(s.t.findBackups(q)) {
+		s.saveBackup(changed(b))
+	}
+	for _, b := range chosen(&s.t.deletedBackups, q.selects) {
+		s.putDeletedBackup(changed(b))
+	}
+}
+
+// contentsFor returns a description without the former owner's data. A NIC on a network that the new
+// project cannot use is described as it is now.
+func (t *tables) contentsFor(x *transfer, in *Instance, old *BackupContents) *BackupContents {
+	if old == nil || old.Server == nil {
+		return old
+	}
+	c, server := *old, *old.Server
+	c.Server, server.Spec, server.Ports = &server, server.Spec.ForNewOwner(), slices.Clone(server.Ports)
+	for i, was := range server.Ports {
+		if n, ok := t.networks.Get(NetworkID(was.Network.ID)); ok && t.mayUseNetwork(x.to.ID, n) {
+			continue
+		}
+		if now, ok := t.describeNIC(in, was.MAC); ok {
+			server.Ports[i] = now
+		}
+	}
+	return &c
+}
+
+// DescribeNIC describes a server's present port with a MAC address, which a NIC keeps on another network.
+func (v *View) DescribeNIC(in *Instance, mac string) (SavedPort, bool) {
+	return tablesOf(v).describeNIC(in, mac)
+}
+
+func (t *tables) describeNIC(in *Instance, mac string) (SavedPort, bool) {
+	for _, id := range in.Ports {
+		if p, ok := t.ports.Get(id); ok && p.MAC == mac {
+			return t.describeSavedPort(p), true
+		}
+	}
+	return SavedPort{}, false
+}

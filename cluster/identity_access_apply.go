@@ -78,10 +78,20 @@ func (s identityState) reviewCredentials(u UserID) {
 			_, is := s.t.roles.Get(id)
 			return is && !held[id]
 		}
-		if slices.ContainsFunc(c.Roles, lost) {
+		if slices.ContainsFunc(c.Roles, lost) && !s.t.importsAsAdmin(c) {
 			s.dropCredential(c)
 		}
 	}
+}
+
+// importsAsAdmin reports whether a credential is that of an administrator's import, which needs no role
+// in its project. No user gets its secret, and it ends with the import or when the user stops being one.
+func (t *tables) importsAsAdmin(c *Credential) bool {
+	if _, imports := t.importJobs.Get(string(c.ID)); !imports || !t.allKnow(NewOwnerCommands) {
+		return false
+	}
+	admin, _ := t.roleByName.Get(RoleAdmin)
+	return slices.Contains(c.Roles, admin) && t.administers(c.User)
 }
 
 // checkAdminStays refuses to take those assignments away when no enabled user would be left who is admin
@@ -183,7 +193,7 @@ func (s identityState) checkCredential(c *Credential) *Error {
 	if c.SecretHash.IsZero() {
 		return Errorf(Invalid, "An application credential needs the hash of its secret")
 	}
-	if len(s.t.rolesAt(c.User, Place{Project: c.Project})) > 0 {
+	if len(s.t.rolesAt(c.User, Place{Project: c.Project})) > 0 || s.t.importsAsAdmin(c) {
 		return nil
 	}
 	return Errorf(Forbidden, "User %s has no role in project %s", c.User, c.Project)

@@ -124,12 +124,16 @@ func (t *tables) checkDelegation(l *Login, a *Access, now Time) (reason string) 
 }
 
 // findRights sets the roles and the granted servers of a scoped login. Neither a grant nor an
-// administrator's entry into a project can be delegated.
+// administrator's entry into a project can be delegated, except to an import.
 func (t *tables) findRights(l *Login, a *Access) {
 	if a.Trust == nil {
 		a.Roles = t.effective(t.rolesAt(l.User, Place{Project: l.Project, Domain: l.Domain}))
 	}
 	if c := a.Credential; c != nil {
+		if t.importsAsAdmin(c) {
+			admin, _ := named(&t.roleByName, &t.roles, RoleAdmin)
+			a.Roles = t.effective([]*Role{admin})
+		}
 		a.Roles = t.effective(slices.DeleteFunc(a.Roles, func(r *Role) bool { return !slices.Contains(c.Roles, r.ID) }))
 	}
 	if l.Project == "" || l.Credential != "" || l.Trust != "" || l.EC2Key != "" {

@@ -10,7 +10,8 @@ const KindTransferInstance Kind = 835
 
 // TransferInstance moves a server to another project, with its ports, floating IPs, volumes, snapshots,
 // backups and its own backup schedules. No data moves, and the guest keeps running. If anything
-// cannot follow or exceeds the project's quotas, nothing changes.
+// cannot follow, or the project could not create such a server, nothing changes. The server's key and
+// user data are dropped.
 type TransferInstance struct {
 	ID      InstanceID `json:"id"`
 	By      By         `json:"by"`
@@ -45,7 +46,7 @@ func (v *View) TransferNotes(in *Instance, to *Project) []string {
 	t := tablesOf(v)
 	from, _ := lookup(&t.projects, in.Project)
 	x := &transfer{in, from, to}
-	notes := slices.Concat(t.portTransferNotes(x), t.scheduleTransferNotes(x))
+	notes := slices.Concat(t.ownerTransferNotes(x), t.portTransferNotes(x), t.volumeTransferNotes(x), t.scheduleTransferNotes(x))
 	if g, ok := t.groups.Get(in.Spec.Scheduling.Group); ok {
 		notes = append(notes, fmt.Sprintf("It leaves the server group %s.", g.Name))
 	}
@@ -77,6 +78,13 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 	in := old.Clone()
 	in.Project, in.Spec.Scheduling.Group = o.Project, ""
 	in.Generation++ // Its ports have other security groups, and its domain names the project.
+	checked := s.t.allKnow(NewOwnerCommands)
+	if checked {
+		if err := s.checkNewOwner(x); err != nil {
+			return nil, err
+		}
+		in.Spec, in.GuestPassword = in.Spec.ForNewOwner(), ""
+	}
 	if err := firstOf(
 		s.quota().checkUserQuota(o.Project, in.User, 1, in.charged()),
 		s.quota().checkDeviceQuota(o.Project, 1, &in.Spec.Flavor, nil),
@@ -85,6 +93,10 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 		s.transferPorts(x, in, o.Network),
 	); err != nil {
 		return nil, err
+	}
+	if checked {
+		s.backup().transferDescriptions(x, in)
+		s.volume().transferDiskMoves(x)
 	}
 	s.note(in, transferTransition.action, o.By)
 	s.saveInstance(in)

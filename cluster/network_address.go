@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -99,8 +101,14 @@ func (v *View) SubnetsWithFreeAddress(id NetworkID) []*Subnet {
 // firstGap walks the addresses in use from the pool's mark to the first that is not, which may lie behind the
 // pool's end. It is not valid when the numbers end there.
 func (t *tables) firstGap(id SubnetID, p *subnetPools, pool *addressPool) netip.Addr {
-	free := pool.next
 	prefix := string(id) + sep
+	free := pool.next
+	for p.isReserved(free) {
+		free = free.Next()
+	}
+	if free.IsValid() {
+		free = t.skipTaken(prefix, free)
+	}
 	t.addresses.Ascend(prefix+addressBytes(free), func(k string, _ PortID) bool {
 		for p.isReserved(free) {
 			free = free.Next()
@@ -119,6 +127,27 @@ func (t *tables) firstGap(id SubnetID, p *subnetPools, pool *addressPool) netip.
 		free = free.Next()
 	}
 	return free
+}
+
+// skipTaken returns the last address of a long run of taken ones that begins at first,
+// and otherwise first. It bisects, so a search without a mark does not walk a whole subnet.
+func (t *tables) skipTaken(prefix string, first netip.Addr) netip.Addr {
+	const longRun = 32
+	plus := func(n int) netip.Addr {
+		b := first.As16()
+		binary.BigEndian.PutUint64(b[8:], binary.BigEndian.Uint64(b[8:])+uint64(n))
+		if first.Is4() {
+			return netip.AddrFrom16(b).Unmap()
+		}
+		return netip.AddrFrom16(b)
+	}
+	keyAt := func(i int) string { k, _, _ := t.addresses.GetAt(i); return k }
+	if _, taken := t.addresses.Get(prefix + addressBytes(plus(longRun))); !taken {
+		return first
+	}
+	at := sort.Search(t.addresses.Len(), func(i int) bool { return keyAt(i) >= prefix+addressBytes(first) })
+	run := sort.Search(t.addresses.Len()-at, func(n int) bool { return keyAt(at+n) != prefix+addressBytes(plus(n)) })
+	return plus(max(run-1, 0))
 }
 
 // addressBytes is the form in which addresses are keys: their order is that of the numbers.

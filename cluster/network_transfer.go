@@ -137,6 +137,9 @@ func (t *tables) portTransferNotes(x *transfer) (notes []string) {
 		p, _ := lookup(&t.ports, id)
 		if n := t.networkOf(id); t.mayUseNetwork(x.to.ID, n) {
 			note("It keeps its address on the network %s.", n.Name)
+			if n.Project != x.to.ID && (len(p.AddressPairs) > 0 || n.PortSecurity && !p.PortSecurity) {
+				note("It can still send from other addresses on the network %s, which only the network's owner can allow.", n.Name)
+			}
 		} else {
 			note("It leaves the network %s and gets a new address, which the guest learns when it renews its DHCP lease.", n.Name)
 		}

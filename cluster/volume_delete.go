@@ -28,6 +28,9 @@ func (s volumeState) deleteVolume(o *DeleteVolume) ([]string, *Error) {
 		}
 	}
 	switch {
+	case blocked && others && len(v.Attachments) == 0 && s.t.allKnow(NewOwnerCommands):
+		return nil, invalidVolume("Volume %s must not be disassociated from snapshots after volume transfer: its former project still has "+
+			"a snapshot, an image or a template of it. Ask that project or an administrator to delete it.", v.ID)
 	case len(v.Attachments) > 0 || blocked || !o.Force && !slices.Contains(deletable, v.Status):
 		return nil, invalidVolume("Volume status must be available or error or error_restoring or error_extending or error_managing and must " +
 			"not be migrating, attached, belong to a group, have snapshots, awaiting a transfer, or be disassociated from snapshots after " +

@@ -41,6 +41,25 @@ func (o *DetachVolume) isLocal(v *View) bool          { return len(tablesOf(v).m
 func (o *UpdateVolume) setsStatus(*View) bool         { return o.Status != "" }
 func (o *UpdateVolumeSnapshot) setsStatus(*View) bool { return o.Status != "" }
 
+func (o *RetypeVolume) servers(v *View) []InstanceID  { return tablesOf(v).serversOfVolume(o.ID) }
+func (o *ReimageVolume) servers(v *View) []InstanceID { return tablesOf(v).serversOfVolume(o.ID) }
+
+// retypedServers selects the servers of a volume to which an UpdateVolume gives another type.
+func retypedServers(v *View, op Op) []InstanceID {
+	if o := op.(*UpdateVolume); o.Type != "" {
+		return tablesOf(v).serversOfVolume(o.ID)
+	}
+	return nil
+}
+
+func (t *tables) serversOfVolume(id VolumeID) (ids []InstanceID) {
+	v, _ := lookup(&t.volumes, id)
+	for i := range v.Attachments {
+		ids = append(ids, v.Attachments[i].Instance)
+	}
+	return ids
+}
+
 // mirroring returns the instances whose replicas would include a volume.
 func (t *tables) mirroring(id VolumeID) (ids []InstanceID) {
 	if v, ok := t.volumes.Get(id); ok && !v.Backend().ClusterWide() {

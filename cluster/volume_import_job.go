@@ -151,14 +151,14 @@ func (s volumeState) beginImportJob(o *BeginImportJob) ([]string, *Error) {
 		}
 		j.Machines = append(j.Machines, ImportJobMachine{ID: m.ID, Name: OneLine(m.Name), Status: ImportWaiting})
 	}
-	if _, err := s.identity().saveCredential(&PutCredential{Credential: Credential{
-		ID: CredentialID(j.ID), Name: "import-" + j.ID, Description: "It is deleted when the import ends.",
-		User: j.User, Project: j.Project, Roles: o.Roles, SecretHash: o.SecretHash, Created: j.Created,
-	}}); err != nil {
-		return nil, err
-	}
-	s.putImportJob(&j)
-	return []string{j.ID}, nil
+	return []string{j.ID}, s.atomically(func() *Error {
+		s.putImportJob(&j) // See importsAsAdmin.
+		_, err := s.identity().saveCredential(&PutCredential{Credential: Credential{
+			ID: CredentialID(j.ID), Name: "import-" + j.ID, Description: "It is deleted when the import ends.",
+			User: j.User, Project: j.Project, Roles: o.Roles, SecretHash: o.SecretHash, Created: j.Created,
+		}})
+		return err
+	})
 }
 
 // pendingImportJob returns a copy of a job. ended is the code of the refusal if the job has ended.

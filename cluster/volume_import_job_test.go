@@ -56,3 +56,26 @@ func TestImportJob_OnlyEndedOnesAreForgotten(t *testing.T) {
 		t.Errorf("there are %d jobs (with the running one: %t)", len(w.s.View().ImportJobs()), ok)
 	}
 }
+
+// An administrator imports into a project in which they have no role. The job's credential works for as
+// long as they are one, and no other credential can be made there.
+func TestImportJob_OfAnAdministratorWithoutARole(t *testing.T) {
+	w := newTestCluster(t)
+	w.addBlue()
+	w.do(&PutUser{User: User{ID: "ann", Name: "ann"}})
+	admin := Assignment{User: "ann", Project: home, Role: "r-admin"}
+	job := someImportJob("j", first, "a")
+	job.Job.User, job.Job.Project = "ann", "blue"
+	w.refuse(job, Forbidden, "has no role")
+	w.do(&PutAssignment{Assignment: admin})
+	w.do(job)
+	w.refuse(&PutCredential{Credential: Credential{ID: "c", Name: "c", User: "ann", Project: "blue", Roles: job.Roles, SecretHash: Hash{1}}}, Forbidden, "has no role")
+	login := &Login{User: "ann", Project: "blue", Credential: "j", Issued: w.now, Index: w.index}
+	if access, err := w.s.View().CheckLogin(login, w.now); err != nil || access.Roles[0].Name != RoleAdmin {
+		t.Fatalf("the job has %+v, %v", access, err)
+	}
+	w.do(&DeleteAssignment{Assignment: admin})
+	if _, err := w.s.View().CheckLogin(login, w.now); err == nil {
+		t.Error("the job's login outlives the role")
+	}
+}

@@ -280,7 +280,7 @@ func TestBackup_ExcludesSwapThatHasMoved(t *testing.T) {
 	w.do(someBackupTarget("t"))
 	w.takeBackup(&CreateBackup{ID: "b", Server: "a", Exclude: []string{SwapDiskID}})
 	b, _ := w.s.View().Backup("b")
-	plan, err := w.s.t.planRestoredServer(b, "new", &w.instance("a").Spec, nil)
+	plan, err := w.s.t.planRestoredServer(b, "new", &w.instance("a").Spec, nil, "")
 	if err != nil || len(b.Saved.Volumes) != 2 || !slices.Equal(plan.Boot.Moved, []string{"ephemeral"}) {
 		t.Errorf("the backup has the volumes %+v, and is restored as %+v: %v", b.Saved.Volumes, plan.Boot, err)
 	}

@@ -63,7 +63,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindCreateVolume, "CreateVolume", volumeState.createVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
 		op(KindUpdateVolume, "UpdateVolume", volumeState.updateVolume).
-			guards(ungated, outdatesReplicaIf((*UpdateVolume).setsStatus), ignoresLock),
+			guards(ungated, outdatesReplicaIf((*UpdateVolume).setsStatus), lockGuard{locked: retypedServers}),
 		op(KindDeleteVolume, "DeleteVolume", volumeState.deleteVolume).
 			guards(ungated, keepsCopies, noServer),
 		op(KindExtendVolume, "ExtendVolume", volumeState.extendVolume).
@@ -99,7 +99,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindMoveVolume, "MoveVolume", volumeState.moveVolume).
 			guards(VolumeMoveCommands, keepsCopies, noServer),
 		op(KindReimageVolume, "ReimageVolume", volumeState.reimageVolume).
-			guards(VolumeMoveCommands, keepsCopies, noServer),
+			guards(VolumeMoveCommands, keepsCopies, obeysLock),
 		op(KindOfferVolume, "OfferVolume", volumeState.offerVolume).
 			guards(VolumeTransferCommands, keepsCopies, noServer),
 		op(KindWithdrawVolume, "WithdrawVolume", volumeState.withdrawVolume).
@@ -113,7 +113,7 @@ func (volumeTables) commands() []commandDef {
 		op(KindRevertVolume, "RevertVolume", volumeState.revertVolume).
 			guards(SnapshotCommands, keepsCopies, noServer),
 		op(KindRetypeVolume, "RetypeVolume", volumeState.retypeVolume).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(VolumeRetypeCommands, keepsCopies, obeysLock),
 		op(KindRecordSharedDir, "RecordSharedDir", volumeState.recordSharedDir).
 			guards(SharedDirCommands, keepsCopies, noServer),
 	}

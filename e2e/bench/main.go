@@ -167,6 +167,7 @@ func measurements() []measurement {
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
 		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
+		{"scale/dry-run", "dry runs at ten times the servers", measureDryRunGrowth},
 		{"scale/lists", "lists at ten times the records", measureListGrowth},
 		{"scale/servers", "a cluster with very many servers", measureManyServers},
 		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},

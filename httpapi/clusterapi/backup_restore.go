@@ -82,6 +82,8 @@ func (c *backupCall) restoreBackup() (any, error) {
 	if planner.Project, err = c.restoreProject(b, body.Restore); err != nil {
 		return nil, err
 	}
+	_, owned := c.view.Project(b.Project)
+	planner.NewOwner = owned && planner.Project != b.Project
 	if err := planner.Check(b.Kind); err != nil {
 		return nil, err
 	}
@@ -96,7 +98,7 @@ func (c *backupCall) restoreBackup() (any, error) {
 	if b.Kind == cluster.BackupOfVolume {
 		return map[string]Restore{"restore": {VolumeID: id}}, err
 	}
-	return map[string]Restore{"restore": {ServerID: id}}, err
+	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 
 func (c *backupCall) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
@@ -113,9 +115,10 @@ func (c *backupCall) takePlace(p *restore.Planner, req *NewRestore) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	var out Restore
+	out := Restore{Warning: p.Warning()}
 	if len(missed) > 0 {
-		out.Warning = "The server does not get these floating IPs, which were released or are in use: " + strings.Join(missed, ", ") + "."
+		out.Warning = strings.TrimSpace(out.Warning + " The server does not get these floating IPs, which were released or are in use: " +
+			strings.Join(missed, ", ") + ".")
 	}
 	out.ServerID, err = c.change(op)
 	return map[string]Restore{"restore": out}, err

@@ -90,6 +90,7 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 	if t, ok := c.view.BackupTarget(b.Target); ok && t.Health.Fault != "" && b.Status == cluster.BackupCreating && b.Run.Manifest == "" {
 		out.Waiting = cmp.Or(out.Waiting, "its target cannot be used")
 	}
+	out.Fault, out.Waiting = rest.MessageFor(c.view, c.admin, out.Fault), rest.MessageFor(c.view, c.admin, out.Waiting)
 	for _, d := range b.Stored.Disks {
 		out.Disks = append(out.Disks, BackupDisk{Name: d.Name, SizeBytes: d.Bytes})
 	}

@@ -61,7 +61,7 @@ func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMov
 	out := DiskMove{
 		ID: m.ID, ServerID: string(m.Instance), Disk: m.Disk, VolumeID: string(m.Volume), From: m.From, To: m.To.Pool, SizeGiB: m.SizeGiB,
 		Status: string(m.State), CopiedBytes: m.CopiedBytes, TotalBytes: m.TotalBytes, BytesPerSecond: m.BytesPerSecond,
-		Fault: m.Fault, Created: m.Created.Std(), Finished: optionalTime(m.Finished),
+		Fault: rest.MessageFor(view, admin, m.Fault), Created: m.Created.Std(), Finished: optionalTime(m.Finished),
 	}
 	if admin {
 		out.Fault = cmp.Or(m.Run.Error, m.Fault)
@@ -71,7 +71,7 @@ func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMov
 	} else if m.TotalBytes > 0 {
 		out.Progress = int(100 * m.CopiedBytes / m.TotalBytes)
 	}
-	if in, ok := view.Instance(m.Instance); ok {
+	if in, ok := view.Instance(m.Instance); ok && in.Project == m.Project {
 		out.ServerName = in.Spec.Name
 	}
 	if v, ok := view.Volume(m.Volume); ok && v.Project == m.Project {
@@ -153,6 +153,11 @@ func (c *backupCall) moveDisks() (any, error) {
 	}
 	if body.Pool == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "A move needs a pool.")
+	}
+	if pool, exists := c.view.Pool(body.Pool); exists && !c.admin { // Apply would first say how full the pool is.
+		if t, ok := c.view.PoolVolumeType(pool); !ok || !t.OpenTo(c.project) {
+			return nil, cluster.Errorf(cluster.Forbidden, "The pool %s has no volume type that the project may use.", pool.Name())
+		}
 	}
 	res, err := rest.Change(c.r, c.Backend, op)
 	if err != nil {

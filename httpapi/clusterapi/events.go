@@ -199,8 +199,15 @@ func (q *eventQuery) page(view *cluster.View) Events {
 			break
 		}
 		if q.matches(e) {
-			page.Events = append(page.Events, e.JSON(q.admin))
+			page.Events = append(page.Events, q.render(view, e))
 		}
 	}
 	return page
+}
+
+// render returns an event as the caller may see it.
+func (q *eventQuery) render(view *cluster.View, e *cluster.LogEvent) cluster.EventJSON {
+	j := e.JSON(q.admin)
+	j.Message = rest.MessageFor(view, q.admin, j.Message)
+	return j
 }

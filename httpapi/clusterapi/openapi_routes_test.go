@@ -112,7 +112,7 @@ var operations = []operation{
 	{"GET /instances/{instance}/operators", admin, 200, nil, operatorsBody, "List a server's operators", ""},
 	{"POST /instances/{instance}/operators", admin, 200, object{"operator": clusterapi.NewOperator{}}, operatorsBody, "Add an operator", ""},
 	{"DELETE /instances/{instance}/operators/{operator}", admin, 204, nil, nil, "Remove an operator", ""},
-	{"GET /instances/{instance}/transfer?project", admin, 200, nil, transferBody, "Preview a move to another project", ""},
+	{"GET /instances/{instance}/transfer?project&network", admin, 200, nil, transferBody, "Preview a move to another project", ""},
 	{"POST /instances/{instance}/transfer", admin, 200, object{"transfer": clusterapi.NewTransfer{}}, transferBody, "Move a server to another project", ""},
 	{"POST /instances/{instance}/scrub", admin, 204, nil, nil, "Compare a server's copies now", ""},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},

@@ -41,6 +41,10 @@ type NewServerSnapshot struct {
 type NewClone struct {
 	Name string `json:"name"`
 	Pool string `json:"pool,omitempty"`
+
+	// These replace what the snapshot has. All are IDs or names.
+	Flavor   string   `json:"flavor,omitempty"`
+	Networks []string `json:"networks,omitempty"`
 }
 
 func (s *server) serverSnapshotRoutes(r chi.Router) {
@@ -79,6 +83,7 @@ func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnaps
 	for _, one := range n.Files.Copies {
 		out.Fault, out.Copying = cmp.Or(out.Fault, one.Fault), out.Copying || !one.Complete && one.Fault == ""
 	}
+	out.Fault = rest.MessageFor(c.view, c.admin, out.Fault)
 	if in, ok := c.view.Instance(n.Server); ok {
 		out.ServerName = in.Spec.Name
 	}
@@ -165,12 +170,18 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 		return nil, err
 	case body.Clone.Name == "":
 		return nil, cluster.Errorf(cluster.Invalid, "A clone needs a name.")
+	case len(body.Clone.Networks) > maxRestoreReferences || slices.Contains(body.Clone.Networks, ""):
+		return nil, cluster.Errorf(cluster.Invalid, "A clone takes at most %d networks, each by its ID or name.", maxRestoreReferences)
 	case n.Status != cluster.ServerSnapshotAvailable:
 		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
 	}
 	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: body.Clone.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
-	as, err := planner.ToNewServer(restore.ServerChanges{Name: body.Clone.Name})
+	changes := restore.ServerChanges{Name: body.Clone.Name, Flavor: body.Clone.Flavor}
+	for _, network := range body.Clone.Networks {
+		changes.Networks = append(changes.Networks, restore.NIC{Network: network})
+	}
+	as, err := planner.ToNewServer(changes)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +191,7 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 		return nil, cluster.Errorf(cluster.Conflict, "The host of snapshot %q does not have the pool %s.", n.Name, pool.Name())
 	}
 	id, err := c.change(&cluster.CloneServer{As: *as})
-	return map[string]Restore{"restore": {ServerID: id}}, err
+	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 
 // drainServerSnapshots counts the snapshots that have yet to follow their servers off a node.

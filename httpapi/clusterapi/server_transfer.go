@@ -22,6 +22,8 @@ type Transfer struct {
 	// LostNetworks are the server's networks that the project cannot use, and Networks those that it can.
 	LostNetworks []Ref `json:"lost_networks"`
 	Networks     []Ref `json:"networks"`
+
+	Refusal string `json:"refusal,omitempty"` // in a preview: why the move would be refused
 }
 
 func (c *backupCall) describeTransfer(in *cluster.Instance, project string) (*Transfer, error) {
@@ -50,8 +52,15 @@ func (c *backupCall) previewTransfer() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	x, err := c.describeTransfer(in, c.r.URL.Query().Get("project"))
-	return map[string]*Transfer{"transfer": x}, err
+	query := c.r.URL.Query()
+	x, op, err := c.planTransfer(in, NewTransfer{Project: query.Get("project"), Network: query.Get("network")})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.view.Fork().Try(op); err != nil {
+		x.Refusal = err.Error()
+	}
+	return map[string]*Transfer{"transfer": x}, nil
 }
 
 func (c *backupCall) transferServer() (any, error) {
@@ -62,12 +71,21 @@ func (c *backupCall) transferServer() (any, error) {
 	if err = cmp.Or(err, bodyErr); err != nil {
 		return nil, err
 	}
-	x, err := c.describeTransfer(in, body.Transfer.Project)
+	x, op, err := c.planTransfer(in, body.Transfer)
 	if err != nil {
 		return nil, err
 	}
+	_, err = c.change(op)
+	return map[string]*Transfer{"transfer": x}, err
+}
+
+func (c *backupCall) planTransfer(in *cluster.Instance, asked NewTransfer) (*Transfer, *cluster.TransferInstance, error) {
+	x, err := c.describeTransfer(in, asked.Project)
+	if err != nil {
+		return nil, nil, err
+	}
 	op := &cluster.TransferInstance{ID: in.ID, By: c.by(c.r), Project: cluster.ProjectID(x.Project.ID)}
-	if text := body.Transfer.Network; text != "" {
+	if text := asked.Network; text != "" {
 		var found []*Ref
 		for _, n := range x.Networks {
 			if n.ID == text || n.Name == text {
@@ -75,14 +93,13 @@ func (c *backupCall) transferServer() (any, error) {
 			}
 		}
 		if len(found) == 0 {
-			return nil, cluster.Errorf(cluster.NotFound, "Project %s has no network %.64q that it can use.", x.Project.Name, text)
+			return nil, nil, cluster.Errorf(cluster.NotFound, "Project %s has no network %.64q that it can use.", x.Project.Name, text)
 		}
 		n, err := only("Network", text, found, func(n *Ref) string { return n.ID })
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		op.Network = cluster.NetworkID(n.ID)
 	}
-	_, err = c.change(op)
-	return map[string]*Transfer{"transfer": x}, err
+	return x, op, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 const (
@@ -107,6 +108,7 @@ func (l *taskList) add(t Task, user cluster.UserID, finished cluster.Time, faile
 	default:
 		t.State, t.Progress, t.Finished, t.Message = taskSucceeded, 0, optionalTime(finished), ""
 	}
+	t.Message = rest.MessageFor(l.view, l.admin, t.Message)
 	l.tasks = append(l.tasks, t)
 }
 

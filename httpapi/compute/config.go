@@ -62,8 +62,6 @@ type Config struct {
 // service is the handlers' receiver. It is not changed after Router made it.
 type service struct {
 	Config
-	keyGen   chan struct{} // holds a token while a key pair is generated
-	checking chan struct{} // holds a token while a dry run has a copy of the state
 }
 
 // Router serves everything below Path, where it must be mounted, inside a rest.Service.
@@ -77,7 +75,7 @@ func Router(c Config) http.Handler {
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	s := &service{Config: c, keyGen: make(chan struct{}, 1), checking: make(chan struct{}, 1)}
+	s := &service{Config: c}
 	r := chi.NewRouter()
 	r.NotFound(rest.NotFoundPage)
 	r.MethodNotAllowed(rest.NotFoundPage) // Nova's answer to a wrong method is 404 too

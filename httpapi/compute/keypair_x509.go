@@ -12,6 +12,8 @@ import (
 	"math/big"
 	"strings"
 	"time"
+
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Key pairs of type x509 are for Windows guests: their key is a certificate that WinRM knows a client by.
@@ -92,17 +94,13 @@ func principalName(name string) (pkix.Extension, error) {
 	return pkix.Extension{Id: oidSubjectAltName, Value: all}, err
 }
 
-// generateRSA makes a key. It takes a good part of a second of CPU, so only one is made at a time.
-func generateRSA(c *call) (*rsa.PrivateKey, error) {
-	select {
-	case c.keyGen <- struct{}{}:
-		defer func() { <-c.keyGen }()
-	case <-c.R.Context().Done():
-		return nil, c.R.Context().Err()
-	}
-	key, err := rsa.GenerateKey(rand.Reader, keyBits)
-	if err != nil {
-		return nil, fmt.Errorf("generate key pair: %w", err)
-	}
-	return key, nil
+// generateRSA makes a key. It takes a good part of a second of CPU, so projects take turns.
+func generateRSA(c *call) (key *rsa.PrivateKey, err error) {
+	err = rest.TakeTurn(c.R, func() (err error) {
+		if key, err = rsa.GenerateKey(rand.Reader, keyBits); err != nil {
+			return fmt.Errorf("generate key pair: %w", err)
+		}
+		return nil
+	})
+	return key, err
 }

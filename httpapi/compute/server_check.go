@@ -1,7 +1,7 @@
 package compute
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
-// maxCheckTime is the time after which a dry run begins no further check.
+// maxCheckTime is the computing time after which a dry run begins no further check.
 const maxCheckTime = 10 * time.Second
 
 // serverCheck asks whether a server could be created.
@@ -25,7 +25,7 @@ type serverCheck struct {
 }
 
 // checkServers is a dry run of several requests for servers, each after those before it. It applies
-// them to a copy of the state, so they meet the same checks as real ones and change nothing.
+// them to a fork of the state, so they meet the same checks as real ones and change nothing.
 func (c *call) checkServers() error {
 	if c.Caller.Project == nil {
 		return errNoProject
@@ -49,43 +49,34 @@ func (c *call) checkServers() error {
 	return c.send(http.StatusOK, &j)
 }
 
-// runChecks writes the result of each check. It keeps the node's token for a rest as long as its work,
-// even if the client has left, so dry runs are at work for at most half of the time.
+// runChecks writes the result of each check. Each takes its own turn, so a long dry run holds up no
+// other project's.
 func (c *call) runChecks(j *writer, checks []serverCheck) error {
-	select {
-	case c.checking <- struct{}{}:
-	case <-c.R.Context().Done():
-		return c.R.Context().Err()
-	}
-	began := time.Now()
-	defer func() {
-		time.Sleep(time.Since(began))
-		<-c.checking
-	}()
-	var snapshot bytes.Buffer
-	if _, err := c.View.WriteTo(&snapshot); err != nil {
-		return err
-	}
-	scratch, err := cluster.ReadState(&snapshot)
-	if err != nil {
-		return err
-	}
+	scratch, spent := c.View.Fork(), time.Duration(0)
 	for i, check := range checks {
-		if err := c.R.Context().Err(); err != nil {
-			return err
-		}
-		if i > 0 && time.Since(began) > maxCheckTime {
+		if spent > maxCheckTime {
 			return bad("Only %d of %d servers could be checked in %s. Check fewer together.", i, len(checks), maxCheckTime)
 		}
 		refusal := ""
-		if err := c.checkServer(scratch, &check); err != nil && cluster.CodeOf(err) == cluster.Internal {
+		err := rest.TakeTurn(c.R, func() error {
+			began := time.Now()
+			err := c.checkServer(scratch, &check)
+			if spent += time.Since(began); err != nil && cluster.CodeOf(err) != cluster.Internal {
+				refusal, err = c.forCaller(err.Error()), nil
+			}
+			return cmp.Or(err, c.R.Context().Err())
+		})
+		if err != nil {
 			return err
-		} else if err != nil {
-			refusal = err.Error()
 		}
 		j.open('{').field("refusal", refusal).close('}')
 	}
 	return nil
+}
+
+// forCaller returns a message of the cluster as the caller may read it.
+func (c *call) forCaller(message string) string {
+	return rest.MessageFor(c.View, c.Caller.Admin(), message)
 }
 
 // noValidHost says what the fault of a real server would. A member sees only its message, which is cut short.
@@ -94,7 +85,7 @@ func (c *call) noValidHost(reasons []string) error {
 	if c.Caller.Admin() {
 		return bad("%s", text)
 	}
-	return bad("%.255s", text)
+	return bad("%.255s", c.forCaller(text))
 }
 
 func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
@@ -119,9 +110,5 @@ func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
 			return c.noValidHost(op.Items[0].Explanation.Reasons)
 		}
 	}
-	results, err := scratch.Apply(c.View.Index()+1, []cluster.Command{{Time: cluster.At(c.Now()), Op: op}})
-	if err == nil && results[0].Err != nil {
-		return results[0].Err
-	}
-	return err
+	return scratch.Try(op)
 }

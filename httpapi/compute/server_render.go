@@ -120,9 +120,9 @@ func (p *renderer) fault(j *writer, in *cluster.Instance) {
 	if f == nil || in.Status.VM != cluster.VMError && !in.Deleted {
 		return
 	}
-	j.key("fault").open('{').fieldNum("code", int64(f.Code)).key("created").seconds(f.Created).field("message", f.Message)
+	j.key("fault").open('{').fieldNum("code", int64(f.Code)).key("created").seconds(f.Created).field("message", p.c.forCaller(f.Message))
 	if f.Details != "" && (p.admin || f.Code != 500) {
-		j.field("details", f.Details)
+		j.field("details", p.c.forCaller(f.Details))
 	}
 	j.close('}')
 }

@@ -12,17 +12,7 @@ const gib = 1 << 30
 
 // seesImage tells whether the caller may use an image.
 func (c *call) seesImage(i *cluster.Image) bool {
-	if c.Caller.Admin() || i.Owner == c.Caller.ProjectID() {
-		return true
-	}
-	switch i.Visibility {
-	case cluster.Public, cluster.Community:
-		return true
-	case cluster.Shared:
-		_, ok := i.Members[string(c.Caller.ProjectID())]
-		return ok
-	}
-	return false
+	return c.Caller.Admin() || i.OpenTo(c.Caller.ProjectID())
 }
 
 // errNoImage is Nova's answer to an image that is not there, or not for the caller.

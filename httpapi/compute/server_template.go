@@ -110,6 +110,9 @@ func (o *order) flavor() (*cluster.Flavor, error) {
 	if base, ok := o.View.Flavor(saved.BaseID()); !o.Caller.Sees(o.template.Owner) || ok && (!o.seesFlavor(base) || base.Disabled) {
 		return o.usableFlavor(string(saved.ID))
 	}
+	if !o.Caller.Admin() {
+		return saved, restore.CheckSavedSize(o.View, saved)
+	}
 	return saved, nil
 }
 
@@ -133,7 +136,7 @@ func (o *order) takeTemplateHardware() error {
 		}
 		b.Properties = properties
 	}
-	if o.Caller.Sees(o.template.Owner) {
+	if o.Caller.Admin() {
 		b.GrantedCPUFlags = saved.GrantedCPUFlags
 	}
 	return cluster.CheckImageProperties(b.Properties)

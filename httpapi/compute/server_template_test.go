@@ -1,6 +1,7 @@
 package compute_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -71,6 +72,10 @@ func TestTemplate_OutlastsAMoveOfItsServer(t *testing.T) {
 	l.Must(report)
 	l.carryOn(id, nil)
 
+	other, _ := l.Local().Project(l.Projs["other"])
+	if notes := strings.Join(l.Local().TransferNotes(l.instance(id), other), " "); !strings.Contains(notes, "The template base stays in project demo") {
+		t.Errorf("the notes are %q", notes)
+	}
 	l.Must(&cluster.TransferInstance{ID: id, Project: l.Projs["other"]})
 	if v, _ := l.Local().Volume(volume); v.Project != l.Projs["other"] {
 		t.Errorf("the volume is in project %s", v.Project)

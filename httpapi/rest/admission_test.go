@@ -299,3 +299,30 @@ func TestAdmission_SlowRequestsTakeNoWriteSlots(t *testing.T) {
 		}
 	})
 }
+
+// One client has many long computations waiting. Another's waits for one step of them, and holds no
+// slot of its own class meanwhile.
+func TestTakeTurn_IsFair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const step = 100 * time.Millisecond
+		h, _ := crowded("compute", rest.NovaErrors, 32, func(w http.ResponseWriter, r *http.Request) {
+			if err := rest.TakeTurn(r, func() error { time.Sleep(step); return nil }); err != nil {
+				rest.NovaErrors.Fail(w, r, err)
+			}
+		})
+		var wg sync.WaitGroup
+		for range 60 {
+			wg.Go(func() {
+				if w := ask(h, "192.0.2.1:1000", httptest.NewRequest(http.MethodPost, "/x", nil)); w.Code != http.StatusOK {
+					t.Errorf("the busy client gets %d", w.Code)
+				}
+			})
+		}
+		time.Sleep(step * 25 / 2)
+		start := time.Now()
+		if w := ask(h, "192.0.2.2:1000", httptest.NewRequest(http.MethodPost, "/x", nil)); w.Code != http.StatusOK || time.Since(start) > 3*step {
+			t.Errorf("the other client gets %d after %v", w.Code, time.Since(start))
+		}
+		wg.Wait()
+	})
+}

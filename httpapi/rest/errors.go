@@ -31,7 +31,10 @@ const unauthorized = "The request you have made requires authentication."
 // fail does what all shapes share: it decides, logs faults of ours and sets the headers.
 func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[cluster.Code]int) failure {
 	f := explain(err, overrides)
-	exchangeOf(r).audit.message = f.message
+	x := exchangeOf(r)
+	if x.audit.message = f.message; x.caller != nil {
+		f.message = MessageFor(x.view, x.caller.Admin(), f.message)
+	}
 	if f.status >= http.StatusInternalServerError && f.status != http.StatusNotImplemented && f.code != cluster.Unavailable {
 		Log(r).Error("request failed", "method", r.Method, "path", loggedPath(r), "err", err)
 	}

@@ -1,6 +1,10 @@
 package rest
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/kilonova/kilonova/httpapi/rest/admission"
+)
 
 // WaitOutside runs a call to a service outside the cluster, which may be slow. The request's
 // admission slot serves others meanwhile, so the caller must limit how many such calls wait. What
@@ -13,6 +17,29 @@ func WaitOutside(r *http.Request, call func() error) error {
 	}
 	x.slot.Aside()
 	if err := call(); err != nil {
+		return err
+	}
+	return x.reacquireSlot(r.Context())
+}
+
+// TakeTurn runs one step of a request that only computes. A node runs one such step at a time, and
+// projects take turns. The request's own admission slot serves others meanwhile.
+func TakeTurn(r *http.Request, step func() error) error {
+	x := exchangeOf(r)
+	if x.slot == nil {
+		return step()
+	}
+	x.slot.Aside()
+	turn, err := x.admission.control.Enter(r.Context(), admission.CPU, x.admission.client(r))
+	if err != nil {
+		x.shed = true
+		return rejection(err)
+	}
+	func() {
+		defer turn.Leave()
+		err = step()
+	}()
+	if err != nil {
 		return err
 	}
 	return x.reacquireSlot(r.Context())

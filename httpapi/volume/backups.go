@@ -52,7 +52,8 @@ func (c *call) summarizeBackup(b *cluster.Backup) map[string]any {
 func (c *call) renderBackup(b *cluster.Backup) map[string]any {
 	out := map[string]any{
 		"id": b.ID, "name": orNull(b.Name), "links": c.links("/backups/" + string(b.ID)), "description": orNull(b.Description),
-		"status": b.Status, "fail_reason": orNull(b.Fault), "size": b.SizeGiB, "object_count": len(b.Stored.Disks),
+		"status": b.Status, "fail_reason": orNull(rest.MessageFor(c.View, c.Caller.Admin(), b.Fault)),
+		"size": b.SizeGiB, "object_count": len(b.Stored.Disks),
 		"volume_id": b.Source.ID, "snapshot_id": orNull(string(b.Source.Snapshot)),
 		"container": orNull(b.Cinder.Container), "availability_zone": orNull(b.Cinder.Zone),
 		"is_incremental": b.Cinder.Parent != "", "has_dependent_backups": c.View.HasDependentBackups(b.ID),

@@ -48,7 +48,8 @@ func (c *call) shown(m message) bool { return m.text != "" && !c.View.VolumeNote
 
 func (c *call) renderMessage(m message) map[string]any {
 	return map[string]any{
-		"id": m.id, "event_id": "VOLUME_" + m.kind + unknownEvent, "message_level": "ERROR", "user_message": m.text, "resource_type": m.kind, "resource_uuid": m.id,
+		"id": m.id, "event_id": "VOLUME_" + m.kind + unknownEvent, "message_level": "ERROR", "user_message": rest.MessageFor(c.View, c.Caller.Admin(), m.text),
+		"resource_type": m.kind, "resource_uuid": m.id,
 		"created_at": stamp(m.at()), "guaranteed_until": stamp(m.at().Add(messageLife)),
 		"request_id": orNull(c.View.VolumeNote(m.id).Request), "links": c.links("/messages/" + m.id),
 	}

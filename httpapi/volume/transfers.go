@@ -195,6 +195,10 @@ func (c *call) acceptTransfer() error {
 		if subtle.ConstantTimeCompare(sum[:], v.Transfer.Key[:]) != 1 {
 			return bad("Invalid auth key: Attempt to transfer %s with invalid auth key.", id)
 		}
+		if t, ok := c.View.VolumeType(v.Type); ok && !c.sees(t) && v.Project != c.Caller.ProjectID() {
+			return cluster.Errorf(cluster.Forbidden, "The project cannot use the type of volume %s. Its owner must retype it, "+
+				"or an administrator must give the project access.", v.ID)
+		}
 	}
 	res, err := c.Change(&cluster.AcceptVolume{Transfer: id, Project: c.Caller.ProjectID(), User: c.Caller.User.ID})
 	if err != nil {

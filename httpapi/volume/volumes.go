@@ -216,11 +216,7 @@ func (c *call) image(ref string) (*cluster.Image, error) {
 }
 
 func (c *call) seesImage(i *cluster.Image) bool {
-	if c.Caller.Admin() || i.Owner == c.Caller.ProjectID() || i.Visibility == cluster.Public || i.Visibility == cluster.Community {
-		return true
-	}
-	_, member := i.Members[string(c.Caller.ProjectID())]
-	return member && i.Visibility == cluster.Shared
+	return c.Caller.Admin() || i.OpenTo(c.Caller.ProjectID())
 }
 
 type updateBody struct {

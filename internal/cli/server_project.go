@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -72,13 +73,17 @@ func newServerMoveProjectCommand(f *cloudFlags) *cobra.Command {
 			var answer struct{ Transfer clusterapi.Transfer }
 			method, path, body := http.MethodPost, "/transfer", any(attributes{"transfer": clusterapi.NewTransfer{Project: args[1], Network: network}})
 			if dryRun {
-				method, path, body = http.MethodGet, path+"?project="+url.QueryEscape(args[1]), nil
+				method, path, body = http.MethodGet, path+"?"+url.Values{"project": {args[1]}, "network": {network}}.Encode(), nil
 			}
 			if err := c.callOnServer(cmd.Context(), args[0], method, path, body, &answer); err != nil {
 				return doing("move server "+args[0], err)
 			}
+			var refusal error
+			if answer.Transfer.Refusal != "" {
+				refusal = errors.New(answer.Transfer.Refusal)
+			}
 			if c.out.json {
-				return printJSON(c.out.to, answer.Transfer)
+				return errors.Join(printJSON(c.out.to, answer.Transfer), refusal)
 			}
 			if !dryRun {
 				printLine(c.out.to, "Moved server %s to project %s.", args[0], answer.Transfer.Project.Name)
@@ -86,12 +91,12 @@ func newServerMoveProjectCommand(f *cloudFlags) *cobra.Command {
 			for _, note := range answer.Transfer.Notes {
 				printLine(c.out.to, "%s", note)
 			}
-			return nil
+			return refusal
 		})
-	cmd.Long = `Moves a server with its volumes, snapshots and backups. It keeps running. If the project lacks the quota or
-cannot use the server's network, nothing changes.`
+	cmd.Long = `Moves a server with its volumes, snapshots and backups. It keeps running, and loses its key pair and user data.
+If the project lacks the quota, or cannot use the server's flavor, images, pools or networks, nothing changes.`
 	cmd.Flags().StringVar(&network, "network", "", "network for the NICs whose own the project cannot use")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would change; quotas are not checked")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would change, and fail if the move would")
 	return cmd
 }
 

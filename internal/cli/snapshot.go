@@ -133,6 +133,9 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 	if err := l.call(cmd.Context(), http.MethodPost, serverSnapshotResource.path()+"/"+n.ID+"/"+action, body, &res); err != nil {
 		return err
 	}
+	if res.Restore.Warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", res.Restore.Warning)
+	}
 	if err := w.whileSnapshot(cmd, l, &n, "restoring"); err != nil {
 		return err
 	}
@@ -145,9 +148,11 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 }
 
 func newServerCloneCommand() *cobra.Command {
-	var name, pool string
+	var name string
+	var clone clusterapi.NewClone
 	cmd := clusterCommand("clone SERVER NEW", "Create a server from a copy of another", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clusterapi.NewClone{Name: args[1], Pool: pool}}
+		clone.Name = args[1]
+		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clone}
 		if name != "" {
 			n, err := l.findServerSnapshot(ctx, args[0], name)
 			if err != nil {
@@ -169,7 +174,9 @@ func newServerCloneCommand() *cobra.Command {
 		}
 		return err
 	})
-	cmd.Flags().StringVar(&pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
+	cmd.Flags().StringVar(&clone.Pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
+	cmd.Flags().StringVar(&clone.Flavor, "flavor", "", "flavor of the clone (default: that of the original)")
+	cmd.Flags().StringArrayVar(&clone.Networks, "network", nil, "network of the clone; repeat it for each NIC (default: those of the original)")
 	cmd.Flags().StringVar(&name, "from-snapshot", "", "clone this snapshot of the server (default: a temporary one that is taken now)")
 	return cmd
 }

@@ -52,7 +52,12 @@ func (c *Chooser) Prepare(op cluster.Op) (release func()) {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	view := c.refresh()
+	requests, decisions := c.choose(c.refresh(), create)
+	return c.releaser(requests, decisions)
+}
+
+// choose fills in the nodes of a create, and holds their capacity.
+func (c *Chooser) choose(view *cluster.View, create *cluster.CreateInstances) ([]placement.Request, []placement.Decision) {
 	requests := placement.ForCommand(view, create)
 	decisions := c.decide(requests)
 	c.withinReserve(view, requests, decisions, (&cluster.Instance{Spec: create.Spec}).HA())
@@ -61,12 +66,19 @@ func (c *Chooser) Prepare(op cluster.Op) (release func()) {
 		create.Items[i].Node, create.Items[i].Explanation = d.Node, &e
 	}
 	placeEnoughOrNone(create)
-	return c.releaser(requests, decisions)
+	return requests, decisions
 }
 
-// DryRun is Prepare on a view that need not be the cluster's. It takes no capacity from real requests.
+// DryRun is Prepare on the view of a fork. The index follows the fork and returns under one lock, so a
+// dry run costs only what differs, and takes no capacity from real requests.
 func (c *Chooser) DryRun(view *cluster.View, op *cluster.CreateInstances) {
-	NewChooser(0, func() *cluster.View { return view }, c.hints, nil).Prepare(op)
+	c.hint()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	count := c.count
+	c.count = func(cluster.NodeID) {}
+	c.release(c.choose(c.follow(view), op))
+	c.count = count
 }
 
 // placeEnoughOrNone takes back the nodes of a create that has found fewer than its least. Each instance is told why the first without one has none.
@@ -144,28 +156,35 @@ func (c *Chooser) releaser(requests []placement.Request, decisions []placement.D
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		view := c.refresh() // the state counts what was applied before the claim goes
-		c.reserve.follow(view)
-		for i, d := range decisions {
-			if d.Node != "" {
-				c.index.ReleaseRequest(d.Node, &requests[i])
-				c.reserve.settle(view, d.Node, requests[i].Instance)
-			}
+		c.release(requests, decisions)
+	}
+}
+
+func (c *Chooser) release(requests []placement.Request, decisions []placement.Decision) {
+	view := c.refresh() // the state counts what was applied before the claim goes
+	c.reserve.follow(view)
+	for i, d := range decisions {
+		if d.Node != "" {
+			c.index.ReleaseRequest(d.Node, &requests[i])
+			c.reserve.settle(view, d.Node, requests[i].Instance)
 		}
 	}
 }
 
 // refresh brings the index to the latest view and returns it. It looks at the nodes that changed since the last one; at all of them only
 // when the view does not remember that far back.
-func (c *Chooser) refresh() *cluster.View {
-	view, last := c.view(), c.seen
+func (c *Chooser) refresh() *cluster.View { return c.follow(c.view()) }
+
+// follow is refresh for any view.
+func (c *Chooser) follow(view *cluster.View) *cluster.View {
+	last := c.seen
 	if last == view {
 		return view
 	}
 	c.seen = view
 	c.index.SetWeights(weights(view))
 	if last != nil {
-		if changed, ok := view.NodesChanged(last.Index()); ok {
+		if changed, ok := view.NodesDiffering(last); ok {
 			for id := range changed {
 				c.bring(view, id)
 			}

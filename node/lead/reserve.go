@@ -83,8 +83,8 @@ func (r *reserve) follow(view *cluster.View) {
 	}
 	known := r.seen != nil
 	if known {
-		instances, ok := view.InstancesChanged(r.seen.Index())
-		nodes, okay := view.NodesChanged(r.seen.Index())
+		instances, ok := view.InstancesDiffering(r.seen)
+		nodes, okay := view.NodesDiffering(r.seen)
 		if known = ok && okay; known {
 			for id := range instances {
 				r.look(view, id)

@@ -202,3 +202,36 @@ func BenchmarkReserve(b *testing.B) {
 		})
 	}
 }
+
+// Dry runs fill a fork until the reserve stops them, as real servers would. They leave the capacity and
+// the reserve of the real cluster as they were.
+func TestDryRun_LeavesTheChooserAsItWas(t *testing.T) {
+	s, c := reserving(t, 3, 1)
+	boots(t, s, c, "before", 4, true)
+	fork, tried := s.View().Fork(), 0
+	for ; ; tried++ {
+		id := fmt.Sprint("tried-", tried)
+		op := one(cluster.InstanceID(id), cluster.Scheduling{})
+		op.Spec = cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 4, MemoryMiB: 64}, Boot: cluster.BootSource{Volume: true},
+			Metadata: map[string]string{cluster.KeyHA: "true"}}
+		op.Items[0].Volumes = []cluster.NewVolume{{
+			New:        &cluster.Volume{ID: cluster.VolumeID(id), Project: "p", User: "u", SizeGiB: 1, Type: "shared"},
+			Attachment: cluster.Attachment{ID: cluster.AttachmentID(id), Boot: true},
+		}}
+		if c.DryRun(fork.View(), op); op.Items[0].Node == "" {
+			break
+		}
+		if err := fork.Try(op); err != nil {
+			t.Fatal(err)
+		}
+	}
+	placed := 0
+	for ; ; placed++ {
+		if node, _ := boots(t, s, c, fmt.Sprint("real-", placed), 4, true); node == "" {
+			break
+		}
+	}
+	if tried != 3 || placed != 3 {
+		t.Errorf("%d servers fit in the dry run and %d afterwards, want 3", tried, placed)
+	}
+}

@@ -93,6 +93,7 @@ suite("people", { size: 1 }, async (it, { cluster, browser, data }) => {
     await api("POST", "/network/v2.0/networks", { network });
     await api("PUT", `/compute/v2.1/os-quota-sets/${lab.id}`, { quota_set: { cores: 1 } });
     await user.select("New network", "bench");
+    await page.getByText("quota for cores is 1 and must be 2").waitFor();
     await refused(page, /quota for cores is 1 and must be 2/);
     await api("DELETE", `/compute/v2.1/os-quota-sets/${lab.id}`);
     assert.deepEqual((await showServer(api, web2.id)).addresses, web2.addresses);

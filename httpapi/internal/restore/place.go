@@ -15,6 +15,9 @@ func (p *Planner) InPlaceOf(id cluster.InstanceID, changes ServerChanges) (op *c
 	if exists && lost.Project != p.Project || !exists && id != "" {
 		return nil, nil, cluster.Errorf(cluster.NotFound, "Server %.64s could not be found in the backup's project.", op.Lost)
 	}
+	if exists && lost.Wanted != cluster.WantDeleted {
+		changes.lost = lost
+	}
 	if exists && len(lost.Ports) > 0 {
 		changes.Name = cmp.Or(changes.Name, lost.Spec.Name)
 		for _, id := range lost.Ports {

@@ -11,7 +11,7 @@ func (p *Planner) typeInPool(name string, saved *cluster.SavedVolume, asked stri
 	}
 	find := func(ref string) (*cluster.VolumeType, bool) {
 		t, ok := p.View.VolumeType(ref)
-		return t, ok && ref != "" && t.Backend() == pool && t.Trouble() == "" && (p.Admin || t.OpenTo(p.Project))
+		return t, ok && ref != "" && t.Backend() == pool && t.Trouble() == "" && p.mayUse(t, asked != "" || p.Pool != "")
 	}
 	if t, ok := find(asked); ok {
 		return t, nil

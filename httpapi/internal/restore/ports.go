@@ -31,7 +31,7 @@ func (p *Planner) ports(saved []cluster.SavedPort, changes *ServerChanges) ([]cl
 	for i, nic := range nics {
 		was := &cluster.SavedPort{PortSecurity: true, SecurityGroups: []cluster.SavedReference{{Name: cluster.DefaultGroup}}}
 		if i < len(saved) {
-			was = &saved[i]
+			was = p.followNIC(&saved[i], nic)
 		}
 		port, err := p.port(nic, was, changes.SecurityGroups)
 		if err != nil {
@@ -41,6 +41,21 @@ func (p *Planner) ports(saved []cluster.SavedPort, changes *ServerChanges) ([]cl
 		ports = append(ports, port)
 	}
 	return ports, nil
+}
+
+// followNIC returns a saved port as it is now if its server has left a network that the project can no
+// longer use, and otherwise as it was.
+func (p *Planner) followNIC(was *cluster.SavedPort, asked NIC) *cluster.SavedPort {
+	n, exists := p.View.Network(cluster.NetworkID(was.Network.ID))
+	if p.Backup.Saved == nil || asked != (NIC{}) || exists && p.View.MayUseNetwork(p.Project, n) {
+		return was
+	}
+	if in, ok := p.View.Instance(cluster.InstanceID(p.Backup.Source.ID)); ok && in.Project == p.Project {
+		if now, ok := p.View.DescribeNIC(in, was.MAC); ok {
+			return &now
+		}
+	}
+	return was
 }
 
 func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluster.NewPort, error) {
@@ -64,7 +79,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 		PortSecurity: n.PortSecurity, Down: was.Down, DHCPOptions: was.DHCPOptions, QoSPolicy: p.qosPolicy(was),
 	}
 	// Only a network's owner may choose addresses. Others get back what they had on that network.
-	owns := p.Admin || n.Project == p.Project
+	owns := p.privileged() || n.Project == p.Project
 	if !p.Clone && was.MAC != "" && (owns || string(n.ID) == was.Network.ID) {
 		if !p.View.MACInUse(n.ID, was.MAC) {
 			port.MAC = was.MAC
@@ -72,7 +87,7 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 		port.FixedIPs = p.addresses(n, was.Addresses, owns)
 	}
 	if owns && was.MAC != "" && (nic.Network == "" || string(n.ID) == was.Network.ID) {
-		port.PortSecurity, port.AddressPairs = was.PortSecurity || n.EnforcesPortSecurity() && !p.Admin, was.AddressPairs
+		port.PortSecurity, port.AddressPairs = was.PortSecurity || n.EnforcesPortSecurity() && !p.privileged(), was.AddressPairs
 	}
 	return cluster.NewPort{New: port}, p.chooseGroups(port, was, groups)
 }

@@ -26,6 +26,20 @@ type Planner struct {
 	Admin   bool
 	Clone   bool   // the saved server still exists, and keeps its ports, MACs and addresses
 	Pool    string // of the new volumes and of a new server's root disk; empty: each stays in its pool
+
+	// NewOwner means that the backup is another existing project's. Whatever the administrator does
+	// not name is then checked as if a member of Project had asked.
+	NewOwner bool
+
+	dropped []string // see Warning
+}
+
+// privileged reports whether the restore may keep saved things that no member could ask for.
+func (p *Planner) privileged() bool { return p.Admin && !p.NewOwner }
+
+// mayUse reports whether a new volume may have a type. asked is true if the request names it or its pool.
+func (p *Planner) mayUse(t *cluster.VolumeType, asked bool) bool {
+	return p.privileged() || p.Admin && asked || t.OpenTo(p.Project)
 }
 
 func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }
@@ -86,7 +100,7 @@ func (p *Planner) volumeType(saved *cluster.SavedVolume, asked string) (*cluster
 	for _, name := range names {
 		t, ok := p.View.VolumeType(name)
 		// Data that was encrypted is stored in the clear only on request.
-		if ok && name != "" && (p.Admin || t.OpenTo(p.Project)) && (asked != "" || t.Trouble() == "" && (t.Encrypted() || !saved.Traits.Encrypted)) {
+		if ok && name != "" && p.mayUse(t, asked != "") && (asked != "" || t.Trouble() == "" && (t.Encrypted() || !saved.Traits.Encrypted)) {
 			return t, nil
 		}
 	}

@@ -22,6 +22,7 @@ type ServerChanges struct {
 	SecurityGroups []string
 
 	ports []cluster.NewPort // those of a lost server, in place of the saved ones
+	lost  *cluster.Instance // whose place the new server takes; nil: there is none
 }
 
 // ToNewServer returns the command that restores the backup of a server as a new one.
@@ -42,7 +43,10 @@ func (p *Planner) ToNewServer(changes ServerChanges) (*cluster.RestoreServerBack
 	if err := p.chooseFlavor(spec, changes.Flavor); err != nil {
 		return nil, err
 	}
-	var err error
+	err := p.dropPrivileges(op, &changes)
+	if err != nil {
+		return nil, err
+	}
 	if server.Ports, err = p.ports(saved.Ports, &changes); err != nil {
 		return nil, err
 	}
@@ -88,7 +92,7 @@ func (p *Planner) attachedVolume(saved *cluster.SavedVolume, typeName string) (c
 // chooseFlavor replaces the saved flavor if another is asked for. A saved one that was deleted stays
 // usable, but not one that the project may no longer use.
 func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
-	usable := func(f *cluster.Flavor) bool { return p.Admin || !f.Private || slices.Contains(f.Access, p.Project) }
+	usable := func(f *cluster.Flavor) bool { return p.privileged() || p.Admin && asked != "" || f.OpenTo(p.Project) }
 	if asked != "" {
 		f, ok := p.View.Flavor(cluster.FlavorID(asked))
 		if !ok {
@@ -102,7 +106,7 @@ func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
 		}
 		spec.Flavor = *f.Clone()
 	} else if f, ok := p.View.Flavor(spec.Flavor.BaseID()); ok && !usable(f) {
-		return cluster.Errorf(cluster.Forbidden, "The project may no longer use the flavor %s. Give the restore another flavor.", spec.Flavor.Name)
+		return cluster.Errorf(cluster.Forbidden, "The project may not use the flavor %s. Name another flavor.", spec.Flavor.Name)
 	}
 	if spec.Flavor.DiskGiB == 0 && !spec.Boot.Volume && !p.Admin {
 		return cluster.Errorf(cluster.Forbidden, "Only volume-backed servers are allowed for flavors with zero disk.")

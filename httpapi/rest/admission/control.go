@@ -17,7 +17,8 @@ const (
 	Login              // has a password hashed, maybe
 	Bytes              // sends or takes the bytes of an image or a disk, for as long as that takes
 	Probe              // health and metrics
-	Slow               // waits for a guest, another host or an outside service, or computes for seconds
+	Slow               // waits for a guest, another host or an outside service, or for turns of the class CPU
+	CPU                // one step of a request that only computes
 	classes
 
 	// tunable is the number of classes whose limits New takes. It is part of the released API.
@@ -27,9 +28,13 @@ const (
 // slowLimits are the limits of the class Slow. Its times say nothing about the node's load.
 var slowLimits = Limits{Least: 96, Most: 96, Waiting: 512, Reserve: 16}
 
+// cpuLimits give such steps one core. A lane waits for one step of each other lane, so a long queue
+// is no overload for it.
+var cpuLimits = Limits{Least: 1, Most: 1, Waiting: 256, patience: 20 * time.Second}
+
 // String is the class's name, as metrics have it.
 func (c Class) String() string {
-	return [...]string{"read", "write", "local", "login", "bytes", "probe", "slow"}[c]
+	return [...]string{"read", "write", "local", "login", "bytes", "probe", "slow", "cpu"}[c]
 }
 
 // Limits are what a class may take of a node.
@@ -38,6 +43,8 @@ type Limits struct {
 	Target      time.Duration // that most requests should take; 0: any, and there are always Most slots
 	Waiting     int           // how many may wait in all; half of them in one lane
 	Reserve     int           // slots for administrators alone
+
+	patience time.Duration // how long a request may wait; 0: that depends on the load
 }
 
 // Defaults are the limits of a node. A write takes as long as an entry of the log takes to be agreed upon, which hundreds share;
@@ -71,7 +78,7 @@ type Control struct{ pools [classes]*pool }
 // New makes a Control with these limits.
 func New(limits [tunable]Limits) *Control {
 	c := &Control{}
-	for i, l := range append(limits[:], slowLimits) {
+	for i, l := range append(limits[:], slowLimits, cpuLimits) {
 		c.pools[i] = newPool(l)
 	}
 	return c

@@ -121,7 +121,9 @@ func (h *pool) join(s *Slot) (*ticket, error) {
 		h.stood = now
 	}
 	t := &ticket{slot: s, since: now, until: now.Add(burstTimeout), done: make(chan struct{})}
-	if now.Sub(h.stood) > overloadAfter {
+	if h.limits.patience != 0 {
+		t.until = now.Add(h.limits.patience)
+	} else if now.Sub(h.stood) > overloadAfter {
 		t.until = now.Add(overloadTimeout)
 	}
 	if len(l.queue) == 0 {

@@ -9,30 +9,46 @@ import { nameOf, printable } from "../../format";
 import { byName, qualifiedName, useDomains, type Entry } from "../identity/directory";
 import type { Server } from "./server";
 
-function Effects({ transfer }: { transfer: Schemas["Transfer"] }) {
-  const { project, notes, networks, lost_networks: lost } = transfer;
+type Transfer = Schemas["Transfer"];
+
+function NetworkChoice({ transfer, onChoose }: { transfer: Transfer; onChoose: (id: string) => void }) {
+  const { project, networks, lost_networks: lost } = transfer;
+  if (lost.length === 0) return null;
   return (
     <>
-      {lost.length > 0 && (
-        <Notice tone="warn">
-          {nameOf(project)} cannot use the network {lost.map(nameOf).join(" or ")}. To keep the address, share
-          the network with the project first.
-          {networks.length === 0 && " The project has no other network."}
-        </Notice>
-      )}
-      {lost.length > 0 && networks.length > 0 && (
+      <Notice tone="warn">
+        {nameOf(project)} cannot use the network {lost.map(nameOf).join(" or ")}. To keep the address, share
+        the network with the project first.
+        {networks.length === 0 && " The project has no other network."}
+      </Notice>
+      {networks.length > 0 && (
         <SelectField
           label="New network"
           name="network"
           required
+          onChange={({ target }) => onChoose(target.value)}
           options={[
             { value: "", label: "Choose a network" },
             ...byName(networks).map((network) => ({ value: network.id, label: nameOf(network) })),
           ]}
         />
       )}
+    </>
+  );
+}
+
+function Effects({ path, transfer }: { path: string; transfer: Transfer }) {
+  const [network, setNetwork] = useState("");
+  const onNetwork = useGet<{ transfer: Transfer }>(
+    !!network && withQuery(path, { project: transfer.project.id, network }),
+  );
+  const refusal = (transfer.lost_networks.length > 0 ? onNetwork.data?.transfer : transfer)?.refusal;
+  return (
+    <>
+      <NetworkChoice transfer={transfer} onChoose={setNetwork} />
+      {refusal && <Notice tone="warn">{printable(refusal)}</Notice>}
       <ul>
-        {notes.map((note) => (
+        {transfer.notes.map((note) => (
           <li key={note}>{printable(note)}</li>
         ))}
       </ul>
@@ -45,7 +61,7 @@ export function ProjectDialog({ server }: { server: Server }) {
   const [project, setProject] = useState("");
   const projects = useList<Entry>(`${identity}/projects`, "projects", { every: poll.slow });
   const domains = useDomains();
-  const preview = useGet<{ transfer: Schemas["Transfer"] }>(!!project && withQuery(path, { project }));
+  const preview = useGet<{ transfer: Transfer }>(!!project && withQuery(path, { project }));
   return (
     <FormDialog
       title={`Move to project: ${nameOf(server)}`}
@@ -71,7 +87,7 @@ export function ProjectDialog({ server }: { server: Server }) {
           />
         )}
       </Loaded>
-      {project && <Loaded query={preview}>{(data) => <Effects key={project} {...data} />}</Loaded>}
+      {project && <Loaded query={preview}>{(data) => <Effects key={project} path={path} {...data} />}</Loaded>}
     </FormDialog>
   );
 }

@@ -30,8 +30,10 @@ export async function takeSnapshot(server: string, name: string, description?: s
 /** Starts a new server from a snapshot, and returns its ID. */
 export async function cloneSnapshot(snapshot: string, name: string, pool?: string): Promise<string> {
   const url = `${serverSnapshotsUrl}/${snapshot}/clone`;
-  return (await api.post<{ restore: { server_id: string } }>(url, { clone: { name, pool } })).restore
-    .server_id;
+  const body = { clone: { name, pool } };
+  const { restore } = await api.post<{ restore: { server_id: string; warning?: string } }>(url, body);
+  if (restore.warning) toast(restore.warning, "bad");
+  return restore.server_id;
 }
 
 /**

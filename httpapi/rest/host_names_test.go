@@ -1,0 +1,23 @@
+package rest_test
+
+import (
+	"testing"
+
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/rest/resttest"
+)
+
+func TestMessageFor_HidesHostsFromMembers(t *testing.T) {
+	view := resttest.NewCloud(t).Local()
+	for message, want := range map[string]string{
+		"The node node-1 has only 2 of the 9 GiB":                 "The host has only 2 of the 9 GiB",
+		"The pool vip is not available on node node-1.":           "The pool vip is not available on a host.",
+		"No valid host was found. node-1 is full, node-1 is down": "No valid host was found. One host is full, one host is down",
+		"It failed: the node node-1 is down":                      "It failed: a host is down",
+		"Server node-1 is on node node-10":                        "Server node-1 is on node node-10",
+	} {
+		if got := rest.MessageFor(view, false, message); got != want || rest.MessageFor(view, true, message) != message {
+			t.Errorf("a member reads %q, want %q", got, want)
+		}
+	}
+}
