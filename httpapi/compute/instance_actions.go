@@ -3,6 +3,7 @@ package compute
 import (
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -54,9 +55,7 @@ func (c *call) pageOfActions(all []*cluster.Action) (page []*cluster.Action, nex
 	if err := c.readTimes(&q, c.R.URL.Query()); err != nil {
 		return nil, "", err
 	}
-	all = slices.DeleteFunc(all, func(a *cluster.Action) bool {
-		return q.changed && a.Updated < q.since || q.until && a.Updated > q.before
-	})
+	all = slices.DeleteFunc(all, func(a *cluster.Action) bool { return !q.inPeriod(a.Updated, time.Microsecond) })
 	return cutPage(all, wanted, func(a *cluster.Action) string { return a.Request })
 }
 

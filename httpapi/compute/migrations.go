@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/listing"
@@ -27,7 +28,7 @@ type migrationQuery struct {
 }
 
 func (q *migrationQuery) matches(m *cluster.Migration) bool {
-	if q.times.changed && m.Updated < q.times.since || q.times.until && m.Updated > q.times.before {
+	if !q.times.inPeriod(m.Updated, time.Microsecond) {
 		return false
 	}
 	return !slices.ContainsFunc(q.tests, func(test func(*cluster.Migration) bool) bool { return !test(m) })

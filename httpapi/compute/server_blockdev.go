@@ -227,8 +227,11 @@ func (o *order) checkDevice(d *blockDevice) error {
 		if d.Size == 0 {
 			return wrongDevice("Images with destination_type 'volume' need to have a non-zero size specified")
 		}
-		_, _, err := o.bootImage(d.UUID)
-		return err
+		image, _, err := o.bootImage(d.UUID)
+		if err != nil {
+			return err
+		}
+		return o.takeImageVolumeType(d, image)
 	case "blank":
 		if d.Size == 0 {
 			return wrongDevice("Blank volumes (source: 'blank', dest: 'volume') need to have non-zero size")

@@ -31,10 +31,16 @@ type serverQuery struct {
 	changed, until bool // since or before is set
 }
 
+// inPeriod applies changes-since and changes-before to a time that answers show with the given precision.
+// Both bounds include the time that is shown.
+func (q *serverQuery) inPeriod(t cluster.Time, precision time.Duration) bool {
+	return (!q.changed || t >= q.since) && (!q.until || t-t%cluster.Time(precision) <= q.before)
+}
+
 // matches tells whether a server is asked for.
 func (q *serverQuery) matches(in *cluster.Instance) bool {
 	switch {
-	case q.changed && in.Times.Updated < q.since, q.until && in.Times.Updated > q.before:
+	case !q.inPeriod(in.Times.Updated, time.Second):
 		return false
 	case q.deleted != (in.Deleted || in.Status.VM == cluster.VMSoftDeleted && !q.soft) && !q.both:
 		return false

@@ -112,6 +112,25 @@ func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor, volumeType 
 	return nil
 }
 
+// takeImageVolumeType gives a volume the type that its image asks for, unless the request names one. A
+// flavor's type or a root disk's pool also comes first, but must not drop the image's encryption.
+func (o *order) takeImageVolumeType(d *blockDevice, image *cluster.Image) error {
+	if d.Type != "" && !d.flavorRoot {
+		return nil
+	}
+	wanted, err := osapi.ImageVolumeType(o.View, o.Caller, image)
+	if wanted == nil {
+		return err
+	}
+	if d.Type == "" {
+		d.Type = wanted.ID
+	} else if t, _ := o.View.VolumeType(d.Type); wanted.Encrypted() && !t.Encrypted() {
+		return bad("Image %s asks for the encrypted volume type %s, and the flavor or the pool gives the root disk the plain type %s. "+
+			"Boot from a volume instead.", image.ID, wanted.Name, t.Name)
+	}
+	return nil
+}
+
 // flavorRoot returns the volume that a server has as the root disk of its flavor, or nil.
 func flavorRoot(view *cluster.View, in *cluster.Instance) *cluster.Volume {
 	if !in.Spec.Boot.Volume {

@@ -151,6 +151,15 @@ func (a attributes) text(key string, into *string, longest int) error {
 	return rest.CheckText(key, *into, 0, longest)
 }
 
+// checkCommon validates the attributes that mean the same in all resources. As in Neutron, that comes
+// before the policy and before the record is looked up.
+func (a attributes) checkCommon() error {
+	var text string
+	var truth bool
+	return firstError(a.text("name", &text, maxName), a.text("description", &text, maxDescription), a.boolean("shared", &truth),
+		a.boolean("is_default", &truth), a.boolean("enabled", &truth), a.boolean("admin_state_up", &truth))
+}
+
 // scalar returns an attribute as it was written, without quotes.
 func (a attributes) scalar(key string) string {
 	return strings.Trim(string(bytes.TrimSpace(a[key])), `"`)

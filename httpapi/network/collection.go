@@ -215,10 +215,13 @@ func (k *collection[T]) serveCreate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.adminWrites && !c.Admin() {
-		return nil, denied("create_" + k.name)
-	}
 	all, many, err := objects(r, k.name, k.accepted())
+	for _, a := range all {
+		err = cmp.Or(err, a.checkCommon())
+	}
+	if err == nil && k.adminWrites && !c.Admin() {
+		err = denied("create_" + k.name)
+	}
 	if err := cmp.Or(err, k.allowed(v)); err != nil {
 		return nil, err
 	}
@@ -248,7 +251,7 @@ func (k *collection[T]) serveUpdate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(a.readOnly("tenant_id", "project_id"), a.readOnly(k.fixed...)); err != nil {
+	if err := cmp.Or(a.readOnly("tenant_id", "project_id"), a.readOnly(k.fixed...), a.checkCommon()); err != nil {
 		return nil, err
 	}
 	if k.prepare != nil {

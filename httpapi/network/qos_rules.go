@@ -107,6 +107,13 @@ func (q qosRules) save(r *http.Request) (any, error) {
 		return nil, err
 	}
 	added, direction := cluster.QoSRule{ID: rest.NewUUID(), Type: q.kind, Direction: cluster.Egress}, cluster.Egress
+	readNumbers := func(rule *cluster.QoSRule) error {
+		return cmp.Or(readNumber(a, "max_kbps", &rule.MaxKbps), readNumber(a, "max_burst_kbps", &rule.BurstKbits),
+			readNumber(a, "dscp_mark", &rule.DSCP))
+	}
+	if err := readNumbers(&cluster.QoSRule{}); err != nil { // The body is validated before the policy.
+		return nil, err
+	}
 	if a.has("direction") {
 		direction = cluster.Direction(strings.ToLower(a.scalar("direction")))
 	}
@@ -124,8 +131,7 @@ func (q qosRules) save(r *http.Request) (any, error) {
 		if a.has("direction") {
 			rule.Direction = direction
 		}
-		return cmp.Or(readNumber(a, "max_kbps", &rule.MaxKbps), readNumber(a, "max_burst_kbps", &rule.BurstKbits),
-			readNumber(a, "dscp_mark", &rule.DSCP))
+		return readNumbers(rule)
 	})
 	if err != nil {
 		return nil, err

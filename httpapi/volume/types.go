@@ -2,6 +2,7 @@ package volume
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -25,16 +26,30 @@ func (c *call) typeBody(name string) any {
 	if !ok {
 		return nil
 	}
-	return renderType(t)
+	return c.renderType(t)
 }
 
 const isPublic = "os-volume-type-access:is_public"
 
-func renderType(t *cluster.VolumeType) map[string]any {
-	return map[string]any{
-		"id": t.ID, "name": t.Name, "is_public": !t.Private, "description": orNull(t.Description), "extra_specs": orObject(t.Specs),
-		"qos_specs_id": orNull(t.Qos), isPublic: !t.Private,
+func (c *call) renderType(t *cluster.VolumeType) map[string]any {
+	body := map[string]any{
+		"id": t.ID, "name": t.Name, "is_public": !t.Private, "description": orNull(t.Description), "extra_specs": orObject(c.visibleSpecs(t)),
+		isPublic: !t.Private,
 	}
+	if c.Caller.Admin() {
+		body["qos_specs_id"] = orNull(t.Qos)
+	}
+	return body
+}
+
+// publicSpecs are the extra specs that Cinder shows to every user.
+var publicSpecs = []string{cluster.SpecMultiattach, "replication_enabled", "RESKEY:availability_zones"}
+
+// visibleSpecs returns the extra specs of a type that the caller may read and filter by.
+func (c *call) visibleSpecs(t *cluster.VolumeType) map[string]string {
+	specs := maps.Clone(t.Specs)
+	maps.DeleteFunc(specs, func(key, _ string) bool { return !c.Caller.Admin() && !slices.Contains(publicSpecs, key) })
+	return specs
 }
 
 // without leaves out members that a reply of Cinder's does not have.
@@ -55,8 +70,8 @@ func (c *call) listTypes() error {
 	for i, t := range types {
 		if c.sees(t) && listed(t.Private) {
 			newestFirst := cluster.Time(len(types) - i) // keeps this order unless the query has another
-			items = append(items, item{id: t.ID, born: newestFirst, updated: t.Updated, show: func() any { return renderType(t) },
-				values: map[string]string{"id": t.ID, "name": t.Name}, maps: map[string]map[string]string{"extra_specs": t.Specs}})
+			items = append(items, item{id: t.ID, born: newestFirst, updated: t.Updated, show: func() any { return c.renderType(t) },
+				values: map[string]string{"id": t.ID, "name": t.Name}, maps: map[string]map[string]string{"extra_specs": c.visibleSpecs(t)}})
 		}
 	}
 	return c.list("volume_types", items)
@@ -92,7 +107,7 @@ func (c *call) showType() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, map[string]any{"volume_type": renderType(t)})
+	return c.reply(http.StatusOK, map[string]any{"volume_type": c.renderType(t)})
 }
 
 func (c *call) showSpecs() error {
@@ -100,7 +115,7 @@ func (c *call) showSpecs() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, map[string]any{"extra_specs": orObject(t.Specs)})
+	return c.reply(http.StatusOK, map[string]any{"extra_specs": orObject(c.visibleSpecs(t))})
 }
 
 func (c *call) showSpec() error {
@@ -109,7 +124,7 @@ func (c *call) showSpec() error {
 		return err
 	}
 	key := c.Param("key")
-	value, ok := t.Specs[key]
+	value, ok := c.visibleSpecs(t)[key]
 	if !ok {
 		return noSpec(t, key)
 	}

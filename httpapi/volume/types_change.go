@@ -57,7 +57,7 @@ func (c *call) createType() error {
 	if !ok {
 		return missing("Volume type", res.IDs[0])
 	}
-	return c.reply(http.StatusOK, map[string]any{"volume_type": without(renderType(made), "qos_specs_id")})
+	return c.reply(http.StatusOK, map[string]any{"volume_type": without(c.renderType(made), "qos_specs_id")})
 }
 
 // changeType changes the type of the path, and gives it as it is then.
@@ -112,7 +112,7 @@ func (c *call) updateType() error {
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, map[string]any{"volume_type": without(renderType(t), "qos_specs_id", isPublic)})
+	return c.reply(http.StatusOK, map[string]any{"volume_type": without(c.renderType(t), "qos_specs_id", isPublic)})
 }
 
 func (c *call) deleteType() error {

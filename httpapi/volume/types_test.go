@@ -26,7 +26,7 @@ func TestTypes_AreMadeChangedAndDeleted(t *testing.T) {
 		t.Errorf("encryption %v", e)
 	}
 	s.get(400, "admin", "POST /types/ID/encryption", `{"encryption": {"provider": "luks"}}`)
-	if got := s.get(200, "demo", "GET /types/ID/encryption/cipher", "")["cipher"]; got != "aes-xts-plain64" {
+	if got := s.get(200, "admin", "GET /types/ID/encryption/cipher", "")["cipher"]; got != "aes-xts-plain64" {
 		t.Errorf("cipher %v", got)
 	}
 	v := s.get(202, "demo", "POST /volumes", `{"volume": {"size": 1, "volume_type": "gold"}}`)["volume"].(map[string]any)
@@ -91,7 +91,7 @@ func TestTypes_ExtraSpecsComeAndGo(t *testing.T) {
 	s.newType(`"name": "gold"`)
 	s.get(200, "admin", "POST /types/ID/extra_specs", `{"extra_specs": {"a": "b", "c": "d"}}`)
 	s.get(200, "admin", "PUT /types/ID/extra_specs/a", `{"a": "x"}`)
-	if got := s.get(200, "demo", "GET /types/ID/extra_specs", "")["extra_specs"].(map[string]any); len(got) != 2 || got["a"] != "x" {
+	if got := s.get(200, "admin", "GET /types/ID/extra_specs", "")["extra_specs"].(map[string]any); len(got) != 2 || got["a"] != "x" {
 		t.Errorf("specs %v", got)
 	}
 	if res := s.ask("admin", "DELETE /types/ID/extra_specs/a", ""); res.StatusCode != 202 {

@@ -118,6 +118,16 @@ func (c *call) ordered(body *createBody) (*cluster.Volume, error) {
 	if v.SizeGiB == 0 {
 		return nil, bad("Invalid input for field/attribute volume. Value: {}. 'size' is a required property")
 	}
+	if orEmpty(w.Type) == "" && v.Source != nil && v.Source.Image != "" {
+		image, _ := c.View.Image(v.Source.Image)
+		t, err := osapi.ImageVolumeType(c.View, c.Caller, image)
+		if err != nil {
+			return nil, err
+		}
+		if t != nil {
+			standard = t.ID
+		}
+	}
 	return v, c.typed(v, cmp.Or(orEmpty(w.Type), standard, c.View.DefaultVolumeTypeOf(v.Project)))
 }
 
