@@ -31,6 +31,9 @@ const (
 // ActionEventsDropped is the action of the notice that View.Events yields for dropped events.
 const ActionEventsDropped = "events.dropped"
 
+// ActionLogin is the action of a login. A successful one needs EventChangeCommands.
+const ActionLogin = "user.login"
+
 // LogEvent is one entry of the event log: a request, or something that the cluster did by itself.
 // Names are those that the user, the project and the object had at the time.
 type LogEvent struct {
@@ -39,7 +42,9 @@ type LogEvent struct {
 	Action  string `json:"action"` // for example "server.reboot"
 	Failed  bool   `json:"failed,omitempty"`
 	Message string `json:"message,omitempty"`
-	Private bool   `json:"private,omitempty"` // only administrators may read Message
+	Private bool   `json:"private,omitempty"` // only administrators may read Message and Changes
+
+	Changes *EventChanges `json:"changes,omitempty" since:"17"` // what a request changed; nil: nothing is known
 
 	User        UserID    `json:"user,omitempty"`
 	UserName    string    `json:"user_name,omitempty"`
@@ -61,6 +66,8 @@ func (e *LogEvent) group() string {
 		return string(e.Project)
 	case e.Failed && e.Request != "": // failed logins, which anybody can cause, are among these
 		return "refused:"
+	case e.Action == ActionLogin: // so that frequent logins do not displace changes
+		return "logins:"
 	case e.User != "":
 		return "user:" + string(e.User)
 	}
@@ -257,6 +264,8 @@ type EventJSON struct {
 	Node      string    `json:"node,omitempty"`
 	Source    string    `json:"source,omitempty"`
 	RequestID string    `json:"request_id,omitempty"`
+
+	Changes *EventChanges `json:"changes,omitempty"`
 }
 
 // EventRef names the user, the project or the object of an event. Only objects have a Type.
@@ -274,8 +283,8 @@ func (e *LogEvent) Result() string {
 	return "succeeded"
 }
 
-// JSON returns the event for a reader. Only administrators see nodes, client addresses and
-// private messages.
+// JSON returns the event for a reader. Only administrators see nodes, client addresses, and
+// the message and the changes of a private event.
 func (e *LogEvent) JSON(admin bool) EventJSON {
 	j := EventJSON{
 		ID: e.ID, Time: e.Time.Std().Truncate(time.Millisecond), Action: e.Action, Result: e.Result(), RequestID: e.Request,
@@ -284,7 +293,7 @@ func (e *LogEvent) JSON(admin bool) EventJSON {
 		Object:  EventRef{Type: e.ObjectType, ID: e.Object, Name: e.ObjectName},
 	}
 	if admin || !e.Private {
-		j.Message = e.Message
+		j.Message, j.Changes = e.Message, e.Changes
 	}
 	if admin {
 		j.Node, j.Source = e.Node, e.Source

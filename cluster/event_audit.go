@@ -85,27 +85,39 @@ func (s eventState) audit(a *Audit, before eventObject, r *Result) bool {
 		s.addEvent(e)
 		return true
 	case !a.Create:
-		if after := s.t.describeObject(a.ObjectType, a.Object); after.found {
+		after := s.t.auditedObject(a, a.Object)
+		changes := changesBetween(before.values, after.values)
+		if after.found {
 			before = after
 		}
-		s.addEvent(s.auditEvent(a, before))
+		s.addChangeEvent(a, before, changes)
 		return true
 	}
 	if s.t.objectTypeNamed(a.ObjectType).find == nil {
 		if len(r.IDs) > 0 {
 			before.id = r.IDs[0]
 		}
-		s.addEvent(s.auditEvent(a, before))
+		s.addChangeEvent(a, before, changesBetween(before.values, s.t.auditedObject(a, before.id).values))
 		return true
 	}
 	stored := false
 	for _, id := range r.IDs {
-		if created := s.t.describeObject(a.ObjectType, id); created.found {
-			s.addEvent(s.auditEvent(a, created))
+		if created := s.t.auditedObject(a, id); created.found {
+			s.addChangeEvent(a, created, changesBetween(nil, created.values))
 			stored = true
 		}
 	}
 	return stored
+}
+
+// addChangeEvent stores the event of a request that succeeded. Like the name, the values of another
+// project's object are left out.
+func (s eventState) addChangeEvent(a *Audit, o eventObject, changes *EventChanges) {
+	e := s.auditEvent(a, o)
+	if e.Private || e.Project == "" || e.Project == o.owner {
+		e.Changes = changes
+	}
+	s.addEvent(e)
 }
 
 // auditEvent builds the event of a request and decides which project sees it.

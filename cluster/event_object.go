@@ -5,6 +5,9 @@ type eventObject struct {
 	id, name string
 	owner    ProjectID
 	found    bool
+	record   any // a pointer, or nil
+
+	values []auditedValue // see tables.auditedObject
 }
 
 // eventObjectType describes the objects of one type. Events of a type that no domain declares, or
@@ -57,6 +60,6 @@ func objectType[K ~string, V any](owned bool, get func(*tables, K) (*V, bool), d
 			return eventObject{}
 		}
 		canonical, name, owner := describe(record)
-		return eventObject{id: string(canonical), name: name, owner: owner, found: true}
+		return eventObject{id: string(canonical), name: name, owner: owner, found: true, record: record}
 	}}
 }

@@ -35,7 +35,7 @@ func (s *state) applyCommand(c *Command) (Result, error) {
 	logged := s.t.logsEvents()
 	var object eventObject
 	if c.Audit != nil {
-		object = s.t.describeObject(c.Audit.ObjectType, c.Audit.Object)
+		object = s.t.auditedObject(c.Audit, c.Audit.Object)
 	}
 	ids, refusal, known := s.applyOp(c.Op)
 	if !known {

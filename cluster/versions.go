@@ -447,4 +447,7 @@ const (
 	// NewOwnerCommands gates checking a server's move, clone or restore like a creation in its project,
 	// and the imports of an administrator who has no role there.
 	NewOwnerCommands uint32 = 17
+
+	// EventChangeCommands gates the old and new values in events, and the events of successful logins.
+	EventChangeCommands uint32 = 17
 )

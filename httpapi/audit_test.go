@@ -77,6 +77,9 @@ func (a *audited) keystoneToken() string {
 	if w.Code != http.StatusCreated {
 		a.t.Fatalf("login: %d %s", w.Code, w.Body)
 	}
+	if got := summarize(a.take()); got != "user.login,succeeded,admin,," {
+		a.t.Fatalf("the login's events are %q", got)
+	}
 	return w.Header().Get("X-Subject-Token")
 }
 

@@ -1540,6 +1540,17 @@ paths:
             format: date-time
             type: string
         - in: query
+          name: until
+          required: false
+          schema:
+            format: date-time
+            type: string
+        - in: query
+          name: q
+          required: false
+          schema:
+            type: string
+        - in: query
           name: object
           required: false
           schema:
@@ -2316,6 +2327,11 @@ paths:
             type: string
         - in: query
           name: project
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: network
           required: false
           schema:
             type: string
@@ -5890,6 +5906,10 @@ components:
       properties:
         action:
           type: string
+        changes:
+          items:
+            $ref: '#/components/schemas/EventChange'
+          type: array
         id:
           format: int64
           type: integer
@@ -5920,6 +5940,17 @@ components:
         - time
         - action
         - result
+      type: object
+    EventChange:
+      properties:
+        field:
+          type: string
+        new:
+          type: string
+        old:
+          type: string
+      required:
+        - field
       type: object
     EventRef:
       properties:
@@ -6895,8 +6926,14 @@ components:
       type: object
     NewClone:
       properties:
+        flavor:
+          type: string
         name:
           type: string
+        networks:
+          items:
+            type: string
+          type: array
         pool:
           description: The pool of the clone's root disk and volumes. By default each disk stays in its pool.
           type: string
@@ -8864,6 +8901,8 @@ components:
           type: array
         project:
           $ref: '#/components/schemas/Ref'
+        refusal:
+          type: string
       required:
         - project
         - notes

@@ -18,6 +18,9 @@ import (
 // defaultEventLimit is the size of a page of events unless the request names another.
 const defaultEventLimit = 100
 
+// maxEventWords limits a search for text.
+const maxEventWords = 16
+
 // Events is a page of the event log.
 type Events struct {
 	Events []cluster.EventJSON `json:"events"`
@@ -37,8 +40,9 @@ type eventQuery struct {
 	only    map[cluster.InstanceID]bool // see onlyServers
 
 	object, objectType, user, result string
-	actions                          []string // prefixes; none: all
-	since                            cluster.Time
+	actions                          []string     // prefixes; none: all
+	words                            []string     // in lower case; all must occur
+	since, until                     cluster.Time // until is 0 if there is no end
 
 	after, before, limit uint64
 	forward              bool // "after" was given
@@ -49,7 +53,7 @@ type eventQuery struct {
 
 // matches reports whether an event passes the filters. The notice of dropped events passes those
 // that the dropped events could have passed.
-func (q *eventQuery) matches(e *cluster.LogEvent) bool {
+func (q *eventQuery) matches(view *cluster.View, e *cluster.LogEvent) bool {
 	hidden := q.only != nil && e.Action != cluster.ActionEventsDropped && (e.ObjectType != "server" || !q.only[cluster.InstanceID(e.Object)])
 	if e.Time < q.since || hidden {
 		return false
@@ -59,7 +63,41 @@ func (q *eventQuery) matches(e *cluster.LogEvent) bool {
 		(q.object == "" || q.object == e.Object || q.object == e.ObjectName || HasShortID(e.Object, q.object)) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
 		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
-		(q.result == "" || q.result == e.Result())
+		(q.result == "" || q.result == e.Result()) &&
+		(q.until == 0 || e.Time-e.Time%cluster.Time(time.Millisecond) <= q.until) && q.hasWords(view, e)
+}
+
+// hasWords searches only what the caller may see of an event.
+func (q *eventQuery) hasWords(view *cluster.View, e *cluster.LogEvent) bool {
+	if len(q.words) == 0 {
+		return true
+	}
+	j := q.render(view, e)
+	text := strings.ToLower(strings.Join([]string{
+		j.Action, j.Message, j.Changes.String(), j.User.Name, j.User.ID, j.Project.Name, j.Object.Name, j.Object.ID, j.Node, j.Source, j.RequestID,
+	}, "\n"))
+	return !slices.ContainsFunc(q.words, func(word string) bool { return !strings.Contains(text, word) })
+}
+
+// readSearch reads the period and the words of a request.
+func (q *eventQuery) readSearch(v url.Values) error {
+	for i, to := range []*cluster.Time{&q.since, &q.until} {
+		name := []string{"since", "until"}[i]
+		if text := v.Get(name); text != "" {
+			t, err := time.Parse(time.RFC3339, text)
+			if err != nil || t.Year() < 1970 || t.Year() > 2200 {
+				return cluster.Errorf(cluster.Invalid, "The parameter %s must be a time such as 2026-01-31T12:00:00Z.", name)
+			}
+			*to = max(cluster.At(t), 1)
+		}
+	}
+	switch q.words = strings.Fields(strings.ToLower(v.Get("q"))); {
+	case len(q.words) > maxEventWords:
+		return cluster.Errorf(cluster.Invalid, "The parameter q must have at most %d words.", maxEventWords)
+	case q.until != 0 && (q.follow || q.until < q.since):
+		return cluster.Errorf(cluster.Invalid, "The parameter until must not be before since, and cannot be used with follow.")
+	}
+	return nil
 }
 
 // eventQueryOf reads the parameters of a request. resume is the header Last-Event-ID.
@@ -103,12 +141,8 @@ func eventQueryOf(v url.Values, resume string) (*eventQuery, error) {
 			return nil, invalid("limit", "a number from 1 to "+strconv.Itoa(cluster.MaxLogEvents))
 		}
 	}
-	if text := v.Get("since"); text != "" {
-		since, err := time.Parse(time.RFC3339, text)
-		if err != nil || since.Year() < 1970 || since.Year() > 2200 {
-			return nil, invalid("since", "a time such as 2026-01-31T12:00:00Z")
-		}
-		q.since = cluster.At(since)
+	if err := q.readSearch(v); err != nil {
+		return nil, err
 	}
 	if q.result != "" && q.result != "succeeded" && q.result != "failed" {
 		return nil, invalid("result", "succeeded or failed")
@@ -192,13 +226,13 @@ func (q *eventQuery) page(view *cluster.View) Events {
 	if q.forward {
 		events = view.Events(q.project, q.after)
 		notice := view.EventsDropped(q.project, q.after)
-		page.Dropped = notice != nil && q.matches(notice)
+		page.Dropped = notice != nil && q.matches(view, notice)
 	}
 	for e := range events {
 		if e.ID >= q.before || uint64(len(page.Events)) == q.limit {
 			break
 		}
-		if q.matches(e) {
+		if q.matches(view, e) {
 			page.Events = append(page.Events, q.render(view, e))
 		}
 	}

@@ -135,7 +135,7 @@ func (q *eventQuery) nextFrames(view *cluster.View) (frames []byte, more bool) {
 		if b.Len() >= streamBatchBytes {
 			return b.Bytes(), true
 		}
-		if q.after = e.ID; q.matches(e) {
+		if q.after = e.ID; q.matches(view, e) {
 			data, _ := json.Marshal(q.render(view, e)) // it has only strings, a number and a valid time
 			fmt.Fprintf(&b, "id: %d\ndata: %s\n\n", e.ID, data)
 			q.sent = e.ID

@@ -188,6 +188,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	auditLogin(r, view, c, who.methods, who.parent != nil)
 	w.Header().Set(subjectHeader, token)
 	rest.Reply(w, http.StatusCreated, map[string]any{"token": s.renderToken(r, view, c, h)})
 	return nil

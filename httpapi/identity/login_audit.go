@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"net/http"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -25,4 +26,27 @@ func claimCredential(r *http.Request, view *cluster.View, cred *cluster.Credenti
 		u, _ = view.User(cred.User)
 	}
 	claimUser(r, u, "(unknown application credential)")
+}
+
+// auditLogin records a successful login. The exchange of one token for another is no login, unless it
+// uses a trust or an administrator enters a project with it.
+func auditLogin(r *http.Request, view *cluster.View, c *claims, methods []string, exchanged bool) {
+	u, ok := view.User(c.User)
+	if !ok || exchanged && !c.Entered && c.Trust == "" {
+		return
+	}
+	detail := "With " + strings.ReplaceAll(strings.Join(methods, " and "), "_", " ")
+	if cred, ok := view.Credential(c.Cred); ok {
+		detail += " " + cred.Name
+	}
+	if p, ok := view.Project(c.Project); ok {
+		detail += ", to project " + p.Name
+	}
+	if c.Entered {
+		detail += ", as an administrator"
+	}
+	if c.Trust != "" {
+		detail += ", through trust " + string(c.Trust)
+	}
+	rest.AuditLogin(r, view, u, detail+".")
 }

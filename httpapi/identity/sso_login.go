@@ -219,6 +219,7 @@ func (s *server) issueFederatedToken(w http.ResponseWriter, r *http.Request, p *
 	if err != nil {
 		return err
 	}
+	auditLogin(r, view, c, []string{"single sign-on"}, false)
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set(subjectHeader, token)
 	rest.Reply(w, http.StatusCreated, object{"token": s.renderToken(r, view, c, h)})

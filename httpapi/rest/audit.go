@@ -38,6 +38,7 @@ type auditTrail struct {
 	detail   string // see AuditDetail
 	forced   bool   // see AuditRead
 	skipped  bool   // see SkipAudit
+	loggedIn bool   // see AuditLogin
 
 	proposed bool
 	stored   bool // a command stored an event
@@ -52,6 +53,15 @@ type auditTrail struct {
 func ClaimUser(r *http.Request, id cluster.UserID, name string) {
 	t := &exchangeOf(r).audit
 	t.userID, t.userName = id, cluster.OneLine(name)
+}
+
+// AuditLogin has a login recorded although it succeeds. detail says how, and where to.
+func AuditLogin(r *http.Request, view *cluster.View, u *cluster.User, detail string) {
+	ClaimUser(r, u.ID, u.Name)
+	if view.AllKnow(cluster.EventChangeCommands) {
+		AuditDetail(r, detail)
+		exchangeOf(r).audit.loggedIn = true
+	}
 }
 
 // ClaimedUser returns the name that was given to ClaimUser.
@@ -120,7 +130,7 @@ func (x *exchange) auditFor(op cluster.Op) *cluster.Audit {
 	}
 	a := x.describe()
 	switch {
-	case a == nil, a.Action == loginAction: // only failed logins are events
+	case a == nil, a.Action == loginAction: // its result is not known yet
 	case t.stored && !t.failed && !a.Create: // only a bulk create has several events
 	case op.Kind() == cluster.KindPutSecurityGroup && a.ObjectType != "security_group": // a default group, on the way
 	default:
@@ -233,7 +243,7 @@ func (x *exchange) finishAudit(status int) {
 		return
 	}
 	a := x.describe()
-	if a == nil || readOnlyActions[a.Action] || failureOnlyActions[a.Action] && !failed {
+	if a == nil || readOnlyActions[a.Action] || failureOnlyActions[a.Action] && !failed && !t.loggedIn {
 		return
 	}
 	e := cluster.ReportedEvent{Audit: *a, Failed: failed, Unless: t.unknown}

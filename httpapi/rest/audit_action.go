@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // routeAction is what the event of a route says.
@@ -22,7 +24,7 @@ type routeAction struct {
 // pathPart is a path parameter that does not name the object, and what it stands for.
 type pathPart struct{ noun, param string }
 
-const loginAction = "user.login"
+const loginAction = cluster.ActionLogin
 
 // readOnlyActions are POST and PUT requests that change nothing. They make no event.
 var readOnlyActions = map[string]bool{
@@ -30,7 +32,7 @@ var readOnlyActions = map[string]bool{
 	"token.renew": true,
 }
 
-// failureOnlyActions make an event only if they fail. Logins are too frequent, and the cluster
+// failureOnlyActions make an event only if they fail. A login must call AuditLogin, and the cluster
 // records a recovery itself once it has a quorum again. A host's shutdown is polled.
 var failureOnlyActions = map[string]bool{loginAction: true, "cluster.recover": true, "cluster.shut_down_host": true}
 

@@ -23,11 +23,12 @@ const eventPageSize = 1000
 
 // eventFlags are the flags of "kilonova events".
 type eventFlags struct {
-	follow, failed                       bool
-	since, server, object, project, user string
-	actions                              []string
-	after                                uint64
-	limit                                int
+	follow, failed                bool
+	since, until, search          string
+	server, object, project, user string
+	actions                       []string
+	after                         uint64
+	limit                         int
 }
 
 func newEventsCommand() *cobra.Command {
@@ -38,10 +39,13 @@ func newEventsCommand() *cobra.Command {
 Administrators see all events, and other users those of their project. On a node, root needs no
 credentials. With --follow the command resumes after a lost connection without missing an event,
 and "-o json" prints one event on each line.`
-	cmd.Example = "  kilonova events --server web-1\n  kilonova events --since 2h --failed\n  kilonova events --follow --action node. -o json"
+	cmd.Example = "  kilonova events --server web-1\n  kilonova events --since 2h --failed\n  kilonova events --follow --action node. -o json\n" +
+		"  kilonova events --since 2026-01-01 --until 2026-01-31 --user alice --search 3389 -o csv"
 	p := cmd.Flags()
 	p.BoolVarP(&f.follow, "follow", "f", false, "keep printing events as they happen")
 	p.StringVar(&f.since, "since", "", "show all events since a time (2026-01-31T12:00:00Z), a date or a duration ago (90m, 7d)")
+	p.StringVar(&f.until, "until", "", "only events up to a time, the end of a date or a duration ago")
+	p.StringVar(&f.search, "search", "", "only events that have all of these words, also in their old and new values")
 	p.Uint64Var(&f.after, "after", 0, "show all events after the one with this ID")
 	p.IntVar(&f.limit, "limit", 50, "number of recent events to show")
 	p.StringVar(&f.server, "server", "", "only the events of this server, by name or ID")
@@ -53,6 +57,7 @@ and "-o json" prints one event on each line.`
 	cmd.MarkFlagsMutuallyExclusive("server", "object")
 	cmd.MarkFlagsMutuallyExclusive("limit", "since")
 	cmd.MarkFlagsMutuallyExclusive("limit", "after")
+	cmd.MarkFlagsMutuallyExclusive("follow", "until")
 	return cmd
 }
 
@@ -75,6 +80,21 @@ func sinceTime(text string, now time.Time) (time.Time, error) {
 	return now, usagef("--since %q is not a time (2026-01-31T12:00:00Z), a date or a duration (90m, 7d)", text)
 }
 
+// untilTime reads the value of --until, which includes all of its date or its second.
+func untilTime(text string, now time.Time) (time.Time, error) {
+	t, err := sinceTime(text, now)
+	if err != nil {
+		return t, usagef("--until %q is not a time (2026-01-31T12:00:00Z), a date or a duration (90m, 7d)", text)
+	}
+	if _, err := time.Parse(time.DateOnly, strings.TrimSpace(text)); err == nil {
+		return t.AddDate(0, 0, 1).Add(-time.Millisecond), nil
+	}
+	if t.Nanosecond() == 0 {
+		t = t.Add(time.Second - time.Millisecond)
+	}
+	return t, nil
+}
+
 // query returns the filters as parameters of the API.
 func (f *eventFlags) query() (url.Values, error) {
 	if f.limit < 0 || f.limit > cluster.MaxLogEvents {
@@ -86,6 +106,16 @@ func (f *eventFlags) query() (url.Values, error) {
 	}
 	if f.failed {
 		q.Set("result", "failed")
+	}
+	if f.search != "" {
+		q.Set("q", f.search)
+	}
+	if f.until != "" {
+		until, err := untilTime(f.until, time.Now())
+		if err != nil {
+			return nil, err
+		}
+		q.Set("until", until.UTC().Format(time.RFC3339Nano))
 	}
 	if f.since != "" {
 		since, err := sinceTime(f.since, time.Now())
@@ -116,10 +146,14 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 	case err != nil:
 		return err
 	case !f.follow:
-		return listing[cluster.EventJSON]{columns: eventColumns, whole: true}.print(l.out, events)
+		list := listing[cluster.EventJSON]{columns: eventColumns, extra: eventDetails, whole: true}
+		if l.out.format == asCSV {
+			list.columns, list.extra = slices.Concat(eventColumns, eventDetails), nil
+		}
+		return list.print(l.out, events)
 	}
 	if !l.out.json {
-		printLine(l.out.to, eventRow, "ID", "TIME", "ACTION", "RESULT", "OBJECT", "USER", "PROJECT", "NODE", "MESSAGE")
+		printLine(l.out.to, eventRow, "ID", "TIME", "ACTION", "RESULT", "OBJECT", "USER", "PROJECT", "NODE", "MESSAGE", "CHANGES")
 	}
 	show := func(e cluster.EventJSON) error { return printEventLine(l.out, e) }
 	for _, e := range events {
@@ -170,10 +204,19 @@ var eventColumns = []column[cluster.EventJSON]{
 	{"Project", "project", func(e cluster.EventJSON) any { return refName(e.Project) }},
 	{"Node", "node", func(e cluster.EventJSON) any { return cmp.Or(e.Node, "-") }},
 	{"Message", "message", func(e cluster.EventJSON) any { return e.Message }},
+	{"Changes", "changes", func(e cluster.EventJSON) any { return e.Changes.String() }},
+}
+
+// eventDetails complete an export.
+var eventDetails = []column[cluster.EventJSON]{
+	{"Object type", "object_type", func(e cluster.EventJSON) any { return e.Object.Type }},
+	{"Object ID", "object_id", func(e cluster.EventJSON) any { return e.Object.ID }},
+	{"Source", "source", func(e cluster.EventJSON) any { return e.Source }},
+	{"Request ID", "request_id", func(e cluster.EventJSON) any { return e.RequestID }},
 }
 
 // eventRow lays out eventColumns with fixed widths, because a stream's later rows are not known.
-const eventRow = "%-6s  %-20s  %-24s  %-9s  %-16s  %-10s  %-10s  %-10s  %s"
+const eventRow = "%-6s  %-20s  %-24s  %-9s  %-16s  %-10s  %-10s  %-10s  %-7s  %s"
 
 func printEventLine(p printer, e cluster.EventJSON) error {
 	var line string

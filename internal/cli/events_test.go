@@ -91,3 +91,12 @@ func TestNewLogger_WritesJSON(t *testing.T) {
 		t.Error("an unknown format is accepted")
 	}
 }
+
+// --until includes all of its date, and all of its second.
+func TestUntilTime_IsInclusive(t *testing.T) {
+	for text, want := range map[string]string{"2026-01-31": "2026-01-31T23:59:59.999Z", "2026-01-31T12:00:00Z": "2026-01-31T12:00:00.999Z"} {
+		if got, err := untilTime(text, time.Now().UTC()); err != nil || got.Format(time.RFC3339Nano) != want {
+			t.Errorf("%s gives %v, %v", text, got, err)
+		}
+	}
+}

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import {
   checkScreen,
   connect,
@@ -114,6 +115,45 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       await page.goto(`/ui/events?${filter}`);
       await page.getByText("No events match.").or(page.getByRole("alert")).waitFor();
     }
+  });
+
+  await it("an auditor finds who opened a port, and exports it", async (t) => {
+    const security_group = { name: "=cmd|' /C calc'!A0" };
+    const group = (await memberApi("POST", "/network/v2.0/security-groups", { security_group }))
+      .security_group;
+    const rule = { direction: "ingress", protocol: "tcp", port_range_min: 3389, port_range_max: 3389 };
+    await memberApi("POST", "/network/v2.0/security-group-rules", {
+      security_group_rule: { security_group_id: group.id, ...rule },
+    });
+    const page = await login(t, browser, cluster.url, data.admin);
+    await navigate(page, "Events");
+    await page.getByLabel("Subject").selectOption({ label: "Logins" });
+    await events(page).getByText("admin logged in.").first().waitFor();
+    await checkScreen(page, "events-logins");
+    await page.getByLabel("Subject").selectOption({ label: "All" });
+    await page.getByLabel("Text").pressSequentially("3389 anywhere");
+    await page.waitForURL(/q=3389\+anywhere/);
+    await page.getByLabel("To", { exact: true }).fill("2001-01-31");
+    await page.getByText("No events match.").waitFor();
+    await page.getByLabel("To", { exact: true }).fill("2101-01-31");
+    await page.getByLabel("From", { exact: true }).fill("2001-01-01");
+    await page.waitForURL(/(?=.*from=2001)(?=.*to=2101)/);
+    await page.getByLabel("User").selectOption({ label: data.member.name });
+    await events(page).getByText("port_min: 3389").waitFor();
+    await checkScreen(page, "events-search");
+
+    const [download] = await Promise.all([
+      page.waitForEvent("download"),
+      page.getByRole("button", { name: "Export CSV" }).click(),
+    ]);
+    const [header, row, ...rest] = (await readFile(await download.path(), "utf8")).trimEnd().split("\r\n");
+    assert.match(header, /^\ufeffid,time,action,/);
+    assert.match(row, /security_group_rule.create,succeeded,"'=cmd.*port_min: \(none\) -> 3389/);
+    assert.deepEqual(rest, []);
+
+    await events(page).getByRole("button", { name: "Details" }).click();
+    await page.getByRole("table", { name: "Changes" }).getByText("anywhere").waitFor();
+    await checkScreen(page, "event-changes");
   });
 
   await it("events have their filters and older pages in the URL", async (t) => {

@@ -41,6 +41,7 @@ type class struct {
 
 var (
 	loginClass   = class{"login", 10, 50}
+	sessionClass = class{"successful login", 200, 1000}
 	refusedClass = class{"refused", 50, 500}
 	otherClass   = class{"other", 200, 1000}
 )
@@ -50,6 +51,8 @@ func classify(e *cluster.ReportedEvent) (class, string) {
 	a := &e.Audit
 	client := cmp.Or(string(a.Project), string(a.User), a.UserName)
 	switch {
+	case !e.Failed && a.Action == cluster.ActionLogin:
+		return sessionClass, client
 	case !e.Failed:
 		return otherClass, client
 	case a.Project == "" && !a.Admin:

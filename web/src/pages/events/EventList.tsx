@@ -23,10 +23,44 @@ import "./events.css";
 
 type ClusterEvent = Schemas["Event"];
 
-/** The query parameters of the API, which the Events page also has in its URL. */
+/** The filters in the URL of the Events page. "from" and "to" are local dates, and the others the API's. */
 export type EventFilter = Partial<
-  Record<"object" | "project" | "user" | "action" | "result" | "before", string>
+  Record<"object" | "project" | "user" | "action" | "result" | "before" | "q" | "from" | "to", string>
 >;
+
+/** Returns a time of a date as the API takes it. Years that are still being typed count as no date. */
+function instant(date: string | undefined, time: string): string | undefined {
+  const at = new Date(`${date ?? ""}T${time}`);
+  return at.getFullYear() > 1970 && at.getFullYear() < 2200 ? at.toISOString() : undefined;
+}
+
+export function parametersOf({ from, to, ...filter }: EventFilter) {
+  return { ...filter, since: instant(from, "00:00:00"), until: instant(to, "23:59:59.999") };
+}
+
+type Change = NonNullable<ClusterEvent["changes"]>[number];
+
+function changeText({ field, old, new: now }: Change): string {
+  if (old === undefined) return `${field}: ${now ?? ""}`;
+  return `${field}: ${old} → ${now ?? "(removed)"}`;
+}
+
+function Changes({ changes }: { changes: Change[] }) {
+  return (
+    <div className="event-changes">
+      <Table
+        label="Changes"
+        empty="Nothing changed."
+        rows={changes.map((change, i) => ({ id: String(i), ...change }))}
+        columns={[
+          { title: "Field", cell: (change) => <code>{printable(change.field)}</code> },
+          { title: "Old value", cell: (change) => printable(change.old ?? "") },
+          { title: "New value", cell: (change) => printable(change.new ?? "") },
+        ]}
+      />
+    </div>
+  );
+}
 
 function Sentence({ event }: { event: ClusterEvent }) {
   const { isAdmin } = useSession();
@@ -52,6 +86,7 @@ function EventDialog({ event }: { event: ClusterEvent }) {
       <p>
         <Sentence event={event} />
       </p>
+      {event.changes && <Changes changes={event.changes} />}
       <Properties
         items={[
           ["Time", parseTime(event.time).toLocaleString()],
@@ -81,6 +116,9 @@ function Summary({ event, withMessage }: { event: ClusterEvent; withMessage: boo
           <Message text={printable(event.message)} />
         </div>
       )}
+      {withMessage && event.changes && (
+        <div className="event-message">{printable(event.changes.map(changeText).join("; "))}</div>
+      )}
     </div>
   );
 }
@@ -98,7 +136,7 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
   const newest = !filter.before;
   const live = useEventStream(newest);
   // The additional event shows whether there is an older page.
-  const path = withQuery(`${cluster}/events`, { ...filter, limit: limit + 1 });
+  const path = withQuery(`${cluster}/events`, { ...parametersOf(filter), limit: limit + 1 });
   const query = useQuery({
     queryKey: [newest ? liveKey : "events", path],
     queryFn: async ({ signal }) => (await api.get<Schemas["Events"]>(path, { signal })).events,

@@ -87,7 +87,9 @@ export function ProjectDialog({ server }: { server: Server }) {
           />
         )}
       </Loaded>
-      {project && <Loaded query={preview}>{(data) => <Effects key={project} path={path} {...data} />}</Loaded>}
+      {project && (
+        <Loaded query={preview}>{(data) => <Effects key={project} path={path} {...data} />}</Loaded>
+      )}
     </FormDialog>
   );
 }
