@@ -156,9 +156,8 @@ export function sentenceOf({ action, result, user, object }: Schemas["Event"]): 
     const start = named ? `${type.replace(/^./, (first) => first.toUpperCase())} ` : "The event log";
     return [start, ` ${(failed && predicate[1]) || predicate[0]}.`];
   }
-  if (action === "user.login")
-    return [named ? "" : "Somebody", failed ? " failed to log in." : " logged in."];
   const who = user ? nameOf(user) : "Somebody";
+  if (action === "user.login") return [who, failed ? " failed to log in." : " logged in."];
   const article = subject === "cluster" ? "the" : /^([aeio]|SSH)/.test(type) ? "an" : "a";
   const what = named ? `${type} ` : `${article} ${type}`;
   return [
