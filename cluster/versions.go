@@ -444,6 +444,7 @@ const (
 
 	// ConsentCommands adds nodes that say whether they take a package before it is sent.
 	ConsentCommands uint32 = 17
+
 	// NewOwnerCommands gates checking a server's move, clone or restore like a creation in its project,
 	// and the imports of an administrator who has no role there.
 	NewOwnerCommands uint32 = 17

@@ -81,7 +81,8 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		ID: s.ID, Name: s.Name, ProjectID: string(s.Project), TargetID: s.Target,
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
 		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
-		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began), LastFault: s.Run.Summary(),
+		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began),
+		LastFault: rest.MessageFor(c.view, c.admin, s.Run.Summary()),
 		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
 		BackupScheduleOptions: describeScheduleOptions(s),
 	}

@@ -83,7 +83,7 @@ func (c *call) showAction() error {
 func (c *call) writeAction(j *writer, a *cluster.Action) {
 	j.field("action", a.Kind).field("instance_uuid", string(a.Instance)).field("request_id", a.Request)
 	j.fieldOrNull("user_id", string(a.User)).fieldOrNull("project_id", string(a.Project)).key("start_time").micros(a.Started)
-	j.fieldOrNull("message", a.Message)
+	j.fieldOrNull("message", c.forCaller(a.Message))
 	if u, ok := c.View.User(a.User); ok && c.R.URL.Query().Has("kilonova:user_names") { // The project's events name the user, too.
 		j.field("kilonova:user_name", u.Name)
 	}
@@ -109,7 +109,7 @@ func (c *call) writeEvents(j *writer, in *cluster.Instance, events []cluster.Eve
 			j.field("hostId", p.hostID(in.Project, e.Node))
 		}
 		if c.Version >= 84 {
-			j.fieldOrNull("details", e.Details)
+			j.fieldOrNull("details", c.forCaller(e.Details))
 		}
 		j.close('}')
 	}

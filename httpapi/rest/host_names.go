@@ -24,7 +24,8 @@ func MessageFor(view *cluster.View, admin bool, message string) string {
 			return b.String() + message
 		}
 		lead := message[m[2]:m[3]]
-		if _, isHost := view.NodeNamed(message[m[4]:m[5]]); !isHost {
+		quoted := strings.ContainsAny(lead, ".,:") && !strings.HasPrefix(message[m[1]:], " ") // A reason continues after the name.
+		if _, isHost := view.NodeNamed(message[m[4]:m[5]]); !isHost || quoted {
 			b.WriteString(message[:m[4]]) // The word may itself be "node".
 			message = message[m[4]:]
 			continue

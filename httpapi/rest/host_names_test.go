@@ -14,6 +14,7 @@ func TestMessageFor_HidesHostsFromMembers(t *testing.T) {
 		"The pool vip is not available on node node-1.":           "The pool vip is not available on a host.",
 		"No valid host was found. node-1 is full, node-1 is down": "No valid host was found. One host is full, one host is down",
 		"It failed: the node node-1 is down":                      "It failed: a host is down",
+		"Invalid name. Value: node-1":                             "Invalid name. Value: node-1",
 		"Server node-1 is on node node-10":                        "Server node-1 is on node node-10",
 	} {
 		if got := rest.MessageFor(view, false, message); got != want || rest.MessageFor(view, true, message) != message {
