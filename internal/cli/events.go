@@ -148,7 +148,10 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 	case !f.follow:
 		list := listing[cluster.EventJSON]{columns: eventColumns, extra: eventDetails, whole: true}
 		if l.out.format == asCSV {
-			list.columns, list.extra = slices.Concat(eventColumns, eventDetails), nil
+			// Scripts know project_name as the column after the message.
+			afterMessage := len(eventColumns) - 1
+			name := column[cluster.EventJSON]{"Project name", "project_name", func(e cluster.EventJSON) any { return refName(e.Project) }}
+			list.columns, list.extra = slices.Concat(slices.Insert(slices.Clone(eventColumns), afterMessage, name), eventDetails), nil
 		}
 		return list.print(l.out, events)
 	}

@@ -91,7 +91,7 @@ func (l listing[T]) columnsForPeople(items []T) []column[T] {
 // withProjectName adds the column project_name if there is one for the project.
 func withProjectName[T any](columns []column[T], names *nameCache) []column[T] {
 	i := slices.IndexFunc(columns, func(c column[T]) bool { return isProjectKey(c.key) })
-	if i < 0 {
+	if i < 0 || slices.ContainsFunc(columns, func(c column[T]) bool { return c.key == "project_name" }) {
 		return columns
 	}
 	return append(columns, column[T]{"Project name", "project_name", func(x T) any {
