@@ -117,6 +117,16 @@ func (v auditedValue) shown(other auditedValue) string {
 // secretKey matches the keys of metadata and properties whose values may be secrets.
 var secretKey = regexp.MustCompile(`(?i)pass|pwd|secret|token|credential|private|auth|key|psk|cookie|signature|user.?data`)
 
+// settingKey matches the keys of metadata and properties that are settings of the cloud or of a guest's hardware.
+var settingKey = regexp.MustCompile(`^(kilonova:|hw_|os_(type|distro|version)$|availability_zone$)`)
+
+// mayBeSecret reports whether the value of a key in the map with a name is hidden. Users put connection
+// strings and passwords under any key of their own.
+func mayBeSecret(name, key string) bool {
+	freeForm := name == "metadata" || name == "image_metadata" || name == "properties"
+	return secretKey.MatchString(key) || freeForm && !settingKey.MatchString(key)
+}
+
 // flattenValue appends a value, or each entry of a map and each field of a struct.
 func flattenValue(all []auditedValue, name string, v reflect.Value, secret bool) []auditedValue {
 	switch v.Kind() {
@@ -133,7 +143,7 @@ func flattenValue(all []auditedValue, name string, v reflect.Value, secret bool)
 		slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
 		for _, k := range keys {
 			entry := v.MapIndex(k)
-			hide := secret || entry.Kind() == reflect.String && secretKey.MatchString(k.String())
+			hide := secret || entry.Kind() == reflect.String && mayBeSecret(name, k.String())
 			all = append(all, auditedValue{name: name + "." + k.String(), text: cmp.Or(valueText(entry), `""`), secret: hide})
 		}
 		return all

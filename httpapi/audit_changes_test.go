@@ -70,6 +70,7 @@ func TestAudit_ValuesHoldNoSecret(t *testing.T) {
 		{keystone, "POST /identity/v3/credentials", fmt.Sprintf(`{"credential":{"type":"cert","blob":"hunter2","user_id":%q}}`, a.Users["demo"])},
 		{"demo", "POST /key-manager/v1/secrets", `{"name":"s","payload":"hunter2","payload_content_type":"text/plain"}`},
 		{"demo", "POST /compute/v2.1/servers/" + a.things["/compute/servers/{server}"][0] + "/metadata", `{"metadata":{"db_password":"hunter2"}}`},
+		{"demo", "POST /compute/v2.1/servers/" + a.things["/compute/servers/{server}"][0] + "/metadata", `{"metadata":{"dsn":"app:hunter2@tcp(db)/x"}}`},
 	} {
 		if got := a.changes(c.token, c.request, c.body); strings.Contains(got, "hunter2") || strings.Contains(got, "argon") || !strings.Contains(got, "(hidden)") {
 			t.Errorf("%s has the changes %q", c.request, got)

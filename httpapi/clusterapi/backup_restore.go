@@ -79,11 +79,11 @@ func (c *backupCall) restoreBackup() (any, error) {
 	}
 	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(c.r), Admin: c.admin, Pool: body.Restore.Pool}
 	planner.By.User = cmp.Or(planner.By.User, b.User, socketUser)
-	if planner.Project, err = c.restoreProject(b, body.Restore); err != nil {
+	project, err := c.restoreProject(b, body.Restore)
+	if err != nil {
 		return nil, err
 	}
-	_, owned := c.view.Project(b.Project)
-	planner.NewOwner = owned && planner.Project != b.Project
+	planner.RestoreInto(project)
 	if err := planner.Check(b.Kind); err != nil {
 		return nil, err
 	}

@@ -43,8 +43,8 @@ type NewClone struct {
 	Pool string `json:"pool,omitempty"`
 
 	// These replace what the snapshot has. All are IDs or names.
-	Flavor   string   `json:"flavor,omitempty"`
-	Networks []string `json:"networks,omitempty"`
+	Flavor   string    `json:"flavor,omitempty"`
+	Networks *[]string `json:"networks,omitempty"` // The pointer keeps the struct comparable.
 }
 
 func (s *server) serverSnapshotRoutes(r chi.Router) {
@@ -165,12 +165,14 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Clone NewClone `json:"clone"`
 	}](c.r)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	networks := *cmp.Or(body.Clone.Networks, &[]string{})
+	switch {
 	case body.Clone.Name == "":
 		return nil, cluster.Errorf(cluster.Invalid, "A clone needs a name.")
-	case len(body.Clone.Networks) > maxRestoreReferences || slices.Contains(body.Clone.Networks, ""):
+	case len(networks) > maxRestoreReferences || slices.Contains(networks, ""):
 		return nil, cluster.Errorf(cluster.Invalid, "A clone takes at most %d networks, each by its ID or name.", maxRestoreReferences)
 	case n.Status != cluster.ServerSnapshotAvailable:
 		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
@@ -178,7 +180,7 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: body.Clone.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
 	changes := restore.ServerChanges{Name: body.Clone.Name, Flavor: body.Clone.Flavor}
-	for _, network := range body.Clone.Networks {
+	for _, network := range networks {
 		changes.Networks = append(changes.Networks, restore.NIC{Network: network})
 	}
 	as, err := planner.ToNewServer(changes)

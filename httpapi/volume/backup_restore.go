@@ -31,9 +31,10 @@ func (c *call) restorePlanner(text string) (*restore.Planner, error) {
 		return nil, missing("Backup", text)
 	}
 	p := &restore.Planner{
-		View: c.View, Backup: b, Project: cmp.Or(c.Caller.ProjectID(), b.Project), Admin: c.Caller.Admin(),
+		View: c.View, Backup: b, Admin: c.Caller.Admin(),
 		By: cluster.By{Request: c.Caller.RequestID, User: c.Caller.User.ID, Project: c.Caller.ProjectID()},
 	}
+	p.RestoreInto(cmp.Or(c.Caller.ProjectID(), b.Project))
 	return p, p.Check(cluster.BackupOfVolume)
 }
 

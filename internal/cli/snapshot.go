@@ -149,9 +149,13 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 
 func newServerCloneCommand() *cobra.Command {
 	var name string
+	var networks []string
 	var clone clusterapi.NewClone
 	cmd := clusterCommand("clone SERVER NEW", "Create a server from a copy of another", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		clone.Name = args[1]
+		if len(networks) > 0 {
+			clone.Networks = &networks
+		}
 		w, ctx, body := &backupWait{}, cmd.Context(), attributes{"clone": clone}
 		if name != "" {
 			n, err := l.findServerSnapshot(ctx, args[0], name)
@@ -176,7 +180,7 @@ func newServerCloneCommand() *cobra.Command {
 	})
 	cmd.Flags().StringVar(&clone.Pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
 	cmd.Flags().StringVar(&clone.Flavor, "flavor", "", "flavor of the clone (default: that of the original)")
-	cmd.Flags().StringArrayVar(&clone.Networks, "network", nil, "network of the clone; repeat it for each NIC (default: those of the original)")
+	cmd.Flags().StringArrayVar(&networks, "network", nil, "network of the clone; repeat it for each NIC (default: those of the original)")
 	cmd.Flags().StringVar(&name, "from-snapshot", "", "clone this snapshot of the server (default: a temporary one that is taken now)")
 	return cmd
 }

@@ -26,7 +26,7 @@ func (p *Planner) dropPrivileges(op *cluster.RestoreServerBackup, changes *Serve
 	if changes.lost != nil {
 		had = &changes.lost.Spec
 	}
-	if p.NewOwner {
+	if p.newOwner {
 		if data := spec.OwnerData(); data != "" {
 			p.dropped = append(p.dropped, data)
 		}

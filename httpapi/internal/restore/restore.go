@@ -27,15 +27,23 @@ type Planner struct {
 	Clone   bool   // the saved server still exists, and keeps its ports, MACs and addresses
 	Pool    string // of the new volumes and of a new server's root disk; empty: each stays in its pool
 
-	// NewOwner means that the backup is another existing project's. Whatever the administrator does
-	// not name is then checked as if a member of Project had asked.
-	NewOwner bool
+	// newOwner means that the backup is another project's. Whatever the administrator does not name is
+	// then checked as if a member of Project had asked.
+	newOwner bool
 
 	dropped []string // see Warning
 }
 
+// RestoreInto sets the project that gets what is created. The backups of a lost cluster keep what they
+// have, because none of its projects exists here.
+func (p *Planner) RestoreInto(project cluster.ProjectID) {
+	b := p.Backup
+	_, owned := p.View.Project(b.Project)
+	p.Project, p.newOwner = project, project != b.Project && (owned || b.Saved != nil && b.Saved.Cluster == p.View.Authority().ClusterID)
+}
+
 // privileged reports whether the restore may keep saved things that no member could ask for.
-func (p *Planner) privileged() bool { return p.Admin && !p.NewOwner }
+func (p *Planner) privileged() bool { return p.Admin && !p.newOwner }
 
 // mayUse reports whether a new volume may have a type. asked is true if the request names it or its pool.
 func (p *Planner) mayUse(t *cluster.VolumeType, asked bool) bool {

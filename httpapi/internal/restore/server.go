@@ -90,7 +90,7 @@ func (p *Planner) attachedVolume(saved *cluster.SavedVolume, typeName string) (c
 }
 
 // chooseFlavor replaces the saved flavor if another is asked for. A saved one that was deleted stays
-// usable, but not one that the project may no longer use.
+// usable in its own project, but not one that the project may no longer use.
 func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
 	usable := func(f *cluster.Flavor) bool { return p.privileged() || p.Admin && asked != "" || f.OpenTo(p.Project) }
 	if asked != "" {
@@ -105,7 +105,7 @@ func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
 			return bad("Flavor %s cannot be used: %v.", f.Name, err)
 		}
 		spec.Flavor = *f.Clone()
-	} else if f, ok := p.View.Flavor(spec.Flavor.BaseID()); ok && !usable(f) {
+	} else if f, ok := p.View.Flavor(spec.Flavor.BaseID()); ok && !usable(f) || !ok && p.newOwner && !usable(&spec.Flavor) {
 		return cluster.Errorf(cluster.Forbidden, "The project may not use the flavor %s. Name another flavor.", spec.Flavor.Name)
 	}
 	if spec.Flavor.DiskGiB == 0 && !spec.Boot.Volume && !p.Admin {
