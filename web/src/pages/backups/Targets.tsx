@@ -7,7 +7,14 @@ import { bytes, nameOf, printable } from "../../format";
 import { targetsUrl, useTargets, type Target } from "./backup";
 import { periodText } from "./period";
 import { RestoreProjectDialog } from "./RestoreProject";
-import { AddTargetDialog, EditTargetDialog, showKey, VerificationDialog } from "./targetDialogs";
+import {
+  AddTargetDialog,
+  EditTargetDialog,
+  showKey,
+  TakeOverDialog,
+  takeOverLabel,
+  VerificationDialog,
+} from "./targetDialogs";
 
 function settingsOf({
   keep_deleted_seconds: kept,
@@ -48,6 +55,7 @@ export function Targets() {
         label: "Collect garbage",
         run: () => perform(() => api.post(`${url}/collect`), "The garbage collection has begun."),
       },
+      { label: takeOverLabel(target), run: () => openDialog(<TakeOverDialog target={target} />) },
       deleteAction(url, target, "Its files stay where they are."),
     ];
   };
@@ -86,6 +94,9 @@ export function Targets() {
                     <div className="muted">
                       {printable(t.fault || t.collect_fault || t.verify_fault || t.warning)}
                     </div>
+                    {t.fault.includes("belongs to another cluster") && (
+                      <DialogButton dialog={<TakeOverDialog target={t} />}>{takeOverLabel(t)}</DialogButton>
+                    )}
                     {t.lock_fault && <div className="muted">Object Lock: {printable(t.lock_fault)}</div>}
                   </>
                 ),

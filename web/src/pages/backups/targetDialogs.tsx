@@ -176,9 +176,7 @@ export function AddTargetDialog() {
   const [readOnly, setReadOnly] = useState(false);
   const add = async (v: FormValues) => {
     const key = v.optional("recovery_key");
-    const contents = copiesOf
-      ? { for_copies_of: copiesOf }
-      : { recovery_key: key, adopt: !!key && !readOnly, read_only: readOnly };
+    const contents = copiesOf ? { for_copies_of: copiesOf } : { recovery_key: key, read_only: !!key };
     const { backup_target: target } = await api.post<Reply<"postBackupTargets">>(targetsUrl, {
       backup_target: { name: v.text("name"), ...locationOf(v, s3), ...contents, ...policyOf(v) },
     });
@@ -198,24 +196,60 @@ export function AddTargetDialog() {
         ]}
       />
       <LocationFields s3={s3} />
-      <PolicyFields s3={s3} readOnly={readOnly} />
-      {!readOnly && <CopiesOfField value={copiesOf} onChange={setCopiesOf} />}
       {!copiesOf && (
-        <>
-          <TextField
-            label="Recovery key"
-            name="recovery_key"
-            type="password"
-            hint="Only for another cluster's backups. That cluster loses the target, unless you add it read-only."
-          />
-          <CheckField
-            label="Read-only"
-            checked={readOnly}
-            onChange={({ target }) => setReadOnly(target.checked)}
-            hint="Restore from the target, and write nothing."
-          />
-        </>
+        <TextField
+          label="Recovery key"
+          name="recovery_key"
+          type="password"
+          onChange={({ target }) => setReadOnly(target.value.trim() !== "")}
+          hint="Only for a target that already holds another cluster's backups."
+        />
       )}
+      {readOnly ? (
+        <Notice>
+          The target is added read-only: you can restore from it, and the other cluster keeps writing to it.
+          If that cluster is lost, choose Take over afterwards.
+        </Notice>
+      ) : (
+        <CopiesOfField value={copiesOf} onChange={setCopiesOf} />
+      )}
+      <PolicyFields s3={s3} readOnly={readOnly} />
+    </FormDialog>
+  );
+}
+
+/** Names the action that makes this cluster the one that writes to a target. */
+export function takeOverLabel(target: Target): string {
+  return target.read_only ? "Take over" : "Take back";
+}
+
+export function TakeOverDialog({ target }: { target: Target }) {
+  const [named, setNamed] = useState(false);
+  const label = takeOverLabel(target);
+  return (
+    <FormDialog
+      title={`${label} ${nameOf(target)}`}
+      submitLabel={label}
+      danger
+      disabled={!named}
+      success={`This cluster now writes to ${nameOf(target)}.`}
+      onSubmit={() => api.patch(`${targetsUrl}/${target.id}`, { backup_target: { adopt: true } })}
+    >
+      <Notice tone="warn">
+        Only one cluster writes to a target.{" "}
+        <strong>All backups of the cluster that has it now will fail</strong> until that cluster takes it
+        back.
+      </Notice>
+      <p>
+        {target.read_only
+          ? "Do this only if that cluster is lost. A restore or a drill works without it."
+          : "Do this if another cluster has taken the target over. Otherwise it changes nothing."}
+      </p>
+      <TextField
+        label="Target name"
+        hint={`Type ${nameOf(target)} to confirm.`}
+        onChange={(event) => setNamed(event.target.value.trim() === target.name.trim())}
+      />
     </FormDialog>
   );
 }
