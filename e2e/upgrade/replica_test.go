@@ -9,12 +9,18 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// Three nodes run 0.3.0 and an HA guest with a replica and a snapshot. The guest has a current
+// Three nodes run a release and an HA guest with a replica and a snapshot. The guest has a current
 // replica after each node's upgrade. It is then rolled back to the snapshot, and survives its host.
 func TestUpgrade_KeepsReplicasAndServerSnapshots(t *testing.T) {
+	for _, number := range []string{"0.3.0", "0.4.0"} {
+		t.Run(number, func(t *testing.T) { upgradeWithReplica(t, number) })
+	}
+}
+
+func upgradeWithReplica(t *testing.T, number string) {
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, "0.3.0")})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, number)})
 	s.CreateGuestResources(small)
 	s.SetReplicaLease()
 	g := s.BootGuest("kept", s.Nodes[2], "--property", cluster.KeyHA+"=true", "--property", cluster.KeyReplicas+"=2")
