@@ -116,7 +116,10 @@ func (t *tables) describeBackupSource(b *Backup) *BackupContents {
 				continue
 			}
 			saved := t.describeSavedVolume(v)
-			saved.Attachment, _ = v.AttachmentTo(in.ID)
+			if saved.Attachment, _ = v.AttachmentTo(in.ID); v.Shelved() { // That is no part of a backup's format.
+				saved.Attachment = new(*saved.Attachment)
+				saved.Attachment.Shelved = false
+			}
 			c.Volumes = append(c.Volumes, saved)
 		}
 	case BackupOfVolume:

@@ -40,6 +40,13 @@ func (s eventState) announceRewind(action string, node NodeID, message string) {
 	s.announced[0].ID = eventIDsLost
 }
 
+// announceImage notes a failure of work on an image.
+func (s eventState) announceImage(img *Image, action, message string) {
+	e := &LogEvent{Action: action, Failed: true, Message: message, ObjectType: "image", Object: string(img.ID), ObjectName: img.Name}
+	s.setEventProject(e, img.Owner)
+	s.announce(e)
+}
+
 func (s eventState) announceInstance(in *Instance, action string, failed bool, message string) {
 	e := &LogEvent{
 		Action: action, Failed: failed, Message: message, Node: s.node().nodeName(in.Node),

@@ -12,6 +12,7 @@ func (s instanceState) saveInstance(in *Instance) {
 	s.settleThird(in)
 	s.settleDispute(in)
 	s.settleCopies(in)
+	s.volume().settleShelvedVolumes(in)
 	in.forgetFormerMedia()
 	s.renameDisksAtBoot(in)
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
@@ -132,7 +133,7 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	if o.Due && (old.Mode.Reclaim == 0 || old.Mode.Reclaim > s.t.meta.Time) {
 		return nil, s.t.wording.errorf(Stale, "Instance %s is not due to be reclaimed", o.ID)
 	}
-	if o.Reclaim != 0 && old.Mode.Reclaim != 0 && old.Status.VM == VMSoftDeleted && s.t.allKnow(Version8Commands) {
+	if o.Reclaim != 0 && (old.Mode.Reclaim != 0 && old.Status.VM == VMSoftDeleted && s.t.allKnow(Version8Commands) || s.t.inRecycleBin(old)) {
 		return []string{string(o.ID)}, nil // earlier builds deleted it for good
 	}
 	if s.carriesVolumes(old) {

@@ -43,6 +43,12 @@ func (s instanceState) notArrived(in *Instance, why string) {
 		s.entomb(in, in.Node, in.Epoch, 0, in.Resources())
 		s.volume().loseTaken(in, "The node that had the volume was removed from the cluster.")
 		s.endActions(in, resultError, why)
+		if s.t.allKnow(ExitCommands) && in.CurrentReplica() == nil && s.t.tied(in) == "" { // All its disks are shared.
+			s.await(in, in.Node)
+			in.Op = nil
+			s.node().beginOrphaned(in)
+			return
+		}
 		in.Op, in.Node = nil, ""
 		in.Epoch, in.Epochs.Disk = in.newEpoch(), 0
 		in.Generation++

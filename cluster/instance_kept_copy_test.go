@@ -129,6 +129,7 @@ func TestRecover_FromACopyThatFellBehind(t *testing.T) {
 			w.refuse(&BeginMove{ID: "a", Operation: "o", What: OpEvacuate}, Conflict, "copy 1 on host-n2")
 			w.refuse(&DeleteInstance{ID: "a"}, Conflict, "last good data")
 			w.refuse(&DetachVolume{Volume: "v", Instance: "a"}, Conflict, "last good data")
+			w.do(&LoseNode{Node: first, By: operator})
 			left := []NodeID{first + "!"}
 			if then == "node removed" {
 				w.do(&RemoveNode{ID: first, Force: true, Copies: true})

@@ -121,24 +121,6 @@ func (s instanceState) rescueInstance(o *RescueInstance) ([]string, *Error) {
 	return []string{string(in.ID)}, nil
 }
 
-var restoreTransition = transition{action: "restore", event: "compute_restore_instance", task: TaskRestoring,
-	from: []VMState{VMSoftDeleted}, during: []TaskState{TaskNone}, unplaced: true}
-
-func (s instanceState) restoreInstance(o *RestoreInstance) ([]string, *Error) {
-	old, err := s.permitted(o.ID, &restoreTransition)
-	if err != nil {
-		return nil, err
-	}
-	in := old.Clone()
-	in.Mode.Reclaim, in.Wanted = 0, WantOn
-	in.Generation++
-	in.Boot++
-	in.Status.Task = TaskRestoring
-	s.began(in, &restoreTransition, o.By)
-	s.saveInstance(in)
-	return []string{string(in.ID)}, nil
-}
-
 // softDelete takes an instance out of use for a while, after which it is deleted for good.
 func (s instanceState) softDelete(in *Instance, reclaim Time, by asked) {
 	kind := "softDelete"

@@ -20,6 +20,9 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Invalid, "Unknown move operation %.20q", string(o.What))
 	}
 	old, err := s.permitted(o.ID, t)
+	if lost, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate && s.t.lostWithSharedRoot(lost) {
+		old, err = lost, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -28,6 +31,9 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 	}
 	in := old.Clone()
 	if o.What == OpEvacuate {
+		if in.Node == "" {
+			s.detachLostVolumes(in)
+		}
 		s.evacuate(in, t, o)
 		return []string{string(in.ID)}, nil
 	}

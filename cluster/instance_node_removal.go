@@ -14,6 +14,11 @@ func (s instanceState) removeInstancesFrom(c nodeChange) {
 			}
 		}
 	}
+	for _, in := range c.placed {
+		if now, _ := s.t.instances.Get(in.ID); now.Node == n.ID && c.copies && s.t.allKnow(ExitCommands) {
+			s.salvage(now, n)
+		}
+	}
 	for _, t := range collect(prefixed(&s.t.tombstones, string(n.ID)+sep)) {
 		s.dropTombstone(t)
 	}
@@ -26,6 +31,35 @@ func (s instanceState) removeInstancesFrom(c nodeChange) {
 	for _, claim := range s.t.hardwareClaimsOn(n.ID) {
 		s.dropHardwareClaim(claim)
 	}
+}
+
+// keepsDisks reports whether all disks of an instance are also elsewhere than on its node, whatever is
+// being done to it.
+func (t *tables) keepsDisks(in *Instance) bool {
+	off := *in
+	off.Wanted, off.Status.VM = WantOff, VMStopped // Saved memory is no disk.
+	return in.Wanted != WantDeleted && (in.Mode.away() || t.tied(&off) == "")
+}
+
+// salvage takes an instance that keeps its disks off a node that is removed. One that was being
+// unshelved is shelved again. Any other fails over, and stays in the recycle bin if it is there.
+func (s instanceState) salvage(old *Instance, n *Node) {
+	if !s.t.keepsDisks(old) || old.mayRunOn(n) {
+		return
+	}
+	in := old.Clone()
+	s.dropOperation(in)
+	s.endActions(in, resultError, fmt.Sprintf("The node %s was removed from the cluster.", n.Name))
+	if in.Mode.away() {
+		s.keepCopied(in)
+		s.offload(in, in.Mode.Shelved)
+		s.saveInstance(in)
+		return
+	}
+	if in.Wanted == WantSaved || in.Status.VM == VMSuspended { // Its memory is lost with the node.
+		in.Wanted, in.Status.VM, in.Status.Power = WantOff, VMStopped, PowerShutdown
+	}
+	s.node().orphan(in)
 }
 
 // lose takes an instance off a node that is removed: one that was being deleted is gone, any other is in error, and
@@ -55,6 +89,30 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 	for _, v := range s.volume().volumesOf(c.ID) {
 		if a, _ := v.AttachmentTo(c.ID); a.State == Detaching && s.t.allKnow(Version9Commands) { // no node will say that it is off
 			s.volume().unbindVolume(v, c.ID)
+		}
+	}
+}
+
+// lostWithSharedRoot reports whether an instance has been in error since its node was removed, although
+// its root volume is on shared storage. It can be evacuated.
+func (t *tables) lostWithSharedRoot(in *Instance) bool {
+	if in.Node != "" || in.Status.VM != VMError || in.Op != nil || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.Mode.away() ||
+		in.Mode.Restore != "" || in.Times.Launched == 0 || t.meta.Restored.Held() || !t.allKnow(ExitCommands) {
+		return false
+	}
+	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
+		if a, _ := v.AttachmentTo(in.ID); a.Boot {
+			return v.Backend().ClusterWide()
+		}
+	}
+	return false
+}
+
+// detachLostVolumes lets an instance without a node start without the volumes that were lost with it.
+func (s instanceState) detachLostVolumes(in *Instance) {
+	for _, v := range collect(s.t.local(in.ID)) {
+		if v.Status == VolumeError {
+			s.volume().unbindVolume(v, in.ID)
 		}
 	}
 }

@@ -139,6 +139,8 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 		return nil, missingInstance(id)
 	case !slices.Contains(t.from, in.Status.VM):
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, in.Status.VM)
+	case s.t.inRecycleBin(in) && in.Status.VM != VMSoftDeleted: // A fault does not take it out.
+		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, VMSoftDeleted)
 	case t.during != nil && !slices.Contains(t.during, in.Status.Task) && !(t == &stopTransition && in.RestartsAfterCrash()):
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in task_state %s", t.name(), id, in.Status.Task)
 	case in.Wanted == WantDeleted:

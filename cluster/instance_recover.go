@@ -93,6 +93,8 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 		return Errorf(Conflict, "The copy is on %s, the server's own host. Migrate the server to another host first.", name)
 	case s.t.isDead(node):
 		return Errorf(Conflict, "The copy is on %s, which is down.", name)
+	case s.t.isDead(in.Node) && s.t.checkGuestEnded(in) != nil: // A node that is up ends the guest first.
+		return s.t.checkGuestEnded(in)
 	}
 	room := in.Resources()
 	room.DiskGiB = min(0, s.t.freeDiskGiB(node)) // The copy needs no new space.

@@ -60,8 +60,21 @@ func (t *tables) freezable(in *Instance) bool {
 	return !slices.ContainsFunc(t.diskMovesOf(in.ID), func(m *DiskMove) bool { return m.Backend().ClusterWide() && !m.Backend().Fences() })
 }
 
-// FailsOverEarly returns the instances of a node that FailOverFrozen accepts.
-func (v *View) FailsOverEarly(node NodeID) []*Instance { return tablesOf(v).frozenOn(node) }
+// FailsOverEarly returns the instances of a node that FailOverFrozen accepts, and that another node
+// could start then. One in a SAN that cannot fence the node stays frozen, and so can still resume.
+func (v *View) FailsOverEarly(node NodeID) []*Instance {
+	t := tablesOf(v)
+	return slices.DeleteFunc(t.frozenOn(node), func(in *Instance) bool {
+		for vol := range v.VolumesOf(in.ID) {
+			if p, ok := t.storagePools.Get(vol.Backend().name); ok && vol.Backend().kind == PoolSAN {
+				if c, ok := t.cephClient(p.FenceDomain(), node); ok && t.sanFenceObstacle(c) != "" {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
 
 // frozenOn leaves out instances with an operation, which can be abandoned only on a dead node.
 func (t *tables) frozenOn(node NodeID) []*Instance {

@@ -9,8 +9,8 @@ import (
 // not, why says why it would be lost. If it can and why is set, the node must not be removed yet,
 // for example until an operator confirms that it is down.
 func (v *View) Outlives(in *Instance) (goesOn bool, why string) {
-	if !tablesOf(v).outlives(in) {
-		return false, cmp.Or(tablesOf(v).tied(in), "another operation is in progress")
+	if t := tablesOf(v); !t.outlives(in) && !(t.allKnow(ExitCommands) && (t.keepsDisks(in) || in.mayReturnToSource())) {
+		return false, cmp.Or(t.tied(in), "another operation is in progress")
 	}
 	if why := tablesOf(v).doubted(in); why != "" {
 		return true, why
@@ -24,6 +24,11 @@ func (v *View) Outlives(in *Instance) (goesOn bool, why string) {
 		return false, "it may still run there"
 	}
 	return true, "it may still run there: confirm that the node is down first"
+}
+
+// mayReturnToSource reports whether the source of the instance's move still has its disks.
+func (i *Instance) mayReturnToSource() bool {
+	return i.Op != nil && i.Op.Move != nil && i.Op.Kind != OpEvacuate && i.Op.Move.From != "" && i.Op.Move.From != i.Node
 }
 
 // CopiesOn yields the instances whose current replica or third copy is on a node, by ID. It looks at every instance.
@@ -55,6 +60,29 @@ func (t *tables) outlives(in *Instance) bool {
 // with the node's lease, nor has an operator said that the node is down.
 func (i *Instance) mayRunOn(n *Node) bool {
 	return !i.isOff() && !i.Protected() && !n.Dead()
+}
+
+// checkGuestEnded refuses to let an instance start elsewhere while its guest may still run on its node.
+func (t *tables) checkGuestEnded(in *Instance) *Error {
+	n, ok := t.nodes.Get(in.Node)
+	if !ok || !in.mayRunOn(n) || !t.allKnow(ExitCommands) {
+		return nil
+	}
+	return mayRunTwice(in, n)
+}
+
+func mayRunTwice(in *Instance, n *Node) *Error {
+	return Errorf(Conflict, "Instance %s may still run on the node %s, and would then run twice. Power off the node and run "+
+		"`kilonova node confirm-dead %[2]s --yes` first.", in.ID, n.Name)
+}
+
+// CheckGuestEnded returns Conflict unless the instance's guest is known to be off: it was stopped, its
+// lease has expired, or its node is confirmed dead.
+func (v *View) CheckGuestEnded(in *Instance) error {
+	if n, ok := v.Node(in.Node); ok && !in.isOff() && !n.Dead() && !(in.Protected() && n.Lost != nil) {
+		return mayRunTwice(in, n)
+	}
+	return nil
 }
 
 // mayWrite tells whether the guest of an instance may write to a shared volume from its node, once that is removed. That it is guarded helps when the lease is known to be over.
@@ -160,6 +188,10 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 					"power off the node and run `kilonova node confirm-dead`",
 				in.ID, n.Name)
 		}
+		// Nobody can confirm that a node is dead after it has been removed.
+		if err := s.t.checkGuestEnded(in); err != nil && in.Wanted != WantDeleted && (in.HasOtherCopy() || in.Mode.away()) {
+			return err
+		}
 	}
 	for _, in := range placed {
 		if s.t.outlives(in) && !in.mayRunOn(n) {
@@ -172,13 +204,18 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 // orphan begins to start an instance elsewhere whose node is being removed, or goes on with that.
 func (s nodeState) orphan(old *Instance) {
 	in := old.Clone()
+	s.beginOrphaned(in)
+	s.instance().saveInstance(in)
+}
+
+// beginOrphaned is orphan for an instance that the caller stores.
+func (s nodeState) beginOrphaned(in *Instance) {
 	if in.Op == nil {
 		s.instance().beginTo(in, moves[OpEvacuate], &BeginMove{ID: in.ID, Operation: restartID(in, s.t.meta.Index), What: OpEvacuate})
 	}
 	in.Op.Move.Auto = true
 	s.instance().keepCopied(in)
 	in.Node, in.Op.Move.From = "", ""
-	s.instance().saveInstance(in)
 }
 
 // Orphaned reports whether an instance is waiting to fail over from a node that was removed.

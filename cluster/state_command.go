@@ -76,6 +76,7 @@ type Op interface {
 //	860-864  templates
 //	900-919  SAN pools
 //	930-939  copies that are set aside or lost
+//	940-949  snapshots that are stored as images
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

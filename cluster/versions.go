@@ -451,4 +451,9 @@ const (
 
 	// EventChangeCommands gates the old and new values in events, and the events of successful logins.
 	EventChangeCommands uint32 = 17
+
+	// ExitCommands gates what keeps servers from being stranded or run twice: busy servers and those in
+	// the recycle bin outlive their node's removal, a recovery waits until the node is confirmed dead,
+	// shelved servers keep two copies of their volumes, and StoreSnapshot.
+	ExitCommands uint32 = 17
 )

@@ -178,6 +178,9 @@ type Attachment struct {
 	// Replaces is the ID of the server's own disk that a DiskMove has turned into this volume. The
 	// guest sees the volume in that disk's position, and with its serial number.
 	Replaces string `json:"replaces,omitempty" since:"16"`
+
+	// Shelved means that the instance is shelved and asks for a replica. See Volume.Shelved.
+	Shelved bool `json:"shelved,omitempty" since:"17"`
 }
 
 // Shown returns the state that the API shows. An attachment that was refused is shown as Attaching.

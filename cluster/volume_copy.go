@@ -54,7 +54,7 @@ const (
 
 // WantsCopy reports whether the volume should have its own copy while no guest writes to it.
 func (v *Volume) WantsCopy() bool {
-	return v.AsksCopy() && v.Uncopied() == "" && !v.Importing() && !v.File.Remove && v.File.Node != "" && v.File.SizeGiB > 0
+	return (v.AsksCopy() || v.Shelved()) && v.Uncopied() == "" && !v.Importing() && !v.File.Remove && v.File.Node != "" && v.File.SizeGiB > 0
 }
 
 // VolumesCopiedTo yields the volumes whose copy a node has, or makes, by ID.

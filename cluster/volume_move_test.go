@@ -189,7 +189,7 @@ func TestMoveDisks_TheReplicaIsKeptUntilItIsRebuilt(t *testing.T) {
 		t.Fatal("the server gets no new replica")
 	}
 	w.keeps("n2")
-	w.do(&LoseNode{Node: first, Term: "t1"})
+	w.do(&LoseNode{Node: first, By: operator})
 	w.do(&RecoverInstance{ID: "a", Copy: 1})
 	if in := w.staged(""); in.Node != "n2" || len(in.Images) != 0 {
 		t.Fatalf("the recovered server is %+v with %+v", in, in.Replica)

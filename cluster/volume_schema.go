@@ -90,6 +90,8 @@ func (volumeTables) commands() []commandDef {
 			guards(ungated, outdatesReplica, ignoresLock),
 		op(KindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
 			guards(TemplateCommands, outdatesReplica, ignoresLock),
+		op(KindStoreSnapshot, "StoreSnapshot", volumeState.storeSnapshot).
+			guards(ExitCommands, keepsCopies, noServer),
 		op(KindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).

@@ -168,6 +168,7 @@ func (s volumeState) dropSnapshot(n *VolumeSnapshot) {
 	s.t.snapshots.Delete(n.ID)
 	s.t.volumeNotes.Delete(string(n.ID))
 	s.unindexSnapshot(n)
+	s.dropStoredData(n)
 	s.settleGroupSnapshot(n.GroupSnapshot())
 }
 

@@ -7752,6 +7752,10 @@ components:
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
+        images:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
         lost:
           description: Servers that would enter `ERROR`.
           items:
@@ -7784,6 +7788,7 @@ components:
         - volumes
         - snapshots
         - server_snapshots
+        - images
         - failover
         - replicas_lost
       type: object
@@ -8825,6 +8830,8 @@ components:
             format: int64
             type: integer
           type: array
+        warning:
+          type: string
       required:
         - description
         - status

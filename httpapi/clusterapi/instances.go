@@ -140,7 +140,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 	for in := range l.view.InstancesOf(project, nil) {
 		switch shown := osapi.ServerStatus(in); {
 		case !l.seesServer(in):
-		case status == "" && in.Status.VM == cluster.VMSoftDeleted, status != "" && status != shown:
+		case status == "" && shown == osapi.VMStatuses[cluster.VMSoftDeleted], status != "" && status != shown:
 		case tag != "" && !slices.Contains(in.Spec.Tags, tag), host != "" && host != l.hostName(in.Node):
 		case text != "" && !named(in):
 		case byProtection && protected != (l.protection(in).HA == "protected"):

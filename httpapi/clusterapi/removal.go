@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -18,6 +19,8 @@ type Removal struct {
 	Snapshots []string `json:"snapshots"` // volume snapshots that are here, by ID; they have no second copy
 
 	ServerSnapshots []string `json:"server_snapshots"` // snapshots of servers that have files here, by ID
+
+	Images []Ref `json:"images"` // templates, and images of servers on volumes, that need one of Snapshots
 
 	// These repeat fields above under clearer names.
 	Failover     []AffectedInstance `json:"failover"`      // same as GoOn
@@ -56,9 +59,17 @@ func (s *server) removal(r *http.Request) (any, error) {
 			out.Volumes = append(out.Volumes, string(v.ID))
 		}
 	}
+	out.Images = []Ref{}
 	for snapshot := range view.SnapshotsOn(n.ID) {
-		if !snapshot.Backend().ClusterWide() && !snapshot.File.Remove {
-			out.Snapshots = append(out.Snapshots, string(snapshot.ID))
+		if !snapshot.OnOneNode() {
+			continue
+		}
+		out.Snapshots = append(out.Snapshots, string(snapshot.ID))
+		if snapshot.For == nil {
+			continue
+		}
+		if image, ok := view.Image(snapshot.For.Image); ok && !slices.Contains(out.Images, Ref{string(image.ID), image.Name}) {
+			out.Images = append(out.Images, Ref{string(image.ID), image.Name})
 		}
 	}
 	out.ServerSnapshots = []string{}

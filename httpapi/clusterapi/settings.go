@@ -275,7 +275,7 @@ type Check struct {
 		Current int `json:"current"` // and have them
 	} `json:"third_copies,omitzero"`
 	Volumes struct {
-		Asked  int   `json:"asked"`  // volumes that ask for a second copy, and that no instance has
+		Asked  int   `json:"asked"`  // volumes that ask for a second copy, and that no instance has, or a shelved one
 		Copied int   `json:"copied"` // and are on two nodes, neither of which is taken for dead
 		Failed Named `json:"failed"` // whose copy could not be made, or not be made larger, each with the reason
 	} `json:"volumes"`
@@ -350,7 +350,7 @@ func CheckCluster(c Config, view *cluster.View) Check {
 func (c *Check) countVolumes(view *cluster.View) {
 	c.Volumes.Failed.First = []string{}
 	for v := range view.Volumes() {
-		if !v.WantsCopy() || len(v.Attachments) > 0 {
+		if !v.WantsCopy() || len(v.Attachments) > 0 && !v.Shelved() {
 			continue
 		}
 		if c.Volumes.Asked++; view.VolumeTwofold(v) {

@@ -14,6 +14,7 @@ type Template struct {
 	Description string        `json:"description"`
 	Status      string        `json:"status"` // saving, available or error
 	Fault       string        `json:"fault"`
+	Warning     string        `json:"warning,omitempty"` // why it would be lost with one host
 	Flavor      string        `json:"flavor"`
 	VCPUs       int64         `json:"vcpus"`
 	MemoryMiB   int64         `json:"memory_mib"`
@@ -64,8 +65,10 @@ func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 			out.Fault = "The snapshot of one of its volumes is no longer in the project."
 		case n.Status == cluster.SnapshotError:
 			out.Fault = "The snapshot of one of its volumes failed: " + n.Fault
-		case n.Status == cluster.SnapshotCreating:
+		case n.Status == cluster.SnapshotCreating, view.SnapshotAwaitsStoring(n) && n.Fault == "" && !view.DeclaredDead(n.File.Node):
 			saving = true
+		case n.OnOneNode():
+			out.Warning = "It would be lost with one host. " + whyOnOneNode(view, n)
 		}
 	}
 	if out.Fault != "" {
@@ -81,4 +84,15 @@ func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 		out.NICs = append(out.NICs, nic)
 	}
 	return out
+}
+
+// whyOnOneNode says why the snapshot of a template is not stored as image data.
+func whyOnOneNode(view *cluster.View, n *cluster.VolumeSnapshot) string {
+	switch {
+	case n.Secret != nil:
+		return "One of its volumes is encrypted, and images are not."
+	case !view.SnapshotAwaitsStoring(n):
+		return "Its volumes are copied to other hosts when all nodes are upgraded."
+	}
+	return cmp.Or(n.Fault, "That host is down.")
 }

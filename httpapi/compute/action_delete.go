@@ -21,7 +21,7 @@ func forceDelete(c *call, _ *cluster.Instance, _ json.RawMessage) error {
 }
 
 func restoreServer(c *call, in *cluster.Instance, _ json.RawMessage) error {
-	if err := c.allowedIn(in, "restore", []cluster.VMState{cluster.VMSoftDeleted}); err != nil {
+	if err := c.allowedIn(in, "restore", []cluster.VMState{cluster.VMSoftDeleted}); err != nil && !in.InRecycleBin() {
 		return err
 	}
 	return c.accept(&cluster.RestoreInstance{ID: in.ID, By: c.by()})

@@ -77,6 +77,10 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		if err := c.View.CheckEvacuation(in); err != nil {
 			return err
 		}
+		// Nova leaves the fencing to its caller. Kilonova's own clients ask for this check.
+		if err := c.View.CheckGuestEnded(in); err != nil && c.R.URL.Query().Has("only_if_off") {
+			return err
+		}
 		if v := c.View.LeftBehind(in); v != nil && in.Op == nil { // one that is on the move may have it at the other end, too
 			return cluster.Errorf(cluster.Conflict, "Cannot 'evacuate' instance %s: its volume %s is stored only on host %s. The instance resumes when that host is back.",
 				in.ID, v.ID, from.Name)

@@ -42,7 +42,7 @@ func (q *serverQuery) matches(in *cluster.Instance) bool {
 	switch {
 	case !q.inPeriod(in.Times.Updated, time.Second):
 		return false
-	case q.deleted != (in.Deleted || in.Status.VM == cluster.VMSoftDeleted && !q.soft) && !q.both:
+	case q.deleted != (in.Deleted || (in.Status.VM == cluster.VMSoftDeleted || in.InRecycleBin()) && !q.soft) && !q.both:
 		return false
 	}
 	for _, test := range q.tests {

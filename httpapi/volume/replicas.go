@@ -17,6 +17,13 @@ func replicable(view *cluster.View, v *cluster.Volume, meta map[string]string) e
 	if why := view.Unreplicable(v); why != "" && !v.Backend().ClusterWide() {
 		return bad("The volume cannot have a replica (%s): it %s.", cluster.KeyReplicas, why)
 	}
+	for _, a := range v.Attachments {
+		if in, ok := view.Instance(a.Instance); ok && !v.Backend().ClusterWide() {
+			if err := view.CheckFeature(in, cluster.FeatureReplicas); err != nil {
+				return err
+			}
+		}
+	}
 	if !view.AllKnow(cluster.VolumeReplicaCommands) {
 		return bad("Volumes cannot have a replica (%s) until all nodes are upgraded.", cluster.KeyReplicas)
 	}

@@ -32,3 +32,16 @@ func TestReplicas_AVolumeThatCouldHaveNoneIsRefused(t *testing.T) {
 	s.get(http.StatusOK, "demo", "POST /volumes/ID/metadata", two)
 	s.get(http.StatusOK, "demo", "POST /volumes/ID/metadata", `{"metadata": {"other": "x"}}`)
 }
+
+// The property would have no effect while the volume is attached to a server that cannot be mirrored.
+func TestReplicas_AVolumeOfAXenServerIsRefused(t *testing.T) {
+	s := newSite(t)
+	id := s.made(http.StatusAccepted, "demo", "POST /volumes", `{"volume": {"size": 1}}`, "volume")
+	s.Must(&cluster.AttachVolume{Volume: cluster.VolumeID(id), Attachment: cluster.Attachment{ID: "a1", Instance: s.instance()}})
+	xen := s.Node.Clone()
+	xen.Host.Type, xen.Host.Capabilities = "Xen", cluster.NewCapabilities(cluster.BusXen, []string{cluster.ModeHVM})
+	s.Must(&cluster.UpdateNode{Node: *xen})
+	two := `{"metadata": {"kilonova:replicas": "2"}}`
+	s.says(http.StatusConflict, "demo", "POST /volumes/"+id+"/metadata", two, "do not support replicas")
+	s.says(http.StatusConflict, "demo", "PUT /volumes/"+id, `{"volume": `+two+`}`, "do not support replicas")
+}

@@ -81,6 +81,10 @@ func removalText(node string, r *clusterapi.Removal) string {
 	if len(r.Snapshots) > 0 {
 		fmt.Fprintf(&b, "Volume snapshots that will be lost with %s, unless a drain moves them first:%s\n", node, indented(r.Snapshots))
 	}
+	if len(r.Images) > 0 {
+		names := namesOf(r.Images, func(i clusterapi.Ref) string { return fmt.Sprintf("%s (%s)", oneLine(i.Name), i.ID) })
+		fmt.Fprintf(&b, "Templates and images that will be lost with those snapshots:%s\n", indented(names))
+	}
 	if len(r.ServerSnapshots) > 0 {
 		fmt.Fprintf(&b, "Snapshots of servers that will be lost with %s:%s\n", node, indented(r.ServerSnapshots))
 	}

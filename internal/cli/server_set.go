@@ -112,7 +112,7 @@ func newEvacuateCommand(f *cloudFlags) *cobra.Command {
 			body := attributes{"evacuate": givenTexts(cmd, "host")}
 			return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
 				return c.serverActionOn(ctx, arg, "evacuate", "", w, func(ctx context.Context, _ *gophercloud.ServiceClient, id string) error {
-					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action", body, "", nil)
+					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action?only_if_off=true", body, "", nil)
 				})
 			})
 		})
@@ -121,7 +121,8 @@ its shared and Ceph volumes. A root disk that was only on the dead host is recre
 and its data is lost. If the host can be repaired, its servers come back with their data when it boots.
 If an outdated replica survives, the evacuation is refused: use "kilonova server recover".
 
-Power the host off first, and confirm that with "kilonova node confirm-dead".`
+Power the host off first, and confirm that with "kilonova node confirm-dead". Until then, a server
+that may still run there is not evacuated.`
 	cmd.Flags().String("host", "", "destination node (default: chosen by the scheduler)")
 	w.add(cmd)
 	return cmd

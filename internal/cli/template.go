@@ -32,6 +32,7 @@ var templateResource = clusterResource[clusterapi.Template]{
 		{"ID", "id", func(t clusterapi.Template) any { return t.ID }},
 		{"Description", "description", func(t clusterapi.Template) any { return t.Description }},
 		{"Fault", "fault", func(t clusterapi.Template) any { return t.Fault }},
+		{"Warning", "warning", func(t clusterapi.Template) any { return t.Warning }},
 	},
 }
 

@@ -7,6 +7,9 @@ func ServerStatus(in *cluster.Instance) string {
 	if in.Deleted {
 		return "DELETED"
 	}
+	if in.InRecycleBin() {
+		return VMStatuses[cluster.VMSoftDeleted]
+	}
 	if s, ok := taskStatuses[in.Status.VM][in.Status.Task]; ok {
 		return s
 	}

@@ -87,6 +87,7 @@ func (l *Loop) Run(ctx context.Context) {
 	workers.Go(func() { l.watchGuests(ctx) })
 	sharedWorkers.Go(func() { l.moveDisks(ctx) })
 	sharedWorkers.Go(func() { l.measureSnapshots(ctx) })
+	sharedWorkers.Go(func() { l.storeSnapshots(ctx) })
 	if l.cfg.Backends.sanPools != nil {
 		sharedWorkers.Go(func() { l.tidyLayers(ctx) })
 	}

@@ -92,7 +92,15 @@ type Removal = Schemas["Removal"];
 
 const mostListed = 8;
 
-function Consequence({ items, noun, text }: { items: Affected[]; noun: "server" | "volume"; text: string }) {
+function Consequence({
+  items,
+  noun,
+  text,
+}: {
+  items: Affected[];
+  noun: "server" | "volume" | "image";
+  text: string;
+}) {
   if (items.length === 0) return null;
   return (
     <div>
@@ -117,7 +125,7 @@ function RemoveDialog({ host }: { host: Host }) {
   const [named, setNamed] = useState(false);
   const query = useGet<Reply<"getNodesByNodeRemoval">>(`${nodeRoute(host.id)}/removal`);
   const affected = (r: Removal) =>
-    r.failover.length + r.lost.length + r.replicas_lost.length + r.volumes.length;
+    r.failover.length + r.lost.length + r.replicas_lost.length + r.volumes.length + r.images.length;
   return (
     <FormDialog
       title={`Remove ${nameOf(host)}`}
@@ -149,6 +157,7 @@ function RemoveDialog({ host }: { host: Host }) {
               noun="volume"
               text="would be lost, with all snapshots"
             />
+            <Consequence items={removal.images} noun="image" text="would be lost, including templates" />
             <Consequence items={removal.failover} noun="server" text="would restart on other hosts" />
             <Consequence items={removal.replicas_lost} noun="server" text="would need a new replica" />
             {affected(removal) === 0 && <p>No server or volume is affected.</p>}

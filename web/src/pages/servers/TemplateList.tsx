@@ -40,6 +40,7 @@ export default function TemplateList() {
                 cell: (t) => (
                   <>
                     <Status value={t.status} /> {t.fault && <Message text={t.fault} />}
+                    {t.warning && <Message text={t.warning} />}
                   </>
                 ),
               },

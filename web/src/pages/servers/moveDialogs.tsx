@@ -1,13 +1,14 @@
 // The dialogs that move a server to another host.
 
 import { Link } from "react-router";
+import { api } from "../../api/client";
 import { CheckField, FieldGroup, Loaded, Notice, Time, useCloseDialog } from "../../components";
 import { bytes, count, percent } from "../../format";
 import { isRestorable, useServerBackups } from "../backups/backup";
 import { useHosts, useHostUsage, type Host, type HostUsage } from "../hosts/nodes";
 import { ActionDialog } from "./dialogs";
 import { useProtection } from "./protect";
-import { act, takesServers, type Server } from "./server";
+import { act, serverPath, takesServers, type Server } from "./server";
 
 interface Props {
   server: Server;
@@ -114,13 +115,17 @@ export function Evacuate({ server }: Props) {
       server={server}
       verb="Evacuate"
       danger
-      onSubmit={(v) => act(server, { evacuate: { host: v.optional("host") } })}
+      onSubmit={(v) =>
+        api.post(`${serverPath(server.id)}/action?only_if_off=true`, {
+          evacuate: { host: v.optional("host") },
+        })
+      }
       fields={
         <>
           {!replicated && <BackupAdvice server={server} />}
           <Notice tone="warn">
-            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off. If the guest still runs there, it
-            will run twice and can corrupt its disks.
+            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off, and confirm on its page that it is
+            dead. If the guest still runs there, it will run twice and can corrupt its disks.
           </Notice>
           <Destination server={server} />
         </>
