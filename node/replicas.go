@@ -8,7 +8,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/internal/diskcopies"
 	"github.com/kilonova/kilonova/node/internal/scrub"
-	"github.com/kilonova/kilonova/node/internal/setaside"
 	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/node/reconcile"
@@ -37,10 +36,7 @@ func (n *node) openReplicas(h *host) replicas {
 	}
 	r.receiver = mirror.NewReceiver(mirror.ReceiverConfig{
 		Node: n.id.Node, Cluster: n.state, Driver: driver, Images: h.images, Volumes: h.volumes, Log: n.cfg.Log, Copies: copies,
-		Peers: n.transport.bulk,
-		Release: func(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error {
-			return h.setAside.Release(ctx, remove, setaside.OfServer(id, disk))
-		},
+		Peers: n.transport.bulk, Releaser: h.setAside,
 	})
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{

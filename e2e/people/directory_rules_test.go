@@ -2,6 +2,7 @@ package people
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -121,7 +122,7 @@ func limitsGuesses(admin *person, names ...string) {
 		}
 	}
 	for _, name := range names[1:] {
-		if guess(name) != 429 && guess(name) != 429 && guess(name) != 429 {
+		if !slices.Contains([]int{guess(name), guess(name), guess(name)}, 429) {
 			admin.t.Errorf("%s gets new guesses", name)
 		}
 	}

@@ -68,10 +68,10 @@ func (r *Receiver) sweepOldCopies(ctx context.Context, driver virt.Resyncer) {
 }
 
 func (r *Receiver) release(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error {
-	if r.Release == nil || disk == "" {
+	if r.Releaser == nil || disk == "" {
 		return remove()
 	}
-	return r.Release(ctx, id, disk, remove)
+	return r.Releaser.ReleaseInPlace(ctx, id, disk, remove)
 }
 
 // unneeded returns the old copies of an instance that are to be deleted; "" stands for their empty directory. A former

@@ -34,8 +34,10 @@ type ReceiverConfig struct {
 	Copies  Copies // nil: no state of a replica is kept
 	Peers   Peers  // reaches third copies; needed if the Driver is a virt.ReplicaForwarder
 
-	// Release calls remove for an old copy of a disk once the copy that stays has been checked. It may be nil.
-	Release func(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error
+	// Releaser calls remove for an old copy of a disk once the copy that stays has been checked. It may be nil.
+	Releaser interface {
+		ReleaseInPlace(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, remove func() error) error
+	}
 }
 
 // Receiver keeps replicas of other nodes' disks on this node. It implements peer.Replicas. Make it with NewReceiver, then call Run.

@@ -78,6 +78,11 @@ func (s *Store) ReleaseDisks(ctx context.Context, t virt.Tombstone, remove func(
 	return s.Release(ctx, remove, files...)
 }
 
+// ReleaseInPlace is Release for a copy of a server's disk that cannot be set aside.
+func (s *Store) ReleaseInPlace(ctx context.Context, server cluster.InstanceID, which virt.DiskID, remove func() error) error {
+	return s.Release(ctx, remove, OfServer(server, which))
+}
+
 // Release calls remove, which deletes the files, once that destroys no data without a proof: each file is
 // set aside, its disk no longer exists, or the copy that stays has passed its check. Otherwise the error has
 // the code Unavailable, and says why. A nil Store only calls remove.
