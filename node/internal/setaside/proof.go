@@ -47,7 +47,7 @@ func survivorOf(view *cluster.View, n name) survivor {
 		return survivor{exists: true, id: n.id, nodes: []cluster.NodeID{snap.File.Node}, subject: "snapshot " + n.id}
 	}
 	if img, ok := view.Image(cluster.ImageID(n.id)); ok && img.Data != nil { // See cluster.StoreSnapshot.
-		return survivor{true, n.id, img.Data.Nodes, "", "snapshot " + n.id}
+		return survivor{exists: true, id: n.id, nodes: img.Data.Nodes, subject: "snapshot " + n.id}
 	}
 	if snap, ok := view.ServerSnapshot(n.id); ok && snap.Complete() != nil {
 		return survivor{exists: true, id: n.id, nodes: []cluster.NodeID{snap.Files.At.Node}, subject: "snapshot " + n.id}
