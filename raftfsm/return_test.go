@@ -57,7 +57,8 @@ func restartedNodeHearsWhatIsCommitted(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		follower := l.all()[2]
 		l.stop(follower)
-		time.Sleep(300 * time.Millisecond)
+		// The stop has broken the leader's idle connections, and it takes one heartbeat to find out about each.
+		time.Sleep((connsPerPeer + 1) * 300 * time.Millisecond)
 		back := l.open(3)
 		start := time.Now()
 		if err := back.WaitApplied(context.Background(), res.Index); err != nil {
