@@ -17,7 +17,7 @@ func (v *View) Fork() *State {
 	return &State{s}
 }
 
-// Try applies a command to a fork as its next entry, and returns the refusal or nil. Time stands still,
+// Try applies a command to a fork as its next entry, and returns the refusal or nil. The clock does not advance,
 // so that no work is spent on what has expired since the last real command.
 func (s *State) Try(op Op) error {
 	results, err := s.Apply(s.hidden.(*state).t.meta.Index+1, []Command{{Op: op}})
