@@ -107,8 +107,7 @@ func (d *Driver) claimBackup(ctx context.Context, id cluster.InstanceID, r virt.
 
 // copyDisks copies the disks while no guest writes to any.
 func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.BackupRequest, b *openBackup, out *virt.Backup) error {
-	d.writes.Lock()
-	defer d.writes.Unlock()
+	defer d.holdWrites()()
 	r, err := locked(d, OpOpenBackup, func() (record, error) {
 		r := d.records[id]
 		running := r.Power == virt.PowerRunning

@@ -69,8 +69,7 @@ func (t *taken) drop() {
 
 // still takes what is on the disks while no guest writes to any.
 func (d *Driver) still(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool) ([]taken, error) {
-	d.writes.Lock()
-	defer d.writes.Unlock()
+	defer d.holdWrites()()
 	all := make([]taken, len(copies))
 	from, err := locked(d, OpCapture, func() ([]string, error) { return d.captured(id, copies, quiesce, all) })
 	for i, path := range from {
@@ -129,8 +128,7 @@ func copyVolume(ctx context.Context, from, to string, raw bool) error {
 // GuestPut simulates a running guest that writes a line to the start of a volume or one of its own
 // disks. The line replaces the previous one.
 func (d *Driver) GuestPut(id cluster.InstanceID, which virt.DiskID, text string) error {
-	d.writes.Lock()
-	defer d.writes.Unlock()
+	defer d.holdWrites()()
 	written := notes{Text: text + "\n"}
 	volume := ""
 	err := d.guestDoes(id, func(r *record) error {

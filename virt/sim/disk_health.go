@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"encoding/json"
 	"io/fs"
 	"os"
@@ -62,9 +61,4 @@ func (d *Driver) RestoreDisk(id cluster.InstanceID, epoch uint64, _ virt.DiskID,
 		return struct{}{}, d.put(id, r)
 	})
 	return err
-}
-
-// FailedDisks implements virt.DiskKeeper. A simulated guest has no I/O errors.
-func (d *Driver) FailedDisks(context.Context, cluster.InstanceID, bool) ([]virt.DiskID, error) {
-	return nil, nil
 }

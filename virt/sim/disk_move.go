@@ -70,8 +70,7 @@ func (d *Driver) CopyDisk(ctx context.Context, id cluster.InstanceID, m virt.Dis
 
 // PivotDisk implements virt.DiskMover.
 func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
-	d.writes.Lock()
-	defer d.writes.Unlock()
+	defer d.holdWrites()()
 	return d.change(ctx, OpPivotDisk, id, func(r *record, now time.Time) (bool, error) {
 		switch {
 		case !r.Move.Mirrored || !r.up():
@@ -86,20 +85,20 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 			r.Power = virt.PowerPaused
 			r.halt(now)
 		}
-		return true, r.Storage.pivot(r.Move)
+		return true, d.pivot(id, &r.Storage, r.Move)
 	})
 }
 
 // pivot writes a disk's data to its target, which takes its place.
-func (s *storage) pivot(m diskMove) error {
+func (d *Driver) pivot(id cluster.InstanceID, s *storage, m diskMove) error {
 	s.Volumes = slices.Clone(s.Volumes)
 	if i := s.volume(m.Disk); i >= 0 {
 		info, statErr := os.Stat(s.Volumes[i].Path)
-		data, err := pack(s.Volumes[i].Path)
+		data, err := d.packVolume(id, s.Volumes[i])
 		if err != nil || statErr != nil {
 			return errors.Join(err, statErr)
 		}
-		s.Volumes[i].Path = m.To.Path
+		s.Volumes[i].Path, s.Volumes[i].Remote = m.To.Path, m.To.Remote
 		return errors.Join(os.Truncate(m.To.Path, 0), os.Truncate(m.To.Path, info.Size()), unpack(m.To.Path, data))
 	}
 	f := s.own(m.Disk)

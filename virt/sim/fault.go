@@ -109,9 +109,21 @@ func (d *Driver) SetDown(down bool) {
 }
 
 // PowerCut simulates a power loss of the host, which turns every domain off at once. The Driver
-// stays usable, like a host that has rebooted.
-func (d *Driver) PowerCut() error {
-	return d.eachUp(func(r *record) { r.powerOff("the host went down", d.cfg.Now()) })
+// stays usable, like a host that has rebooted. Local disks lose what GuestWriteAt has written since
+// their last flush.
+func (d *Driver) PowerCut() (err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, r := range d.records {
+		for _, o := range d.open[id] {
+			err = errors.Join(err, o.losePower())
+		}
+		if r.up() {
+			r.powerOff("the host went down", d.cfg.Now())
+			err = errors.Join(err, d.put(id, r))
+		}
+	}
+	return err
 }
 
 // CrashGuest lets the guest of a running domain crash now.
@@ -180,19 +192,4 @@ func (d *Driver) guestDoes(id cluster.InstanceID, f func(*record) error) error {
 		return fmt.Errorf("guest %s: %w", id, err)
 	}
 	return d.put(id, r)
-}
-
-func (d *Driver) eachUp(f func(*record)) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for id, r := range d.records {
-		if !r.up() {
-			continue
-		}
-		f(&r)
-		if err := d.put(id, r); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -168,7 +168,7 @@ func (f *migrationSender) sendDisks(r record, last bool) error {
 		if !last || !slices.Contains(f.options.CopyDisks, v.ID) {
 			continue
 		}
-		pieces, err := pack(v.Path)
+		pieces, err := locked(f.driver, OpMigrate, func() ([]piece, error) { return f.driver.packVolume(f.id, v) })
 		if err == nil {
 			err = f.nbd.out.Encode(diskWrite{ID: v.ID, Pieces: pieces, Last: true})
 		}

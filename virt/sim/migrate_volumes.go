@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -23,6 +24,20 @@ func pack(path string) ([]piece, error) {
 		return nil, err
 	}
 	defer f.Close()
+	return packFile(f)
+}
+
+// packVolume is pack for a volume of a domain. The lock is held.
+func (d *Driver) packVolume(id cluster.InstanceID, v volume) ([]piece, error) {
+	f, err := d.reopen(id, v)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return packFile(f)
+}
+
+func packFile(f *os.File) ([]piece, error) {
 	extents, err := disk.Extents(f)
 	if err != nil {
 		return nil, err

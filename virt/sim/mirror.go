@@ -29,6 +29,7 @@ type mirror struct {
 	ready  bool          // it had all once: from then on the guest's writes wait for it
 	told   chan struct{} // closed, and replaced, when acked changes
 	has    *diskWrite    // the last that the other side has taken; nil: none
+	writes int           // counts the calls of GuestWriteAt
 }
 
 // Mirror begins to copy disks of a running guest.
@@ -190,10 +191,11 @@ func (d *Driver) acknowledge(m *mirror, w *diskWrite) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := d.records[m.guest]
-	if f := r.Storage.own(m.disk); f == nil || f.Notes == w.Notes {
+	if f := r.Storage.own(m.disk); w.writes == m.writes && (f == nil || f.Notes == w.Notes) {
 		m.ready = true
 	}
 	m.acked, m.has = w.Notes, w
+	d.notify()
 	close(m.told)
 	m.told = make(chan struct{})
 }
@@ -214,6 +216,7 @@ func (d *Driver) refused(m *mirror) error {
 		return err
 	}
 	m.ready = false
+	d.notify()
 	close(m.told)
 	m.told = make(chan struct{})
 	return nil
@@ -336,5 +339,21 @@ func (d *Driver) settledWrite(id cluster.InstanceID, bytes int) error {
 		case <-d.done:
 			return fmt.Errorf("guest %s: no mirror target is available to acknowledge its write", id)
 		}
+	}
+}
+
+// mirrorWrite passes a guest's write to the disk's mirror. The result reports whether the guest may
+// be told. The lock is held for both.
+func (d *Driver) mirrorWrite(id cluster.InstanceID, disk virt.DiskID) (answered func() bool) {
+	m, r := d.mirrors[id][disk], d.records[id]
+	if m == nil {
+		return func() bool { return true }
+	}
+	m.writes++
+	mine := m.writes
+	d.followMirrors(id, &r)
+	return func() bool {
+		r := d.records[id]
+		return d.mirrors[id][disk] != m || !m.ready && !r.synced(disk) || m.has != nil && m.has.writes >= mine
 	}
 }

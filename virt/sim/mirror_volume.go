@@ -17,15 +17,14 @@ func (d *Driver) toMirror(m *mirror) (diskWrite, error) { return d.content(m, fa
 
 // content is all that is on the disk of a mirror, also when that is over, if so wanted.
 func (d *Driver) content(m *mirror, over bool) (diskWrite, error) {
-	path := ""
-	w, err := locked(d, OpMirror, func() (diskWrite, error) {
+	return locked(d, OpMirror, func() (diskWrite, error) {
 		r := d.records[m.guest]
 		if !over && d.mirrors[m.guest][m.disk] != m {
 			return diskWrite{}, errors.New("the mirror has stopped")
 		}
 		if i := r.Storage.volume(m.disk); i >= 0 {
-			path = r.Storage.Volumes[i].Path
-			return diskWrite{ID: m.disk}, nil
+			pieces, err := d.packVolume(m.guest, r.Storage.Volumes[i])
+			return diskWrite{ID: m.disk, Pieces: pieces, writes: m.writes}, err
 		}
 		f := r.Storage.own(m.disk)
 		if f == nil {
@@ -33,15 +32,11 @@ func (d *Driver) content(m *mirror, over bool) (diskWrite, error) {
 		}
 		return diskWrite{ID: f.ID, Bytes: f.Bytes, Notes: f.Notes}, nil
 	})
-	if err == nil && path != "" {
-		w.Pieces, err = pack(path)
-	}
-	return w, err
 }
 
 // same tells whether two writes leave the same on a disk.
 func (w *diskWrite) same(other *diskWrite) bool {
-	return w.Notes == other.Notes && slices.EqualFunc(w.Pieces, other.Pieces, func(a, b piece) bool { return a.Offset == b.Offset && bytes.Equal(a.Data, b.Data) })
+	return w.writes == other.writes && w.Notes == other.Notes && slices.EqualFunc(w.Pieces, other.Pieces, func(a, b piece) bool { return a.Offset == b.Offset && bytes.Equal(a.Data, b.Data) })
 }
 
 // wakeMirrors has the mirrors of a guest look at its disks: one has changed of which its record says nothing.

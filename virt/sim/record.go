@@ -31,6 +31,7 @@ type record struct {
 	Reason string     `json:"reason,omitempty"`
 	Saved  bool       `json:"saved,omitempty"`  // off, and the last boot goes on with the next start
 	Frozen bool       `json:"frozen,omitempty"` // see SignalGuests
+	Halted bool       `json:"halted,omitempty"` // paused because a file system is full
 	Boots  []boot     `json:"boots,omitempty"`  // the latest last
 
 	// Due is when the guest will bring itself to DuePower, for DueReason. Zero: it has no such plan, or
@@ -141,7 +142,7 @@ func (r *record) domain(id cluster.InstanceID) virt.Domain {
 	}
 	slices.Sort(disks)
 	slices.Sort(cards)
-	return r.withMove(virt.Domain{ID: id, Name: r.Domain, Stamp: r.Stamp, Power: r.Power, Reason: r.Reason, Saved: r.Saved, Moving: r.Leaving != virt.PowerUnknown || r.Half, Torn: r.Torn,
+	return r.withMove(virt.Domain{ID: id, Name: r.Domain, Stamp: r.Stamp, Power: r.Power, Reason: r.Reason, Saved: r.Saved, Moving: r.Leaving != virt.PowerUnknown || r.Half, Torn: r.Torn, Halted: r.Halted,
 		Disks: strings.Join(disks, ","), NICs: strings.Join(cards, ",")})
 }
 

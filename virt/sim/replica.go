@@ -107,6 +107,9 @@ func (d *Driver) serveReplica(ctx context.Context, near *servedReplica, s *strea
 		}
 		near.open = wholeDisk
 		err := d.do(ctx, OpWriteReplica, func() error {
+			if err := d.await(ctx, func() bool { return !d.hangs(one.Path) }); err != nil {
+				return err
+			}
 			if err := d.replicaThere(id, one); err != nil {
 				return err
 			}

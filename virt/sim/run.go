@@ -45,7 +45,7 @@ func (d *Driver) do(ctx context.Context, op Op, f func() error) error {
 
 // put stores the record, on disk first, and tells about it. The lock is held.
 func (d *Driver) put(id cluster.InstanceID, r record) error {
-	r.Frozen = r.Frozen && r.up()
+	r.Frozen, r.Halted = r.Frozen && r.up(), r.Halted && r.Power == virt.PowerPaused
 	if d.journal != nil {
 		if err := d.journal.write(entry{ID: id, Boot: d.cfg.HostBoot, Record: &r}); err != nil {
 			return fmt.Errorf("record %s: %w", id, err)
@@ -54,6 +54,7 @@ func (d *Driver) put(id cluster.InstanceID, r record) error {
 	old := d.records[id]
 	d.records[id] = r
 	d.followBackup(id, &old, &r)
+	d.followDisks(id, &r)
 	d.followMirrors(id, &r)
 	d.expect(r)
 	if !r.Defined || !r.up() {
@@ -76,6 +77,7 @@ func (d *Driver) drop(id cluster.InstanceID) error {
 
 func (d *Driver) changed(id cluster.InstanceID) error {
 	d.listing = nil
+	d.notify()
 	d.hint(id)
 	if d.cfg.Changed != nil {
 		d.cfg.Changed()

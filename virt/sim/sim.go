@@ -73,8 +73,6 @@ type Driver struct {
 	done   chan struct{}
 	loop   sync.WaitGroup
 
-	writes sync.Mutex // held while a capture takes what is on disks, and while a guest puts something there; before mu
-
 	mu      sync.Mutex // guards what follows
 	records map[cluster.InstanceID]record
 	listing []virt.Domain // of records; nil: they have changed since it was made
@@ -83,6 +81,7 @@ type Driver struct {
 	injection
 	closed bool
 
+	guestDisks
 	counters hostCounters
 	backups  backups
 
@@ -92,11 +91,19 @@ type Driver struct {
 	held     map[io.Closer]struct{}                         // what Close has to close
 }
 
+// guestDisks is the state of the guests' I/O.
+type guestDisks struct {
+	writes   turn // see holdWrites; taken before Driver.mu, which guards the rest
+	open     map[cluster.InstanceID]map[virt.DiskID]*openDisk
+	notified chan struct{} // see await; nil: nobody waits
+}
+
 // injection holds the faults that a test has asked for.
 type injection struct {
 	faults map[Op]*Fault
 	dice   *rand.Rand
 	down   bool
+	hung   []string // directories, each with a final slash
 }
 
 var _ virt.Driver = (*Driver)(nil)
@@ -112,7 +119,8 @@ func New(cfg Config) (*Driver, error) {
 		done:    make(chan struct{}),
 		records: make(map[cluster.InstanceID]record),
 
-		injection: injection{faults: make(map[Op]*Fault), dice: rand.New(rand.NewPCG(cfg.Seed, cfg.Seed))},
+		guestDisks: guestDisks{writes: make(turn, 1), open: map[cluster.InstanceID]map[virt.DiskID]*openDisk{}},
+		injection:  injection{faults: make(map[Op]*Fault), dice: rand.New(rand.NewPCG(cfg.Seed, cfg.Seed))},
 
 		consoles: make(map[net.Conn]cluster.InstanceID),
 		jobs:     make(map[cluster.InstanceID]*job),
@@ -140,6 +148,11 @@ func New(cfg Config) (*Driver, error) {
 	}
 	if err := d.listen(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open simulated host: %w", err), d.journal.close())
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, r := range d.records {
+		d.followDisks(id, &r)
 	}
 	d.mirrorsAgain()
 	d.loop.Add(1)
@@ -280,6 +293,9 @@ func (d *Driver) Close() error {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	for id := range d.open {
+		d.followDisks(id, &record{})
+	}
 	close(d.events)
 	return d.journal.close()
 }

@@ -42,10 +42,19 @@ type volume struct {
 	Format string      `json:"format"`
 	Boot   bool        `json:"boot,omitempty"`
 	Serial string      `json:"serial,omitempty"`
+
+	ReadOnly  bool `json:"read_only,omitempty"`
+	Encrypted bool `json:"encrypted,omitempty"`
+	Remote    bool `json:"remote,omitempty"` // other hosts use its storage, too
+	Block     bool `json:"block,omitempty"`
 }
 
+// isFile reports whether the volume is a raw file.
+func (v volume) isFile() bool { return filepath.IsAbs(v.Path) && v.Format == formatRaw && !v.Block }
+
 func volumeOf(d virt.Disk) volume {
-	return volume{ID: d.ID, Path: d.Path, Format: d.Format, Boot: d.Boot, Serial: d.Serial}
+	return volume{ID: d.ID, Path: d.Path, Format: d.Format, Boot: d.Boot, Serial: d.Serial,
+		ReadOnly: d.ReadOnly || d.CDROM, Encrypted: d.Secret != nil, Remote: d.SharedStorage, Block: d.Block}
 }
 
 func (s *storage) index(epoch uint64, id virt.DiskID) int {

@@ -56,6 +56,8 @@ type diskWrite struct {
 
 	Pieces []piece `json:"pieces,omitempty"` // of a volume; in a migration, the last time
 
+	writes int // of a mirror: how many calls of GuestWriteAt it includes
+
 	Farewell bool `json:"farewell,omitempty"` // of a mirror: nothing follows, and the other side has all
 }
 
