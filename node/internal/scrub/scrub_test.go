@@ -63,6 +63,13 @@ func (h *host) ReadAt(p []byte, offset int64) (int, error) {
 	return len(p), nil
 }
 
+// readsSoFar may be called while the reads of a cancelled scrub are still ending.
+func (h *host) readsSoFar() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.reads
+}
+
 func (h *host) Data(_ context.Context, within virt.Extent) (all []virt.Extent, _ error) {
 	for _, at := range slices.Sorted(maps.Keys(h.blocks)) {
 		if at >= within.Offset && at < within.Offset+within.Length {
@@ -289,12 +296,12 @@ func TestScrub_IsPeriodicPacedAndResumes(t *testing.T) {
 		c := newTestCluster(t, 2)
 		c.limitSpeed(1)
 		time.Sleep(cluster.DefaultScrubDays*24*time.Hour - time.Hour)
-		if c.run(time.Minute); c.hosts[0].reads > 0 {
+		if c.run(time.Minute); c.hosts[0].readsSoFar() > 0 {
 			t.Fatal("it began too early")
 		}
 		time.Sleep(time.Hour)
-		if s := c.run(40 * time.Second); s.Progress.Offset < 30<<20 || c.hosts[1].reads > 161 {
-			t.Fatalf("after %d reads the scrub is %+v", c.hosts[1].reads, s)
+		if s := c.run(40 * time.Second); s.Progress.Offset < 30<<20 || c.hosts[1].readsSoFar() > 161 {
+			t.Fatalf("after %d reads the scrub is %+v", c.hosts[1].readsSoFar(), s)
 		}
 		if c.want(c.run(25*time.Second), cluster.ScrubClean, ""); c.Local().ScrubDue(c.in(), time.Now().Add(time.Hour)) {
 			t.Error("it is due again")
