@@ -209,7 +209,7 @@ func (t *tables) checkVolumeFeatures(in *Instance, v *Volume, a *Attachment) *Er
 	}
 	kind, _ := t.volumeType(v.Type)
 	used := map[Feature]bool{
-		FeatureBlockStorage:   v.Backend().Fences(),
+		FeatureBlockStorage:   poolKinds[v.Backend().kind].blockStorage,
 		FeatureSpecialVolumes: v.Traits.Encrypted || v.Traits.ReadOnly || v.Traits.Multiattach,
 		FeatureCDROMs:         a.CDROM,
 		FeatureLimits:         kind != nil && kind.Qos != "",
@@ -228,7 +228,7 @@ func (t *tables) checkVolumeFeatures(in *Instance, v *Volume, a *Attachment) *Er
 // hypervisor could not follow.
 func (t *tables) checkDiskChange(in *Instance, to VolumeBackend) *Error {
 	var needs []FeatureNeed
-	if to.Fences() {
+	if poolKinds[to.kind].blockStorage {
 		needs = append(needs, FeatureNeed{Feature: FeatureBlockStorage})
 	}
 	if in.Node != "" && (in.Status.VM != VMStopped || in.Wanted != WantOff) {

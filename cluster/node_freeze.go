@@ -66,10 +66,8 @@ func (v *View) FailsOverEarly(node NodeID) []*Instance {
 	t := tablesOf(v)
 	return slices.DeleteFunc(t.frozenOn(node), func(in *Instance) bool {
 		for vol := range v.VolumesOf(in.ID) {
-			if p, ok := t.storagePools.Get(vol.Backend().name); ok && vol.Backend().kind == PoolSAN {
-				if c, ok := t.cephClient(p.FenceDomain(), node); ok && t.sanFenceObstacle(c) != "" {
-					return true
-				}
+			if c, ok := t.cephClient(t.cephOf(vol), node); ok && t.sanFenceObstacle(c) != "" {
+				return true
 			}
 		}
 		return false

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -22,6 +23,19 @@ const (
 	PoolCeph      PoolKind = "ceph"
 	PoolSAN       PoolKind = "san" // LVM on a LUN that all nodes see
 )
+
+// poolKinds has the properties of each kind. VolumeBackend's methods of the same names explain them.
+var poolKinds = map[PoolKind]struct {
+	files, clusterWide, fences bool
+	blockStorage               bool // The hypervisor needs FeatureBlockStorage.
+	layers                     bool // Snapshots are qcow2 layers, which several guests cannot share.
+	noun, protocol             string
+}{
+	PoolDir:       {files: true},
+	PoolSharedDir: {files: true, clusterWide: true},
+	PoolCeph:      {clusterWide: true, fences: true, blockStorage: true, noun: "Ceph pool", protocol: CephProtocol},
+	PoolSAN:       {clusterWide: true, fences: true, blockStorage: true, layers: true},
+}
 
 // PoolRef is the kind and the name of a StoragePool as records store them, such as "dir:fast". It is
 // empty for every other backend. Read it through the record's Backend method.
@@ -55,7 +69,7 @@ func (b VolumeBackend) BuiltIn() bool { return slices.Contains(volumeBackends, b
 func (b VolumeBackend) Kind() PoolKind { return b.kind }
 
 // Files reports whether each disk is a file in a directory that the host has mounted.
-func (b VolumeBackend) Files() bool { return b.kind == PoolDir || b.kind == PoolSharedDir }
+func (b VolumeBackend) Files() bool { return poolKinds[b.kind].files }
 
 // Name returns the pool's name, such as BackendLocal.
 func (b VolumeBackend) Name() string { return b.name }
@@ -63,22 +77,17 @@ func (b VolumeBackend) Name() string { return b.name }
 // ClusterWide reports whether every node that has the backend can reach the data. Such data
 // survives the loss of a node, uses no node's disk capacity, and is never moved or replicated.
 // Otherwise the data is on the one node that its record names.
-func (b VolumeBackend) ClusterWide() bool { return b.kind == PoolSharedDir || b.Fences() }
+func (b VolumeBackend) ClusterWide() bool { return poolKinds[b.kind].clusterWide }
 
 // NeedsOwner reports whether the cluster has to choose one node, the owner, to create, extend, copy
 // and delete the data. The record names the owner, and another node can take over from it.
 func (b VolumeBackend) NeedsOwner() bool { return b.ClusterWide() }
 
 // Fences reports whether the storage can shut a lost node out, which stops all its guests there.
-func (b VolumeBackend) Fences() bool { return b.kind == PoolCeph || b.kind == PoolSAN }
+func (b VolumeBackend) Fences() bool { return poolKinds[b.kind].fences }
 
 // noun returns what errors call the pool.
-func (b VolumeBackend) noun() string {
-	if b.kind == PoolCeph {
-		return "Ceph pool"
-	}
-	return "pool"
-}
+func (b VolumeBackend) noun() string { return cmp.Or(poolKinds[b.kind].noun, "pool") }
 
 // Pool returns the name of the CephPool that the backend is, or "" for any other backend.
 func (b VolumeBackend) Pool() string {
@@ -102,12 +111,7 @@ func (b VolumeBackend) Trait() string {
 }
 
 // Protocol returns the backend's value of the SpecProtocol capability.
-func (b VolumeBackend) Protocol() string {
-	if b.kind == PoolCeph {
-		return CephProtocol
-	}
-	return StorageProtocol
-}
+func (b VolumeBackend) Protocol() string { return cmp.Or(poolKinds[b.kind].protocol, StorageProtocol) }
 
 // These begin the trait of the nodes that can use a CephPool or a StoragePool.
 const (
@@ -154,9 +158,7 @@ func unreachable(n *Node, b VolumeBackend) *Error {
 	return Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
 }
 
-func poolBackend(name string) VolumeBackend {
-	return VolumeBackend{name, PoolCeph}
-}
+func poolBackend(name string) VolumeBackend { return VolumeBackend{name, PoolCeph} }
 
 // backendNamed returns the backend with the given name, or the default one if there is none.
 func backendNamed(name string) VolumeBackend {

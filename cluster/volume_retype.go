@@ -78,7 +78,7 @@ func (s volumeState) retypeVolume(o *RetypeVolume) ([]string, *Error) {
 		return nil, err
 	}
 	v := old.Clone()
-	flattens := t.Backend().Kind() == PoolSAN && t.Multiattach() && !v.Traits.Multiattach // Guests cannot share qcow2 layers.
+	flattens := poolKinds[t.Backend().kind].layers && t.Multiattach() && !v.Traits.Multiattach
 	if t.Backend() == v.Backend() && t.Encrypted() == v.Traits.Encrypted && !flattens {
 		v.takeType(t, r)
 	} else if err := s.beginRetype(v, t, r); err != nil {

@@ -3,7 +3,7 @@ package cluster
 // layerGiB returns the whole GiB that a snapshot or a replacement of a disk reserves in a SAN pool, and 0
 // in any other.
 func layerGiB(b VolumeBackend, sizeGiB int64) int64 {
-	if b.Kind() != PoolSAN {
+	if !poolKinds[b.kind].layers {
 		return 0
 	}
 	return sizeGiB + sizeGiB/128
@@ -13,7 +13,7 @@ func layerGiB(b VolumeBackend, sizeGiB int64) int64 {
 type sanSpace map[string]int64
 
 func (sum sanSpace) add(t *tables, b VolumeBackend, sizeGiB int64) *Error {
-	if b.Kind() != PoolSAN {
+	if !poolKinds[b.kind].layers {
 		return nil
 	}
 	sum[b.name] += layerGiB(b, sizeGiB)

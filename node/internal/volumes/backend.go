@@ -29,6 +29,12 @@ type Backend interface {
 	// Grow extends a volume to the given size. It never shrinks one.
 	Grow(ctx context.Context, v Ref, bytes int64) error
 
+	// GrowDevice extends the host's device of a volume, if it has one, before its guest is told to grow it.
+	GrowDevice(ctx context.Context, v Ref, bytes int64) error
+
+	// MapForImport makes the path in Disk writable for an import, if the volume needs a device for that.
+	MapForImport(v Ref) error
+
 	// Remove deletes the volume or snapshot with the given name. A missing one is not an error.
 	Remove(ctx context.Context, name string, owner Ownership) error
 
@@ -40,8 +46,8 @@ type Backend interface {
 	Disk(v Ref) (virt.Disk, error)
 
 	// InstantCopy prepares a copy of a volume for a Moment. It returns nil if the volume is in use and
-	// only its guest's hypervisor can read it at one point in time.
-	InstantCopy(ctx context.Context, v Ref, inUse bool) (*InstantCopy, error)
+	// only its guest's hypervisor can read it at one point in time. keep allows the backend to add a layer.
+	InstantCopy(ctx context.Context, v Ref, inUse, keep bool) (*InstantCopy, error)
 
 	// KeepSnapshot stores what a Moment has of one of this backend's volumes as a raw snapshot, unless
 	// that exists. secret is the volume's passphrase, or nil.
@@ -61,6 +67,12 @@ type Backend interface {
 	// such call may be in progress.
 	RemoveTemporary(v Ref)
 }
+
+// noDevices is part of each Backend whose volumes QEMU opens without a block device of the host.
+type noDevices struct{}
+
+func (noDevices) GrowDevice(context.Context, Ref, int64) error { return nil }
+func (noDevices) MapForImport(Ref) error                       { return nil }
 
 // ImageCloner is a Backend that stores each Glance image once, and creates volumes as clones of it.
 type ImageCloner interface {
@@ -142,12 +154,10 @@ func Copy(ctx context.Context, to Backend, v Ref, from Source, bytes int64) erro
 
 // Backends has the implementation of each cluster.VolumeBackend on this node.
 type Backends struct {
-	builtIn map[string]Backend // by name
-	pools   *Pools             // may be nil
-
-	directories func(name string) (Backend, bool) // finds a named directory pool; may be nil
-	san         func(name string) (Backend, bool) // finds a SAN pool; may be nil
-	sanPools    *sanpools.Pools                   // may be nil
+	builtIn  map[string]Backend                  // by name
+	pools    *Pools                              // may be nil
+	finders  []func(name string) (Backend, bool) // one for each kind of StoragePool
+	sanPools *sanpools.Pools                     // may be nil
 }
 
 // named is the one place where a backend is chosen.
@@ -155,10 +165,7 @@ func (all Backends) named(name string) (Backend, error) {
 	if b, ok := all.builtIn[name]; ok {
 		return b, nil
 	}
-	for _, find := range []func(string) (Backend, bool){all.directories, all.san} {
-		if find == nil {
-			continue
-		}
+	for _, find := range all.finders {
 		if b, ok := find(name); ok {
 			return b, nil
 		}

@@ -24,6 +24,7 @@ const (
 // directory is the Backend that keeps each volume and snapshot in a file, either in the node's data
 // directory or in the directory that nodes share.
 type directory struct {
+	noDevices
 	store  *volume.Store
 	shared bool
 	named  bool // it is a StoragePool

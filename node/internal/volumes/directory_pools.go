@@ -14,10 +14,10 @@ type PoolStores func(name string) (store *volume.Store, shared bool)
 
 // WithDirectories returns the backends with the named directory pools added.
 func (all Backends) WithDirectories(stores PoolStores, node cluster.NodeID, log *slog.Logger) Backends {
-	all.directories = func(name string) (Backend, bool) {
+	all.finders = append(all.finders, func(name string) (Backend, bool) {
 		store, shared := stores(name)
 		return &directory{store: store, shared: shared, named: true, node: node, log: log}, store != nil
-	}
+	})
 	return all
 }
 

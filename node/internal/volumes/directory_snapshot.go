@@ -11,7 +11,7 @@ import (
 )
 
 // InstantCopy implements Backend. It is the volume's own file, or a reflink of one that is in use.
-func (d *directory) InstantCopy(_ context.Context, v Ref, inUse bool) (*InstantCopy, error) {
+func (d *directory) InstantCopy(_ context.Context, v Ref, inUse, _ bool) (*InstantCopy, error) {
 	path, err := d.store.Path(d.file(v))
 	if err != nil {
 		return nil, storeError(err)

@@ -47,7 +47,7 @@ func momentOf(ctx context.Context, guest virt.Backups, all ...member) (*Moment, 
 		m.Server = "server"
 	}
 	for _, one := range all {
-		c, err := one.b.InstantCopy(ctx, one.v, guest != nil)
+		c, err := one.b.InstantCopy(ctx, one.v, guest != nil, false)
 		if err != nil {
 			return nil, err
 		}

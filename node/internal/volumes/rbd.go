@@ -36,6 +36,7 @@ const cleanupWithin = 20 * time.Second
 // A snapshot is a clone of the volume, not an RBD snapshot that stays on it. So it outlives the
 // volume's image, which a reimage, a restore, a revert and a retype all replace.
 type rbdBackend struct {
+	noDevices
 	pools  *Pools
 	pool   *cephpools.Pool
 	client *rbd.Client

@@ -43,7 +43,7 @@ func (b *rbdBackend) removeMarked(ctx context.Context, snapshot string) error {
 }
 
 // InstantCopy implements Backend. It is a temporary RBD snapshot, whether or not a guest has the volume.
-func (b *rbdBackend) InstantCopy(ctx context.Context, v Ref, _ bool) (*InstantCopy, error) {
+func (b *rbdBackend) InstantCopy(ctx context.Context, v Ref, _, _ bool) (*InstantCopy, error) {
 	snapshot, release, err := b.temporarySnapshot(ctx, v)
 	content := Source{Location: b.client.URI(snapshot), Format: string(disk.Raw), Encrypted: v.Secret != nil}
 	return &InstantCopy{

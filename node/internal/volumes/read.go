@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -14,7 +13,7 @@ import (
 // readIdle returns the content of a volume that no guest writes to. It keeps no guest from starting.
 // After a success the caller calls release when it has finished.
 func readIdle(ctx context.Context, b Backend, v Ref) (from Source, release func(), err error) {
-	c, err := b.InstantCopy(ctx, v, false)
+	c, err := b.InstantCopy(ctx, v, false, false)
 	if err != nil {
 		return from, nil, err
 	}
@@ -95,13 +94,7 @@ func (l *Loop) AddVolume(ctx context.Context, m *Moment, vol *cluster.Volume, in
 	if err != nil {
 		return err
 	}
-	c, err := (*InstantCopy)(nil), sanpools.ErrNoLayer
-	if lun, ok := b.(*sanBackend); ok && m.Keep && !vol.Traits.ReadOnly {
-		c, err = lun.freeze(ctx, l.localRef(vol))
-	}
-	if errors.Is(err, sanpools.ErrNoLayer) {
-		c, err = b.InstantCopy(ctx, l.localRef(vol), inUse)
-	}
+	c, err := b.InstantCopy(ctx, l.localRef(vol), inUse, m.Keep && !vol.Traits.ReadOnly)
 	if err == nil {
 		m.Add(virt.BackupDisk{ID: virt.DiskID(vol.ID), Secret: vol.Secret}, c)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/sanpools"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -19,10 +18,8 @@ func (l *Loop) growAttached(ctx context.Context, b Backend, vol *cluster.Volume,
 		}
 		return err
 	}
-	if vol.Backend().Kind() == cluster.PoolSAN { // QEMU cannot extend a block device.
-		if err := b.Grow(ctx, l.ownedRef(vol), bytes); err != nil && err != sanpools.ErrGuestMustGrow {
-			return err
-		}
+	if err := b.GrowDevice(ctx, l.ownedRef(vol), bytes); err != nil {
+		return err
 	}
 	if l.cfg.GrowReplicated == nil || vol.Backend().ClusterWide() || vol.Traits.Multiattach {
 		return tell()

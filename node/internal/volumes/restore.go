@@ -37,8 +37,8 @@ func (l *Loop) CheckRestored(ctx context.Context, in *cluster.Instance) error {
 // Location returns the path or the URI of a volume's data, for an import.
 func (l *Loop) Location(vol *cluster.Volume) (string, error) {
 	b, err := l.cfg.Backends.of(vol)
-	if lun, ok := b.(*sanBackend); ok {
-		err = lun.openForImport(refOf(vol))
+	if err == nil {
+		err = b.MapForImport(refOf(vol))
 	}
 	if err != nil {
 		return "", err

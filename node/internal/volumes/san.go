@@ -35,10 +35,10 @@ type sanBackend struct {
 func (all Backends) WithSAN(pools *sanpools.Pools) Backends {
 	imports := new(sync.Map)
 	all.sanPools = pools
-	all.san = func(name string) (Backend, bool) {
+	all.finders = append(all.finders, func(name string) (Backend, bool) {
 		p, ok := pools.Pool(name)
 		return &sanBackend{p, imports}, ok
-	}
+	})
 	return all
 }
 
@@ -102,6 +102,14 @@ func (b *sanBackend) Grow(ctx context.Context, v Ref, bytes int64) error {
 	})
 }
 
+// GrowDevice implements Backend. QEMU cannot extend a block device, but only QEMU can extend an open layer.
+func (b *sanBackend) GrowDevice(ctx context.Context, v Ref, bytes int64) error {
+	if err := b.Grow(ctx, v, bytes); err != sanpools.ErrGuestMustGrow {
+		return err
+	}
+	return nil
+}
+
 // Remove implements Backend.
 func (b *sanBackend) Remove(ctx context.Context, name string, owner Ownership) error {
 	return b.removeMatching(ctx, name, owner, func(string) bool { return true })
@@ -131,8 +139,8 @@ func (b *sanBackend) Disk(v Ref) (virt.Disk, error) {
 	return virt.Disk{Path: b.pool.Path(logicalVolume(v)), Format: string(disk.Raw), Block: true}, nil
 }
 
-// openForImport maps a volume for writing, for a short time and then for as long as it is open.
-func (b *sanBackend) openForImport(v Ref) error {
+// MapForImport implements Backend. The volume is mapped for a short time and then for as long as it is open.
+func (b *sanBackend) MapForImport(v Ref) error {
 	name := logicalVolume(v)
 	if _, mapped := b.imports.Load(b.pool.Path(name)); mapped {
 		return nil
@@ -151,7 +159,18 @@ func (b *sanBackend) openForImport(v Ref) error {
 }
 
 // InstantCopy implements Backend. An idle volume is its own copy, because no guest gets it until Release.
-func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse bool) (*InstantCopy, error) {
+func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse, keep bool) (*InstantCopy, error) {
+	c := &InstantCopy{Take: func(context.Context) error { return nil }, Atomic: true}
+	if keep && v.Secret == nil && !v.Flat {
+		switch f, err := b.pool.Freeze(ctx, logicalVolume(v), v.Owner.confirm); {
+		case err == nil:
+			content := Source{Location: f.Content[0], Format: f.Content.Format(0), Frozen: true}
+			c.Open, c.Release, c.Layer, c.Finish = func() (Source, error) { return content, nil }, f.Release, f.Switch, f.Finish
+			return c, nil
+		case !errors.Is(err, sanpools.ErrNoLayer):
+			return nil, err
+		}
+	}
 	if inUse {
 		return nil, nil
 	}
@@ -160,9 +179,8 @@ func (b *sanBackend) InstantCopy(ctx context.Context, v Ref, inUse bool) (*Insta
 		return nil, err
 	}
 	content := Source{Location: layers[0], Format: layers.Format(0), Encrypted: v.Secret != nil}
-	return &InstantCopy{
-		Take: func(context.Context) error { return nil }, Open: func() (Source, error) { return content, nil }, Release: release, Atomic: true,
-	}, nil
+	c.Open, c.Release = func() (Source, error) { return content, nil }, release
+	return c, nil
 }
 
 // KeepSnapshot implements Backend.

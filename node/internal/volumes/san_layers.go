@@ -16,23 +16,6 @@ const (
 	tidyAfterFault = time.Minute
 )
 
-// freeze is InstantCopy for a copy that stays in the pool. The error is sanpools.ErrNoLayer if the volume
-// must be copied instead.
-func (b *sanBackend) freeze(ctx context.Context, v Ref) (*InstantCopy, error) {
-	if v.Secret != nil || v.Flat {
-		return nil, sanpools.ErrNoLayer
-	}
-	f, err := b.pool.Freeze(ctx, logicalVolume(v), v.Owner.confirm)
-	if err != nil {
-		return nil, err
-	}
-	content := Source{Location: f.Content[0], Format: f.Content.Format(0), Frozen: true}
-	return &InstantCopy{
-		Take: func(context.Context) error { return nil }, Open: func() (Source, error) { return content, nil },
-		Release: f.Release, Atomic: true, Layer: f.Switch, Finish: f.Finish,
-	}, nil
-}
-
 // onFrozen calls use with the top layer of a source, or returns sanpools.ErrNoLayer if that is not wanted,
 // may change or is in another pool.
 func (b *sanBackend) onFrozen(ctx context.Context, from Source, wanted bool, use func(frozen string) error) error {
