@@ -16,6 +16,9 @@ import (
 // olderHosts is the other supported release, on which the soak repeats the release check.
 const olderHosts = "debian12"
 
+// overdueAfter is the age of its last run at which a row that fits into no soak is taken anyway.
+const overdueAfter = 7 * 24 * time.Hour
+
 // estimate returns the time that jobs take: first those that run alone, then the others in lanes.
 func estimate(jobs []*job, lanes int) time.Duration {
 	var alone, shared, longest time.Duration
@@ -138,7 +141,7 @@ func (r *runner) chooseChanged() ([]*job, error) {
 }
 
 // chooseSoak takes the failed rows first, then those of every soak, then those whose subjects changed
-// since their last run, and then those that have not run for longest.
+// since their last run, and then those that have not run for longest. It adds one overdue long row.
 func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 	jobs := r.jobs(plan.Soak)
 	for _, j := range r.jobs(plan.Release) {
@@ -179,10 +182,28 @@ func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 	rand.New(rand.NewPCG(cmp.Or(r.seed, newSeed), 0)).Shuffle(len(jobs), func(a, b int) { jobs[a], jobs[b] = jobs[b], jobs[a] })
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Or(class[a]-class[b], a.last.Ended.Compare(b.last.Ended)) })
 	chosen, left := r.fit(jobs)
-	fmt.Fprintf(r.out, "The seed is %d. %d rows are left for later soaks.\n", cmp.Or(r.seed, newSeed), len(left))
 	always := slices.DeleteFunc(slices.Clone(chosen), func(j *job) bool { return !j.Has("always") })
-	r.printChoice("Of those, failed or too long for MINUTES", slices.DeleteFunc(left, func(j *job) bool {
-		return !j.last.Failed && estimate(append(always, j), r.lanes) <= time.Duration(r.minutes)*time.Minute
-	}))
+	long := func(j *job) bool { return estimate(append(always, j), r.lanes) > time.Duration(r.minutes)*time.Minute }
+	if j := mostOverdue(left, long); j != nil {
+		j.extra, j.reason = true, j.reason+"; it runs last, beyond MINUTES"
+		chosen, left = append(chosen, j), slices.DeleteFunc(left, func(other *job) bool { return other == j })
+	}
+	fmt.Fprintf(r.out, "The seed is %d. %d rows are left for later soaks.\n", cmp.Or(r.seed, newSeed), len(left))
+	r.printChoice("Of those, failed or too long for MINUTES", slices.DeleteFunc(left, func(j *job) bool { return !j.last.Failed && !long(j) }))
 	return chosen, nil
+}
+
+// mostOverdue returns the first long job that has failed, or else the one that has waited longest, or nil.
+// Changed subjects do not count, or the rows of busy subjects would keep the others from ever running.
+func mostOverdue(jobs []*job, long func(*job) bool) (oldest *job) {
+	for _, j := range jobs {
+		switch {
+		case !long(j):
+		case j.last.Failed:
+			return j
+		case time.Since(j.last.Ended) > overdueAfter && (oldest == nil || j.last.Ended.Before(oldest.last.Ended)):
+			oldest = j
+		}
+	}
+	return oldest
 }

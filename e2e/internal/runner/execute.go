@@ -91,7 +91,7 @@ func (r *runner) prepare(ctx context.Context, jobs []*job) error {
 }
 
 // runAll runs the jobs that have not passed: first those that need the machine alone, and then the
-// others in lanes, the longest first. A failed test does not stop it.
+// others in lanes, the longest first, and at last the extra one. A failed test does not stop it.
 func (r *runner) runAll(ctx context.Context, jobs []*job) error {
 	jobs = slices.DeleteFunc(slices.Clone(jobs), (*job).passed)
 	fmt.Fprintf(r.out, "%d of them have to run, in about %.0f minutes once compiled. The logs are in %s.\n",
@@ -101,13 +101,13 @@ func (r *runner) runAll(ctx context.Context, jobs []*job) error {
 	}
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(b.Time, a.Time) })
 	var printing sync.Mutex
-	for _, alone := range []bool{true, false} {
+	for _, phase := range []struct{ alone, extra bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
 		var group errgroup.Group
-		if group.SetLimit(r.lanes); alone {
+		if group.SetLimit(r.lanes); phase.alone {
 			group.SetLimit(1)
 		}
 		for _, j := range jobs {
-			if j.Has("alone") != alone {
+			if j.Has("alone") != phase.alone || j.extra != phase.extra {
 				continue
 			}
 			group.Go(func() error {

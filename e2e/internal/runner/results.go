@@ -21,6 +21,7 @@ type job struct {
 	hosts  string
 	file   string // the path of its result and its log, without their extensions
 	reason string // why it was chosen or left out
+	extra  bool   // It runs last, beyond the time limit.
 
 	next result // the inputs of a run now
 	last result // the stored result, which is zero if there is none

@@ -212,3 +212,25 @@ func TestSoak_TakesFailedThenChangedThenOldestRows(t *testing.T) {
 	expect(t, "soak", "Long:5", true)
 	expect(t, "-seed 6 soak", "Rare:6", true)
 }
+
+// Neither row fits into a soak of 15 minutes. Each soak takes one of them until none is overdue.
+func TestSoak_TakesOneOverdueRowBeyondItsLimit(t *testing.T) {
+	enterExample(t)
+	expect(t, "-seed 2 -tests Long soak", "Long:2", true)
+	write(t, "disk.go", "new")
+	t.Setenv("FAILS", "Rare")
+	expect(t, "-seed 3 -minutes 15 soak", "Rare:3", false)
+	t.Setenv("FAILS", "")
+	expect(t, "-minutes 15 soak", "Rare:3", true)
+	expect(t, "-seed 5 -minutes 15 soak", "", true)
+}
+
+func TestMostOverdue_IsTheOldestLongRow(t *testing.T) {
+	var jobs []*job
+	for _, days := range []int{1, 8, 30, 60} {
+		jobs = append(jobs, &job{last: result{Ended: time.Now().AddDate(0, 0, -days)}})
+	}
+	if got := mostOverdue(jobs, func(j *job) bool { return j != jobs[3] }); got != jobs[2] {
+		t.Errorf("got the row %d, want 2", slices.Index(jobs, got))
+	}
+}
