@@ -46,8 +46,6 @@ const (
 
 // Backup is the catalog's entry for one backup. The data is in the target's repository, and outlives
 // the source. Maps, slices and Saved are shared between versions of a record: replace them.
-//
-// tidy: stored fields cannot move into parts.
 type Backup struct {
 	ID          BackupID          `json:"id"`
 	Revision    uint64            `json:"revision,omitempty"`

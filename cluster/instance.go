@@ -7,8 +7,6 @@ import (
 
 // Instance is a virtual machine. Spec is what the user requested. Node, Epoch and Wanted are what
 // the cluster decided, and Status is what its node last reported.
-//
-// tidy: one record for each instance, with what its parts do not say.
 type Instance struct {
 	ID          InstanceID    `json:"id"`
 	Revision    uint64        `json:"revision"` // index of the last change of any part
@@ -57,8 +55,6 @@ type Epochs struct {
 }
 
 // Mode holds the special conditions of an instance, such as being rescued, shelved or soft-deleted.
-//
-// tidy: one field for each condition, and released fields cannot move into parts.
 type Mode struct {
 	Rescue  *Rescue `json:"rescue,omitempty"`  // it boots from another image, beside its own disk
 	Shelved ImageID `json:"shelved,omitempty"` // the image that its disk was saved to

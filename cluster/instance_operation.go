@@ -47,8 +47,6 @@ const (
 )
 
 // Move describes the source and the destination of a resize, migration or evacuation.
-//
-// tidy: its fields are stored and exported, so they cannot move into parts.
 type Move struct {
 	From      NodeID       `json:"from"`
 	To        NodeID       `json:"to,omitempty"`    // "": not found yet

@@ -4,8 +4,6 @@ import "slices"
 
 // Network is a layer 2 segment. A private network is a VXLAN between the nodes. A provider network
 // is the Linux bridge that each node's configuration names for the Physical label, or a VLAN on it.
-//
-// tidy: one field for each attribute of a Neutron network.
 type Network struct {
 	ID           NetworkID `json:"id"`
 	Revision     uint64    `json:"revision"`
@@ -89,8 +87,6 @@ type FixedIP struct {
 }
 
 // Port is a NIC that is, or can be, attached to an instance.
-//
-// tidy: one field for each attribute of a Neutron port.
 type Port struct {
 	ID           PortID    `json:"id"`
 	Revision     uint64    `json:"revision"`

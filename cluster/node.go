@@ -7,8 +7,6 @@ import (
 
 // Node is an enrolled host. Whether it is alive right now is not in this record; gossip and leases
 // track that.
-//
-// tidy: its fields are released names, which cannot move into parts.
 type Node struct {
 	ID       NodeID            `json:"id"`
 	Revision uint64            `json:"revision"` // index of the last change
@@ -99,8 +97,6 @@ func (r Resources) Fits(limit Resources) bool {
 }
 
 // HostFacts is what a node found out about its hypervisor.
-//
-// tidy: its fields are released names, which cannot move into parts.
 type HostFacts struct {
 	Type       string   `json:"type"`    // "QEMU", "Xen" or "fake", as Nova names it
 	Version    int      `json:"version"` // major*1,000,000 + minor*1,000 + release

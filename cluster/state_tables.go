@@ -12,8 +12,6 @@ import (
 // in a table: a change clones, then sets. Copying tables is cheap: the trees share their nodes until written.
 //
 // Composite keys are joined with sep, which no ID can hold.
-//
-// tidy: one embedded struct for each tableGroup. This is the only list of them; see loadSchema.
 type tables struct {
 	meta         meta
 	wording      wording          // of the present command, or of the view
@@ -87,8 +85,6 @@ type tables struct {
 }
 
 // meta is what belongs to no table.
-//
-// tidy: it is one stored record, whose fields cannot move.
 type meta struct {
 	Index         uint64 `json:"index"` // of the last applied entry
 	Time          Time   `json:"time"`  // the newest command's time; never runs backwards

@@ -1,5 +1,3 @@
-// tidy: one list of all version gates.
-
 package cluster
 
 // CommandVersion is the newest version of the command set that this build knows. Each node

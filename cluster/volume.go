@@ -16,8 +16,6 @@ type (
 // cluster-wide backend, in storage that nodes share, in which case File.Node is its owner. A volume
 // that is empty or made from an image gets its file only when it is needed, and until then it can
 // be attached to an instance on any node.
-//
-// tidy: one record for each volume, with what its parts do not say.
 type Volume struct {
 	ID            VolumeID          `json:"id"`
 	Revision      uint64            `json:"revision"`

@@ -30,8 +30,6 @@ const (
 )
 
 // volumeTables holds volumes, snapshots and volume types.
-//
-// tidy: one field for each table and index.
 type volumeTables struct {
 	volumes       btree.Map[VolumeID, *Volume]
 	volumesIn     btree.Map[string, VolumeID]      // project, newest first, ID; and the same under "" for all projects

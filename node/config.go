@@ -71,8 +71,6 @@ type Networks struct {
 }
 
 // Config is what an operator sets for a node.
-//
-// tidy: its released fields cannot move into parts.
 type Config struct {
 	Bind      string // IP address of every port
 	MovedFrom string // the operator's word that this machine had this address when it was enrolled, and has Bind now; "": it did not move

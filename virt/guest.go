@@ -18,8 +18,6 @@ type Stamp struct {
 
 // Guest is everything that a driver needs to build a domain. The caller has made every choice, and
 // has fetched the images that it names.
-//
-// tidy: its fields are released names, which cannot move into parts.
 type Guest struct {
 	Stamp       Stamp
 	Name        string // display name; free text, may hold anything that a user can type

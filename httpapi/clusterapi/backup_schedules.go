@@ -13,8 +13,6 @@ import (
 
 // BackupSchedule is a backup schedule as the API shows it. One of Server, Tag, Project,
 // AllProjects, Cluster and CopyFrom is set.
-//
-// tidy: released fields cannot move into parts.
 type BackupSchedule struct {
 	ID        string     `json:"id"`
 	Name      string     `json:"name"`

@@ -18,8 +18,6 @@ import (
 const Path = "/cluster/v1"
 
 // Config is what the service needs; all of it must be set.
-//
-// tidy: each field is a separate dependency, and released fields cannot move into parts.
 type Config struct {
 	Backend  rest.Backend
 	Verifier rest.Verifier

@@ -12,8 +12,6 @@ import (
 )
 
 // Settings are those of the cluster, with times as Go writes them ("12s"). In a change, what is left out stays.
-//
-// tidy: released fields cannot move into parts.
 type Settings struct {
 	Stop     string `json:"lease_stop,omitempty"` // without the leader's word for so long, a node ends its guarded instances
 	Kill     string `json:"lease_kill,omitempty"` // which takes so long at most

@@ -28,8 +28,6 @@ const (
 )
 
 // order is a request for servers on its way to a command.
-//
-// tidy: one field for each thing that a step decides.
 type order struct {
 	*call
 	body  *createBody

@@ -54,7 +54,6 @@ func (s *server) networkRoutes(r chi.Router) {
 }
 
 // networkBody is what clients see.
-// tidy: as many fields as Neutron shows, in its order.
 type networkBody struct {
 	ID             cluster.NetworkID  `json:"id"`
 	Name           string             `json:"name"`

@@ -11,7 +11,6 @@ type fixedIPBody struct {
 }
 
 // portBody is what clients see.
-// tidy: as many fields as Neutron shows, in its order.
 type portBody struct {
 	ID             cluster.PortID            `json:"id"`
 	Name           string                    `json:"name"`

@@ -53,7 +53,6 @@ func (s *server) subnetRoutes(r chi.Router) {
 }
 
 // subnetBody is what clients see.
-// tidy: as many fields as Neutron shows, in its order.
 type subnetBody struct {
 	ID             cluster.SubnetID      `json:"id"`
 	Name           string                `json:"name"`

@@ -14,8 +14,6 @@ import (
 var ErrNotLeader = errors.New("this node is not the leader")
 
 // Services is what a node does for its peers.
-//
-// tidy: each field is a separate service, and released fields cannot move into parts.
 type Services struct {
 	Agreement  Consensus
 	Feeder     Feeder

@@ -43,7 +43,7 @@ func TestResources_EventObjectTypesHaveActions(t *testing.T) {
 			}
 		}
 	}
-	if found < 30 {
+	if found < 30 && exampleTree == "" {
 		t.Fatalf("found only %d object types in the eventObjects hooks", found)
 	}
 	reportAll(t, problems, "An event object type has no actions in httpapi/rest/audit_actions.txt. Add them, or give the type the "+

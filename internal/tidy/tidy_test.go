@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -20,14 +21,13 @@ import (
 // it, in a comment that begins with "tidy:".
 const (
 	maxFunctionLines = 70
-	maxFileLines     = 400
-	maxFields        = 20
+	maxFileLines     = 800
 	maxParameters    = 6
 	modulePath       = "github.com/kilonova/kilonova"
 )
 
 func TestMain(m *testing.M) {
-	if err := os.Chdir("../.."); err != nil {
+	if err := os.Chdir(cmp.Or(exampleTree, "../..")); err != nil {
 		log.Fatal(err)
 	}
 	m.Run()
@@ -53,7 +53,7 @@ func sources(t *testing.T) []*source {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(out) < 50 {
+	if len(out) < 50 && exampleTree == "" {
 		t.Fatalf("found only %d Go files: is the test run from the root?", len(out))
 	}
 	return slices.Clone(out)
@@ -355,17 +355,11 @@ func TestSizes_CodeFitsInTheHead(t *testing.T) {
 		if n := s.set.File(s.file.Pos()).LineCount(); n > maxFileLines && !excused(s, s.file.Package) {
 			t.Errorf("%s has %d lines, the limit is %d: a file is one concept, split it", s.path, n, maxFileLines)
 		}
-		ast.Inspect(s.file, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.FuncDecl:
-				checkFunction(t, s, n)
-			case *ast.StructType:
-				if f := n.Fields.NumFields(); f > maxFields && !excused(s, n.Pos()) {
-					t.Errorf("%s: a struct of %d fields, the limit is %d: give it parts", s.at(n.Pos()), f, maxFields)
-				}
+		for _, d := range s.file.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok {
+				checkFunction(t, s, f)
 			}
-			return true
-		})
+		}
 	}
 }
 

@@ -88,8 +88,6 @@ type Firewall interface {
 }
 
 // Config is what a Loop is made of.
-//
-// tidy: each field is a separate dependency, and released fields cannot move into parts.
 type Config struct {
 	Firewall Firewall // nil: what the instance was built with holds
 	Network  Network  // nil: nobody waits for tap devices

@@ -16,8 +16,6 @@ const recordFormat = 1
 
 // record is all that is known of a domain and its disks. It is a value: whoever changes it puts back a copy, and
 // changes no slice in place. It holds nothing secret: neither user data nor passwords.
-//
-// tidy: the fields are those of the stored record.
 type record struct {
 	Format  int        `json:"format,omitempty"`
 	Defined bool       `json:"defined,omitempty"`
