@@ -56,6 +56,9 @@ type BackupSchedule struct {
 	// These need BackupProtectionCommands.
 	Options  *ScheduleOptions `json:"options,omitempty"`   // see Settings
 	LastTest Time             `json:"last_test,omitempty"` // when the last run with restore tests began
+
+	// Snapshots says that it takes snapshots of servers instead of backups, and so has no Target.
+	Snapshots bool `json:"snapshots,omitempty" since:"17"`
 }
 
 // ScheduledSources says what a schedule saves. Exactly one field is set.
@@ -120,6 +123,8 @@ func (backupScheduleTables) commands() []commandDef {
 			guards(ScheduleRetryCommands, keepsCopies, noServer),
 		op(KindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
 			guards(BackupCommands, keepsCopies, noServer),
+		op(KindProtectCluster, "ProtectCluster", transactional(backupState.protectCluster)).
+			guards(ProtectCommands, keepsCopies, ignoresLock),
 	}
 }
 
@@ -190,7 +195,7 @@ func (s backupState) dropBackupSchedule(b *BackupSchedule) {
 func missingBackupSchedule(id string) *Error { return missing("Backup schedule", clip(id, maxID)) }
 
 func checkBackupSchedule(b *BackupSchedule) *Error {
-	of, kept := b.Of, b.Keep.Last+b.Keep.Daily+b.Keep.Weekly+b.Keep.Monthly+b.Keep.Hourly+b.Keep.Yearly
+	of, kept := b.Of, b.Keep.Total()
 	switch {
 	case of == ScheduledSources{}, of != ScheduledSources{Server: of.Server} && of != ScheduledSources{Tag: of.Tag} &&
 		of != ScheduledSources{Project: true} && of != ScheduledSources{Cluster: true} && of != ScheduledSources{AllProjects: true} &&
@@ -232,7 +237,7 @@ func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
 	if _, ok := t.projects.Get(b.Project); !ok && b.Project != "" {
 		return missingProject(b.Project)
 	}
-	if _, ok := t.backupTargets.Get(b.Target); !ok {
+	if _, ok := t.backupTargets.Get(b.Target); !ok && !b.Snapshots {
 		return missingBackupTarget(b.Target)
 	}
 	if id := b.Of.Server; id != "" && id != old.Of.Server {
@@ -241,7 +246,8 @@ func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
 		}
 	}
 	if id, taken := t.scheduleNames.Get(b.nameKey()); taken && id != b.ID {
-		return Errorf(Conflict, "The backup schedule %s exists already.", b.Name)
+		other, _ := t.backupSchedules.Get(id)
+		return Errorf(Conflict, "The %s schedule %s exists already.", other.noun(), b.Name)
 	}
 	if old.ID == "" && len(collect(t.backupSchedulesOf(b.Project))) >= MaxBackupSchedules {
 		return Errorf(OverQuota, "A project can have at most %d backup schedules.", MaxBackupSchedules)
@@ -254,6 +260,7 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 	old, exists := lookup(&s.t.backupSchedules, b.ID)
 	if err := firstOf(
 		s.t.checkBackupGate(),
+		s.t.checkSnapshotSchedule(&b, old),
 		checkBackupSchedule(&b),
 		revised("Backup schedule", b.ID, b.Revision, old.Revision, exists),
 		s.t.checkScheduleReferences(&b, old),

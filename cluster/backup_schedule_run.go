@@ -66,7 +66,8 @@ type ScheduledBackup struct {
 
 // PruneScheduledBackups deletes backups that a schedule's retention does not keep. It is Stale unless
 // Revision is the schedule's. It skips a backup that the schedule did not make, that cannot be
-// deleted now, or whose source has no newer available backup from the schedule.
+// deleted now, or whose source has no newer available backup from the schedule. For a schedule
+// of snapshots, Backups has the IDs of snapshots.
 type PruneScheduledBackups struct {
 	ID       string     `json:"id"`
 	Revision uint64     `json:"revision"`
@@ -129,7 +130,7 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 		return in.ID == b.Of.Server || in.Times.Launched != 0 && (whole || b.Of.Tag != "" && slices.Contains(in.Spec.Tags, b.Of.Tag))
 	case BackupOfVolume:
 		v, ok := t.volumes.Get(VolumeID(source.Source))
-		if !ok || !whole || !covers(v.Project) ||
+		if !ok || !whole || b.Snapshots || !covers(v.Project) ||
 			slices.Contains([]VolumeStatus{VolumeCreating, VolumeDeleting, VolumeErrorDeleting}, v.Status) ||
 			v.Status == VolumeError && v.File.SizeGiB == 0 {
 			return false
@@ -221,6 +222,10 @@ func (s backupState) requestScheduledBackup(b *BackupSchedule, next ScheduledBac
 		s.requestCopy(b, next)
 		return
 	}
+	if b.Snapshots {
+		s.requestScheduledSnapshot(b, next, clip(name, maxName))
+		return
+	}
 	for _, earlier := range collect(s.t.findBackups(BackupQuery{Source: next.Source, Schedule: b.ID})) {
 		switch {
 		case earlier.Status == BackupCreating:
@@ -293,7 +298,9 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 		return nil, err
 	}
 	for _, id := range o.Backups {
-		if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.hasNewerGoodBackup(expired) {
+		if b.Snapshots {
+			s.pruneScheduledSnapshot(b, string(id))
+		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.hasNewerGoodBackup(expired) {
 			_, _ = s.deleteBackup(&DeleteBackup{ID: id}) // the next pass tries a refused one again
 		}
 	}

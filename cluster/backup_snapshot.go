@@ -26,6 +26,8 @@ type ServerSnapshot struct {
 	Firmware FirmwareState        `json:"firmware,omitzero"`
 	Quiesced bool                 `json:"quiesced,omitempty"`
 	Files    ServerSnapshotFiles  `json:"files"`
+
+	Schedule string `json:"schedule,omitempty"` // the ID of the schedule that took it; see ProtectCommands
 }
 
 // ServerSnapshotStatus is the status of a ServerSnapshot.

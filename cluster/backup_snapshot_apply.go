@@ -221,6 +221,7 @@ func (s backupState) failServerSnapshot(n *ServerSnapshot, why, detail string) {
 	fault := eventText("The snapshot failed: "+why+".", maxBackupFault)
 	s.announceServerSnapshot(n, "server_snapshot.failed", true, cmp.Or(detail, fault))
 	s.endServerSnapshot(n, ServerSnapshotError, fault)
+	s.endScheduledSnapshot(n, fault)
 }
 
 func (s backupState) announceServerSnapshot(n *ServerSnapshot, action string, failed bool, message string) {
@@ -283,6 +284,7 @@ func (s backupState) serverSnapshotTaken(n *ServerSnapshot, o *ReportServerSnaps
 		n.Status, n.Firmware, n.Quiesced = ServerSnapshotAvailable, o.Firmware, o.Quiesced
 		s.announceServerSnapshot(n, "server_snapshot.completed", false, "The snapshot is available.")
 		s.saveServerSnapshot(n)
+		s.endScheduledSnapshot(n, "")
 		s.resettleServerSnapshots(n.Server)
 	}
 }

@@ -14,6 +14,9 @@ func (s backupState) transferBackups(x *transfer) *Error {
 		}
 		n := old.clone()
 		n.Project = x.to.ID
+		if b, ok := s.t.backupSchedules.Get(n.Schedule); ok && b.Project == x.from.ID && b.Of.Server != x.server.ID {
+			n.Schedule = "" // The former project's retention must not delete it.
+		}
 		s.saveServerSnapshot(n)
 	}
 	if err := s.transferSchedules(x); err != nil {
@@ -70,7 +73,8 @@ func (s backupState) transferSchedules(x *transfer) *Error {
 func (t *tables) scheduleTransferNotes(x *transfer) (notes []string) {
 	for b := range t.backupSchedulesOf(x.from.ID) {
 		if b.Of.Project || b.Of.Tag != "" && slices.Contains(x.server.Spec.Tags, b.Of.Tag) {
-			notes = append(notes, fmt.Sprintf("The backup schedule %s of project %s no longer saves it, and no longer deletes its old backups.", b.Name, x.from.Name))
+			notes = append(notes, fmt.Sprintf("The %s schedule %s of project %s no longer saves it, and no longer deletes its old %[1]ss.",
+				b.noun(), b.Name, x.from.Name))
 		}
 	}
 	return notes

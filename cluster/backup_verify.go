@@ -168,6 +168,7 @@ func (c *verifier) backupSchedules() {
 			c.fail("backup schedule %s has the project %q, which does not fit its source", b.ID, b.Project)
 		}
 		switch target, ok := t.backupTargets.Get(b.Target); {
+		case b.Snapshots:
 		case !ok || target.ReadOnly:
 			c.fail("backup schedule %s writes to target %s, which does not exist or is read-only", b.ID, b.Target)
 		case b.Of.Cluster && target.AddedThroughAPI:

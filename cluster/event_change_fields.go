@@ -120,7 +120,7 @@ var auditedTypes = map[string]auditedType{
 		from(func(t *tables, id string) any { return orNil(t.storagePools.Get(id)) }),
 
 	"backup":          audited(&Backup{}, namedFields+"source=source.id target metadata protected_until=protection.until"),
-	"backup_schedule": audited(&BackupSchedule{}, "name target of calendar time_zone keep disabled managed options"),
+	"backup_schedule": audited(&BackupSchedule{}, "name target of calendar time_zone keep disabled managed options snapshots"),
 	"backup_target": audited(&BackupTarget{}, `name default dir s3.url s3.region !s3.access_key !s3.secret_key !s3.ca_cert s3.proxy
 		read_only verify_days policy`),
 

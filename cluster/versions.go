@@ -454,4 +454,7 @@ const (
 	// the recycle bin outlive their node's removal, a recovery waits until the node is confirmed dead,
 	// shelved servers keep two copies of their volumes, and StoreSnapshot.
 	ExitCommands uint32 = 17
+
+	// ProtectCommands gates ProtectCluster, snapshot schedules, and projects whose new servers get HA.
+	ProtectCommands uint32 = 17
 )
