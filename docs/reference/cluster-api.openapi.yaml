@@ -3062,6 +3062,40 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List the drains of pools
       x-access: administrator
+  /protect:
+    post:
+      externalDocs:
+        url: ../operations/protect.md
+      operationId: postProtect
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                protect:
+                  $ref: '#/components/schemas/ProtectRequest'
+              required:
+                - protect
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  plan:
+                    $ref: '#/components/schemas/ProtectPlan'
+                required:
+                  - plan
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Set up the backups, the reserve, the recycle bin and the mail that are missing
+      x-access: administrator
   /quorum:
     get:
       operationId: getQuorum
@@ -7566,6 +7600,53 @@ components:
         - project_name
         - items
         - notes
+      type: object
+    ProtectPlan:
+      properties:
+        mail_id:
+          type: string
+        recovery_key:
+          type: string
+        steps:
+          items:
+            $ref: '#/components/schemas/ProtectStep'
+          type: array
+        warning:
+          type: string
+      required:
+        - steps
+      type: object
+    ProtectRequest:
+      properties:
+        dir:
+          type: string
+        dry_run:
+          type: boolean
+        mail:
+          $ref: '#/components/schemas/NewWebhook'
+        s3:
+          $ref: '#/components/schemas/BackupS3'
+        schedule:
+          type: string
+        skip:
+          items:
+            type: string
+          type: array
+        time_zone:
+          type: string
+      type: object
+    ProtectStep:
+      properties:
+        action:
+          type: string
+        name:
+          type: string
+        text:
+          type: string
+      required:
+        - name
+        - action
+        - text
       type: object
     Protection:
       properties:

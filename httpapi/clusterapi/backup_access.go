@@ -17,6 +17,7 @@ func (s *server) backupRoutes(r chi.Router) {
 	r.Get("/backup-targets", s.forBackups(http.StatusOK, (*backupCall).listTargets))
 	withCA := r.With(rest.WithBodyLimit(rest.MaxBodyWithCA))
 	withCA.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
+	withCA.Post("/protect", s.forBackups(http.StatusOK, (*backupCall).protectCluster))
 	r.Get("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).showTarget))
 	withCA.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))
 	r.Delete("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).deleteTarget))

@@ -67,6 +67,7 @@ var pathRewrites = [][2]string{
 	{"nodes/{node}/bmc/check", "nodes/{node}/check_bmc"},
 	{"nodes/{node}/check-updates", "nodes/{node}/check_for_update"},
 	{"settings", "clusters/settings"},
+	{"protect", "clusters/protect"},
 	{"confirm-restore", "clusters/confirm-restore"},
 	{"failover/pause", "clusters/pause_failover"},
 	{"failover/resume", "clusters/resume_failover"},

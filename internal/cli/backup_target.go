@@ -116,7 +116,8 @@ func (v *verifyInterval) Set(text string) error {
 	return nil
 }
 
-func (t *targetFlags) add(cmd *cobra.Command) {
+// addLocation adds the flags that say where a target is.
+func (t *targetFlags) addLocation(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&t.dir, "dir", "", "directory that every node has mounted at this path")
 	f.StringVar(&t.url, "s3", "", "URL of an existing bucket: https://HOST[:PORT]/BUCKET[/PREFIX]")
@@ -124,16 +125,21 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.StringVar(&t.accessKey, "access-key", "", "S3 access key ID")
 	f.StringVar(&t.secretKeyFile, "secret-key-file", "", "file with the S3 secret key, or - for standard input")
 	f.StringVar(&t.caFile, "ca-cert", "", "PEM file with the CA of the S3 server (default: the nodes' CAs)")
+	t.addConnectionFlags(f)
+	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert", "virtual-hosted", "proxy"} {
+		cmd.MarkFlagsMutuallyExclusive("dir", flag)
+	}
+}
+
+func (t *targetFlags) add(cmd *cobra.Command) {
+	t.addLocation(cmd)
+	f := cmd.Flags()
 	f.BoolVar(&t.isDefault, "default", false, "make this the default target")
 	f.Var(&t.verifyEvery, "verify-every", "read all data once in this many days to verify it, or off (at first 30d, and off for a read-only target)")
 	f.Lookup("verify-every").DefValue = ""
 	f.Var(&t.keepDeleted, "keep-deleted", "let deleted backups be recovered for this long, such as 7d, or off")
 	f.BoolVar(&t.objectLock, "object-lock", false, "lock protected backups with the bucket's Object Lock, which nobody can undo")
 	f.Var(&t.bandwidth, "bandwidth", "limit each node's backups, copies and verifications, such as 50MiB/s or 200Mbit/s, or off")
-	t.addConnectionFlags(f)
-	for _, flag := range []string{"s3", "region", "access-key", "secret-key-file", "ca-cert", "virtual-hosted", "proxy"} {
-		cmd.MarkFlagsMutuallyExclusive("dir", flag)
-	}
 }
 
 // request returns the part of a request that adding and changing share.
@@ -194,15 +200,8 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 	case t.recoveryKeyFile == "-" && t.secretKeyFile == "-":
 		return usagef("only one key can come from standard input")
 	}
-	if t.url != "" {
-		c, err := t.s3(cmd.InOrStdin())
-		if err != nil {
-			return err
-		}
-		req.S3 = &clusterapi.BackupS3{URL: c.URL, Region: c.Region, AccessKey: c.AccessKey, SecretKey: c.SecretKey, CACert: &c.CACert}
-		if req.S3.VirtualHosted = c.VirtualHosted; c.Proxy != "" {
-			req.S3.Proxy = &c.Proxy
-		}
+	if req.S3, err = t.newS3(cmd); err != nil {
+		return err
 	}
 	if existing {
 		key, err := t.recoveryKey(cmd.InOrStdin())
@@ -221,6 +220,22 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 		defer printLine(cmd.ErrOrStderr(), "Store the recovery key outside this cluster. If the cluster is lost, only the key can read the backups.")
 	}
 	return targetResource.print(l, added)
+}
+
+// newS3 returns the S3 settings of a new target, or nil if it is not in S3.
+func (t *targetFlags) newS3(cmd *cobra.Command) (*clusterapi.BackupS3, error) {
+	if t.url == "" {
+		return nil, nil
+	}
+	c, err := t.s3(cmd.InOrStdin())
+	if err != nil {
+		return nil, err
+	}
+	s3 := &clusterapi.BackupS3{URL: c.URL, Region: c.Region, AccessKey: c.AccessKey, SecretKey: c.SecretKey, CACert: &c.CACert}
+	if s3.VirtualHosted = c.VirtualHosted; c.Proxy != "" {
+		s3.Proxy = &c.Proxy
+	}
+	return s3, nil
 }
 
 func newTargetSetCommand() *cobra.Command {

@@ -109,7 +109,11 @@ func newMailAddCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return reportFirstMail(cmd.Context(), l, w)
+		if w, err = awaitFirstMail(cmd.Context(), l, w); err != nil {
+			return err
+		}
+		l.out.say("Added mail destination %s. The mail server has accepted a first mail.", w.Name)
+		return mailResource.print(l, w)
 	})
 	cmd.Long = `Add a mail destination, and send it a first mail. The leader then mails failed backups, hosts that
 do not answer and certificates that expire, at most about once a minute.
@@ -147,21 +151,20 @@ func mailURL(server string) string {
 	return "smtp://" + server
 }
 
-// reportFirstMail waits for the leader's first attempt to send mail to a new destination.
-func reportFirstMail(ctx context.Context, l *clusterClient, w clusterapi.Webhook) error {
+// awaitFirstMail waits for the leader's first attempt to send mail to a new destination.
+func awaitFirstMail(ctx context.Context, l *clusterClient, w clusterapi.Webhook) (clusterapi.Webhook, error) {
 	added := "added mail destination " + w.Name
 	for deadline := time.Now().Add(firstMailTimeout); w.FirstMailPending && w.LastError == ""; {
 		if time.Now().After(deadline) || !backoff.Sleep(ctx, firstMailPoll) {
-			return fmt.Errorf("%s, but its first mail is not sent yet: see `kilonova mail list`", added)
+			return w, fmt.Errorf("%s, but its first mail is not sent yet: see `kilonova mail list`", added)
 		}
 		var err error
 		if w, err = findMailDestination(ctx, l.get, w.ID); err != nil {
-			return fmt.Errorf("%s, but could not check its first mail: %w", added, err)
+			return w, fmt.Errorf("%s, but could not check its first mail: %w", added, err)
 		}
 	}
 	if w.LastError != "" {
-		return fmt.Errorf("%s, but its first mail had an error: %s; to change its settings, remove it with `kilonova mail remove` and add it again", added, w.LastError)
+		return w, fmt.Errorf("%s, but its first mail had an error: %s; to change its settings, remove it with `kilonova mail remove` and add it again", added, w.LastError)
 	}
-	l.out.say("Added mail destination %s. The mail server has accepted a first mail.", w.Name)
-	return mailResource.print(l, w)
+	return w, nil
 }

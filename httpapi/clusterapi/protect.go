@@ -1,0 +1,136 @@
+package clusterapi
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// ProtectRequest is the body of a request to protect the cluster, below the key "protect".
+type ProtectRequest struct {
+	// Dir or S3 is where backups go. Without both, they go to the default target.
+	Dir string    `json:"dir,omitempty"`
+	S3  *BackupS3 `json:"s3,omitempty"`
+
+	Mail *NewWebhook `json:"mail,omitempty"` // a mail destination; it needs no name
+
+	// These are for new schedules. The defaults are 02:00 and UTC.
+	Schedule string `json:"schedule,omitempty"`
+	TimeZone string `json:"time_zone,omitempty"`
+
+	Skip   []string `json:"skip,omitempty"` // steps to leave out: state, tests, reserve and recycle-bin
+	DryRun bool     `json:"dry_run,omitempty"`
+}
+
+// ProtectPlan is what a request to protect the cluster has done, or in a dry run would do.
+type ProtectPlan struct {
+	Steps []ProtectStep `json:"steps"`
+
+	RecoveryKey string `json:"recovery_key,omitempty"` // only of a target that this request has added
+	MailID      string `json:"mail_id,omitempty"`      // the same, of a mail destination
+	Warning     string `json:"warning,omitempty"`
+}
+
+// ProtectStep is one part of a ProtectPlan.
+type ProtectStep struct {
+	Name string `json:"name"` // target, backups, tests, state, reserve, recycle-bin or mail
+
+	// Action is "add", "keep" or "skip". Only a dry run has "blocked", for which the request itself fails.
+	Action string `json:"action"`
+	Text   string `json:"text"`
+}
+
+// protectCluster plans what is missing, and commits it as one command.
+func (c *backupCall) protectCluster() (any, error) {
+	if err := c.requireUnrestrictedAdmin(); err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Protect ProtectRequest `json:"protect"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	req := &body.Protect
+	for _, name := range req.Skip {
+		if !slices.Contains(optionalSteps, name) {
+			return nil, cluster.Errorf(cluster.Invalid, "The step %.64q cannot be skipped. These can: %s.", name, strings.Join(optionalSteps, ", "))
+		}
+	}
+	if !c.view.AllKnow(cluster.ProtectCommands) {
+		return nil, cluster.Errorf(cluster.Conflict, "The cluster cannot be protected in one step until all nodes are upgraded.")
+	}
+	p, err := c.planProtection(req)
+	switch {
+	case err != nil:
+		return nil, err
+	case req.DryRun:
+		rest.SkipAudit(c.r)
+	case p.blocked != nil:
+		return nil, p.blocked
+	default:
+		if err := p.commit(); err != nil {
+			return nil, err
+		}
+	}
+	return map[string]any{"plan": p.ProtectPlan}, nil
+}
+
+// commit carries out a plan. If it is refused, a new repository is removed again.
+func (p *protectPlanner) commit() error {
+	var added []string
+	for _, step := range p.Steps {
+		if step.Action == stepAdd {
+			added = append(added, step.Name)
+		}
+	}
+	if len(added) == 0 {
+		rest.SkipAudit(p.r)
+		return nil
+	}
+	rest.AuditDetail(p.r, "It added: "+strings.Join(added, ", ")+".")
+	undo, err := p.prepareRepository()
+	if err != nil {
+		return err
+	}
+	if _, err := rest.Change(p.r, p.Backend, &p.op); err != nil {
+		if code := cluster.CodeOf(err); undo != nil && slices.Contains(definiteRefusals, code) {
+			ctx, cancel := context.WithTimeout(p.r.Context(), targetTimeout)
+			defer cancel()
+			undo(ctx)
+		}
+		return err
+	}
+	if p.op.Target != nil {
+		p.RecoveryKey = p.op.Target.Target.RecoveryKey
+	}
+	if p.op.Mail != nil {
+		p.MailID = p.op.Mail.Webhook.ID
+	}
+	if nodes, kept := p.Placer.Reserve(); nodes > 0 && !kept {
+		p.Warning = "The hosts lack the capacity for the reserve, so no new server is placed until you add or free some."
+	}
+	return nil
+}
+
+// definiteRefusals are the codes after which a command is known to have changed nothing.
+var definiteRefusals = []cluster.Code{cluster.Conflict, cluster.Invalid, cluster.Stale, cluster.NotFound, cluster.Forbidden, cluster.OverQuota}
+
+// prepareRepository creates the repository of the plan's new target, if it has one.
+func (p *protectPlanner) prepareRepository() (undo func(context.Context), err error) {
+	if p.op.Target == nil {
+		return nil, nil
+	}
+	t := &p.op.Target.Target
+	err = p.reachTarget(t, false, func(ctx context.Context) (err error) {
+		if undo, err = p.Repositories.Prepare(ctx, p.view, t, false); cluster.CodeOf(err) == cluster.Conflict {
+			return cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. Use an empty one, "+
+				"or first take it over with `kilonova backup target add --adopt`.")
+		}
+		return err
+	})
+	return undo, err
+}

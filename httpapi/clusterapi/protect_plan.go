@@ -1,0 +1,341 @@
+package clusterapi
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/backup/schedule"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// The names of the steps of a ProtectPlan. The checks of Status share them.
+const (
+	stepTarget     = "target"
+	stepBackups    = "backups"
+	stepTests      = "tests"
+	stepState      = "state"
+	stepReserve    = "reserve"
+	stepRecycleBin = "recycle-bin"
+	stepMail       = "mail"
+)
+
+var optionalSteps = []string{stepState, stepTests, stepReserve, stepRecycleBin}
+
+// The values of ProtectStep.Action.
+const (
+	stepAdd     = "add"
+	stepKeep    = "keep"
+	stepSkip    = "skip"
+	stepBlocked = "blocked"
+)
+
+// What a plan sets up.
+const (
+	protectTime       = "02:00"
+	protectTestEvery  = 7 * 24 * time.Hour
+	protectRecycleBin = 24 * time.Hour
+)
+
+var (
+	protectServerRetention = cluster.BackupRetention{Daily: 7, Weekly: 4, Monthly: 6}
+	protectStateRetention  = cluster.BackupRetention{Daily: 14}
+)
+
+// protectPlanner works out which parts of the cluster's protection are missing. It changes nothing
+// that exists, except that a schedule without restore tests gets them.
+type protectPlanner struct {
+	*backupCall
+	ProtectPlan
+	req      *ProtectRequest
+	template cluster.BackupSchedule // what the new schedules have in common
+	target   *cluster.BackupTarget  // for the new schedules; nil if there is none
+	op       cluster.ProtectCluster
+	blocked  error // the first reason why the plan cannot be carried out
+}
+
+func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error) {
+	p := &protectPlanner{backupCall: c, req: req}
+	times := cmp.Or(strings.Join(strings.Fields(usertext.Trim(req.Schedule)), " "), protectTime)
+	calendar, err := schedule.Parse(times, cmp.Or(usertext.Trim(req.TimeZone), "UTC"))
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
+	}
+	p.template = cluster.BackupSchedule{
+		User: c.user, Managed: true, Calendar: times, TimeZone: calendar.Zone().String(), NextRun: cluster.At(calendar.Next(time.Now())),
+	}
+	if err := p.planTarget(); err != nil {
+		return nil, err
+	}
+	p.planBackups()
+	p.planState()
+	p.planSettings()
+	return p, p.planMail()
+}
+
+func (p *protectPlanner) step(name, action, format string, args ...any) {
+	p.Steps = append(p.Steps, ProtectStep{name, action, fmt.Sprintf(format, args...)})
+}
+
+// block adds a step that cannot be carried out.
+func (p *protectPlanner) block(name string, code cluster.Code, format string, args ...any) {
+	p.step(name, stepBlocked, format, args...)
+	if text := p.Steps[len(p.Steps)-1].Text; p.blocked == nil && slices.Contains(optionalSteps, name) {
+		p.blocked = cluster.Errorf(code, "%s Nothing was changed. To set up the rest, skip this step (--skip %s).", text, name)
+	} else if p.blocked == nil {
+		p.blocked = cluster.Errorf(code, "%s Nothing was changed.", text)
+	}
+}
+
+// skips adds a skipped step if the request asks for that.
+func (p *protectPlanner) skips(name, consequence string) bool {
+	skip := slices.Contains(p.req.Skip, name)
+	if skip {
+		p.step(name, stepSkip, "%s", consequence)
+	}
+	return skip
+}
+
+func targetLocation(t *cluster.BackupTarget) string {
+	if t.S3 != nil {
+		return describeS3(t.S3).URL
+	}
+	return path.Clean(t.Dir)
+}
+
+// unusedName returns a name, or the first of name-2, name-3 and so on that is not taken.
+func unusedName(name string, taken func(string) bool) string {
+	free := name
+	for i := 2; taken(free); i++ {
+		free = fmt.Sprint(name, "-", i)
+	}
+	return free
+}
+
+// enabledSchedule returns the first enabled schedule of backups that has the given sources, or nil.
+func enabledSchedule(view *cluster.View, of cluster.ScheduledSources) *cluster.BackupSchedule {
+	for s := range view.BackupSchedulesOf("") {
+		if s.Of == of && !s.Disabled && !s.Snapshots {
+			return s
+		}
+	}
+	return nil
+}
+
+var (
+	ofAllProjects = cluster.ScheduledSources{AllProjects: true}
+	ofState       = cluster.ScheduledSources{Cluster: true}
+)
+
+func (p *protectPlanner) planTarget() error {
+	if p.req.Dir == "" && p.req.S3 == nil {
+		if t, ok := p.view.BackupTarget(""); ok {
+			p.keepTarget(t)
+		} else {
+			p.block(stepTarget, cluster.Invalid, "Backups need a directory that every node has mounted (--dir), or a bucket (--s3).")
+		}
+		return nil
+	}
+	name := unusedName("backups", func(name string) bool { _, taken := p.view.BackupTarget(name); return taken })
+	wanted, err := p.newTarget(&BackupTargetRequest{Name: name, Dir: p.req.Dir, S3: p.req.S3})
+	if err != nil {
+		return err
+	}
+	for t := range p.view.BackupTargets() {
+		if targetLocation(t) == targetLocation(&wanted) {
+			p.keepTarget(t)
+			return nil
+		}
+	}
+	if err := p.view.CheckBackupTarget(wanted); err != nil {
+		return err
+	}
+	servers := enabledSchedule(p.view, ofAllProjects)
+	forState := p.socket && enabledSchedule(p.view, ofState) == nil && !slices.Contains(p.req.Skip, stepState)
+	if servers != nil && !forState {
+		p.block(stepTarget, cluster.Conflict, "Backups already go to target %s, so nothing would be written to %s. "+
+			"Leave the location out, or add a second site with `kilonova backup target add --for-copies-of`.",
+			p.targetName(servers.Target), targetLocation(&wanted))
+		return nil
+	}
+	p.op.Target = &cluster.CreateBackupTarget{Target: wanted}
+	p.target = &p.op.Target.Target
+	p.step(stepTarget, stepAdd, "Backups go to %s, as target %s.", targetLocation(p.target), name)
+	return nil
+}
+
+func (p *protectPlanner) keepTarget(t *cluster.BackupTarget) {
+	switch p.target = t; {
+	case t.ReadOnly:
+		p.block(stepTarget, cluster.Conflict, "Target %s belongs to another cluster, and is read-only here. Use another location.", t.Name)
+	case t.Health.Fault != "":
+		p.block(stepTarget, cluster.Conflict, "Target %s cannot be used: %s.", t.Name, strings.TrimSuffix(t.Health.Fault, "."))
+	default:
+		p.step(stepTarget, stepKeep, "Target %s is at %s.", t.Name, targetLocation(t))
+	}
+}
+
+func (c *backupCall) targetName(id string) string {
+	if t, ok := c.view.BackupTarget(id); ok {
+		return t.Name
+	}
+	return id
+}
+
+// addSchedule adds a new schedule to the plan. Without a target, the plan is blocked anyway.
+func (p *protectPlanner) addSchedule(name string, of cluster.ScheduledSources, keep cluster.BackupRetention, t *cluster.BackupTarget) *cluster.BackupSchedule {
+	s, others := p.template, slices.Collect(p.view.BackupSchedulesOf(""))
+	s.ID, s.Of, s.Keep = rest.NewUUID(), of, keep
+	s.Name = unusedName(name, func(name string) bool {
+		return slices.ContainsFunc(others, func(other *cluster.BackupSchedule) bool { return other.Name == name })
+	})
+	if t != nil {
+		s.Target = t.ID
+	}
+	return p.putSchedule(s)
+}
+
+// putSchedule returns the schedule in the plan's command. The pointer is valid until the next call.
+func (p *protectPlanner) putSchedule(s cluster.BackupSchedule) *cluster.BackupSchedule {
+	p.op.Schedules = append(p.op.Schedules, cluster.PutBackupSchedule{Schedule: s})
+	return &p.op.Schedules[len(p.op.Schedules)-1].Schedule
+}
+
+func (p *protectPlanner) planBackups() {
+	s := enabledSchedule(p.view, ofAllProjects)
+	exists := s != nil
+	if exists {
+		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.", s.Name, p.targetName(s.Target))
+	} else {
+		s = p.addSchedule("nightly", ofAllProjects, protectServerRetention, p.target)
+		p.step(stepBackups, stepAdd, "Schedule %s saves all projects at %s (%s), and keeps %d daily, %d weekly and %d monthly backups.",
+			s.Name, s.Calendar, s.TimeZone, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly)
+	}
+	switch options := s.Settings(); {
+	case options.TestEvery != 0:
+		p.step(stepTests, stepKeep, "Schedule %s has restore tests.", s.Name)
+	case !p.skips(stepTests, "Nothing shows that servers boot from their backups."):
+		if exists {
+			s = p.putSchedule(*s)
+		}
+		options.TestEvery = protectTestEvery
+		s.Options = &options
+		p.step(stepTests, stepAdd, "Once a week, each server is booted from its backup on an isolated network.")
+	}
+}
+
+// planState keeps the rule that administrators cannot read the key of a target that has the state.
+func (p *protectPlanner) planState() {
+	if s := enabledSchedule(p.view, ofState); s != nil {
+		p.step(stepState, stepKeep, "Schedule %s saves the cluster's state to target %s.", s.Name, p.targetName(s.Target))
+		return
+	}
+	if p.skips(stepState, "The cluster's state has no backup. Without it, a lost cluster must be set up again by hand.") {
+		return
+	}
+	candidates := slices.Collect(p.view.BackupTargets())
+	if p.target != nil {
+		candidates = slices.Insert(candidates, 0, p.target)
+	}
+	i := slices.IndexFunc(candidates, func(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly })
+	switch {
+	case i >= 0:
+		s := p.addSchedule("cluster-state", ofState, protectStateRetention, candidates[i])
+		p.step(stepState, stepAdd, "Schedule %s saves the cluster's state to target %s now and at %s, and keeps %d daily backups.",
+			s.Name, candidates[i].Name, s.Calendar, s.Keep.Daily)
+	case p.socket && p.target == nil:
+		p.step(stepState, stepAdd, "A schedule saves the cluster's state.")
+	default:
+		p.block(stepState, cluster.Forbidden, "The cluster's state holds the keys of all hosts, so it needs a target whose recovery key "+
+			"administrators cannot read. Root adds one on a node, with `kilonova cluster protect --dir` and an empty directory.")
+	}
+}
+
+func (p *protectPlanner) planSettings() {
+	next := p.view.Settings()
+	switch why := failover.TooFewHosts(p.view); {
+	case next.ReserveNodes > 0:
+		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", counted(next.ReserveNodes, "host"))
+	case p.skips(stepReserve, "New servers can take the capacity that a failover needs."):
+	case why != "":
+		p.block(stepReserve, cluster.Conflict, "No capacity can be reserved, because %s.", why)
+	default:
+		next.ReserveNodes, p.op.Settings = 1, &cluster.PutSettings{}
+		p.step(stepReserve, stepAdd, "Capacity is reserved, so that HA servers can restart after the loss of one host.")
+	}
+	switch {
+	case next.RecycleBin > 0 || p.DeferredDelete > 0:
+		p.step(stepRecycleBin, stepKeep, "Deleted servers can be restored for %s.", periodText(cmp.Or(next.RecycleBin, p.DeferredDelete)))
+	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
+		next.RecycleBin, p.op.Settings = protectRecycleBin, &cluster.PutSettings{}
+		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s.", periodText(protectRecycleBin))
+	}
+	if p.op.Settings != nil {
+		p.op.Settings.Settings = next
+	}
+}
+
+// alertReceivers returns the mail destinations and webhooks that are told of failed backups.
+func alertReceivers(view *cluster.View) (all []*cluster.Webhook) {
+	for w := range view.Webhooks() {
+		if len(w.Actions) == 0 || slices.ContainsFunc(w.Actions, func(prefix string) bool { return strings.HasPrefix("backup.failed", prefix) }) {
+			all = append(all, w)
+		}
+	}
+	return all
+}
+
+func (p *protectPlanner) planMail() error {
+	receivers := alertReceivers(p.view)
+	switch {
+	case p.req.Mail == nil && len(receivers) > 0:
+		p.step(stepMail, stepKeep, "Failures are reported to %s.", receivers[0].Name)
+		return nil
+	case p.req.Mail == nil:
+		p.step(stepMail, stepSkip, "Nobody is told of failed backups or dead hosts.")
+		return nil
+	case p.URLs == nil:
+		return cluster.Errorf(cluster.Unsupported, "This node does not support mail.")
+	}
+	p.req.Mail.Format = string(cluster.WebhookMail)
+	w, err := p.req.Mail.webhook(p.URLs, true)
+	if err != nil {
+		return err
+	}
+	to := strings.Join(w.Mail.To, ", ")
+	for _, old := range receivers {
+		if old.Mail != nil && old.URL == w.URL && !slices.ContainsFunc(w.Mail.To, func(a string) bool { return !slices.Contains(old.Mail.To, a) }) {
+			p.step(stepMail, stepKeep, "Mail destination %s reports failures to %s.", old.Name, to)
+			return nil
+		}
+	}
+	w.Name = unusedName(cmp.Or(w.Name, "alerts"), func(name string) bool { _, taken := p.view.Webhook(name); return taken })
+	p.op.Mail = &cluster.CreateWebhook{Webhook: w}
+	p.step(stepMail, stepAdd, "Failed backups, dead hosts and full disks are mailed to %s.", to)
+	return nil
+}
+
+// counted returns a number with its noun, such as "1 host" or "2 hosts".
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// periodText rounds a duration down to a unit that suits it, such as "5 hours".
+func periodText(d time.Duration) string {
+	switch {
+	case d >= 48*time.Hour:
+		return counted(int(d/(24*time.Hour)), "day")
+	case d >= 2*time.Hour:
+		return counted(int(d/time.Hour), "hour")
+	}
+	return counted(max(1, int(d/time.Minute)), "minute")
+}
