@@ -1,3 +1,4 @@
+import { Search } from "lucide-react";
 import { useEffect } from "react";
 import { Button, openDialog } from "../components";
 import { lazyPage } from "./lazyPage";
@@ -24,9 +25,7 @@ export function SearchButton() {
   return (
     <span className="top-tool search-button">
       <Button aria-keyshortcuts="Control+K Meta+K" onClick={openSearch}>
-        <svg viewBox="0 0 16 16" aria-hidden="true">
-          <path d="M11 11l3.5 3.5M12 7A5 5 0 1 1 2 7a5 5 0 0 1 10 0" />
-        </svg>
+        <Search />
         <span className="top-word">Search</span>
         <kbd aria-hidden="true">Ctrl K</kbd>
       </Button>

@@ -1,4 +1,4 @@
-// The servers by host or by project, beside every page.
+// The servers by host or by project, in the sidebar.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState, type KeyboardEvent } from "react";

@@ -1,7 +1,8 @@
 // The frame around every page behind the login.
 
+import { Menu as MenuIcon } from "lucide-react";
 import { useEffect, useRef, useState } from "react";
-import { Link, Navigate, NavLink, Route, Routes, useLocation, useNavigate } from "react-router";
+import { Link, Navigate, Route, Routes, useLocation, useNavigate } from "react-router";
 import { identity } from "../api/client";
 import { poll, useList } from "../api/query";
 import { switchProject } from "../auth/login";
@@ -25,6 +26,7 @@ import { areas, mayUse } from "./areas";
 import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
 import { helpFor, manualUrl } from "./manual";
+import { Navigation, RelatedPages } from "./Navigation";
 import { SearchButton, SearchDialog } from "./Search";
 import { ServerTree } from "./ServerTree";
 import { TaskPanel } from "./Tasks";
@@ -57,7 +59,7 @@ export function Shell() {
             aria-expanded={navigationOpen}
             onClick={() => setNavigationOpen(!navigationOpen)}
           >
-            ☰
+            <MenuIcon />
           </Button>
         </span>
         <Link to="/" className="brand" aria-label="Kilonova">
@@ -75,6 +77,7 @@ export function Shell() {
         <Navigation onNavigate={() => setNavigationOpen(false)} />
         <ServerTree onNavigate={() => setNavigationOpen(false)} />
       </div>
+      <RelatedPages />
       <main ref={main} tabIndex={-1}>
         <Connection />
         <IncidentBanner />
@@ -103,30 +106,6 @@ export function Shell() {
       </main>
       <Toasts />
     </div>
-  );
-}
-
-function Navigation({ onNavigate }: { onNavigate: () => void }) {
-  const session = useSession();
-  const visible = areas.filter((area) => area.label && mayUse(session, area));
-  return (
-    <nav aria-label="Main">
-      {[...new Set(visible.map((area) => area.group))].map((group) => (
-        <div key={group ?? ""} role="group" aria-label={group}>
-          {group && <div className="eyebrow">{group}</div>}
-          {visible
-            .filter((area) => area.group === group)
-            .map((area) => (
-              <NavLink key={area.path} to={`/${area.path}`} end={!area.path} onClick={onNavigate}>
-                {area.label}
-              </NavLink>
-            ))}
-        </div>
-      ))}
-      <a href={manualUrl()} target="_blank">
-        Manual
-      </a>
-    </nav>
   );
 }
 
@@ -179,6 +158,7 @@ function UserMenu() {
       actions={[
         { label: "Account", run: () => void navigate("/account") },
         canWrite && { label: "First steps", run: () => void navigate("/start") },
+        { label: "Manual", run: () => void open(manualUrl(), "_blank", "noopener") },
         { label: "Light theme", run: () => applyTheme("light") },
         { label: "Dark theme", run: () => applyTheme("dark") },
         { label: "System theme", run: () => applyTheme("system") },

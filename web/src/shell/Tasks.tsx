@@ -1,5 +1,6 @@
 // What the cluster is doing, and how its last tasks ended. All of it is read from the API.
 
+import { ListChecks } from "lucide-react";
 import { useQuery } from "@tanstack/react-query";
 import { useId, useState } from "react";
 import { Link } from "react-router";
@@ -62,9 +63,7 @@ export function TaskPanel() {
   return (
     <span className="top-tool">
       <Button popoverTarget={id}>
-        <svg viewBox="0 0 16 16" aria-hidden="true">
-          <path d="M1.5 4l1.5 1.5 2.5-3M8 4h6.5M1.5 11.5l1.5 1.5 2.5-3M8 11.5h6.5" />
-        </svg>
+        <ListChecks />
         <span className="top-word">Tasks</span>
         {running > 0 && (
           <Badge tone="busy">

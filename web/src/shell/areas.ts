@@ -4,6 +4,19 @@
 // No page is part of the first load. The shell fetches the others once the first is shown, so that a user
 // can still open them, and read why they are unavailable, after the node has stopped answering.
 
+import {
+  Archive,
+  Disc3,
+  HardDrive,
+  LayoutDashboard,
+  Monitor,
+  Network,
+  ScrollText,
+  Server,
+  Settings as Gear,
+  UsersRound,
+  type LucideIcon,
+} from "lucide-react";
 import { lazyPage, type LazyPage } from "./lazyPage";
 
 const Aggregates = lazyPage(() => import("../pages/aggregates/Aggregates"));
@@ -40,41 +53,44 @@ export interface Area {
   path: string;
   /** The link's text. An area without one is not in the navigation. */
   label?: string;
-  group?: "Compute" | "Storage" | "Network" | "Cluster";
+  /** The icon of an entry of the sidebar. */
+  icon?: LucideIcon;
+  /** The path of the entry that the area belongs to, if it is none itself. */
+  under?: string;
   adminOnly?: boolean;
   page: LazyPage;
 }
 
 export const areas: Area[] = [
-  { path: "", label: "Overview", page: Overview },
-  { path: "capacity", label: "Capacity", page: Capacity },
-  { path: "events", label: "Events", page: Events },
+  { path: "", label: "Overview", icon: LayoutDashboard, page: Overview },
+  { path: "capacity", label: "Capacity", under: "", page: Capacity },
+  { path: "servers", label: "Servers", icon: Monitor, page: Servers },
+  { path: "templates", label: "Templates", under: "servers", page: Templates },
+  { path: "recycle-bin", label: "Recycle bin", under: "servers", page: RecycleBin },
+  { path: "flavors", label: "Flavors", under: "servers", page: Flavors },
+  { path: "keys", label: "SSH keys", under: "servers", page: KeyPairs },
+  { path: "server-groups", label: "Server groups", under: "servers", page: ServerGroups },
+  { path: "images", label: "Images", icon: Disc3, page: Images },
+  { path: "volumes", label: "Volumes", icon: HardDrive, page: Volumes },
+  { path: "snapshots", label: "Snapshots", under: "volumes", page: Snapshots },
+  { path: "volume-groups", label: "Volume groups", under: "volumes", page: VolumeGroups },
+  { path: "networks", label: "Networks", icon: Network, page: Networks },
+  { path: "routers", label: "Routers", under: "networks", page: Routers },
+  { path: "floating-ips", label: "Floating IPs", under: "networks", page: FloatingIps },
+  { path: "security-groups", label: "Security groups", under: "networks", page: SecurityGroups },
+  { path: "load-balancers", label: "Load balancers", under: "networks", page: LoadBalancers },
+  { path: "backups", label: "Backups", icon: Archive, page: Backups },
+  { path: "hosts", label: "Hosts", icon: Server, adminOnly: true, page: Hosts },
+  { path: "storage", label: "Storage", under: "hosts", adminOnly: true, page: Storage },
+  { path: "aggregates", label: "Aggregates and zones", under: "hosts", adminOnly: true, page: Aggregates },
+  { path: "projects", label: "Projects", icon: UsersRound, adminOnly: true, page: Projects },
+  { path: "users", label: "Users", under: "projects", adminOnly: true, page: Users },
+  { path: "groups", label: "User groups", under: "projects", adminOnly: true, page: Groups },
+  { path: "events", label: "Events", icon: ScrollText, page: Events },
+  { path: "settings", label: "Settings", icon: Gear, adminOnly: true, page: Settings },
   { path: "start", page: Start },
   { path: "incident", page: Incident },
   { path: "account", page: Account },
-  { path: "servers", label: "Servers", group: "Compute", page: Servers },
-  { path: "templates", label: "Templates", group: "Compute", page: Templates },
-  { path: "recycle-bin", label: "Recycle bin", group: "Compute", page: RecycleBin },
-  { path: "flavors", label: "Flavors", group: "Compute", page: Flavors },
-  { path: "keys", label: "SSH keys", group: "Compute", page: KeyPairs },
-  { path: "server-groups", label: "Server groups", group: "Compute", page: ServerGroups },
-  { path: "images", label: "Images", group: "Storage", page: Images },
-  { path: "volumes", label: "Volumes", group: "Storage", page: Volumes },
-  { path: "volume-groups", label: "Volume groups", group: "Storage", page: VolumeGroups },
-  { path: "snapshots", label: "Snapshots", group: "Storage", page: Snapshots },
-  { path: "backups", label: "Backups", group: "Storage", page: Backups },
-  { path: "networks", label: "Networks", group: "Network", page: Networks },
-  { path: "routers", label: "Routers", group: "Network", page: Routers },
-  { path: "floating-ips", label: "Floating IPs", group: "Network", page: FloatingIps },
-  { path: "security-groups", label: "Security groups", group: "Network", page: SecurityGroups },
-  { path: "load-balancers", label: "Load balancers", group: "Network", page: LoadBalancers },
-  { path: "hosts", label: "Hosts", group: "Cluster", adminOnly: true, page: Hosts },
-  { path: "aggregates", label: "Aggregates and zones", group: "Cluster", adminOnly: true, page: Aggregates },
-  { path: "storage", label: "Storage", group: "Cluster", adminOnly: true, page: Storage },
-  { path: "projects", label: "Projects", group: "Cluster", adminOnly: true, page: Projects },
-  { path: "users", label: "Users", group: "Cluster", adminOnly: true, page: Users },
-  { path: "groups", label: "User groups", group: "Cluster", adminOnly: true, page: Groups },
-  { path: "settings", label: "Settings", group: "Cluster", adminOnly: true, page: Settings },
 ];
 
 /** All that the operator of single servers can use. */

@@ -120,12 +120,13 @@ export async function login(t, browser, url, { name, password, project }) {
   return page;
 }
 
-/** Follows a link of the main navigation. */
-export function navigate(page, label) {
-  return page
-    .getByRole("navigation", { name: "Main" })
-    .getByRole("link", { name: label, exact: true })
-    .click();
+/** Opens a page with one click in the sidebar, on an entry or on what unfolds under the mouse. */
+export async function navigate(page, label) {
+  const entry = page.locator(".entry").filter({ has: page.getByText(label, { exact: true }) });
+  await entry.hover();
+  const links = page.getByRole("navigation", { name: /^(Main|Related pages)$/ });
+  await links.getByRole("link", { name: label, exact: true }).first().click();
+  await page.mouse.move(0, 0);
 }
 
 /** Returns the page's buttons, without the headings that sort its tables. */

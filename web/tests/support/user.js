@@ -5,6 +5,7 @@
 // one. Typing and scrolling are free.
 
 import assert from "node:assert/strict";
+import { navigate } from "./browser.js";
 
 const controls = "a, button, label, summary";
 
@@ -23,7 +24,8 @@ export class User {
   }
 
   navigate(text) {
-    return this.click(text, this.page.getByRole("navigation", { name: "Main" }));
+    this.clicks++;
+    return navigate(this.page, text);
   }
 
   /** Opens a server by its name in the tree. */
