@@ -170,6 +170,7 @@ var decoders = map[string]string{
 	"internal/guestid.parseName":                       "FuzzPlaceNICs",
 	"virt/libvirt.parseView":                           "FuzzParseView",
 	"virt/sim.decodeDisk":                              "FuzzDecodeQCOW2",
+	"virt/sim.decodeData":                              "FuzzDecodeQCOW2",
 	"internal/nbd.request.decodeChunk":                 "FuzzPeer",
 	"internal/hostdisk.parseSMART":                     "FuzzParseSMART",
 	"virt/sim.parseEntry":                              "FuzzParseJournal",

@@ -48,6 +48,11 @@ var examples = []struct {
 		"docs/operations/install.md": strings.Repeat("word ", maxManualWords),
 		"docs/operations/xen.md":     "These words do not count.",
 	}, []string{"have 13001 words"}},
+	{"TestDrivers_TheSimulatedOneHasWhatQEMUHas", tree{
+		"virt/a.go":         "type Half interface{ A(); B() }",
+		"virt/libvirt/a.go": "func (*Driver) A() {}; func (*Driver) B() {}",
+		"virt/sim/a.go":     "func (*Driver) A() {}",
+	}, []string{"lacks virt.Half", "virt.Waker is listed"}},
 	{"TestFailpoints_EveryInternalPackageIsInNodePoints", tree{"node/failpoints.go": "", "node/internal/a/a.go": "var _ = failpoint.Hit()"},
 		[]string{"node/internal/a/a.go"}},
 	{"TestImports_ArrowsPointDown", tree{"cluster/a.go": importOf + `node"`, "other/a.go": ""},

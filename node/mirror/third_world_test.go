@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -42,8 +43,7 @@ type blockHost struct {
 
 func newChain(t *testing.T) *chain {
 	c := &chain{world: newWorld(t), hosts: map[cluster.NodeID]*blockHost{}}
-	c.must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "u", Hash: cluster.Hash{2}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
-	c.must(&cluster.EnrolNode{Token: "u", Secret: cluster.Hash{2}, Node: hypervisor(further, "n3", "192.0.2.3")})
+	enrolFurther(c.Backend)
 	c.must(&cluster.UpdateInstance{ID: vm, Metadata: &map[string]string{cluster.KeyReplicas: "3"}})
 	c.lead()
 	for _, id := range []cluster.NodeID{there, further} {
@@ -56,6 +56,11 @@ func newChain(t *testing.T) *chain {
 	}
 	c.replicaIs(cluster.ReplicaCurrent)
 	return c
+}
+
+func enrolFurther(b *resttest.Backend) {
+	b.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "u", Hash: cluster.Hash{2}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
+	b.Must(&cluster.EnrolNode{Token: "u", Secret: cluster.Hash{2}, Node: hypervisor(further, "n3", "192.0.2.3")})
 }
 
 func (c *chain) replicaIs(s cluster.ReplicaState) {

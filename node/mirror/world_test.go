@@ -62,14 +62,7 @@ func newWorld(t *testing.T) *world {
 		w.guest.disks[id] = &disk{}
 	}
 	w.replicas = &copies{of: map[virt.ReplicaDisk]*numbers{}}
-	w.must(&cluster.InitCluster{
-		Authority: cluster.Authority{ClusterID: "c1", CACert: []byte("c"), CAKey: []byte("k"), GossipKeys: [][]byte{make([]byte, 32)},
-			TokenKeys: []cluster.SigningKey{{ID: "k", Seed: make([]byte, 32)}}},
-		Node: hypervisor(here, "n1", "192.0.2.1"), Roles: []cluster.Role{{ID: "r1", Name: "admin", BuiltIn: true}},
-		Project: cluster.Project{ID: "p1", Name: "admin"}, Admin: cluster.User{ID: "u1", Name: "admin", PasswordHash: "x"},
-	})
-	w.must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "t", Hash: cluster.Hash{1}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
-	w.must(&cluster.EnrolNode{Token: "t", Secret: cluster.Hash{1}, Node: hypervisor(there, "n2", "192.0.2.2")})
+	enrolTwo(w.Backend)
 	w.must(&cluster.CreateInstances{Request: "req-1", Project: "p1", User: "u1",
 		Spec: cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "tiny", VCPUs: 1, MemoryMiB: 64, DiskGiB: 1, Ephemeral: 1}, Metadata: map[string]string{cluster.KeyReplicas: "2"}},
 		Items: []cluster.NewInstance{{ID: vm, Name: "web", Hostname: "web", Node: here, Explanation: &cluster.Explanation{Node: here},
@@ -79,6 +72,18 @@ func newWorld(t *testing.T) *world {
 	w.must(&cluster.ReportInstances{Node: here, Reports: []cluster.InstanceReport{{ID: vm, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerRunning}}})
 	w.receiver = NewReceiver(ReceiverConfig{Node: there, Cluster: w, Driver: w.replicas, Volumes: w.replicas, Log: slog.New(slog.DiscardHandler)})
 	return w
+}
+
+// enrolTwo makes a cluster of the nodes here and there.
+func enrolTwo(b *resttest.Backend) {
+	b.Must(&cluster.InitCluster{
+		Authority: cluster.Authority{ClusterID: "c1", CACert: []byte("c"), CAKey: []byte("k"), GossipKeys: [][]byte{make([]byte, 32)},
+			TokenKeys: []cluster.SigningKey{{ID: "k", Seed: make([]byte, 32)}}},
+		Node: hypervisor(here, "n1", "192.0.2.1"), Roles: []cluster.Role{{ID: "r1", Name: "admin", BuiltIn: true}},
+		Project: cluster.Project{ID: "p1", Name: "admin"}, Admin: cluster.User{ID: "u1", Name: "admin", PasswordHash: "x"},
+	})
+	b.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "t", Hash: cluster.Hash{1}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
+	b.Must(&cluster.EnrolNode{Token: "t", Secret: cluster.Hash{1}, Node: hypervisor(there, "n2", "192.0.2.2")})
 }
 
 func hypervisor(id cluster.NodeID, name, address string) cluster.Node {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/writerecord"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/sysfs"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/writerecord"
 )
 
 // ErrForeign says that a domain exists under the instance's ID but does not carry this cluster's stamp. The

@@ -14,7 +14,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
 // The names of a mirror's parts within QEMU, for the root disk; those for another disk go on with a dash and its ID (partOf). libvirt leaves
@@ -24,7 +25,7 @@ const (
 	mirrorTarget = "kilonova-mirror-target"
 	mirrorCipher = "kilonova-mirror-cipher" // above the target of an encrypted disk
 	mirrorFilter = "kilonova-mirror-filter"
-	mirrorExport = "root"
+	mirrorExport = resync.Export
 )
 
 // forEver is how long QEMU lets requests wait for a mirror that it has lost, in seconds. With any less the guest would be told in the end that

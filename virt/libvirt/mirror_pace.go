@@ -11,12 +11,13 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
 // mirrorBuffer is what a mirror copies at once, in requests of 1 MiB. With QEMU's default they take all
 // sixteen slots of its NBD client, and the guest's writes wait for one. A smaller buffer would slow
 // down raw disks, whose holes are zeroed in pieces of this size.
-const mirrorBuffer = 4 << 20
+const mirrorBuffer = nbdstream.MostCompared
 
 var _ virt.MirrorPacer = (*Driver)(nil)
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nbd"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
 // pair is a guest whose disk has a replica on another host, and the way between the two, as the nodes of a cluster are.
@@ -121,13 +121,13 @@ func (p *pair) carry(near net.Conn, one virt.ReplicaDisk) {
 	p.conns, p.far[one.ID] = append(p.conns, near, far), far
 	p.mu.Unlock()
 	done := make(chan struct{})
-	tap := &tap{backlog: p.driver.Backlog().(*nbd.Backlog)}
+	tap := &tap{backlog: p.driver.Backlog().(*nbdstream.Backlog)}
 	go func() { defer close(done); io.Copy(near, io.TeeReader(far, listener(tap.answered))); near.Close() }()
 	said := &lastOf{Reader: io.TeeReader(near, listener(tap.asked))}
 	n, _ := io.Copy(far, said)
 	far.Close()
 	<-done
-	if b := tap.backlog; b.Lost() || nbd.IsDisconnect(said.piece) && b.Pending() != 0 {
+	if b := tap.backlog; b.Lost() || nbdstream.IsDisconnect(said.piece) && b.Pending() != 0 {
 		p.Errorf("the backlog of disk %s has lost count: %+v", one.ID, b)
 	}
 	p.mu.Lock()
@@ -141,7 +141,7 @@ func (p *pair) carry(near net.Conn, one virt.ReplicaDisk) {
 // tap has a backlog follow what the real programs say to each other.
 type tap struct {
 	mu      sync.Mutex
-	backlog *nbd.Backlog
+	backlog *nbdstream.Backlog
 }
 
 func (t *tap) asked(piece []byte) {

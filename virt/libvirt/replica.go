@@ -21,7 +21,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nbd"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
 // How long the program that writes a replica may take to come up, and how often that is looked at.
@@ -198,14 +198,14 @@ func serveNBD(ctx context.Context, j jail, args ...string) (*served, error) {
 }
 
 // Backlog returns a tracker for the requests of one connection between QEMU and qemu-nbd.
-func (d *Driver) Backlog() virt.Backlog { return nbd.NewBacklog() }
+func (d *Driver) Backlog() virt.Backlog { return nbdstream.NewBacklog() }
 
 // served is a connection to a program that writes a replica, and the program.
 type served struct {
 	net.Conn
 	socket  *os.File // of the program, for a second connection
 	raw     *os.File // synced before replies are returned; nil: the program syncs its writes itself
-	replies nbd.Replies
+	replies nbdstream.Replies
 	refuses bool // errors are what it is asked for
 
 	watch *writeWatch // nil: nobody watches its writes

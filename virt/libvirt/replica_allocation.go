@@ -15,6 +15,8 @@ import (
 	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/internal/resync"
 )
 
 // A mirror never sends what a qcow2 image has not allocated. An old copy may have data there, which
@@ -41,7 +43,7 @@ func (d *Driver) Unmirrored(ctx context.Context, id cluster.InstanceID, which vi
 	if err != nil {
 		return nil, fmt.Errorf("map disk %s of %s: %w", which, id, err)
 	}
-	for gap := int64(leastCompared); len(holes) > maxUnmirrored; gap *= 2 {
+	for gap := int64(nbdstream.LeastCompared); len(holes) > maxUnmirrored; gap *= 2 {
 		var merged []virt.Extent
 		for _, e := range holes {
 			merged = appendRange(merged, e, gap)
@@ -58,22 +60,6 @@ func appendRange(all []virt.Extent, e virt.Extent, gap int64) []virt.Extent {
 		return all
 	}
 	return append(all, e)
-}
-
-// intersect returns what two lists of ascending ranges have in common.
-func intersect(a, b []virt.Extent) (both []virt.Extent) {
-	for len(a) > 0 && len(b) > 0 {
-		endA, endB := a[0].Offset+a[0].Length, b[0].Offset+b[0].Length
-		if start, end := max(a[0].Offset, b[0].Offset), min(endA, endB); start < end {
-			both = append(both, virt.Extent{Offset: start, Length: end - start})
-		}
-		if endA < endB {
-			a = a[1:]
-		} else {
-			b = b[1:]
-		}
-	}
-	return both
 }
 
 // mapRanges returns the ranges that a qcow2 image has allocated itself, or the others.
@@ -152,7 +138,7 @@ func (d *Driver) resetRanges(ctx context.Context, path, empty string, ranges []v
 	}
 	defer closeTo()
 	allocated, err := d.mapRanges(ctx, path, true)
-	if ranges = intersect(ranges, allocated); err != nil || len(ranges) == 0 {
+	if ranges = resync.Intersect(ranges, allocated); err != nil || len(ranges) == 0 {
 		return err
 	}
 	from, closeFrom, err := d.openImage(ctx, empty)
@@ -173,7 +159,7 @@ func (d *Driver) resetRanges(ctx context.Context, path, empty string, ranges []v
 		}
 	}
 	buffer := make([]byte, resetBytes)
-	for _, e := range intersect(ranges, data) {
+	for _, e := range resync.Intersect(ranges, data) {
 		_, err := io.CopyBuffer(io.NewOffsetWriter(to, e.Offset), io.TeeReader(io.NewSectionReader(from, e.Offset, e.Length), progressTimer{stall}), buffer)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/resync"
 )
 
 // Data of the image itself, its own zeros, data of its base, and a range that neither has.
@@ -32,7 +33,7 @@ func FuzzParseMap(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		own, err := parseMap(strings.NewReader(text), true)
 		others, _ := parseMap(strings.NewReader(text), false)
-		if both := intersect(own, others); err == nil && len(both) > 0 {
+		if both := resync.Intersect(own, others); err == nil && len(both) > 0 {
 			t.Errorf("%v is both allocated and not", both)
 		}
 	})
@@ -41,7 +42,7 @@ func FuzzParseMap(f *testing.F) {
 func TestIntersect(t *testing.T) {
 	a := []virt.Extent{{Offset: 0, Length: 10}, {Offset: 20, Length: 10}}
 	b := []virt.Extent{{Offset: 5, Length: 17}, {Offset: 25, Length: 1}, {Offset: 30, Length: 5}}
-	if got := fmt.Sprint(intersect(a, b)); got != "[{5 5} {20 2} {25 1}]" {
+	if got := fmt.Sprint(resync.Intersect(a, b)); got != "[{5 5} {20 2} {25 1}]" {
 		t.Errorf("got %s", got)
 	}
 }

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/kilonova/kilonova/virt/libvirt/internal/delta"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nbd"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/internal/resync"
 )
-
-// leastCompared is the size of the smallest write that is compared. A mirror copies no smaller pieces.
-const leastCompared = 64 << 10
 
 // ServeDifferences implements virt.Resyncer. It writes through the qemu-nbd of the replica's stream,
 // so none of its writes can arrive after those of a later stream.
@@ -32,7 +29,7 @@ func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Co
 	go func() {
 		defer far.Close()
 		defer client.Close()
-		d.log.Debug("replica comparison ended", "err", delta.Serve(far, watchedDisk{client, s.watch}))
+		d.log.Debug("replica comparison ended", "err", resync.ServeDifferences(far, watchedDisk{client, s.watch}))
 	}()
 	return near, nil
 }
@@ -40,23 +37,5 @@ func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Co
 // SendDifferences implements virt.Resyncer. QEMU never has two overlapping writes in flight to a
 // mirror's target, so a range does not change between its comparison and its write.
 func (d *Driver) SendDifferences(replica, differences net.Conn, wanted func() bool) net.Conn {
-	return &comparingConn{Conn: replica, differences: differences, diverter: nbd.Diverter{
-		To: replica, Least: leastCompared, Most: mirrorBuffer,
-		Divert: func(data []byte, offset int64) error { return delta.Write(differences, data, offset) },
-		Wanted: wanted, Done: func() { differences.Close() },
-	}}
-}
-
-// comparingConn is the result of SendDifferences.
-type comparingConn struct {
-	net.Conn
-	differences net.Conn
-	diverter    nbd.Diverter
-}
-
-func (c *comparingConn) Write(p []byte) (int, error) { return c.diverter.Write(p) }
-
-func (c *comparingConn) Close() error {
-	c.differences.Close()
-	return c.Conn.Close()
+	return nbdstream.Comparing(replica, differences, wanted)
 }

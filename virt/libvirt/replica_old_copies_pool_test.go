@@ -3,7 +3,6 @@ package libvirt
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/google/uuid"
@@ -11,22 +10,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
-
-// The old copy of a volume is in a pool. It is not forgotten while that is unmounted, and is deleted
-// when the pool is back.
-func TestRemoveOldCopy_FollowsALinkIntoAPool(t *testing.T) {
-	links, pool := t.TempDir(), t.TempDir()
-	link, file := filepath.Join(links, "v"), filepath.Join(pool, "v.old-copy")
-	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Symlink(file, link),
-		os.Rename(pool, pool+".away"), removeOldCopy(links), os.Rename(pool+".away", pool), removeOldCopy(links)); err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{file, links} {
-		if _, err := os.Lstat(path); err == nil {
-			t.Errorf("%s is left", path)
-		}
-	}
-}
 
 // A volume's pool is another file system than the data directory. Its old copy still becomes the new
 // replica.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nbd"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
 // A guest whose QEMU ended in good order has the same on its disks as there is at the other ends of their mirrors: QEMU stops the guest, finishes every request, which is to
@@ -24,7 +24,7 @@ var errIsOn = errors.New("the guest is already running")
 
 // Farewell reports whether last is an NBD disconnect request, with which QEMU ends a mirror
 // cleanly.
-func (d *Driver) Farewell(last []byte) bool { return nbd.IsDisconnect(last) }
+func (d *Driver) Farewell(last []byte) bool { return nbdstream.IsDisconnect(last) }
 
 // StartMirrored powers a domain on with its disks mirrored from the first write on.
 func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string) error {

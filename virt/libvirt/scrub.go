@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -18,9 +16,8 @@ var _ virt.CopyReader = (*Driver)(nil)
 
 // diskCopy implements virt.DiskCopy.
 type diskCopy struct {
-	*nbd.Client
-	server *served
-	stop   func() bool
+	localDisk
+	stop func() bool
 }
 
 // OpenCopy implements virt.CopyReader.
@@ -48,33 +45,15 @@ func (d *Driver) openCopy(ctx context.Context, which virt.DiskID, path string) (
 	if err := unix.Stat(path, &file); err != nil {
 		return nil, err
 	}
-	server, err := serveNBD(ctx, jail{uid: int(file.Uid), gid: int(file.Gid)}, d.besideGuest(which, path, 0).args...)
+	local, err := jail{uid: int(file.Uid), gid: int(file.Gid)}.openLocal(ctx, path, unlocked(which, path, d.store.cacheOf(path)))
 	if err != nil {
 		return nil, err
 	}
-	client, err := nbd.Connect(ctx, server.Conn, mirrorExport, "")
-	if err != nil {
-		return nil, errors.Join(err, server.Close())
-	}
-	return &diskCopy{client, server, context.AfterFunc(ctx, func() { client.Close() })}, nil
-}
-
-func (c *diskCopy) ReadAt(p []byte, offset int64) (int, error) {
-	n, err := c.Client.ReadAt(p, offset)
-	return n, readFailure(err)
+	return &diskCopy{local, context.AfterFunc(ctx, func() { local.Client.Close() })}, nil
 }
 
 func (c *diskCopy) Data(ctx context.Context, within virt.Extent) ([]virt.Extent, error) {
-	data, err := c.DataWithin(ctx, within)
-	return data, readFailure(err)
-}
-
-// readFailure is localFailure, except for a lack of memory.
-func readFailure(err error) error {
-	if errors.Is(err, syscall.ENOMEM) {
-		return err
-	}
-	return localFailure(err)
+	return c.DataWithin(ctx, within)
 }
 
 // Close does not wait for qemu-nbd, which may be stuck in a read while the guest is paused.

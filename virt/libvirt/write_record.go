@@ -8,32 +8,16 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
 // recordsDir is beside instancesDir.
 const recordsDir = "recent-writes"
-
-// A checkpoint clears the old marks of a record. It holds the guest's requests for a flush, and every
-// block is announced again afterwards, so a small record is left alone.
-const (
-	busyInterval = 5 * time.Second
-	busyMarked   = 128 << 20 // see writerecord.Activity
-	busyDurable  = 1 << 30
-
-	quietInterval = time.Minute
-	quietDurable  = 64 << 20
-
-	// floodMarked within busyInterval ends the record for a while. The guest is probably zeroing its
-	// disk, which a filter would read and announce in pieces of 1 MiB.
-	floodMarked = 8 << 30
-)
 
 var _ virt.WriteRecorder = (*Driver)(nil)
 
@@ -83,9 +67,9 @@ func (d *Driver) RecordWrites(ctx context.Context, p virt.CopyPair, disks []virt
 	var due []virt.DiskID
 	for _, disk := range disks {
 		r, err := d.records.Get(writerecord.NameOf(p.Instance, disk))
-		if err != nil || checkpointDue(r.Activity()) {
+		if err != nil || r.Activity().CheckpointDue() {
 			due = append(due, disk)
-		} else if r.Activity().Marked > floodMarked {
+		} else if r.Activity().Marked > writerecord.FloodMarked {
 			return errors.Join(fmt.Errorf("%w: disk %s is changing too fast", virt.ErrUnsupported, disk), d.StopRecording(ctx, p.Instance))
 		}
 	}
@@ -93,12 +77,6 @@ func (d *Driver) RecordWrites(ctx context.Context, p virt.CopyPair, disks []virt
 		return nil
 	}
 	return d.withMirrors(ctx, p.Instance, func(dom rpc.Domain) error { return d.checkpoint(ctx, dom, p, due) })
-}
-
-func checkpointDue(a writerecord.Activity) bool {
-	age := time.Since(a.Aged)
-	return !a.Complete || a.Aged.IsZero() || age > quietInterval && a.Durable > quietDurable ||
-		age > busyInterval && (a.Marked > busyMarked || a.Durable > busyDurable)
 }
 
 func (d *Driver) checkpoint(ctx context.Context, dom rpc.Domain, p virt.CopyPair, disks []virt.DiskID) error {
@@ -169,17 +147,13 @@ func noteWritten(r *writerecord.Record, path string) error {
 	return err
 }
 
-func recordLabel(p virt.CopyPair, disk virt.DiskID, m virt.DiskMark) string {
-	return fmt.Sprintln(p.Instance, p.Epoch, p.Replica, disk, m.File)
-}
-
 func (d *Driver) newRecord(ctx context.Context, dom rpc.Domain, p virt.CopyPair, v diskView) (*writerecord.Record, error) {
 	size, err := d.capacity(ctx, dom, v.Target.Dev)
 	mark, markErr := markOf(v.Source.File)
 	if err := errors.Join(err, markErr, d.records.Open(ctx), openToQEMU(d.seen(migrationDir), d.seen(qemuOwned))); err != nil {
 		return nil, err
 	}
-	return d.records.Create(writerecord.NameOf(p.Instance, v.id()), recordLabel(p, v.id(), mark), int64(size))
+	return d.records.Create(writerecord.NameOf(p.Instance, v.id()), writerecord.Label(p, v.id(), mark), int64(size))
 }
 
 // recordOf returns the record of the disk in a file, if it can be trusted.
@@ -187,15 +161,11 @@ func (d *Driver) recordOf(ctx context.Context, p virt.CopyPair, disk virt.DiskID
 	if err := d.records.Open(ctx); err != nil {
 		return nil, err
 	}
-	mark, markErr := markOf(path)
-	r, err := d.records.Get(writerecord.NameOf(p.Instance, disk))
-	if err = errors.Join(err, markErr); err == nil {
-		err = r.Check(recordLabel(p, disk, mark), mark.Written)
-	}
+	mark, err := markOf(path)
 	if err != nil {
 		return nil, fmt.Errorf("recent writes to disk %s: %w: %w", disk, virt.ErrNotFound, err)
 	}
-	return r, nil
+	return d.records.Find(p, disk, mark)
 }
 
 // checkMirrored returns an error unless every write that has ended is on both sides. One that failed,

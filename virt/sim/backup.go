@@ -107,7 +107,11 @@ func (d *Driver) claimBackup(ctx context.Context, id cluster.InstanceID, r virt.
 
 // copyDisks copies the disks while no guest writes to any.
 func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.BackupRequest, b *openBackup, out *virt.Backup) error {
-	defer d.holdWrites()()
+	release, err := d.holdWrites(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer release()
 	r, err := locked(d, OpOpenBackup, func() (record, error) {
 		r := d.records[id]
 		running := r.Power == virt.PowerRunning
@@ -129,28 +133,12 @@ func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.
 		return err
 	}
 	for _, want := range req.Disks {
-		reader := virt.DiskReader{ID: want.ID}
-		if f := r.Storage.own(want.ID); f != nil {
-			content := f.Notes.bytes()
-			reader.Size = max(f.Bytes, minVirtualBytes)
-			reader.ReaderAt = io.NewSectionReader(zeroPadded(content), 0, reader.Size)
-			if len(content) > 0 {
-				reader.Data = []virt.Extent{{Length: maxNotes}}
-			}
-		} else if i := r.Storage.volume(want.ID); i >= 0 {
-			c, err := openCopy(ctx, r.Storage.Volumes[i], want.Secret)
-			if err != nil {
-				return fmt.Errorf("disk %s: %w", want.ID, err)
-			}
-			b.copies = append(b.copies, c)
-			reader.ReaderAt, reader.Size, reader.Data = c, c.Size, c.Data
-			if req.Snapshot && want.Secret != nil {
-				if err := disk.DescribeContainer(r.Storage.Volumes[i].Path, &reader); err != nil {
-					return fmt.Errorf("disk %s: %w", want.ID, err)
-				}
-			}
-		} else {
-			return fmt.Errorf("disk %s: %w", want.ID, virt.ErrNotFound)
+		reader, err := d.copyDisk(ctx, id, &r, want, b)
+		if err == nil && req.Snapshot && want.Secret != nil {
+			err = disk.DescribeContainer(r.Storage.Volumes[r.Storage.volume(want.ID)].Path, &reader)
+		}
+		if err != nil {
+			return fmt.Errorf("disk %s: %w", want.ID, err)
 		}
 		out.Disks = append(out.Disks, reader)
 	}
@@ -160,26 +148,38 @@ func (d *Driver) copyDisks(ctx context.Context, id cluster.InstanceID, req virt.
 	return nil
 }
 
-// openCopy opens a copy of a volume's file that has no name.
-func openCopy(ctx context.Context, v volume, secret []byte) (*nbd.Disk, error) {
+// copyDisk copies a disk into memory, or else to a file that has no name.
+func (d *Driver) copyDisk(ctx context.Context, id cluster.InstanceID, r *record, want virt.BackupDisk, b *openBackup) (virt.DiskReader, error) {
+	reader, format := virt.DiskReader{ID: want.ID}, formatRaw
+	if i := r.Storage.volume(want.ID); i >= 0 {
+		format = r.Storage.Volumes[i].Format
+	}
+	from, err := locked(d, OpOpenBackup, func() (virt.ExportedDisk, error) { return d.openContent(id, r, want.ID) })
+	if err != nil {
+		return reader, err
+	}
+	defer from.Close()
+	if format == formatRaw && want.Secret == nil && disk.Length(from.Extents) <= maxImport {
+		data, err := readPieces(from.File, from.Extents)
+		c := exported(data, from.Bytes)
+		reader.ReaderAt, reader.Size, reader.Data = c.File, c.Bytes, c.Extents
+		return reader, err
+	}
 	dir, err := os.MkdirTemp("", "kilonova-sim-")
 	if err != nil {
-		return nil, err
+		return reader, err
 	}
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "copy")
-	if err := disk.CopyFile(ctx, v.Path, path); err != nil {
-		return nil, err
+	if err := copyDisk(ctx, from, path, true); err != nil {
+		return reader, err
 	}
-	return nbd.Open(ctx, nbd.Source{Path: path, Format: v.Format, Secret: secret})
-}
-
-// zeroPadded is a disk that starts with these bytes and has no end.
-type zeroPadded []byte
-
-func (z zeroPadded) ReadAt(p []byte, offset int64) (int, error) {
-	clear(p[copy(p, z[min(offset, int64(len(z))):]):])
-	return len(p), nil
+	c, err := nbd.Open(ctx, nbd.Source{Path: path, Format: format, Secret: want.Secret})
+	if err == nil {
+		b.copies = append(b.copies, c)
+		reader.ReaderAt, reader.Size, reader.Data = c, c.Size, c.Data
+	}
+	return reader, err
 }
 
 // backupReader fails once its backup is interrupted.

@@ -48,36 +48,35 @@ func (d *Driver) Capture(ctx context.Context, id cluster.InstanceID, copies []vi
 	return answer(OpCapture, id, lose, err)
 }
 
-// taken is what was on a disk at the moment of a capture.
-type taken struct {
-	own  *file  // nil: it is a volume
-	temp string // a whole copy of the volume
-}
+// taken is a whole copy of a disk at the moment of a capture, or "".
+type taken string
 
-func (t *taken) finish(path string) error {
-	if t.own != nil {
-		return writeWhole(path, encodeQCOW2(t.own.Notes, t.own.Bytes, ""))
-	}
-	return os.Rename(t.temp, path)
-}
+func (t taken) finish(path string) error { return os.Rename(string(t), path) }
 
-func (t *taken) drop() {
-	if t.temp != "" {
-		_ = os.Remove(t.temp) // it is there only after an error
+func (t taken) drop() {
+	if t != "" {
+		_ = os.Remove(string(t)) // it is there only after an error
 	}
 }
 
 // still takes what is on the disks while no guest writes to any.
 func (d *Driver) still(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool) ([]taken, error) {
-	defer d.holdWrites()()
-	all := make([]taken, len(copies))
-	from, err := locked(d, OpCapture, func() ([]string, error) { return d.captured(id, copies, quiesce, all) })
-	for i, path := range from {
-		if err != nil || path == "" {
+	release, err := d.holdWrites(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	all, from := make([]taken, len(copies)), make([]virt.ExportedDisk, len(copies))
+	_, err = locked(d, OpCapture, func() (struct{}, error) { return struct{}{}, d.captured(id, copies, quiesce, from) })
+	for i, e := range from {
+		if e.Close == nil {
 			continue
 		}
-		all[i].temp = copies[i].Path + ".volume"
-		err = copyVolume(ctx, path, all[i].temp, copies[i].Secret != nil || copies[i].Reflink)
+		if err == nil {
+			all[i] = taken(copies[i].Path + ".volume")
+			err = copyDisk(ctx, e, string(all[i]), copies[i].Secret != nil || copies[i].Reflink)
+		}
+		e.Close()
 	}
 	if err == nil {
 		return all, nil
@@ -88,50 +87,48 @@ func (d *Driver) still(ctx context.Context, id cluster.InstanceID, copies []virt
 	return nil, err
 }
 
-// captured reads the instance's own disks, and gives the paths of those that are volumes. The lock is held.
-func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce bool, all []taken) (from []string, err error) {
+// captured opens the disks. The caller closes them, also after an error. The lock is held.
+func (d *Driver) captured(id cluster.InstanceID, copies []virt.Copy, quiesce bool, from []virt.ExportedDisk) (err error) {
 	r := d.records[id]
-	from = make([]string, len(copies))
 	for i, c := range copies {
-		all[i].own = r.Storage.own(c.Disk)
-		if all[i].own != nil {
-			continue
+		if from[i], err = d.openContent(id, &r, c.Disk); err != nil {
+			return fmt.Errorf("capture disk %s of %s: %w", c.Disk, id, err)
 		}
-		n := r.Storage.volume(c.Disk)
-		if n < 0 || !r.Defined {
-			return nil, fmt.Errorf("capture disk %s of %s: %w", c.Disk, id, virt.ErrNotFound)
-		}
-		from[i] = r.Storage.Volumes[n].Path
 	}
 	d.yieldToSnapshot(id)
 	runs := r.Power == virt.PowerRunning || r.Power == virt.PowerPaused
 	if quiet := r.Machine.Agent && r.Power == virt.PowerRunning; runs && !quiet && slices.ContainsFunc(copies, func(c virt.Copy) bool { return c.Quiesced }) {
-		return nil, fmt.Errorf("capture %s: no guest agent is responding: %w", id, virt.ErrUnsupported)
+		return fmt.Errorf("capture %s: no guest agent is responding: %w", id, virt.ErrUnsupported)
 	}
 	if quiesce && r.Machine.Agent && r.Power == virt.PowerRunning {
 		r.say(d.cfg.Now(), "sim: file systems frozen and thawed")
-		return from, d.put(id, r)
+		return d.put(id, r)
 	}
-	return from, nil
+	return nil
 }
 
-func copyVolume(ctx context.Context, from, to string, raw bool) error {
+func copyDisk(ctx context.Context, from virt.ExportedDisk, to string, raw bool) (err error) {
 	if err := os.Remove(to); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if raw { // of an encrypted volume, the container itself is copied
-		return disk.Convert(ctx, from, disk.Raw, to, disk.Raw)
+	if !raw { // of an encrypted volume, the container itself is copied
+		if from, err = disk.AsQCOW2(from); err != nil {
+			return err
+		}
 	}
-	return disk.Convert(ctx, from, disk.Raw, to, disk.QCOW2)
+	return disk.Copy(ctx, disk.Source{Reader: from}, disk.Target{Location: to})
 }
 
 // GuestPut simulates a running guest that writes a line to the start of a volume or one of its own
 // disks. The line replaces the previous one.
 func (d *Driver) GuestPut(id cluster.InstanceID, which virt.DiskID, text string) error {
-	defer d.holdWrites()()
+	release, err := d.holdWrites(context.Background(), id)
+	if err != nil {
+		return err
+	}
+	defer release()
 	written := notes{Text: text + "\n"}
-	volume := ""
-	err := d.guestDoes(id, func(r *record) error {
+	return d.guestDoes(id, func(r *record) error {
 		if f := r.Storage.own(which); f != nil {
 			f.Notes.Text = written.Text
 			return nil
@@ -140,17 +137,8 @@ func (d *Driver) GuestPut(id cluster.InstanceID, which virt.DiskID, text string)
 		if i < 0 {
 			return fmt.Errorf("write to disk %s: %w", which, virt.ErrNotFound)
 		}
-		volume = r.Storage.Volumes[i].Path
-		return nil
+		o := openFile(r.Storage.Volumes[i].Path, os.O_RDWR)
+		defer o.Close()
+		return d.write(id, which, o, piece{Data: written.bytes()}, false)
 	})
-	if err != nil || volume == "" {
-		return err
-	}
-	f, err := os.OpenFile(volume, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(written.bytes(), 0)
-	d.wakeMirrors(id)
-	return errors.Join(err, f.Close())
 }

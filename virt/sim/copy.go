@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // pageBytes is the unit in which a disk's file is searched for data.
@@ -17,16 +17,6 @@ const pageBytes = 4 << 10
 
 // maxImport bounds what is read of a disk, in bytes: no simulated disk holds as much.
 const maxImport = 16 << 20
-
-// writeWhole puts a file at path that is there after a power cut.
-func writeWhole(path string, content []byte) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	return errors.Join(err, f.Sync(), f.Close())
-}
 
 // Export opens the disks of an instance that is off. It omits a rescue disk, which Build recreates.
 func (d *Driver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64) ([]virt.ExportedDisk, error) {
@@ -38,7 +28,11 @@ func (d *Driver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64
 		var out []virt.ExportedDisk
 		for _, f := range r.Storage.Files {
 			if f.Epoch == epoch && f.ID != virt.DiskRescue {
-				out = append(out, f.export())
+				e, err := d.export(id, &f)
+				if err != nil {
+					return nil, fmt.Errorf("export disk %s of %s: %w", f.ID, id, err)
+				}
+				out = append(out, e)
 			}
 		}
 		if len(out) == 0 {
@@ -48,28 +42,24 @@ func (d *Driver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64
 	})
 }
 
-func (f *file) export() virt.ExportedDisk {
-	e := virt.ExportedDisk{ID: f.ID, Format: f.Format, Overlay: f.Overlay, Close: func() error { return nil }}
-	content := f.Notes.bytes()
-	e.Bytes = max(f.Bytes, int64(len(content)))
-	if f.Format == formatQCOW2 {
-		content = encodeQCOW2(f.Notes, f.Bytes, f.Base[:min(len(f.Base), maxBackingName)])
-		e.Bytes = int64(len(content))
+// export gives a disk in the format that QEMU's has. The lock is held.
+func (d *Driver) export(id cluster.InstanceID, f *file) (virt.ExportedDisk, error) {
+	data, err := d.packOwn(id, f)
+	if err != nil {
+		return virt.ExportedDisk{}, err
 	}
-	zeros := make([]byte, pageBytes)
-	for off := 0; off < len(content); off += pageBytes {
-		page := content[off:min(off+pageBytes, len(content))]
-		if bytes.Equal(page, zeros[:len(page)]) {
-			continue
-		}
-		if last := len(e.Extents) - 1; last >= 0 && e.Extents[last].Offset+e.Extents[last].Length == int64(off) {
-			e.Extents[last].Length += int64(len(page))
-		} else {
-			e.Extents = append(e.Extents, virt.Extent{Offset: int64(off), Length: int64(len(page))})
-		}
+	e := exported(data, f.size())
+	switch {
+	case f.Format != formatQCOW2:
+	case beyondNotes(data):
+		e, err = disk.AsQCOW2(e)
+	default:
+		image := encodeQCOW2(notesIn(data), f.Bytes, f.Base[:min(len(f.Base), maxBackingName)])
+		e = exported(pagesOf(image, 0), int64(len(image)))
+		e.Format, e.Overlay = formatQCOW2, f.Overlay
 	}
-	e.File = sparse{from: bytes.NewReader(content), extents: e.Extents, size: e.Bytes}
-	return e
+	e.ID = f.ID
+	return e, err
 }
 
 // Import makes a disk from what Export gave.
@@ -121,8 +111,12 @@ func (d *Driver) imported(ctx context.Context, epoch uint64, e virt.ExportedDisk
 		return f, err
 	}
 	if e.Overlay && f.Notes == (notes{}) { // nothing was written to it, so it shows its base
-		f.Notes, _, err = readBase(base.Base, base.BaseFormat)
+		shown, err := overlay(epoch, e.ID, base)
+		f.Notes, f.fresh = shown.Notes, shown.fresh
+		return f, err
 	}
+	data, err := decodeData(content, e.Format, content.extents)
+	f.replace(data)
 	return f, err
 }
 

@@ -2,19 +2,21 @@ package sim
 
 import (
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 var _ virt.DiskKeeper = (*Driver)(nil)
 
-// OwnDiskFile implements virt.DiskKeeper. A simulated guest's own disks are records.
-func (d *Driver) OwnDiskFile(cluster.InstanceID, uint64, virt.DiskID) (path, format string, err error) {
-	return "", "", nil
+// OwnDiskFile implements virt.DiskKeeper. The file is always raw.
+func (d *Driver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.DiskID) (path, format string, err error) {
+	path, err = locked(d, OpMakeReplica, func() (string, error) { return d.ownFile(id, epoch, which) })
+	return path, formatRaw, err
 }
 
 // OwnDisks lists the own disks that this host has of an instance, by epoch.
@@ -23,42 +25,41 @@ func (d *Driver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, erro
 	defer d.mu.Unlock()
 	all := map[uint64][]virt.DiskID{}
 	for _, f := range d.records[id].Storage.Files {
-		all[f.Epoch] = append(all[f.Epoch], f.ID)
+		if _, err := os.Lstat(d.ownPath(id, f.Epoch, f.ID)); !f.Stored || !errors.Is(err, fs.ErrNotExist) {
+			all[f.Epoch] = append(all[f.Epoch], f.ID)
+		}
 	}
 	return all, nil
 }
 
 // SaveDisk implements virt.DiskKeeper.
-func (d *Driver) SaveDisk(id cluster.InstanceID, epoch uint64, disk virt.DiskID, path string) error {
-	saved, err := locked(d, OpMakeReplica, func() ([]byte, error) {
-		r := d.records[id]
-		i := r.Storage.index(epoch, disk)
-		if i < 0 {
-			return nil, fs.ErrNotExist
-		}
-		return json.Marshal(r.Storage.Files[i])
-	})
+func (d *Driver) SaveDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID, path string) error {
+	from, _, err := d.OwnDiskFile(id, epoch, which)
 	if err != nil {
 		return err
 	}
-	return durable.Replace(path, saved)
+	return disk.LinkOrCopy(from, path)
 }
 
 // RestoreDisk implements virt.DiskKeeper.
-func (d *Driver) RestoreDisk(id cluster.InstanceID, epoch uint64, _ virt.DiskID, path string) error {
-	saved, err := os.ReadFile(path)
+func (d *Driver) RestoreDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID, path string) error {
+	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	var f file
-	if err := json.Unmarshal(saved, &f); err != nil {
-		return err
-	}
-	_, err = locked(d, OpMakeReplica, func() (struct{}, error) {
-		r := d.records[id]
-		f.Epoch, r.Format = epoch, recordFormat
-		r.Storage.put(f)
-		return struct{}{}, d.put(id, r)
+	_, err = locked(d, OpMakeReplica, func() (none struct{}, err error) {
+		f, r := file{Epoch: epoch, ID: which, Format: formatRaw}, d.records[id]
+		if info.Size() < minVirtualBytes { // Up to 0.4.0, SaveDisk stored the disk's record.
+			if saved, err := os.ReadFile(path); err == nil && json.Unmarshal(saved, &f) == nil {
+				f.Epoch, r.Format = epoch, recordFormat
+				r.Storage.put(f)
+				return none, d.put(id, r)
+			}
+		}
+		if which == virt.DiskRoot {
+			f.Format = formatQCOW2
+		}
+		return none, d.adopt(id, f, path)
 	})
 	return err
 }

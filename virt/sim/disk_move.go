@@ -70,7 +70,11 @@ func (d *Driver) CopyDisk(ctx context.Context, id cluster.InstanceID, m virt.Dis
 
 // PivotDisk implements virt.DiskMover.
 func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
-	defer d.holdWrites()()
+	release, err := d.holdWrites(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer release()
 	return d.change(ctx, OpPivotDisk, id, func(r *record, now time.Time) (bool, error) {
 		switch {
 		case !r.Move.Mirrored || !r.up():
@@ -94,7 +98,7 @@ func (d *Driver) pivot(id cluster.InstanceID, s *storage, m diskMove) error {
 	s.Volumes = slices.Clone(s.Volumes)
 	if i := s.volume(m.Disk); i >= 0 {
 		info, statErr := os.Stat(s.Volumes[i].Path)
-		data, err := d.packVolume(id, s.Volumes[i])
+		data, err := d.pack(id, m.Disk, s.Volumes[i].Path)
 		if err != nil || statErr != nil {
 			return errors.Join(err, statErr)
 		}
@@ -105,9 +109,13 @@ func (d *Driver) pivot(id cluster.InstanceID, s *storage, m diskMove) error {
 	if f == nil {
 		return fmt.Errorf("disk %s: %w", m.Disk, virt.ErrNotFound)
 	}
-	m.To.Boot = m.Disk == virt.DiskRoot
+	data, err := d.packOwn(id, f)
+	if err != nil {
+		return err
+	}
+	m.To.Boot, f.Detached = m.Disk == virt.DiskRoot, true
 	s.Volumes = append(s.Volumes, m.To)
-	return unpack(m.To.Path, []piece{{Data: f.Notes.bytes()}})
+	return unpack(m.To.Path, data)
 }
 
 // EndDiskMove implements virt.DiskMover.

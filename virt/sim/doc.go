@@ -6,8 +6,15 @@
 // holds the current boot number and the uptime. It survives a pause, a save and a live migration,
 // but not a power-off. The disk holds a boot counter and the lines that the guest wrote
 // (GuestWrite, or "write" on the serial console). This content is carried into captures, disks
-// created from them, exports and migrations. It is stored as text at the start of the disk. Nothing
-// else is read from a base image, and a missing base image counts as empty.
+// created from them, exports and migrations. It is stored as text in the first 64 KiB of the disk.
+// Nothing is read from a base image without that text, and a missing base image counts as empty.
+//
+// # Disks with bytes
+//
+// After those 64 KiB, and anywhere on a volume, a test can read, write and flush as the guest
+// (GuestWriteAt). An own disk gets a sparse raw file in Config.Dir when its bytes are first needed.
+// PowerCut undoes the writes that were not flushed, and SetHung stalls a directory. Modification times
+// come from package time. One move, image or restore of an own disk carries at most 16 MiB of data.
 //
 // # Guarantees
 //
@@ -23,10 +30,10 @@
 // and Landing.NBD, and the destination listens on them on request. A proxy for these sockets is
 // therefore exercised as it is with real guests.
 //
-// A disk mirror (virt.Mirrors) sends the whole content of the disk whenever it changes. Once the
-// target has been fully synchronized, a guest's write returns only after the target has it, even
-// across a restart of this process. A blocked write completes when the mirror is ended. The mirror
-// disconnects cleanly if the guest stops while the target is up to date.
+// A disk mirror (virt.Mirrors) speaks NBD, and behaves as QEMU's: a guest's write returns only after the
+// target has answered it, even across a restart of this process, or when the mirror is ended. The mirror
+// disconnects cleanly if the guest stops while the target is up to date, unless it was killed. Builds,
+// repairs, old copies and records of recent writes use the same packages as the libvirt driver.
 //
 // # Requirements
 //

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -119,10 +120,12 @@ func (d *Driver) PowerCut() (err error) {
 			err = errors.Join(err, o.losePower())
 		}
 		if r.up() {
-			r.powerOff("the host went down", d.cfg.Now())
+			r.powerOff(lostPower, d.cfg.Now())
 			err = errors.Join(err, d.put(id, r))
 		}
 	}
+	d.recent.Close()
+	d.openRecords()
 	return err
 }
 
@@ -140,15 +143,15 @@ func (d *Driver) PowerOffGuest(id cluster.InstanceID) error {
 // every kind of stop, and is in captures and moved disks. While the disk is mirrored, GuestWrite
 // returns when the target has the line or the mirror has ended.
 func (d *Driver) GuestWrite(id cluster.InstanceID, text string) error {
-	written := 0
-	err := d.guestDoes(id, func(r *record) (err error) {
-		written, err = r.write(text)
-		return err
-	})
+	release, err := d.holdWrites(context.Background(), id)
 	if err != nil {
 		return err
 	}
-	return d.settledWrite(id, written)
+	err = d.guestDoes(id, func(r *record) error { return r.write(text) })
+	if release(); err != nil {
+		return err
+	}
+	return d.awaitMirrors(id)
 }
 
 // PauseGuest stops the processors of a running domain, as a failing disk does.

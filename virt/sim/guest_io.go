@@ -21,6 +21,11 @@ func (d *Driver) GuestDisks(id cluster.InstanceID) []virt.DiskID {
 		return nil
 	}
 	var disks []virt.DiskID
+	for _, f := range r.Storage.Files {
+		if r.Storage.uses(f) && f.ID != virt.DiskRescue {
+			disks = append(disks, f.ID)
+		}
+	}
 	for _, v := range r.Storage.Volumes {
 		if v.isFile() && !v.ReadOnly && !v.Encrypted {
 			disks = append(disks, v.ID)
@@ -44,10 +49,10 @@ func (d *Driver) GuestWriteAt(id cluster.InstanceID, disk virt.DiskID, p []byte,
 	var answered func() bool
 	var written *openDisk
 	err := d.guestIO(id, disk, func(o *openDisk) error {
-		if err := o.write(p, off); err != nil {
+		if err := d.write(id, disk, o, piece{off, slices.Clone(p)}, o.volatile); err != nil {
 			return err
 		}
-		written, answered = o, d.mirrorWrite(id, disk)
+		written, answered = o, d.mirrors[id][disk].settled()
 		return nil
 	})
 	if err != nil {
@@ -76,23 +81,26 @@ func (d *Driver) guestIO(id cluster.InstanceID, disk virt.DiskID, request func(*
 		if r := d.records[id]; !r.executes() {
 			return none, virt.ErrNotRunning
 		}
-		o := d.open[id][disk]
-		if o == nil {
-			return none, virt.ErrNotFound
+		o, err := d.guestDisk(id, disk)
+		if err != nil {
+			return none, err
 		}
 		for {
 			err := d.await(context.Background(), func() bool {
 				r := d.records[id]
-				return d.open[id][disk] != o || r.executes() && !d.hangs(o.path) && len(d.writes) == 0
+				return d.open[id][disk] != o || r.executes() && !d.hangs(o.path) && !d.quiet[id]
 			})
 			if err != nil || d.open[id][disk] != o {
 				return none, errors.Join(err, virt.ErrNotRunning)
 			}
-			if err = request(o); !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
-				o.failed = o.failed || err != nil && !errors.Is(err, errRange)
+			if err = request(o); err == nil || errors.Is(err, errRange) {
 				return none, err
 			}
 			r := d.records[id]
+			if r.Failed = true; !isFull(err) {
+				o.failed = true
+				return none, errors.Join(err, d.put(id, r))
+			}
 			r.halt(d.cfg.Now())
 			r.Power, r.Reason, r.Halted = virt.PowerPaused, "ioerror", true
 			if err := d.put(id, r); err != nil {
@@ -102,6 +110,40 @@ func (d *Driver) guestIO(id cluster.InstanceID, disk virt.DiskID, request func(*
 	})
 	if err != nil {
 		return fmt.Errorf("guest %s: disk %s: %w", id, disk, err)
+	}
+	return nil
+}
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// guestDisk returns a disk of a guest that is up. The lock is held.
+func (d *Driver) guestDisk(id cluster.InstanceID, disk virt.DiskID) (*openDisk, error) {
+	if _, err := d.ownFile(id, d.records[id].Storage.Epoch, disk); err != nil {
+		return nil, err
+	}
+	if o := d.open[id][disk]; o != nil {
+		return o, nil
+	}
+	return nil, virt.ErrNotFound
+}
+
+// write takes a guest's write through QEMU's layers: the record, the local disk, the mirror. The lock is held.
+func (d *Driver) write(id cluster.InstanceID, disk virt.DiskID, o *openDisk, w piece, volatile bool) error {
+	if _, err := o.stat(w.Offset, int64(len(w.Data))); err != nil {
+		return err
+	}
+	m := d.mirrors[id][disk]
+	if m != nil {
+		if err := d.markWrite(id, disk, w.extent()); err != nil {
+			return err
+		}
+	}
+	if err := o.write(w.Data, w.Offset, volatile); err != nil {
+		return err
+	}
+	if m != nil {
+		m.writes = append(m.writes, w)
+		d.notify()
 	}
 	return nil
 }
@@ -154,19 +196,18 @@ func (d *Driver) notify() {
 	}
 }
 
-// holdWrites keeps all guests from their disks until release is called. The lock is not held.
-func (d *Driver) holdWrites() (release func()) {
-	d.writes.take()
+// holdWrites keeps a guest from its disks until release is called. The lock is not held.
+func (d *Driver) holdWrites(ctx context.Context, id cluster.InstanceID) (release func(), err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.await(ctx, func() bool { return !d.quiet[id] }); err != nil {
+		return nil, err
+	}
+	d.quiet[id] = true
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.writes.leave()
+		delete(d.quiet, id)
 		d.notify()
-	}
+	}, nil
 }
-
-// turn is a mutex for which a goroutine in a testing/synctest bubble can wait while time passes.
-type turn chan struct{}
-
-func (t turn) take()  { t <- struct{}{} }
-func (t turn) leave() { <-t }

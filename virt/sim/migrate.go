@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
@@ -28,7 +29,7 @@ type job struct {
 // whatever happened there, as with libvirt. Without Landing.Holds it may then run on both hosts. A
 // second call during a migration waits for that migration.
 func (d *Driver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, o virt.MigrateOptions, progress func(cluster.MoveProgress)) error {
-	j, first, err := d.enlist(id, len(o.Mirrored) > 0)
+	j, first, err := d.enlist(id, o.Mirrored)
 	if err != nil {
 		return fmt.Errorf("migrate %s: %w", id, err)
 	}
@@ -55,7 +56,7 @@ func (d *Driver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 }
 
 // enlist finds the migration that is under way, or begins one.
-func (d *Driver) enlist(id cluster.InstanceID, keepMirrors bool) (j *job, first bool, err error) {
+func (d *Driver) enlist(id cluster.InstanceID, mirrored []virt.DiskID) (j *job, first bool, err error) {
 	j, err = locked(d, OpMigrate, func() (*job, error) {
 		if j := d.jobs[id]; j != nil {
 			return j, nil
@@ -64,10 +65,15 @@ func (d *Driver) enlist(id cluster.InstanceID, keepMirrors bool) (j *job, first 
 		if err := onlyUp(OpMigrate, id, r, ok); err != nil {
 			return nil, err
 		}
-		if !keepMirrors {
-			if err := d.endMirror(id, &r); err != nil {
-				return nil, err
-			}
+		if len(mirrored) == 0 {
+			err = d.endMirror(id, &r)
+		} else if slices.ContainsFunc(mirrored, func(disk virt.DiskID) bool { return d.mirrors[id][disk].state() != virt.MirrorReady }) {
+			err = errors.New("the replica is not in sync")
+		} else {
+			err = d.recent.RemoveAll(id)
+		}
+		if err != nil {
+			return nil, err
 		}
 		first = true
 		j := &job{abort: make(chan struct{}), force: make(chan struct{}), done: make(chan struct{})}

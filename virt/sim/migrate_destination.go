@@ -58,7 +58,7 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	})
 }
 
-// landing names the places of a guest's parts on this host. Its own disks have no files; their names are as if.
+// landing names the places of a guest's parts on this host.
 func (d *Driver) landing(g virt.Guest, s storage) virt.Landing {
 	dir := filepath.Join(d.cfg.Sockets, "instances", filepath.Base(string(g.Stamp.Instance)))
 	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Bridges: map[string]string{}, Filters: map[string]string{},
@@ -172,6 +172,7 @@ func (m migrationData) writeTo(s *storage) {
 	for id, w := range m.disks {
 		if f := s.own(id); f != nil {
 			f.Notes, f.Bytes = w.Notes, max(f.Bytes, w.Bytes)
+			f.replace(w.Pieces)
 		}
 	}
 }
@@ -350,6 +351,9 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 		r.Storage.Volumes = slices.Clone(from.Storage.Volumes)
 		for i := range r.Storage.Volumes {
 			r.Storage.Volumes[i].Path = l.Disks[r.Storage.Volumes[i].ID]
+		}
+		if err := d.readFiles(id, &r.Storage, r.Storage.Epoch); err != nil { // A mirror may have written them.
+			return struct{}{}, err
 		}
 		load.writeTo(&r.Storage)
 		b := *load.boot

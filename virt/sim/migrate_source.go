@@ -54,7 +54,7 @@ func (f *migrationSender) fly(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	}
-	return f.handOver()
+	return f.handOver(ctx)
 }
 
 // dial makes a connection that ends with ctx, with the driver or with the flight.
@@ -160,7 +160,14 @@ func (f *migrationSender) sendDisks(r record, last bool) error {
 		if disk.Epoch != r.Storage.Epoch || !slices.Contains(f.options.CopyDisks, disk.ID) {
 			continue
 		}
-		if err := f.nbd.out.Encode(diskWrite{ID: disk.ID, Bytes: disk.Bytes, Notes: disk.Notes, Last: last}); err != nil {
+		pieces, err := locked(f.driver, OpMigrate, func() ([]piece, error) { return f.driver.packOwn(f.id, &disk) })
+		if !last || !beyondNotes(pieces) { // Earlier versions know only the notes.
+			pieces = nil
+		}
+		if err == nil {
+			err = f.nbd.out.Encode(diskWrite{ID: disk.ID, Bytes: disk.Bytes, Notes: disk.Notes, Pieces: pieces, Last: last})
+		}
+		if err != nil {
 			return fmt.Errorf("send disk %s: %w", disk.ID, err)
 		}
 	}
@@ -168,7 +175,7 @@ func (f *migrationSender) sendDisks(r record, last bool) error {
 		if !last || !slices.Contains(f.options.CopyDisks, v.ID) {
 			continue
 		}
-		pieces, err := locked(f.driver, OpMigrate, func() ([]piece, error) { return f.driver.packVolume(f.id, v) })
+		pieces, err := locked(f.driver, OpMigrate, func() ([]piece, error) { return f.driver.pack(f.id, v.ID, v.Path) })
 		if err == nil {
 			err = f.nbd.out.Encode(diskWrite{ID: v.ID, Pieces: pieces, Last: true})
 		}
@@ -240,10 +247,13 @@ func (f *migrationSender) tell(percent int64) error {
 
 // handOver stops the guest here, sends what is left, and tells the destination that this is all. Whatever goes wrong with that, the guest goes
 // on here: libvirt does so even when only the answer is lost. When this process ends meanwhile, as when libvirt does, it stands still.
-func (f *migrationSender) handOver() error {
+func (f *migrationSender) handOver(ctx context.Context) error {
 	r, err := f.handed()
 	if err != nil {
 		return err
+	}
+	if err := f.drain(ctx); err != nil {
+		return errors.Join(err, f.stay())
 	}
 	if err := f.sendRest(r); err != nil {
 		return errors.Join(err, f.stay())
@@ -258,6 +268,13 @@ func (f *migrationSender) handOver() error {
 		err = fmt.Errorf("%w: %w", virt.ErrUnavailable, err)
 	}
 	return errors.Join(err, f.stay())
+}
+
+// drain returns when the mirrors of the paused guest have answered all its writes.
+func (f *migrationSender) drain(ctx context.Context) error {
+	f.driver.mu.Lock()
+	defer f.driver.mu.Unlock()
+	return f.driver.await(ctx, f.driver.allSettled(f.id))
 }
 
 // handed stops the guest here, unless somebody has aborted its migration.

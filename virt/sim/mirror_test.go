@@ -204,6 +204,8 @@ func TestMirror_CatchesUp(t *testing.T) {
 			t.Errorf("what is refused is there: %v, %v", all, err)
 		}
 		refuse(false)
+		_, err := w.from.CatchUp(t.Context(), vm)
+		must(t, err)
 		time.Sleep(5 * time.Second)
 		if all, err := w.from.CatchUp(t.Context(), vm); err != nil || !all {
 			t.Errorf("it has not all: %v, %v", all, err)

@@ -10,8 +10,12 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/internal/resync"
 )
 
 var errRange = errors.New("the range is not on the disk")
@@ -26,6 +30,7 @@ type openDisk struct {
 
 	volatile bool    // a power loss of this host undoes the writes that were not flushed
 	undo     []piece // what those writes have replaced, the oldest first
+	notes    notes   // of an own disk: what its file has
 	failed   bool    // the guest has had an I/O error
 }
 
@@ -77,12 +82,12 @@ func (o *openDisk) read(p []byte, off int64) error {
 	return err
 }
 
-func (o *openDisk) write(p []byte, off int64) error {
+func (o *openDisk) write(p []byte, off int64, volatile bool) error {
 	before, err := o.stat(off, int64(len(p)))
 	if err != nil {
 		return err
 	}
-	if o.volatile {
+	if volatile {
 		old := piece{off, make([]byte, len(p))}
 		if _, err := o.file.ReadAt(old.Data, off); err != nil {
 			return err
@@ -93,14 +98,55 @@ func (o *openDisk) write(p []byte, off int64) error {
 	return errors.Join(err, o.touch(before.ModTime()))
 }
 
+// zero makes a range a hole.
+func (o *openDisk) zero(off, length int64) error {
+	before, err := o.stat(off, length)
+	if err == nil {
+		err = unix.Fallocate(int(o.file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, length)
+	}
+	if err != nil {
+		return err
+	}
+	return o.touch(before.ModTime())
+}
+
+// writeSparse makes holes of whole pages of zeros, and writes the rest.
+func (o *openDisk) writeSparse(p []byte, off int64) (err error) {
+	hole := func(at int) bool { return at+pageBytes <= len(p) && isZero(p[at:][:pageBytes]) }
+	for start, end := 0, 0; start < len(p) && err == nil; start = end {
+		zeros := hole(start)
+		for end < len(p) && hole(end) == zeros {
+			end = min(end+pageBytes, len(p))
+		}
+		if zeros {
+			err = o.zero(off+int64(start), int64(end-start))
+		} else {
+			err = o.write(p[start:end], off+int64(start), false)
+		}
+	}
+	return err
+}
+
+// data returns the parts of a range that are not holes.
+func (o *openDisk) data(within virt.Extent) ([]virt.Extent, error) {
+	if err := o.check(); err != nil {
+		return nil, err
+	}
+	all, err := disk.FileReader(o.file)
+	return resync.Intersect(all.Extents, []virt.Extent{within}), err
+}
+
 // touch sets the modification time by package time, which may be virtual, and later than the last one.
 func (o *openDisk) touch(last time.Time) error {
 	now := time.Now()
-	if !now.After(last) && last.Sub(now) < time.Second {
+	if !now.After(last) && !isFuture(last) {
 		now = last.Add(time.Nanosecond)
 	}
 	return os.Chtimes(o.handle(), time.Time{}, now)
 }
+
+// isFuture reports whether a file has its time from the kernel, while package time is virtual and earlier.
+func isFuture(modified time.Time) bool { return time.Until(modified) > time.Second }
 
 // handle is a path of the open file.
 func (o *openDisk) handle() string { return fmt.Sprint("/proc/self/fd/", o.file.Fd()) }
@@ -131,42 +177,70 @@ func (o *openDisk) losePower() error {
 	return os.Chtimes(o.handle(), time.Time{}, info.ModTime())
 }
 
-// followDisks opens and closes the files of a guest as its record requires. The lock is held.
+// followDisks opens and closes the files of a guest as its record requires, and writes the notes that
+// it has changed. The lock is held.
 func (d *Driver) followDisks(id cluster.InstanceID, r *record) {
+	wanted := d.filesInUse(id, r)
 	for disk, o := range d.open[id] {
-		if i := r.Storage.volume(disk); !r.up() || i < 0 || r.Storage.Volumes[i].Path != o.path {
+		if wanted[disk].Path != o.path {
 			o.Close()
 			delete(d.open[id], disk)
 		} else if r.Power == virt.PowerPaused {
 			_ = o.flush() // The guest's next request fails, too.
 		}
 	}
-	if !r.up() {
+	if len(wanted) == 0 {
 		delete(d.open, id)
-		return
+	} else if d.open[id] == nil {
+		d.open[id] = map[virt.DiskID]*openDisk{}
 	}
-	for _, v := range r.Storage.Volumes {
-		if !v.isFile() || d.open[id][v.ID] != nil {
-			continue
+	for disk, v := range wanted {
+		o, own := d.open[id][disk], r.Storage.own(disk)
+		if o == nil {
+			flag := os.O_RDWR
+			if v.ReadOnly {
+				flag = os.O_RDONLY
+			}
+			o = openFile(v.Path, flag)
+			if o.volatile, d.open[id][disk] = !v.Remote, o; own != nil && o.broken == nil {
+				o.notes, _, _ = decodeDisk(o.file, formatRaw, maxNotes) // After an error they are written again.
+			}
 		}
-		flag := os.O_RDWR
-		if v.ReadOnly {
-			flag = os.O_RDONLY
+		if own != nil && own.Notes != o.notes && r.Reason != startedPaused {
+			if err := d.write(id, disk, o, piece{Data: own.Notes.bytes()}, false); err == nil {
+				o.notes = own.Notes
+			} else if !isFull(err) {
+				o.failed = true
+			}
 		}
-		if d.open[id] == nil {
-			d.open[id] = map[virt.DiskID]*openDisk{}
-		}
-		o := openFile(v.Path, flag)
-		o.volatile, d.open[id][v.ID] = !v.Remote, o
 	}
 }
 
-// reopen opens a volume for reading: the file that its guest has open, or else the one at its path.
+// filesInUse describes the disks that a guest has open as volumes.
+func (d *Driver) filesInUse(id cluster.InstanceID, r *record) (all map[virt.DiskID]volume) {
+	if !r.up() {
+		return nil
+	}
+	all = map[virt.DiskID]volume{}
+	for _, f := range r.Storage.Files {
+		if f.Stored && r.Storage.uses(f) {
+			all[f.ID] = volume{Path: d.ownPath(id, f.Epoch, f.ID)}
+		}
+	}
+	for _, v := range r.Storage.Volumes {
+		if v.isFile() {
+			all[v.ID] = v
+		}
+	}
+	return all
+}
+
+// reopen opens a disk for reading: the file at the path, or the one that its guest has opened there.
 // The lock is held.
-func (d *Driver) reopen(id cluster.InstanceID, v volume) (*os.File, error) {
-	o := d.open[id][v.ID]
-	if o == nil || o.broken != nil {
-		return os.Open(v.Path)
+func (d *Driver) reopen(id cluster.InstanceID, disk virt.DiskID, path string) (*os.File, error) {
+	o := d.open[id][disk]
+	if o == nil || o.broken != nil || o.path != path {
+		return os.Open(path)
 	}
 	if err := o.check(); err != nil {
 		return nil, err

@@ -54,6 +54,9 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 		if err := d.checkDevices(r); err != nil {
 			return false, err
 		}
+		if err := d.beforeStart(id, r); err != nil {
+			return false, err
+		}
 		if r.Saved {
 			r.Power, r.Reason, r.Saved = virt.PowerRunning, "restored", false
 			r.goOn(now)
@@ -66,7 +69,7 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 			r.plan(now, f.GuestCrash, virt.PowerCrashed, "panicked")
 		}
 		if paused {
-			r.Power, r.Reason = virt.PowerPaused, "started so"
+			r.Power, r.Reason = virt.PowerPaused, startedPaused
 			r.halt(now)
 		}
 		return true, nil
@@ -173,7 +176,7 @@ func (d *Driver) Remove(ctx context.Context, id cluster.InstanceID) error {
 			return nil
 		}
 		r.powerOff("destroyed", d.cfg.Now())
-		r.Arriving, r.Torn = nil, false
+		r.Arriving, r.Torn, r.Failed = nil, false, false
 		r.Defined, r.Storage.Volumes, r.NICs = false, nil, nil
 		return d.put(id, r)
 	})

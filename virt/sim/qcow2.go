@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/kilonova/kilonova/virt"
 )
 
 // The parts of the qcow2 format (QEMU's docs/interop/qcow2.txt) that a disk with one used cluster needs.
@@ -19,6 +21,7 @@ const (
 	entriesPerL2    = clusterBytes / 8
 	copied          = 1 << 63 // in an L1 or L2 entry: its cluster has one user
 	compressed      = 1 << 62
+	extendedL2      = 1 << 4 // among the incompatible features
 	offsetMask      = 0x00fffffffffffe00
 	minVirtualBytes = 1 << 20
 	maxVirtualBytes = 16 << 40
@@ -137,6 +140,49 @@ func decodeDisk(r io.ReaderAt, format string, size int64) (notes, int64, error) 
 		return notes{}, 0, err
 	}
 	return parseNotes(content[:got]), size, nil
+}
+
+// decodeData reads the data of an image that decodeDisk accepts. extents are those of its file.
+// Compressed clusters and subclusters, which no simulated guest writes, read as zeros.
+func decodeData(r io.ReaderAt, format string, extents []virt.Extent) (data []piece, err error) {
+	if format != formatQCOW2 {
+		return readPieces(r, extents)
+	}
+	be, h := binary.BigEndian, make([]byte, qcow2Header)
+	if _, err := r.ReadAt(h, 0); err != nil || be.Uint32(h[20:]) != clusterBits || be.Uint32(h[32:]) != 0 || h[79]&extendedL2 != 0 {
+		return nil, err
+	}
+	size, budget := int64(be.Uint64(h[24:])), maxImport/pageBytes
+	read := func(entry uint64, bytes int64) ([]byte, error) {
+		if budget--; budget < 0 {
+			return nil, errors.New("the disk has more data than the simulator's limit")
+		}
+		b := make([]byte, bytes)
+		_, err := r.ReadAt(b, int64(entry&offsetMask))
+		return b, ignoreEOF(err)
+	}
+	l1, err := read(be.Uint64(h[40:]), 8*min(int64(be.Uint32(h[36:])), size/(entriesPerL2*clusterBytes)+1))
+	for i := 0; i < len(l1) && err == nil; i += 8 {
+		var l2, cluster []byte
+		if table := be.Uint64(l1[i:]); table&offsetMask != 0 {
+			l2, err = read(table, clusterBytes)
+		}
+		for j := 0; j < len(l2) && err == nil; j += 8 {
+			entry, at := be.Uint64(l2[j:]), (int64(i/8)*entriesPerL2+int64(j/8))*clusterBytes
+			if entry&offsetMask != 0 && entry&(compressed|1) == 0 && at < size {
+				cluster, err = read(entry, min(clusterBytes, size-at))
+				data = append(data, pagesOf(cluster, at)...)
+			}
+		}
+	}
+	return data, err
+}
+
+func ignoreEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 // readBase reads what a new disk on a base image would show. A base image that is not there, or that is no image,

@@ -40,7 +40,7 @@ func TestQCOW2_QEMUAgrees(t *testing.T) {
 	for _, n := range []notes{{}, {Boots: 7, Text: "written by a guest\n"}} {
 		path := filepath.Join(t.TempDir(), "x.qcow2")
 		raw := path + ".raw"
-		if err := writeWhole(path, encodeQCOW2(n, 3<<20, "")); err != nil {
+		if err := os.WriteFile(path, encodeQCOW2(n, 3<<20, ""), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		for _, args := range [][]string{{"check", "-f", "qcow2", path}, {"convert", "-f", "qcow2", "-O", "raw", path, raw}} {
@@ -79,6 +79,9 @@ func FuzzDecodeQCOW2(f *testing.F) {
 		for _, format := range []string{formatQCOW2, formatRaw} {
 			n, virtual, err := decodeDisk(bytes.NewReader(data), format, int64(len(data)))
 			if err != nil {
+				continue
+			}
+			if _, err := decodeData(bytes.NewReader(data), format, nil); err != nil {
 				continue
 			}
 			if virtual < 0 || virtual > maxVirtualBytes {

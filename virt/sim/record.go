@@ -30,6 +30,7 @@ type record struct {
 	Saved  bool       `json:"saved,omitempty"`  // off, and the last boot goes on with the next start
 	Frozen bool       `json:"frozen,omitempty"` // see SignalGuests
 	Halted bool       `json:"halted,omitempty"` // paused because a file system is full
+	Failed bool       `json:"failed,omitempty"` // a disk has had an I/O error since the last start
 	Boots  []boot     `json:"boots,omitempty"`  // the latest last
 
 	// Due is when the guest will bring itself to DuePower, for DueReason. Zero: it has no such plan, or
@@ -168,6 +169,13 @@ func (r *record) define(g virt.Guest) error {
 	}
 	return nil
 }
+
+// The reasons for a power state on which the disks depend.
+const (
+	startedPaused = "started so"
+	killed        = "killed"
+	lostPower     = "the host went down"
+)
 
 // agentProperty of an image says that its guests run an agent, as for Nova's libvirt driver.
 const agentProperty = "hw_qemu_guest_agent"

@@ -2,8 +2,11 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -33,125 +36,152 @@ func (d *Driver) MakeReplica(ctx context.Context, id cluster.InstanceID, one vir
 	})
 }
 
-// ServeReplica returns a stream that receives the writes of another host's mirror. A Fault of
+// replicaFile returns the path of a replica's disk. It refuses one that is not there, and one that a
+// domain uses. The lock is held.
+func (d *Driver) replicaFile(id cluster.InstanceID, one virt.ReplicaDisk) (path string, err error) {
+	if err := d.checkUnused(id, one); err != nil {
+		return "", err
+	}
+	if path = one.Path; path == "" {
+		if path, err = d.ownFile(id, one.Epoch, one.ID); err != nil {
+			return "", err
+		}
+	}
+	if _, err := os.Stat(path); err != nil {
+		return "", fmt.Errorf("%w: %w", virt.ErrNotFound, err)
+	}
+	return path, nil
+}
+
+func (d *Driver) checkUnused(id cluster.InstanceID, one virt.ReplicaDisk) error {
+	switch r := d.records[id]; {
+	case !r.Defined:
+	case one.Path == "" && r.Storage.Epoch == one.Epoch:
+		return fmt.Errorf("its domain uses the disks of epoch %d", one.Epoch)
+	case slices.ContainsFunc(r.Storage.Volumes, func(v volume) bool { return v.Path == one.Path }):
+		return fmt.Errorf("its domain uses %s", one.Path)
+	}
+	return nil
+}
+
+// ServeReplica returns an NBD stream that receives the writes of another host's mirror. A Fault of
 // OpServeReplica affects this call. One of OpWriteReplica affects each write, and breaks the
 // stream.
 func (d *Driver) ServeReplica(ctx context.Context, id cluster.InstanceID, one virt.ReplicaDisk) (net.Conn, error) {
 	return act(ctx, d, OpServeReplica, func() (net.Conn, error) {
-		if err := d.replicaThere(id, one); err != nil {
+		var local *device
+		path, err := d.replicaFile(id, one)
+		if err == nil {
+			local, err = d.openDevice(context.Background(), path, os.O_RDWR)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("serve replica of %s: %w", id, err)
 		}
-		near, far := net.Pipe()
-		ctx, cancel := context.WithCancel(context.Background())
-		s := &servedReplica{Conn: near, cancel: cancel, done: make(chan struct{}), guest: id, disk: one}
-		d.held[far] = struct{}{}
-		d.loop.Go(func() {
-			defer close(s.done)
-			defer d.release(far)
-			d.serveReplica(ctx, s, newStream(far))
-		})
-		return s, nil
+		s := &servedReplica{device: local, guest: id, disk: one}
+		s.nbdStream = d.serveNBD(s.Size(), s.serve)
+		return replicaConn{s.nbdStream, s}, nil
 	})
 }
 
 // Discard answers what a mirror elsewhere sends, and keeps nothing of it.
 func (d *Driver) Discard(ctx context.Context) (net.Conn, error) {
-	return d.standIn(ctx, OpDiscard, message{})
+	return d.standIn(ctx, OpDiscard, nil)
 }
 
 // Refuse answers what a mirror sends with an error.
 func (d *Driver) Refuse(ctx context.Context) (net.Conn, error) {
-	return d.standIn(ctx, OpRefuse, message{Error: "the replica is unavailable"})
+	return d.standIn(ctx, OpRefuse, errRefused)
 }
 
-func (d *Driver) standIn(ctx context.Context, op Op, answer message) (net.Conn, error) {
+func (d *Driver) standIn(ctx context.Context, op Op, answer error) (net.Conn, error) {
 	return act(ctx, d, op, func() (net.Conn, error) {
-		near, far := net.Pipe()
-		s := &servedReplica{Conn: near, cancel: func() {}, done: make(chan struct{})}
-		d.held[far] = struct{}{}
-		d.loop.Go(func() {
-			defer close(s.done)
-			defer d.release(far)
-			for c := newStream(far); ; {
-				var w diskWrite
-				if c.in.Decode(&w) != nil || w.Farewell || c.out.Encode(answer) != nil {
-					return
-				}
-			}
-		})
-		return s, nil
+		return d.serveNBD(anySize, func(nbdRequest) ([]virt.Extent, error) { return nil, answer }), nil
 	})
 }
 
-// replicaThere refuses what is no replica: a disk that is not there, and one that a domain uses. The lock is held.
-func (d *Driver) replicaThere(id cluster.InstanceID, one virt.ReplicaDisk) error {
-	r := d.records[id]
-	switch {
-	case one.Path != "":
-		return volumeThere(&r, one)
-	case r.Storage.index(one.Epoch, one.ID) < 0:
-		return virt.ErrNotFound
-	case r.Defined && r.Storage.Epoch == one.Epoch:
-		return fmt.Errorf("its domain uses the disks of epoch %d", one.Epoch)
-	}
-	return nil
-}
-
-// serveReplica writes until the stream ends, or something cannot be written.
-func (d *Driver) serveReplica(ctx context.Context, near *servedReplica, s *stream) {
-	id, one := near.guest, near.disk
-	for {
-		var w diskWrite
-		if s.in.Decode(&w) != nil || w.Farewell {
-			return
-		}
-		near.open = wholeDisk
-		err := d.do(ctx, OpWriteReplica, func() error {
-			if err := d.await(ctx, func() bool { return !d.hangs(one.Path) }); err != nil {
-				return err
-			}
-			if err := d.replicaThere(id, one); err != nil {
-				return err
-			}
-			if one.Path != "" {
-				return unpack(one.Path, w.Pieces)
-			}
-			r := d.records[id]
-			f := r.Storage.Files[r.Storage.index(one.Epoch, one.ID)]
-			f.Notes, f.Bytes = w.Notes, max(f.Bytes, w.Bytes)
-			r.Storage.put(f)
-			return d.put(id, r)
-		})
-		if err == nil && near.watcher != nil {
-			err = near.watcher.Written(ctx, wholeDisk)
-		}
-		if err != nil || s.out.Encode(message{ID: id}) != nil {
-			return
-		}
-		near.open = nil
-	}
-}
-
-// servedReplica is the near end of a connection to a replica.
+// servedReplica is a replica's disk while a stream is open to it.
 type servedReplica struct {
-	net.Conn
-	cancel func() // a write that hangs is given up
-	done   chan struct{}
+	*device
+	nbdStream *nbdStream
 
 	guest   cluster.InstanceID
 	disk    virt.ReplicaDisk
 	watcher virt.WriteWatcher // nil: none
-	open    []virt.Extent     // of the write that has not been acknowledged
+	open    []virt.Extent     // of the stream's write that has not been acknowledged
 	ended   sync.Once
 }
 
+// replicaConn is the result of ServeReplica.
+type replicaConn struct {
+	*nbdStream
+	replica *servedReplica
+}
+
 // Close returns when nobody writes to the replica any more.
-func (s *servedReplica) Close() error {
-	s.cancel()
-	err := s.Conn.Close()
-	<-s.done
-	if s.watcher != nil {
-		s.ended.Do(func() { s.watcher.Ended(s.open) })
+func (c replicaConn) Close() error {
+	s := c.replica
+	s.ended.Do(func() {
+		s.device.Close()
+		if c.nbdStream.Close(); s.watcher != nil {
+			s.watcher.Ended(s.open)
+		}
+	})
+	return nil
+}
+
+// serve carries out one request of the stream.
+func (s *servedReplica) serve(r nbdRequest) (data []virt.Extent, err error) {
+	switch r.command {
+	case nbdRead:
+		_, err = s.ReadAt(r.data, r.Offset)
+	case nbdBlockStatus:
+		return s.DataWithin(s.ctx, r.Extent)
+	case nbdFlush:
+		err = s.Sync()
+	default:
+		s.open = []virt.Extent{r.Extent}
+		if err = s.store(r.Extent, r.data); err == nil {
+			err = s.written(r.Extent)
+		}
+		if err == nil {
+			s.open = nil
+		}
 	}
-	return err
+	return nil, err
+}
+
+// WriteAt is a write of a stream for differences. One that fails may have changed the disk, too.
+func (s *servedReplica) WriteAt(p []byte, offset int64) (int, error) {
+	e := virt.Extent{Offset: offset, Length: int64(len(p))}
+	return len(p), errors.Join(s.store(e, p), s.written(e))
+}
+
+func (s *servedReplica) written(e virt.Extent) error {
+	if s.watcher == nil {
+		return nil
+	}
+	return s.watcher.Written(s.ctx, []virt.Extent{e})
+}
+
+// store writes data to a range, or zeros if it is nil.
+func (s *servedReplica) store(e virt.Extent, data []byte) error {
+	d := s.driver
+	lose, err := d.injectFault(s.ctx, OpWriteReplica)
+	if err != nil {
+		return err
+	}
+	return answer(OpWriteReplica, s.guest, lose, s.use(func(o *openDisk) (err error) {
+		if err := d.checkUnused(s.guest, s.disk); err != nil {
+			return err
+		}
+		if data == nil {
+			err = o.zero(e.Offset, e.Length)
+		} else {
+			err = o.writeSparse(data, e.Offset)
+		}
+		if err != nil || e.Offset >= maxNotes || s.disk.Path != "" {
+			return err
+		}
+		return d.refresh(s.guest, s.disk.Epoch)
+	}))
 }

@@ -1,73 +1,45 @@
 package sim
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
-// farewellWithin is how long a mirror that is over may take to say so, and startedPoll how often it is looked whether the mirrors of a guest that is being started are in place.
-const (
-	farewellWithin = time.Second
-	startedPoll    = 10 * time.Millisecond
-)
-
-var farewell = diskWrite{Farewell: true}
+// farewellWithin is how long the mirror of a guest that has ended may take to send its last writes.
+const farewellWithin = time.Second
 
 // Farewell reports whether a mirror disconnected cleanly.
-func (d *Driver) Farewell(last []byte) bool {
-	text, err := json.Marshal(farewell)
-	return err == nil && bytes.Equal(bytes.TrimSpace(last), text)
-}
+func (d *Driver) Farewell(last []byte) bool { return nbdstream.IsDisconnect(last) }
 
-// Backlog follows a mirror, which sends one write at a time.
-func (d *Driver) Backlog() virt.Backlog { return virt.Lockstep{} }
+// Backlog implements virt.Mirrors.
+func (d *Driver) Backlog() virt.Backlog { return nbdstream.NewBacklog() }
 
-// takeLeave says farewell at the end of a mirror, if the guest has ended, and the other side has what is on the disk.
-func (d *Driver) takeLeave(m *mirror, s *stream) {
-	select {
-	case <-m.quit:
-	default:
-		return
-	}
-	now, err := d.content(m, true)
-	if err != nil {
-		return
-	}
-	d.mu.Lock()
-	equal := m.has != nil && m.has.same(&now)
-	d.mu.Unlock()
-	if equal {
-		_ = s.out.Encode(farewell) // or nobody hears it
-	}
-}
-
-// Marks gives the marks of some of a domain's disks. No write fails here.
+// Marks gives the marks of some of a domain's disks.
 func (d *Driver) Marks(ctx context.Context, id cluster.InstanceID, disks []virt.DiskID) (map[virt.DiskID]virt.DiskMark, error) {
 	return act(ctx, d, OpMirrored, func() (map[virt.DiskID]virt.DiskMark, error) {
-		r := d.records[id]
+		if d.records[id].Failed {
+			return nil, fmt.Errorf("inspect the disks of %s: a disk had an I/O error when the guest last ran", id)
+		}
 		marks := map[virt.DiskID]virt.DiskMark{}
 		for _, disk := range disks {
-			if f := r.Storage.own(disk); f != nil {
-				marks[disk] = virt.DiskMark{File: fmt.Sprint(f.Epoch), Size: f.Bytes + int64(f.Notes.Boots+len(f.Notes.Text))}
-				continue
+			var mark virt.DiskMark
+			path, err := d.domainFile(id, disk)
+			if err == nil {
+				mark, err = markOf(path)
 			}
-			i := r.Storage.volume(disk)
-			if i < 0 {
-				return nil, fmt.Errorf("inspect disk %s of %s: %w", disk, id, virt.ErrNotFound)
-			}
-			at, err := os.Stat(r.Storage.Volumes[i].Path)
 			if err != nil {
 				return nil, fmt.Errorf("inspect disk %s of %s: %w", disk, id, err)
 			}
-			marks[disk] = virt.DiskMark{File: r.Storage.Volumes[i].Path, Size: at.Size(), Changed: at.ModTime()}
+			if isFuture(mark.Written) {
+				mark.Written = time.Time{}
+			}
+			marks[disk] = mark
 		}
 		return marks, nil
 	})
@@ -88,6 +60,11 @@ func (d *Driver) goOnPaused(ctx context.Context, id cluster.InstanceID) error {
 
 // StartMirrored powers a domain on with its disks mirrored from the first write on.
 func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string) error {
+	return d.startMirrored(ctx, id, sockets, func() {})
+}
+
+// startMirrored calls mirrored when the mirrors are in place, before the guest runs.
+func (d *Driver) startMirrored(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string, mirrored func()) error {
 	if _, err := d.Mirrored(ctx, id); !errors.Is(err, virt.ErrNotRunning) {
 		return fmt.Errorf("start %s with its mirrors: %w", id, errors.Join(err, errors.New("the guest may already be running")))
 	}
@@ -96,18 +73,10 @@ func (d *Driver) StartMirrored(ctx context.Context, id cluster.InstanceID, socke
 	d.mu.Unlock()
 	err := d.start(ctx, id, true)
 	if err == nil {
-		err = d.Mirror(ctx, id, sockets)
-	}
-	for all := false; err == nil && !all; {
-		if all, err = d.CatchUp(ctx, id); err == nil && !all {
-			select {
-			case <-ctx.Done():
-				err = ctx.Err()
-			case <-time.After(startedPoll):
-			}
-		}
+		err = d.TrackWrites(ctx, id, sockets)
 	}
 	if err == nil {
+		mirrored()
 		err = d.goOnPaused(ctx, id)
 	}
 	if errors.Is(err, errIsOn) || err != nil && restores {

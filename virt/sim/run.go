@@ -46,6 +46,9 @@ func (d *Driver) do(ctx context.Context, op Op, f func() error) error {
 // put stores the record, on disk first, and tells about it. The lock is held.
 func (d *Driver) put(id cluster.InstanceID, r record) error {
 	r.Frozen, r.Halted = r.Frozen && r.up(), r.Halted && r.Power == virt.PowerPaused
+	if err := d.followFiles(id, &r.Storage); err != nil {
+		return fmt.Errorf("store the disks of %s: %w", id, err)
+	}
 	if d.journal != nil {
 		if err := d.journal.write(entry{ID: id, Boot: d.cfg.HostBoot, Record: &r}); err != nil {
 			return fmt.Errorf("record %s: %w", id, err)
@@ -54,8 +57,8 @@ func (d *Driver) put(id cluster.InstanceID, r record) error {
 	old := d.records[id]
 	d.records[id] = r
 	d.followBackup(id, &old, &r)
+	d.followMirrors(id, &old, &r)
 	d.followDisks(id, &r)
-	d.followMirrors(id, &r)
 	d.expect(r)
 	if !r.Defined || !r.up() {
 		d.hangUp(id)
@@ -65,13 +68,15 @@ func (d *Driver) put(id cluster.InstanceID, r record) error {
 
 // drop forgets the record, on disk first, and tells about it. The lock is held.
 func (d *Driver) drop(id cluster.InstanceID) error {
+	if err := d.followFiles(id, &storage{}); err != nil {
+		return fmt.Errorf("delete the disks of %s: %w", id, err)
+	}
 	if d.journal != nil {
 		if err := d.journal.write(entry{ID: id}); err != nil {
 			return fmt.Errorf("delete record of %s: %w", id, err)
 		}
 	}
 	delete(d.records, id)
-	d.followMirrors(id, nil)
 	return d.changed(id)
 }
 
@@ -180,7 +185,7 @@ func (d *Driver) bootHost() error {
 		if r.boot == d.cfg.HostBoot || !r.up() {
 			continue
 		}
-		r.powerOff("the host went down", d.cfg.Now())
+		r.powerOff(lostPower, d.cfg.Now())
 		if err := d.put(id, r); err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func (d *Driver) SignalGuests(ids []cluster.InstanceID, s syscall.Signal) (found
 		found = append(found, id)
 		switch {
 		case s == syscall.SIGKILL:
-			r.crash("killed", d.cfg.Now())
+			r.crash(killed, d.cfg.Now())
 		case s == syscall.SIGSTOP && !r.Frozen, s == syscall.SIGCONT && r.Frozen:
 			r.Frozen = !r.Frozen
 		default:

@@ -7,13 +7,18 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
 // What a host offers when Config leaves it open: room for many small guests.
@@ -42,6 +47,11 @@ type Config struct {
 
 	// File keeps the records over a restart of the process; "": in memory only. It is made if missing.
 	File string
+
+	// Dir has the files of the instances' own disks, their old copies and the records of recent writes,
+	// in the places that the libvirt driver uses. The default is the directory of File, or else a
+	// temporary one that Close removes. If it is set, a guest does not start without its volumes' files.
+	Dir string
 
 	// Sockets is a directory of this host alone for the sockets that live migration needs; it is made if missing.
 	// "": the host can neither send nor receive running guests. Paths of sockets have at most 107 bytes.
@@ -93,9 +103,23 @@ type Driver struct {
 
 // guestDisks is the state of the guests' I/O.
 type guestDisks struct {
-	writes   turn // see holdWrites; taken before Driver.mu, which guards the rest
+	dir    string // see Config.Dir; it never changes
+	recent *writerecord.Store
+
 	open     map[cluster.InstanceID]map[virt.DiskID]*openDisk
-	notified chan struct{} // see await; nil: nobody waits
+	quiet    map[cluster.InstanceID]bool // see holdWrites
+	notified chan struct{}               // see await; nil: nobody waits
+}
+
+func newGuestDisks(cfg *Config) guestDisks {
+	g := guestDisks{dir: cfg.Dir, open: map[cluster.InstanceID]map[virt.DiskID]*openDisk{}, quiet: map[cluster.InstanceID]bool{}}
+	if g.dir == "" && cfg.File != "" {
+		g.dir = filepath.Dir(cfg.File)
+	} else if g.dir == "" {
+		g.dir = filepath.Join(os.TempDir(), "kilonova-sim-"+uuid.NewString())
+	}
+	g.openRecords()
+	return g
 }
 
 // injection holds the faults that a test has asked for.
@@ -119,7 +143,7 @@ func New(cfg Config) (*Driver, error) {
 		done:    make(chan struct{}),
 		records: make(map[cluster.InstanceID]record),
 
-		guestDisks: guestDisks{writes: make(turn, 1), open: map[cluster.InstanceID]map[virt.DiskID]*openDisk{}},
+		guestDisks: newGuestDisks(&cfg),
 		injection:  injection{faults: make(map[Op]*Fault), dice: rand.New(rand.NewPCG(cfg.Seed, cfg.Seed))},
 
 		consoles: make(map[net.Conn]cluster.InstanceID),
@@ -152,9 +176,11 @@ func New(cfg Config) (*Driver, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, r := range d.records {
+		for _, one := range r.Mirrors {
+			d.beginMirror(id, one, nil, true) // What they had not sent is not known.
+		}
 		d.followDisks(id, &r)
 	}
-	d.mirrorsAgain()
 	d.loop.Add(1)
 	go d.run()
 	return d, nil
@@ -232,6 +258,9 @@ func (d *Driver) Build(ctx context.Context, g virt.Guest) error {
 		if err := r.checkMove(OpBuild); err != nil || exists && r.up() {
 			return err
 		}
+		if err := d.readFiles(id, &r.Storage, g.DiskEpoch); err != nil && g.KeptDisks {
+			return fmt.Errorf("build %s: %w", id, err)
+		}
 		if err := r.define(g); err != nil {
 			return fmt.Errorf("build %s: %w", id, err)
 		}
@@ -296,6 +325,10 @@ func (d *Driver) Close() error {
 	for id := range d.open {
 		d.followDisks(id, &record{})
 	}
+	d.recent.Close()
 	close(d.events)
+	if d.cfg.Dir == "" && d.cfg.File == "" {
+		return os.RemoveAll(d.dir)
+	}
 	return d.journal.close()
 }

@@ -33,6 +33,11 @@ type file struct {
 	Overlay bool        `json:"overlay,omitempty"`
 	Base    string      `json:"base,omitempty"` // path of the image that an overlay lies on
 	Notes   notes       `json:"notes,omitzero"`
+
+	Stored   bool `json:"stored,omitempty"`   // it has a file, of which Notes are a copy; see own_files.go
+	Detached bool `json:"detached,omitempty"` // the domain does not use it
+
+	fresh *[]piece // unless nil, what put writes to a new file
 }
 
 // volume is a disk that Build did not make. Its passphrase, if it has one, is not kept.
@@ -113,6 +118,10 @@ func (s storage) built(g virt.Guest) (storage, error) {
 		if s.index(f.Epoch, f.ID) < 0 {
 			s.Files = append(s.Files, f)
 		}
+		s.Files[s.index(f.Epoch, f.ID)].Detached = false
+	}
+	for i, f := range s.Files {
+		s.Files[i].Detached = f.Epoch == s.Epoch
 	}
 	if !g.Root.None {
 		f, err := overlay(g.DiskEpoch, virt.DiskRoot, g.Root)
@@ -153,7 +162,11 @@ func overlay(epoch uint64, id virt.DiskID, root virt.RootDisk) (file, error) {
 	if err != nil {
 		return f, fmt.Errorf("read base image %s: %w", root.Base, err)
 	}
-	f.Notes = found
+	if f.Notes = found; found != (notes{}) { // The image is of a simulated guest.
+		if err := f.copyBase(root); err != nil {
+			return f, fmt.Errorf("read base image %s: %w", root.Base, err)
+		}
+	}
 	if f.Bytes == 0 {
 		f.Bytes = bytes
 	}
@@ -221,15 +234,15 @@ func checkRoot(r virt.RootDisk) error {
 	return nil
 }
 
-// write lets the guest append a line to the disk that it boots from, and tells how many bytes of text are on it.
-func (r *record) write(text string) (bytes int, err error) {
+// write lets the guest append a line to the disk that it boots from.
+func (r *record) write(text string) error {
 	f := r.Storage.bootFile()
 	switch {
 	case f == nil:
-		return 0, errors.New("the guest boots from a volume, and simulated volumes do not store guest writes")
+		return errors.New("the guest boots from a volume, and simulated volumes do not store guest writes")
 	case len(f.Notes.Text)+len(text)+1 > maxText:
-		return 0, errors.New("no space left on the device")
+		return errors.New("no space left on the device")
 	}
 	f.Notes.Text += strings.ToValidUTF8(text, "?") + "\n"
-	return len(f.Notes.Text), nil
+	return nil
 }

@@ -54,11 +54,7 @@ type diskWrite struct {
 	Notes notes       `json:"notes"`
 	Last  bool        `json:"last,omitempty"`
 
-	Pieces []piece `json:"pieces,omitempty"` // of a volume; in a migration, the last time
-
-	writes int // of a mirror: how many calls of GuestWriteAt it includes
-
-	Farewell bool `json:"farewell,omitempty"` // of a mirror: nothing follows, and the other side has all
+	Pieces []piece `json:"pieces,omitempty"` // the last time, unless it has only its notes
 }
 
 // fillerBytes is how much memory is really sent with each step.

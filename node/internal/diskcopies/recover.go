@@ -121,9 +121,9 @@ func (g *Guard) stageVolume(ctx context.Context, view *cluster.View, in *cluster
 	if which == f.id {
 		return disk.LinkOrCopy(path, f.path)
 	}
-	from := disk.Source{Location: path, Format: string(disk.Raw)}
-	if which == virt.DiskRoot {
-		from.Format = string(disk.QCOW2)
+	from := disk.Source{Location: path}
+	if _, from.Format, err = g.Driver.OwnDiskFile(in.ID, c.Epoch, which); err != nil {
+		return err
 	}
 	if err := os.Remove(f.path); err != nil {
 		return err

@@ -133,7 +133,7 @@ func (s *Store) checkServer(ctx context.Context, view *cluster.View, in *cluster
 
 func (s *Store) findOwnDamage(ctx context.Context, in *cluster.Instance, which virt.DiskID, thorough bool) (string, error) {
 	path, format, err := s.Driver.OwnDiskFile(in.ID, in.DiskEpoch(), which)
-	if err != nil || path == "" { // A simulated disk is a record.
+	if err != nil || path == "" {
 		return "", err
 	}
 	why, err := FindDamage(ctx, path, 0)

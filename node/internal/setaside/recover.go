@@ -72,8 +72,9 @@ func (s *Store) writeRecovered(ctx context.Context, view *cluster.View, c *clust
 	was, _ := c.Copy.Volume(v.ID)
 	from, least := disk.Source{Location: path, Format: string(disk.Raw), Encrypted: v.Secret != nil, Secret: v.Secret}, was.SizeGiB<<30
 	if c.Disk != "" {
-		if least = 0; virt.DiskID(c.Disk) == virt.DiskRoot {
-			from.Format = string(disk.QCOW2)
+		least = 0
+		if _, from.Format, err = s.Driver.OwnDiskFile(c.Server, c.Copy.Epoch, virt.DiskID(c.Disk)); err != nil {
+			return err
 		}
 	}
 	why, err := disk.FindDamage(ctx, path, disk.Format(from.Format), least)

@@ -1,4 +1,4 @@
-package delta
+package resync
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ const (
 	// blockBytes is the unit of comparison. Its hash costs 0.2 % of it.
 	blockBytes = 16 << 10
 
-	// MaxWrite is the size of the largest write, in bytes.
-	MaxWrite = 32 << 20
+	// maxWrite is the size of the largest write, in bytes.
+	maxWrite = 32 << 20
 )
 
 // header names the range of a write.
@@ -23,8 +23,7 @@ type header struct {
 	Length uint32
 }
 
-// Disk is what Serve writes to.
-type Disk interface {
+type readWriter interface {
 	io.ReaderAt
 	io.WriterAt
 }
@@ -95,8 +94,8 @@ func eachRun(data, differs []byte, do func(run []byte, at int) error) error {
 	return nil
 }
 
-// Write returns when the disk at the other end of the stream has data at offset.
-func Write(stream io.ReadWriter, data []byte, offset int64) error {
+// WriteDifferences returns when the disk at the other end of the stream has data at offset.
+func WriteDifferences(stream io.ReadWriter, data []byte, offset int64) error {
 	if err := binary.Write(stream, binary.BigEndian, header{offset, uint32(len(data))}); err != nil {
 		return err
 	}
@@ -118,15 +117,15 @@ func Write(stream io.ReadWriter, data []byte, offset int64) error {
 	return err
 }
 
-// Serve carries out the writes from a stream until it ends or one fails.
-func Serve(stream io.ReadWriter, disk Disk) error {
+// ServeDifferences carries out the writes from a stream until it ends or one fails.
+func ServeDifferences(stream io.ReadWriter, disk readWriter) error {
 	var data []byte
 	for {
 		var h header
 		if err := binary.Read(stream, binary.BigEndian, &h); err != nil {
 			return err
 		}
-		if h.Offset < 0 || h.Length == 0 || h.Length > MaxWrite {
+		if h.Offset < 0 || h.Length == 0 || h.Length > maxWrite {
 			return fmt.Errorf("a write of %d bytes at offset %d is invalid", h.Length, h.Offset)
 		}
 		data = slices.Grow(data[:0], int(h.Length))[:h.Length]
@@ -136,7 +135,7 @@ func Serve(stream io.ReadWriter, disk Disk) error {
 	}
 }
 
-func serveOne(stream io.ReadWriter, disk Disk, data []byte, offset int64) error {
+func serveOne(stream io.ReadWriter, disk readWriter, data []byte, offset int64) error {
 	if _, err := disk.ReadAt(data, offset); err != nil {
 		return err
 	}

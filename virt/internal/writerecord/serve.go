@@ -104,7 +104,7 @@ func (s *Store) Close() {
 // listen serves a socket, which belongs to the owner of its directory. It replaces an old one in a
 // single step, because its name is all that tells the next process to serve it.
 func (s *Store) listen(name Name) error {
-	if s.listeners[name] != nil || s.lifetime.Err() != nil {
+	if s.listeners[name] != nil || s.sockets() == "" || s.lifetime.Err() != nil {
 		return s.lifetime.Err()
 	}
 	dir, err := os.Open(s.sockets())
@@ -155,7 +155,7 @@ func (s *Store) serve(name Name, conn net.Conn) {
 	connected, end := context.WithCancel(context.Background())
 	s.serving.Go(func() {
 		defer end()
-		nbd.ServeNotices(conn, anySize, func(offset, length int64) error { return s.mark(name, offset, length) })
+		nbd.ServeNotices(conn, anySize, func(offset, length int64) error { return s.Mark(name, offset, length) })
 	})
 	s.cover(name, CoverSpan)
 	for backoff.Sleep(connected, coverEvery) {

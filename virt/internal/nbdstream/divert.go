@@ -1,15 +1,46 @@
-package nbd
+package nbdstream
 
 import (
 	"encoding/binary"
 	"io"
+	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kilonova/kilonova/virt/internal/resync"
 )
 
 const commandFlush = 3
+
+// The sizes of the writes that are compared. A mirror copies no smaller or larger pieces.
+const (
+	LeastCompared = 64 << 10
+	MostCompared  = 4 << 20
+)
+
+// Comparing implements virt.Resyncer.SendDifferences.
+func Comparing(replica, differences net.Conn, wanted func() bool) net.Conn {
+	return &comparingConn{Conn: replica, differences: differences, diverter: Diverter{
+		To: replica, Least: LeastCompared, Most: MostCompared,
+		Divert: func(data []byte, offset int64) error { return resync.WriteDifferences(differences, data, offset) },
+		Wanted: wanted, Done: func() { differences.Close() },
+	}}
+}
+
+type comparingConn struct {
+	net.Conn
+	differences net.Conn
+	diverter    Diverter
+}
+
+func (c *comparingConn) Write(p []byte) (int, error) { return c.diverter.Write(p) }
+
+func (c *comparingConn) Close() error {
+	c.differences.Close()
+	return c.Conn.Close()
+}
 
 const (
 	// A guest counts as writing for activeFor after a write. Diverted writes are then cut into pieces

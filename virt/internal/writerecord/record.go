@@ -28,6 +28,21 @@ const (
 	markAhead = 8
 )
 
+// A checkpoint clears the old marks of a record. It holds the guest's requests for a flush, and every
+// block is announced again afterwards, so a small record is left alone.
+const (
+	busyInterval = 5 * time.Second
+	busyMarked   = 128 << 20 // see Activity
+	busyDurable  = 1 << 30
+
+	quietInterval = time.Minute
+	quietDurable  = 64 << 20
+
+	// FloodMarked within busyInterval ends the record for a while. The guest is probably zeroing its
+	// disk, which a filter would read and announce in pieces of 1 MiB.
+	FloodMarked = 8 << 30
+)
+
 // region is a marked region. Each mask has one bit for each block.
 type region struct {
 	recent, older uint64 // marked since the last call of Age, and before it
@@ -289,4 +304,11 @@ func (r *Record) Activity() Activity {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return Activity{r.header.Complete && r.broken == nil, r.aged, r.marked, int64(len(r.regions)) * regionBytes}
+}
+
+// CheckpointDue reports whether the old marks should be cleared now.
+func (a Activity) CheckpointDue() bool {
+	age := time.Since(a.Aged)
+	return !a.Complete || a.Aged.IsZero() || age > quietInterval && a.Durable > quietDurable ||
+		age > busyInterval && (a.Marked > busyMarked || a.Durable > busyDurable)
 }

@@ -1,4 +1,4 @@
-package delta
+package resync
 
 import (
 	"bytes"
@@ -42,8 +42,8 @@ func TestWrite_SendsOnlyTheBlocksThatDiffer(t *testing.T) {
 		}
 		near, far := net.Pipe()
 		served := make(chan error, 1)
-		go func() { served <- Serve(far, disk) }()
-		err := Write(near, want[offset:][:length], offset)
+		go func() { served <- ServeDifferences(far, disk) }()
+		err := WriteDifferences(near, want[offset:][:length], offset)
 		near.Close()
 		if end := <-served; err != nil || end != io.EOF || disk.written != c.sent || !bytes.Equal(disk.data, want) {
 			t.Errorf("changes at %v: %d bytes were written, want %d; errors: %v, %v", c.changed, disk.written, c.sent, err, end)
@@ -55,9 +55,9 @@ func TestWrite_FailsPastTheEndOfTheDisk(t *testing.T) {
 	near, far := net.Pipe()
 	go func() {
 		defer far.Close()
-		_ = Serve(far, &memoryDisk{data: make([]byte, 10)})
+		_ = ServeDifferences(far, &memoryDisk{data: make([]byte, 10)})
 	}()
-	if err := Write(near, make([]byte, 11), 0); err == nil {
+	if err := WriteDifferences(near, make([]byte, 11), 0); err == nil {
 		t.Error("the write succeeded")
 	}
 }
@@ -67,7 +67,7 @@ func FuzzServe(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x01" + "\x00\x00\x00\x02" + "\x01ab"))
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		disk := &memoryDisk{data: make([]byte, 3*blockBytes)}
-		err := Serve(struct {
+		err := ServeDifferences(struct {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(stream), io.Discard}, disk)

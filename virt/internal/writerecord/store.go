@@ -55,7 +55,7 @@ func namesIn(dir string) (names []Name, err error) {
 // and Sweep.
 type Store struct {
 	dir     string
-	sockets func() string // returns their directory
+	sockets func() string // returns their directory, or "" if the caller marks the writes itself
 	log     *slog.Logger
 
 	lifetime context.Context
@@ -96,6 +96,23 @@ func (s *Store) Get(name Name) (*Record, error) {
 		s.records.Store(name, r)
 	}
 	return r, err
+}
+
+// Label returns what the record of the disk in a file is about.
+func Label(p virt.CopyPair, disk virt.DiskID, file virt.DiskMark) string {
+	return fmt.Sprintln(p.Instance, p.Epoch, p.Replica, disk, file.File)
+}
+
+// Find returns the record of the disk in a file. The error is virt.ErrNotFound if none can be trusted.
+func (s *Store) Find(p virt.CopyPair, disk virt.DiskID, file virt.DiskMark) (*Record, error) {
+	r, err := s.Get(NameOf(p.Instance, disk))
+	if err == nil {
+		err = r.Check(Label(p, disk, file), file.Written)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("recent writes to disk %s: %w: %w", disk, virt.ErrNotFound, err)
+	}
+	return r, nil
 }
 
 // Create replaces a record with an incomplete one, and serves its socket.
@@ -167,8 +184,8 @@ func (s *Store) Sweep(keep func(cluster.InstanceID) bool) error {
 	return err
 }
 
-// mark returns when a write may go on: it is marked, or there is no record that could be trusted.
-func (s *Store) mark(name Name, offset, length int64) error {
+// Mark returns when a write may go on: it is marked, or there is no record that could be trusted.
+func (s *Store) Mark(name Name, offset, length int64) error {
 	r, err := s.Get(name)
 	if err == nil {
 		err = r.Mark(offset, length)
