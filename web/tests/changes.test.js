@@ -3,7 +3,14 @@
 import assert from "node:assert/strict";
 import { checkScreen, choose, createServer, login, submitDialog, suite } from "./support/index.js";
 import { act, click, findByName, refused } from "./support/resources.js";
-import { awaitStatus, findServers, liftQuota, serversPath, showServer } from "./support/servers.js";
+import {
+  awaitStatus,
+  findServers,
+  liftQuota,
+  openAdvanced,
+  serversPath,
+  showServer,
+} from "./support/servers.js";
 
 const networks = "/network/v2.0/networks";
 
@@ -123,6 +130,7 @@ suite("interrupted changes and unusual text", { size: 1 }, async (it, { cluster,
       assert.equal(await page.getByRole("combobox", { name: new RegExp(`^${kind}$`, "i") }).inputValue(), "");
     }
     await page.getByLabel("Name").fill("a\x1b[201~b");
+    await openAdvanced(page);
     await page.getByLabel("User data").fill(keys);
     const command = await copy();
     assert.doesNotMatch(command, /(?!\n)\p{Cc}/u);

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { awaitColour, awaitConnected, awaitOutput, paste } from "./support/consoles.js";
-import { checkScreen, choose, eventually, hostileName, login, suite } from "./support/index.js";
-import { awaitStatus, openTab, serversPath } from "./support/servers.js";
+import { checkScreen, choose, eventually, hostileName, login, submitDialog, suite } from "./support/index.js";
+import { addIso, awaitStatus, openTab, serversPath } from "./support/servers.js";
 
 /** The simulated screen is grey, and every key that goes down makes it lighter. */
 function awaitKeyPresses(page, n) {
@@ -43,6 +43,44 @@ suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.keyboard.press("Enter");
     await page.getByRole("button", { name: "Exit full screen" }).click();
     await page.waitForFunction(() => !document.fullscreenElement);
+  });
+
+  await it("the Keyboard button types what a touch screen's keyboard reports as edits", async (t) => {
+    const { page, sent } = await open(t, "Serial console");
+    await page.getByRole("button", { name: "Keyboard" }).click();
+    await page.keyboard.insertText("ab");
+    await page.keyboard.press("Backspace");
+    await page.getByRole("button", { name: "Up", exact: true }).click();
+    await page.keyboard.press("Enter");
+    await page.keyboard.press("Backspace");
+    await eventually("the keys", () => sent().toString().endsWith("ab\x7f\x1b[A\r\x7f"));
+
+    const screen = await open(t, "Console");
+    await screen.page.getByRole("button", { name: "Keyboard" }).click();
+    await screen.page.keyboard.insertText("é");
+    await screen.page.getByText('has no key for "é"').waitFor();
+    await screen.page.keyboard.insertText("q");
+    await screen.page.keyboard.press("Backspace");
+    // RFB's KeyEvent: its type, whether the key is down, padding, and the keysym.
+    for (const event of ["0401000000000071", "040100000000ff08"])
+      await eventually(event, () => screen.sent().includes(event, "hex"));
+    await checkScreen(screen.page, "console-keyboard");
+  });
+
+  await it("a CD is inserted and ejected from the console", async (t) => {
+    const iso = await addIso(data.memberApi, "tools");
+    const drives = `${serversPath}/${server.id}/cdrom-drives`;
+    const holds = (image) => async () =>
+      (await data.memberApi("GET", drives)).cdrom_drives[0].image_id === image;
+    const { page } = await open(t, "Console");
+    await page.getByRole("button", { name: "Insert CD" }).click();
+    await submitDialog(page, { "ISO image": iso.id });
+    await eventually("the CD", holds(iso.id));
+    await awaitStatus(data.memberApi, server.id, "ACTIVE");
+    await choose(page, "CD", "Eject CD 1");
+    await submitDialog(page);
+    await eventually("the empty drive", holds(null));
+    await page.getByRole("button", { name: "Insert CD" }).waitFor();
   });
 
   await it("control sequences can colour text, but not link it or use the clipboard", async (t) => {

@@ -19,6 +19,7 @@ import {
   awaitStatus,
   findServers,
   liftQuota,
+  openAdvanced,
   serversPath,
 } from "./support/servers.js";
 
@@ -52,7 +53,11 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
     const subnet = { network_id: network.id, ip_version: 4, cidr: "10.2.0.0/24" };
     await api("POST", "/network/v2.0/subnets", { subnet });
     const { page, field, submit } = await open(t, "reachable");
+    await page.getByText("no backup target").waitFor();
+    await page.getByText("lets SSH in").waitFor();
     await checkScreen(page, "create-image");
+    const height = await page.evaluate(() => document.documentElement.scrollHeight);
+    assert.equal(height, page.viewportSize().height, "the form fits a laptop's screen");
     await click(page, "Add a key");
     await submitDialog(page, { Name: "laptop", "Public key": publicKey() });
     await click(page, "Allow SSH and ping");
@@ -75,6 +80,7 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
 
   await it("what was typed survives other pages and a reload, but not a logout", async (t) => {
     const { page, field } = await open(t, hostileName);
+    await openAdvanced(page);
     await field("User data").fill("secret");
     await navigate(page, "SSH keys");
     await page.goBack();
@@ -95,7 +101,11 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
     const { page, field, submit } = await open(t, "exact", data.admin);
     await field("vCPUs").fill("3");
     await field("Memory (GiB)").fill("1.5");
+    await openAdvanced(page);
     await field("Root disk on").selectOption("volume");
+    await field("Volume size (GiB)").fill("");
+    await openAdvanced(page); // It folds away, and comes back for the field that the browser refuses.
+    await click(page, "Create server");
     await field("Volume size (GiB)").fill("4");
     const type = await field("Volume type").locator("option:not([disabled])").last().textContent();
     await field("Volume type").selectOption({ label: type });
@@ -145,6 +155,7 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
       assert.equal(await field("Firmware").inputValue(), "secure");
       await field("Firmware").selectOption("uefi"); // Simulated hosts have no TPM.
       await field("Drivers CD").selectOption(drivers.id);
+      await openAdvanced(page);
       await field("Root disk on").selectOption(storage);
       await checkScreen(page, "create-windows");
       const { id, ...server } = await submit();
@@ -175,5 +186,30 @@ suite("the create form", { size: 2 }, async (it, { cluster, browser, data }) => 
     await restore.field("Saved server").selectOption(original.id);
     await checkScreen(restore.page, "create-backup");
     assert.notEqual((await restore.submit()).id, original.id);
+  });
+
+  await it("two switches give servers a replica and one shared nightly schedule", async (t) => {
+    const schedules = async () => (await api("GET", "/cluster/v1/backup-schedules")).backup_schedules;
+    const first = await open(t, "safe-1");
+    await first.field("High availability").check();
+    await first.field("Nightly backups").check();
+    await first.page.getByText("kilonova backup schedule create").waitFor();
+    await checkScreen(first.page, "create-protected");
+    const { id, metadata } = await first.submit();
+    assert.deepEqual(metadata, { "kilonova:ha": "true", "kilonova:replicas": "2" });
+    const second = await open(t, "safe-2");
+    await second.page.getByText("It joins the schedule nightly-backup.").waitFor();
+    await second.field("Nightly backups").check();
+    const other = await second.submit();
+    const [schedule, ...more] = await schedules();
+    assert.deepEqual([schedule.keep.daily, more], [7, []]);
+    await cluster.api("POST", `/cluster/v1/backup-schedules/${schedule.id}/run`);
+    for (const server of [id, other.id]) await awaitSaved(api, "backups", server);
+
+    const backup_schedule = { name: "all", project: true, schedule: "daily", keep: { daily: 1 } };
+    await api("POST", "/cluster/v1/backup-schedules", { backup_schedule });
+    const { page, field } = await open(t, "safe-3");
+    await page.getByText("The schedule all covers the whole project.").waitFor();
+    assert.ok((await field("Nightly backups").isChecked()) && (await field("Nightly backups").isDisabled()));
   });
 });

@@ -18,7 +18,6 @@ import {
   awaitSaved,
   awaitStatus,
   liftQuota,
-  openTab,
   serversPath,
   showServer,
 } from "./support/servers.js";
@@ -109,6 +108,15 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await stranger.getByRole("link", { name: "Choose storage" }).first().click();
     await stranger.getByRole("table").first().waitFor();
     await checkScreen(stranger, "manual");
+
+    const search = stranger.getByLabel("Search the manual");
+    await search.fill("(<b> [");
+    await stranger.getByText("No sections have these words.").waitFor();
+    await search.fill("chap secret");
+    await stranger.locator("mark").getByText("CHAP").first().waitFor();
+    await checkScreen(stranger, "manual-search");
+    await search.press("Enter");
+    await stranger.getByRole("heading", { name: "Keep disks on a SAN" }).waitFor();
   });
 
   await it("Ctrl+K knows the words of other products", async (t) => {
@@ -203,7 +211,6 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await page.getByLabel("Show").selectOption({ label: "Pool local" });
     await graph(page, "Disk used").getByText("Too little history").waitFor();
     await item(page, "web-1").click();
-    await openTab(page, "Graphs");
     await page.getByRole("button", { name: "Year" }).click();
     await graph(page, "CPU").locator("canvas").waitFor();
     await checkScreen(page, "server-year");

@@ -15,6 +15,7 @@ import {
   suite,
 } from "./support/index.js";
 import { act, click, findByName, refused, row } from "./support/resources.js";
+import { openAdvanced } from "./support/servers.js";
 
 const sharedDir = fs.mkdtempSync(os.tmpdir() + path.sep);
 process.on("exit", () => fs.rmSync(sharedDir, { recursive: true, force: true }));
@@ -212,6 +213,7 @@ suite(
       const member = await login(t, browser, cluster.url, data.member);
       await member.goto("/ui/servers/new");
       await member.getByLabel("Name", { exact: true }).fill("zoned");
+      await openAdvanced(member);
       await member.getByLabel("Availability zone").selectOption("a");
       await member.getByText("--availability-zone a").waitFor();
       await click(member, "Create server");

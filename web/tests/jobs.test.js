@@ -368,7 +368,7 @@ async function mistakes({ cluster, api, job }) {
       await user.navigate("Recycle bin");
       await user.click("Restore", user.row(server.name));
       assert.deepEqual((await awaitStatus(api, server.id, "ACTIVE")).addresses, server.addresses);
-      user.tookAtMost(3);
+      user.tookAtMost(own(2));
     },
     remove,
   );
@@ -396,7 +396,7 @@ async function networking({ cluster, api, job, named }) {
 
   await job("Firewall with three NICs", async (user) => {
     const firewall = await named("firewall");
-    await user.open(firewall, "Network");
+    await user.open(firewall, "Hardware");
     for (const network of ["backend", "wan", "dmz"]) {
       await user.fromRow(network, "Make unfiltered");
       await user.submit("Make unfiltered");
@@ -466,7 +466,7 @@ async function people({ cluster, browser, data, job }) {
   await job("Console of one VM for a colleague", async (user, server) => {
     const dana = { name: "dana", password: "a password of dana" };
     await cluster.api("POST", "/identity/v3/users", { user: dana });
-    await user.open(server, "Access");
+    await user.open(server);
     await user.click("Add an operator");
     await user.select("User", "dana");
     await user.submit("Add");

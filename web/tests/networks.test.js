@@ -114,7 +114,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     await row(page, "firewall").getByRole("link").click();
     await page.getByText("The address appears when").waitFor();
     await checkScreen(page, "server-unmanaged");
-    await page.getByRole("link", { name: "Network", exact: true }).click();
+    await page.getByRole("link", { name: "Hardware", exact: true }).click();
     await click(page, "Add NIC");
     await submitDialog(page, { Network: "backend" });
     await row(page, "backend").getByRole("cell", { name: "2", exact: true }).waitFor();

@@ -39,7 +39,6 @@ suite("people", { size: 1 }, async (it, { cluster, browser, data }) => {
 
   await it("console of one VM for a colleague", async (t) => {
     const { page, user, dialog } = await openServer(t, "web-1");
-    await user.click("Access");
     await user.click("Add an operator");
     await user.select("User", "dana");
     await checkScreen(page, "add-operator");
@@ -66,7 +65,7 @@ suite("people", { size: 1 }, async (it, { cluster, browser, data }) => {
     await awaitStatus(api, web1.id, "SHUTOFF");
     await click(hers, "Start");
     await awaitStatus(api, web1.id, "ACTIVE");
-    for (const tab of ["Graphs", "Boot log", "History"]) await openTab(hers, tab);
+    for (const tab of ["Summary", "Boot log", "History"]) await openTab(hers, tab);
     await navigate(hers, "Events");
     await hers.getByRole("main").getByText("web-1").first().waitFor();
     assert.equal(await hers.getByText("web-2").count(), 0);

@@ -12,7 +12,7 @@ import {
   suite,
 } from "./support/index.js";
 import { act, click, openRow, refused, row } from "./support/resources.js";
-import { awaitStatus, findServers, openTab } from "./support/servers.js";
+import { awaitStatus, findServers, openAdvanced, openTab } from "./support/servers.js";
 
 suite("storage pools", { size: 1 }, async (it, { cluster, browser, data }) => {
   const { api } = cluster;
@@ -56,6 +56,7 @@ suite("storage pools", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByRole("heading", { name: "Create server" }).waitFor();
     await page.getByLabel("Name", { exact: true }).fill("db");
     await page.getByLabel("Flavor").selectOption(flavor.id);
+    await openAdvanced(page);
     await page.getByLabel("Pool", { exact: true }).selectOption("fast");
     await page.getByText("--pool fast").waitFor();
     await click(page, "Create server");

@@ -43,7 +43,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     const { id, page, state } = await open(t, "home");
     const [{ addr }] = (await showServer(api, id)).addresses.backend;
     await page.getByText(`ssh USER@${addr}`, { exact: true }).waitFor();
-    await page.getByText(/\d % of 2 vCPUs/).waitFor();
+    await page.getByRole("figure", { name: "CPU" }).getByText(/\d %/).waitFor();
     await page.getByText(/iB of 2 GiB/).waitFor();
     await click(page, "Edit notes");
     await submitDialog(page, { Notes: `Ask\n${hostileName}` });

@@ -176,9 +176,27 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await openTab(page, "Boot log");
     await page.getByRole("group", { name: "Boot log" }).getByText("Hostname set to <plain>").waitFor();
     await checkScreen(page, "server-log");
-    await openTab(page, "Graphs");
-    await page.getByRole("heading", { name: "Usage" }).waitFor();
-    await checkScreen(page, "server-graphs");
+  });
+
+  await it("the addresses of former tabs lead to their contents", async (t) => {
+    const { id, page } = await open(t, data.admin, "bookmarked");
+    const tabs = page.getByRole("navigation", { name: "Server" }).getByRole("link");
+    for (const [path, tab, text] of [
+      ["graphs", "Summary", "Usage"],
+      ["access", "Summary", "Operators"],
+      ["ports", "Hardware", "NICs and addresses"],
+      ["placement", "History", "Why this host"],
+      ["serial", "Console", /Press Enter for a prompt/],
+      ["log", "Console", /The last 100 KiB/],
+    ]) {
+      await page.goto(`/ui/servers/${id}/${path}`);
+      await eventually(`${text} to be in view`, async () => {
+        const box = await page.getByText(text, { exact: true }).boundingBox();
+        return box.y > 0 && box.y < page.viewportSize().height;
+      });
+      assert.equal(await tabs.and(page.locator("[aria-current]")).textContent(), tab);
+    }
+    assert.equal(await tabs.count(), 6);
   });
 
   await it("volumes are attached and detached", async (t) => {
@@ -229,7 +247,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     const ports = async () => (await api("GET", `/network/v2.0/ports?device_id=${id}`)).ports;
     const floating = async () => (await api("GET", "/network/v2.0/floatingips")).floatingips;
     const menu = "Actions for 10.1.0.200";
-    await openTab(page, "Network");
+    await openTab(page, "Hardware");
     await page.getByRole("button", { name: "Add NIC" }).click();
     await submitDialog(page, { Network: data.network.id, "IP address": "10.1.0.200" });
     await choose(page, menu, "Edit security groups");
@@ -264,7 +282,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("cell", { name: "owner" }).waitFor();
     assert.deepEqual(
       await page.getByRole("navigation", { name: "Server" }).getByRole("link").allTextContents(),
-      ["Summary", "Hardware", "Network", "Snapshots", "Backups", "Graphs", "History"],
+      ["Summary", "Hardware", "Snapshots", "Backups", "History"],
     );
     await checkScreen(page, "server-reader");
     for (const [tab, text] of [
@@ -272,11 +290,12 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       ["Hardware", "No volume is attached."],
       ["Snapshots", "has no snapshots"],
       ["Backups", "has no backups"],
-      ["Network", "backend"],
     ]) {
       await openTab(page, tab);
       await page.getByText(text).waitFor();
-      const controls = page.getByRole("main").locator("button:not(th button, .copy-block button), input");
+      const controls = page
+        .getByRole("main")
+        .locator("button:not(th button, .copy-block button, .segments button), input");
       assert.equal(await controls.filter({ visible: true }).count(), 0, tab);
     }
   });
@@ -315,7 +334,9 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("dialog").getByLabel("Network").selectOption(network.id);
     await checkScreen(page, "server-nic");
     await submitDialog(page, { Model: "e1000e", Connected: false });
-    await page.getByRole("row", { name: `1 office e1000e ${before.mac_address} Disconnected` }).waitFor();
+    await page
+      .getByRole("row", { name: RegExp(`^1 office .* e1000e ${before.mac_address} Disconnected`) })
+      .waitFor();
     await checkScreen(page, "server-hardware");
   });
 
@@ -359,7 +380,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       metadata: { "kilonova:replicas": "2" },
     });
     const first = hostOf(await show());
-    await openTab(page, "Placement");
+    await openTab(page, "History");
     await page.getByText(`${first} was chosen for its score among 3 suitable hosts`).waitFor();
     await page.getByText("It has every write").waitFor();
     await checkScreen(page, "server-placement");

@@ -14,7 +14,15 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { addIso, awaitStatus, findServers, liftQuota, serversPath, showServer } from "./support/servers.js";
+import {
+  addIso,
+  awaitStatus,
+  findServers,
+  liftQuota,
+  openAdvanced,
+  serversPath,
+  showServer,
+} from "./support/servers.js";
 
 const publicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g test";
 
@@ -195,6 +203,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const page = await open(t, data.member, `/new?image=${data.image.id}`);
     await page.getByLabel("Name").fill(name);
     await page.getByLabel("Flavor").selectOption(data.flavors.large.id);
+    await openAdvanced(page);
     await page.getByLabel(hostileName).check();
     await page.getByLabel("High availability").check();
 
@@ -225,6 +234,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const page = await open(t, data.member, "/new");
     await page.getByLabel("Name").fill("pair");
     await page.getByLabel("Count", { exact: true }).fill("2");
+    await openAdvanced(page);
     await page.getByLabel("Root disk on").selectOption("volume");
     await page.getByLabel("Volume size").fill("3");
     await page.getByLabel("backend").uncheck();
@@ -257,6 +267,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       const page = await open(t, data.member, "/new");
       await page.getByLabel("Name").fill("typed");
       await page.getByLabel("Memory (GiB)").fill("3");
+      await openAdvanced(page);
       await page.getByLabel("Fixed IP").fill(address);
       assert.equal((await createBothWays(page, program, "typed")).flavor, "custom-2c-3072m-20g");
     }
@@ -266,6 +277,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const iso = await addIso(api, "installer");
     const page = await open(t, data.member, `/new?image=${iso.id}`);
     await page.getByLabel("Name").fill("from-iso");
+    await openAdvanced(page);
     await page.getByLabel("Root disk on").selectOption("volume");
     await page.getByLabel("Volume size").fill("20");
     await page.getByText("The volume starts empty").waitFor();
@@ -289,6 +301,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
   await it("after an expired login, the same form creates one server", async (t) => {
     const page = await open(t, data.member, "/new");
     await page.getByLabel("Name").fill("after-login");
+    await openAdvanced(page);
     await page.getByLabel("User data").fill("#cloud-config\n");
     const { token } = JSON.parse(await page.evaluate(() => sessionStorage["kilonova.session"]));
     // Revoking the token as the request leaves makes sure that this request is the one that is refused.

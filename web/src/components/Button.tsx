@@ -2,7 +2,8 @@ import type { ComponentProps } from "react";
 import { Link, type LinkProps } from "react-router";
 
 interface Look {
-  variant?: "primary" | "secondary" | "danger" | "quiet";
+  /** "destructive" leads to the question whether to destroy something, and "danger" confirms it. */
+  variant?: "primary" | "secondary" | "destructive" | "danger" | "quiet";
   small?: boolean;
 }
 

@@ -1,7 +1,9 @@
 // The frames that pages are made of.
 
-import type { ReactNode } from "react";
-import { Link, NavLink } from "react-router";
+import { useEffect, useRef, type ReactNode } from "react";
+import { Link, NavLink, useLocation } from "react-router";
+
+const anchorHoldMs = 10_000;
 
 interface PageProps {
   title: string;
@@ -62,17 +64,51 @@ export function Section({ title, description, actions, boxed, children }: Sectio
   );
 }
 
-/** Links to the parts of a page. Each has its own absolute path. */
-export function Tabs({ label, tabs }: { label: string; tabs: ({ label: string; to: string } | false)[] }) {
+interface Tab {
+  label: string;
+  /** An absolute path. */
+  to: string;
+  /** Further paths that the tab shows. */
+  others?: string[];
+}
+
+/** Links to the parts of a page. */
+export function Tabs({ label, tabs }: { label: string; tabs: (Tab | false)[] }) {
+  const { pathname } = useLocation();
   return (
     <nav className="tabs" aria-label={label}>
       {tabs
         .filter((tab) => !!tab)
         .map((tab) => (
-          <NavLink key={tab.to} to={tab.to} end>
+          <NavLink key={tab.to} to={tab.others?.includes(pathname) ? pathname : tab.to} end>
             {tab.label}
           </NavLink>
         ))}
     </nav>
+  );
+}
+
+/** A part of a page that a link's fragment names. It stays in view while the page loads, until the user acts. */
+export function Anchor({ id, children }: { id: string; children: ReactNode }) {
+  const part = useRef<HTMLDivElement>(null);
+  const wanted = useLocation().hash === `#${id}`;
+  useEffect(() => {
+    if (!wanted) return;
+    const growth = new ResizeObserver(() => part.current?.scrollIntoView());
+    growth.observe(document.body);
+    const stop = () => growth.disconnect();
+    const timer = setTimeout(stop, anchorHoldMs);
+    const inputs = ["wheel", "pointerdown", "keydown"];
+    for (const input of inputs) addEventListener(input, stop);
+    return () => {
+      stop();
+      clearTimeout(timer);
+      for (const input of inputs) removeEventListener(input, stop);
+    };
+  }, [wanted]);
+  return (
+    <div ref={part} className="stack anchor">
+      {children}
+    </div>
   );
 }

@@ -3,7 +3,7 @@
 import test from "node:test";
 import { launchBrowser, login, readCloud } from "../support/index.js";
 import { click, row } from "../support/resources.js";
-import { openTab } from "../support/servers.js";
+import { openAdvanced, openTab } from "../support/servers.js";
 
 const { KILONOVA_CLOUDS, KILONOVA_URL, KILONOVA_ISO } = process.env;
 
@@ -16,14 +16,15 @@ test("the form installs from an ISO image", async (t) => {
     const field = (label) => page.getByLabel(label, { exact: true });
     await page.goto(`/ui/servers/new?image=${KILONOVA_ISO}`);
     await field("Name").fill(name);
-    await fill(field);
+    await fill(field, page);
     await click(page, "Create server");
     await page.getByRole("heading", { name }).waitFor();
     return page;
   };
 
   await t.test("onto a volume", async (t) => {
-    await create(t, "on-volume", async (field) => {
+    await create(t, "on-volume", async (field, page) => {
+      await openAdvanced(page);
       await field("Root disk on").selectOption("volume");
       await field("Volume size (GiB)").fill("3");
     });

@@ -24,8 +24,18 @@ export function awaitStatus(api, id, status) {
   });
 }
 
-export function openTab(page, name) {
-  return page.getByRole("navigation", { name: "Server" }).getByRole("link", { name, exact: true }).click();
+/** Opens a tab of a server, or a view of its Console tab. */
+export async function openTab(page, name) {
+  const follow = (list, link) =>
+    page.getByRole("navigation", { name: list }).getByRole("link", { name: link, exact: true }).click();
+  if (!["Serial console", "Boot log"].includes(name)) return follow("Server", name);
+  await follow("Server", "Console");
+  await follow("Views", name);
+}
+
+/** Unfolds the create form's further fields. */
+export function openAdvanced(page) {
+  return page.getByText("Advanced", { exact: true }).click();
 }
 
 /** Removes the project's limits on servers. */

@@ -125,7 +125,11 @@ function Trouble({ host }: { host: Host }) {
           tone="warn"
           action={
             !host.lost?.confirmed && (
-              <Button small onClick={() => openDialog(<ConfirmDeadDialog host={host} />)}>
+              <Button
+                small
+                variant="destructive"
+                onClick={() => openDialog(<ConfirmDeadDialog host={host} />)}
+              >
                 Confirm dead
               </Button>
             )

@@ -44,7 +44,9 @@ function HostList() {
           <>
             <Button onClick={() => openDialog(<UpdateDialog />)}>Install all updates</Button>
             <Button onClick={() => openDialog(<RollDialog />)}>Upgrade or reboot</Button>
-            <Button onClick={() => openDialog(<ShutdownDialog />)}>Shut down</Button>
+            <Button variant="destructive" onClick={() => openDialog(<ShutdownDialog />)}>
+              Shut down
+            </Button>
             <Button variant="primary" onClick={() => openDialog(<AddHostDialog hosts={hosts} />)}>
               Add a host
             </Button>

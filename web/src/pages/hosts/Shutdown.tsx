@@ -101,7 +101,9 @@ export function ShutdownProgress() {
       title={titles[shutdown.status] ?? shutdown.status}
       actions={
         <>
-          <Button onClick={() => openDialog(<ShutdownDialog />)}>Power off or force</Button>
+          <Button variant="destructive" onClick={() => openDialog(<ShutdownDialog />)}>
+            Power off or force
+          </Button>
           <Button variant="primary" onClick={start}>
             Start the cluster
           </Button>

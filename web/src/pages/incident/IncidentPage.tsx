@@ -175,7 +175,11 @@ function Remedies({ server, incident }: { server: Affected; incident: Incident }
         </Button>
       )}
       {mayEvacuate && isAdmin && (
-        <Button small onClick={() => perform(evacuate)}>
+        <Button
+          small
+          variant={evacuation === "keeps_data" ? "secondary" : "destructive"}
+          onClick={() => perform(evacuate)}
+        >
           Evacuate
         </Button>
       )}

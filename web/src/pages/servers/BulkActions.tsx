@@ -179,7 +179,11 @@ export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: ()
             {action.verb}
           </Button>
         ))}
-      <Button small onClick={() => openDialog(<DeleteDialog servers={servers} onDone={onDone} />)}>
+      <Button
+        small
+        variant="destructive"
+        onClick={() => openDialog(<DeleteDialog servers={servers} onDone={onDone} />)}
+      >
         Delete
       </Button>
     </>

@@ -47,7 +47,11 @@ export default function RecycleBin() {
   const erase = (servers: Listed[]) => openDialog(<DeleteDialog erase servers={servers} />);
   const actions = (
     <>
-      {selected.length > 0 && <Button onClick={() => erase(selected)}>Erase selected</Button>}
+      {selected.length > 0 && (
+        <Button variant="destructive" onClick={() => erase(selected)}>
+          Erase selected
+        </Button>
+      )}
       {isAdmin && seconds !== undefined && (
         <DialogButton dialog={<RecycleBinDialog seconds={seconds} />}>
           {seconds ? "Change" : "Turn on"}
@@ -95,7 +99,7 @@ export default function RecycleBin() {
                     <Button small disabled={!!s.task} onClick={() => restore(s)}>
                       Restore
                     </Button>
-                    <Button small disabled={!!s.task} onClick={() => erase([s])}>
+                    <Button small disabled={!!s.task} variant="destructive" onClick={() => erase([s])}>
                       Erase
                     </Button>
                   </div>

@@ -75,6 +75,7 @@ export function ServerSnapshotTable({ rows, empty, withServer = false }: Props) 
           sort: false,
           cell: (s) => (
             <Button
+              variant="destructive"
               small
               disabled={s.status !== "available"}
               onClick={() => openDialog(<RollBackDialog snapshot={s} />)}

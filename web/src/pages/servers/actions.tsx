@@ -54,6 +54,7 @@ const power: Lifecycle[] = [
     operator: true,
     states: "active paused error",
     duringTask: true,
+    danger: true,
     body: { powerOff: null },
     warning: "Its power is cut at once: data that the guest has not saved is lost.",
   },
@@ -69,6 +70,7 @@ const power: Lifecycle[] = [
     operator: true,
     states: `${capturable} error`,
     duringTask: true,
+    danger: true,
     body: { reboot: { type: "HARD" } },
     warning: "This is like cutting its power: data that the guest has not saved is lost.",
   },
@@ -123,6 +125,7 @@ const move: Lifecycle[] = [
   {
     label: "Revert resize",
     states: "resized",
+    danger: true,
     body: { revertResize: null },
     warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
   },
@@ -147,6 +150,7 @@ const move: Lifecycle[] = [
     when: (server) => !!server.host_status && server.host_status !== "UP",
     adminOnly: true,
     duringTask: true,
+    danger: true,
     dialog: Evacuate,
   },
 ];
@@ -218,6 +222,7 @@ export function ActionButton({
   return (
     action && (
       <Button
+        variant={action.danger ? "destructive" : "secondary"}
         {...look}
         disabled={!!action.disabled}
         title={action.disabled || undefined}

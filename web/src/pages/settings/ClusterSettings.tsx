@@ -314,16 +314,16 @@ export function ClusterSettings() {
     <Loaded query={useGet<{ settings: Settings }>(path)}>
       {({ settings }) => (
         <div className="columns" style={{ ["--column" as string]: "420px" }}>
-          <Leases settings={settings} />
-          <Placement settings={settings} />
-          <ReplicaBuilds settings={settings} />
-          <Scrubs settings={settings} />
           <RecycleBin />
+          <Placement settings={settings} />
           <Rebalancing settings={settings} />
           <NetworkDefaults settings={settings} />
           <Encryption settings={settings} />
           <ApiAddress settings={settings} />
           <CustomSizes settings={settings} />
+          <ReplicaBuilds settings={settings} />
+          <Scrubs settings={settings} />
+          <Leases settings={settings} />
         </div>
       )}
     </Loaded>

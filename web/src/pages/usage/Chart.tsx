@@ -24,8 +24,6 @@ interface ChartProps {
   onCursor: (index: number | null) => void;
 }
 
-const height = 140;
-
 /** Resolves a CSS variable, because a canvas understands neither var() nor light-dark(). */
 function colorOf(element: HTMLElement, variable: string): string {
   element.style.color = `var(${variable})`;
@@ -53,7 +51,7 @@ function options(box: HTMLElement, lines: number, span: number, unit: Unit): uPl
   const axis = { stroke: color("--muted"), font: "11px system-ui, sans-serif", ticks: { show: false } };
   return {
     width: box.clientWidth,
-    height,
+    height: box.clientHeight,
     padding: [8, 20, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
@@ -117,7 +115,9 @@ export function Chart({ label, times, lines, span, unit, onCursor }: ChartProps)
     const made = new Plot({ ...options(element, lineCount, span, unit), hooks }, undefined, element);
     setInstance(made);
     const redraw = () => made.redraw();
-    const size = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
+    const size = new ResizeObserver(() =>
+      made.setSize({ width: element.clientWidth, height: element.clientHeight }),
+    );
     const theme = new MutationObserver(redraw);
     const system = matchMedia("(prefers-color-scheme: dark)");
     size.observe(element);
@@ -134,5 +134,5 @@ export function Chart({ label, times, lines, span, unit, onCursor }: ChartProps)
   useEffect(() => plot?.setData([times, ...lines]), [plot, times, lines]);
 
   if (failed) return <p className="muted">The graph could not be loaded. Reload the page to try again.</p>;
-  return <div ref={box} className="usage-chart" style={{ height }} role="img" aria-label={label} />;
+  return <div ref={box} className="usage-chart" role="img" aria-label={label} />;
 }

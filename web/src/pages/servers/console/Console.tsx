@@ -1,4 +1,5 @@
-import { useEffect, useRef, useState, type KeyboardEvent } from "react";
+import { ClipboardPaste, Keyboard as KeyboardIcon, Maximize } from "lucide-react";
+import { useEffect, useRef, useState, type KeyboardEvent, type ReactNode } from "react";
 import {
   Badge,
   Button,
@@ -12,8 +13,10 @@ import {
   type Tone,
 } from "../../../components";
 import { messageOf } from "../../../format";
+import { CdButton } from "../detail/Drives";
 import { isPoweredOn, type Server } from "../server";
 import { keepConnected, type ConnectionState } from "./connection";
+import { Keyboard } from "./Keyboard";
 import type { ConsoleKind, Viewer } from "./viewer";
 import "./console.css";
 
@@ -115,7 +118,15 @@ function openPasteDialog(viewer: Viewer, kind: ConsoleKind) {
   );
 }
 
-export function Console({ server, kind }: { server: Server; kind: ConsoleKind }) {
+interface ConsoleProps {
+  server: Server;
+  kind: ConsoleKind;
+  /** Links to the other consoles. */
+  choice?: ReactNode;
+}
+
+export function Console({ server, kind, choice }: ConsoleProps) {
+  const [typing, setTyping] = useState(false);
   const { screen, viewer, state, running } = useConsole(server, kind);
   const { frame, full, toggle } = useFullScreen();
   const exit = useRef<HTMLButtonElement>(null);
@@ -131,18 +142,23 @@ export function Console({ server, kind }: { server: Server; kind: ConsoleKind })
   }));
   return (
     <div ref={frame} className="console">
-      <div className="row">
+      <div className="row console-tools">
+        {choice}
         <span className="console-state" aria-live="polite">
           {running ? <Badge tone={tones[state.phase]}>{state.phase}</Badge> : <Badge>not running</Badge>}
         </span>
+        <CdButton server={server} />
+        <Button disabled={!live} aria-pressed={typing} onClick={() => setTyping(!typing)}>
+          <KeyboardIcon /> Keyboard
+        </Button>
         <Button disabled={!live} onClick={() => live && openPasteDialog(live, kind)}>
-          Paste
+          <ClipboardPaste /> Paste
         </Button>
         <Menu label="Special keys" actions={keys ?? []}>
           Send keys
         </Menu>
         <Button ref={exit} onClick={() => perform(() => toggle().then(viewer?.focus))}>
-          {full ? "Exit full screen" : "Full screen"}
+          <Maximize /> {full ? "Exit full screen" : "Full screen"}
         </Button>
       </div>
       {!running && <Notice>The server is not running. The console connects when it starts.</Notice>}
@@ -152,6 +168,7 @@ export function Console({ server, kind }: { server: Server; kind: ConsoleKind })
         </Notice>
       )}
       <div ref={screen} className={`console-screen ${kind}`} {...leaveKey} />
+      {typing && viewer && <Keyboard viewer={viewer} />}
       <p className="muted">
         <kbd>Ctrl+]</kbd> moves the keyboard focus out of the console.
         {kind === "serial" && " Press Enter for a prompt. The serial port serves one viewer at a time."}

@@ -4,7 +4,7 @@ import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
 import { redirectInlineStyles } from "./inlineStyles";
-import type { Viewer } from "./viewer";
+import type { NamedKey, Viewer } from "./viewer";
 
 const specialKeys = {
   "Ctrl+C": "\x03",
@@ -16,6 +16,16 @@ const specialKeys = {
   "Ctrl+]": "\x1d",
   Escape: "\x1b",
   Tab: "\t",
+};
+
+const sequences: Record<NamedKey | "\n", string> = {
+  "\n": "\r",
+  Backspace: "\x7f",
+  Escape: "\x1b",
+  ArrowUp: "\x1b[A",
+  ArrowDown: "\x1b[B",
+  ArrowRight: "\x1b[C",
+  ArrowLeft: "\x1b[D",
 };
 
 /** The number of the control sequence that turns text into a hyperlink. */
@@ -53,6 +63,10 @@ export function createViewer(element: HTMLElement): Viewer {
     async paste(text) {
       if (socket?.readyState !== WebSocket.OPEN) throw new Error("The console is not connected.");
       terminal.paste(text);
+    },
+    async type(key) {
+      const text = key in sequences ? sequences[key as NamedKey] : key;
+      send(terminal.modes.applicationCursorKeysMode ? text.replace("\x1b[", "\x1bO") : text);
     },
     specialKeys: Object.entries(specialKeys).map(([label, text]) => ({ label, send: () => send(text) })),
     focus: () => terminal.focus(),

@@ -1,7 +1,7 @@
 // The graphical console, drawn by noVNC. Neither side gets access to the other's clipboard.
 
 import RFB from "@novnc/novnc";
-import type { Viewer } from "./viewer";
+import type { NamedKey, Viewer } from "./viewer";
 
 /** An X11 keysym, and the name of the physical key. */
 type Key = [keysym: number, code: string | null];
@@ -27,13 +27,23 @@ const combinations: [string, Key[]][] = [
   ["Windows key", [[0xffeb, "MetaLeft"]]],
 ];
 
+const keysyms: Record<NamedKey, number> = {
+  Backspace: 0xff08,
+  Escape: 0xff1b,
+  ArrowLeft: 0xff51,
+  ArrowUp: 0xff52,
+  ArrowRight: 0xff53,
+  ArrowDown: 0xff54,
+};
+
 const maxPasteLength = 2000;
 
 /** QEMU passes on one key event every 10 ms, and drops events when too many wait. */
 const msPerKey = 25;
 
-/** Returns the keys that type an ASCII character in the US layout. */
+/** Returns the keys that type a NamedKey, or an ASCII character in the US layout. */
 function keysFor(character: string): Key[] {
+  if (character in keysyms) return [[keysyms[character as NamedKey], character]];
   if (character === "\n") return [enter];
   if (character === "\t") return [tab];
   const key: Key = [character.charCodeAt(0), null];
@@ -48,7 +58,13 @@ export function createViewer(element: HTMLElement): Viewer {
     for (const key of keys) rfb?.sendKey(...key, true);
     for (const key of keys.toReversed()) rfb?.sendKey(...key, false);
   };
+  const type = async (key: string) => {
+    const keys = keysFor(key);
+    press(keys);
+    await new Promise((resolve) => setTimeout(resolve, keys.length * msPerKey));
+  };
   return {
+    type,
     attach(socket) {
       const session = new RFB(element, socket);
       rfb = session;
@@ -77,9 +93,7 @@ export function createViewer(element: HTMLElement): Viewer {
       const session = rfb;
       for (const character of text) {
         if (!rfb || rfb !== session) throw new Error("The console closed before all of the text was typed.");
-        const keys = keysFor(character);
-        press(keys);
-        await new Promise((resolve) => setTimeout(resolve, keys.length * msPerKey));
+        await type(character);
       }
     },
     specialKeys: combinations.map(([label, keys]) => ({ label, send: () => press(keys) })),

@@ -22,12 +22,14 @@ import { useLoad } from "../choices";
 import { followUp, readUntil } from "../followUp";
 import { act, serverPath, type Server } from "../server";
 import { cloneServer, cloneSnapshot } from "../snapshots";
+import { Advanced } from "./Advanced";
 import { loadCatalog, offerOf, type Catalog } from "./catalog";
 import { commandOf } from "./command";
 import { useOrder } from "./draft";
+import { nightlyCommand, scheduleNightly, useNightly } from "./nightly";
 import { countOf, driversOf, gatewayOf, isCopy, poolOf, requestOf, type Order } from "./order";
 import { demandsOf, exceeds, leftOf, QuotaPanel, QuotaShortage, useQuota, type QuotaSet } from "./quota";
-import { Access, Networking, Placement, Size } from "./sections";
+import { KeyField, Networking, Protection, Size } from "./sections";
 import { Source } from "./source";
 
 export function CreateServer() {
@@ -117,16 +119,25 @@ function CreateForm({
 }) {
   const navigate = useNavigate();
   const isMounted = useIsMounted();
-  const offer = offerOf(catalog, useSession().project.id);
+  const { project } = useSession();
+  const offer = offerOf(catalog, project.id);
   const draft = useOrder(offer);
   const floatingAvailable = leftOf(quota, "floatingip") > 0;
-  const order = { ...draft.order, floating: draft.order.floating && floatingAvailable };
+  const fromScratch = !isCopy(draft.order) && draft.order.intent !== "template";
+  const nightly = useNightly();
+  const order = {
+    ...draft.order,
+    floating: draft.order.floating && floatingAvailable,
+    backups: draft.order.backups && fromScratch && ["scheduled", "unscheduled"].includes(nightly.state),
+  };
+  const needsSchedule = order.backups && nightly.state === "unscheduled";
+  const command = (needsSchedule ? `${nightlyCommand(project.id)}\n` : "") + commandOf(order, catalog);
   const part = { order, offer, set: draft.set };
   const demands = demandsOf(order, catalog, quota);
   const n = countOf(order);
-  const fromScratch = !isCopy(order) && order.intent !== "template";
 
   const create = async () => {
+    if (needsSchedule) await scheduleNightly(); // No server is created if its backups cannot be.
     const id = await place(order, catalog, isMounted);
     if (!id) return;
     draft.forget();
@@ -156,22 +167,24 @@ function CreateForm({
             </LinkButton>
           }
         >
-          <Source {...part} />
-          {fromScratch && (
-            <>
-              <Size {...part} customSizes={customSizes} />
-              <Networking {...part} floatingAvailable={floatingAvailable} />
-              <Access {...part} />
-              <Placement {...part} />
-            </>
-          )}
-          {order.intent === "template" && <Access {...part} />}
+          <div className="panel stack">
+            <Source {...part} />
+            {fromScratch && (
+              <>
+                <Protection {...part} nightly={nightly} />
+                <Size {...part} customSizes={customSizes} />
+                <Networking {...part} floatingAvailable={floatingAvailable} />
+              </>
+            )}
+            {order.intent === "template" && <KeyField {...part} />}
+            {!isCopy(order) && <Advanced {...part} />}
+          </div>
           <QuotaShortage demands={demands} />
         </Form>
         <div className="stack">
           <QuotaPanel demands={demands} />
           <Section title="Equivalent command" description="Run this in a shell to do the same.">
-            <CopyBlock label="Equivalent command" text={commandOf(order, catalog)} />
+            <CopyBlock label="Equivalent command" text={command} />
           </Section>
         </div>
       </div>

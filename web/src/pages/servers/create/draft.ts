@@ -87,7 +87,15 @@ function complete(draft: Draft, first: Catalog, offer: Catalog): Order {
   const haByFlavor = isTrue(offer.flavors.find(({ id }) => id === flavor)?.extra_specs?.[haKey]);
   return {
     ...{ name: "", count: "1", volume: "", original: "", snapshot: "", saved: "", backup: "" },
-    ...{ size: {}, volumeType: "", drivers: "", fixedIp: "", securityGroups: [], floating: true },
+    ...{
+      size: {},
+      volumeType: "",
+      drivers: "",
+      fixedIp: "",
+      securityGroups: [],
+      floating: true,
+      backups: false,
+    },
     ...{ userData: "", serverGroup: "", zone: "", host: "", tags: "", pool: "" },
     ...{ template: pick(({ templates }) => templates[0])?.id ?? "", otherFlavor: "", otherNetwork: "" },
     storage: "local",

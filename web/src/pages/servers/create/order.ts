@@ -54,6 +54,7 @@ export interface Order extends Source, Hardware {
   key: string;
   userData: string;
   ha: boolean;
+  backups: boolean;
   serverGroup: string;
   zone: string;
   host: string;
@@ -87,8 +88,12 @@ export const fixedIpOf = (order: Order) =>
   countOf(order) === 1 && order.networks.length > 0 ? order.fixedIp.trim() : "";
 export const metadataOf = (order: Order) => (order.ha ? protectedMetadata : {});
 
+/** The tag of the servers with nightly backups, and the name of the project's one schedule for them. */
+export const nightlyTag = "nightly-backup";
+
 export function tagsOf(order: Order): string[] {
-  return [...new Set(order.tags.split(",").map((tag) => tag.trim()))].filter(Boolean);
+  const typed = order.tags.split(",").map((tag) => tag.trim());
+  return [...new Set([...typed, order.backups ? nightlyTag : ""])].filter(Boolean);
 }
 
 /** Returns the external network that could give the server a floating IP. */

@@ -1,48 +1,55 @@
-// The sections of the create form that describe a new server.
+// The fields of the create form that most new servers need.
 
-import { cluster, compute } from "../../../api/client";
-import { poll, useList } from "../../../api/query";
-import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
-import {
-  CheckField,
-  FieldGroup,
-  Loaded,
-  Notice,
-  Section,
-  SelectField,
-  TextAreaField,
-  TextField,
-} from "../../../components";
+import { CheckField, FieldGroup, Notice, SelectField } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { printable } from "../../../format";
 import { AddKeyDialog } from "../../compute/KeyPairs";
 import { useSecurityGroups } from "../../networks/securityRules";
 import { AllowDialog, allowsSsh } from "../../start/accessStep";
-import { PoolField } from "../../pools/pool";
-import { useVolumeTypeOptions } from "../../volumes/volume";
 import { flavorOptions, optionsOf } from "../choices";
-import { haKey, isTrue, takesServers } from "../server";
+import { haKey, isTrue } from "../server";
 import { SizeFields } from "../size";
-import { baseOf, countOf, gatewayOf, hasLocalDisk, imageIdOf, leastDiskOf, makesVolume } from "./order";
+import type { Nightly } from "./nightly";
+import { baseOf, countOf, gatewayOf, hasLocalDisk, imageIdOf, leastDiskOf } from "./order";
 import { bind, withEmpty, type PartProps as Props } from "./part";
 
-const storages = [
-  { value: "local", label: "A disk that is deleted with the server" },
-  { value: "volume", label: "A new volume" },
-];
+export function Protection({ order, offer, set, nightly }: Props & { nightly: Nightly }) {
+  const byFlavor = isTrue(baseOf(order, offer).extra_specs?.[haKey]);
+  return (
+    <div className="columns server-pair server-switches">
+      <CheckField
+        label="High availability"
+        role="switch"
+        checked={order.ha}
+        disabled={byFlavor}
+        onChange={({ target }) => set({ ha: target.checked })}
+        hint={
+          byFlavor ? "The flavor turns this on." : "Keeps a replica, and restarts there if its host dies."
+        }
+      />
+      <CheckField
+        label="Nightly backups"
+        role="switch"
+        checked={order.backups || nightly.state === "covered"}
+        disabled={nightly.state === "covered" || nightly.state === "unavailable"}
+        onChange={({ target }) => set({ backups: target.checked })}
+        hint={nightly.hint}
+      />
+    </div>
+  );
+}
 
-export function Size({ customSizes, ...props }: Props & { customSizes: boolean }) {
-  const { order, offer, set } = props;
+export function Size({ order, offer, set, customSizes }: Props & { customSizes: boolean }) {
   const leastDisk = leastDiskOf(offer.images.find(({ id }) => id === imageIdOf(order)));
   return (
-    <Section title="Size" boxed>
+    <div className="columns server-pair server-size">
       <SelectField
         label="Flavor"
         value={order.flavor}
         onChange={({ target }) => set({ flavor: target.value, size: {} })}
         options={withEmpty(
-          customSizes ? "None: only the size below" : "Choose…",
+          customSizes ? "None: only the typed size" : "Choose…",
           flavorOptions(offer.flavors),
         )}
         required={!customSizes}
@@ -55,37 +62,6 @@ export function Size({ customSizes, ...props }: Props & { customSizes: boolean }
           leastDisk={hasLocalDisk(order) ? leastDisk : undefined}
         />
       )}
-      {order.intent !== "volume" && (
-        <SelectField label="Root disk on" {...bind(props, "storage")} options={storages} />
-      )}
-      {hasLocalDisk(order) && <PoolField optional="Default" {...bind(props, "pool")} />}
-      {makesVolume(order) && <NewVolume {...props} leastDisk={order.intent === "iso" ? 1 : leastDisk} />}
-    </Section>
-  );
-}
-
-function NewVolume({ leastDisk, ...props }: Props & { leastDisk: number }) {
-  const blank =
-    props.order.intent === "iso" ? "The volume starts empty, and the ISO image is a CD-ROM. " : "";
-  return (
-    <div className="field-row">
-      <TextField
-        label="Volume size (GiB)"
-        type="number"
-        min={leastDisk}
-        {...bind(props, "volumeSize")}
-        hint={`${blank}The volume is kept when the server is deleted.`}
-        required
-      />
-      <Loaded query={useVolumeTypeOptions()}>
-        {(types) => (
-          <SelectField
-            label="Volume type"
-            {...bind(props, "volumeType")}
-            options={withEmpty("Default", types)}
-          />
-        )}
-      </Loaded>
     </div>
   );
 }
@@ -96,7 +72,7 @@ interface CheckListProps extends Props {
   hint: string;
 }
 
-function CheckList({ order, offer, set, label, list, hint }: CheckListProps) {
+export function CheckList({ order, offer, set, label, list, hint }: CheckListProps) {
   const chosen = order[list];
   // Something that was deleted after it was chosen stays listed, so that it can be unchecked.
   const deleted = chosen.filter((id) => !offer[list].some((item) => item.id === id));
@@ -163,38 +139,29 @@ function FloatingIp({ available, ...props }: Props & { available: boolean }) {
 }
 
 export function Networking({ floatingAvailable, ...props }: Props & { floatingAvailable: boolean }) {
-  const connected = props.order.networks.length > 0;
   return (
-    <Section title="Network" boxed>
+    <>
       <div className="columns server-pair">
-        <CheckList {...props} label="Networks" list="networks" hint="The server gets no network interface." />
-        {connected && (
+        <div className="field-group">
           <CheckList
             {...props}
-            label="Security groups"
-            list="securityGroups"
-            hint="If you choose none, the default group applies."
+            label="Networks"
+            list="networks"
+            hint="The server gets no network interface."
           />
-        )}
+          {props.order.networks.length > 0 && <FloatingIp {...props} available={floatingAvailable} />}
+        </div>
+        <KeyField {...props} />
       </div>
       <SshBlocked {...props} />
-      {connected && <FloatingIp {...props} available={floatingAvailable} />}
-      {connected && countOf(props.order) === 1 && (
-        <TextField
-          label="Fixed IP"
-          {...bind(props, "fixedIp")}
-          placeholder="Automatic"
-          hint="Optional. Its address on the first network."
-        />
-      )}
-    </Section>
+    </>
   );
 }
 
-export function Access(props: Props) {
+export function KeyField(props: Props) {
   const { keys } = props.offer;
   return (
-    <Section title="Access" boxed>
+    <div className="field">
       <div className="server-with-button">
         <SelectField
           label="SSH key"
@@ -207,73 +174,8 @@ export function Access(props: Props) {
         <DialogButton dialog={<AddKeyDialog />}>Add a key</DialogButton>
       </div>
       {!props.order.key && props.order.intent === "image" && (
-        <Notice tone="warn">Most cloud images let you log in only with an SSH key.</Notice>
+        <small className="server-warning">Most cloud images let you log in only with an SSH key.</small>
       )}
-      <TextAreaField
-        label="User data"
-        {...bind(props, "userData")}
-        placeholder="#cloud-config"
-        hint="Optional. A cloud-init configuration or a script for the first boot."
-      />
-    </Section>
-  );
-}
-
-export function Placement(props: Props) {
-  const { order, offer, set } = props;
-  const { isAdmin } = useSession();
-  const hosts = useList<Schemas["Node"]>(isAdmin && `${cluster}/nodes`, "nodes").data ?? [];
-  const zones = useList<{ zoneName: string }>(`${compute}/os-availability-zone`, "availabilityZoneInfo", {
-    every: poll.slow,
-  }).data?.map(({ zoneName }) => zoneName);
-  const zoneNames = [...new Set([...(zones ?? []), order.zone])].filter(Boolean);
-  const byFlavor = isTrue(baseOf(order, offer).extra_specs?.[haKey]);
-  const hostOptions = hosts
-    .filter((host) => takesServers(host) || host.name === order.host)
-    .map(({ name }) => ({ value: name, label: name }));
-  return (
-    <Section title="Placement and tags" boxed>
-      <CheckField
-        label="High availability"
-        role="switch"
-        checked={order.ha}
-        disabled={byFlavor}
-        onChange={({ target }) => set({ ha: target.checked })}
-        hint={
-          byFlavor
-            ? "The flavor turns this on."
-            : "Restarts the server on another host if its host dies. That host keeps a replica of its local disks."
-        }
-      />
-      <div className="field-row">
-        {(zoneNames.length > 1 || order.zone) && (
-          <SelectField
-            label="Availability zone"
-            {...bind(props, "zone")}
-            options={withEmpty(
-              "Any",
-              zoneNames.map((name) => ({ value: name, label: printable(name) })),
-            )}
-          />
-        )}
-        {isAdmin && (
-          <SelectField
-            label="Host"
-            {...bind(props, "host")}
-            options={withEmpty("The best available", hostOptions)}
-          />
-        )}
-        <SelectField
-          label="Server group"
-          {...bind(props, "serverGroup")}
-          options={withEmpty(
-            "None",
-            optionsOf(offer.serverGroups, (group) => group.policy),
-          )}
-          hint="Keeps the group's servers on different hosts, or on the same one."
-        />
-      </div>
-      <TextField label="Tags" {...bind(props, "tags")} hint="Optional. Separate tags with commas." />
-    </Section>
+    </div>
   );
 }

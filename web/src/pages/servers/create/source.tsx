@@ -1,9 +1,9 @@
-// The first section of the create form: the name, and what the server starts from.
+// The first fields of the create form: the name, and what the server starts from.
 
 import { Link } from "react-router";
 import { useGet } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
-import { CheckField, FieldGroup, Loaded, Section, SelectField, TextField } from "../../../components";
+import { CheckField, FieldGroup, Loaded, SelectField, TextField } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { nameOf, parseTime } from "../../../format";
 import { backupsUrl, isRestorable } from "../../backups/backup";
@@ -20,19 +20,19 @@ import { countOf, hasCount, isCopy, isWindows, type Order } from "./order";
 import { bind, withEmpty, type PartProps } from "./part";
 
 const intents = [
-  { intent: "image", label: "Cloud image", hint: "A system that is ready to boot", Fields: CloudImage },
-  { intent: "iso", label: "ISO installer", hint: "Install on an empty disk", Fields: Installer },
-  { intent: "template", label: "Template", hint: "A whole server that you saved", Fields: FromTemplate },
+  { intent: "image", label: "Cloud image", hint: "Ready to boot", Fields: CloudImage },
+  { intent: "iso", label: "ISO installer", hint: "Onto an empty disk", Fields: Installer },
+  { intent: "template", label: "Template", hint: "A server that you saved", Fields: FromTemplate },
   { intent: "clone", label: "Clone", hint: "A copy of a server", Fields: Original },
   { intent: "backup", label: "Backup", hint: "Restore as a new server", Fields: Backup },
-  { intent: "volume", label: "Existing volume", hint: "Boot a disk that you have", Fields: BootVolume },
+  { intent: "volume", label: "Existing volume", hint: "A disk that you have", Fields: BootVolume },
 ] as const;
 
 export function Source(props: PartProps) {
   const { order, set } = props;
   const Fields = intents.find(({ intent }) => intent === order.intent)?.Fields ?? CloudImage;
   return (
-    <Section title="Server" boxed>
+    <>
       <FieldGroup label="Start from">
         <div className="server-intents">
           {intents.map(({ intent, label, hint }) => (
@@ -48,22 +48,24 @@ export function Source(props: PartProps) {
           ))}
         </div>
       </FieldGroup>
-      <div className="server-name-count">
-        <TextField
-          label="Name"
-          {...bind(props, "name")}
-          hint={countOf(order) > 1 && "The servers get the suffixes -1, -2 and so on."}
-          required
-          maxLength={250}
-          autoFocus
-        />
-        {hasCount(order) && (
-          <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
-        )}
+      <div className={order.intent === "image" ? "columns server-pair" : "stack"}>
+        <div className="server-name-count">
+          <TextField
+            label="Name"
+            {...bind(props, "name")}
+            hint={countOf(order) > 1 && "The servers get the suffixes -1, -2 and so on."}
+            required
+            maxLength={250}
+            autoFocus
+          />
+          {hasCount(order) && (
+            <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
+          )}
+        </div>
+        <Fields {...props} />
       </div>
-      <Fields {...props} />
       {isCopy(order) && <PoolField optional="As the original" {...bind(props, "pool")} />}
-    </Section>
+    </>
   );
 }
 

@@ -46,9 +46,7 @@ export function Access({ server }: { server: Server }) {
       actions={
         <>
           <Button onClick={() => add("group")}>Add a group</Button>
-          <Button variant="primary" onClick={() => add("user")}>
-            Add an operator
-          </Button>
+          <Button onClick={() => add("user")}>Add an operator</Button>
         </>
       }
     >

@@ -48,7 +48,9 @@ export function Connect({ server }: { server: Server }) {
   const all = networks.flatMap(([, addresses]) => addresses);
   const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
   const best = floating ?? all.find(({ addr }) => !addr.includes(":")) ?? all[0];
-  const ports = <Link to={`/servers/${server.id}/ports`}>{best ? "Add a floating IP" : "Add a NIC"}</Link>;
+  const ports = (
+    <Link to={`/servers/${server.id}/hardware#nics`}>{best ? "Add a floating IP" : "Add a NIC"}</Link>
+  );
   return (
     <Section title="Connect" boxed actions={canWrite && !floating && !unmanaged && ports}>
       {best ? (
@@ -57,7 +59,7 @@ export function Connect({ server }: { server: Server }) {
             <p className="muted">
               The addresses below are only reserved for this imported guest, which may have kept a static one.
               To see the real one, move its NIC to an unmanaged network under{" "}
-              <Link to={`/servers/${server.id}/hardware`}>Hardware</Link>.
+              <Link to={`/servers/${server.id}/hardware#nics`}>Hardware</Link>.
             </p>
           ) : (
             <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />

@@ -1,12 +1,12 @@
-import { Properties, Section } from "../../../components";
+import { Anchor, Properties, Section } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { bytes, MiB, printable } from "../../../format";
 import { MoveDialog } from "../../pools/moves";
 import { ActionButton } from "../actions";
 import type { Server } from "../server";
 import { Drives } from "./Drives";
-import { Nics } from "./Nics";
 import { Certificates } from "./Certificates";
+import { Ports } from "./Ports";
 import { Settings } from "./Settings";
 import { Volumes } from "./Volumes";
 
@@ -34,8 +34,10 @@ export function Hardware({ server }: { server: Server }) {
         />
       </Section>
       <Volumes server={server} />
+      <Anchor id="nics">
+        <Ports server={server} />
+      </Anchor>
       <Drives server={server} />
-      <Nics server={server} />
       <Settings server={server} />
       <Certificates server={server} />
     </>

@@ -3,6 +3,7 @@ import { api, getAll, network } from "../../../api/client";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import {
+  Badge,
   Button,
   CheckField,
   FieldGroup,
@@ -15,11 +16,14 @@ import {
   TextField,
   type FormValues,
 } from "../../../components";
+import { DialogButton } from "../../../components/objects";
 import { addressesOf, type Port as NetworkPort } from "../../networks/model";
 import { ChoiceField } from "../ChoiceField";
 import * as choices from "../choices";
 import { Dash, LinkTo } from "../display";
 import { serverPath, type Server } from "../server";
+import { useDevices } from "./devices";
+import { NicDialog } from "./NicDialog";
 
 interface FloatingIp {
   id: string;
@@ -63,6 +67,8 @@ export const usePorts = (server: Server) =>
 export function Ports({ server }: { server: Server }) {
   const { canWrite, isAdmin, project } = useSession();
   const query = usePorts(server);
+  const usual = useDevices(server).data?.devices.nic_model;
+  const modelOf = (port: Port) => port["kilonova:nic_model"] ?? usual;
   const networks = choices.useLoad(["networks"], choices.loadNetworks, poll.slow).data;
   const groups = choices.useLoad(["security groups"], choices.loadSecurityGroups, poll.slow).data;
   const mayUnfilter = (port: Port) => {
@@ -72,6 +78,10 @@ export function Ports({ server }: { server: Server }) {
     );
   };
   const actions = (port: Port) => [
+    !!modelOf(port) && {
+      label: "Edit",
+      run: () => openDialog(<NicDialog server={server} port={port} model={modelOf(port)} />),
+    },
     {
       label: "Edit security groups",
       disabled: !port.port_security_enabled && "This NIC is unfiltered.",
@@ -127,8 +137,30 @@ export function Ports({ server }: { server: Server }) {
                   </span>
                 ),
               },
-              { title: "MAC address", optional: true, cell: (p) => <Lines lines={[p.mac_address]} /> },
-              { title: "Status", optional: true, cell: (p) => <Status value={p.status} /> },
+              {
+                title: "Device",
+                optional: true,
+                cell: (p) => <Lines lines={[modelOf(p) ?? "", p.mac_address]} />,
+              },
+              {
+                title: "Status",
+                optional: true,
+                cell: (p) => (p.admin_state_up ? <Status value={p.status} /> : <Badge>Disconnected</Badge>),
+              },
+              canWrite && {
+                title: "Change",
+                optional: true,
+                sort: false,
+                cell: (p) => (
+                  <DialogButton
+                    small
+                    disabled={!modelOf(p)}
+                    dialog={<NicDialog server={server} port={p} model={modelOf(p)} />}
+                  >
+                    Edit NIC {p.number}
+                  </DialogButton>
+                ),
+              },
             ]}
           />
         )}
@@ -146,7 +178,7 @@ function Lines({ lines }: { lines: string[] }) {
   ));
 }
 
-export function Attach({ server }: { server: Server }) {
+function Attach({ server }: { server: Server }) {
   const load = async () =>
     choices.optionsOf(choices.connectable(await choices.loadNetworks(), server.tenant_id));
   const attach = (v: FormValues) =>

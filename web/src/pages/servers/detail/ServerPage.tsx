@@ -1,25 +1,20 @@
 import { Link, Navigate, Route, Routes, useMatch } from "react-router";
-import { cluster } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession } from "../../../auth/session";
-import { Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
+import { Anchor, Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { MoveNotice } from "../../pools/moves";
-import { UsageGraphs } from "../../usage/UsageGraphs";
 import { ActionButton, useServerActions } from "../actions";
-import { Console } from "../console/Console";
 import { ConsoleWindow, openConsoleWindow } from "../console/ConsoleWindow";
 import { ServerStatus } from "../display";
 import { misspelling } from "../metadataKeys";
 import { serverPath, useHostIsDown, type Server } from "../server";
-import { Access } from "./Access";
 import { Backups } from "./Backups";
-import { BootLog } from "./BootLog";
+import { ConsoleTab } from "./ConsoleTab";
 import { Hardware } from "./Hardware";
 import { History, LastFailure } from "./History";
 import { OperatorSummary } from "./OperatorSummary";
 import { Placement } from "./Placement";
-import { Ports } from "./Ports";
 import { Snapshots } from "./Snapshots";
 import { Summary } from "./Summary";
 
@@ -33,6 +28,14 @@ const prominent = [
   "Restore",
   "Confirm resize",
 ];
+
+/** Where the contents of earlier releases' tabs are now. */
+const formerTabs = {
+  "/volumes": "/hardware",
+  "/ports": "/hardware#nics",
+  "/access": "#operators",
+  "/placement": "/history#placement",
+};
 
 export function ServerPage({ id }: { id: string }) {
   const query = useGet<{ server: Server }>(serverPath(id), { every: poll.fast });
@@ -142,43 +145,47 @@ function ServerTabs({ server }: { server: Server }) {
       path: "",
       content: onlyServers ? <OperatorSummary server={server} /> : <Summary server={server} />,
     },
-    !onlyServers && { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
-    !onlyServers && { label: "Network", path: "/ports", content: <Ports server={server} /> },
-    !onlyServers && { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
-    !onlyServers && { label: "Backups", path: "/backups", content: <Backups server={server} /> },
-    {
-      label: "Graphs",
-      path: "/graphs",
-      content: (
-        <UsageGraphs
-          path={`${cluster}/instances/${server.id}/usage`}
-          totals={{ memory: server.flavor.ram * 2 ** 20 }}
-        />
-      ),
-    },
     operates(server) && {
       label: "Console",
       path: "/console",
-      content: <Console key="vnc" server={server} kind="vnc" />,
+      others: ["/serial", "/log"],
+      content: <ConsoleTab server={server} />,
     },
-    operates(server) && {
-      label: "Serial console",
-      path: "/serial",
-      content: <Console key="serial" server={server} kind="serial" />,
+    !onlyServers && { label: "Hardware", path: "/hardware", content: <Hardware server={server} /> },
+    !onlyServers && { label: "Snapshots", path: "/snapshots", content: <Snapshots server={server} /> },
+    !onlyServers && { label: "Backups", path: "/backups", content: <Backups server={server} /> },
+    {
+      label: "History",
+      path: "/history",
+      content: (
+        <>
+          <History server={server} />
+          {isAdmin && (
+            <Anchor id="placement">
+              <Placement server={server} />
+            </Anchor>
+          )}
+        </>
+      ),
     },
-    operates(server) && { label: "Boot log", path: "/log", content: <BootLog server={server} /> },
-    { label: "History", path: "/history", content: <History server={server} /> },
-    isAdmin && { label: "Access", path: "/access", content: <Access server={server} /> },
-    isAdmin && { label: "Placement", path: "/placement", content: <Placement server={server} /> },
   ].filter((tab) => !!tab);
   return (
     <>
-      <Tabs label="Server" tabs={tabs.map(({ label, path }) => ({ label, to: base + path }))} />
+      <Tabs
+        label="Server"
+        tabs={tabs.map(({ label, path, others }) => ({
+          label,
+          to: base + path,
+          others: others?.map((other) => base + other),
+        }))}
+      />
       <Routes>
-        {tabs.map(({ path, content }) => (
-          <Route key={path} path={path || "/"} element={content} />
+        {tabs.flatMap(({ path, others = [], content }) =>
+          [path, ...others].map((one) => <Route key={one} path={one || "/"} element={content} />),
+        )}
+        {Object.entries(formerTabs).map(([path, to]) => (
+          <Route key={path} path={path} element={<Navigate to={base + to} replace />} />
         ))}
-        <Route path="/volumes" element={<Navigate to={`${base}/hardware`} replace />} />
         <Route path="*" element={<Navigate to={base} replace />} />
       </Routes>
     </>

@@ -3,6 +3,7 @@ import { api, compute, identity, image } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession, type Named } from "../../../auth/session";
 import {
+  Anchor,
   Button,
   confirmDelete,
   FormDialog,
@@ -22,8 +23,9 @@ import { ActionButton } from "../actions";
 import { HostLink, LinkTo } from "../display";
 import { misspelling } from "../metadataKeys";
 import { describeSize, serverPath, type Server } from "../server";
+import { Access } from "./Access";
 import { Connect } from "./Connect";
-import { LiveUsage } from "./LiveUsage";
+import { Graphs } from "./Graphs";
 import { PowerSettings } from "./PowerSettings";
 import { ProtectionCard } from "./protection";
 
@@ -32,27 +34,34 @@ interface Props {
 }
 
 export function Summary({ server }: Props) {
+  const { isAdmin } = useSession();
+  const actions = ["Resize", "Save as template"].map((label) => (
+    <ActionButton key={label} small server={server} label={label} />
+  ));
   return (
-    <div className="columns server-summary">
-      <div className="stack">
-        <LiveUsage server={server} />
-        <Connect server={server} />
-        <Section
-          title="Details"
-          boxed
-          actions={<ActionButton small server={server} label="Save as template" />}
-        >
-          <Details server={server} />
-        </Section>
+    <>
+      <Graphs server={server} />
+      <div className="columns server-summary">
+        <div className="stack">
+          <Connect server={server} />
+          <Section title="Details" boxed actions={actions}>
+            <Details server={server} />
+          </Section>
+          <Metadata server={server} />
+        </div>
+        <div className="stack">
+          <ProtectionCard server={server} />
+          <PowerSettings server={server} />
+          <Notes server={server} />
+          <Tags server={server} />
+        </div>
       </div>
-      <div className="stack">
-        <ProtectionCard server={server} />
-        <PowerSettings server={server} />
-        <Notes server={server} />
-        <Tags server={server} />
-        <Metadata server={server} />
-      </div>
-    </div>
+      {isAdmin && (
+        <Anchor id="operators">
+          <Access server={server} />
+        </Anchor>
+      )}
+    </>
   );
 }
 

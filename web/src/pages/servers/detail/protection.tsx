@@ -255,7 +255,7 @@ function DiskCopies({ server, protection }: Props & { protection: Protection }) 
         Recover
       </DialogButton>
       {kept && (
-        <DialogButton small dialog={<DiscardCopyDialog server={server} />}>
+        <DialogButton small variant="destructive" dialog={<DiscardCopyDialog server={server} />}>
           Discard copy
         </DialogButton>
       )}

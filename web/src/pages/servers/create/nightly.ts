@@ -1,0 +1,63 @@
+// Nightly backups of new servers. They get a tag, and one schedule of the project backs up all that have it.
+
+import { api, withQuery } from "../../../api/client";
+import { poll, useList } from "../../../api/query";
+import { useSession } from "../../../auth/session";
+import { messageOf, nameOf, shellWord } from "../../../format";
+import { schedulesUrl, useTargets, type Schedule } from "../../backups/backup";
+import { day, suggestedDays as days } from "../../backups/period";
+import { nightlyTag } from "./order";
+
+const time = "02:30";
+const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+export interface Nightly {
+  /** "covered" means that a schedule backs up every server of the project anyway. */
+  state: "unavailable" | "covered" | "scheduled" | "unscheduled";
+  hint: string;
+}
+
+export function useNightly(): Nightly {
+  const { isAdmin, project } = useSession();
+  const targets = useTargets();
+  const path = withQuery(schedulesUrl, { all_projects: isAdmin || undefined });
+  const schedules = useList<Schedule>(path, "backup_schedules", { every: poll.slow });
+  if (!targets.data || !schedules.data) {
+    const error = targets.error ?? schedules.error;
+    return { state: "unavailable", hint: error ? messageOf(error) : "Reading the schedules…" };
+  }
+  const ours = schedules.data.filter((s) => s.all_projects || s.project_id === project.id);
+  const whole = ours.find((s) => s.enabled && (s.all_projects || s.project));
+  if (whole) return { state: "covered", hint: `The schedule ${nameOf(whole)} covers the whole project.` };
+  const tagged = ours.filter((s) => s.tag === nightlyTag);
+  const running = tagged.find((s) => s.enabled);
+  if (running) return { state: "scheduled", hint: `It joins the schedule ${nameOf(running)}.` };
+  if (tagged[0]) return { state: "unavailable", hint: `The schedule ${nameOf(tagged[0])} is disabled.` };
+  if (targets.data.every((target) => target.read_only))
+    return { state: "unavailable", hint: "The cluster has no backup target yet." };
+  return { state: "unscheduled", hint: `At ${time}. Each is kept and protected for ${days} days.` };
+}
+
+export function scheduleNightly(): Promise<unknown> {
+  return api.post(schedulesUrl, {
+    backup_schedule: {
+      name: nightlyTag,
+      tag: nightlyTag,
+      schedule: time,
+      time_zone: timeZone(),
+      keep: { daily: days },
+      protect_seconds: days * day,
+    },
+  });
+}
+
+/** The command that does the same as scheduleNightly. */
+export function nightlyCommand(projectId: string): string {
+  return [
+    `kilonova backup schedule create ${nightlyTag}`,
+    `--project ${shellWord(projectId)}`,
+    `--tag ${nightlyTag}`,
+    `--schedule ${time} --time-zone ${shellWord(timeZone())}`,
+    `--keep-daily ${days} --protect ${days}d`,
+  ].join(" \\\n  ");
+}
