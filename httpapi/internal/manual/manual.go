@@ -27,10 +27,17 @@ type Heading struct {
 	Link  string `json:"link"` // the page's path and the anchor
 }
 
+// A Section is a heading with the plain text up to the next one.
+type Section struct {
+	Heading
+	Text string `json:"text"`
+}
+
 // A Page is a rendered Markdown file.
 type Page struct {
 	HTML     []byte
 	Headings []Heading // the first is the title
+	Sections []Section
 }
 
 var (
@@ -70,7 +77,7 @@ func Render(pages fs.FS, name, root string) (Page, error) {
 	// A wide block scrolls, so the keyboard must be able to reach it.
 	html := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`).Replace(body.String())
 	err = layout.Execute(&page, map[string]any{"Title": title, "Root": root, "Contents": Contents, "Body": template.HTML(html)})
-	return Page{page.Bytes(), headings}, err
+	return Page{page.Bytes(), headings, sectionsOf(doc, source, headings)}, err
 }
 
 // nodesOf returns the nodes of one type, in the order of the text.
@@ -102,6 +109,40 @@ func anchorHeadings(doc ast.Node, source []byte, name string) (headings []Headin
 		headings[len(headings)-1].Page = headings[0].Title
 	}
 	return headings
+}
+
+// sectionsOf gives each of the document's headings its text, including that of tables and code.
+func sectionsOf(doc ast.Node, source []byte, headings []Heading) (sections []Section) {
+	var words strings.Builder
+	end := func() {
+		if len(sections) > 0 {
+			sections[len(sections)-1].Text = strings.Join(strings.Fields(words.String()), " ")
+		}
+		words.Reset()
+	}
+	_ = ast.Walk(doc, func(n ast.Node, entering bool) (ast.WalkStatus, error) {
+		if !entering {
+			return ast.WalkContinue, nil
+		}
+		if n.Type() == ast.TypeBlock {
+			words.WriteByte(' ')
+		}
+		switch n := n.(type) {
+		case *ast.Heading:
+			end()
+			sections = append(sections, Section{Heading: headings[len(sections)]})
+			return ast.WalkSkipChildren, nil
+		case *ast.FencedCodeBlock, *ast.CodeBlock:
+			words.Write(n.Lines().Value(source))
+		case *ast.Text:
+			if words.Write(n.Value(source)); n.SoftLineBreak() || n.HardLineBreak() {
+				words.WriteByte(' ')
+			}
+		}
+		return ast.WalkContinue, nil
+	})
+	end()
+	return sections
 }
 
 func anchorRune(r rune) rune {

@@ -16,6 +16,9 @@ const (
 
 	// headingsFile lists the headings of the pages for users, which the UI's search reads.
 	headingsFile = "headings.json"
+
+	// sectionsFile has the text of all pages, which the manual's own search reads.
+	sectionsFile = "sections.json"
 )
 
 // manualTypes are the content types of the manual's files. Others are not served.
@@ -56,7 +59,7 @@ func manualFiles(pages fs.FS) map[string]func() file {
 	if pages == nil {
 		return files
 	}
-	var searched []string
+	var searched, all []string
 	_ = fs.WalkDir(pages, ".", func(name string, _ fs.DirEntry, _ error) error {
 		switch ext := path.Ext(name); {
 		case ext == ".md":
@@ -64,6 +67,7 @@ func manualFiles(pages fs.FS) map[string]func() file {
 				page, _ := manual.Render(pages, name, manualPath)
 				return newFile(page.HTML)
 			})
+			all = append(all, name)
 			if strings.HasPrefix(name, "docs/operations/") || name == "docs/troubleshooting.md" || name == "docs/concepts.md" {
 				searched = append(searched, name)
 			}
@@ -72,14 +76,20 @@ func manualFiles(pages fs.FS) map[string]func() file {
 		}
 		return nil
 	})
-	files[headingsFile] = sync.OnceValue(func() file {
-		headings := []manual.Heading{}
-		for _, name := range searched {
+	files[headingsFile] = indexOf(pages, searched, func(p manual.Page) []manual.Heading { return p.Headings })
+	files[sectionsFile] = indexOf(pages, all, func(p manual.Page) []manual.Section { return p.Sections })
+	return files
+}
+
+// indexOf returns a JSON file that lists the entries of the named pages.
+func indexOf[T any](pages fs.FS, names []string, entries func(manual.Page) []T) func() file {
+	return sync.OnceValue(func() file {
+		all := []T{}
+		for _, name := range names {
 			page, _ := manual.Render(pages, name, manualPath)
-			headings = append(headings, page.Headings...)
+			all = append(all, entries(page)...)
 		}
-		body, _ := json.Marshal(headings)
+		body, _ := json.Marshal(all)
 		return newFile(body)
 	})
-	return files
 }

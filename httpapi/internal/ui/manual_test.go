@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -102,5 +103,23 @@ func TestManual_ObeysThePolicy(t *testing.T) {
 		if got := fetchManual(h, path).Code; got != want {
 			t.Errorf("%s has the status %d, want %d", path, got, want)
 		}
+	}
+}
+
+// The search finds words in paragraphs, tables and code, under the heading that they follow.
+func TestManual_IndexesTheTextOfEachSection(t *testing.T) {
+	h := WithManual(Handler(), fstest.MapFS{"a.md": {Data: []byte(
+		"# Pools\n\nOne **bold**\n[line](a.md).\n\n<!-- hidden -->\n\n## Add `one`\n\n| a | b |\n|---|---|\n| c | `d` |\n\n```\npool add\n```\n## Empty\n",
+	)}})
+	type section struct{ Title, Page, Link, Text string }
+	var got []section
+	err := json.Unmarshal(fetchManual(h, manualPath+sectionsFile).Body.Bytes(), &got)
+	want := []section{
+		{"Pools", "Pools", "a.md#pools", "One bold line."},
+		{"Add one", "Pools", "a.md#add-one", "a b c d pool add"},
+		{"Empty", "Pools", "a.md#empty", ""},
+	}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q (%v), want %q", got, err, want)
 	}
 }
