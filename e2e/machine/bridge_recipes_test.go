@@ -16,7 +16,7 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-const installGuide = "../../docs/operations/install.md"
+const installGuide = "../../docs/operations/bridges.md"
 
 // Each recipe of the install guide is run as it is written there. It must give a bridge on a bond
 // that carries a guest's traffic at once and after the loss of either cable, keeps the guest from

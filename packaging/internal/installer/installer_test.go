@@ -126,7 +126,7 @@ console: ttyS1`))
 
 // The install guide's recipe for a bond must leave the installer's files, which hold the host's address.
 func TestBondRecipe_OverwritesNoFileOfTheInstaller(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operations/install.md")
+	page, err := os.ReadFile("../../../docs/operations/bridges.md")
 	written := regexp.MustCompile(`cat >/(etc/systemd/network/\S+)`).FindAllSubmatch(page, -1)
 	if err != nil || len(written) == 0 {
 		t.Fatalf("the guide has no recipe: %v", err)
