@@ -45,9 +45,15 @@ func TestVolumes_RebuildMakesTheBootVolumeAnew(t *testing.T) {
 		if err != nil || len(files) != 1 {
 			t.Fatalf("volume %d has the files %v, %v", i, files, err)
 		}
-		if b, err := os.ReadFile(files[0]); err != nil || !strings.HasPrefix(string(b[:16]), want) {
-			t.Errorf("volume %d begins with %q, %v", i, b[:16], err)
+		f, err := os.Open(files[0]) // It has 1 GiB, which the race detector would multiply.
+		if err != nil {
+			t.Fatal(err)
 		}
+		b := make([]byte, 16)
+		if _, err := f.ReadAt(b, 0); err != nil || !strings.HasPrefix(string(b), want) {
+			t.Errorf("volume %d begins with %q, %v", i, b, err)
+		}
+		f.Close()
 	}
 	slices.Sort(volumes)
 	if got := h.disks(in); got != string(volumes[0]+","+volumes[1]) {
