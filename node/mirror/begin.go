@@ -18,7 +18,7 @@ const scanPerGiB = time.Second
 // anything is ended.
 func (c *replicaLink) cleared(ctx context.Context) bool {
 	for began := time.Now(); ctx.Err() == nil; {
-		states, err := c.states(ctx)
+		states, err := c.sender.states(ctx, c.in.ID)
 		switch {
 		case err == nil:
 			return len(states) == 0

@@ -9,7 +9,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/internal/loop"
-	"github.com/kilonova/kilonova/virt"
 )
 
 const (
@@ -78,8 +77,7 @@ func (c *replicaLink) followBuild(ctx context.Context, looked error) error {
 		return c.followStopped(ctx)
 	}
 	c.build.resting = time.Time{}
-	pacer, able := c.sender.Driver.(virt.MirrorPacer)
-	if looked != nil || !able {
+	if looked != nil || c.sender.can.pacer == nil {
 		return nil
 	}
 	speed := c.speed()
@@ -88,7 +86,7 @@ func (c *replicaLink) followBuild(ctx context.Context, looked error) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, holdBack)
 	defer cancel()
-	left, err := pacer.PaceMirrors(bounded, c.in.ID, speed)
+	left, err := c.sender.can.pacer.PaceMirrors(bounded, c.in.ID, speed)
 	if err != nil {
 		c.log.Info("failed to measure and limit the replica's build, will retry", "err", err)
 		return nil

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
@@ -100,12 +99,8 @@ func (c *replicaLink) recordStop() {
 
 // recallStop makes a new link continue from the clean stop that an earlier daemon recorded.
 func (c *replicaLink) recallStop() {
-	if c.left = c.sender.recordedStop(c.in); c.left == "" {
-		return
-	}
-	c.off = true
-	for _, l := range c.streams {
-		l.parted = time.Now()
+	if left := c.sender.recordedStop(c.in); left != "" {
+		c.markEqual(left)
 	}
 }
 
@@ -120,7 +115,7 @@ func (c *replicaLink) settleStop(daemon context.Context) {
 	} else if at, _ := c.parted(); !at.IsZero() && !c.off {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(daemon), endsWithin)
 		defer cancel()
-		_, err := c.states(ctx)
+		_, err := c.sender.states(ctx, c.in.ID)
 		c.ended(ctx, err)
 	}
 }

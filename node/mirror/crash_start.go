@@ -67,13 +67,8 @@ func (k *Sender) prepareRepair(ctx context.Context, view *cluster.View, in *clus
 			return nil, nil
 		}
 	}
-	tracker, able := k.Driver.(virt.WriteTracker)
-	if !able {
-		return nil, nil
-	}
-	alone, err := tracker.Refusers(ctx, in.ID, c.disks())
-	if err != nil {
-		c.log.Info("failed to track the guest's writes, its replica will be compared", "err", err)
+	alone := c.refusers(ctx)
+	if alone == nil {
 		return nil, nil
 	}
 	return func(ctx context.Context) error { return c.startOwing(ctx, alone) }, nil
@@ -107,7 +102,7 @@ func (k *Sender) recentWrites(ctx context.Context, in *cluster.Instance) (map[vi
 	marked := map[virt.DiskID][]virt.Extent{}
 	for _, disk := range disksOf(in) {
 		if err == nil && !in.Replica.Repair.Unstarted {
-			marked[disk], err = k.Driver.(virt.WriteRecorder).RecentWrites(ctx, pairOf(in), disk)
+			marked[disk], err = k.can.recorder.RecentWrites(ctx, pairOf(in), disk)
 		}
 	}
 	return marked, err
@@ -141,12 +136,7 @@ func (c *replicaLink) fetchRecent(ctx context.Context) (err error) {
 	if c.files, err = c.marks(ctx); err != nil {
 		return err
 	}
-	c.off, c.left = true, fingerprint(c.files)
-	for _, l := range c.streams {
-		l.mu.Lock()
-		l.parted = time.Now()
-		l.mu.Unlock()
-	}
+	c.markEqual(fingerprint(c.files))
 	return nil
 }
 
@@ -165,7 +155,7 @@ func (l *diskStream) fetchRecent(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
-	return l.sender.Driver.(virt.WriteRecorder).FetchRecent(ctx, pairOf(l.in), l.disk, conn)
+	return l.sender.can.recorder.FetchRecent(ctx, pairOf(l.in), l.disk, conn)
 }
 
 // startOwing starts the guest with mirrors whose writes are refused, until repair has succeeded.
@@ -189,13 +179,7 @@ func (c *replicaLink) startOwing(ctx context.Context, alone refusers) error {
 	if err != nil {
 		return cluster.Errorf(cluster.Unavailable, "begin the repair of the replica of instance %s: %v", c.in.ID, err)
 	}
-	c.sender.forgetStop(c.in.ID)
-	sockets := map[virt.DiskID]string{}
-	for _, l := range c.streams {
-		sockets[l.disk] = l.path
-		l.refuseWith(alone[l.disk])
-	}
-	err = c.sender.Driver.(virt.WriteRecorder).StartRecorded(ctx, pairOf(c.in), sockets, owed)
-	c.alone, c.failed = true, err != nil
+	err = c.sender.can.recorder.StartRecorded(ctx, pairOf(c.in), c.startSockets(alone), owed)
+	c.failed = err != nil
 	return err
 }

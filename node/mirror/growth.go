@@ -55,8 +55,7 @@ func (c *replicaLink) growing() bool {
 }
 
 func (c *replicaLink) grow(ctx context.Context, disk virt.DiskID, bytes int64, resize func() error) error {
-	driver, able := c.sender.Driver.(virt.MirrorGrower)
-	if !able || !c.take(ctx) {
+	if !c.take(ctx) {
 		return errors.New("it is not in sync")
 	}
 	i := slices.Index(c.disks(), disk)
@@ -65,7 +64,7 @@ func (c *replicaLink) grow(ctx context.Context, disk virt.DiskID, bytes int64, r
 		return fmt.Errorf("it has no disk %s", disk)
 	}
 	l := c.streams[i]
-	_, err := c.states(ctx)
+	_, err := c.sender.states(ctx, c.in.ID)
 	switch {
 	case l.grown.Load() == bytes: // The report of the new size was lost.
 		c.leave()
@@ -79,7 +78,7 @@ func (c *replicaLink) grow(ctx context.Context, disk virt.DiskID, bytes int64, r
 		l.rests()
 		bounded, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		err = driver.GrowMirrored(bounded, c.in.ID, disk, bytes, l.path)
+		err = c.sender.can.GrowMirrored(bounded, c.in.ID, disk, bytes, l.path)
 	}
 	if err == nil {
 		l.grown.Store(bytes)
@@ -112,8 +111,8 @@ func (r *Receiver) grow(ctx context.Context, view *cluster.View, in *cluster.Ins
 	if bytes == 0 {
 		return nil
 	}
-	if driver, able := r.Driver.(virt.MirrorGrower); able && disk.Path == "" {
-		return driver.GrowReplica(ctx, in.ID, disk, bytes)
+	if disk.Path == "" {
+		return r.can.GrowReplica(ctx, in.ID, disk, bytes)
 	}
 	v, isVolume := view.Volume(cluster.VolumeID(disk.ID))
 	volumes, able := r.Volumes.(growingVolumes)

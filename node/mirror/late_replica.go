@@ -29,22 +29,38 @@ func (c *replicaLink) prepareStart(ctx context.Context, view *cluster.View) (fun
 			return nil, nil
 		}
 	}
-	tracker, able := c.sender.Driver.(virt.WriteTracker)
-	if !ok || node.DeadForGood() || !able {
+	if !ok || node.DeadForGood() {
 		return nil, nil
 	}
-	alone, err := tracker.Refusers(ctx, c.in.ID, c.disks())
-	if err != nil {
-		c.log.Info("failed to track the guest's writes, its replica will be compared", "err", err)
+	alone := c.refusers(ctx)
+	if alone == nil {
 		return nil, nil
 	}
 	return func(ctx context.Context) error { return c.start(ctx, alone) }, c.say(ctx, cluster.ReplicaBuilding, startedAlone)
 }
 
-// refuseWith is refuse(true) with other streams than those of virt.Mirrors.Refuse.
-func (l *diskStream) refuseWith(open func(context.Context) (net.Conn, error)) {
-	l.refuse(true)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.refuser = open
+// refusers returns nil if the guest cannot start without its replica.
+func (c *replicaLink) refusers(ctx context.Context) refusers {
+	alone, err := c.sender.can.Refusers(ctx, c.in.ID, c.disks())
+	if err != nil {
+		c.log.Info("failed to track the guest's writes, its replica will be compared", "err", err)
+		return nil
+	}
+	return alone
+}
+
+// startSockets returns the sockets for a guest that is about to start. Unless alone is nil, it answers them.
+func (c *replicaLink) startSockets(alone refusers) map[virt.DiskID]string {
+	c.sender.forgetStop(c.in.ID)
+	c.alone = alone != nil
+	sockets := map[virt.DiskID]string{}
+	for _, l := range c.streams {
+		if sockets[l.disk] = l.path; c.alone {
+			l.refuse(true)
+			l.mu.Lock()
+			l.refuser = alone[l.disk]
+			l.mu.Unlock()
+		}
+	}
+	return sockets
 }

@@ -34,11 +34,10 @@ func (r *Receiver) KeepOldVolume(v *cluster.Volume, path string) {
 }
 
 func (r *Receiver) keepOld(id cluster.InstanceID, keep func(virt.Resyncer) error) {
-	driver, able := r.Driver.(virt.Resyncer)
-	if view, _ := r.Cluster.Latest(); !able || !view.KeepsOldCopy(id, r.Node) {
+	if view, _ := r.Cluster.Latest(); r.can.resyncer == nil || !view.KeepsOldCopy(id, r.Node) {
 		return
 	}
-	if err := keep(driver); err != nil {
+	if err := keep(r.can.resyncer); err != nil {
 		r.Log.Warn("failed to keep old copy of disk, a new replica will be copied in full", "instance", id, "err", err)
 	}
 }
@@ -98,8 +97,7 @@ func (r *Receiver) unneeded(view *cluster.View, id cluster.InstanceID, disks []v
 
 // prepare creates one disk of a new replica, from its old copy if there is one.
 func (r *Receiver) prepare(ctx context.Context, c peer.Copy, unmirrored []peer.Extent) (bool, error) {
-	driver, able := r.Driver.(virt.Resyncer)
-	if !able {
+	if r.can.resyncer == nil {
 		return false, cluster.Errorf(cluster.Unsupported, "The hypervisor of this node does not support replicas.")
 	}
 	c.Anew = true
@@ -126,11 +124,7 @@ func (r *Receiver) prepare(ctx context.Context, c peer.Copy, unmirrored []peer.E
 	if err != nil {
 		return false, r.refusal(c, err)
 	}
-	ranges := make([]virt.Extent, len(unmirrored))
-	for i, e := range unmirrored {
-		ranges[i] = virt.Extent(e)
-	}
-	reused, err := driver.ReuseOldCopy(ctx, in.ID, disk, ranges)
+	reused, err := r.can.resyncer.ReuseOldCopy(ctx, in.ID, disk, convertExtents[virt.Extent](unmirrored))
 	if err != nil {
 		return false, r.refusal(c, err) // The next attempt finds no old copy.
 	}
@@ -145,11 +139,10 @@ func (r *Receiver) compare(ctx context.Context, c peer.Copy) (net.Conn, error) {
 		open = s.conn
 	}
 	r.mu.Unlock()
-	driver, able := r.Driver.(virt.Resyncer)
-	if !able || open == nil {
+	if r.can.resyncer == nil || open == nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "Disk %.40s of the replica is not open.", diskOf(c))
 	}
-	conn, err := driver.ServeDifferences(ctx, open)
+	conn, err := r.can.resyncer.ServeDifferences(ctx, open)
 	if err != nil {
 		return nil, r.refusal(c, err)
 	}

@@ -43,6 +43,7 @@ type ReceiverConfig struct {
 // Receiver keeps replicas of other nodes' disks on this node. It implements peer.Replicas. Make it with NewReceiver, then call Run.
 type Receiver struct {
 	ReceiverConfig
+	can optional
 
 	mu     sync.Mutex
 	taken  map[part]*session
@@ -78,7 +79,7 @@ type session struct {
 
 // NewReceiver makes a Receiver.
 func NewReceiver(c ReceiverConfig) *Receiver {
-	return &Receiver{ReceiverConfig: c, taken: map[part]*session{}, preparing: map[peer.Copy]*preparation{},
+	return &Receiver{ReceiverConfig: c, can: resolve(c.Driver, c.Peers), taken: map[part]*session{}, preparing: map[peer.Copy]*preparation{},
 		handedOver: map[cluster.InstanceID]cluster.OperationID{},
 		watchers:   map[*watcher]bool{}, forwarders: map[cluster.InstanceID]*forwarder{}}
 }
@@ -87,8 +88,8 @@ func NewReceiver(c ReceiverConfig) *Receiver {
 func (r *Receiver) Run(ctx context.Context) {
 	var sweep sync.WaitGroup
 	defer sweep.Wait()
-	if driver, able := r.Driver.(virt.Resyncer); able {
-		sweep.Go(func() { r.sweepOldCopies(ctx, driver) })
+	if r.can.resyncer != nil {
+		sweep.Go(func() { r.sweepOldCopies(ctx, r.can.resyncer) })
 	}
 	for ctx.Err() == nil {
 		view, changed := r.Cluster.Latest()

@@ -38,7 +38,7 @@ func (c *replicaLink) pause(ctx context.Context, wait time.Duration) bool {
 		if c.alone = false; !on || c.failed {
 			return false
 		}
-		_, err := c.states(ctx)
+		_, err := c.sender.states(ctx, c.in.ID)
 		if _, in := c.latest(); !notRunning(err) || in.Wanted != cluster.WantOn {
 			return true
 		}
@@ -120,8 +120,7 @@ func (c *replicaLink) readOwed(ctx context.Context, driver virt.WriteRecorder) e
 
 // mergeFormer adds the records of the former primary to this node's, before a write outdates them.
 func (c *replicaLink) mergeFormer(ctx context.Context, driver virt.WriteRecorder) error {
-	peers, able := c.sender.Peers.(formerPeers)
-	if !able {
+	if c.sender.can.former == nil {
 		return virt.ErrNotFound
 	}
 	view, _ := c.sender.Cluster.Latest()
@@ -130,15 +129,11 @@ func (c *replicaLink) mergeFormer(ctx context.Context, driver virt.WriteRecorder
 	}
 	for _, l := range c.streams {
 		bounded, cancel := context.WithTimeout(ctx, dialTimeout+time.Duration(c.in.Replica.DiskGiB)*scanPerGiB) // It checks the disk.
-		theirs, err := peers.FormerWrites(bounded, c.in.Replica.Node, l.name())
+		theirs, err := c.sender.can.former.FormerWrites(bounded, c.in.Replica.Node, l.name())
 		if cancel(); err != nil {
 			return err
 		}
-		regions := make([]virt.Extent, len(theirs))
-		for i, e := range theirs {
-			regions[i] = virt.Extent(e)
-		}
-		if err := driver.Owe(ctx, pairOf(c.in), l.disk, regions); err != nil {
+		if err := driver.Owe(ctx, pairOf(c.in), l.disk, convertExtents[virt.Extent](theirs)); err != nil {
 			return err
 		}
 	}
@@ -156,15 +151,14 @@ func (r *Receiver) FormerWrites(ctx context.Context, c peer.Copy) ([]peer.Extent
 	if _, pending := view.Tombstone(r.Node, in.ID); pending {
 		return nil, cluster.Errorf(cluster.Unavailable, "The node is still removing the former guest.")
 	}
-	driver, able := r.Driver.(virt.WriteRecorder)
-	if !able {
+	if r.can.recorder == nil {
 		return nil, cluster.Errorf(cluster.NotFound, "The hypervisor of this node does not record writes.")
 	}
 	var ours []virt.Extent
 	disk, err := r.disk(ctx, view, in, c)
 	if err == nil {
 		repair := in.Replica.Repair
-		ours, err = driver.FormerWrites(ctx, virt.CopyPair{Instance: in.ID, Epoch: repair.Former, Replica: cmp.Or(repair.FormerOrigin, in.DiskEpoch())}, disk)
+		ours, err = r.can.recorder.FormerWrites(ctx, virt.CopyPair{Instance: in.ID, Epoch: repair.Former, Replica: cmp.Or(repair.FormerOrigin, in.DiskEpoch())}, disk)
 	}
 	if errors.Is(err, virt.ErrNotFound) {
 		return nil, cluster.Errorf(cluster.NotFound, "The former primary has no usable record: %v", err)
@@ -172,9 +166,5 @@ func (r *Receiver) FormerWrites(ctx context.Context, c peer.Copy) ([]peer.Extent
 	if err != nil {
 		return nil, r.refusal(c, err)
 	}
-	regions := make([]peer.Extent, len(ours))
-	for i, e := range ours {
-		regions[i] = peer.Extent(e)
-	}
-	return regions, nil
+	return convertExtents[peer.Extent](ours), nil
 }

@@ -68,9 +68,7 @@ func (k *Sender) BeforeUnpause(ctx context.Context, in *cluster.Instance) error 
 	if !ok || !k.counts(now) || now.Replica.Anew() { // what is filled from nothing lacks nothing that was written before
 		return nil
 	}
-	bounded, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	states, err := k.Driver.Mirrored(bounded, in.ID)
+	states, err := k.states(ctx, in.ID)
 	if notRunning(err) {
 		return nil
 	}
@@ -164,6 +162,16 @@ func (c *replicaLink) parted() (at time.Time, under bool) {
 	return at, under
 }
 
+// markEqual records that the guest is off, and has left disks with this fingerprint equal to the replica.
+func (c *replicaLink) markEqual(left string) {
+	c.off, c.left = true, left
+	for _, l := range c.streams {
+		l.mu.Lock()
+		l.parted = time.Now()
+		l.mu.Unlock()
+	}
+}
+
 // ended tells whether the guest is off after a farewell, or about to be. err is what the hypervisor has just said of the guest. That it is on is believed soon, and at once when the guest was
 // off before: then somebody else has started it, and it writes to its own disks alone.
 func (c *replicaLink) ended(ctx context.Context, err error) bool {
@@ -200,7 +208,7 @@ func (c *replicaLink) leftSince(ctx context.Context, farewell time.Time) string 
 
 // untouched tells whether the guest is off, and its disks are as its hypervisor left them.
 func (c *replicaLink) untouched(ctx context.Context) bool {
-	if _, err := c.states(ctx); !notRunning(err) || !c.ended(ctx, err) || c.left == "" {
+	if _, err := c.sender.states(ctx, c.in.ID); !notRunning(err) || !c.ended(ctx, err) || c.left == "" {
 		return false
 	}
 	marks, err := c.marks(ctx)
@@ -242,15 +250,7 @@ func (c *replicaLink) start(ctx context.Context, alone refusers) error {
 	if !c.untouched(ctx) {
 		return cluster.Errorf(cluster.Unavailable, "instance %s was started or its disks were changed in the meantime", c.in.ID)
 	}
-	c.sender.forgetStop(c.in.ID)
-	c.alone = alone != nil
-	sockets := map[virt.DiskID]string{}
-	for _, l := range c.streams {
-		if sockets[l.disk] = l.path; c.alone {
-			l.refuseWith(alone[l.disk])
-		}
-	}
-	err := c.sender.Driver.StartMirrored(ctx, c.in.ID, sockets)
+	err := c.sender.Driver.StartMirrored(ctx, c.in.ID, c.startSockets(alone))
 	c.failed = err != nil
 	return err
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/virt"
 )
 
 // preparingPeers is an optional interface of Peers. See peer.ReplicaPreparer.
@@ -19,9 +18,8 @@ var _ preparingPeers = (*peer.Client)(nil)
 // prepare has the replica's node create the disks, from old copies where it has some. It reports
 // false if the cluster or the hypervisor cannot do that. The first connection then creates them.
 func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool, error) {
-	driver, resyncs := c.sender.Driver.(virt.Resyncer)
-	peers, prepares := c.sender.Peers.(preparingPeers)
-	if view, _ := c.sender.Cluster.Latest(); !resyncs || !prepares || !view.AllKnow(cluster.ReplicaSwapCommands) {
+	driver, peers := c.sender.can.resyncer, c.sender.can.preparer
+	if view, _ := c.sender.Cluster.Latest(); driver == nil || peers == nil || !view.AllKnow(cluster.ReplicaSwapCommands) {
 		return false, nil
 	}
 	for _, l := range streams {
@@ -33,10 +31,7 @@ func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool,
 			if err != nil {
 				return false, err
 			}
-			l.unmirrored = make([]peer.Extent, len(ranges))
-			for i, e := range ranges {
-				l.unmirrored[i] = peer.Extent(e)
-			}
+			l.unmirrored = convertExtents[peer.Extent](ranges)
 		}
 		bounded, cancel := context.WithTimeout(ctx, beginWithin)
 		reused, err := peers.PrepareReplica(bounded, c.in.Replica.Node, l.name(), l.unmirrored)
@@ -56,8 +51,7 @@ func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool,
 // comparing wraps a connection to a disk that is being built, so that it skips the
 // blocks that the replica has. If that fails, all blocks are sent.
 func (l *diskStream) comparing(ctx context.Context, far net.Conn) net.Conn {
-	driver, able := l.sender.Driver.(virt.Resyncer)
-	if !able || !l.compares.Load() {
+	if l.sender.can.resyncer == nil || !l.compares.Load() {
 		return far
 	}
 	bounded, cancel := context.WithTimeout(ctx, stallTimeout)
@@ -69,5 +63,5 @@ func (l *diskStream) comparing(ctx context.Context, far net.Conn) net.Conn {
 		l.log.Warn("failed to compare disk with its replica, sending all blocks", "err", err)
 		return far
 	}
-	return driver.SendDifferences(far, differences, l.compares.Load)
+	return l.sender.can.resyncer.SendDifferences(far, differences, l.compares.Load)
 }

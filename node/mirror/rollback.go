@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -29,7 +28,7 @@ func (c *replicaLink) awaitFormerGuest(ctx context.Context) bool {
 	}
 	for pause := partEvery; ; pause = min(pause+partEvery, lookEvery) {
 		view, _ := k.Cluster.Latest()
-		_, err := c.states(ctx)
+		_, err := c.sender.states(ctx, c.in.ID)
 		if notRunning(err) {
 			break
 		}
@@ -41,10 +40,7 @@ func (c *replicaLink) awaitFormerGuest(ctx context.Context) bool {
 			return false
 		}
 	}
-	c.off = true
-	for _, l := range c.streams {
-		l.parted = time.Now()
-	}
+	c.markEqual(c.left)
 	return true
 }
 

@@ -69,6 +69,7 @@ type SenderConfig struct {
 // NewSender, then call Run.
 type Sender struct {
 	KeeperConfig // an alias of SenderConfig: the field keeps its released name
+	can          optional
 
 	// Owned by Run.
 	under    map[cluster.InstanceID]*work
@@ -96,8 +97,8 @@ type work struct {
 
 // NewSender returns a Sender.
 func NewSender(c SenderConfig) *Sender {
-	return &Sender{KeeperConfig: c, under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{}, links: map[cluster.InstanceID]*replicaLink{},
-		tracking: map[cluster.InstanceID]func(){}}
+	return &Sender{KeeperConfig: c, can: resolve(c.Driver, c.Peers), under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{},
+		links: map[cluster.InstanceID]*replicaLink{}, tracking: map[cluster.InstanceID]func(){}}
 }
 
 // Run keeps mirrors until ctx ends. It leaves them as they are: the guests' writes wait for the next daemon.
@@ -192,9 +193,7 @@ func (k *Sender) lookBack(ctx context.Context, view *cluster.View, all *sync.Wai
 
 func (k *Sender) releaseForgotten(ctx context.Context, in *cluster.Instance) bool {
 	for {
-		bounded, cancel := context.WithTimeout(ctx, callTimeout)
-		states, err := k.Driver.Mirrored(bounded, in.ID)
-		cancel()
+		states, err := k.states(ctx, in.ID)
 		if notRunning(err) || err == nil && len(states) == 0 {
 			return true
 		}
@@ -307,6 +306,12 @@ func (k *Sender) serveStandIn(ctx context.Context, id cluster.InstanceID, listen
 			p.run()
 		})
 	}
+}
+
+func (k *Sender) states(ctx context.Context, id cluster.InstanceID) (map[virt.DiskID]virt.MirrorState, error) {
+	bounded, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return k.Driver.Mirrored(bounded, id)
 }
 
 func (k *Sender) letGo(ctx context.Context, in *cluster.Instance) error {

@@ -44,13 +44,12 @@ func (s *stoppedCopy) close() {
 // starting, because BeforeStart first makes such a replica stale. Other writers show in the marks.
 func (c *replicaLink) copyStopped(ctx context.Context) error {
 	view, in := c.latest()
-	driver, able := c.sender.Driver.(virt.StoppedSender)
-	if !able || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) {
+	if c.sender.can.stopped == nil || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) {
 		return virt.ErrNotRunning
 	}
 	if c.build.stopped == nil {
 		s := &stoppedCopy{}
-		if err := c.openStopped(ctx, driver, in, s); err != nil {
+		if err := c.openStopped(ctx, in, s); err != nil {
 			s.close()
 			return err
 		}
@@ -79,17 +78,13 @@ func (c *replicaLink) copyStopped(ctx context.Context) error {
 	} else if fingerprint(marks) != s.marks {
 		return errChanged
 	}
-	c.off, c.left, c.build.equal = true, s.marks, true
-	for _, l := range c.streams {
-		l.mu.Lock()
-		l.parted = time.Now()
-		l.mu.Unlock()
-	}
+	c.markEqual(s.marks)
+	c.build.equal = true
 	return nil
 }
 
 // openStopped first checks the disks, so that a damaged one never overwrites an old copy.
-func (c *replicaLink) openStopped(ctx context.Context, driver virt.StoppedSender, in *cluster.Instance, s *stoppedCopy) error {
+func (c *replicaLink) openStopped(ctx context.Context, in *cluster.Instance, s *stoppedCopy) error {
 	if checker, able := c.sender.Copies.(stoppedChecker); able {
 		if err := checker.BeforeUse(ctx, in, true, false); err != nil {
 			return err
@@ -97,7 +92,7 @@ func (c *replicaLink) openStopped(ctx context.Context, driver virt.StoppedSender
 	}
 	all := map[virt.DiskID]virt.DiskMark{}
 	for _, l := range c.streams {
-		d, err := driver.OpenStopped(ctx, in.ID, l.disk)
+		d, err := c.sender.can.stopped.OpenStopped(ctx, in.ID, l.disk)
 		if err != nil {
 			return err
 		}
@@ -152,22 +147,13 @@ func (l *diskStream) send(ctx context.Context, from virt.StoppedDisk) error {
 func (l *diskStream) withComparison(ctx context.Context, f func(replica, differences net.Conn) error) error {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	_, compares := l.sender.Driver.(virt.Resyncer)
-	var conns [2]net.Conn // the replica, and its differences
-	for i := range conns {
-		name := l.name()
-		if name.Compare = i > 0; name.Compare && !compares {
-			break
-		}
-		conn, err := l.sender.Peers.Replica(dialing, l.in.Replica.Node, name)
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		defer context.AfterFunc(ctx, func() { conn.Close() })()
-		conns[i] = conn
+	p, err := l.sender.can.dialPair(dialing, l.sender.Peers, l.in.Replica.Node, l.name())
+	if err != nil {
+		return err
 	}
-	return f(conns[0], conns[1])
+	defer p.close()
+	defer context.AfterFunc(ctx, p.close)()
+	return f(p.replica, p.differences)
 }
 
 // resumesStopped reports whether a copy that has made progress should still wait for the replica's node.
@@ -184,9 +170,8 @@ func (c *replicaLink) resumesStopped(err error) bool {
 // followStopped is followBuild for a guest that is off.
 func (c *replicaLink) followStopped(ctx context.Context) error {
 	view, in := c.latest()
-	_, able := c.sender.Driver.(virt.StoppedSender)
 	switch b := &c.build; {
-	case !able || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) || view.ReplicaAwaitsGrowth(in) || view.Shutdown() != nil:
+	case c.sender.can.stopped == nil || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) || view.ReplicaAwaitsGrowth(in) || view.Shutdown() != nil:
 		b.resting = time.Time{}
 	case b.equal && c.untouched(ctx):
 		c.callCurrent(ctx)

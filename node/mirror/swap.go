@@ -56,11 +56,7 @@ func (k *Sender) TrackWrites(ctx context.Context, in *cluster.Instance) error {
 }
 
 func (k *Sender) trackWrites(ctx context.Context, in *cluster.Instance) error {
-	driver, able := k.Driver.(virt.WriteTracker)
-	if !able {
-		return virt.ErrUnsupported
-	}
-	refusers, err := driver.Refusers(ctx, in.ID, disksOf(in))
+	refusers, err := k.can.Refusers(ctx, in.ID, disksOf(in))
 	if err != nil {
 		return err
 	}
@@ -87,7 +83,7 @@ func (k *Sender) trackWrites(ctx context.Context, in *cluster.Instance) error {
 		stop()
 		return virt.ErrUnavailable
 	}
-	return driver.TrackWrites(ctx, in.ID, sockets)
+	return k.can.TrackWrites(ctx, in.ID, sockets)
 }
 
 // endTracking stops refusing the writes of guests whose swap has ended. It returns those that are

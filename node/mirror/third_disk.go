@@ -30,16 +30,12 @@ type forwardedDisk struct {
 // thirdLink is a copier with its streams to the third copy's node.
 type thirdLink struct {
 	virt.ReplicaCopier
-	conns []net.Conn
+	pair
 }
 
 func (l *thirdLink) close() {
-	for _, c := range l.conns {
-		c.Close()
-	}
-	if l.ReplicaCopier != nil {
-		l.ReplicaCopier.Close()
-	}
+	l.pair.close()
+	l.Close()
 }
 
 func (d *forwardedDisk) name() peer.Copy {
@@ -54,9 +50,8 @@ func (d *forwardedDisk) create(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, beginWithin)
 	defer cancel()
 	r, node, name := d.f.receiver, d.f.in.Third.Node, d.name()
-	_, resyncs := r.Driver.(virt.Resyncer)
-	if peers, prepares := r.Peers.(preparingPeers); resyncs && prepares {
-		_, err = peers.PrepareReplica(ctx, node, name, nil)
+	if r.can.resyncer != nil && r.can.preparer != nil {
+		_, err = r.can.preparer.PrepareReplica(ctx, node, name, nil)
 	} else {
 		var conn net.Conn
 		name.Anew = true
@@ -130,26 +125,17 @@ func (d *forwardedDisk) connect(ctx context.Context, replica net.Conn) (_ *third
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	r, l := d.f.receiver, &thirdLink{}
-	defer func() {
-		if err != nil {
-			l.close()
-		}
-	}()
-	var conns [2]net.Conn // the third copy, and its differences
-	_, compares := r.Driver.(virt.Resyncer)
-	for i, name := 0, d.name(); i == 0 || i == 1 && compares; i++ {
-		name.Compare = i > 0
-		if conns[i], err = r.Peers.Replica(ctx, d.f.in.Third.Node, name); err != nil {
-			return nil, err
-		}
-		l.conns = append(l.conns, conns[i])
+	if l.pair, err = r.can.dialPair(ctx, r.Peers, d.f.in.Third.Node, d.name()); err != nil {
+		return nil, err
 	}
 	if replica == nil {
-		if replica, err = r.borrow(ctx, d.f.in, d.id); err != nil {
-			return nil, err
-		}
+		replica, err = r.borrow(ctx, d.f.in, d.id)
 	}
-	if l.ReplicaCopier, err = r.Driver.(virt.ReplicaForwarder).OpenCopier(ctx, replica, conns[0], conns[1]); err != nil {
+	if err == nil {
+		l.ReplicaCopier, err = r.can.forwarder.OpenCopier(ctx, replica, l.replica, l.differences)
+	}
+	if err != nil {
+		l.pair.close()
 		return nil, err
 	}
 	return l, nil

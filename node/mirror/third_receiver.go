@@ -25,12 +25,11 @@ type watcher struct {
 
 // watch is called before a new stream is used.
 func (r *Receiver) watch(c peer.Copy, in *cluster.Instance, conn net.Conn) {
-	driver, able := r.Driver.(virt.ReplicaForwarder)
-	if !able || in.Replica.Third.Source != 0 { // A third copy is not copied further.
+	if r.can.forwarder == nil || in.Replica.Third.Source != 0 { // A third copy is not copied further.
 		return
 	}
 	w := &watcher{receiver: r, part: part{c.Instance, diskOf(c)}, epoch: c.Epoch, conn: conn}
-	driver.WatchWrites(conn, w)
+	r.can.forwarder.WatchWrites(conn, w)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.watchers[w] = true
@@ -77,9 +76,8 @@ func (f *forwarder) has(disk virt.DiskID) bool {
 // returns nil if this node has no third copy to keep. The caller holds the lock.
 func (r *Receiver) forwarderOf(in *cluster.Instance) *forwarder {
 	c, f := in.UsableThird(), r.forwarders[in.ID]
-	_, able := r.Driver.(virt.ReplicaForwarder)
 	switch {
-	case c == nil || in.Replica.Node != r.Node || !able || r.closed:
+	case c == nil || in.Replica.Node != r.Node || r.can.forwarder == nil || r.closed:
 		return nil
 	case f != nil && f.in.Third.Epoch == c.Epoch:
 		return f

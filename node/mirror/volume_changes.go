@@ -87,10 +87,6 @@ func (c *replicaLink) adjustStreams(ctx context.Context) error {
 // endOtherMirrors ends the mirrors for which the link has no stream, and discards their writes
 // meanwhile. A new volume may take over the socket of such a mirror only afterwards.
 func (c *replicaLink) endOtherMirrors(ctx context.Context) error {
-	driver, able := c.sender.Driver.(virt.MirrorEnder)
-	if !able {
-		return virt.ErrUnsupported
-	}
 	var served sync.WaitGroup
 	defer served.Wait()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -101,16 +97,16 @@ func (c *replicaLink) endOtherMirrors(ctx context.Context) error {
 		}
 	}
 	for {
-		states, err := c.states(ctx)
+		states, err := c.sender.states(ctx, c.in.ID)
 		for disk := range states {
 			if !slices.Contains(c.disks(), disk) {
-				err = errors.Join(err, driver.EndDiskMirror(ctx, c.in.ID, disk))
+				err = errors.Join(err, c.sender.can.EndDiskMirror(ctx, c.in.ID, disk))
 			}
 		}
 		if err == nil || notRunning(err) {
 			return nil
 		}
-		if !backoff.Sleep(ctx, retryPause) {
+		if errors.Is(err, virt.ErrUnsupported) || !backoff.Sleep(ctx, retryPause) {
 			return fmt.Errorf("end the mirror of a volume: %w", err)
 		}
 	}

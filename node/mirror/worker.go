@@ -157,7 +157,7 @@ func (c *replicaLink) keep(ctx context.Context) (why string, away bool) {
 // look asks the hypervisor how far the mirrors are. When it has none it is asked once more: the guest may be going off, and its lines have not heard that yet.
 func (c *replicaLink) look(ctx context.Context) (states map[virt.DiskID]virt.MirrorState, err error) {
 	for range 2 {
-		if states, err = c.states(ctx); c.ended(ctx, err) {
+		if states, err = c.sender.states(ctx, c.in.ID); c.ended(ctx, err) {
 			return nil, virt.ErrNotRunning
 		}
 		if err != nil || len(states) > 0 || !backoff.Sleep(ctx, partEvery) {
@@ -169,7 +169,7 @@ func (c *replicaLink) look(ctx context.Context) (states map[virt.DiskID]virt.Mir
 
 // readyNow is ready, after the replica was found to have all that is mirrored: a mirror that broke off before is not part of that.
 func (c *replicaLink) readyNow(ctx context.Context) bool {
-	states, err := c.states(ctx)
+	states, err := c.sender.states(ctx, c.in.ID)
 	return err == nil && c.ready(states)
 }
 
@@ -266,12 +266,6 @@ func (c *replicaLink) close() {
 		l.close()
 	}
 	c.open.Wait()
-}
-
-func (c *replicaLink) states(ctx context.Context) (map[virt.DiskID]virt.MirrorState, error) {
-	bounded, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	return c.sender.Driver.Mirrored(bounded, c.in.ID)
 }
 
 // ready tells whether the other side has every disk: from then on it has each write before the guest is told of it.

@@ -34,11 +34,10 @@ type recording struct {
 
 // recorder returns the driver if this node keeps records, or nil.
 func (k *Sender) recorder() virt.WriteRecorder {
-	driver, _ := k.Driver.(virt.WriteRecorder)
 	if view, _ := k.Cluster.Latest(); !k.RecordWrites || !k.GoOn || !view.AllKnow(cluster.WriteRecordCommands) {
 		return nil
 	}
-	return driver
+	return k.can.recorder
 }
 
 func pairOf(in *cluster.Instance) virt.CopyPair {
@@ -53,8 +52,8 @@ func (k *Sender) sweepRecords(ctx context.Context) {
 		_, leaving := view.Tombstone(k.Node, id)
 		return leaving || ok && (in.Node == k.Node || in.Replica != nil && in.Replica.Node == k.Node && in.Replica.Repair.Former != 0)
 	}
-	for driver, on := k.Driver.(virt.WriteRecorder); on; on = backoff.Sleep(ctx, sweepEvery) {
-		if err := driver.SweepRecords(ctx, needed); err != nil && ctx.Err() == nil {
+	for on := k.can.recorder != nil; on; on = backoff.Sleep(ctx, sweepEvery) {
+		if err := k.can.recorder.SweepRecords(ctx, needed); err != nil && ctx.Err() == nil {
 			k.Log.Warn("failed to open or sweep the records of recent writes, will retry", "err", err)
 		}
 	}
@@ -63,10 +62,10 @@ func (k *Sender) sweepRecords(ctx context.Context) {
 // record is the worker's step for a replica that is in sync. It reports whether the replica has
 // stopped answering meanwhile. The hypervisor then answers nothing either.
 func (c *replicaLink) record(ctx context.Context) (away bool) {
-	driver, able := c.sender.Driver.(virt.WriteRecorder)
+	driver := c.sender.can.recorder
 	_, in := c.latest()
 	r, wanted := &c.recording, c.sender.recorder() != nil
-	if !able || !wanted && r.stopped || time.Now().Before(r.next) || c.now.Replica.Round == 0 || in.Replica.Repair.Pending ||
+	if driver == nil || !wanted && r.stopped || time.Now().Before(r.next) || c.now.Replica.Round == 0 || in.Replica.Repair.Pending ||
 		in.Op != nil && in.Op.Kind == cluster.OpLive || in.Wanted != cluster.WantOn || slices.ContainsFunc(c.streams, (*diskStream).slow) {
 		return false
 	}
