@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -54,13 +53,13 @@ func (c *replicaLink) begin(ctx context.Context) bool {
 			c.sender.suspect.Store(c.in.ID, true)
 			fallthrough
 		case errors.Is(err, errInPart), errors.Is(err, virt.ErrUnsupported), errors.Is(err, errChanged), errors.Is(err, errStalled):
-			c.giveUp(ctx, err.Error())
+			c.giveUp(ctx, reason(err.Error()))
 			return false
 		case notRunning(err), isPreparing(err), errors.Is(err, errQueued), c.awaitsSaving(ctx, err, true):
 			failing = time.Time{}
 		case !c.resumesStopped(err) && time.Since(failing) > beginWithin:
-			why := fmt.Sprintf("replication could not be started: %v", err)
-			c.announce(ctx, why)
+			why := because("replication could not be started: %v", err)
+			c.announce(ctx, string(why))
 			c.giveUp(ctx, why)
 			return false
 		default:

@@ -21,15 +21,12 @@ const (
 	mostFetched = 4 << 30
 )
 
-// startedOwing is the note of a replica that is repaired under its running guest.
-const startedOwing = "the guest's last writes before its start are being compared"
-
 // prepareRepair is BeforeStart after anything but a clean stop. It returns no function if the replica
 // has to be given up.
 func (k *Sender) prepareRepair(ctx context.Context, view *cluster.View, in *cluster.Instance) (func(context.Context) error, error) {
 	r := in.Replica
 	node, ok := view.Node(r.Node)
-	if k.recorder() == nil || !ok || node.DeadForGood() || !view.Mirrors(in) || r.Build.Full || r.Changing || r.Growing || in.Mode.Rescue != nil {
+	if k.recorder() == nil || !ok || node.DeadForGood() || !view.Mirrors(in) || phaseOf(r) < phaseRepairing || in.Mode.Rescue != nil {
 		return nil, nil
 	}
 	marked, err := k.recentWrites(ctx, in)

@@ -19,6 +19,8 @@
 // it loses its lease, and the guest is stopped. If the instance has failed over in the meantime,
 // the change is rejected and the node never unblocks the guest.
 //
+// A worker's next action follows from the replica's phase and the state of the mirrors (phase.go).
+//
 // # Several disks
 //
 // A replica has one connection for each disk, but a single state. It becomes current when all disks

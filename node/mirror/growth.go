@@ -30,7 +30,7 @@ func (k *Sender) GrowDisk(ctx context.Context, id cluster.InstanceID, disk virt.
 		err = c.grow(ctx, disk, bytes, resize)
 	}
 	if err != nil {
-		if err := k.say(ctx, in, cluster.ReplicaStale, fmt.Sprintf("the replica could not be extended: %v", err)); err != nil {
+		if err := k.say(ctx, in, cluster.ReplicaStale, because("the replica could not be extended: %v", err)); err != nil {
 			return fmt.Errorf("%w: %v", virt.ErrUnavailable, err)
 		}
 	}

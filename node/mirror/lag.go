@@ -28,7 +28,7 @@ type lag struct {
 // again, and the hypervisor is connected with it; false: the replica is to be given up.
 //
 // The state hears first that the replica is not current, and begins another round. So nothing that was said before can call it current.
-func (c *replicaLink) comesBack(ctx context.Context, why string) bool {
+func (c *replicaLink) comesBack(ctx context.Context, why reason) bool {
 	if c.now.Replica.Round == 0 || !c.said(ctx, cluster.ReplicaBuilding, why) {
 		return false
 	}

@@ -8,9 +8,6 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// startedAlone is the note of a replica whose guest started after a clean stop without waiting for it.
-const startedAlone = "the guest started while the replica's node was unreachable"
-
 // refusers opens, for each disk, a stream that refuses the writes of a mirror that is just beginning.
 type refusers = map[virt.DiskID]func(context.Context) (net.Conn, error)
 

@@ -26,7 +26,7 @@ func (k *Sender) RelayedDisks() (all []RelayedDisk) {
 	view, _ := k.Cluster.Latest()
 	for in := range view.ProtectedOn(k.Node) {
 		// While volumes change, a socket may still be in use for another disk.
-		if !k.concerns(in) || !view.Mirrors(in) || in.Replica.Anew() || in.Replica.Changing || in.Replica.Repair.Pending || in.Status.Power == cluster.PowerShutdown {
+		if !k.concerns(in) || !view.Mirrors(in) || phaseOf(in.Replica) <= phaseChanging || in.Replica.Repair.Pending || in.Status.Power == cluster.PowerShutdown {
 			continue
 		}
 		if in.Replica.Restored { // The guest is the one from before a rollback.

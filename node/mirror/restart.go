@@ -16,9 +16,6 @@ const (
 	endsWithin = 2 * time.Second       // a hypervisor that has said farewell may still be there, and close the disks here
 )
 
-// restarting is the note of the only replica that is building and misses no write.
-const restarting = "the guest is restarting"
-
 // BeforeStart implements reconcile.Replicas. A replica that has just what the guest's disks have goes on: from the word that it is being filled again until
 // the mirror is in place, and the guest runs, it is not current. So does one that the records of recent writes can repair. Any other is given up, for what the guest writes goes to its own disk alone at first. So is one that is still being
 // filled: the word that it is current may be on its way.

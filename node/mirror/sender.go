@@ -263,7 +263,7 @@ func (k *Sender) saysStale(ctx context.Context, in *cluster.Instance) error {
 	if in.Replica.State == cluster.ReplicaStale || in.Replica.Of != in.Epoch {
 		return nil
 	}
-	why := "the replica is no longer requested"
+	why := reason("the replica is no longer requested")
 	if in.Replica.Doubt {
 		why = "the cluster was recovered without this node"
 	}
@@ -321,14 +321,14 @@ func (k *Sender) letGo(ctx context.Context, in *cluster.Instance) error {
 }
 
 // say tells the state about a replica. Without an error it is so.
-func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.ReplicaState, note string) error {
+func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.ReplicaState, note reason) error {
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	view, _ := k.Cluster.Latest()
 	err := loop.Propose(bounded, k.Cluster, &cluster.ReportReplica{
 		InOrder: note == restarting && view.AllKnow(cluster.SurvivingCopyCommands),
 		Node:    k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
-		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(note)})
+		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(string(note))})
 	if err != nil {
 		return fmt.Errorf("report replica as %s: %w", s, err)
 	}

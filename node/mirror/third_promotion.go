@@ -30,7 +30,7 @@ func (c *replicaLink) promoteThird(ctx context.Context) bool {
 	if err == nil {
 		conn.Close()
 	} else if cluster.CodeOf(err) == cluster.Stale {
-		err = loop.Propose(ctx, c.sender.Cluster, &cluster.PromoteThird{ID: in.ID, Replica: in.Replica.Epoch, Third: in.Third.Epoch, Note: notResponding})
+		err = loop.Propose(ctx, c.sender.Cluster, &cluster.PromoteThird{ID: in.ID, Replica: in.Replica.Epoch, Third: in.Third.Epoch, Note: string(notResponding)})
 	}
 	if err != nil {
 		c.log.Info("failed to replace the replica by the third copy, the guest continues without both", "err", err)

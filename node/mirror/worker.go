@@ -2,8 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -29,8 +27,6 @@ const (
 // remedy for CVE-2024-7409), and a QEMU that begins a mirror does not try again.
 const freshTime = 5 * time.Second
 
-const notResponding = "the replica's node is not responding"
-
 // mirror keeps one replica until ctx ends: it is filled, called current, and, when one of its disks does not answer, brought up to date later, or called stale.
 // What it must not leave half done ends with daemon.
 func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
@@ -47,10 +43,10 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 		return
 	}
 	if err := c.listen(); err != nil {
-		c.giveUp(ctx, fmt.Sprintf("listen for the mirror: %v", err))
+		c.giveUp(ctx, because("listen for the mirror: %v", err))
 		return
 	}
-	first := in.Replica.Anew()
+	first := phaseOf(in.Replica) == phaseNew
 	if _, untracked := k.untracked.Load(in.ID); untracked && !first {
 		c.close()
 		c.giveUp(ctx, "the guest's writes after its migration were not tracked")
@@ -74,84 +70,87 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 	}
 	c.watch(ctx)
 	// The guest must not wait while the replica's node saves its last consistent state.
-	if why := in.Replica.Note; (owes || in.Replica.Behind && len(c.keptThere()) > 0) && !c.comesBack(ctx, why) && ctx.Err() == nil {
+	if why := reason(in.Replica.Note); (owes || in.Replica.Behind && len(c.keptThere()) > 0) && !c.comesBack(ctx, why) && ctx.Err() == nil {
 		c.giveUp(ctx, why)
 	}
 	for ctx.Err() == nil {
 		began := time.Now()
-		why, away := c.keep(ctx)
+		act, why := c.keep(ctx)
 		if time.Since(began) > leastWaited { // This is another outage than the last.
 			c.lag = lag{}
 		}
-		if why == notResponding && c.promoteThird(ctx) {
+		if act == actReplace && c.promoteThird(ctx) {
 			<-ctx.Done() // The next worker connects to the new replica.
 			return
 		}
-		if back := away && c.comesBack(ctx, why); !back && ctx.Err() == nil {
+		if back := act != actAbandon && c.comesBack(ctx, why); !back && ctx.Err() == nil {
 			c.giveUp(ctx, why)
 		}
 	}
 }
 
-// keep calls the replica current as soon as it is, and returns when the replica lacks something, or may: why, and whether it only does not answer.
-func (c *replicaLink) keep(ctx context.Context) (why string, away bool) {
+// keep calls the replica current as soon as it is. It returns when the replica lacks something, or may.
+func (c *replicaLink) keep(ctx context.Context) (action, reason) {
 	for ; ctx.Err() == nil; c.rest(ctx) {
-		if c.failed {
-			return "the guest could not be started with its replica", false
+		if c.follow(); c.failed {
+			return actAbandon, startFailed
 		}
-		c.follow()
 		if c.alone {
-			c.alone = false
-			if c.now.Replica.Repair.Pending {
-				return startedOwing, true
+			if c.alone = false; c.now.Replica.Repair.Pending {
+				return actBypass, startedOwing
 			}
-			return startedAlone, true
+			return actBypass, startedAlone
 		}
 		if err := c.followVolumes(ctx); err != nil {
-			return fmt.Sprintf("the replica cannot follow the change of a volume: %v", err), false
+			return actAbandon, because("the replica cannot follow the change of a volume: %v", err)
 		}
 		grew := c.growing()
 		states, err := c.look(ctx)
 		if c.follow(); c.now.Replica.Changing && c.now.Replica.Changes != c.change.followed {
 			continue // The mirror of a volume may have ended because of that.
 		}
-		if why, away = c.broken(states, err); !away && (grew || c.growing()) {
-			continue
-		}
-		if why != "" {
-			if !away && c.now.Replica.State == cluster.ReplicaBuilding { // A read error ends a mirror.
-				c.sender.suspect.Store(c.in.ID, true)
+		seen := observation{err: err, growing: grew || c.growing()}
+		for _, l := range c.streams {
+			if seen.idle() {
+				l.rests()
 			}
-			return why, away
+			seen.states, seen.silent = append(seen.states, states[l.disk]), seen.silent || l.silent()
 		}
-		if c.sender.GoOn && err == nil && c.files == nil {
+		act, why := nextAction(phaseOf(c.now.Replica), seen)
+		if act == actAbandon && c.now.Replica.State == cluster.ReplicaBuilding { // A read error ends a mirror.
+			c.sender.suspect.Store(c.in.ID, true)
+		}
+		if (act == actCheckpoint || act == actFill) && c.sender.GoOn && err == nil && c.files == nil {
 			c.files, _ = c.marks(ctx) // or the next start copies all
 		}
-		if err == nil && c.now.Replica.State == cluster.ReplicaCurrent && !c.ready(states) {
-			return "the hypervisor could not write to the replica", true
+		if act == actFill {
+			act, why = c.fill(ctx, states, err)
 		}
-		if err == nil && c.now.Replica.State == cluster.ReplicaCurrent && c.record(ctx) {
-			return notResponding, true
-		}
-		if c.now.Replica.State == cluster.ReplicaBuilding {
-			if err := c.followBuild(ctx, err); err != nil {
-				return err.Error(), false
-			}
-		}
-		if err == nil && c.now.Replica.State == cluster.ReplicaBuilding {
-			all, err := c.complete(ctx, states)
-			if err != nil {
-				return fmt.Sprintf("the replica cannot be resynchronized: %v", err), true
-			}
-			if all && c.record(ctx) {
-				return notResponding, true
-			}
-			if all && c.readyNow(ctx) {
-				c.callCurrent(ctx)
-			}
+		if act == actCheckpoint && c.record(ctx) {
+			return actReplace, notResponding
+		} else if act >= actReplace {
+			return act, why
 		}
 	}
-	return "", false
+	return actAbandon, ""
+}
+
+// fill is the worker's step for a replica that is building. looked is the error of its look at the mirrors.
+func (c *replicaLink) fill(ctx context.Context, states map[virt.DiskID]virt.MirrorState, looked error) (action, reason) {
+	if err := c.followBuild(ctx, looked); err != nil {
+		return actAbandon, reason(err.Error())
+	} else if looked != nil {
+		return actWait, ""
+	}
+	switch all, err := c.complete(ctx, states); {
+	case err != nil:
+		return actBypass, because("the replica cannot be resynchronized: %v", err)
+	case all && c.record(ctx):
+		return actReplace, notResponding
+	case all && c.readyNow(ctx):
+		c.callCurrent(ctx)
+	}
+	return actWait, ""
 }
 
 // look asks the hypervisor how far the mirrors are. When it has none it is asked once more: the guest may be going off, and its lines have not heard that yet.
@@ -278,24 +277,8 @@ func (c *replicaLink) ready(states map[virt.DiskID]virt.MirrorState) bool {
 	return true
 }
 
-// broken says why the replica is of no use as it is, and whether that is only because it does not answer; "": it is of use. One disk is enough: without it the others
-// are nothing.
-func (c *replicaLink) broken(states map[virt.DiskID]virt.MirrorState, err error) (why string, away bool) {
-	for _, l := range c.streams {
-		switch {
-		case notRunning(err), errors.Is(err, virt.ErrFrozen):
-			l.rests() // nothing is written, so nothing waits
-		case l.silent(): // also when the hypervisor says nothing: it may be that for which it waits
-			return notResponding, true
-		case err == nil && states[l.disk] == virt.MirrorNone:
-			why = "the hypervisor stopped mirroring"
-		}
-	}
-	return why, false
-}
-
 // giveUp tells the state that the replica is stale. The guest is let go on when that is seen in the state, by another worker.
-func (c *replicaLink) giveUp(ctx context.Context, why string) {
+func (c *replicaLink) giveUp(ctx context.Context, why reason) {
 	if c.said(ctx, cluster.ReplicaStale, why) {
 		<-ctx.Done() // what is to be done now stands in the state
 	}
@@ -303,7 +286,7 @@ func (c *replicaLink) giveUp(ctx context.Context, why string) {
 }
 
 // say tells the state about the replica, and remembers what that has taken in.
-func (c *replicaLink) say(ctx context.Context, s cluster.ReplicaState, note string) error {
+func (c *replicaLink) say(ctx context.Context, s cluster.ReplicaState, note reason) error {
 	err := c.sender.say(ctx, c.now, s, note)
 	if err == nil {
 		r := *c.now.Replica
@@ -319,7 +302,7 @@ func (c *replicaLink) say(ctx context.Context, s cluster.ReplicaState, note stri
 }
 
 // said says that the replica is not current until the state has taken it in, or, false, has another.
-func (c *replicaLink) said(ctx context.Context, s cluster.ReplicaState, why string) bool {
+func (c *replicaLink) said(ctx context.Context, s cluster.ReplicaState, why reason) bool {
 	for {
 		err := c.say(ctx, s, why)
 		if err == nil || cluster.CodeOf(err) == cluster.Stale {
