@@ -49,6 +49,20 @@ func (l *ExtentList) merge(e virt.Extent) {
 	l.Extents = append(l.Extents, e)
 }
 
+// Split returns the beginning of some ranges, up to a total length, and the rest.
+func Split(ranges []virt.Extent, bytes int64) (first, rest []virt.Extent) {
+	for i, e := range ranges {
+		if bytes == 0 {
+			return first, ranges[i:]
+		} else if e.Length > bytes {
+			cut := virt.Extent{Offset: e.Offset + bytes, Length: e.Length - bytes}
+			return append(first, virt.Extent{Offset: e.Offset, Length: bytes}), append([]virt.Extent{cut}, ranges[i+1:]...)
+		}
+		first, bytes = append(first, e), bytes-e.Length
+	}
+	return first, nil
+}
+
 // AddFile adds the ranges of a file's first size bytes that are not holes. It moves the file's position.
 func (l *ExtentList) AddFile(ctx context.Context, f *os.File, size int64) error {
 	for at := int64(0); at < size && ctx.Err() == nil; {

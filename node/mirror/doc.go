@@ -64,7 +64,7 @@
 // run.
 //
 // The marks are also stored on disk, so they outlast the daemon (clean_stop.go). If the replica's
-// node is away at the start, the guest begins as in a resynchronization (late_replica.go).
+// node is away at the start, the guest begins as in a resynchronization.
 //
 // After a crash or a failover, the driver's records of recent writes say where the copies may differ
 // (write_record.go). Those regions are copied before the guest starts (crash_start.go), or under the

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	files "github.com/kilonova/kilonova/virt/disk"
 )
@@ -76,11 +77,13 @@ func (f *forwarder) compareAll(ctx context.Context) error {
 	}
 	for _, d := range f.disks {
 		for len(d.unread) > 0 {
-			step := firstStep(d.unread)
+			considered := min(len(d.unread), stepRanges)
+			step, rest := nbd.Split(d.unread[:considered], stepBytes)
 			if err := f.paced(ctx, d, step); err != nil {
 				return err
 			}
-			d.unread = after(d.unread, step)
+			d.unread = d.unread[considered-len(rest):]
+			copy(d.unread, rest) // The step may have ended within a range.
 			f.reportProgress(ctx)
 		}
 	}
@@ -88,28 +91,6 @@ func (f *forwarder) compareAll(ctx context.Context) error {
 	defer f.mu.Unlock()
 	f.compared = true
 	return nil
-}
-
-// firstStep returns the beginning of some ranges.
-func firstStep(ranges []virt.Extent) (step []virt.Extent) {
-	room := int64(stepBytes)
-	for _, e := range ranges[:min(len(ranges), stepRanges)] {
-		if e.Length = min(e.Length, room); e.Length == 0 {
-			break
-		}
-		step, room = append(step, e), room-e.Length
-	}
-	return step
-}
-
-// after returns what is left of ranges after their firstStep. It modifies them.
-func after(ranges, step []virt.Extent) []virt.Extent {
-	last := len(step) - 1
-	if e, n := &ranges[last], step[last].Length; n < e.Length {
-		e.Offset, e.Length = e.Offset+n, e.Length-n
-		return ranges[last:]
-	}
-	return ranges[last+1:]
 }
 
 // create has the third copy's node create the disks, from old copies where it has some. The state then

@@ -247,7 +247,7 @@ func (m *mirror) scan(to *target) error {
 }
 
 func (m *mirror) copyPiece(to *target) error {
-	first, rest := resync.Split(m.dirty, min(mirrorPiece, m.dirty[0].Length))
+	first, rest := nbd.Split(m.dirty, min(mirrorPiece, m.dirty[0].Length))
 	w := piece{Offset: first[0].Offset}
 	err := m.readLocal(func(o *openDisk, size int64) error {
 		w.Data = make([]byte, max(0, min(first[0].Length, size-w.Offset)))

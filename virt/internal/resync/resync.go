@@ -46,7 +46,7 @@ func (j *job) run(ctx context.Context, to Device) error {
 		j.left.Add(-smallWrite)
 	}
 	for writer := disk.RemoteWriter(to); ; {
-		step, rest := Split(j.data, stepBytes)
+		step, rest := nbd.Split(j.data, stepBytes)
 		left := disk.Length(j.data)
 		counted := disk.WithCopyOptions(ctx, disk.CopyOptions{Progress: func(done, _ int64) error {
 			j.left.Store(left - done)
@@ -84,20 +84,6 @@ func used(ctx context.Context, ranges []virt.Extent, devices ...Device) ([]virt.
 		merged.Add(e.Offset, e.Length)
 	}
 	return merged.Extents, nil
-}
-
-// Split returns the beginning of some ranges, up to a total length, and the rest.
-func Split(ranges []virt.Extent, bytes int64) (first, rest []virt.Extent) {
-	for i, e := range ranges {
-		if bytes == 0 {
-			return first, ranges[i:]
-		} else if e.Length > bytes {
-			cut := virt.Extent{Offset: e.Offset + bytes, Length: e.Length - bytes}
-			return append(first, virt.Extent{Offset: e.Offset, Length: bytes}), append([]virt.Extent{cut}, ranges[i+1:]...)
-		}
-		first, bytes = append(first, e), bytes-e.Length
-	}
-	return first, nil
 }
 
 // Intersect returns what two lists of ascending ranges have in common.

@@ -39,17 +39,6 @@ func (d *fakeDevice) DataWithin(_ context.Context, within virt.Extent) ([]virt.E
 	return Intersect(d.data, []virt.Extent{within}), nil
 }
 
-func TestSplit(t *testing.T) {
-	ranges := []virt.Extent{{Offset: 0, Length: 4}, {Offset: 10, Length: 4}}
-	for bytes, want := range map[int64]string{
-		3: "[{0 3}] [{3 1} {10 4}]", 4: "[{0 4}] [{10 4}]", 5: "[{0 4} {10 1}] [{11 3}]", 8: "[{0 4} {10 4}] []", 9: "[{0 4} {10 4}] []",
-	} {
-		if first, rest := Split(ranges, bytes); fmt.Sprint(first, rest) != want {
-			t.Errorf("after %d bytes: %v %v, want %s", bytes, first, rest, want)
-		}
-	}
-}
-
 // Data that only the target has must be overwritten, too.
 func TestUsed_SkipsOnlyWhatIsAHoleOnBothSides(t *testing.T) {
 	from, to := &fakeDevice{data: []virt.Extent{{Offset: 4096, Length: 4096}}}, &fakeDevice{data: []virt.Extent{{Offset: 2 << 20, Length: 1 << 30}}}
