@@ -2181,6 +2181,39 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show whether a server would fail over
       x-access: reader
+    put:
+      externalDocs:
+        url: ../operations/protect.md
+      operationId: putInstancesByInstanceProtection
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                protection:
+                  $ref: '#/components/schemas/ProtectionChange'
+              required:
+                - protection
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Protection'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Turn a server's HA on or off, or mark it as disposable
+      x-access: member
   /instances/{instance}/recover:
     post:
       operationId: postInstancesByInstanceRecover
@@ -3062,6 +3095,45 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List the drains of pools
       x-access: administrator
+  /projects/{project}/protection:
+    put:
+      externalDocs:
+        url: ../operations/protect.md
+      operationId: putProjectsByProjectProtection
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: project
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                protection:
+                  $ref: '#/components/schemas/ProjectProtection'
+              required:
+                - protection
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  protection:
+                    $ref: '#/components/schemas/ProjectProtection'
+                required:
+                  - protection
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Make HA the default of a project
+      x-access: administrator
   /protect:
     post:
       externalDocs:
@@ -3806,6 +3878,178 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Shut down all servers
       x-access: administrator
+  /snapshot-schedules:
+    get:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: getSnapshotSchedules
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: all_projects
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  snapshot_schedules:
+                    items:
+                      $ref: '#/components/schemas/BackupSchedule'
+                    type: array
+                required:
+                  - snapshot_schedules
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the snapshot schedules
+      x-access: reader
+    post:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: postSnapshotSchedules
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                snapshot_schedule:
+                  $ref: '#/components/schemas/BackupScheduleRequest'
+              required:
+                - snapshot_schedule
+              type: object
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  snapshot_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
+                required:
+                  - snapshot_schedule
+                type: object
+          description: Created
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Create a snapshot schedule
+      x-access: member
+  /snapshot-schedules/{schedule}:
+    delete:
+      operationId: deleteSnapshotSchedulesBySchedule
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete a snapshot schedule, and keep its snapshots
+      x-access: member
+    get:
+      operationId: getSnapshotSchedulesBySchedule
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  snapshot_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
+                required:
+                  - snapshot_schedule
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a snapshot schedule
+      x-access: reader
+    patch:
+      operationId: patchSnapshotSchedulesBySchedule
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                snapshot_schedule:
+                  $ref: '#/components/schemas/BackupScheduleRequest'
+              required:
+                - snapshot_schedule
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  snapshot_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
+                required:
+                  - snapshot_schedule
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Change a snapshot schedule
+      x-access: member
+  /snapshot-schedules/{schedule}/run:
+    post:
+      operationId: postSnapshotSchedulesByScheduleRun
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: schedule
+          required: true
+          schema:
+            type: string
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  snapshot_schedule:
+                    $ref: '#/components/schemas/BackupSchedule'
+                required:
+                  - snapshot_schedule
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Run a snapshot schedule now
+      x-access: member
   /start:
     post:
       operationId: postStart
@@ -5053,6 +5297,8 @@ components:
           type: integer
         time_zone:
           description: A zone such as `Europe/Berlin`. The default is `UTC`.
+          type: string
+        warning:
           type: string
       required:
         - id
@@ -6962,6 +7208,8 @@ components:
       properties:
         flavor:
           type: string
+        ha:
+          type: boolean
         name:
           type: string
         networks:
@@ -7581,6 +7829,16 @@ components:
         - progress
         - obstacle
       type: object
+    ProjectProtection:
+      properties:
+        ha:
+          type: boolean
+        servers_without_ha:
+          format: int64
+          type: integer
+      required:
+        - ha
+      type: object
     ProjectRestore:
       properties:
         items:
@@ -7657,6 +7915,8 @@ components:
         disk_damaged:
           description: Whether a local disk is damaged, or was changed while the server was off.
           type: boolean
+        disposable:
+          type: boolean
         ha:
           description: '`off` if the server does not ask for high availability, and otherwise `protected` or `unprotected`.'
           enum:
@@ -7672,6 +7932,8 @@ components:
           type: integer
         needs_replica:
           description: Whether it is unprotected because it has local disks and asks for no replica.
+          type: boolean
+        pending:
           type: boolean
         pool_failed:
           type: boolean
@@ -7704,6 +7966,13 @@ components:
         - ha
         - replica
         - needs_replica
+      type: object
+    ProtectionChange:
+      properties:
+        disposable:
+          type: boolean
+        ha:
+          type: boolean
       type: object
     Quorum:
       properties:
@@ -8358,6 +8627,8 @@ components:
         quiesced:
           description: The guest's file systems were frozen.
           type: boolean
+        schedule_id:
+          type: string
         server_id:
           type: string
         server_name:

@@ -60,6 +60,8 @@ type backupCall struct {
 	admin   bool              // an administrator, or root on the local socket
 	project cluster.ProjectID // of the caller's token; empty on the local socket
 	user    cluster.UserID
+
+	snapshots bool // the route is about schedules of snapshots, and not of backups
 }
 
 // forBackups serves a route for readers if it reads, and for members if it writes.

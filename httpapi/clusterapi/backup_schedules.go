@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +37,8 @@ type BackupSchedule struct {
 
 	AllProjects bool `json:"all_projects,omitempty"` // also those that are created later
 	BackupScheduleOptions
+
+	Warning string `json:"warning,omitempty"` // about a quota that is too small; lists omit it
 }
 
 // BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept, which only
@@ -70,8 +73,22 @@ type BackupScheduleRequest struct {
 	BackupScheduleOptions
 }
 
-type backupScheduleBody struct {
-	Schedule BackupScheduleRequest `json:"backup_schedule"`
+func (c *backupCall) decodeSchedule() (*BackupScheduleRequest, error) {
+	if c.snapshots {
+		body, err := rest.DecodeStrict[struct {
+			Schedule BackupScheduleRequest `json:"snapshot_schedule"`
+		}](c.r)
+		return &body.Schedule, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Schedule BackupScheduleRequest `json:"backup_schedule"`
+	}](c.r)
+	return &body.Schedule, err
+}
+
+// seesSchedule reports whether a schedule is the caller's, and of the kind that the route serves.
+func (c *backupCall) seesSchedule(s *cluster.BackupSchedule) bool {
+	return c.sees(s.Project) && s.Snapshots == c.snapshots
 }
 
 func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
@@ -88,13 +105,13 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 
 // findSchedule finds a schedule by its ID or its name. An administrator's own project comes first.
 func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) {
-	if s, ok := c.view.BackupSchedule(text); ok && c.sees(s.Project) {
+	if s, ok := c.view.BackupSchedule(text); ok && c.seesSchedule(s) {
 		return s, nil
 	}
 	var found []*cluster.BackupSchedule
 	for s := range c.view.BackupSchedules() {
 		switch {
-		case s.Name != text || !c.sees(s.Project):
+		case s.Name != text || !c.seesSchedule(s):
 		case c.project != "" && s.Project == c.project:
 			return s, nil
 		default:
@@ -103,8 +120,13 @@ func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) 
 	}
 	if len(found) == 0 {
 		found = withShortID(text, c.view.BackupSchedules(), func(s *cluster.BackupSchedule) string { return c.visibleID(s.ID, s.Project) })
+		found = slices.DeleteFunc(found, func(s *cluster.BackupSchedule) bool { return !c.seesSchedule(s) })
 	}
-	return only("Backup schedule", text, found, func(s *cluster.BackupSchedule) string { return s.ID })
+	noun := "Backup schedule"
+	if c.snapshots {
+		noun = "Snapshot schedule"
+	}
+	return only(noun, text, found, func(s *cluster.BackupSchedule) string { return s.ID })
 }
 
 // scheduleID resolves a filter, which may be the ID of a deleted schedule.
@@ -141,7 +163,11 @@ func (c *backupCall) replySchedule(id string, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"backup_schedule": c.renderSchedule(s)}, nil
+	out := c.renderSchedule(s)
+	if s.Snapshots {
+		out.Warning = snapshotQuotaWarning(c.view, s)
+	}
+	return map[string]any{c.scheduleKey(): out}, nil
 }
 
 func (c *backupCall) showSchedule() (any, error) {
@@ -153,28 +179,31 @@ func (c *backupCall) listSchedules() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	schedules, all := c.view.BackupSchedules(), []BackupSchedule{}
-	if project != "" {
-		schedules = c.view.BackupSchedulesOf(project)
+	var schedules []*cluster.BackupSchedule
+	if project == "" {
+		schedules = slices.Collect(c.view.BackupSchedules())
+	} else {
+		schedules = slices.Collect(c.view.BackupSchedulesOf(project))
 		if c.admin && !c.r.URL.Query().Has("project_id") {
-			for s := range c.view.BackupSchedulesOf("") {
-				all = append(all, c.renderSchedule(s))
-			}
+			schedules = append(slices.Collect(c.view.BackupSchedulesOf("")), schedules...)
 		}
 	}
-	for s := range schedules {
-		all = append(all, c.renderSchedule(s))
+	all := []BackupSchedule{}
+	for _, s := range schedules {
+		if s.Snapshots == c.snapshots {
+			all = append(all, c.renderSchedule(s))
+		}
 	}
-	return map[string]any{"backup_schedules": all}, nil
+	return map[string]any{c.scheduleKey() + "s": all}, nil
 }
 
 func (c *backupCall) createSchedule() (any, error) {
-	body, err := rest.DecodeStrict[backupScheduleBody](c.r)
+	req, err := c.decodeSchedule()
 	if err != nil {
 		return nil, err
 	}
-	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC"}
-	if err := c.editSchedule(&s, &body.Schedule); err != nil {
+	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC", Snapshots: c.snapshots}
+	if err := c.editSchedule(&s, req); err != nil {
 		return nil, err
 	}
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
@@ -184,7 +213,7 @@ func (c *backupCall) updateSchedule() (any, error) {
 	if _, err := c.scheduleToChange(); err != nil {
 		return nil, err
 	}
-	body, err := rest.DecodeStrict[backupScheduleBody](c.r)
+	req, err := c.decodeSchedule()
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +224,7 @@ func (c *backupCall) updateSchedule() (any, error) {
 			return nil, err
 		}
 		op := &cluster.PutBackupSchedule{Schedule: *old}
-		return op, c.editSchedule(&op.Schedule, &body.Schedule)
+		return op, c.editSchedule(&op.Schedule, req)
 	})
 	if err != nil {
 		return nil, err
@@ -209,11 +238,13 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 	if err := c.editScheduleSources(s, req); err != nil {
 		return err
 	}
-	target, err := c.findTarget(cmp.Or(req.TargetID, req.Target, s.Target))
-	if err != nil {
-		return err
+	if s.Name, s.Target = cmp.Or(req.Name, s.Name), cmp.Or(req.TargetID, req.Target, s.Target); !s.Snapshots {
+		target, err := c.findTarget(s.Target)
+		if err != nil {
+			return err
+		}
+		s.Target = target.ID
 	}
-	s.Name, s.Target = cmp.Or(req.Name, s.Name), target.ID
 	stored := s.Calendar
 	if req.Schedule != "" {
 		s.Calendar = strings.Join(strings.Fields(usertext.Trim(req.Schedule)), " ")

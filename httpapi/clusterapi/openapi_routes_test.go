@@ -49,6 +49,10 @@ var (
 	snapshotBody    = object{"server_snapshot": clusterapi.ServerSnapshot{}}
 	scheduleRequest = object{"backup_schedule": clusterapi.BackupScheduleRequest{}}
 	scheduleBody    = object{"backup_schedule": clusterapi.BackupSchedule{}}
+
+	snapshotScheduleRequest = object{"snapshot_schedule": clusterapi.BackupScheduleRequest{}}
+	snapshotScheduleBody    = object{"snapshot_schedule": clusterapi.BackupSchedule{}}
+	projectProtection       = object{"protection": clusterapi.ProjectProtection{}}
 )
 
 var operations = []operation{
@@ -101,6 +105,16 @@ var operations = []operation{
 		"Run a program in a server", "#exec"},
 	{"GET /instances/{instance}/placement", admin, 200, nil, clusterapi.Placement{}, "Explain a server's placement", "#servers"},
 	{"GET /instances/{instance}/protection", reader, 200, nil, clusterapi.Protection{}, "Show whether a server would fail over", "#servers"},
+	{"PUT /instances/{instance}/protection", member, 200, object{"protection": clusterapi.ProtectionChange{}}, clusterapi.Protection{},
+		"Turn a server's HA on or off, or mark it as disposable", "../operations/protect.md"},
+	{"PUT /projects/{project}/protection", admin, 200, projectProtection, projectProtection, "Make HA the default of a project", "../operations/protect.md"},
+	{"GET /snapshot-schedules?project_id&all_projects", reader, 200, nil, object{"snapshot_schedules": []clusterapi.BackupSchedule{}},
+		"List the snapshot schedules", "#server-snapshots"},
+	{"POST /snapshot-schedules", member, 201, snapshotScheduleRequest, snapshotScheduleBody, "Create a snapshot schedule", "#server-snapshots"},
+	{"GET /snapshot-schedules/{schedule}", reader, 200, nil, snapshotScheduleBody, "Show a snapshot schedule", ""},
+	{"PATCH /snapshot-schedules/{schedule}", member, 200, snapshotScheduleRequest, snapshotScheduleBody, "Change a snapshot schedule", ""},
+	{"DELETE /snapshot-schedules/{schedule}", member, 204, nil, nil, "Delete a snapshot schedule, and keep its snapshots", ""},
+	{"POST /snapshot-schedules/{schedule}/run", member, 202, nil, snapshotScheduleBody, "Run a snapshot schedule now", ""},
 	{"GET /templates?project_id&all_projects", reader, 200, nil, object{"templates": []clusterapi.Template{}}, "List templates", "#servers"},
 	{"GET /server-options", reader, 200, nil, clusterapi.ServerOptions{}, "Show which sizes and volume types can be used", "#servers"},
 	{"GET /instances/{instance}/replica", admin, 200, nil, clusterapi.Copies{}, "Show a server's replica", "#servers"},

@@ -251,7 +251,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	for _, request := range []string{"GET /roll", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
 		e.do(request, "")
 	}
-	e.do("POST /protect", `{"protect":{"dir":"/protected","skip":["state"],"dry_run":true}}`)
+	e.exchangeProtection()
 	e.do("POST /tokens", `{"uses":2,"ttl":"1h","zone":"a"}`)
 	e.do("GET /server-options", "")
 	e.do("GET /templates", "")

@@ -18,6 +18,12 @@ type Protection struct {
 	// Reason says why the server is unprotected. Only administrators see the names of hosts in it.
 	Reason string `json:"reason,omitempty"`
 
+	// Pending is true if the server is unprotected only until its replica is built and its host has confirmed that.
+	Pending bool `json:"pending,omitempty"`
+
+	// Disposable is true if the server is marked as needing no protection.
+	Disposable bool `json:"disposable,omitempty"`
+
 	// Replica is "off", "missing" if one is asked for, or the replica's state.
 	Replica string `json:"replica"`
 
@@ -57,7 +63,7 @@ func (s *server) protection(r *http.Request) (any, error) {
 
 func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
 	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: in.Copies.Damage != nil, KeptCopies: len(in.Copies.Kept)}
-	p.CopiesDiffer = in.CopiesDiffer()
+	p.CopiesDiffer, p.Disposable = in.CopiesDiffer(), in.Spec.Disposable()
 	_, p.PoolFailed = view.FailedPool(in)
 	for range view.SetAsideOf(string(in.ID)) {
 		p.SetAsideCopies++
@@ -75,44 +81,78 @@ func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bo
 			p.Third, p.ThirdBuild = string(thirdState(in)), replicaBuildOf(&s.builds, view, in.WithThirdAsReplica())
 		}
 	}
-	if !in.HA() {
-		return p
-	}
-	p.HA, p.Reason = "protected", s.whyUnprotected(view, in, admin)
-	if p.Reason != "" {
-		withReplica := *in
-		withReplica.Spec.Metadata = map[string]string{cluster.KeyReplicas: "2"}
-		p.HA, p.NeedsReplica = "unprotected", !view.AsksReplica(in) && view.AsksReplica(&withReplica)
-	}
+	s.newFailoverCheck(view, admin).describe(in, &p)
 	return p
 }
 
-// whyUnprotected returns what keeps an instance from failing over, or "".
-func (s *server) whyUnprotected(view *cluster.View, in *cluster.Instance, admin bool) string {
-	node, placed := view.Node(in.Node)
-	if !placed {
-		return "it is not on a host"
+// failoverCheck tells whether servers would fail over. It asks the placer once for each host.
+type failoverCheck struct {
+	placer      Placer
+	view        *cluster.View
+	admin       bool
+	keepsQuorum func(cluster.NodeID) bool
+	fates       map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID
+}
+
+func (s *server) newFailoverCheck(view *cluster.View, admin bool) *failoverCheck {
+	return &failoverCheck{s.Placer, view, admin, quorumWithout(s.Members.Members()), map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID{}}
+}
+
+// describe sets the fields HA, Reason, Pending and NeedsReplica.
+func (c *failoverCheck) describe(in *cluster.Instance, p *Protection) {
+	if p.HA = "off"; !in.HA() {
+		return
 	}
-	host, why := node.Name, view.Stays(in)
-	if !admin {
+	p.HA = "protected"
+	if p.Reason, p.Pending = c.whyUnprotected(in); p.Reason != "" {
+		withReplica := *in
+		withReplica.Spec.Metadata = map[string]string{cluster.KeyReplicas: "2"}
+		p.HA, p.NeedsReplica = "unprotected", !c.view.AsksReplica(in) && c.view.AsksReplica(&withReplica)
+	}
+}
+
+// whyUnprotected returns what keeps an instance from failing over, or "", and whether that ends by itself.
+func (c *failoverCheck) whyUnprotected(in *cluster.Instance) (why string, pending bool) {
+	node, placed := c.view.Node(in.Node)
+	if !placed {
+		return "it is not on a host", in.Status.VM == cluster.VMBuilding
+	}
+	host, why := node.Name, c.view.Stays(in)
+	if !c.admin {
 		host = "its host"
 		why, _, _ = strings.Cut(why, " (") // The details name the replica's host.
 	}
 	switch {
 	case why != "":
-		return strings.Replace(why, "only on its node", "only on "+host, 1)
-	case view.FailoverPaused():
-		return failoverIsPaused
-	case view.FailoverHeld(node.ID):
-		return "failover waits for " + host + " after a shutdown or a cold start"
-	case !quorumWithout(s.Members.Members())(node.ID):
-		return "the cluster would lose its quorum with " + host
-	case s.Placer.WithoutNode(node.ID)[in.ID] == "":
-		return "no other host could take it"
+		return strings.Replace(why, "only on its node", "only on "+host, 1), c.awaitsReplica(in)
+	case c.view.FailoverPaused():
+		return failoverIsPaused, false
+	case c.view.FailoverHeld(node.ID):
+		return "failover waits for " + host + " after a shutdown or a cold start", false
+	case !c.keepsQuorum(node.ID):
+		return "the cluster would lose its quorum with " + host, false
+	case c.fate(in) == "":
+		return "no other host could take it", false
 	case !in.Protected():
-		return host + " has not confirmed the protection yet"
+		return host + " has not confirmed the protection yet", true
 	}
-	return ""
+	return "", false
+}
+
+func (c *failoverCheck) fate(in *cluster.Instance) cluster.NodeID {
+	if _, known := c.fates[in.Node]; !known {
+		c.fates[in.Node] = c.placer.WithoutNode(in.Node)
+	}
+	return c.fates[in.Node][in.ID]
+}
+
+// awaitsReplica reports whether an instance's replica is being built, or is about to be.
+func (c *failoverCheck) awaitsReplica(in *cluster.Instance) bool {
+	if r := in.Replica; r != nil && r.Of == in.Epoch && r.State != cluster.ReplicaStale {
+		return r.State == cluster.ReplicaBuilding
+	}
+	starts := in.Status.VM == cluster.VMBuilding && c.view.AsksReplica(in)
+	return (starts || c.view.MayPlaceReplica(in)) && c.placer.NoPlaceForCopy(in) == ""
 }
 
 // quorumWithout returns a function that reports whether a quorum would be left without a node.

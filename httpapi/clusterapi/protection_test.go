@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -29,7 +30,8 @@ func TestProtection_IsTheTrueStateAndNotTheRequest(t *testing.T) {
 		}
 	}
 	unprotected := func(reason, replica string) clusterapi.Protection {
-		return clusterapi.Protection{HA: "unprotected", Reason: reason, Replica: replica, NeedsReplica: replica == "off"}
+		pending := replica == "missing" || replica == "building" || strings.Contains(reason, "not confirmed")
+		return clusterapi.Protection{HA: "unprotected", Reason: reason, Replica: replica, NeedsReplica: replica == "off", Pending: pending}
 	}
 	want("viewer", clusterapi.Protection{HA: "off", Replica: "off"})
 	if status, _, _ := a.ask(http.MethodGet, "/instances/i1/protection", "other", ""); status != http.StatusNotFound {

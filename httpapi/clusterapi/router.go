@@ -186,7 +186,6 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/ca", handle(s.showCA))
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
-		r.Get("/instances/{instance}/protection", handle(s.protection))
 		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
 		r.Get("/server-options", handle(s.serverOptions))
 		r.Get("/events", s.events)
@@ -199,6 +198,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.storagePoolRoutes(r)
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)
+		s.protectionRoutes(r)
 		s.diskMoveRoutes(r)
 		s.volumeImportRoutes(r)
 		r.Get("/instances/{instance}/secure-boot-certificates", s.forBackups(http.StatusOK, (*backupCall).showCertificates))
@@ -264,6 +264,13 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 func (s *server) overviewRoutes(r chi.Router) {
 	r.Get("/server-tree", s.scoped(s.serverTree))
 	r.Get("/capacity", s.scoped(s.showCapacity))
+}
+
+func (s *server) protectionRoutes(r chi.Router) {
+	r.Get("/instances/{instance}/protection", handle(s.protection))
+	r.Put("/instances/{instance}/protection", s.forBackups(http.StatusOK, (*backupCall).changeProtection))
+	r.With(s.administrators).Put("/projects/{project}/protection", handle(s.changeProjectProtection))
+	s.snapshotScheduleRoutes(r)
 }
 
 func (s *server) joinTokenRoutes(r chi.Router) {

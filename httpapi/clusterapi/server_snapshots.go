@@ -28,6 +28,8 @@ type ServerSnapshot struct {
 
 	SurvivesHost bool `json:"survives_host"` // it stays usable if any one host is lost
 	Copying      bool `json:"copying"`       // to the host of its server's replica
+
+	ScheduleID string `json:"schedule_id,omitempty"` // of the snapshot schedule that took it
 }
 
 // NewServerSnapshot is the body of a request to take a snapshot, below the key "server_snapshot".
@@ -45,6 +47,8 @@ type NewClone struct {
 	// These replace what the snapshot has. All are IDs or names.
 	Flavor   string    `json:"flavor,omitempty"`
 	Networks *[]string `json:"networks,omitempty"` // The pointer keeps the struct comparable.
+
+	HA *bool `json:"ha,omitempty"` // as in ProtectionChange; by default as the original or the project has it
 }
 
 func (s *server) serverSnapshotRoutes(r chi.Router) {
@@ -76,7 +80,7 @@ func (s *server) forSnapshot(status int, do func(*backupCall, *cluster.ServerSna
 func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
 	out := ServerSnapshot{
 		ID: n.ID, Name: n.Name, Description: n.Description, ServerID: string(n.Server), Status: string(n.Status),
-		Fault: cmp.Or(n.Fault, n.Files.MoveFault), Quiesced: n.Quiesced, Created: n.Created.Std(),
+		Fault: cmp.Or(n.Fault, n.Files.MoveFault), Quiesced: n.Quiesced, Created: n.Created.Std(), ScheduleID: n.Schedule,
 	}
 	out.SizeGiB, _ = n.SizeGiB()
 	out.SurvivesHost = c.view.ServerSnapshotSurvives(n)
@@ -184,6 +188,9 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 		changes.Networks = append(changes.Networks, restore.NIC{Network: network})
 	}
 	as, err := planner.ToNewServer(changes)
+	if err == nil {
+		err = c.protectClone(as, body.Clone.HA)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,9 @@
 package compute
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
+)
 
 // replicable refuses to promise a second copy of a server's disks (cluster.KeyReplicas) that the server would not have, with the volumes that it has or gets.
 func (c *call) replicable(spec *cluster.Spec, volumes ...*cluster.Volume) error {
@@ -31,7 +34,7 @@ func (c *call) replicable(spec *cluster.Spec, volumes ...*cluster.Volume) error 
 	return nil
 }
 
-// mayReplicate is replicable for servers that are ordered.
+// mayReplicate gives new servers the HA that the request or their project asks for, and then is replicable for them.
 func (o *order) mayReplicate() error {
 	var volumes []*cluster.Volume
 	for _, nv := range o.volumes(o.spec.Name) {
@@ -44,6 +47,13 @@ func (o *order) mayReplicate() error {
 			v.Traits.Encrypted, v.Traits.Multiattach = t.Encrypted(), t.Multiattach()
 		}
 		volumes = append(volumes, v)
+	}
+	project := o.Caller.ProjectID()
+	if err := failover.ForNewServer(o.View, project, (*bool)(o.want.HA), &o.spec, volumes); err != nil {
+		return err
+	}
+	if err := failover.CheckQuota(o.View, project, o.Caller.User.ID, o.want.Metadata, o.spec.Metadata); err != nil {
+		return err
 	}
 	return o.replicable(&o.spec, volumes...)
 }

@@ -66,6 +66,7 @@ type createHow struct {
 	ConfigDrive *osapi.FlexBool    `json:"config_drive"`
 	DiskConfig  string             `json:"OS-DCF:diskConfig"`
 	Stopped     osapi.FlexBool     `json:"kilonova:stopped"`
+	HA          *osapi.FlexBool    `json:"kilonova:ha"`
 	Firmware    firmwareState      `json:"kilonova:firmware_state"`
 	AccessIPv4  string             `json:"accessIPv4"`
 	AccessIPv6  string             `json:"accessIPv6"`
@@ -126,6 +127,7 @@ func serverSchema(v version, required ...string) *schema.Schema {
 	}
 	known["kilonova:image_properties"] = schemaImageProperties
 	known["kilonova:stopped"] = schema.Boolean()
+	known["kilonova:ha"] = schema.Boolean()
 	known["kilonova:firmware_state"] = schemaFirmwareState
 	known[fieldTemplate] = schemaUUID
 	addVersioned(known, v)

@@ -48,6 +48,7 @@ var collectionTypes = map[string]string{
 	"volume/clusters": "volume_cluster",
 	"cluster/tokens":  "join_token", "cluster/instances": "server", "load-balancer/flavors": "load_balancer_flavor",
 	"key-manager/containers": "secret_container", "network/policies": "qos_policy",
+	"snapshot-schedules": "backup_schedule",
 }
 
 // pathRewrites give routes the shape "collection/{id}/part". Each applies to the start of a route.
@@ -243,6 +244,7 @@ func routeParts(pattern string) (service string, parts []string) {
 // singularNouns are the parts of objects whose names do not end in "s". Other such words are verbs.
 var singularNouns = []string{
 	"metadata", "password", "server_password", "interface", "encryption", "quota", "default_volume_type", "network_topology", "acl", "bmc",
+	"protection",
 }
 
 // partVerb names a request for a part of an object, such as its tags. item says whether the path

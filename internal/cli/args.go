@@ -14,7 +14,7 @@ type argument struct {
 	many bool
 }
 
-var argumentNames = regexp.MustCompile(`^[A-Z]+(\[:PORT\])?(\.\.\.)?$`)
+var argumentNames = regexp.MustCompile(`^[A-Z_]+(\[:PORT\])?(\.\.\.)?$`)
 
 // argumentsOf are the arguments in a command's usage line; what flags take is none.
 func argumentsOf(cmd *cobra.Command) []argument {

@@ -97,24 +97,53 @@ type scheduleFlags struct {
 
 	protect, testEvery period
 	exclude            []string
+
+	snapshots bool // it is a schedule of snapshots
 }
 
 func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
 	f := cmd.Flags()
-	f.StringVar(&s.req.Server, "server", "", "back up this server, by name or ID")
-	f.StringVar(&s.req.Tag, "tag", "", "back up the project's servers that have this tag")
+	verb, noun, sources := "back up", "backup", "server or volume"
+	if s.snapshots {
+		verb, noun, sources = "take snapshots of", "snapshot", "server"
+	}
+	f.StringVar(&s.req.Server, "server", "", verb+" this server, by name or ID")
+	f.StringVar(&s.req.Tag, "tag", "", verb+" the project's servers that have this tag")
 	f.StringVar(&s.req.Schedule, "schedule", defaultSchedule, `a time such as 02:30 or "sun 02:30", hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
 	f.StringVar(&s.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (a new schedule has UTC)")
-	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
-	s.keep = map[string]*int{"last": f.Int("keep-last", 0, "keep this many of the newest backups of each server or volume")}
+	s.keep = map[string]*int{"last": f.Int("keep-last", 0, "keep this many of the newest "+noun+"s of each "+sources)}
 	for rule, period := range map[string]string{"hourly": "hours", "daily": "days", "weekly": "weeks", "monthly": "months", "yearly": "years"} {
-		s.keep[rule] = f.Int("keep-"+rule, 0, "keep the newest backup of each of this many "+period)
+		s.keep[rule] = f.Int("keep-"+rule, 0, "keep the newest "+noun+" of each of this many "+period)
 	}
+	f.Bool("disable", false, "do not run at the set times")
+	cmd.MarkFlagsMutuallyExclusive("server", "tag")
+	if s.snapshots {
+		return
+	}
+	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
 	f.Var(&s.protect, "protect", "let nobody delete each new backup for this long, such as 30d, or off")
 	f.Var(&s.testEvery, "test-every", "boot the servers' new backups on isolated networks this often, such as 7d, or off (administrators only)")
 	f.StringArrayVar(&s.exclude, "exclude", nil, `leave out this volume, or swap; may be given more than once, and "" clears the list`)
-	f.Bool("disable", false, "do not run at the set times")
-	cmd.MarkFlagsMutuallyExclusive("server", "tag")
+}
+
+// addForSet is add for a command that changes a schedule.
+func (s *scheduleFlags) addForSet(cmd *cobra.Command) {
+	s.add(cmd, "")
+	cmd.Flags().StringVar(&s.req.Name, "name", "", "new name")
+	cmd.Flags().Bool("enable", false, "run at the set times again")
+	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
+	all := []string{"name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly",
+		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "enable", "disable"}
+	cmd.MarkFlagsOneRequired(slices.DeleteFunc(all, func(name string) bool { return cmd.Flags().Lookup(name) == nil })...)
+}
+
+func (s *scheduleFlags) create(cmd *cobra.Command, l *clusterClient, args []string) error {
+	s.req.Name, s.req.Project = args[0], s.req.Server == "" && s.req.Tag == "" && s.req.ProjectID != ""
+	return s.send(cmd, l, http.MethodPost, "")
+}
+
+func (s *scheduleFlags) set(cmd *cobra.Command, l *clusterClient, args []string) error {
+	return s.send(cmd, l, http.MethodPatch, segment(args[0]))
 }
 
 // send completes the request from the flags that were given, sends it and prints the schedule.
@@ -132,15 +161,15 @@ func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path 
 			s.req.Enabled = new(enables)
 		}
 	}
+	if s.snapshots {
+		return snapshotScheduleResource.change(cmd.Context(), l, method, path, s.req)
+	}
 	return scheduleResource.change(cmd.Context(), l, method, path, s.req)
 }
 
 func newScheduleCreateCommand() *cobra.Command {
 	s := &scheduleFlags{}
-	cmd := clusterCommand("create NAME", "Create a backup schedule", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		s.req.Name, s.req.Project = args[0], s.req.Server == "" && s.req.Tag == "" && s.req.ProjectID != ""
-		return s.send(cmd, l, http.MethodPost, "")
-	})
+	cmd := clusterCommand("create NAME", "Create a backup schedule", cobra.ExactArgs(1), s.create)
 	cmd.Long = `Create a schedule that backs up one server, the servers with a tag, a whole project, all projects or
 the cluster state. A project's schedule saves its servers and its detached volumes. --all-projects
 includes the projects that are created later. With --copy-from, the schedule instead copies the backups
@@ -173,16 +202,9 @@ flags of a member's schedule must add up to between 1 and 100.`
 
 func newScheduleSetCommand() *cobra.Command {
 	s := &scheduleFlags{}
-	cmd := clusterCommand("set SCHEDULE", "Change a backup schedule", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		return s.send(cmd, l, http.MethodPatch, segment(args[0]))
-	})
+	cmd := clusterCommand("set SCHEDULE", "Change a backup schedule", cobra.ExactArgs(1), s.set)
 	cmd.Long = "Change a backup schedule. Backups that a new retention does not keep are deleted at the next run."
-	s.add(cmd, "")
-	cmd.Flags().StringVar(&s.req.Name, "name", "", "new name")
-	cmd.Flags().Bool("enable", false, "run at the set times again")
-	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
-	cmd.MarkFlagsOneRequired("name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly",
-		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "enable", "disable")
+	s.addForSet(cmd)
 	return cmd
 }
 

@@ -5,6 +5,22 @@ import (
 	"testing"
 )
 
+// One host cannot give a server HA, but takes its snapshots on a schedule.
+func TestServerProtection_OnOneHost(t *testing.T) {
+	c := startNode(t)
+	c.furnish()
+	c.must("server create web --image debian --flavor small --network lan --ha=false --wait")
+	for _, line := range []string{"server create db --image debian --flavor small --ha", "server set web --ha", "project set admin --ha"} {
+		c.fails("three hosts, or two and a witness", "%s", line)
+	}
+	c.must("snapshot schedule create often --server web --schedule hourly --keep-last 2")
+	c.must("snapshot schedule set often --keep-last 3")
+	if s := c.one("snapshot schedule show often"); c.names("backup schedule list") != "" || s["keep"].(map[string]any)["last"] != 3.0 {
+		t.Errorf("the schedule is %v", s)
+	}
+	c.must("snapshot schedule delete often")
+}
+
 // Root protects a cluster of one host. The command refuses the reserve and a missing directory, and
 // then saves the cluster's state at once.
 func TestClusterProtect_OnOneHost(t *testing.T) {

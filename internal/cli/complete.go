@@ -63,7 +63,8 @@ var clusterListers = map[string]clusterLister{
 	"TARGET":   targetResource.names,
 	"SCHEDULE": scheduleResource.names,
 
-	"DESTINATION": mailDestinationNames,
+	"DESTINATION":       mailDestinationNames,
+	"SNAPSHOT_SCHEDULE": snapshotScheduleResource.names,
 }
 
 func namesOf[T any](all []T, name func(T) string) []string {

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // identityRecord is a user, group, project, domain or role.
@@ -18,6 +21,7 @@ type identityRecord struct {
 	Description string `json:"description"`
 	Email       string `json:"email"`
 	Project     string `json:"default_project_id"`
+	HA          any    `json:"kilonova:ha"` // a property of projects, so clients can give it any type
 }
 
 var (
@@ -26,9 +30,12 @@ var (
 		{"Email", "email", func(r identityRecord) any { return r.Email }},
 	}...))
 	groupResource   = identityResource("group", identityStateColumns)
-	projectResource = identityResource("project", identityStateColumns)
-	domainResource  = identityResource("domain", identityStateColumns)
-	roleResource    = identityResource("role", nil)
+	projectResource = withColumn(identityResource("project", identityStateColumns), column[identityRecord]{"HA", "ha", func(r identityRecord) any {
+		on, _ := cluster.ParseBool(fmt.Sprint(r.HA))
+		return on
+	}})
+	domainResource = identityResource("domain", identityStateColumns)
+	roleResource   = identityResource("role", nil)
 )
 
 var identityStateColumns = []column[identityRecord]{
@@ -47,6 +54,12 @@ func identityResource(kind string, own []column[identityRecord]) resource[identi
 			{"Description", "description", func(r identityRecord) any { return r.Description }},
 		}, 2, own...),
 	}
+}
+
+// withColumn adds a last column, so that the others keep their places.
+func withColumn(r resource[identityRecord], c column[identityRecord]) resource[identityRecord] {
+	r.columns = append(r.columns, c)
+	return r
 }
 
 func (c *cloud) identityService() (*gophercloud.ServiceClient, error) {

@@ -47,6 +47,7 @@ type importFlags struct {
 	diskBus                                          string
 	noPortSecurity, noStart, resetFirmware           bool
 	warm, shutdown                                   bool
+	ha                                               *bool
 }
 
 func newImportCommand() *cobra.Command {
@@ -158,6 +159,7 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
 	fl.StringVar(&q.keyName, "key-name", "", "key pair to offer to guests that run cloud-init")
 	fl.BoolVar(&q.warm, "warm", false, "copy the machines while they run, wait for their shutdown, and then send only what differs")
 	fl.BoolVar(&q.shutdown, "shutdown", false, "with --warm, ask each guest to shut down once it is copied")
+	addHAFlag(cmd, &q.ha, "as the flavor or the project has it")
 	q.convert.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("security-group", "no-port-security")
 	f.completeFlags(cmd, map[string]string{"flavor": "FLAVOR", "network": "NETWORK", "security-group": "GROUP"})

@@ -40,6 +40,9 @@ func (b *importBatch) serverRequest(p *importPlan, nics, devices []attributes) a
 	if b.flags.noStart {
 		server["kilonova:stopped"] = true
 	}
+	if b.flags.ha != nil {
+		server["kilonova:ha"] = *b.flags.ha
+	}
 	if b.flags.keyName != "" {
 		server["key_name"] = b.flags.keyName
 	}

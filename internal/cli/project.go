@@ -16,9 +16,26 @@ func newProjectCommand() *cobra.Command {
 		return projectResource.create(cmd.Context(), c, a)
 	})
 	create.Flags().StringVar(&domain, "domain", "", "domain, by name or ID (default: your own)")
+	var ha *bool
 	set := f.command("set PROJECT", "Change a project", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		return changeIdentity(cmd, c, projectResource, args[0], givenTexts(cmd, "name", "description"))
+		a := givenTexts(cmd, "name", "description")
+		if ha != nil {
+			p, err := projectResource.find(cmd.Context(), c, args[0])
+			if err == nil {
+				err = c.setDefaultHA(cmd.Context(), p, *ha)
+			}
+			if err != nil {
+				return err
+			}
+			if len(a) == 0 && !cmd.Flags().Changed("enable") && !cmd.Flags().Changed("disable") {
+				p.HA = *ha
+				return printOne(c.out, projectResource.columns, p)
+			}
+		}
+		return changeIdentity(cmd, c, projectResource, args[0], a)
 	})
+	set.Example = "  kilonova project set shop --ha"
+	set.Flags().VarPF(optionalBool{&ha}, "ha", "", "give the project's new servers HA, unless they are created with --ha=false").NoOptDefVal = "true"
 	addChangeFlags(set, "project")
 	for _, c := range []*cobra.Command{create, set} {
 		c.Flags().String("description", "", "description of the project")

@@ -33,6 +33,7 @@ type serverRequest struct {
 	zone, host string
 	count      int
 	noStart    bool
+	ha         *bool
 	wait       waitFlags
 }
 
@@ -50,11 +51,12 @@ Its size is a flavor, or --vcpus, --ram and --disk if the cluster allows custom 
 --flavor, those flags replace single values of the flavor.
 
 The command returns as soon as the cluster has accepted the request. With --wait, it returns when
-the server is running, and fails if the server cannot start.`
+the server is running, and fails if the server cannot start. With --ha, it also waits until the server
+would fail over.`
 	cmd.Example = `  kilonova server create --image debian-12 --flavor small --network lan --key-name me --wait web-1
   kilonova server create --image debian-12 --vcpus 4 --ram 6144 --disk 50 files
   kilonova server create --image debian-12 --flavor small --network lan --user-data cloud-init.yaml --count 3 web
-  kilonova server create --image debian-12 --boot-from-volume 20 --volume-type shared --flavor small --property kilonova:ha=true db`
+  kilonova server create --image debian-12 --boot-from-volume 20 --volume-type shared --flavor small --ha db`
 	fl := cmd.Flags()
 	q.boot.add(f, cmd)
 	q.size.add(f, cmd)
@@ -68,6 +70,7 @@ the server is running, and fails if the server cannot start.`
 	fl.StringVar(&q.host, "host", "", "node to run on (administrators only)")
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
 	fl.BoolVar(&q.noStart, "no-start", false, "create the server stopped")
+	addHAFlag(cmd, &q.ha, "as the flavor or the project has it")
 	q.wait.add(cmd)
 	f.completeFlags(cmd, map[string]string{"port": "PORT", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
 	return cmd
@@ -105,9 +108,10 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 		}
 		for i := range list {
 			var err error
-			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err != nil {
-				errs = append(errs, err)
+			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err == nil && q.ha != nil && *q.ha {
+				err = c.awaitProtection(ctx, list[i], q.wait.limit)
 			}
+			errs = append(errs, err)
 		}
 		failed = errors.Join(errs...)
 	}
@@ -125,7 +129,10 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, opts servers.CreateOpts, q serverRequest) ([]servers.Server, error) {
 	request := keypairs.CreateOptsExt{CreateOptsBuilder: opts, KeyName: q.keyName}
 	if q.noStart {
-		request.CreateOptsBuilder = withServerFlag{opts, "kilonova:stopped"}
+		request.CreateOptsBuilder = withServerFlag{opts, "kilonova:stopped", true}
+	}
+	if q.ha != nil {
+		request.CreateOptsBuilder = withServerFlag{request.CreateOptsBuilder, cluster.KeyHA, *q.ha}
 	}
 	if q.boot.template != "" {
 		request.CreateOptsBuilder = fromTemplate{request.CreateOptsBuilder, q.boot.template}
@@ -135,7 +142,7 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 		hints = servers.SchedulerHintOpts{AdditionalProperties: map[string]any{cluster.KeyPool: q.boot.pool}}
 	}
 	if opts.Max > 1 {
-		res := servers.Create(ctx, s, withServerFlag{request, "return_reservation_id"}, hints)
+		res := servers.Create(ctx, s, withServerFlag{request, "return_reservation_id", true}, hints)
 		if res.Err != nil {
 			return nil, doing("create servers "+opts.Name, res.Err)
 		}
@@ -160,7 +167,8 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 // withServerFlag sets a boolean field of the request that the library does not know.
 type withServerFlag struct {
 	servers.CreateOptsBuilder
-	name string
+	name  string
+	value bool
 }
 
 // ToServerCreateMap implements servers.CreateOptsBuilder.
@@ -170,7 +178,7 @@ func (r withServerFlag) ToServerCreateMap() (map[string]any, error) {
 		return nil, err
 	}
 	if server, ok := body["server"].(map[string]any); ok {
-		server[r.name] = true
+		server[r.name] = r.value
 	}
 	return body, nil
 }

@@ -82,7 +82,9 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 	case p.HA == "off":
 		return "off", nil
 	case p.NeedsReplica:
-		return fmt.Sprintf("not protected: %s; set the property %s=2 to add a disk replica", p.Reason, cluster.KeyReplicas), nil
+		return "not protected: " + p.Reason + "; `kilonova server set --ha` adds a disk replica", nil
+	case p.Pending && p.Replica != "off" && p.Replica != "current":
+		return "not protected yet: its replica is being built", nil
 	case p.Reason != "":
 		return "not protected: " + p.Reason, nil
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // serverChange is what the flags of `server set` say, apart from the name and the description.
@@ -15,6 +17,7 @@ type serverChange struct {
 	properties, unset   []string
 	addGroups, noGroups []string
 	state               string
+	protection          clusterapi.ProtectionChange
 }
 
 // serverRequestStep is one request of `server set`. Its path is relative to the server.
@@ -58,7 +61,7 @@ func (q *serverChange) steps(c *cloud, fields attributes) ([]serverRequestStep, 
 
 func newServerSetCommand(f *cloudFlags) *cobra.Command {
 	var q serverChange
-	cmd := f.command("set SERVER", "Change the name, properties or security groups of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+	cmd := f.command("set SERVER", "Change the name, HA, properties or security groups of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		ctx := cmd.Context()
 		if err := q.readPowerFlags(cmd); err != nil {
 			return err
@@ -67,15 +70,24 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if len(steps) == 0 {
+		protects := q.protection != clusterapi.ProtectionChange{}
+		if len(steps) == 0 && !protects {
 			return nothingToChange(cmd)
 		}
 		server, err := serverResource.find(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
+		if protects {
+			if err := c.changeProtection(ctx, server.ID, q.protection); err != nil {
+				return err
+			}
+		}
 		for i, step := range steps {
 			if err := service(c.compute).call(ctx, step.method, "servers/"+server.ID+step.path, step.body, "", nil); err != nil {
+				if protects {
+					c.note("Done before the error: change the protection.")
+				}
 				for _, done := range steps[:i] {
 					c.note("Done before the error: %s.", done.what)
 				}
@@ -89,7 +101,7 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 		return c.showServer(ctx, server)
 	})
 	cmd.Example = `  kilonova server set web-1 --name shop-1 --description "front end"
-  kilonova server set web-1 --property kilonova:ha=true --add-security-group web
+  kilonova server set web-1 --ha --add-security-group web
   kilonova server set db-1 --start-order 2 --shutdown-timeout 10m --on-shutdown-timeout fail`
 	fl := cmd.Flags()
 	fl.String("name", "", "new name")
@@ -100,6 +112,7 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 	fl.StringArrayVar(&q.noGroups, "remove-security-group", nil, "security group to remove from all ports; may be given more than once")
 	fl.StringVar(&q.state, "state", "", "reset the recorded state to active or error (administrators only)")
 	addPowerFlags(cmd)
+	addProtectionFlags(cmd, &q.protection)
 	choices(cmd, "state", "active", "error")
 	f.completeFlags(cmd, map[string]string{"add-security-group": "GROUP", "remove-security-group": "GROUP"})
 	return cmd

@@ -44,7 +44,7 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 		return serverSnapshotResource.printList(l, all)
 	})
 	list.Flags().String("project", "", "list only the snapshots of this project, by name or ID")
-	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(), list,
+	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(), newSnapshotScheduleCommand(), list,
 		clusterCommand("show SERVER NAME", "Show a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
 			if err != nil {
@@ -181,6 +181,7 @@ func newServerCloneCommand() *cobra.Command {
 	cmd.Flags().StringVar(&clone.Pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
 	cmd.Flags().StringVar(&clone.Flavor, "flavor", "", "flavor of the clone (default: that of the original)")
 	cmd.Flags().StringArrayVar(&networks, "network", nil, "network of the clone; repeat it for each NIC (default: those of the original)")
+	addHAFlag(cmd, &clone.HA, "as the original or the project has it")
 	cmd.Flags().StringVar(&name, "from-snapshot", "", "clone this snapshot of the server (default: a temporary one that is taken now)")
 	return cmd
 }

@@ -99,7 +99,7 @@ var layers = map[string][]string{
 	"httpapi/rest":           {"cluster", "httpapi/internal/guards"},
 	"httpapi/identity":       {"cluster", "internal/directory", "httpapi/rest", "httpapi/internal/listing"},
 	"httpapi/schema":         {"cluster"},
-	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi", "httpapi/internal/restore"},
+	"httpapi/compute":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
 	"httpapi/clusterapi":     {"cluster", "internal/bmc", "internal/verify", "internal/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},

@@ -1,4 +1,4 @@
-// Package schedules runs backup schedules and applies their retention, on the leader.
+// Package schedules runs the schedules of backups and snapshots and applies their retention, on the leader.
 //
 // The loop keeps no state of its own. It plans commands from a view, and Apply accepts each only
 // from the state that it was planned for. A due time therefore runs once, whichever leader proposes

@@ -60,6 +60,8 @@ func plan(view *cluster.View, s *cluster.BackupSchedule, now time.Time) []cluste
 		return []cluster.Op{&cluster.RetryScheduledRun{ID: s.ID, Number: s.Run.Number, Retries: s.Run.Retries, Due: s.Run.RetryAt}}
 	case err != nil: // without the time zone, the wrong backups might expire
 		return deletions(s, nil)
+	case s.Snapshots:
+		return deletions(s, expiredSnapshots(view, s, zone, now))
 	}
 	return deletions(s, expired(view, s, zone, now))
 }

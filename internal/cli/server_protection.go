@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// addHAFlag adds --ha to a command that creates servers. ha stays nil unless the flag is given.
+func addHAFlag(cmd *cobra.Command, ha **bool, otherwise string) {
+	cmd.Flags().Var(optionalBool{ha}, "ha", "restart on another host if its own dies, with a replica of local disks (default: "+otherwise+")")
+	cmd.Flags().Lookup("ha").NoOptDefVal = "true"
+}
+
+// addProtectionFlags adds the flags of "server set" that change a server's protection.
+func addProtectionFlags(cmd *cobra.Command, change *clusterapi.ProtectionChange) {
+	f := cmd.Flags()
+	f.VarPF(optionalBool{&change.HA}, "ha", "", "restart on another host if its own dies, with a replica of local disks; --ha=false keeps the replica").NoOptDefVal = "true"
+}
+
+// changeProtection sends the request of "server set --ha".
+func (c *cloud) changeProtection(ctx context.Context, id string, change clusterapi.ProtectionChange) error {
+	l, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	var p clusterapi.Protection
+	err = l.call(ctx, http.MethodPut, "/instances/"+id+"/protection", attributes{"protection": change}, &p)
+	if err == nil && change.HA != nil && !*change.HA && p.Replica != "off" {
+		c.note("The replica stays. To remove it, add --property kilonova:replicas=1.")
+	}
+	return err
+}
+
+// awaitProtection waits until a server that asks for HA would fail over.
+func (c *cloud) awaitProtection(ctx context.Context, s servers.Server, limit time.Duration) error {
+	l, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	return c.wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+		var p clusterapi.Protection
+		err := l.get(ctx, "/instances/"+s.ID+"/protection", &p)
+		if err == nil && p.HA == "unprotected" && !p.Pending {
+			err = fmt.Errorf("server %s was created, but it cannot fail over: %s", oneLine(s.Name), p.Reason)
+		}
+		return "not protected yet", !p.Pending, err
+	})
+}
+
+// setDefaultHA sends the request of "project set --ha".
+func (c *cloud) setDefaultHA(ctx context.Context, project identityRecord, on bool) error {
+	l, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	body := struct {
+		Protection clusterapi.ProjectProtection `json:"protection"`
+	}{clusterapi.ProjectProtection{HA: on}}
+	if err := l.call(ctx, http.MethodPut, "/projects/"+project.ID+"/protection", body, &body); err != nil {
+		return err
+	}
+	if !on {
+		c.out.say("New servers of project %s get HA only if they ask for it.", project.Name)
+		return nil
+	}
+	c.out.say("New servers of project %s get HA.", project.Name)
+	if n := body.Protection.WithoutHA; n > 0 {
+		c.out.say("Its existing servers are not changed, and %d of them have no HA. Turn it on with `kilonova server set SERVER --ha`.", n)
+	}
+	return nil
+}
+
+// optionalBool is a boolean flag whose variable stays nil unless the flag is given.
+type optionalBool struct{ to **bool }
+
+func (optionalBool) Type() string { return "bool" }
+
+func (optionalBool) IsBoolFlag() bool { return true }
+
+func (b optionalBool) String() string { return strconv.FormatBool(*b.to != nil && **b.to) }
+
+func (b optionalBool) Set(text string) error {
+	on, err := usertext.Bool(text)
+	*b.to = &on
+	return err
+}
