@@ -4094,6 +4094,39 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show the state's hash
       x-access: administrator
+  /status:
+    get:
+      externalDocs:
+        url: ../operations/protect.md#check
+      operationId: getStatus
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: project_id
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: limit
+          required: false
+          schema:
+            type: integer
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  status:
+                    $ref: '#/components/schemas/Status'
+                required:
+                  - status
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show what a failure would cost, and which protection is missing
+      x-access: reader
   /storage-pools:
     get:
       externalDocs:
@@ -8586,6 +8619,8 @@ components:
       properties:
         custom_sizes:
           type: boolean
+        default_ha:
+          type: boolean
         no_file_restore:
           type: string
         recycle_bin_seconds:
@@ -8662,6 +8697,56 @@ components:
         - created
         - survives_host
         - copying
+      type: object
+    ServerStatus:
+      properties:
+        disposable:
+          type: boolean
+        failover:
+          type: string
+        gaps:
+          items:
+            $ref: '#/components/schemas/StatusCheck'
+          type: array
+        id:
+          type: string
+        last_backup:
+          format: date-time
+          nullable: true
+          type: string
+        last_test:
+          format: date-time
+          nullable: true
+          type: string
+        level:
+          type: string
+        name:
+          type: string
+        next_backup:
+          format: date-time
+          nullable: true
+          type: string
+        off_site_copy:
+          format: date-time
+          nullable: true
+          type: string
+        project:
+          $ref: '#/components/schemas/Ref'
+        test_passed:
+          type: boolean
+      required:
+        - id
+        - name
+        - project
+        - level
+        - gaps
+        - disposable
+        - failover
+        - last_backup
+        - off_site_copy
+        - next_backup
+        - last_test
+        - test_passed
       type: object
     ServerTree:
       properties:
@@ -8913,6 +8998,48 @@ components:
         - hash
         - broken
         - violations
+      type: object
+    Status:
+      properties:
+        checks:
+          items:
+            $ref: '#/components/schemas/StatusCheck'
+          type: array
+        cluster_loss:
+          type: string
+        host_loss:
+          type: string
+        ok:
+          type: boolean
+        servers:
+          items:
+            $ref: '#/components/schemas/ServerStatus'
+          type: array
+        total:
+          format: int64
+          type: integer
+      required:
+        - ok
+        - host_loss
+        - cluster_loss
+        - checks
+        - servers
+        - total
+      type: object
+    StatusCheck:
+      properties:
+        cure:
+          type: string
+        level:
+          type: string
+        name:
+          type: string
+        text:
+          type: string
+      required:
+        - name
+        - level
+        - text
       type: object
     StorageAlert:
       properties:

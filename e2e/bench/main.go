@@ -163,6 +163,7 @@ func measurements() []measurement {
 		{"overload", "creates at multiples of the saturation rate", measureOverload},
 		{"list", "listing servers", measureList},
 		{"search", "search, and sorting by load, among 10,000 servers", measureSearch},
+		{"status", "kilonova status among 10,000 servers", measureStatus},
 		{"ui", "the web UI with 10,000 servers", measureWebUI},
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},

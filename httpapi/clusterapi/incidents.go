@@ -197,8 +197,12 @@ func newestBackup(view *cluster.View, in *cluster.Instance) *IncidentBackup {
 	return nil
 }
 
+func isRestorable(b *cluster.Backup) bool {
+	return (b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring) && !b.Stored.Damaged
+}
+
 func ifRestorable(b *cluster.Backup) *IncidentBackup {
-	if b.Status != cluster.BackupAvailable && b.Status != cluster.BackupRestoring || b.Stored.Damaged {
+	if !isRestorable(b) {
 		return nil
 	}
 	return &IncidentBackup{ID: string(b.ID), Time: cmp.Or(b.Times.Data, b.Times.Created).Std()}

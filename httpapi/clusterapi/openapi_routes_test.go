@@ -62,6 +62,8 @@ var operations = []operation{
 	{"GET /quorum", admin, 200, nil, clusterapi.Quorum{}, "List the hosts that this node reaches, even without a quorum", ""},
 	{"GET /state", admin, 200, nil, object{"state": clusterapi.State{}}, "Show the state's hash", "#state"},
 	{"GET /check", admin, 200, nil, clusterapi.Check{}, "Predict the effect of losing each node", "#check"},
+	{"GET /status?project_id&limit", reader, 200, nil, object{"status": clusterapi.Status{}},
+		"Show what a failure would cost, and which protection is missing", "../operations/protect.md#check"},
 	{"POST /protect", admin, 200, object{"protect": clusterapi.ProtectRequest{}}, object{"plan": clusterapi.ProtectPlan{}},
 		"Set up the backups, the reserve, the recycle bin and the mail that are missing", "../operations/protect.md"},
 	{"GET /cpu-models", admin, 200, nil, object{"cpu_models": clusterapi.CPUModels{}}, "List the CPU models that all nodes have", "#cpu-models"},

@@ -230,6 +230,8 @@ func (p *protectPlanner) planBackups() {
 	}
 }
 
+func mayHoldState(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly }
+
 // planState keeps the rule that administrators cannot read the key of a target that has the state.
 func (p *protectPlanner) planState() {
 	if s := enabledSchedule(p.view, ofState); s != nil {
@@ -243,7 +245,7 @@ func (p *protectPlanner) planState() {
 	if p.target != nil {
 		candidates = slices.Insert(candidates, 0, p.target)
 	}
-	i := slices.IndexFunc(candidates, func(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly })
+	i := slices.IndexFunc(candidates, mayHoldState)
 	switch {
 	case i >= 0:
 		s := p.addSchedule("cluster-state", ofState, protectStateRetention, candidates[i])

@@ -270,6 +270,7 @@ func (s *server) protectionRoutes(r chi.Router) {
 	r.Get("/instances/{instance}/protection", handle(s.protection))
 	r.Put("/instances/{instance}/protection", s.forBackups(http.StatusOK, (*backupCall).changeProtection))
 	r.With(s.administrators).Put("/projects/{project}/protection", handle(s.changeProjectProtection))
+	r.Get("/status", s.scoped(s.showStatus))
 	s.snapshotScheduleRoutes(r)
 }
 

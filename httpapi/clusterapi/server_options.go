@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -18,6 +19,9 @@ type ServerOptions struct {
 
 	// RecycleBinSeconds is how long a server that is deleted through this node can be restored.
 	RecycleBinSeconds int64 `json:"recycle_bin_seconds"`
+
+	// DefaultHA is true if new servers of the caller's project get HA unless they decline it.
+	DefaultHA bool `json:"default_ha,omitempty"`
 
 	// NoFileRestore says why this node cannot restore single files from backups.
 	NoFileRestore string `json:"no_file_restore,omitempty"`
@@ -34,6 +38,9 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 	}
 	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
 	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
+	if p, ok := view.Project(project); ok {
+		options.DefaultHA = failover.IsDefault(p)
+	}
 	if files, ok := s.Files.(interface{ Obstacle() string }); ok { // It says why it cannot work on this host.
 		options.NoFileRestore = files.Obstacle()
 	}

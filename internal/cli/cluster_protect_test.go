@@ -25,6 +25,7 @@ func TestServerProtection_OnOneHost(t *testing.T) {
 // then saves the cluster's state at once.
 func TestClusterProtect_OnOneHost(t *testing.T) {
 	c, dir := startNode(t), t.TempDir()
+	c.fails("there are problems", "status")
 	c.fails("--skip reserve", "cluster protect --dir %s", dir)
 	c.fails("blocked", "cluster protect --dir %s --dry-run", dir)
 	c.fails("does not exist", "cluster protect --dir %s/missing --skip reserve", dir)
@@ -36,6 +37,9 @@ func TestClusterProtect_OnOneHost(t *testing.T) {
 		t.Errorf("the key is not printed:\n%s", out)
 	}
 	waitUntil(t, "the state has a backup", func() bool { return c.names("backup list --status available") != "" })
+	if out := c.must("status"); !strings.Contains(out, "The last backup of the cluster's state") {
+		t.Errorf("the status is:\n%s", out)
+	}
 	if out := c.must("cluster protect --dir %s --skip reserve", dir); strings.Contains(out, "added") || strings.Contains(out, "Recovery key") {
 		t.Errorf("the repetition prints:\n%s", out)
 	}

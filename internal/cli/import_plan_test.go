@@ -16,12 +16,14 @@ func TestCLI_ACloneIsNotTakenForItsOriginal(t *testing.T) {
 	testenv.Slow(t)
 	ova, c := newOVA(t), startNode(t)
 	c.furnish()
+	out, notes, err := c.run("import", "run", ova, "--ha")
+	c.contains(fmt.Sprint(out, notes, err), "cannot have HA", "cannot be imported")
 	c.must("import run %s", ova)
 	c.must("server clone shop twin")
 	c.has(c.one("volume show shop-disk2"), "status", "in-use")
 	c.contains(c.names("volume list"), "twin-shop-disk2")
 	c.must("server delete shop --wait")
-	out, _, err := c.run("import", "plan", ova)
+	out, _, err = c.run("import", "plan", ova)
 	c.contains(fmt.Sprint(out, err), "Server shop gets", "<nil>")
 }
 

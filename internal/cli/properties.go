@@ -12,9 +12,9 @@ const ownPrefix = "kilonova:"
 
 // ownProperties are the keys that Kilonova acts on, by the kind of object.
 var ownProperties = map[string][]string{
-	"server": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd,
+	"server": {cluster.KeyHA, cluster.KeyDisposable, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd,
 		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
-	"flavor": {cluster.KeyHA, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, cluster.KeyPool, ownPrefix + "root_volume_type",
+	"flavor": {cluster.KeyHA, cluster.KeyDisposable, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, cluster.KeyPool, ownPrefix + "root_volume_type",
 		cluster.KeyCPUFlags, cluster.KeyNested,
 		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
 	"volume": {cluster.KeyReplicas},
@@ -38,7 +38,7 @@ func propertyWarning(kind, key, value string) string {
 		if kind == "flavor" && cluster.CheckPowerSetting(key, value) != nil {
 			return "the property " + key + " does not take the value \"" + value + "\"."
 		}
-		if _, ok := cluster.ParseBool(value); !ok && (key == cluster.KeyHA || key == cluster.KeyHotAdd) {
+		if _, ok := cluster.ParseBool(value); !ok && (key == cluster.KeyHA || key == cluster.KeyDisposable || key == cluster.KeyHotAdd) {
 			return "the property " + key + " takes true or false, so the value \"" + value + "\" has no effect."
 		}
 		return ""

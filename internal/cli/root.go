@@ -41,7 +41,7 @@ On another machine:   kilonova login 192.0.2.11`,
 	events, webhooks := newEventsCommand(), newWebhookCommand()
 	events.GroupID, webhooks.GroupID = "cloud", "node"
 	root.AddCommand(nodes, whole, newSSOCommand(), events, webhooks, newMailCommand(), newBackupsCommand(), newSnapshotsCommand(), newPoolCommand(), newCephCommand(), newDeviceCommand())
-	root.AddCommand(newTemplateCommand(), newRecycleBinCommand())
+	root.AddCommand(newTemplateCommand(), newRecycleBinCommand(), newStatusCommand())
 	root.AddCommand(newLDAPCommand(), newSANCommand())
 	root.AddCommand(newLoginCommand(), newLogoutCommand(), newVersionCommand(), newSupportBundleCommand())
 	eachCommand(root, explainLocalOnly)

@@ -24,6 +24,7 @@ func addHAFlag(cmd *cobra.Command, ha **bool, otherwise string) {
 func addProtectionFlags(cmd *cobra.Command, change *clusterapi.ProtectionChange) {
 	f := cmd.Flags()
 	f.VarPF(optionalBool{&change.HA}, "ha", "", "restart on another host if its own dies, with a replica of local disks; --ha=false keeps the replica").NoOptDefVal = "true"
+	f.VarPF(optionalBool{&change.Disposable}, "disposable", "", "mark the server as needing no protection, so that \"kilonova status\" reports no gaps for it").NoOptDefVal = "true"
 }
 
 // changeProtection sends the request of "server set --ha".

@@ -22,7 +22,7 @@ func Enable(view *cluster.View, spec *cluster.Spec, volumes []*cluster.Volume) e
 }
 
 func obstacle(view *cluster.View, volumes []*cluster.Volume) string {
-	if !view.AllKnow(cluster.ProtectCommands) {
+	if !view.AllKnow(cluster.CapabilityCommands) { // Since then, every kind of local disk can have a replica.
 		return "not all nodes are upgraded yet"
 	}
 	if why := TooFewHosts(view); why != "" {

@@ -1,0 +1,183 @@
+package clusterapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// gapKind is one way in which a server can lack protection.
+type gapKind struct {
+	name, level string
+	title       string // precedes the names of the servers that have it
+	cure        string // SERVER stands for the server
+}
+
+var (
+	gapDamaged    = &gapKind{"disks", levelProblem, "A disk is damaged, or its copies differ", "kilonova server recover SERVER"}
+	gapCannotFail = &gapKind{"failover", levelProblem, "HA is on, but would not work", "kilonova server show SERVER"}
+	gapNoReplica  = &gapKind{"failover", levelProblem, "HA is on, but a replica is missing", "kilonova server set SERVER --ha"}
+	gapPending    = &gapKind{"failover", levelGap, "HA is still being set up", ""}
+	gapNoFailover = &gapKind{"failover", levelGap, "No failover", "kilonova server set SERVER --ha"}
+	gapFailed     = &gapKind{stepBackups, levelProblem, "The last backup has failed", "kilonova backup create --server SERVER"}
+	gapUnplanned  = &gapKind{stepBackups, levelGap, "No scheduled backups", "kilonova backup schedule create NAME --server SERVER --keep-daily 7"}
+	gapFirst      = &gapKind{stepBackups, levelGap, "The first backup is still to come", "kilonova backup create --server SERVER"}
+	gapTest       = &gapKind{stepTests, levelProblem, "The last restore test has failed", "kilonova backup list --server SERVER"}
+
+	gapKinds = []*gapKind{gapDamaged, gapCannotFail, gapNoReplica, gapPending, gapNoFailover, gapFailed, gapUnplanned, gapFirst, gapTest}
+)
+
+// describeServers returns the servers that can have data, and adds them to the totals.
+func (r *statusReport) describeServers() []ServerStatus {
+	r.totals.gaps, r.schedules = map[*gapKind][]string{}, map[cluster.ProjectID][]*cluster.BackupSchedule{}
+	for s := range r.view.BackupSchedules() {
+		if !s.Disabled && !s.Snapshots {
+			r.schedules[s.Project] = append(r.schedules[s.Project], s)
+		}
+	}
+	all := []ServerStatus{}
+	for in := range r.view.InstancesOf(r.project, nil) {
+		if in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 && in.Times.Launched != 0 && r.seesServer(in) && !r.view.IsTrialProject(in.Project) {
+			all = append(all, r.describeServer(in))
+		}
+	}
+	return all
+}
+
+func (r *statusReport) describeServer(in *cluster.Instance) ServerStatus {
+	s := ServerStatus{
+		ID: string(in.ID), Name: in.Spec.Name, Project: Ref{ID: string(in.Project)}, Level: levelOK, Gaps: []StatusCheck{},
+		Disposable: in.Spec.Disposable(), NextBackup: r.nextBackup(in),
+	}
+	if p, ok := r.view.Project(in.Project); ok {
+		s.Project.Name = p.Name
+	}
+	r.describeFailover(in, &s)
+	r.describeBackups(in, &s)
+	if s.Disposable {
+		return s
+	}
+	t := &r.totals
+	switch t.servers++; {
+	case s.Failover == "protected":
+		t.failOver++
+	case r.view.Stays(in) == "" || in.Node == "" && in.Mode.Shelved != "": // Its disks are also elsewhere.
+		t.evacuate++
+	default:
+		t.restore.add(s.LastBackup)
+	}
+	t.backedUp.add(s.LastBackup)
+	if t.offSite.add(s.OffSiteCopy); s.TestPassed {
+		t.tested++
+	}
+	return s
+}
+
+// addGap records a gap of a server. detail may be empty. A disposable server has only problems.
+func (r *statusReport) addGap(s *ServerStatus, kind *gapKind, detail string) {
+	if s.Disposable && kind.level != levelProblem {
+		return
+	}
+	text := kind.title + "."
+	if detail != "" {
+		text = kind.title + ": " + strings.TrimSuffix(rest.MessageFor(r.view, r.admin, detail), ".") + "."
+	}
+	s.Gaps = append(s.Gaps, StatusCheck{kind.name, kind.level, text, strings.Replace(kind.cure, "SERVER", s.ID, 1)})
+	if levelOrder[kind.level] < levelOrder[s.Level] {
+		s.Level = kind.level
+	}
+	r.totals.gaps[kind] = append(r.totals.gaps[kind], s.Name)
+}
+
+func (r *statusReport) describeFailover(in *cluster.Instance, s *ServerStatus) {
+	if in.Copies.Damage != nil || in.CopiesDiffer() {
+		r.addGap(s, gapDamaged, "")
+	}
+	var p Protection
+	r.failover.describe(in, &p)
+	switch s.Failover = p.HA; {
+	case in.Node == "" || p.HA == "protected": // A shelved server has no host to lose.
+	case p.HA == "off":
+		r.addGap(s, gapNoFailover, "")
+	case p.Pending:
+		s.Failover = "pending"
+		r.addGap(s, gapPending, "")
+	case p.NeedsReplica:
+		r.addGap(s, gapNoReplica, "")
+	default:
+		r.addGap(s, gapCannotFail, p.Reason)
+	}
+}
+
+// nextBackup returns when a schedule will next save a server, or nil.
+func (r *statusReport) nextBackup(in *cluster.Instance) *time.Time {
+	var next cluster.Time
+	for _, project := range []cluster.ProjectID{"", in.Project} {
+		for _, s := range r.schedules[project] {
+			saves := s.Of.AllProjects || s.Of.Project || s.Of.Server == in.ID || s.Of.Tag != "" && slices.Contains(in.Spec.Tags, s.Of.Tag)
+			if saves && s.NextRun != 0 && (next == 0 || s.NextRun < next) {
+				next = s.NextRun
+			}
+		}
+	}
+	return optionalTime(next)
+}
+
+// backupHistory is what matters of the backups of one source.
+type backupHistory struct {
+	usable  *cluster.Backup // the newest that can be restored
+	offSite *cluster.Backup // the newest that is a copy, or is on another target than that one
+	failed  *cluster.Backup // the newest that has ended, if it cannot be restored
+	test    cluster.RestoreTestResult
+	running bool
+}
+
+func historyOf(view *cluster.View, q cluster.BackupQuery) (h backupHistory) {
+	for b := range view.Backups(q) {
+		if b.Stored.Test.At > h.test.At {
+			h.test = b.Stored.Test
+		}
+		switch restorable := isRestorable(b); {
+		case b.Status == cluster.BackupCreating:
+			h.running = true
+		case !restorable && b.Status != cluster.BackupDeleting && !b.IsCopy() && h.usable == nil && h.failed == nil:
+			h.failed = b
+		case restorable:
+			if h.usable = cmp.Or(h.usable, b); h.offSite == nil && (b.IsCopy() || b.Target != h.usable.Target) {
+				h.offSite = b
+			}
+		}
+	}
+	return h
+}
+
+// dataTime returns the moment that a backup shows, or nil for no backup.
+func dataTime(b *cluster.Backup) *time.Time {
+	if b == nil {
+		return nil
+	}
+	return optionalTime(cmp.Or(b.Times.Data, b.Times.Created))
+}
+
+func (r *statusReport) describeBackups(in *cluster.Instance, s *ServerStatus) {
+	h := historyOf(r.view, cluster.BackupQuery{Project: in.Project, Source: string(in.ID)})
+	if b, ok := r.view.Backup(in.RestoredFrom); ok && h.usable == nil && b.Project == in.Project && isRestorable(b) {
+		h.usable = b
+	}
+	s.LastBackup, s.OffSiteCopy, s.LastTest, s.TestPassed = dataTime(h.usable), dataTime(h.offSite), optionalTime(h.test.At), h.test.Passed
+	switch {
+	case h.failed != nil:
+		r.addGap(s, gapFailed, h.failed.Fault)
+	case s.NextBackup == nil:
+		r.addGap(s, gapUnplanned, "")
+	case h.usable == nil:
+		r.addGap(s, gapFirst, "")
+	}
+	if h.test.At != 0 && !h.test.Passed {
+		r.addGap(s, gapTest, h.test.Message)
+	}
+}
