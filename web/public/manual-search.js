@@ -86,7 +86,7 @@ field.addEventListener("keydown", async ({ key }) => {
   await search();
   results.querySelector("a")?.click();
 });
-// A result can be on this very page, which must be visible before the browser scrolls to it.
+// A result can be on this very page, which is then not loaded again.
 results.addEventListener("click", ({ target, ctrlKey, metaKey, shiftKey }) => {
   if (!target.closest("a") || ctrlKey || metaKey || shiftKey) return;
   field.value = "";
