@@ -289,6 +289,11 @@ func (t *tables) checkNoNeededCopies(n *Node) *Error {
 				return Errorf(Conflict, "Instance %s would lose %s. Run `kilonova server recover %s` first.", in.ID, t.describeCopy(c), in.ID)
 			}
 		}
+		for c := range t.setAsideCopiesOf(string(in.ID)) {
+			if c.Copy.Node == n.ID && (in.Copies.Damage != nil || in.givenUp()) {
+				return Errorf(Conflict, "Instance %s would lose %s. Run `kilonova server recover %s` first.", in.ID, t.describeCopy(c.Copy), in.ID)
+			}
+		}
 	}
 	return nil
 }

@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // LastCopyRisk describes an op that discards one of the two copies of an instance's disks.
 type LastCopyRisk struct {
 	Instance InstanceID
@@ -64,6 +66,32 @@ func (o *EndMove) risks(v *View) []LastCopyRisk {
 		return []LastCopyRisk{t.lastCopyRisk(in, from)}
 	}
 	return []LastCopyRisk{t.lastCopyRisk(in, in.Node)}
+}
+
+// risks has one for each disk of which the node has a kept or a set-aside copy, as those go with it.
+func (o *RemoveNode) risks(v *View) (risks []LastCopyRisk) {
+	t := tablesOf(v)
+	if o.Force || !t.allKnow(ProofCommands) {
+		return nil
+	}
+	var owners []string
+	for c := range v.SetAsideOn(o.ID) {
+		owners = append(owners, c.Owners()...)
+	}
+	for in := range values(&t.instances) {
+		if slices.ContainsFunc(in.Copies.Kept, func(c KeptCopy) bool { return c.Node == o.ID }) {
+			owners = append(owners, string(in.ID))
+		}
+	}
+	slices.Sort(owners)
+	for _, id := range slices.Compact(owners) {
+		if in, ok := t.instances.Get(InstanceID(id)); ok && in.Node != "" && in.Wanted != WantDeleted {
+			risks = append(risks, t.lastCopyRisk(in, in.Node))
+		} else if vol, ok := t.volumes.Get(VolumeID(id)); ok && vol.File.Node != "" && !vol.File.Remove {
+			risks = append(risks, LastCopyRisk{Volume: vol.ID, Keeper: vol.File.Node, Dead: t.isDead(vol.File.Node)})
+		}
+	}
+	return risks
 }
 
 // attachingOp is an op that lets guests write to existing volumes.

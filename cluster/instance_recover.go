@@ -85,7 +85,7 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 	switch name := s.node().nodeName(node); {
 	case in.betweenNodes() || in.Mode.Await != "" || in.Mode.Restore != "":
 		return Errorf(Conflict, "Instance %s is being moved or restored. Wait for that, or evacuate it if its host is down.", in.ID)
-	case in.Mode.Reclaim != 0 || in.Mode.away():
+	case in.Mode.Reclaim != 0 || in.Mode.away() && !s.t.unshelvesDamaged(in):
 		return Errorf(Conflict, "Instance %s is deleted or shelved. Restore or unshelve it first.", in.ID)
 	case !s.t.primaryFailed(in) && !in.rests() && in.Status.VM != VMError:
 		return Errorf(Conflict, "Instance %s has no damaged disk, and its host is not declared dead. Stop the server first.", in.ID)
@@ -109,6 +109,11 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 		}
 	}
 	return firstOf(s.keepsOn(node, room), s.groupAdmits(in, node), s.hardwareAdmits(in, &in.Spec.Flavor, node))
+}
+
+// unshelvesDamaged reports whether an unshelve has ended at a damaged disk, so that only a recovery can finish it.
+func (t *tables) unshelvesDamaged(in *Instance) bool {
+	return in.Node != "" && in.Status.VM == VMError && in.Copies.Damage != nil && t.allKnow(ExitCommands)
 }
 
 // acceptPrimary starts an instance from its own disks, although they were reported as damaged or differ

@@ -120,6 +120,12 @@ func (s instanceState) setAsideOfServer(old, in *Instance) {
 		c.Pinned = false
 		s.setAsideCopy(SetAsideCopy{Server: in.ID, Copy: c, Saved: written})
 	}
+	// A reverted move keeps the source's own disks, but fetches its volumes back from the destination.
+	if op := old.Op; op != nil && op.Move != nil && old.Node != in.Node && op.Move.From == in.Node {
+		for _, one := range s.t.volumesLeftOn(in, in.Node) {
+			s.setAsideVolume(in.Node, one, op.Began, "it was the volume's file before its server moved")
+		}
+	}
 }
 
 func (c *KeptCopy) sameFiles(other KeptCopy) bool {

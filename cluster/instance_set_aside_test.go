@@ -71,6 +71,46 @@ func TestSetAside_AMoveLeavesItsSourceAndItsReplica(t *testing.T) {
 	w.setsAside("a")
 }
 
+// A revert fetches a volume back from the destination. If that host is lost meanwhile, the file from
+// before the move is the last one, so it must be listed.
+func TestSetAside_ARevertedMoveKeepsItsVolumesOnTheSource(t *testing.T) {
+	w := places(t)
+	w.goes(OpMigrate)
+	w.steps(AdvanceOperation{Done: true})
+	w.says("a", PowerRunning)
+	w.do(&EndMove{ID: "a", By: operator, Revert: true})
+	w.setsAside("v", string(first)+":1")
+}
+
+// A revert waits for its volumes, so one whose file is lost must be recoverable meanwhile.
+func TestRecoverVolume_WhileARevertWaitsForIt(t *testing.T) {
+	w := places(t)
+	w.goes(OpMigrate)
+	w.steps(AdvanceOperation{Done: true})
+	w.says("a", PowerRunning)
+	w.do(&EndMove{ID: "a", By: operator, Revert: true})
+	id := w.setsAside("v", string(first)+":1")[0].ID
+	w.refuse(&RecoverVolume{ID: "v", Copy: id}, Conflict, "Stop the server")
+	w.do(&ReportLostCopy{Volume: "v", At: w.volume("v").File.At(), Note: "its file is missing"})
+	w.do(&RecoverVolume{ID: "v", Copy: id})
+	w.do(&FinishVolumeRecovery{Node: first, Copy: id, Place: slices.Collect(w.s.View().SetAsideOf("v"))[0].Recovery.Place})
+	w.at("v", first, "")
+}
+
+// A node takes its set-aside copies along when it leaves, so the copies that stay need a proof first.
+func TestSetAside_ANodeLeavesOnlyAfterAProof(t *testing.T) {
+	w := vault(t)
+	w.do(&MoveVolume{ID: "v", Node: "n2"})
+	w.came("v")
+	w.clear(first)
+	if risks := w.s.View().LastCopyRisks(&RemoveNode{ID: first}); !slices.Equal(risks, []LastCopyRisk{{Volume: "v", Keeper: "n2"}}) {
+		t.Errorf("the risks are %+v", risks)
+	}
+	if risks := w.s.View().LastCopyRisks(&RemoveNode{ID: first, Force: true}); risks != nil {
+		t.Errorf("a forced removal has the risks %+v", risks)
+	}
+}
+
 // Files that stay in use are never listed as a copy from earlier.
 func TestSetAside_LeavesOutFilesThatAreStillWritten(t *testing.T) {
 	w := shelves(t)

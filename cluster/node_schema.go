@@ -73,7 +73,7 @@ func (nodeTables) commands() []commandDef {
 		op(KindSetNodeService, "SetNodeService", nodeState.setNodeService).
 			guards(ungated, keepsCopies, noServer),
 		op(KindRemoveNode, "RemoveNode", nodeState.removeNode).
-			guards(ungated, skipsCopyCheck("Apply refuses to lose data unless it is forced"), noServer),
+			guards(ungated, discardsCopy((*RemoveNode).risks).except("Apply refuses to lose a current copy unless it is forced"), noServer),
 		op(KindBeginTerm, "BeginTerm", nodeState.beginTerm).
 			guards(LeaseCommands, keepsCopies, noServer),
 		op(KindLoseNode, "LoseNode", nodeState.loseNode).

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,9 +39,16 @@ func (a *consensus) checkLastCopy(ctx context.Context, c *cluster.Command) error
 }
 
 func (a *consensus) proveAll(ctx context.Context, view *cluster.View, op cluster.Op) (answered bool, err error) {
-	for _, risk := range view.LastCopyRisks(op) {
-		if err := a.prove(ctx, view, risk, pingTimeout); err != nil {
-			return isRefusal(err), lastCopyError(risk, err)
+	const atOnce = 32 // The removal of a drained node needs a proof for each server that it had.
+	for risks := range slices.Chunk(view.LastCopyRisks(op), atOnce) {
+		errs := make([]error, len(risks))
+		var wg sync.WaitGroup
+		for i, risk := range risks {
+			wg.Go(func() { errs[i] = a.prove(ctx, view, risk, pingTimeout) })
+		}
+		wg.Wait()
+		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
+			return isRefusal(errs[i]), lastCopyError(risks[i], errs[i])
 		}
 	}
 	return true, nil
