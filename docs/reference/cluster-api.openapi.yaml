@@ -5979,6 +5979,8 @@ components:
         fault:
           description: Why the last recovery failed.
           type: string
+        problem:
+          type: string
         recovering:
           description: The copy that is being checked and put in place.
           type: string

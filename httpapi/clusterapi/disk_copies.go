@@ -52,6 +52,22 @@ type DiskCopies struct {
 	SetAside   []DiskCopy `json:"set_aside,omitempty"`  // released in the last day
 	Recovering string     `json:"recovering,omitempty"` // the copy that is being checked and put in place
 	Fault      string     `json:"fault,omitempty"`      // why the last recovery failed
+
+	// Problem says why the copy in use cannot stay so. It is absent if that copy is good.
+	Problem string `json:"problem,omitempty"`
+}
+
+// describeProblem sets Problem, once all copies are listed. failed means that the server or the volume is in error.
+func (d *DiskCopies) describeProblem(primary DiskCopy, failed bool) {
+	others := len(d.SetAside) > 0 || slices.ContainsFunc(d.Copies, func(c DiskCopy) bool { return c.ID != primaryCopy })
+	switch {
+	case primary.Note != "":
+		d.Problem, _, _ = strings.Cut(primary.Note, ". `") // A lost volume's note ends with a command.
+	case primary.State != "current":
+		d.Problem = "the copy in use is " + primary.State
+	case failed && others:
+		d.Problem = "it is in error"
+	}
 }
 
 // ServerRecovery is the request to start a server from one of its copies.
@@ -106,6 +122,7 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 			add(aside.Copy.Node, withMissingVolumes(view, in, aside.Copy, c))
 		}
 	}
+	out.describeProblem(primary, in.Status.VM == cluster.VMError)
 	return out.DiskCopies, nil
 }
 

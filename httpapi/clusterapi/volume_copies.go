@@ -57,6 +57,7 @@ func (s *server) listVolumeCopies(r *http.Request) (any, error) {
 			out.Fault = r.Fault
 		}
 	}
+	out.describeProblem(primary, v.Status == cluster.VolumeError)
 	return out.DiskCopies, nil
 }
 

@@ -84,6 +84,7 @@ type serverRow struct {
 	replica    string // where the copy of its disk is, and what it is good for
 	scrub      string
 	protection string
+	problem    string
 	extras     serverExtras
 }
 
@@ -108,6 +109,7 @@ func serverColumns(all bool) []column[serverRow] {
 func serverDetails() []column[serverRow] {
 	return append(serverColumns(true), []column[serverRow]{
 		{"Warning", "warning", hostWarning},
+		{"Problem", "problem", func(s serverRow) any { return s.problem }},
 		{"Task state", "task_state", func(s serverRow) any { return s.TaskState }},
 		{"", "task", func(s serverRow) any { return s.TaskState }},
 		{"Fault", "fault", func(s serverRow) any { return s.Fault.Message }},
@@ -228,6 +230,7 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 	if rows[0].protection, err = c.protectionOf(ctx, s); err != nil {
 		return err
 	}
+	rows[0].problem = c.serverProblem(ctx, s)
 	if rows[0].extras, err = c.extrasOf(ctx, s.ID); err != nil {
 		return err
 	}

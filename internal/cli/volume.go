@@ -30,7 +30,7 @@ func newVolumeCommand() *cobra.Command {
 	f.add(cmd)
 	r := volumeResource
 	cmd.AddCommand(newVolumeCreateCommand(f), newVolumeAttachCommand(f), newVolumeDetachCommand(f), newVolumeExtendCommand(f),
-		newVolumeSnapshotCommand(f), newVolumeMoveCommand(), newVolumeRecoverCommand(f), r.listCommand(f), r.showCommand(f), r.deleteCommand(f))
+		newVolumeSnapshotCommand(f), newVolumeMoveCommand(), newVolumeRecoverCommand(f), r.listCommand(f), newVolumeShowCommand(f), r.deleteCommand(f))
 	return cmd
 }
 

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// listCopies returns the copies of a server or a volume. They only add to what a command prints, so it
+// returns false if the caller may not see them, or if the request fails.
+func (c *cloud) listCopies(ctx context.Context, collection, id string) (got clusterapi.DiskCopies, ok bool) {
+	l, err := c.cluster()
+	ok = err == nil && l.call(ctx, http.MethodGet, "/"+collection+"/"+id+"/copies", nil, &got) == nil
+	return got, ok
+}
+
+func withRecovery(problem, kind, id string) string {
+	return fmt.Sprintf("%s; `kilonova %s recover %s` lists its copies", problem, kind, id)
+}
+
+// volumeProblem says why a volume's file is not good, and names the command that helps. It may return "".
+func (c *cloud) volumeProblem(ctx context.Context, id string) string {
+	if got, _ := c.listCopies(ctx, "volumes", id); got.Problem != "" {
+		return withRecovery(got.Problem, "volume", id)
+	}
+	return ""
+}
+
+// serverProblem is volumeProblem for a server and its volumes. A server in error always gets a command.
+func (c *cloud) serverProblem(ctx context.Context, s servers.Server) string {
+	got, listed := c.listCopies(ctx, "instances", s.ID)
+	if got.Problem != "" {
+		return withRecovery(got.Problem, "server", s.ID)
+	}
+	for _, v := range s.AttachedVolumes {
+		if !listed {
+			break
+		}
+		if problem := c.volumeProblem(ctx, v.ID); problem != "" {
+			return "volume " + v.ID + ": " + problem
+		}
+	}
+	if s.Status != "ERROR" {
+		return ""
+	}
+	retry := "it is in error; `kilonova server reboot --hard " + s.ID + "` tries to start it again"
+	if !listed || len(got.Copies)+len(got.SetAside) > 1 {
+		return retry + ", and an administrator can look for other copies of its disks with `kilonova server recover`"
+	}
+	return retry + ", and `kilonova server rebuild " + s.ID + "` erases its root disk and creates a new one"
+}
+
+func newVolumeShowCommand(f *cloudFlags) *cobra.Command {
+	r := volumeResource
+	return r.command(f, "show VOLUME", "Show a volume, by name or ID", func(ctx context.Context, c *cloud, v volumes.Volume, _ []string) error {
+		problem := c.volumeProblem(ctx, v.ID)
+		return printOne(c.out, append(r.allColumns(), column[volumes.Volume]{"Problem", "problem", func(volumes.Volume) any { return problem }}), v)
+	})
+}
