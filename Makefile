@@ -193,6 +193,11 @@ test-unit: ## run the tests that need neither root nor libvirt
 sim: ## simulate SEEDS=100 clusters in virtual time, from FIRST=1 on; a failure prints how to run its seed again
 	@$(PLAIN) test -trimpath ./e2e/sim -run 'TestSim$$|TestRebalance' -count=1 -timeout 0 -v -args -seeds $(SEEDS) -first-seed $(FIRST) -jobs $(JOBS) -calm $(CALM) | grep -v '^ *\(=== RUN\|--- PASS\)'
 	@$(PLAIN) test -trimpath ./cluster -run TestSANLock -count=1 -timeout 0 -args -san-seeds $(SEEDS)
+	@$(MAKE) --no-print-directory sim-disks
+
+.PHONY: sim-disks
+sim-disks: deps ## look for lost data with random operations and faults, for SEEDS=100 runs or FOR=30m (root)
+	@$(WITH_GO) $(PLAIN) test -trimpath ./e2e/sim/disks -run TestSeeds -count=1 -timeout 0 -v -args $(if $(FOR),-for $(FOR),-seeds $(SEEDS)) -first-seed $(FIRST) -jobs $(JOBS)
 
 .PHONY: fuzz
 fuzz: ## let every fuzz test search for inputs that break it, FUZZTIME=20s each, an hour or less (a part of them: FUZZ=regex)

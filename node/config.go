@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/raftfsm"
@@ -105,6 +106,8 @@ type seams struct {
 
 	startWait time.Duration        // how long a node that starts waits for the others' answers; 0: startTimeout
 	ahead     func() time.Duration // how much later it is for the cluster's state and its keys than by the clocks; nil: not at all
+
+	machine simhost.Host // nil: the real one
 }
 
 // Hypervisor says what runs the guests.

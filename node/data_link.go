@@ -12,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/freebind"
+	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/node/internal/links"
 	"github.com/kilonova/kilonova/node/peernet"
 )
@@ -67,6 +68,8 @@ type peerDialer struct {
 	creds *peernet.Credentials
 	trust peernet.Trust
 
+	machine simhost.Host // nil: the real one
+
 	// These are nil without a data address.
 	network   *links.Network
 	directory *links.Directory
@@ -89,8 +92,12 @@ func newPeerDialer(dir *dataDir, data netip.Addr, creds *peernet.Credentials, tr
 }
 
 func (d *peerDialer) dial(ctx context.Context, to links.Target) (net.Conn, error) {
-	if d.network == nil {
-		return d.creds.Dial(ctx, to.Address, to.Proto, to.Node, d.trust)
+	direct := func() (net.Conn, error) { return d.creds.Dial(ctx, to.Address, to.Proto, to.Node, d.trust) }
+	switch {
+	case d.machine != nil:
+		return d.machine.Dial(ctx, to.Address, direct)
+	case d.network == nil:
+		return direct()
 	}
 	if host, _, err := net.SplitHostPort(to.Address); err == nil && to.Node == "" { // Raft dials by address.
 		to.Node = d.directory.NodeAt(host)

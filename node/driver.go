@@ -43,10 +43,14 @@ func openDriver(cfg *Config, dir *dataDir, clusterID, boot string, blocks virt.B
 		if err := h.simPlatform().Describe(&host); err != nil {
 			return nil, err
 		}
-		d, err := sim.New(sim.Config{
+		c := sim.Config{
 			Now: now, Host: host,
 			File: dir.file(simFile), Sockets: dir.file(simSockets), HostBoot: boot, Boot: h.Sim.BootDelay,
-		})
+		}
+		if cfg.machine != nil {
+			return cfg.machine.Hypervisor(c)
+		}
+		d, err := sim.New(c)
 		if err != nil {
 			return nil, err
 		}

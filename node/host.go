@@ -21,6 +21,14 @@ func incarnation() string {
 	return fmt.Sprintf("%s %s", strings.TrimSpace(string(boot)), startOfInit())
 }
 
+// boot names this boot of the machine.
+func (c *Config) boot() string {
+	if c.machine != nil {
+		return c.machine.Boot()
+	}
+	return incarnation()
+}
+
 // startField is the number of starttime in /proc/[pid]/stat.
 const startField = 22
 

@@ -163,6 +163,9 @@ func (a *consensus) loseSilent(ctx context.Context, view *cluster.View, patientl
 func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot string) (*lease.Holder, error) {
 	cfg := lease.Config{Node: n.id.Node, Cluster: n.state, Driver: driver, Board: board, Boot: boot, Log: n.cfg.Log}
 	cfg.Peers = n.transport.client
+	if n.cfg.machine != nil {
+		cfg.Clock = n.cfg.machine.Uptime
+	}
 	cfg.Guests, _ = driver.(lease.Guests)
 	if !n.cfg.Hypervisor.Simulated() {
 		cfg.Guests = lease.Processes(procDir)

@@ -18,6 +18,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/gossip"
+	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/node/firewall"
 	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/backups"
@@ -93,6 +94,7 @@ type host struct {
 // ErrNotEnrolled when the directory belongs to no cluster, ErrRemoved when its node is no longer part of one.
 // If the replicated state has failed, Run may return before all cleanups have ended, and the process should exit.
 func Run(ctx context.Context, cfg Config) error {
+	cfg.machine = simhost.From(ctx)
 	for {
 		err := limitCleanup(func(failed func(error)) error { return runOnce(ctx, cfg, failed) })
 		if !errors.Is(err, errRecovering) {
@@ -181,6 +183,9 @@ func (n *node) openState() error {
 	a.chooser = lead.NewChooser(seedOf(n.id.Node), raft.View, n.members.placementHints, n.instruments.chosen)
 	n.members.refusals = &refusalWatch{awaitDisconnect: n.transport.client.AwaitDisconnect, changed: a.chooser.ExpireHints}
 	n.state = a
+	if a.machine = n.cfg.machine; a.machine != nil {
+		a.machine.Opened(raft.View)
+	}
 	return nil
 }
 
@@ -200,11 +205,14 @@ func (n *node) openGossip() error {
 	if au := n.state.Local().Authority(); au != nil && au.Revision >= n.id.Keys {
 		keys = au.GossipKeys
 	}
-	n.members.gossip, err = gossip.Open(gossip.Config{
+	cfg := gossip.Config{
 		Cluster: n.id.ClusterID, ID: n.id.Node, Addr: addr, Port: GossipPort, Keys: keys, Second: n.gossipLink(),
 		Advert: n.advert(virt.Host{}), Log: n.cfg.Log, Peers: n.members.peers(n.id), Clocks: n.clocks,
-	})
-	if err != nil {
+	}
+	if n.cfg.machine != nil {
+		n.cfg.machine.Gossip(&cfg)
+	}
+	if n.members.gossip, err = gossip.Open(cfg); err != nil {
 		return fmt.Errorf("open gossip: %w", err)
 	}
 	return n.metrics.Register(stateCollector{n.members})
@@ -231,7 +239,7 @@ func (n *node) advert(h virt.Host) gossip.Advert {
 func (n *node) openHost() error {
 	h := &host{}
 	n.host = h
-	boot := incarnation()
+	boot := n.cfg.boot()
 	var err error
 	if h.store, err = chunk.OpenStore(n.dir.path); err != nil {
 		return fmt.Errorf("open the image store: %w", err)

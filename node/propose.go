@@ -14,6 +14,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/node/internal/bmcfence"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/node/lease"
@@ -47,6 +48,7 @@ type consensus struct {
 	monitor     atomic.Pointer[lease.Monitor] // of the term in which this node leads; nil: it grants no leases
 	turn        atomic.Uint32                 // whom of the voters to ask next, when nobody is known to lead
 	log         *slog.Logger
+	machine     simhost.Host // nil: the real one
 }
 
 // Propose commits a command, wherever the leader is. As long as the outcome is unknown it is asked again under the
@@ -55,6 +57,9 @@ func (a *consensus) Propose(ctx context.Context, c cluster.Command) (cluster.Res
 	start := time.Now()
 	res, err := a.propose(ctx, c)
 	a.instruments.proposed(c.Op, err, time.Since(start))
+	if a.machine != nil {
+		a.machine.Proposed(c.Op, err)
+	}
 	return res, err
 }
 

@@ -16,7 +16,7 @@ const DefaultHooksDir = "/etc/kilonova/hooks"
 
 // runRollHooks runs this node's hook in its turn of a roll, until ctx ends.
 func (n *node) runRollHooks(ctx context.Context) {
-	system, boot := n.hostSystem(), incarnation()
+	system, boot := n.hostSystem(), n.cfg.boot()
 	if system.Root != "" {
 		boot = system.BootID()
 	}

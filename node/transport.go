@@ -33,6 +33,7 @@ func (n *node) openTransport() error {
 		d.known[p.Node] = p.Address
 	}
 	d.dialer = newPeerDialer(n.dir, n.cfg.DataAddress, d.creds, d.trusts, n.cfg.Log)
+	d.dialer.machine = n.cfg.machine
 	port, err := n.cfg.listenForPeers(d.dialer)
 	if err != nil {
 		return fmt.Errorf("open the peer port: %w", err)

@@ -22,7 +22,7 @@
 //   - The paths of a proposal and a read (access.go) and a node's volume reports (volumes.go),
 //     following package node.
 //
-// There is no HTTP API, and volumes hold no data.
+// There is no HTTP API, and volumes hold no data. Package disks simulates those, with whole daemons.
 //
 // # A run
 //

@@ -9,9 +9,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -34,4 +36,14 @@ func Main(programVersion string, pages fs.FS) int {
 		return exitCode(err)
 	}
 	return 0
+}
+
+// Run runs one command line in this process, with no input and no terminal. The simulation uses it.
+func Run(ctx context.Context, args []string, out io.Writer) error {
+	root := newRootCommand()
+	root.SetArgs(args)
+	root.SetIn(strings.NewReader(""))
+	root.SetOut(out)
+	root.SetErr(out)
+	return execute(ctx, root)
 }

@@ -118,7 +118,10 @@ func secretFile(secret []byte) (*os.File, error) {
 
 func (p *Process) start() error {
 	p.cmd.Env = append(os.Environ(), "LC_ALL=C", "MALLOC_ARENA_MAX=2")
-	p.cmd.Stderr = &p.stderr
+	stderr, err := p.cmd.StderrPipe()
+	if err != nil {
+		return err
+	}
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	go func() {
@@ -129,7 +132,8 @@ func (p *Process) start() error {
 		err := p.cmd.Start()
 		started <- err
 		if err == nil {
-			_ = p.cmd.Wait() // its standard error says more than its status
+			_, _ = io.Copy(&p.stderr, stderr) // Unlike Wait, this lets a virtual clock advance.
+			_ = p.cmd.Wait()                  // its standard error says more than its status
 		}
 	}()
 	return <-started

@@ -6,7 +6,8 @@ import (
 )
 
 // The folder internal has two levels: the command line above everything, and libraries below
-// everything. No entry in layers can make an exception.
+// everything. No entry in layers can make an exception. The simulation of disks runs the command line in its
+// own process, and shares simhost with package node, which could not hide it from other programs otherwise.
 func TestImports_InternalHasTwoLevels(t *testing.T) {
 	const commandLine = "internal/cli"
 	for _, s := range sources(t) {
@@ -19,10 +20,11 @@ func TestImports_InternalHasTwoLevels(t *testing.T) {
 			switch {
 			case !ours:
 			case below(target, commandLine):
-				if s.folder != "." {
+				if s.folder != "." && s.folder != "e2e/sim/disks" {
 					t.Errorf("%s: only main may import the command line", s.at(imp.Pos()))
 				}
 			case (s.folder == "internal/nbd" || below(s.folder, "internal/vmimport")) && below(target, "virt"):
+			case s.folder == "internal/simhost":
 			case library && !below(target, "internal") && target != "durable":
 				t.Errorf("%s: a library in internal may not import %s: let the caller pass in what it needs", s.at(imp.Pos()), target)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/virt/volume"
 )
 
@@ -187,7 +188,12 @@ func (m *Monitor) publish(id string, trouble error) {
 func (m *Monitor) watch(ctx context.Context, f func() error) error {
 	mounts := m.cfg.Store.ShareMounts()
 	done := make(chan error, 1)
-	go func() { done <- f() }()
+	go func() {
+		if machine := simhost.From(ctx); machine != nil {
+			machine.AwaitDirectory(m.cfg.Dir)
+		}
+		done <- f()
+	}()
 	timer := time.NewTimer(m.cfg.hung)
 	defer timer.Stop()
 	for {

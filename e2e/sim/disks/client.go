@@ -1,0 +1,163 @@
+package disks
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/cli"
+	"github.com/kilonova/kilonova/node"
+)
+
+// commandTimeout is how long a user lets a command wait.
+const commandTimeout = 4 * time.Minute
+
+var (
+	tokenPattern    = regexp.MustCompile(`kn1\S+`)
+	passwordPattern = regexp.MustCompile(`password: "?([^"\s]+)`)
+)
+
+// client runs the real command line as an administrator, through a node that is up.
+type client struct {
+	w     *world
+	token string
+
+	mu        sync.Mutex
+	committed map[string]bool
+	unrefused map[string]int // by kind, the proposals that were committed or may yet be
+}
+
+func newClient(w *world) *client {
+	return &client{w: w, committed: map[string]bool{}, unrefused: map[string]int{}}
+}
+
+// logIn gets one token for the whole run, because checking a password costs more than most commands.
+func (c *client) logIn(cloudsFile string) {
+	clouds, err := os.ReadFile(cloudsFile)
+	c.w.must(err)
+	const domain = `"domain":{"id":"default"}`
+	header, err := c.request("POST", "/identity/v3/auth/tokens", `{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":"admin",`+
+		domain+`,"password":"`+string(passwordPattern.FindSubmatch(clouds)[1])+`"}}},"scope":{"project":{"name":"admin",`+domain+`}}}}`, nil)
+	c.w.must(err)
+	c.token = header.Get("X-Subject-Token")
+	text := "clouds:\n"
+	for _, h := range c.w.hosts {
+		text += fmt.Sprintf("  %s: {auth_type: token, auth: {auth_url: 'http://%s:%d/identity/v3', token: '%s'}}\n",
+			h.name, h.address, node.APIPort, c.token)
+	}
+	path := filepath.Join(scratchDir, "clouds.yaml")
+	c.w.must(os.WriteFile(path, []byte(text), 0o600), os.Setenv("OS_CLIENT_CONFIG_FILE", path))
+}
+
+func (c *client) entry() *host {
+	if h := c.w.hostWhere(func(h *host) bool { return h.stopDaemon != nil && !c.w.net.isIsolated(h) }); h != nil {
+		return h
+	}
+	return c.w.hosts[0]
+}
+
+// run runs "kilonova LINE", and returns what it printed, with its error.
+func (c *client) run(line string) (string, error) {
+	args := strings.Fields(line)
+	if !slices.Contains(args, "--data-dir") {
+		args = append(args, "--os-cloud", c.entry().name)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	var out bytes.Buffer
+	err := cli.Run(ctx, args, &out)
+	if err != nil {
+		out.WriteString(err.Error())
+	}
+	return out.String(), err
+}
+
+// insist repeats a command until it succeeds.
+func (c *client) insist(line string) string {
+	for tries := 0; ; tries++ {
+		out, err := c.run(line)
+		if err == nil {
+			return out
+		}
+		if tries == 30 {
+			c.w.must(fmt.Errorf("kilonova %s: %s", line, out))
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+// request calls the API, for what the command line does not offer.
+func (c *client) request(method, path, body string, into any) (http.Header, error) {
+	req, err := http.NewRequest(method, fmt.Sprintf("http://%s:%d%s", c.entry().address, node.APIPort, path), strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Close = true
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("OpenStack-API-Version", "volume 3.68")
+	if strings.HasPrefix(path, "/compute") {
+		req.Header.Set("OpenStack-API-Version", "compute 2.79")
+	}
+	if c.token != "" {
+		req.Header.Set("X-Auth-Token", c.token)
+	}
+	res, err := (&http.Client{Timeout: 30 * time.Second}).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close()
+	text, err := io.ReadAll(res.Body)
+	switch {
+	case err == nil && res.StatusCode/100 != 2:
+		err = fmt.Errorf("%s: %s", res.Status, text)
+	case err == nil && into != nil:
+		err = json.Unmarshal(text, into)
+	}
+	return res.Header, err
+}
+
+func (c *client) get(path string, into any) error {
+	_, err := c.request("GET", "/cluster/v1"+path, "", into)
+	return err
+}
+
+func (c *client) proposed(op cluster.Op, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	kind := op.Kind().String()
+	if err == nil {
+		c.committed[kind] = true
+	}
+	if refusal := new(cluster.Error); !errors.As(err, &refusal) || refusal.Code == cluster.Unavailable {
+		c.unrefused[kind]++
+	}
+}
+
+// countUnrefused returns a number that rises whenever a command of one of the kinds may have taken effect.
+func (c *client) countUnrefused(kinds []string) (n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, kind := range kinds {
+		n += c.unrefused[kind]
+	}
+	return n
+}
+
+func (c *client) committedKinds() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Sorted(maps.Keys(c.committed))
+}

@@ -1,0 +1,46 @@
+// Package disks looks for lost data, double runs and dead ends. It runs four whole daemons with the
+// simulated driver in one process and in virtual time, while guests write numbered records, users run
+// the real command line, and hosts, links and pools fail. Package sim, beside it, models Raft instead,
+// and so reaches more nodes and more elections.
+//
+// # A run
+//
+// A run is one worker process with its own mounts, network and process IDs. It is built with the Go
+// runtime's tag faketime, which advances the clock whenever all goroutines wait. Unlike a
+// testing/synctest bubble, that needs no change to the product's sockets and locks. The few things that
+// a node asks of its machine come through internal/simhost. Each device is a tmpfs.
+//
+// The seed turns a subset of the operations (operations.go) and faults (faults.go) on, and the
+// generator takes up to 60 steps with them. Then the faults end, and an operator (operator.go) tries to get
+// every server running and protected.
+//
+// # Checks
+//
+// The checks read the files and ask the guests. They know nothing of the product's guards.
+//
+//   - Every flushed write of a living disk is in some file (devices.go), unless a fault has destroyed
+//     the last whole copy or a user has given the disk up by name. A guest reads a state that its disk
+//     has had, with all that was flushed (guests.go). A rollback or a restore brings back at least what
+//     was flushed before the snapshot or the backup.
+//   - No guest runs twice, and no volume has two writers.
+//   - At the end every server runs and is as protected as it asked to be, and every volume can be read.
+//     The operator gets there with the commands that "server show" or "volume show" names.
+//
+// # Scripts
+//
+// The steps of a run are a script: commands, faults, repairs and pauses, one on each line. The seed fixes
+// the generator's choices, but not the order of goroutines, so a failure is replayed from its script.
+// It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test.
+//
+// # Adding to it
+//
+// An operation or a fault is one line in its table. An operation says which disks it deletes, replaces
+// or saves, and which commands it causes. A test fails for a command that has neither an operation nor
+// a reason in testdata/commands.txt. A new placeholder needs a case in choice.values.
+//
+// # Limits
+//
+// A power cut drops the guests' unflushed writes, but none of the daemon's. A killed daemon runs its
+// cleanups, though without its peers and its hypervisor. Only a host's pool fails alone, not its data
+// directory. There is no Ceph, SAN, encryption or multi-attach.
+package disks

@@ -1,0 +1,74 @@
+package disks
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// write flushes n more records to a disk, and returns each state that it has had.
+func write(m *model, d *disk, has content, n int) (states []content) {
+	for i := range n {
+		r := m.newRecord(d, has, uint64(i))
+		m.flush(d, m.promised(d), r)
+		has, states = r.after, append(states, r.after)
+	}
+	return states
+}
+
+// A guest must find what it has flushed, until a user replaces the disk by name.
+func TestJudge_AcceptsOnlyWhatWasPromised(t *testing.T) {
+	m := newModel()
+	d := m.disk("id", "data")
+	states := write(m, d, content{}, 30)
+	newest, older := states[29], states[20]
+	skipped := newest
+	skipped[states[25].newest().slot] = older[states[25].newest().slot]
+	expect := func(what string, read content, want check) {
+		t.Helper()
+		var got check
+		if v := m.judge(d, m.promised(d), read); v != nil {
+			got = v.Check
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", what, got, want)
+		}
+	}
+	expect("the newest state", newest, "")
+	expect("a write that was not flushed", m.newRecord(d, newest, 0).after, "")
+	expect("an older state", older, checkOlder)
+	expect("an empty disk", content{}, checkOlder)
+	expect("a later write on an older state", m.newRecord(d, older, 0).after, checkOlder)
+	expect("one region that a repair skipped", skipped, checkMixed)
+
+	m.giveUp([]*disk{d}, 1)
+	m.replace([]*disk{d}, map[*disk]*record{d: older.newest()})
+	expect("the snapshot of a rollback", older, "")
+	expect("less than that snapshot", states[10], checkOlder)
+}
+
+// The last file with a flushed write is missed, whatever older files and clones remain.
+func TestLost_FindsAWriteThatNoFileHas(t *testing.T) {
+	m := newModel()
+	w := &world{model: m, hosts: []*host{{dir: t.TempDir()}}}
+	states := write(m, m.disk("id", "data"), content{}, 30)
+	clone := write(m, m.disk("other", "clone"), states[29], 20)
+	for name, c := range map[string]content{"current": states[29], "outdated": states[28], "clone": clone[19]} {
+		data := make([]byte, 3*recordBytes)
+		for _, r := range c {
+			data = append(data, r.encode()...)
+		}
+		if err := os.WriteFile(filepath.Join(w.hosts[0].dir, name), data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if v := w.lost(); v != nil {
+		t.Fatal(v)
+	}
+	if err := os.Remove(filepath.Join(w.hosts[0].dir, "current")); err != nil {
+		t.Fatal(err)
+	}
+	if v := w.lost(); v == nil || v.What != "record 30 of data" {
+		t.Errorf("it reports %v", v)
+	}
+}

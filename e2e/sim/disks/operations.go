@@ -1,0 +1,206 @@
+package disks
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// exit is the weight of an action that leads out of a state.
+const exit = 8
+
+func in(states ...cluster.VMState) []cluster.VMState { return states }
+
+var (
+	atRest  = in(cluster.VMActive, cluster.VMStopped)
+	running = in(cluster.VMActive)
+	stopped = in(cluster.VMStopped)
+)
+
+// operations lists what users and administrators do. A new command needs a line here, or a reason in
+// testdata/commands.txt.
+func operations() []*action {
+	return slices.Concat(serverOperations(), moveOperations(), volumeOperations(), copyOperations(), hostOperations())
+}
+
+func serverOperations() []*action {
+	return []*action{
+		{line: "kilonova server create {new} --image os --flavor small --network none {options}", causes: "CreateInstances", when: fewServers},
+		{line: "kilonova server stop {server} --wait", causes: "SetPower", states: running, weight: 2},
+		{line: "kilonova server power-off {server} --wait", causes: "SetPower", states: running},
+		{line: "kilonova server start {server} --wait", causes: "SetPower", states: stopped, weight: 4},
+		{line: "kilonova server reboot {server} --wait", causes: "SetPower", states: running},
+		{line: "kilonova server reboot {server} --hard --wait", causes: "SetPower", states: in(cluster.VMActive, cluster.VMStopped, cluster.VMError)},
+		{line: "kilonova server pause {server} --wait", causes: "SetPower", states: running},
+		{line: "kilonova server unpause {server} --wait", causes: "SetPower", states: in(cluster.VMPaused), weight: exit},
+		{line: "kilonova server suspend {server} --wait", causes: "SetPower", states: running},
+		{line: "kilonova server resume {server} --wait", causes: "SetPower", states: in(cluster.VMSuspended), weight: exit},
+		{line: "kilonova server rescue {server} --wait", causes: "RescueInstance", states: atRest},
+		{line: "kilonova server unrescue {server} --wait", causes: "RescueInstance", states: in(cluster.VMRescued), weight: exit},
+		{line: "kilonova server rebuild {server} --image os --yes --wait", causes: "RebuildInstance", states: atRest, replaces: rootDisk},
+		{line: "kilonova server set {server} --property kilonova:replicas={copies}", causes: "UpdateInstance", states: atRest},
+		{line: "kilonova server set {server} --property kilonova:ha={boolean}", causes: "UpdateInstance", states: atRest},
+		{line: "kilonova server set {server} --state active", causes: "ResetInstance", states: in(cluster.VMActive, cluster.VMError)},
+		{line: "kilonova server devices {server} --disk-bus {bus}", causes: "ChangeDeviceModels", states: stopped},
+		{line: "kilonova server delete {server} --yes", causes: "DeleteInstance", deletes: disksDeletedWithServer},
+		{line: "kilonova recycle-bin restore {server} --wait", causes: "RestoreInstance", states: in(cluster.VMSoftDeleted), weight: 3},
+		{line: "kilonova recycle-bin erase {server} --yes", causes: "DeleteInstance", states: in(cluster.VMSoftDeleted), deletes: disksDeletedWithServer},
+		{line: "kilonova cluster settings --recycle-bin 24h", causes: "PutSettings", when: sometimes},
+	}
+}
+
+func moveOperations() []*action {
+	return []*action{
+		{line: "kilonova server migrate {server} --live --wait", causes: "BeginMove", states: in(cluster.VMActive, cluster.VMPaused)},
+		{line: "kilonova server migrate {server} --live --host {other} --wait", causes: "BeginMove", states: running},
+		{line: "openstack server migration abort {server}", causes: "SignalMove", states: running, do: abortMigration},
+		{line: "kilonova server migrate {server} --yes --wait", causes: "BeginMove", states: atRest, saves: rootDisk},
+		{line: "kilonova server resize {server} --flavor large --yes --wait", causes: "BeginMove", states: atRest, saves: rootDisk},
+		{line: "kilonova server confirm {server} --wait", causes: "EndMove", states: in(cluster.VMResized), weight: exit},
+		{line: "kilonova server revert {server} --wait", causes: "EndMove", states: in(cluster.VMResized), weight: exit, replaces: ownRootDisk},
+		{line: "kilonova server shelve {server} --wait", causes: "BeginCapture", states: atRest},
+		{line: "kilonova server unshelve {server} --wait", causes: "UnshelveInstance", states: in(cluster.VMShelved, cluster.VMOffloaded), weight: exit},
+		{line: "kilonova server evacuate {server} --wait", causes: "BeginMove", when: hostIsDown, weight: exit, replaces: rootOnOneHost},
+		{line: "kilonova server move-disks {server} --pool {pool} --allow-no-ha --limit 200", causes: "MoveDisks", states: atRest},
+		{line: "kilonova server move-disks {server} --cancel", causes: "CancelDiskMove", when: movesDisks},
+	}
+}
+
+func volumeOperations() []*action {
+	return []*action{
+		{line: "kilonova volume create {new} --size 1 --pool {pool} --property kilonova:replicas={volume_copies} --wait", causes: "CreateVolume", when: fewVolumes},
+		{line: "kilonova volume attach {detached} {server} --wait", causes: "AttachVolume", states: atRest, weight: 4},
+		{line: "kilonova volume detach {attached} {server} --wait", causes: "DetachVolume", states: atRest, weight: 2},
+		{line: "kilonova volume extend {volume} --size {larger} --wait", causes: "ExtendVolume"},
+		{line: "kilonova volume move {volume} --pool {pool} --allow-no-ha --limit 200", causes: "MoveDisks"},
+		{line: "kilonova volume delete {detached}", causes: "DeleteVolume", deletes: volumeDisk},
+		{line: "openstack volume set {volume} --property kilonova:replicas={volume_copies}", causes: "UpdateVolume",
+			do: volumeRequest("/{id}/metadata", `{"metadata":{"kilonova:replicas":"{volume_copies}"}}`)},
+		{line: "openstack volume set {detached} --type {pool} --retype-policy on-demand", causes: "RetypeVolume MoveDisks",
+			do: volumeRequest("/{id}/action", `{"os-retype":{"new_type":"{pool}","migration_policy":"on-demand"}}`)},
+		{line: "openstack volume create {new} --source {volume}", causes: "CreateVolume", when: fewVolumes, copies: volumeDisk,
+			do: volumeRequest("", `{"volume":{"name":"{new}","source_volid":"{id}"}}`)},
+		{line: "cinder reimage {detached} os", causes: "ReimageVolume", replaces: volumeDisk,
+			do: volumeRequest("/{id}/action", `{"os-reimage":{"image_id":"{image}"}}`)},
+		{line: "openstack image create {new} --volume {detached}", causes: "UploadVolume",
+			do: volumeRequest("/{id}/action", `{"os-volume_upload_image":{"image_name":"{new}","disk_format":"qcow2"}}`)},
+	}
+}
+
+func copyOperations() []*action {
+	return []*action{
+		{line: "kilonova snapshot create {server} {new}", causes: "CreateServerSnapshot", states: atRest, saves: serverDisks},
+		{line: "kilonova snapshot rollback {server} {snapshot} --yes", causes: "RollBackServer", replaces: savedDisks},
+		{line: "kilonova snapshot delete {server} {snapshot}", causes: "DeleteServerSnapshot"},
+		{line: "kilonova server clone {server} {new}", causes: "CloneServer", states: atRest, when: fewServers, copies: rootDisk},
+		{line: "kilonova server snapshot {server} --name {new} --wait", causes: "BeginCapture CaptureVolumes", states: atRest},
+		{line: "kilonova template create {server} {new} --wait", causes: "CreateTemplate", states: atRest, saves: serverDisks},
+		{line: "kilonova server create {new} --template {template} --wait", causes: "CloneServer", when: fewServers, copies: savedDisks},
+		{line: "kilonova volume snapshot create {new} --volume {volume} --wait", causes: "CreateVolumeSnapshot", saves: volumeDisk},
+		{line: "kilonova volume snapshot revert {volume_snapshot} --wait", causes: "RevertVolume", when: mayRevertVolume, replaces: savedDisks},
+		{line: "kilonova volume snapshot delete {volume_snapshot}", causes: "DeleteVolumeSnapshot"},
+		{line: "kilonova volume create {new} --size 3 --snapshot {volume_snapshot} --wait", causes: "CreateVolume", when: fewVolumes, copies: savedDisks},
+		{line: "kilonova backup create --server {server} --name {new}", causes: "CreateBackup", saves: serverDisks},
+		{line: "kilonova backup create --volume {volume} --name {new}", causes: "CreateBackup", saves: volumeDisk},
+		{line: "kilonova backup restore {backup} --name {new}", causes: "RestoreServerBackup", when: fewServers, copies: savedDisks},
+		{line: "kilonova backup restore {backup} --replace --yes", causes: "ReplaceServer", replaces: savedDisks},
+		{line: "kilonova backup restore {volume_backup} --yes --replace", causes: "RestoreVolumeBackup", replaces: savedDisks},
+		{line: "kilonova backup test {backup}", causes: "TestBackup"},
+		{line: "kilonova server scrub {server} --wait", causes: "RequestScrub", states: atRest, when: hasReplica},
+		{line: "kilonova server recover {server} --from {copy} --yes --wait", causes: "RecoverInstance", when: mayRecover, weight: 2 * exit,
+			replaces: disksOfOlderCopy, do: chooseCopy},
+		{line: "kilonova server recover {server} --discard {kept} --yes", causes: "DiscardCopy DropSetAsideCopy", do: chooseCopy},
+		{line: "kilonova volume recover {volume} --from {volume_copy} --yes --wait", causes: "RecoverVolume", replaces: volumeDisk},
+	}
+}
+
+func hostOperations() []*action {
+	return []*action{
+		{line: "kilonova node drain {host} --no-wait", causes: "SetNodeService"},
+		{line: "kilonova node undrain {host}", causes: "SetNodeService", when: isDrained, weight: exit},
+		{line: "kilonova node confirm-dead {host} --yes", causes: "LoseNode", when: isOff, weight: 4, do: confirmDead},
+		{line: "kilonova node remove {host} --force", causes: "RemoveNode", when: mayRemove, weight: 2 * exit, do: removeByForce},
+		{line: "kilonova node leave --data-dir /tmp/{host}/data", causes: "RemoveNode SetNodeService", when: mayLoseHost},
+		{line: "kilonova pool drain fast --node {host} --to local --no-wait", causes: "DrainPool"},
+		{line: "kilonova pool drain fast --node {host} --cancel", causes: "EndPoolDrain", when: movesDisks},
+		{line: "kilonova cluster shutdown --yes --no-wait", causes: "ShutDownCluster"},
+		{line: "kilonova cluster start", causes: "StartCluster", when: isShutDown, weight: 4 * exit},
+		{line: "kilonova cluster failover pause --timeout 2m", causes: "PauseFailover"},
+		{line: "kilonova cluster failover resume", causes: "ResumeFailover", when: func(c *choice) bool { return c.view.FailoverPaused() }, weight: 2},
+	}
+}
+
+// savedKind returns the placeholder for the copy that an action saves.
+func savedKind(line string) string {
+	for prefix, kind := range map[string]string{
+		"snapshot": "snapshot", "template": "template", "volume snapshot": "volume_snapshot",
+		"backup create --server": "backup", "backup create --volume": "volume_backup",
+	} {
+		if strings.HasPrefix(line, "kilonova "+prefix) {
+			return kind
+		}
+	}
+	return ""
+}
+
+// volumeRequest posts to Cinder's API. The path and the body may have the step's placeholders, {id} for its
+// volume, and {image}.
+func volumeRequest(path, body string) func(*step) bool {
+	return func(s *step) bool {
+		v := s.volume()
+		if v == nil {
+			return false
+		}
+		fill := func(text string) string {
+			text = strings.NewReplacer("{id}", string(v.ID), "{image}", s.w.image).Replace(text)
+			return placeholder.ReplaceAllStringFunc(text, func(p string) string { return s.args[strings.Trim(p, "{}")] })
+		}
+		_, err := s.w.client.request("POST", "/volume/v3/volumes"+fill(path), fill(body), nil)
+		s.w.trace("%s: %v", s.text, err)
+		return err == nil
+	}
+}
+
+// abortMigration starts a live migration and aborts it, as one lasts only milliseconds.
+func abortMigration(s *step) bool {
+	in := s.server()
+	if in == nil {
+		return false
+	}
+	path := "/compute/v2.1/servers/" + string(in.ID)
+	_, err := s.w.client.request("POST", path+"/action", `{"os-migrateLive":{"host":null,"block_migration":"auto"}}`, nil)
+	var got struct{ Migrations []struct{ ID int } }
+	if err == nil {
+		_, err = s.w.client.request("GET", path+"/migrations", "", &got)
+	}
+	if len(got.Migrations) > 0 {
+		_, err = s.w.client.request("DELETE", fmt.Sprint(path, "/migrations/", got.Migrations[0].ID), "", nil)
+	}
+	s.w.trace("%s: %v", s.text, err)
+	return len(got.Migrations) > 0 && err == nil
+}
+
+// confirmDead is only ever said of a host that is off.
+func confirmDead(s *step) (ok bool) {
+	if h := s.host(); h.off {
+		h.confirming.Add(1)
+		defer h.confirming.Add(-1)
+		ok = s.command()
+	}
+	return ok
+}
+
+func removeByForce(s *step) bool {
+	s.host().forced = true
+	return s.command()
+}
+
+// chooseCopy uses or discards a copy by name, and so gives up an intact record that only another one has.
+func chooseCopy(s *step) bool {
+	for _, d := range serverDisks(s) {
+		s.w.model.update(func() { d.disputed, d.discarded = false, true })
+	}
+	return s.command()
+}

@@ -1,0 +1,284 @@
+package disks
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+const (
+	// patience is how long the operator waits for the cluster before it runs a command that a status names.
+	patience = 90 * time.Second
+
+	// maxAdvice is how many such commands the operator runs for one server or volume.
+	maxAdvice = 4
+)
+
+// advicePattern finds the commands that a text names.
+var advicePattern = regexp.MustCompile("[`\"']((?:kilonova|openstack) [a-z][^`\"']*)[`\"']")
+
+// nextCommand is what the owner of a server in some state runs to have it running.
+var nextCommand = map[cluster.VMState]string{
+	cluster.VMStopped: "server start", cluster.VMPaused: "server unpause", cluster.VMSuspended: "server resume",
+	cluster.VMRescued: "server unrescue", cluster.VMResized: "server confirm", cluster.VMShelved: "server unshelve",
+	cluster.VMOffloaded: "server unshelve", cluster.VMSoftDeleted: "recycle-bin restore",
+}
+
+// settle ends the faults, and plays an operator who knows only what the product says. A dead device is
+// replaced last, because servers must run without it unless a host is lost too.
+func (w *world) settle() {
+	w.trace("the faults end")
+	w.net.heal()
+	w.repair(false)
+	w.undoAdministration()
+	if w.hostWhere(func(h *host) bool { return h.pool.dead }) != nil && w.hostWhere(func(h *host) bool { return h.gone }) == nil {
+		w.attendServers(false)
+	}
+	w.repair(true)
+	w.attendServers(true)
+	w.readVolumes()
+	w.checkDevices()
+}
+
+func (w *world) repair(deadPools bool) {
+	for _, h := range w.hosts {
+		for h.confirming.Load() > 0 {
+			time.Sleep(time.Second)
+		}
+		if h.gone {
+			h.cutPower()
+		}
+		if !h.gone && (deadPools || !h.pool.dead) {
+			h.pool.repair()
+		}
+		h.start()
+	}
+}
+
+// undoAdministration removes the destroyed host, and ends the drains, pauses and shutdowns that the script has begun.
+func (w *world) undoAdministration() {
+	for deadline := time.Now().Add(3 * patience); ; time.Sleep(3 * time.Second) {
+		w.afterStep()
+		var todo []string
+		view := w.view()
+		for _, h := range w.hosts {
+			switch {
+			case view.WasRemoved(h.id):
+			case h.gone:
+				todo = append(todo, "node confirm-dead "+h.name+" --yes", "node remove "+h.name+" --force")
+			case drained(view, h):
+				todo = append(todo, "node undrain "+h.name)
+			}
+		}
+		for drain := range view.PoolDrains() {
+			if h := w.hostOf(drain.Node); h != nil {
+				todo = append(todo, "pool drain fast --node "+h.name+" --cancel")
+			}
+		}
+		if shutDown(view) {
+			todo = append(todo, "cluster start")
+		}
+		if view.FailoverPaused() {
+			todo = append(todo, "cluster failover resume")
+		}
+		said, err := w.client.run("node list")
+		if len(todo) == 0 && err == nil {
+			return
+		}
+		for _, line := range todo {
+			said += w.operate("kilonova " + line)
+		}
+		if time.Now().After(deadline) {
+			w.report(&violation{checkDeadEnd, fmt.Sprintf("the cluster does not accept %q:\n%s", todo, said)})
+		}
+	}
+}
+
+// operate runs a command, as a step if an action matches it, and returns its output.
+func (w *world) operate(line string) string {
+	s, err := parseStep(line)
+	if err != nil {
+		s = &step{action: &action{}, text: line}
+	}
+	s.w, s.view, s.unrecorded = w, w.view(), true
+	s.run()
+	return s.output
+}
+
+// A patient is a server or a volume that the operator attends to.
+type patient struct {
+	since  time.Time // of the last advice
+	advice int
+	said   string // by the last command
+}
+
+// attendServers returns when every server whose data exists runs, has read its disks, and is protected if that is wanted.
+func (w *world) attendServers(protected bool) {
+	patients, reads := map[cluster.InstanceID]*patient{}, map[*disk]int{}
+	w.model.update(func() {
+		for _, d := range w.model.all() {
+			reads[d] = d.reads
+		}
+	})
+	for well := false; !well; {
+		well = true
+		w.undoAdministration()
+		for _, in := range servers(w.view()) {
+			problem := w.problemOf(in, protected, reads)
+			if problem == "" {
+				continue
+			}
+			if well = false; patients[in.ID] == nil {
+				patients[in.ID] = &patient{since: time.Now()}
+			}
+			p := patients[in.ID]
+			if next, ok := nextCommand[in.Status.VM]; ok && in.Status.Task == "" {
+				p.said = w.operate("kilonova " + next + " " + string(in.ID))
+			}
+			if in.Status.VM == cluster.VMResized && strings.Contains(p.said, "fails its check") { // The other way out of that state.
+				p.said, p.since = w.operate("kilonova server revert "+in.Spec.Name+" --wait"), time.Now()
+			}
+			w.advise(p, "server", in.Spec.Name, problem, in.Status.VM == cluster.VMError && in.Status.Task == "")
+		}
+		if !well {
+			time.Sleep(4 * time.Second)
+		}
+	}
+}
+
+// problemOf says what a server lacks, or returns "".
+func (w *world) problemOf(in *cluster.Instance, protected bool, reads map[*disk]int) string {
+	unread, excused := "", false
+	disks := w.model.disksOf(w.view(), in)
+	w.model.update(func() {
+		for _, d := range disks {
+			if excused = excused || d.destroyed; d.reads == reads[d] {
+				unread = d.name
+			}
+		}
+	})
+	var got clusterapi.Protection
+	switch {
+	case excused, in.Times.Launched == 0 && in.Status.VM == cluster.VMError: // Its creation has failed.
+		return ""
+	case in.Status.VM != cluster.VMActive || in.Status.Task != "":
+		return fmt.Sprintf("is %s %s", in.Status.VM, in.Status.Task)
+	case unread != "":
+		return "is active, but no guest reads " + unread
+	case !protected:
+		return ""
+	case w.client.get("/instances/"+string(in.ID)+"/protection", &got) != nil:
+		return "has no protection status"
+	case got.Replica != "off" && got.Replica != "current", got.Third != "" && got.Third != "current":
+		return fmt.Sprintf("has the replica %s and the third copy %q", got.Replica, got.Third)
+	case got.HA == "unprotected" && !got.NeedsReplica:
+		return "is unprotected: " + got.Reason
+	case got.DiskDamaged || got.CopiesDiffer:
+		return "has a damaged or disputed disk"
+	}
+	return ""
+}
+
+// advise runs the commands that the status of a server or a volume names, once the cluster has had its time.
+func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
+	if waited := time.Since(p.since); waited < patience && !(urgent && waited > patience/6 && p.advice == 0) {
+		return
+	}
+	status, _ := w.client.run(kind + " show " + name)
+	named := slices.DeleteFunc(advicePattern.FindAllStringSubmatch(status+p.said, -1), func(m []string) bool {
+		return strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name)))
+	})
+	if len(named) == 0 && time.Since(p.since) < patience {
+		return
+	}
+	if p.advice++; len(named) == 0 || p.advice > maxAdvice {
+		w.report(&violation{checkDeadEnd, fmt.Sprintf("the %s %s %s\n%s\n%s", kind, name, problem, status, p.said)})
+	}
+	line := named[0][1] // The status names the cause first.
+	if p.advice > maxAdvice/2 {
+		line = named[(p.advice-1)%len(named)][1]
+	}
+	switch words := append(strings.Fields(line), name); words[2] {
+	case "recover":
+		line = w.recovery(words[1], words[3], p.advice)
+	case "rebuild":
+		line = "kilonova server rebuild " + name + " --image os --yes --wait"
+	}
+	p.said, p.since = w.operate(line), time.Now().Add(-patience/2)
+}
+
+// recovery stops the guest, and returns the command that recovers from the first usable copy in the
+// list, or on a later try from the next.
+func (w *world) recovery(kind, name string, try int) string {
+	view, path := w.view(), ""
+	in := serverNamed(view, name)
+	if v := volumeNamed(view, name); kind == "volume" && v != nil {
+		if path, in = "/volumes/"+string(v.ID), nil; len(v.Attachments) > 0 {
+			in = serverNamed(view, string(v.Attachments[0].Instance))
+		}
+	} else if in != nil {
+		path = "/instances/" + string(in.ID)
+	}
+	copies := slices.DeleteFunc(w.listCopies(path), func(c clusterapi.DiskCopy) bool {
+		return !c.NodeUp || slices.Contains([]string{"incomplete", "damaged", "unavailable"}, c.State)
+	})
+	from := "primary"
+	if len(copies) > 0 {
+		from = copies[(try-1)%len(copies)].ID
+	}
+	if in != nil && in.Status.VM != cluster.VMStopped && from != "primary" {
+		w.operate("kilonova server stop " + string(in.ID) + " --wait")
+	}
+	return fmt.Sprintf("kilonova %s recover %s --from %s --yes --wait", kind, name, from)
+}
+
+func (w *world) listCopies(path string) []clusterapi.DiskCopy {
+	var got clusterapi.DiskCopies
+	if w.client.get(path+"/copies", &got) != nil {
+		return nil
+	}
+	return slices.Concat(got.Copies, got.SetAside)
+}
+
+// isOwed reports whether a disk has data that its owner may still expect.
+func (w *world) isOwed(d *disk) (owed bool) {
+	w.model.update(func() { owed = (d.flushed != nil || d.least != nil) && d.givenUp == 0 && !d.destroyed })
+	return owed
+}
+
+const probeName = "probe"
+
+// readVolumes has a guest read each detached volume that must have data.
+func (w *world) readVolumes() {
+	view := w.view()
+	for v := range view.Volumes() {
+		d, reads := w.model.volume(view, v), 0
+		if w.model.update(func() { reads = d.reads }); !w.isOwed(d) || len(v.Attachments) > 0 {
+			continue
+		}
+		if serverNamed(w.view(), probeName) == nil {
+			w.operate("kilonova server create " + probeName + " --image os --flavor small --network none --wait")
+		}
+		for p, read := (&patient{since: time.Now()}), false; !read; {
+			if now, ok := w.view().Volume(v.ID); ok && len(now.Attachments) == 0 {
+				p.said = w.operate("kilonova volume attach " + string(v.ID) + " " + probeName + " --wait")
+			}
+			time.Sleep(2 * writeEvery)
+			if w.model.update(func() { read = d.reads > reads }); !read {
+				w.advise(p, "volume", volumeName(v), "cannot be read", false)
+			}
+		}
+	}
+}
+
+func drained(view *cluster.View, h *host) bool {
+	n, ok := view.Node(h.id)
+	return ok && (n.Service.Draining || n.Service.Disabled)
+}
+
+func shutDown(view *cluster.View) bool { return view.Shutdown() != nil }

@@ -1,0 +1,124 @@
+package disks
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+// plants turn off the proof before a copy is deleted (guarantee 30), and the fixes of knownBugs.
+var plants = []struct{ file, old, new string }{
+	{"cluster/versions.go", "ProofCommands uint32 = 17", "ProofCommands uint32 = 1000"},
+	{"cluster/versions.go", "ExitCommands uint32 = 17", "ExitCommands uint32 = 1000"},
+	{"httpapi/clusterapi/disk_copies.go", "err != nil && view.DeclaredDead(in.Node)", "err != nil && false"},
+}
+
+// A knownBug was in 0.4.0, and a review found it.
+type knownBug struct {
+	script string // in testdata/scripts
+	shows  string // matches the steps of a shrunk failure, followed by its violation
+}
+
+var knownBugs = []knownBug{
+	{"detach-after-a-dead-pool", `(kill|rewind)-pool.*(volume detach|server delete|server shelve|bin erase).*on no device`},
+	{"attach-after-a-replaced-pool", `volume detach.*(kill|rewind)-pool.*(on no device|cannot be read|older data|no guest reads)`},
+	{"move-after-a-dispute", `flip-byte.*scrub.*on no device`},
+	{"start-without-the-pool", `ha=true.*kill-pool.*the server \S+ is (stopped|error|active \w)`},
+	{"recycle-bin-on-a-removed-host", `recycle-bin 24h.*server delete.*the server \S+ is error.*was removed`},
+	{"recover-from-a-silent-host", `server recover.*runs twice`},
+}
+
+func (b knownBug) explains(r result) bool {
+	return r.Broken != nil && regexp.MustCompile("(?s)"+b.shows).MatchString(strings.Join(r.Script, "\n")+"\n"+r.Broken.Error())
+}
+
+// plant returns the changed files by their paths.
+func plant(t *testing.T) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	for _, p := range plants {
+		path, _ := filepath.Abs(filepath.Join("../../..", p.file))
+		if files[path] == "" {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files[path] = string(text)
+		}
+		if strings.Count(files[path], p.old) != 1 {
+			t.Fatalf("%s no longer has %q exactly once: update plants", p.file, p.old)
+		}
+		files[path] = strings.Replace(files[path], p.old, p.new, 1)
+	}
+	return files
+}
+
+func TestPlants_StillApply(t *testing.T) { plant(t) }
+
+func plantedRunner(t *testing.T) runner {
+	testenv.OnlyLong(t)
+	testenv.NeedRoot(t)
+	if *workerPath != "" {
+		return runner{program: *workerPath}
+	}
+	overlay := struct{ Replace map[string]string }{map[string]string{}}
+	for path, text := range plant(t) {
+		overlay.Replace[path] = filepath.Join(t.TempDir(), filepath.Base(path))
+		if err := os.WriteFile(overlay.Replace[path], []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, _ := json.Marshal(overlay)
+	path := filepath.Join(t.TempDir(), "overlay.json")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	program, err := build("planted", "-overlay="+path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return runner{program: program}
+}
+
+// With the fixes turned off, the script of each known bug fails.
+func TestPlanted_ScriptsFail(t *testing.T) {
+	r := plantedRunner(t)
+	for _, bug := range knownBugs {
+		text, err := os.ReadFile("testdata/scripts/" + bug.script + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if res := r.run(job{Script: parseScript(string(text))}); !bug.explains(res) {
+			t.Errorf("%s: got %v", bug.script, res.Broken)
+		}
+	}
+}
+
+// With the fixes turned off, random seeds find each known bug.
+func TestPlanted_SeedsFindTheKnownBugs(t *testing.T) {
+	const maxRuns = 1000
+	r, left, began := plantedRunner(t), slices.Clone(knownBugs), time.Now()
+	var shrinking time.Duration
+	r.runSeeds(*firstSeed, func(started int) bool { return len(left) > 0 && started < maxRuns }, func(res result) {
+		if !slices.ContainsFunc(left, func(b knownBug) bool { return b.explains(res) }) {
+			return
+		}
+		found, paused := time.Since(began)-shrinking, time.Now()
+		short, again := r.shrink(res)
+		shrinking += time.Since(paused)
+		if i := slices.IndexFunc(left, func(b knownBug) bool { return b.explains(short) }); again && i >= 0 {
+			t.Logf("found %s after %v:\n%s", left[i].script, found.Round(time.Second), formatScript(short))
+			left = slices.Delete(left, i, i+1)
+		}
+	})
+	for _, bug := range left {
+		t.Errorf("%d runs have not found %s", maxRuns, bug.script)
+	}
+}

@@ -1,0 +1,187 @@
+package disks
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/virt/sim"
+)
+
+// This file says how a step changes what users may expect of their disks.
+
+// savedState is what the disks in a snapshot, a backup, a template or the source of a move must hold at least.
+type savedState struct {
+	kind    string // the placeholder that stands for it
+	server  string
+	flushed map[*disk]*record
+}
+
+// source returns the name of the saved state that the step reads.
+func (s *step) source() string {
+	if strings.HasPrefix(s.line, "kilonova server revert") {
+		return s.moveName()
+	}
+	return s.args["snapshot"] + s.args["volume_snapshot"] + s.args["backup"] + s.args["volume_backup"] + s.args["template"]
+}
+
+func (s *step) moveName() string { return "before the move of " + s.args["server"] }
+
+// remember stores what the step has saved. If it has failed, that is unknown.
+func (s *step) remember(promised map[*disk]promise, ok bool) {
+	state := savedState{kind: savedKind(s.line), server: s.args["server"], flushed: map[*disk]*record{}}
+	for d, p := range promised {
+		if state.flushed[d] = nil; ok && s.w.model.holds(d, p) {
+			state.flushed[d] = p.flushed
+		}
+	}
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	s.w.saved[cmp.Or(s.args["new"], s.moveName())] = state
+}
+
+func (w *world) savedAs(name string) savedState {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.saved[name]
+}
+
+// promiseCopy says what a new volume, or the root disk of a new server, must have of its source.
+func (s *step) promiseCopy() {
+	for _, d := range s.disks(s.copies) {
+		least, saved := s.w.savedAs(s.source()).flushed[d]
+		if !saved {
+			least = s.w.model.promised(d).flushed
+		}
+		name := s.args["new"]
+		if !strings.Contains(s.line, " volume create ") {
+			if name += "/root"; !strings.HasSuffix(d.name, "/root") {
+				continue
+			}
+		}
+		s.w.model.update(func() { s.w.model.origins[name] = least })
+	}
+}
+
+// finishReplacing renews the promises for disks once no work on them is left. A command can return before
+// that, and one that has failed may still take effect.
+func (s *step) finishReplacing(disks []*disk, ok bool) {
+	var least map[*disk]*record
+	if ok {
+		least = s.w.savedAs(s.source()).flushed
+	} else {
+		time.Sleep(foregroundWait)
+	}
+	for s.w.isWorkingOn(disks) {
+		time.Sleep(250 * time.Millisecond)
+	}
+	s.w.model.replace(disks, least)
+}
+
+// isWorkingOn reports whether a server or a volume with one of the disks has a task, or a guest from before its last one.
+func (w *world) isWorkingOn(disks []*disk) (busy bool) {
+	view, isOne := w.view(), func(d *disk) bool { return slices.Contains(disks, d) }
+	for v := range view.Volumes() {
+		if !isOne(w.model.volume(view, v)) {
+			continue
+		}
+		busy = busy || v.Restore != "" || !slices.Contains([]cluster.VolumeStatus{cluster.VolumeAvailable, cluster.VolumeInUse}, v.Status)
+		for c := range view.SetAsideOf(string(v.ID)) {
+			busy = busy || c.Recovery.Place != 0
+		}
+	}
+	for _, in := range servers(view) {
+		if !slices.ContainsFunc(w.model.disksOf(view, in), isOne) {
+			continue
+		}
+		busy = busy || in.Status.Task != "" || in.Op != nil || in.Mode.Restore != "" || in.RecoversFrom() != 0 || in.Status.VM == cluster.VMError
+		w.eachGuest(func(_ *host, driver *sim.Driver, id cluster.InstanceID) {
+			g, _ := driver.Look(id)
+			busy = busy || id == in.ID && g.Domain.Stamp.Epoch < in.Epoch
+		})
+	}
+	return busy
+}
+
+func (s *step) disks(selected func(*step) []*disk) []*disk {
+	if selected == nil {
+		return nil
+	}
+	return selected(s)
+}
+
+// These select the disks that a step gives up or saves.
+
+func rootDisk(s *step) []*disk {
+	if in := s.server(); in != nil {
+		return []*disk{s.w.model.root(in)}
+	}
+	return nil
+}
+
+func serverDisks(s *step) []*disk {
+	if in := s.server(); in != nil {
+		return s.w.model.disksOf(s.view, in)
+	}
+	return nil
+}
+
+// disksDeletedWithServer leaves out the volumes that outlive the server.
+func disksDeletedWithServer(s *step) []*disk {
+	all := rootDisk(s)
+	if all != nil {
+		for v, a := range s.view.VolumesOf(s.server().ID) {
+			if a.DeleteOnTermination && !a.Boot {
+				all = append(all, s.w.model.volume(s.view, v))
+			}
+		}
+	}
+	return all
+}
+
+func volumeDisk(s *step) []*disk {
+	if v := s.volume(); v != nil {
+		return []*disk{s.w.model.volume(s.view, v)}
+	}
+	return nil
+}
+
+func savedDisks(s *step) []*disk { return slices.Collect(maps.Keys(s.w.savedAs(s.source()).flushed)) }
+
+func bootVolume(s *step) *cluster.Volume {
+	if in := s.server(); in != nil {
+		for v, a := range s.view.VolumesOf(in.ID) {
+			if a.Boot {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// ownRootDisk leaves out a boot volume, which keeps its writes when a move is reverted.
+func ownRootDisk(s *step) []*disk {
+	if bootVolume(s) != nil {
+		return nil
+	}
+	return rootDisk(s)
+}
+
+// rootOnOneHost leaves out a root disk that is shared or has a current replica, which an evacuation keeps.
+func rootOnOneHost(s *step) []*disk {
+	if v := bootVolume(s); v != nil && v.Backend().ClusterWide() || s.server() != nil && s.server().CurrentReplica() != nil {
+		return nil
+	}
+	return rootDisk(s)
+}
+
+// disksOfOlderCopy is empty for a recovery from the current replica, which loses nothing.
+func disksOfOlderCopy(s *step) []*disk {
+	if in := s.server(); in != nil && s.args["copy"] == "replica" && in.CurrentReplica() != nil {
+		return nil
+	}
+	return serverDisks(s)
+}
