@@ -168,11 +168,13 @@ func (r runner) shrink(failed result) (result, bool) {
 		failed = res
 		return true
 	}
-	if !fails(failed.Script) && !fails(failed.Script) {
-		return failed, false
+	for range 2 {
+		if fails(failed.Script) {
+			minimize(failed.Script, fails)
+			return failed, true
+		}
 	}
-	minimize(failed.Script, fails)
-	return failed, true
+	return failed, false
 }
 
 // minimize removes ever smaller pieces of a script for as long as it fails.
