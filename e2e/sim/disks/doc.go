@@ -30,7 +30,8 @@
 //
 // The steps of a run are a script: commands, faults, repairs and pauses, one on each line. The seed fixes
 // the generator's choices, but not the order of goroutines, so a failure is replayed from its script.
-// It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test.
+// It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test. Failures
+// that are not fixed yet wait in testdata/open.
 //
 // # Adding to it
 //

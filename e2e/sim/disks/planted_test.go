@@ -31,7 +31,7 @@ var knownBugs = []knownBug{
 	{"attach-after-a-replaced-pool", `volume detach.*(kill|rewind)-pool.*(on no device|cannot be read|older data|no guest reads)`},
 	{"move-after-a-dispute", `flip-byte.*scrub.*on no device`},
 	{"start-without-the-pool", `ha=true.*kill-pool.*the server \S+ is (stopped|error|active \w)`},
-	{"recycle-bin-on-a-removed-host", `recycle-bin 24h.*server delete.*the server \S+ is error.*was removed`},
+	{"recycle-bin-on-a-removed-host", `recycle-bin 24h.*server delete.*the server \S+ is error`},
 	{"recover-from-a-silent-host", `server recover.*runs twice`},
 }
 

@@ -185,3 +185,14 @@ func disksOfOlderCopy(s *step) []*disk {
 	}
 	return serverDisks(s)
 }
+
+// disksMovingToHost returns the disks of the servers whose move to the step's host is not confirmed. If
+// that host is removed, they continue from the source, as they were before the move.
+func disksMovingToHost(s *step) (all []*disk) {
+	for _, in := range servers(s.view) {
+		if in.Node == s.host().id && in.Op != nil && in.Op.Move != nil && in.Op.Kind != cluster.OpEvacuate && in.Op.Move.From != in.Node {
+			all = append(all, s.w.model.disksOf(s.view, in)...)
+		}
+	}
+	return all
+}
