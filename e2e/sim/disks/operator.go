@@ -265,7 +265,9 @@ func (w *world) readVolumes() {
 			w.operate("kilonova server create " + probeName + " --image os --flavor small --network none --wait")
 		}
 		for p, read := (&patient{since: time.Now()}), false; !read; {
-			if now, ok := w.view().Volume(v.ID); ok && len(now.Attachments) == 0 {
+			if now, ok := w.view().Volume(v.ID); ok && now.Status == cluster.VolumeError && reads == 0 {
+				break // Its creation has failed.
+			} else if ok && len(now.Attachments) == 0 {
 				p.said = w.operate("kilonova volume attach " + string(v.ID) + " " + probeName + " --wait")
 			}
 			time.Sleep(2 * writeEvery)
