@@ -23,6 +23,10 @@ var decoders = map[string]string{
 	"internal/backup/repository.ref.UnmarshalText": "FuzzDecodeRecords",
 	"internal/backup/repository.sealer.unseal":     "FuzzUnsealObject",
 
+	"node/internal/delta.decodeSegment":           "FuzzDecodeFile",
+	"node/internal/delta.fileReader.decodeHeader": "FuzzDecodeFile",
+	"node/internal/delta.fileReader.decodeRecord": "FuzzDecodeFile",
+
 	"internal/nvram.ParseStore": "FuzzFirmwareFiles", "internal/nvram.ParseTPM": "FuzzFirmwareFiles",
 
 	"cluster.ParseCPUSet": "FuzzParseCPUSet", "cluster.parsePageSize": "FuzzHardwareNeeds", "cluster.parseDeviceList": "FuzzHardwareNeeds",
