@@ -206,6 +206,7 @@ func (s backupState) recordCollection(t *BackupTarget, o *ReportBackupTarget) {
 		return
 	}
 	h.LastCollected, h.StoredBytes, h.WaitingBytes, h.Versioned = o.Collected, o.StoredBytes, o.WaitingBytes, o.Versioned
+	s.t.countBackupDay(h, 0)
 	text := fmt.Sprintf("Freed %d bytes; %d bytes are stored.", o.FreedBytes, o.StoredBytes)
 	if o.WaitingBytes > 0 {
 		text += fmt.Sprintf(" Of these, %d bytes are unused and will be freed later.", o.WaitingBytes)

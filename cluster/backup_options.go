@@ -30,6 +30,9 @@ type ScheduleOptions struct {
 	Protect   time.Duration `json:"protect,omitempty"`    // each backup for this long
 	Exclude   []string      `json:"exclude,omitempty"`    // as Backup.Excluded
 	TestEvery time.Duration `json:"test_every,omitempty"` // between the runs whose backups get a restore test
+
+	// SkipFreeze leaves the file systems of guests unfrozen, unless an image requires the freeze.
+	SkipFreeze bool `json:"skip_freeze,omitempty" since:"17"`
 }
 
 // Settings returns the schedule's options, which are zero if it has none.
@@ -65,6 +68,10 @@ func (t *tables) checkScheduleOptions(b *BackupSchedule) *Error {
 	switch {
 	case len(o.Exclude) > 0 && (b.Of.Cluster || b.Of.Target != ""):
 		return Errorf(Invalid, "Only a schedule that reads servers and volumes can exclude disks.")
+	case o.SkipFreeze && (b.Of.Cluster || b.Of.Target != ""):
+		return Errorf(Invalid, "Only a schedule that reads servers and volumes can skip the freeze.")
+	case o.SkipFreeze && !t.allKnow(FrequentBackupCommands):
+		return Errorf(Conflict, "A backup schedule cannot skip the freeze until all nodes are upgraded.")
 	case o.TestEvery != 0 && b.Of.Cluster:
 		return Errorf(Invalid, "Only backups of servers can have restore tests.")
 	}

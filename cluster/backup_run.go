@@ -172,6 +172,7 @@ func (s backupState) completeBackup(b *Backup, o *ReportBackup) {
 	s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) {
 		h.LastBackup = s.t.meta.Time
 		h.StoredBytes += progress.UploadedBytes
+		s.t.countBackupDay(h, progress.UploadedBytes)
 	})
 	s.endScheduledBackup(b)
 }

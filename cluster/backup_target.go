@@ -99,6 +99,8 @@ type BackupTargetHealth struct {
 	Versioned    bool   `json:"versioned,omitempty"`     // the bucket keeps what is deleted
 	VerifyFault  string `json:"verify_fault,omitempty"`  // the newest one; see View.VerifyFault
 	LockFault    string `json:"lock_fault,omitempty"`    // the newest one; see View.LockFault
+
+	Days *[]BackupDay `json:"days,omitempty" since:"17"` // see RecentDays
 }
 
 // String returns the name, which keeps the secrets out of formatted text.

@@ -464,6 +464,9 @@ const (
 	// InstantRestoreCommands gates starting a server from its backup, and CancelRestore.
 	InstantRestoreCommands uint32 = 17
 
+	// FrequentBackupCommands gates schedules that skip the freeze, and the daily figures of targets.
+	FrequentBackupCommands uint32 = 17
+
 	// ArrayCommands gates RecordSANProof, the states of paths, and CHAP with each initiator's name.
 	ArrayCommands uint32 = 17
 

@@ -5647,6 +5647,8 @@ components:
           type: string
         server:
           type: string
+        skip_freeze:
+          type: boolean
         tag:
           type: string
         target_id:
@@ -5710,6 +5712,8 @@ components:
           type: string
         server:
           type: string
+        skip_freeze:
+          type: boolean
         tag:
           type: string
         target:
@@ -5750,6 +5754,10 @@ components:
         created:
           format: date-time
           type: string
+        days:
+          items:
+            $ref: '#/components/schemas/BackupTargetDay'
+          type: array
         default:
           description: Backups go here unless they name a target.
           type: boolean
@@ -5849,6 +5857,21 @@ components:
         - keep_deleted_seconds
         - object_lock
         - bandwidth_limit
+      type: object
+    BackupTargetDay:
+      properties:
+        date:
+          type: string
+        kept_bytes:
+          format: int64
+          type: integer
+        sent_bytes:
+          format: int64
+          type: integer
+      required:
+        - date
+        - sent_bytes
+        - kept_bytes
       type: object
     BackupTargetRequest:
       properties:

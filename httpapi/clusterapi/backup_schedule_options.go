@@ -16,6 +16,7 @@ type BackupScheduleOptions struct {
 	ProtectSeconds   *int64    `json:"protect_seconds,omitempty"`    // of each new backup; 0 is none
 	TestEverySeconds *int64    `json:"test_every_seconds,omitempty"` // between runs with restore tests; for administrators
 	Exclude          *[]string `json:"exclude,omitempty"`            // volumes, and "swap"
+	SkipFreeze       *bool     `json:"skip_freeze,omitempty"`        // the file systems of guests are not frozen
 }
 
 func describeScheduleOptions(s *cluster.BackupSchedule) BackupScheduleOptions {
@@ -28,6 +29,9 @@ func describeScheduleOptions(s *cluster.BackupSchedule) BackupScheduleOptions {
 	}
 	if len(o.Exclude) > 0 {
 		out.Exclude = &o.Exclude
+	}
+	if o.SkipFreeze {
+		out.SkipFreeze = &o.SkipFreeze
 	}
 	return out
 }
@@ -50,7 +54,8 @@ func (c *backupCall) editScheduleOptions(s *cluster.BackupSchedule, req *BackupS
 			return err
 		}
 	}
-	if s.Options = nil; o.Protect != 0 || o.TestEvery != 0 || len(o.Exclude) > 0 {
+	o.SkipFreeze = *cmp.Or(req.SkipFreeze, &o.SkipFreeze)
+	if s.Options = nil; o.SkipFreeze || o.Protect != 0 || o.TestEvery != 0 || len(o.Exclude) > 0 {
 		s.Options = &o
 	}
 	return c.requireProtectionCommands(s.NeedsProtectionCommands())

@@ -57,6 +57,15 @@ type BackupTargetMaintenance struct {
 	WaitingBytes int64  `json:"waiting_bytes"` // of StoredBytes, unused at the last garbage collection
 	Warning      string `json:"warning"`       // about a setting of the storage
 	LockFault    string `json:"lock_fault"`    // why a protected backup is not locked
+
+	Days *[]BackupTargetDay `json:"days,omitempty"` // the last 31 with a backup or a collection, oldest first
+}
+
+// BackupTargetDay has the figures of a target for one day in UTC, after compression.
+type BackupTargetDay struct {
+	Date      string `json:"date"` // such as 2027-01-31
+	SentBytes int64  `json:"sent_bytes"`
+	KeptBytes int64  `json:"kept_bytes"` // at the end of the day
 }
 
 // BackupTargetRequest is the body of a request to create or change a target, below the key
@@ -99,6 +108,11 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
 	out.LockFault = c.view.LockFault(t)
+	var days []BackupTargetDay
+	for _, d := range h.RecentDays() {
+		days = append(days, BackupTargetDay{d.Start.Std().UTC().Format(time.DateOnly), d.SentBytes, d.KeptBytes})
+		out.Days = &days
+	}
 	if t.S3 != nil {
 		out.S3 = describeS3(t.S3)
 	}

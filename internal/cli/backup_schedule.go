@@ -46,6 +46,7 @@ var scheduleDetails = []column[backupSchedule]{
 	{"Protect", "protect_seconds", func(s backupSchedule) any { return periodOf(s.ProtectSeconds) }},
 	{"Test every", "test_every_seconds", func(s backupSchedule) any { return periodOf(s.TestEverySeconds) }},
 	{"Exclude", "exclude", func(s backupSchedule) any { return *cmp.Or(s.Exclude, new([]string)) }},
+	{"Skip freeze", "skip_freeze", func(s backupSchedule) any { return *cmp.Or(s.SkipFreeze, new(bool)) }},
 	{"Managed", "managed", func(s backupSchedule) any { return s.Managed }},
 }
 
@@ -97,6 +98,7 @@ type scheduleFlags struct {
 
 	protect, testEvery period
 	exclude            []string
+	skipFreeze         bool
 
 	snapshots bool // it is a schedule of snapshots
 }
@@ -124,6 +126,7 @@ func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
 	f.Var(&s.protect, "protect", "let nobody delete each new backup for this long, such as 30d, or off")
 	f.Var(&s.testEvery, "test-every", "boot the servers' new backups on isolated networks this often, such as 7d, or off (administrators only)")
 	f.StringArrayVar(&s.exclude, "exclude", nil, `leave out this volume, or swap; may be given more than once, and "" clears the list`)
+	f.BoolVar(&s.skipFreeze, "skip-freeze", false, "do not freeze the guests' file systems, so that each backup is like a power cut; =false undoes it")
 }
 
 // addForSet is add for a command that changes a schedule.
@@ -133,7 +136,7 @@ func (s *scheduleFlags) addForSet(cmd *cobra.Command) {
 	cmd.Flags().Bool("enable", false, "run at the set times again")
 	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
 	all := []string{"name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly",
-		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "enable", "disable"}
+		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "skip-freeze", "enable", "disable"}
 	cmd.MarkFlagsOneRequired(slices.DeleteFunc(all, func(name string) bool { return cmd.Flags().Lookup(name) == nil })...)
 }
 
@@ -156,6 +159,7 @@ func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path 
 	}
 	s.req.ProtectSeconds, s.req.TestEverySeconds = ifGiven(cmd, "protect", int64(s.protect)), ifGiven(cmd, "test-every", int64(s.testEvery))
 	s.req.Exclude = ifGiven(cmd, "exclude", slices.DeleteFunc(s.exclude, func(name string) bool { return name == "" }))
+	s.req.SkipFreeze = ifGiven(cmd, "skip-freeze", s.skipFreeze)
 	for flag, enables := range map[string]bool{"enable": true, "disable": false} {
 		if given, _ := cmd.Flags().GetBool(flag); given {
 			s.req.Enabled = new(enables)

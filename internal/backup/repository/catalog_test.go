@@ -37,7 +37,7 @@ type simulation struct {
 func (s *simulation) catalog(context.Context) (Catalog, error) {
 	c := Catalog{Complete: slices.Clone(s.complete)}
 	if s.writing != "" {
-		c.Writing = []string{"p"}
+		c.Writing = map[string]string{s.writing: "p"}
 	}
 	s.plant(&c)
 	return c, nil

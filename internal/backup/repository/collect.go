@@ -21,6 +21,8 @@ const (
 	confirmEvery = 256
 	// tempFileAge is the age at which a temporary file counts as left by a crash.
 	tempFileAge = 24 * time.Hour
+	// awaitEvery is the time between two looks at the backups that a collector waits for.
+	awaitEvery = 5 * time.Second
 )
 
 // CollectOptions are all optional. While the store's listings are right, no backup's safety depends
@@ -36,12 +38,18 @@ type CollectOptions struct {
 
 	// Wait keeps a chunk until collections that are this far apart have both found it unused.
 	Wait time.Duration
+
+	// AwaitBackups is how long the collection waits for the running backups of a project before it
+	// leaves the project out. Backups that begin in the meantime neither wait nor delay it.
+	AwaitBackups time.Duration
 }
 
 // Catalog is a record of the backups that is kept outside the repository.
 type Catalog struct {
 	Complete []string // the IDs of the backups that are meant to stay
-	Writing  []string // the projects with a backup from before its Begin until it is in Complete
+
+	// Writing has the project of each backup, by ID, from before its Begin until it is in Complete.
+	Writing map[string]string
 }
 
 // CollectReport is the result of a garbage collection.
@@ -70,12 +78,13 @@ type collector struct {
 	manifests map[string]bool // that were read
 	marked    map[string]bool // the IDs of those manifests
 	segments  map[ref]bool    // that were read
+	timedOut  string          // the directory of the last project whose backups outlasted AwaitBackups
 }
 
 // Collect deletes the chunks that no backup uses. It is safe beside backups and other collections.
-// It leaves out projects with a running backup, and deletes nothing if a manifest or an index
-// cannot be read, or if a backup of the catalog has no manifest. The report is valid as far as the
-// collection came.
+// It leaves out projects whose running backups do not end in time, and deletes nothing if a manifest
+// or an index cannot be read, or if a backup of the catalog has no manifest. The report is valid as
+// far as the collection came.
 func (r *Repository) Collect(ctx context.Context, o CollectOptions) (CollectReport, error) {
 	c := &collector{Repository: r, CollectOptions: o,
 		used: map[uint64]bool{}, manifests: map[string]bool{}, marked: map[string]bool{}, segments: map[ref]bool{}}
@@ -249,12 +258,7 @@ func (c *collector) sweep(ctx context.Context, dir string, chunks []garbage) err
 	if err := c.writeTombstones(ctx, name, chunks); err != nil {
 		return err
 	}
-	busy, err := c.checkLeases(ctx, dir, name)
-	if err != nil {
-		return err
-	}
-	catalog, err := c.catalog(ctx)
-	busy = busy || slices.ContainsFunc(catalog.Writing, func(id string) bool { return c.project(id).dir == dir })
+	catalog, busy, err := c.awaitWriters(ctx, dir, name)
 	if err == nil && !busy {
 		err = c.mark(ctx, catalog)
 	}
@@ -280,16 +284,51 @@ func (c *collector) sweep(ctx context.Context, dir string, chunks []garbage) err
 	return nil
 }
 
-// checkLeases revokes the project's abandoned leases, and reports whether any other is left. It
+// awaitWriters waits for the writers that may not have seen a list of tombstones, which are those that
+// run now. It reports whether one is left, and returns a catalog from after the end of the others.
+func (c *collector) awaitWriters(ctx context.Context, dir, tombstones string) (catalog Catalog, busy bool, err error) {
+	var awaited []string
+	for first, deadline := true, time.Now().Add(c.AwaitBackups); ; first = false {
+		running, err := c.checkLeases(ctx, dir, tombstones)
+		if err == nil {
+			catalog, err = c.catalog(ctx)
+		}
+		if err != nil {
+			return catalog, false, err
+		}
+		for id, project := range catalog.Writing {
+			if c.project(project).dir == dir {
+				running = append(running, id)
+			}
+		}
+		if first {
+			awaited = running
+		}
+		if busy = slices.ContainsFunc(awaited, func(id string) bool { return slices.Contains(running, id) }); !busy {
+			return catalog, false, nil
+		}
+		if c.timedOut == dir || !time.Now().Before(deadline) {
+			c.timedOut = dir
+			return catalog, true, nil
+		}
+		select {
+		case <-time.After(min(awaitEvery, time.Until(deadline))):
+		case <-ctx.Done():
+			return catalog, false, context.Cause(ctx)
+		}
+	}
+}
+
+// checkLeases revokes the project's abandoned leases, and returns the backups of the others. It
 // takes the time from an object that was just written, so only the target's clock matters.
-func (c *collector) checkLeases(ctx context.Context, dir, justWritten string) (busy bool, err error) {
+func (c *collector) checkLeases(ctx context.Context, dir, justWritten string) (running []string, err error) {
 	now, err := c.store.Stat(ctx, justWritten)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	objects, err := c.list(ctx, leasePrefix)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	alive := map[lease]bool{}
 	for _, o := range objects {
@@ -299,16 +338,16 @@ func (c *collector) checkLeases(ctx context.Context, dir, justWritten string) (b
 	}
 	for l, recent := range alive {
 		if recent {
-			busy = true
+			running = append(running, l.backup)
 			continue
 		}
 		for _, name := range []string{l.name(), l.name() + heartbeatSuffix} {
 			if err := c.store.Delete(ctx, name); err != nil {
-				return false, err
+				return nil, err
 			}
 		}
 	}
-	return busy, nil
+	return running, nil
 }
 
 // deleteChunks deletes chunks, and returns those for which a request failed and may still arrive.

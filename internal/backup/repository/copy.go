@@ -24,6 +24,7 @@ func (w *Writer) CopyDisks(ctx context.Context, from *Repository, m *Manifest, p
 		total += d.DataBytes
 	}
 	c.meter.add(Progress{Total: total})
+	w.chunks.trustParent = false
 	w.err = w.chunks.preload(ctx, chunksIn(total))
 	for _, d := range m.Disks {
 		copied := Disk{Name: d.Name, Size: d.Size, DataBytes: d.DataBytes}

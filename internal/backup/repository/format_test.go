@@ -115,7 +115,7 @@ func FuzzParseKey(f *testing.F) {
 }
 
 func FuzzDecodeRecords(f *testing.F) {
-	manifest, _ := encodeManifest(&Manifest{Info: Info{ID: "a"}, Disks: []Disk{{"vda", 1 << 33, 1, []segment{{1, ref{1}}}}}})
+	manifest, _ := encodeManifest(&Manifest{Info: Info{ID: "a"}, Disks: []Disk{{"vda", 1 << 33, 1, []segment{{1, ref{1}, 1}}}}})
 	f.Add(manifest)
 	f.Add([]byte(`{"format":1,"key_check":"00"}`))
 	f.Add(encodeSegment([]entry{{1, ref{1}}, {2, ref{2}}}))

@@ -20,8 +20,9 @@ const (
 
 // segment is a manifest's reference to a part of an index. Parts without data are left out.
 type segment struct {
-	Number int64 `json:"number"`
-	Chunk  ref   `json:"chunk"`
+	Number    int64 `json:"number"`
+	Chunk     ref   `json:"chunk"`
+	DataBytes int64 `json:"data_bytes,omitempty"` // in its chunks; 0 in older manifests
 }
 
 // entry says which chunk is at a position of a disk, counted in chunks.

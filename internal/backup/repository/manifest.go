@@ -37,7 +37,8 @@ type Manifest struct {
 	// is read with its history.
 	Stored time.Time
 
-	object string
+	object  string
+	checked lastCheck
 }
 
 // Disk describes one disk of a backup.
@@ -73,6 +74,7 @@ type storedManifest struct {
 	ReadBytes     int64        `json:"read_bytes"`
 	UploadedBytes int64        `json:"uploaded_bytes"`
 	Disks         []storedDisk `json:"disks"`
+	Checked       lastCheck    `json:"checked,omitzero"`
 }
 
 type storedDisk struct {
@@ -95,7 +97,7 @@ func checkDisk(name string, size int64) error {
 }
 
 func encodeManifest(m *Manifest) ([]byte, error) {
-	stored := storedManifest{Format, m.Info, m.ReadBytes, m.UploadedBytes, nil}
+	stored := storedManifest{Format, m.Info, m.ReadBytes, m.UploadedBytes, nil, m.checked}
 	for _, d := range m.Disks {
 		stored.Disks = append(stored.Disks, storedDisk{d.Name, d.Size, d.DataBytes, d.index})
 	}
@@ -114,7 +116,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	if err := json.Unmarshal(data, &stored); err != nil || !validID.MatchString(stored.ID) {
 		return nil, fmt.Errorf("it is %w: it is not a manifest", ErrDamaged)
 	}
-	m := &Manifest{Info: stored.Info, ReadBytes: stored.ReadBytes, UploadedBytes: stored.UploadedBytes}
+	m := &Manifest{Info: stored.Info, ReadBytes: stored.ReadBytes, UploadedBytes: stored.UploadedBytes, checked: stored.Checked}
 	for _, d := range stored.Disks {
 		if err := checkDisk(d.Name, d.Size); err != nil {
 			return nil, fmt.Errorf("it is %w: %v", ErrDamaged, err)

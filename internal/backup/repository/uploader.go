@@ -23,9 +23,10 @@ const (
 // uploader stores the chunks of one backup, unless the project has them.
 type uploader struct {
 	*project
-	batch      store.Batch
-	tombstones map[uint64]bool // chunks that a collector may delete at any time
-	listed     []uint64        // sorted fingerprints of some chunks that exist
+	batch       store.Batch
+	tombstones  map[uint64]bool // chunks that a collector may delete at any time
+	listed      []uint64        // sorted fingerprints of some chunks that exist
+	trustParent bool            // the chunks of the present disk's parent exist unless they are marked or have tombstones
 
 	mu       sync.Mutex
 	damaged  map[ref]bool // true until the chunk is stored again
@@ -78,7 +79,7 @@ func (u *uploader) distrust(c ref) {
 
 // usable reports whether a backup may refer to a chunk of its parent without storing it.
 func (u *uploader) usable(ctx context.Context, c ref) (bool, error) {
-	if _, listed := slices.BinarySearch(u.listed, c.fingerprint()); listed && u.trusted(c) {
+	if _, listed := slices.BinarySearch(u.listed, c.fingerprint()); (listed || u.trustParent) && u.trusted(c) {
 		return true, nil
 	}
 	return u.exists(ctx, c)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 )
 
 // Source is a disk to back up. Its content must not change while it is read.
@@ -25,6 +26,10 @@ type Source struct {
 	ParentDisk string // the disk's name in the parent, if that is not Name
 	Changed    []Range
 
+	// TrustParent is the time for which an earlier backup's check that its chunks exist is not repeated.
+	// A chunk that the target has lost in that time, and that no verification has marked, goes unnoticed.
+	TrustParent time.Duration
+
 	// Progress, if not nil, is called often and never concurrently, with the figures of this disk.
 	Progress func(Progress)
 }
@@ -36,6 +41,7 @@ type diskWriter struct {
 	parent        Disk // without an index if there is none
 	data, changed chunkSet
 	meter         meter
+	inherit       bool // unchanged segments are taken from the parent without a look at their chunks
 }
 
 // WriteDisk stores a disk and returns the final figures. After an error the backup cannot be
@@ -78,6 +84,10 @@ func (w *Writer) writeDisk(ctx context.Context, d *diskWriter) (disk Disk, err e
 	d.meter.add(Progress{Total: total})
 	disk = Disk{Name: d.Name, Size: d.Size}
 	for number := int64(0); number*segmentChunks < chunksIn(d.Size); number++ {
+		if s, ok := d.unchangedSegment(number); ok {
+			disk.index, disk.DataBytes = append(disk.index, s), disk.DataBytes+s.DataBytes
+			continue
+		}
 		entries, err := d.writeChunks(ctx, number)
 		if err != nil {
 			return disk, err
@@ -85,13 +95,15 @@ func (w *Writer) writeDisk(ctx context.Context, d *diskWriter) (disk Disk, err e
 		if len(entries) == 0 {
 			continue
 		}
+		var dataBytes int64
 		for _, e := range entries {
-			disk.DataBytes += chunkLength(e.position, d.Size)
+			dataBytes += chunkLength(e.position, d.Size)
 		}
+		disk.DataBytes += dataBytes
 		previous, _ := d.parent.segment(number)
 		err = withBuffers(func(b *buffers) error {
 			c, err := d.store(ctx, encodeSegment(entries), previous.Chunk, b)
-			disk.index = append(disk.index, segment{number, c})
+			disk.index = append(disk.index, segment{number, c, dataBytes})
 			return err
 		})
 		if err == nil {
@@ -107,6 +119,7 @@ func (w *Writer) writeDisk(ctx context.Context, d *diskWriter) (disk Disk, err e
 // useParent sets d.parent and d.changed. Without a usable parent, everything counts as changed.
 func (w *Writer) useParent(ctx context.Context, d *diskWriter) (err error) {
 	var changed []Range
+	w.chunks.trustParent = false
 	if d.Parent != "" {
 		m, err := w.repo.Manifest(ctx, d.Parent)
 		if err != nil && !unusable(err) {
@@ -118,6 +131,7 @@ func (w *Writer) useParent(ctx context.Context, d *diskWriter) (err error) {
 			}
 			if parent, ok := m.Disk(d.ParentDisk); ok {
 				d.parent, changed = parent, d.Changed
+				w.relyOnCheck(d, m.checked)
 			}
 		}
 	}
@@ -126,6 +140,9 @@ func (w *Writer) useParent(ctx context.Context, d *diskWriter) (err error) {
 	}
 	if d.parent.Size != d.Size {
 		d.changed.add(min(d.parent.Size, d.Size)/ChunkSize, chunksIn(d.Size))
+	}
+	if w.chunks.trustParent {
+		return nil
 	}
 	return d.chunks.preload(ctx, chunksIn(d.parent.DataBytes))
 }

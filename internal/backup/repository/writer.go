@@ -84,6 +84,7 @@ func (r *Repository) Begin(ctx context.Context, info Info) (*Writer, error) {
 		w.Close()
 		return nil, err
 	}
+	w.manifest.checked = lastCheck{time.Now().UTC(), w.chunks.tombstoneSum()}
 	return w, nil
 }
 

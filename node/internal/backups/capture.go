@@ -31,6 +31,8 @@ type capture struct {
 	parent string // the manifest of the previous backup of the series, or empty
 
 	momentLimit time.Duration
+	trust       time.Duration // see repository.Source.TrustParent
+	skipFreeze  bool
 
 	// These are the results of open.
 	disks    []repository.Source
@@ -54,6 +56,9 @@ func (l *Loop) newCapture(view *cluster.View, b *cluster.Backup) *capture {
 	c := &capture{cfg: &l.cfg, view: view, backup: b, plan: view.PlanBackup(b), series: b.Source.ID + "_" + b.Target}
 	c.momentLimit = l.timing.moment
 	c.target, _ = view.BackupTarget(b.Target)
+	if schedule, ok := view.BackupSchedule(b.Schedule); ok { // A backup on request always checks its parent.
+		c.trust, c.skipFreeze = l.timing.trust, schedule.Settings().SkipFreeze
+	}
 	if parent, ok := view.BackupParent(b); ok {
 		c.parent = parent.Stored.Manifest
 	}
@@ -142,6 +147,7 @@ func (c *capture) attachedDisk(d cluster.PlannedDisk) virt.BackupDisk {
 func (c *capture) takeMoment(ctx context.Context, attached []virt.BackupDisk) error {
 	name := c.backup.Run.Manifest
 	m := &volumes.Moment{Driver: c.cfg.Driver, Limit: c.momentLimit, Request: virt.BackupRequest{Series: c.series, Name: name}}
+	m.SkipFreeze = c.skipFreeze
 	var files virt.FirmwareFiles
 	if in, ok := c.view.Instance(c.plan.Instance); ok {
 		if err := c.cfg.Volumes.CheckRestored(ctx, in); err != nil {
@@ -230,6 +236,7 @@ func (c *capture) openSource(ctx context.Context, from volumes.Source, secret []
 
 func (c *capture) add(name string, d virt.DiskReader) {
 	source := repository.Source{Name: name, Reader: diskReader{d}, Size: d.Size, Data: ranges(d.Data, d.Size), Parent: c.parent}
+	source.TrustParent = c.trust
 	if d.ChangesKnown {
 		source.Changed = ranges(d.Changed, d.Size)
 	}

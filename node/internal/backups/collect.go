@@ -16,20 +16,24 @@ func (c *collector) collectDue(view *cluster.View, t *cluster.BackupTarget) (boo
 	if deleting, _ := c.deleteDue(view, t); t.ReadOnly || deleting && t.Health.Fault == "" {
 		return false, t.Health.CollectRequested // The user expects the space of those backups back.
 	}
-	again := !c.recollectAt.IsZero() && time.Now().After(c.recollectAt)
 	// Counted from the end of the last collection, the next one finds its unused chunks a day old.
 	periodic := overdue(t, max(t.Health.LastCollected, c.collected), c.timing.collect)
-	return again || periodic || t.Health.CollectRequested != 0, t.Health.CollectRequested
+	return c.recollectDue() || periodic || t.Health.CollectRequested != 0, t.Health.CollectRequested
+}
+
+func (c *collector) recollectDue() bool {
+	return !c.recollectAt.IsZero() && time.Now().After(c.recollectAt)
 }
 
 // catalogOf returns what a view knows of a target's repository. A damaged backup counts too, because
 // its manifest may come back.
-func catalogOf(view *cluster.View, target string) (c repository.Catalog) {
+func catalogOf(view *cluster.View, target string) repository.Catalog {
+	c := repository.Catalog{Writing: map[string]string{}}
 	for b := range view.Backups(cluster.BackupQuery{Target: target}) {
 		if b.Verifiable() {
 			c.Complete = append(c.Complete, b.Stored.Manifest)
 		} else if b.Run.Manifest != "" {
-			c.Writing = append(c.Writing, string(manifestProject(view, b)))
+			c.Writing[b.Run.Manifest] = string(manifestProject(view, b))
 		}
 	}
 	for b := range view.Backups(cluster.BackupQuery{Target: target, Status: cluster.BackupDeleted}) {
@@ -67,6 +71,9 @@ func (c *collector) collectOptions(t *cluster.BackupTarget) repository.CollectOp
 	}
 	if !t.Health.CollectNow {
 		o.Wait = c.timing.unused
+	}
+	if c.recollectDue() { // A project with frequent backups may never be without one.
+		o.AwaitBackups = c.timing.turn
 	}
 	return o
 }

@@ -67,6 +67,8 @@ type timing struct {
 	recollect    time.Duration // before garbage is collected that a running backup protected
 	verify       time.Duration // between runs that verify the backups that are due
 	unused       time.Duration // for which a chunk stays after a collection has found it unused
+	turn         time.Duration // for which a repeated collection waits for the backups that are running
+	trust        time.Duration // for which scheduled backups rely on a check that their chunks exist
 }
 
 const day = 24 * time.Hour
@@ -78,5 +80,5 @@ var defaultTiming = timing{
 	attempts: backoff.Policy{Min: 3 * time.Second, Max: time.Minute},
 	retries:  backoff.Policy{Min: time.Second, Max: time.Hour},
 	probe:    time.Minute, probeFaulty: 10 * time.Second, deleteWithin: 10 * time.Minute, abandonedFor: time.Hour,
-	collect: day, recollect: time.Hour, verify: 7 * day, unused: day,
+	collect: day, recollect: time.Hour, verify: 7 * day, unused: day, turn: time.Hour, trust: time.Hour,
 }

@@ -44,6 +44,8 @@ type Moment struct {
 	Limit   time.Duration               // replaces MomentLimit, if it is not 0
 	Keep    bool                        // each volume's copy stays in its pool, as a snapshot or a clone
 
+	SkipFreeze bool // the guest is frozen only if Request.RequireQuiesce is set
+
 	Opened virt.Backup // set by Take: what the hypervisor reads
 
 	instant []*InstantCopy
@@ -78,7 +80,7 @@ func (m *Moment) Take(ctx context.Context) error {
 
 func (m *Moment) take(ctx context.Context) error {
 	r := m.Request
-	r.Quiesce, r.Checkpoints, r.Atomic = true, len(m.instant), m.Also == nil
+	r.Quiesce, r.Checkpoints, r.Atomic = !m.SkipFreeze, len(m.instant), m.Also == nil
 	for _, c := range m.instant {
 		if r.Atomic = r.Atomic && c.Atomic; c.Idle != "" {
 			lock, err := disk.OpenIdle(c.Idle, true)

@@ -3,6 +3,7 @@ import { api } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { useSession, type Named } from "../../auth/session";
 import {
+  CheckField,
   FieldGroup,
   FormDialog,
   Loaded,
@@ -166,6 +167,7 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
           ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
           : undefined,
         exclude,
+        skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
         ...(!schedule && sourceOf(v)),
       },
     );
@@ -209,6 +211,14 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
       <Retention kind={kind} keep={shown.keep} />
       {backups && <ProtectionField seconds={schedule && (schedule.protect_seconds ?? 0)} />}
       {mayTest && <RestoreTestField seconds={schedule?.test_every_seconds} />}
+      {readsDisks && (
+        <CheckField
+          label="Do not freeze the guests' file systems"
+          name="skip_freeze"
+          defaultChecked={schedule?.skip_freeze}
+          hint="For backups every few minutes. The disks are then saved as after a power cut."
+        />
+      )}
       {readsDisks && (
         <ExcludeField server={server} value={exclude ?? schedule?.exclude ?? []} onChange={setExclude} />
       )}

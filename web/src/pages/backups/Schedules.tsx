@@ -25,11 +25,13 @@ function retentionOf({ keep }: Schedule): string {
   return rules.join(", ") || "all";
 }
 
-function settingsOf({ protect_seconds: protect, test_every_seconds: test, exclude }: Schedule): string[] {
+function settingsOf(schedule: Schedule): string[] {
+  const { protect_seconds: protect, test_every_seconds: test, exclude } = schedule;
   return [
     protect && `Protected for ${periodText(protect)}`,
     test && `Restore test every ${periodText(test)}`,
     exclude?.length && `${count(exclude.length, "disk")} excluded`,
+    schedule.skip_freeze && "No freeze",
   ].filter((text) => typeof text === "string");
 }
 

@@ -7,6 +7,7 @@ import { bytes, nameOf, printable } from "../../format";
 import { targetsUrl, useTargets, type Target } from "./backup";
 import { periodText } from "./period";
 import { RestoreProjectDialog } from "./RestoreProject";
+import { TargetDaysDialog } from "./TargetDays";
 import {
   AddTargetDialog,
   EditTargetDialog,
@@ -48,6 +49,10 @@ export function Targets() {
       !(target.default || target.read_only) && {
         label: "Make default",
         run: () => perform(() => api.patch(url, { backup_target: { default: true } })),
+      },
+      !target.read_only && {
+        label: "Show daily usage",
+        run: () => openDialog(<TargetDaysDialog target={target} />),
       },
       { label: "Set verification", run: () => openDialog(<VerificationDialog target={target} />) },
       { label: "Verify", run: () => perform(() => api.post(`${url}/verify`), "The verification has begun.") },
