@@ -93,6 +93,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.fillSANTables()
 	w.s.instance().setAsideCopy(SetAsideCopy{Copy: KeptCopy{Node: "n2", Volumes: []ReplicaVolume{{ID: "gone", SizeGiB: 1}}}})
 	w.do(dirPool("spare", first, "/spare"))
+	w.do(&SetPool{PoolSettings{"spare", SyncAtFlush}})
 	w.do(emptyPool("local", first, 10, ""))
 	w.do(&ReportStorageAlert{Alert: StorageAlert{Node: "n2", Kind: AlertDisk, Subject: "S1", Message: "disk S1 is failing"}})
 	w.apply(Command{ID: "once", Digest: Hash{4}, Op: &DeletePort{ID: "alone"}})

@@ -62,6 +62,7 @@ type tables struct {
 	spaceTables
 	qosTables
 	storagePoolTables
+	poolSettingTables
 	sanTables
 	cephPoolTables
 	cephClientTables

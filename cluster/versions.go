@@ -467,6 +467,9 @@ const (
 	// FrequentBackupCommands gates schedules that skip the freeze, and the daily figures of targets.
 	FrequentBackupCommands uint32 = 17
 
+	// PoolSettingCommands gates SetPool.
+	PoolSettingCommands uint32 = 17
+
 	// ArrayCommands gates RecordSANProof, the states of paths, and CHAP with each initiator's name.
 	ArrayCommands uint32 = 17
 

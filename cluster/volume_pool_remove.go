@@ -58,6 +58,7 @@ func (s volumeState) removeStoragePool(o *RemoveStoragePool) ([]string, *Error) 
 
 // forgetPool drops what refers to a pool whose record was deleted.
 func (s volumeState) forgetPool(name string) {
+	s.t.poolSettings.Delete(name)
 	for _, status := range collect(prefixed(&s.t.poolStatuses, name+sep)) {
 		s.t.poolStatuses.Delete(key(name, string(status.Node)))
 		s.t.nodeFeed.note(s.t.meta.Index, status.Node)
@@ -180,6 +181,11 @@ func (c *verifier) storagePools() {
 	for status := range values(&t.poolStatuses) {
 		if _, ok := t.nodes.Get(status.Node); !ok || !t.poolIsOn(status.Pool, status.Node) {
 			c.fail("node %s has a report about pool %s, but is missing or does not have it", status.Node, status.Pool)
+		}
+	}
+	for p := range values(&t.poolSettings) {
+		if _, ok := t.backend(p.Pool); !ok {
+			c.fail("there are settings for the missing pool %s", p.Pool)
 		}
 	}
 	t.visitStored(func(in VolumeBackend, noun, id string, _ ...NodeID) {

@@ -79,3 +79,25 @@ func TestSharedPool_NeedsNoBuiltInDirectory(t *testing.T) {
 		t.Errorf("the clone belongs to %s, or its source counts as idle", owner)
 	}
 }
+
+// Only a pool whose disks can have replicas takes the setting, and a new pool does not inherit it from a removed one.
+func TestSetPool_LastsAsLongAsThePool(t *testing.T) {
+	w := shelves(t)
+	sync := func() ReplicaSync {
+		b, _ := w.s.View().Pool("ssd")
+		return w.s.View().ReplicaSync(b)
+	}
+	w.refuse(&SetPool{PoolSettings{"ssd", SyncAtFlush}}, NotFound, "ssd")
+	w.do(dirPool("ssd", first, "/ssd"))
+	w.refuse(&SetPool{PoolSettings{"ssd", "never"}}, Invalid, "replica_sync")
+	w.refuse(&SetPool{PoolSettings{"shared", SyncAtFlush}}, Invalid, "no replicas")
+	for _, want := range []ReplicaSync{SyncAtFlush, SyncAtWrite, SyncAtFlush} {
+		if w.do(&SetPool{PoolSettings{"ssd", want}}); sync() != want || w.s.View().ReplicaSync(DefaultBackend()) != SyncAtWrite {
+			t.Errorf("the pool syncs at each %s, want %s", sync(), want)
+		}
+	}
+	w.do(&RemoveStoragePool{Name: "ssd"})
+	if w.do(dirPool("ssd", first, "/ssd")); sync() != SyncAtWrite {
+		t.Errorf("the new pool syncs at each %s", sync())
+	}
+}

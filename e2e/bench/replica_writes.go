@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,8 +22,13 @@ const writtenMiB = 16 // see writeLoad
 
 var replicaLoads = append([]writeLoad{{"unsynced", 4, 1}, {"journal", 4, 1}}, syncedLoads...)
 
+// syncedAtFlushes is costlyFlushes in a pool whose replicas sync when the guest flushes.
+var syncedAtFlushes = deviceKind{costlyFlushes.name + " with --replica-sync flush", costlyFlushes.latency, costlyFlushes.flush}
+
 func replicaGoal(kind deviceKind, load writeLoad) float64 {
 	switch {
+	case kind == syncedAtFlushes:
+		return map[string]float64{"journal": 0.75, "unsynced": 0.4}[load.kind]
 	case kind.latency != 25*time.Millisecond || load.kind != "synced":
 		return 0
 	case load.kib == 4 && load.depth == 1:
@@ -57,12 +63,25 @@ func measureReplicaWrites(ctx context.Context, b *bench) error {
 			if err == nil {
 				err = b.compareOn(ctx, devices, costlyFlushes, replicaLoads, writers)
 			}
+			if err == nil && t.syncAtFlushes(ctx, b) {
+				err = b.compareOn(ctx, devices, syncedAtFlushes, replicaLoads, writers)
+			}
 			if node, lookErr := r.currentOn(ctx); err == nil && node == "" {
 				return errors.Join(lookErr, errors.New("the replica did not stay current"))
 			}
 			return err
 		})
 	})
+}
+
+// syncAtFlushes changes the setting of the servers' pool. It notes the refusal of an earlier release.
+func (t *labCluster) syncAtFlushes(ctx context.Context, b *bench) bool {
+	body := map[string]any{"storage_pool": map[string]string{"replica_sync": "flush"}}
+	_, err := t.admin.send(ctx, http.MethodPatch, "/cluster/v1/storage-pools/local", body, nil)
+	if err != nil {
+		b.note("nothing was measured with --replica-sync flush: %v", err)
+	}
+	return err == nil
 }
 
 // newWriter boots a guest that writes nothing but what w asks for.

@@ -31,6 +31,7 @@ func (e *exchanges) exchangeDiskMoves() {
 	}
 	e.do("POST /storage-pools/shared/delete-snapshots", "")
 	e.do("POST /storage-pools/shared/undrain", "")
+	e.do("PATCH /storage-pools/local", `{"storage_pool":{"replica_sync":"flush"}}`)
 	e.reportRunning(webID)
 	e.do("POST /disk-moves", `{"server":"`+webID+`","pool":"shared","disks":["root"],"bytes_per_second":1000}`)
 	e.do("POST /storage-pools/local/drain", `{"to":"shared"}`)

@@ -158,6 +158,7 @@ var operations = []operation{
 	{"GET /storage-pools", reader, 200, nil, object{"storage_pools": []clusterapi.StoragePool{}}, "List the pools that the caller may use", "../operations/pools.md"},
 	{"GET /storage-pools/{pool}", reader, 200, nil, object{"storage_pool": clusterapi.StoragePool{}}, "Show a pool", "../operations/pools.md"},
 	{"POST /storage-pools", admin, 201, object{"storage_pool": clusterapi.StoragePoolChange{}}, object{"storage_pool": clusterapi.StoragePool{}}, "Add a pool, or nodes to one", "../operations/pools.md"},
+	{"PATCH /storage-pools/{pool}", admin, 200, object{"storage_pool": clusterapi.StoragePoolSettings{}}, object{"storage_pool": clusterapi.StoragePool{}}, "Change when the replicas of a pool's disks are synced", "../operations/replicas.md"},
 	{"DELETE /storage-pools/{pool}?node", admin, 204, nil, nil, "Remove an empty pool, or with `?node` only its directory on that node", "../operations/pools.md"},
 	{"POST /storage-pools/{pool}/check", admin, 204, nil, nil, "Repeat the proof of a SAN pool's fence", "../operations/san.md"},
 	{"POST /storage-pools/{pool}/grow", admin, 204, nil, nil, "Use all of a SAN pool's LUN", "../operations/san.md"},

@@ -28,6 +28,8 @@ type StoragePool struct {
 	Status     string `json:"status"`      // ready, degraded, unavailable or draining
 	VolumeType string `json:"volume_type"` // empty if it has none
 
+	ReplicaSync cluster.ReplicaSync `json:"replica_sync,omitempty"` // write or flush; empty for a shared pool
+
 	// These are only for administrators.
 	Space *StoragePoolSpace `json:"space"` // nil if unknown
 	Nodes []StoragePoolNode `json:"nodes"` // by name
@@ -66,12 +68,18 @@ type StoragePoolChange struct {
 	SAN       string   `json:"san,omitempty"`     // the WWID of a LUN, instead of all of these
 }
 
+// StoragePoolSettings is the body of a request to change a pool, below the key "storage_pool".
+type StoragePoolSettings struct {
+	ReplicaSync cluster.ReplicaSync `json:"replica_sync"`
+}
+
 // storagePoolRoutes adds the routes for pools to a router that admits members.
 func (s *server) storagePoolRoutes(r chi.Router) {
 	r.Get("/storage-pools", handle(s.listStoragePools))
 	r.Get("/storage-pools/{pool}", handle(s.showStoragePool))
 	r = r.With(s.administrators)
 	r.Post("/storage-pools", reply(http.StatusCreated, s.postStoragePool))
+	r.Patch("/storage-pools/{pool}", handle(s.patchStoragePool))
 	r.Delete("/storage-pools/{pool}", handle(s.removeStoragePool))
 	s.sanRoutes(r)
 }
@@ -113,6 +121,9 @@ func renderStoragePool(view *cluster.View, b cluster.VolumeBackend, admin bool) 
 	out := StoragePool{Name: b.Name(), Kind: string(b.Kind()), BuiltIn: b.BuiltIn(), Status: "ready", Nodes: poolNodes(view, b)}
 	if t, ok := view.PoolVolumeType(b); ok {
 		out.VolumeType = t.Name
+	}
+	if !b.ClusterWide() {
+		out.ReplicaSync = view.ReplicaSync(b)
 	}
 	for d := range view.PoolDrains() {
 		if d.Pool == b.Name() && d.Node == "" {
@@ -313,6 +324,20 @@ func nodesToAdd(view *cluster.View, c StoragePoolChange) (nodes []*cluster.Node,
 		return all, nil // The checks then say why none can be added.
 	}
 	return nodes, nil
+}
+
+func (s *server) patchStoragePool(r *http.Request) (any, error) {
+	body, err := rest.DecodeStrict[struct {
+		Pool StoragePoolSettings `json:"storage_pool"`
+	}](r)
+	if err != nil {
+		return nil, err
+	}
+	op := &cluster.SetPool{Settings: cluster.PoolSettings{Pool: rest.Param(r, "pool"), ReplicaSync: body.Pool.ReplicaSync}}
+	if _, err := rest.Change(r, s.Backend, op); err != nil {
+		return nil, err
+	}
+	return s.showStoragePool(r)
 }
 
 func (s *server) removeStoragePool(r *http.Request) (any, error) {

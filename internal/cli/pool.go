@@ -24,6 +24,7 @@ var poolResource = clusterResource[clusterapi.StoragePool]{
 		column[clusterapi.StoragePool]{"Missing on", "missing_on", func(p clusterapi.StoragePool) any { return p.MissingOn }})...),
 	details: []column[clusterapi.StoragePool]{
 		{"Volume type", "volume_type", func(p clusterapi.StoragePool) any { return p.VolumeType }},
+		{"Replica sync", "replica_sync", func(p clusterapi.StoragePool) any { return string(p.ReplicaSync) }},
 	},
 }
 
@@ -58,7 +59,7 @@ func newPoolCommand() *cobra.Command {
 		newPoolAddCommand(),
 		poolResource.listCommand(),
 		clusterCommand("show POOL", "Show a pool, with its space and problems on each node", cobra.ExactArgs(1), showPool),
-		newPoolRemoveCommand(), newPoolGrowCommand(), newPoolCheckCommand(), newPoolUnfenceCommand(),
+		newPoolSetCommand(), newPoolRemoveCommand(), newPoolGrowCommand(), newPoolCheckCommand(), newPoolUnfenceCommand(),
 	)
 	return cmd
 }
@@ -124,6 +125,28 @@ to prove the array's fence. "kilonova san list" shows the WWIDs.`
 	cmd.MarkFlagsOneRequired("dir", "shared-dir", "device", "san")
 	cmd.MarkFlagsMutuallyExclusive("dir", "shared-dir", "device", "san")
 	cmd.MarkFlagsMutuallyExclusive("node", "shared-dir", "san")
+	return cmd
+}
+
+func newPoolSetCommand() *cobra.Command {
+	var settings clusterapi.StoragePoolSettings
+	cmd := clusterCommand("set POOL", "Change when the replicas of a pool's disks are synced", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			pool, err := poolResource.send(cmd.Context(), l, http.MethodPatch, segment(args[0]), settings)
+			if err != nil {
+				return err
+			}
+			l.out.say("Changed pool %s.", pool.Name)
+			return poolResource.print(l, pool)
+		})
+	cmd.Long = `By default a replica syncs each write. With --replica-sync flush it syncs when the guest flushes, which is
+much faster on disks without power-loss protection. If both hosts then lose power, only flushed writes survive,
+as on any disk. Running servers follow within seconds.
+
+"kilonova cluster verify" says whether it would help.`
+	cmd.Example = `  kilonova pool set local --replica-sync flush`
+	cmd.Flags().StringVar((*string)(&settings.ReplicaSync), "replica-sync", "", "sync replicas at each write or flush: `write|flush`")
+	_ = cmd.MarkFlagRequired("replica-sync") // The flag exists.
 	return cmd
 }
 

@@ -2,19 +2,31 @@ package nbd
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
+	"sync"
 )
+
+// EarlyDisk gets the requests of ServeEarlyWrites.
+type EarlyDisk interface {
+	// Offer must not keep the data. The function that it returns, unless nil, is called after the write was answered.
+	Offer(offset int64, data []byte) (send func())
+
+	// Flush returns nil when a flush may be answered. Writes go on meanwhile.
+	Flush(ctx context.Context) error
+}
 
 // ServeEarlyWrites serves a disk that stores nothing to one client, until the connection ends. The disk's
 // size is the name of the export, in decimal. It fails reads, and describes all of itself as zeros, so that
 // a quorum's other child decides both.
-//
-// It gives each write to offer, which must not keep the data, and answers it. It then calls the function
-// that offer has returned, unless that is nil.
-func ServeEarlyWrites(conn net.Conn, offer func(offset int64, data []byte) (send func())) {
+func ServeEarlyWrites(conn net.Conn, disk EarlyDisk) {
+	var flushes sync.WaitGroup
+	defer flushes.Wait()
 	defer conn.Close()
+	connected, end := context.WithCancel(context.Background())
+	defer end()
 	in, s := bufio.NewReaderSize(conn, noticeBuffer), &Server{sizeIsName: true}
 	if s.negotiate(in, conn, true) != nil {
 		return
@@ -32,8 +44,15 @@ func ServeEarlyWrites(conn net.Conn, offer func(offset int64, data []byte) (send
 			if _, err := io.ReadFull(in, *data); err != nil {
 				return
 			}
-			send = offer(int64(h.Offset), *data)
+			send = disk.Offer(int64(h.Offset), *data)
 			s.buffers.Put(data)
+		case h.Command == cmdFlush:
+			flushes.Go(func() {
+				if disk.Flush(connected) == nil {
+					_, _ = conn.Write(reply) // The next read fails, too.
+				}
+			})
+			continue
 		case h.Command == cmdRead:
 			reply = errorReply(h, errnoIO)
 		case h.Command == cmdBlockStatus:

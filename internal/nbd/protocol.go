@@ -38,6 +38,7 @@ const (
 
 	exportHasFlags     = 1
 	exportReadOnly     = 2
+	exportFlush        = 1 << 2
 	exportWriteZeroes  = 1 << 6
 	exportDontFragment = 1 << 7
 

@@ -198,6 +198,9 @@ func (s *Server) negotiate(in io.Reader, out io.Writer, writable bool) error {
 			if writable {
 				flags = exportHasFlags | exportWriteZeroes
 			}
+			if s.sizeIsName {
+				flags |= exportFlush
+			}
 			reply(repInfo, be.AppendUint16(info, flags))
 			reply(repAck, nil)
 		default:

@@ -26,6 +26,7 @@ const (
 
 	// writesSpan is the time in which a guest counts its writes: 36 ticks of the BIOS's timer.
 	writesSpan = 36 * 65536 * time.Second / 1193182
+	cachedSpan = writesSpan / 4
 )
 
 func guestImage() []byte { return slices.Concat(program, make([]byte, 1<<20-len(program))) }
@@ -34,6 +35,7 @@ func guestImage() []byte { return slices.Concat(program, make([]byte, 1<<20-len(
 type console struct {
 	starts                    int
 	found, writes, mtu, count uint64
+	cached                    uint64
 	lost                      bool
 	small, large              map[uint64]bool // by the sender's number
 }
@@ -51,6 +53,8 @@ func readConsole(text string) console {
 			c.starts, c.found = c.starts+1, n
 		case "writes":
 			c.writes = n
+		case "cached":
+			c.cached = n
 		case "mtu":
 			c.mtu = n
 		case "count":

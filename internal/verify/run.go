@@ -82,8 +82,9 @@ func (r *Run) check(ctx context.Context) error {
 	}
 	r.step("Starting a guest on each host")
 	guests := r.boot(ctx, batch{check: "guest", hosts: r.hosts, network: private})
+	local := r.localPool(ctx)
 	for _, g := range guests {
-		r.add(Finding{"guest", g.host, OK, fmt.Sprintf("It ran %.1f s after its creation.", g.bootTime.Seconds()), ""}, diskFinding(g, "local"))
+		r.add(Finding{"guest", g.host, OK, fmt.Sprintf("It ran %.1f s after its creation.", g.bootTime.Seconds()), ""}, diskFinding(g, local))
 	}
 	r.checkLinks(ctx, "private networks", guests, tunnelCures)
 	r.checkMigrations(ctx, guests)

@@ -117,3 +117,20 @@ func TestJudgeTunnelMTUs_NamesTheNarrowHost(t *testing.T) {
 		}
 	}
 }
+
+// The setting is proposed only where a flush costs more than a write, and the pool can have it and does not.
+func TestDiskFinding_SaysWhenSyncingAtFlushesWouldHelp(t *testing.T) {
+	const costly, cheap = "writes 00000320\ncached 000003e8\n", "writes 00000fa0\ncached 000004b0\n"
+	for _, c := range []struct{ console, sync, want string }{
+		{costly, "write", `2.0 ms of that. "kilonova pool set hdd --replica-sync flush" would make unsynced writes to replicated disks up to 5 times as fast.`},
+		{costly, "flush", "2.0 ms of that."},
+		{costly, "", "2.0 ms of that."},
+		{cheap, "write", "0.1 ms of that."},
+		{"writes 00000320\n", "write", "takes 2.5 ms."},
+	} {
+		f := diskFinding(&guest{console: readConsole(c.console)}, pool{Name: "hdd", ReplicaSync: c.sync})
+		if !strings.HasSuffix(f.Detail, c.want) || f.Result != OK {
+			t.Errorf("%+v: the finding is %+v", c, f)
+		}
+	}
+}

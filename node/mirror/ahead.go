@@ -41,7 +41,13 @@ func (c *replicaLink) adjustAhead(ctx context.Context) (away bool) {
 	c.adjusted = time.Now()
 	ctx, cancel := c.whileAnswering(ctx)
 	defer cancel()
-	err := c.sender.can.ahead.AdjustSendingAhead(ctx, c.in.ID, c.disks())
+	var err error
+	if driver := c.sender.can.flushes; driver != nil {
+		err = driver.SyncAtFlush(c.in.ID, c.flushedDisks())
+	}
+	if err == nil {
+		err = c.sender.can.ahead.AdjustSendingAhead(ctx, c.in.ID, c.disks())
+	}
 	if err == nil || notRunning(err) {
 		return false
 	}

@@ -177,6 +177,6 @@ func (c *replicaLink) startOwing(ctx context.Context, alone refusers) error {
 		return cluster.Errorf(cluster.Unavailable, "begin the repair of the replica of instance %s: %v", c.in.ID, err)
 	}
 	err = c.sender.can.recorder.StartRecorded(ctx, pairOf(c.in), c.startSockets(alone), owed)
-	c.failed = err != nil
+	c.failed, c.recording.aged = err != nil, true
 	return err
 }

@@ -55,6 +55,9 @@ type diskFilling struct {
 
 // silent tells whether the replica's disk has been out of reach for so long that it is to be given up. One that nobody can write to is, too: each connection breaks.
 func (l *diskStream) silent() bool {
+	if l.lostWrites() {
+		return true
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.open == nil && (l.absent || time.Since(l.reached) > holdBack || !l.wanted.IsZero() && time.Since(l.wanted) > holdBack)

@@ -21,6 +21,9 @@
 //
 // A worker's next action follows from the replica's phase and the state of the mirrors (phase.go).
 //
+// A pool's setting lets the replica store a write without syncing it until the guest flushes. A
+// connection that ends meanwhile counts as a replica that does not respond (unsynced.go).
+//
 // # Several disks
 //
 // A replica has one connection for each disk, but a single state. It becomes current when all disks

@@ -22,6 +22,7 @@ type optional struct {
 	recorder  virt.WriteRecorder
 	forwarder virt.ReplicaForwarder
 	ahead     virt.AheadSender
+	flushes   virt.FlushFollower
 	preparer  preparingPeers
 	former    formerPeers
 }
@@ -31,7 +32,7 @@ func resolve(driver virt.Mirrors, peers Peers) optional {
 		as[virt.MirrorEnder](driver, unsupported{}), as[virt.MirrorGrower](driver, unsupported{}), as[virt.WriteTracker](driver, unsupported{}),
 		as[virt.MirrorPacer](driver, nil), as[virt.StoppedSender](driver, nil), as[virt.Resyncer](driver, nil),
 		as[virt.WriteRecorder](driver, nil), as[virt.ReplicaForwarder](driver, nil), as[virt.AheadSender](driver, nil),
-		as[preparingPeers](peers, nil), as[formerPeers](peers, nil),
+		as[virt.FlushFollower](driver, nil), as[preparingPeers](peers, nil), as[formerPeers](peers, nil),
 	}
 }
 

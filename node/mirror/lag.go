@@ -36,6 +36,9 @@ func (c *replicaLink) comesBack(ctx context.Context, why reason) bool {
 	for _, l := range c.streams {
 		l.refuse(true)
 	}
+	if !c.oweLostWrites(ctx) {
+		return false
+	}
 	if c.lag.since.IsZero() {
 		c.lag.since = time.Now()
 	}

@@ -90,6 +90,9 @@ func (c *replicaLink) sendOwed(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := c.oweRecent(ctx); err != nil {
+		return err
+	}
 	if err := c.readOwed(ctx, driver); err != nil {
 		return err
 	}

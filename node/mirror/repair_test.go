@@ -27,7 +27,9 @@ func (h *simHost) tearRecords() {
 	paths, _ := filepath.Glob(filepath.Join(h.dir, "recent-writes", "*"))
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
-		h.w.check(err)
+		if h.w.check(err); len(content) == 0 { // It stands for unsynced writes.
+			continue
+		}
 		clear(content[512:600])
 		h.w.check(os.WriteFile(path, content, 0o600))
 	}
@@ -110,6 +112,9 @@ func TestMirror_ACurrentCopyHasTheSameBytes(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, dice := newSimWorld(t, seed, 2+int(seed%3/2)), rand.New(rand.NewPCG(seed, 2))
+				if seed%2 == 1 {
+					w.syncAtFlush()
+				}
 				for range 12 {
 					w.injectFault(dice)
 				}
@@ -126,7 +131,7 @@ func TestMirror_ACurrentCopyHasTheSameBytes(t *testing.T) {
 			})
 		})
 	}
-	for _, repair := range []string{"fetch", "send", "former primary", "old copy"} {
+	for _, repair := range []string{"fetch", "send", "former primary", "old copy", "unsynced"} {
 		if ran == seeds && reached[repair] == 0 {
 			t.Errorf("no seed has reached the repair %q, only %v", repair, reached)
 		}

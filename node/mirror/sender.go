@@ -234,6 +234,9 @@ func (k *Sender) release(ctx context.Context, in *cluster.Instance) bool {
 			answering = true
 		}
 		if err == nil {
+			err = k.releaseFlushes(in.ID)
+		}
+		if err == nil {
 			err = k.letGo(ctx, in)
 		}
 		switch {

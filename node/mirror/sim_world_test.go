@@ -44,6 +44,7 @@ type simWorld struct {
 	flushed map[sector]uint64 // the last number there that must not be lost
 	writing sector            // the one that waits for its answer
 	reached map[string]int    // counts the repairs that have succeeded
+	forgets bool              // a repair leaves out the writes that a replica had not synced
 	skips   bool              // a repair under a running guest leaves out one marked region
 }
 
@@ -230,6 +231,13 @@ func (h *simHost) FetchRecent(ctx context.Context, p virt.CopyPair, disk virt.Di
 
 func (h *simHost) SendOwed(ctx context.Context, p virt.CopyPair, disk virt.DiskID, replica, differences net.Conn) error {
 	return h.count("send", h.Driver.SendOwed(ctx, p, disk, replica, differences))
+}
+
+func (h *simHost) OweRecent(ctx context.Context, p virt.CopyPair, disks []virt.DiskID) error {
+	if h.w.forgets {
+		return nil
+	}
+	return h.count("unsynced", h.Driver.OweRecent(ctx, p, disks))
 }
 
 func (h *simHost) StartRecorded(ctx context.Context, p virt.CopyPair, sockets map[virt.DiskID]string, owed map[virt.DiskID][]virt.Extent) error {

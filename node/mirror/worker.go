@@ -36,6 +36,7 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 		return
 	}
 	defer c.close()
+	defer func() { _ = c.syncReplica(context.WithoutCancel(ctx)) }() // Otherwise the next worker repairs the replica.
 	defer c.settleStop(daemon)
 	defer k.lay(c)()
 	if hasNewVolume(in.Replica) { // Whether an earlier daemon has started its mirror is not known.
@@ -169,7 +170,7 @@ func (c *replicaLink) look(ctx context.Context) (states map[virt.DiskID]virt.Mir
 // readyNow is ready, after the replica was found to have all that is mirrored: a mirror that broke off before is not part of that.
 func (c *replicaLink) readyNow(ctx context.Context) bool {
 	states, err := c.sender.states(ctx, c.in.ID)
-	return err == nil && c.ready(states)
+	return err == nil && c.ready(states) && c.syncReplica(ctx) == nil
 }
 
 func (c *replicaLink) callCurrent(ctx context.Context) {

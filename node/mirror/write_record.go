@@ -30,6 +30,7 @@ type recording struct {
 	stopped bool      // the records of an earlier daemon were removed
 
 	readBefore uint64 // the first round whose owed regions have not been read
+	aged       bool   // see oweRecent
 }
 
 // recorder returns the driver if this node keeps records, or nil.
@@ -115,6 +116,9 @@ func (c *replicaLink) anySilent() bool { return slices.ContainsFunc(c.streams, (
 
 // slow reports whether the hypervisor has been waiting for the replica for some time.
 func (l *diskStream) slow() bool {
+	if l.lostWrites() {
+		return true
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.pipe.Load()

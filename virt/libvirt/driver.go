@@ -121,10 +121,9 @@ type background struct {
 	once     sync.Once
 	records  *writerecord.Store
 
-	aheadStreams sync.Map                  // *aheadStream by writerecord.Name
-	agentCalls   chan struct{}             // holds a token for each call of Exec that waits for an agent
-	usageCalls   atomic.Int32              // that libvirtd has not answered
-	usageRead    atomic.Pointer[time.Time] // when the latest one was answered
+	agentCalls chan struct{}             // holds a token for each call of Exec that waits for an agent
+	usageCalls atomic.Int32              // that libvirtd has not answered
+	usageRead  atomic.Pointer[time.Time] // when the latest one was answered
 }
 
 var _ virt.Driver = (*Driver)(nil)
@@ -154,7 +153,6 @@ func New(cfg Config) (*Driver, error) {
 	}
 	d.lifetime, d.cancel = ctx, cancel
 	d.records = writerecord.NewStore(filepath.Join(cfg.DataDir, recordsDir), func() string { return d.seen(migrationDir) }, cfg.Log)
-	d.records.Offer = d.offerEarly
 	d.hardware.Host = sysfs.Host{Root: "/", VGPUDir: filepath.Join(cfg.DataDir, "vgpus")}
 	d.agentCalls = make(chan struct{}, maxAgentCalls)
 	d.wg.Go(func() { d.watch(ctx) })

@@ -15,7 +15,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/internal/resync"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
 // The names of a mirror's parts within QEMU, for the root disk; those for another disk go on with a dash and its ID (partOf). libvirt leaves
@@ -148,8 +147,7 @@ func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) e
 	}
 	d.profiles.Delete(mirroredDisk{instanceID(dom.UUID), m.disk})
 	target := nodeOf(mirrorTarget, m.disk)
-	record := writerecord.NameOf(instanceID(dom.UUID), m.disk)
-	if err := errors.Join(d.dropTarget(ctx, dom, m.disk), d.records.Remove(record)); err != nil { // an earlier mirror may have left them
+	if err := errors.Join(d.dropTarget(ctx, dom, m.disk), d.records.Restart(instanceID(dom.UUID), m.disk)); err != nil { // an earlier mirror may have left them
 		return err
 	}
 	type object = map[string]any

@@ -14,7 +14,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
@@ -46,52 +45,25 @@ func aheadNode(part string, disk virt.DiskID) string {
 
 var _ virt.AheadSender = (*Driver)(nil)
 
-// aheadStream is the present connection of a disk's mirror.
-type aheadStream struct {
-	*nbdstream.Ahead
-	forget func()
-	unable bool // the mirror has no switch; guarded by mirrorEnds
-}
-
-func (s *aheadStream) Close() {
-	s.Ahead.Close()
-	s.forget()
-}
-
 // SendAhead implements virt.AheadSender.
 func (d *Driver) SendAhead(id cluster.InstanceID, disk virt.DiskID, replica, mirror io.Writer, wanted func() bool) virt.AheadStream {
-	name, s := writerecord.EarlyNameOf(id, disk), &aheadStream{Ahead: nbdstream.NewAhead(replica, mirror, wanted)}
-	s.forget = func() { d.aheadStreams.CompareAndDelete(name, s) }
-	d.aheadStreams.Store(name, s)
-	return s
-}
-
-// offerEarly gives a write from a quorum's socket to the connection of its mirror, if there is one.
-func (d *Driver) offerEarly(name writerecord.Name, offset int64, data []byte) (send func()) {
-	if s, ok := d.aheadStreams.Load(name); ok {
-		return s.(*aheadStream).Offer(offset, data)
-	}
-	return nil
+	return d.records.NewStream(id, disk, replica, mirror, wanted)
 }
 
 // AdjustSendingAhead implements virt.AheadSender.
 func (d *Driver) AdjustSendingAhead(ctx context.Context, id cluster.InstanceID, disks []virt.DiskID) (err error) {
 	for _, disk := range disks {
-		found, ok := d.aheadStreams.Load(writerecord.EarlyNameOf(id, disk))
-		if !ok {
+		s := d.records.Stream(id, disk)
+		if s == nil || s.Refused() {
 			continue
 		}
-		s := found.(*aheadStream)
 		if seen, ok := s.Observe(); ok && seen.Gains() != (seen.Offered > 0) {
-			err = errors.Join(err, d.withMirrors(ctx, id, func(dom rpc.Domain) (err error) {
-				if !s.unable {
-					err = d.setQuorum(ctx, dom, disk, seen.Gains())
-				}
-				if errors.Is(err, virt.ErrUnsupported) {
-					s.unable, err = true, nil
-				}
-				return err
-			}))
+			failed := d.withMirrors(ctx, id, func(dom rpc.Domain) error { return d.setQuorum(ctx, dom, disk, seen.Gains()) })
+			if errors.Is(failed, virt.ErrUnsupported) { // The mirror has no switch.
+				s.Refuse()
+			} else {
+				err = errors.Join(err, failed)
+			}
 		}
 	}
 	return err
@@ -109,7 +81,7 @@ func (d *Driver) setQuorum(ctx context.Context, dom rpc.Domain, disk virt.DiskID
 	case !g.has(aheadSwitch) || !hasBlockNode(nodes, nodeOf(mirrorFilter, disk)):
 		return virt.ErrUnsupported
 	case on:
-		d.log.Info("sending writes ahead, because the replica is slow", "domain", dom.Name, "disk", disk)
+		d.log.Info("sending writes ahead, because the replica is slow or syncs at flushes", "domain", dom.Name, "disk", disk)
 		return g.insertQuorum(ctx)
 	default:
 		d.log.Info("no longer sending writes ahead, because the replica is fast", "domain", dom.Name, "disk", disk)

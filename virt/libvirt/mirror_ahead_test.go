@@ -10,7 +10,6 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
 )
 
 // newAheadPair returns a recorded pair whose writes are sent ahead, however fast the replica is.
@@ -36,12 +35,12 @@ func (p *pair) setQuorums(on bool) {
 func (p *pair) expectSentAhead(want bool) {
 	p.Helper()
 	p.fill("5", "50M", "4k") // The first write of a connection is not sent ahead.
-	s, _ := p.driver.aheadStreams.Load(writerecord.EarlyNameOf(p.id, virt.DiskRoot))
+	s := p.driver.records.Stream(p.id, virt.DiskRoot)
 	for range 2 { // The first observation has earlier writes.
 		for i := range 10 {
 			p.fill("6", fmt.Sprint(50+i, "M"), "4k")
 		}
-		if seen, _ := s.(*aheadStream).Observe(); (seen.Matched >= 10) == want && (seen.Offered > 0) == want {
+		if seen, _ := s.Observe(); (seen.Matched >= 10) == want && (seen.Offered > 0) == want {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,6 +30,9 @@ const (
 	serveTimeout = 10 * time.Second
 	servePoll    = 10 * time.Millisecond
 )
+
+// terminateTimeout is how long that program may take to sync and end.
+const terminateTimeout = time.Minute
 
 // maxComplaint is how much of what that program says is kept, in bytes.
 const maxComplaint = 4 << 10
@@ -113,7 +117,8 @@ func (d *Driver) serveReplica(ctx context.Context, id cluster.InstanceID, r virt
 	return s, nil
 }
 
-// serveFile connects to a qemu-nbd for a file. Each write is synced before its reply can be read.
+// serveFile connects to a qemu-nbd for a file. Each write is synced before its reply can be read, unless its
+// sender has deferred that.
 func (d *Driver) serveFile(ctx context.Context, path string, format disk.Format) (*served, error) {
 	j, err := d.jail(ctx)
 	if err == nil {
@@ -124,13 +129,13 @@ func (d *Driver) serveFile(ctx context.Context, path string, format disk.Format)
 	}
 	if format != disk.Raw {
 		// QEMU syncs a file for one request at a time. Direct writes overlap, and leave those syncs no data to write.
-		cache := "writethrough"
-		if d.store.cacheOf(path) == "none" {
-			cache = "directsync"
+		s, err := serveNBD(ctx, j, "--format="+string(format), "--cache="+d.store.cacheOf(path), "--discard=unmap", "--", path)
+		if err == nil {
+			s.Conn, s.forces = nbdstream.Durable(s.Conn), true
 		}
-		return serveNBD(ctx, j, "--format="+string(format), "--cache="+cache, "--discard=unmap", "--", path)
+		return s, err
 	}
-	// In writethrough mode, QEMU 10.0 does not sync the first write to a raw file after a flush.
+	// Even when asked to, QEMU 10.0 does not sync the first write to a raw file after a flush.
 	raw, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -208,6 +213,9 @@ type served struct {
 	raw     *os.File // synced before replies are returned; nil: the program syncs its writes itself
 	replies nbdstream.Replies
 	refuses bool // errors are what it is asked for
+	forces  bool // each connection asks the program to sync its writes
+
+	caches atomic.Bool // the program has answered a write that it had not synced
 
 	watch *writeWatch // nil: nobody watches its writes
 
@@ -247,8 +255,11 @@ func (s *served) Read(p []byte) (int, error) {
 	if s.refuses {
 		return n, err
 	}
-	bad := s.replies.Feed(p[:n])
-	if bad == nil && n > 0 && s.raw != nil {
+	durable, deferred, bad := s.replies.FeedWrites(p[:n])
+	if deferred {
+		s.caches.Store(true)
+	}
+	if bad == nil && durable && s.raw != nil {
 		bad = syncData(s.raw)
 	}
 	if bad == nil && s.watch != nil {
@@ -277,6 +288,9 @@ func (s *served) Close() error {
 		if s.Conn != nil {
 			s.Conn.Close()
 		}
+		if s.caches.Load() {
+			s.terminate()
+		}
 		_ = s.cmd.Process.Kill() // it has ended already, or does now
 		<-s.done
 		s.socket.Close()
@@ -286,6 +300,16 @@ func (s *served) Close() error {
 		}
 	})
 	return nil
+}
+
+// terminate lets the program write and sync what it has in its caches. After the primary's death, nothing else has that.
+func (s *served) terminate() {
+	if s.cmd.Process.Signal(syscall.SIGTERM) == nil {
+		select {
+		case <-s.done:
+		case <-time.After(terminateTimeout):
+		}
+	}
 }
 
 // headOf keeps the beginning of what a program says.

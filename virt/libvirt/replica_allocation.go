@@ -202,5 +202,8 @@ func (s *served) dial(ctx context.Context) (net.Conn, error) {
 	}); closed != nil {
 		return nil, os.ErrClosed
 	}
+	if err == nil && s.forces {
+		conn = nbdstream.Durable(conn)
+	}
 	return conn, err
 }

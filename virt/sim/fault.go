@@ -111,7 +111,7 @@ func (d *Driver) SetDown(down bool) {
 
 // PowerCut simulates a power loss of the host, which turns every domain off at once. The Driver
 // stays usable, like a host that has rebooted. Local disks lose what GuestWriteAt has written since
-// their last flush.
+// their last flush, and replicas what they have not synced.
 func (d *Driver) PowerCut() (err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -123,6 +123,10 @@ func (d *Driver) PowerCut() (err error) {
 			r.powerOff(lostPower, d.cfg.Now())
 			err = errors.Join(err, d.put(id, r))
 		}
+	}
+	for s := range d.replicas {
+		s.cancel()
+		err = errors.Join(err, s.file.losePower())
 	}
 	d.recent.Close()
 	d.openRecords()

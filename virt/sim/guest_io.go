@@ -72,7 +72,10 @@ func (d *Driver) GuestWriteAt(id cluster.InstanceID, disk virt.DiskID, p []byte,
 // GuestFlush simulates a flush by a guest whose CPUs run. PowerCut undoes the writes to local disks
 // since the last one. A pause flushes, too.
 func (d *Driver) GuestFlush(id cluster.InstanceID, disk virt.DiskID) error {
-	return d.guestIO(id, disk, (*openDisk).flush)
+	if err := d.guestIO(id, disk, (*openDisk).flush); err != nil {
+		return err
+	}
+	return d.flushReplica(id, disk)
 }
 
 // guestIO carries out one request of a guest, with the lock held.

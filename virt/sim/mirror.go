@@ -62,7 +62,7 @@ func (d *Driver) mirrorDisk(ctx context.Context, id cluster.InstanceID, disk vir
 			return none, fmt.Errorf("the disk has %d bytes, and its target %d", info.Size(), to.Size())
 		}
 		r.Mirrors = append(slices.Clone(r.Mirrors), one)
-		if err := errors.Join(d.recent.Remove(writerecord.NameOf(id, disk)), d.put(id, r)); err != nil {
+		if err := errors.Join(d.recent.Restart(id, disk), d.put(id, r)); err != nil {
 			return none, err
 		}
 		d.beginMirror(id, one, to, full)

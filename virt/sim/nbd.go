@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 )
 
 // The parts of the NBD protocol (doc/proto.md of the NetworkBlockDevice/nbd project) that the client of
@@ -31,8 +32,9 @@ const (
 // nbdRequest is one request. data is the payload of a write, or the buffer of a read.
 type nbdRequest struct {
 	virt.Extent
-	command uint16
-	data    []byte
+	command  uint16
+	data     []byte
+	deferred bool // a write need not be synced yet
 }
 
 // nbdStream is a client's end of a connection to an in-process NBD server.
@@ -116,7 +118,7 @@ func serveRequest(conn net.Conn, serve func(nbdRequest) ([]virt.Extent, error)) 
 	if err := binary.Read(conn, binary.BigEndian, &h); err != nil {
 		return err
 	}
-	r := nbdRequest{Extent: virt.Extent{Offset: h.Offset, Length: int64(h.Length)}, command: h.Command}
+	r := nbdRequest{Extent: virt.Extent{Offset: h.Offset, Length: int64(h.Length)}, command: h.Command, deferred: nbdstream.IsDeferred(h.Cookie)}
 	switch carries := h.Command == nbdRead || h.Command == nbdWrite; {
 	case h.Magic != nbdRequestMagic, carries && h.Length > nbdMaxRequest:
 		return errors.New("the NBD client sent an invalid request")

@@ -78,7 +78,7 @@ func (d *Driver) ServeReplica(ctx context.Context, id cluster.InstanceID, one vi
 			return nil, fmt.Errorf("serve replica of %s: %w", id, err)
 		}
 		s := &servedReplica{device: local, guest: id, disk: one}
-		s.nbdStream = d.serveNBD(s.Size(), s.serve)
+		s.nbdStream, d.replicas[s] = d.serveNBD(s.Size(), s.serve), struct{}{}
 		return replicaConn{s.nbdStream, s}, nil
 	})
 }
@@ -122,6 +122,9 @@ func (c replicaConn) Close() error {
 	s := c.replica
 	s.ended.Do(func() {
 		s.device.Close()
+		s.driver.mu.Lock()
+		delete(s.driver.replicas, s)
+		s.driver.mu.Unlock()
 		if c.nbdStream.Close(); s.watcher != nil {
 			s.watcher.Ended(s.open)
 		}
@@ -137,10 +140,10 @@ func (s *servedReplica) serve(r nbdRequest) (data []virt.Extent, err error) {
 	case nbdBlockStatus:
 		return s.DataWithin(s.ctx, r.Extent)
 	case nbdFlush:
-		err = s.Sync()
+		err = s.use((*openDisk).flush)
 	default:
 		s.open = []virt.Extent{r.Extent}
-		if err = s.store(r.Extent, r.data); err == nil {
+		if err = s.store(r.Extent, r.data, r.deferred); err == nil {
 			err = s.written(r.Extent)
 		}
 		if err == nil {
@@ -153,7 +156,7 @@ func (s *servedReplica) serve(r nbdRequest) (data []virt.Extent, err error) {
 // WriteAt is a write of a stream for differences. One that fails may have changed the disk, too.
 func (s *servedReplica) WriteAt(p []byte, offset int64) (int, error) {
 	e := virt.Extent{Offset: offset, Length: int64(len(p))}
-	return len(p), errors.Join(s.store(e, p), s.written(e))
+	return len(p), errors.Join(s.store(e, p, false), s.written(e))
 }
 
 func (s *servedReplica) written(e virt.Extent) error {
@@ -163,8 +166,8 @@ func (s *servedReplica) written(e virt.Extent) error {
 	return s.watcher.Written(s.ctx, []virt.Extent{e})
 }
 
-// store writes data to a range, or zeros if it is nil.
-func (s *servedReplica) store(e virt.Extent, data []byte) error {
+// store writes data to a range, or zeros if it is nil. A power loss undoes deferred writes until the next sync.
+func (s *servedReplica) store(e virt.Extent, data []byte, deferred bool) error {
 	d := s.driver
 	lose, err := d.injectFault(s.ctx, OpWriteReplica)
 	if err != nil {
@@ -174,10 +177,13 @@ func (s *servedReplica) store(e virt.Extent, data []byte) error {
 		if err := d.checkUnused(s.guest, s.disk); err != nil {
 			return err
 		}
-		if data == nil {
-			err = o.zero(e.Offset, e.Length)
-		} else {
-			err = o.writeSparse(data, e.Offset)
+		switch {
+		case deferred:
+			err = o.write(data, e.Offset, true)
+		case data == nil:
+			o.undo, err = nil, o.zero(e.Offset, e.Length)
+		default:
+			o.undo, err = nil, o.writeSparse(data, e.Offset)
 		}
 		if err != nil || e.Offset >= maxNotes || s.disk.Path != "" {
 			return err

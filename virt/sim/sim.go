@@ -103,9 +103,9 @@ type Driver struct {
 
 // guestDisks is the state of the guests' I/O.
 type guestDisks struct {
-	dir    string // see Config.Dir; it never changes
-	recent *writerecord.Store
-	ahead  *sync.Map // the last *nbdstream.Ahead of each mirror, by writerecord.Name
+	dir      string // see Config.Dir; it never changes
+	recent   *writerecord.Store
+	replicas map[*servedReplica]struct{} // that have a stream
 
 	open     map[cluster.InstanceID]map[virt.DiskID]*openDisk
 	quiet    map[cluster.InstanceID]bool // see holdWrites
@@ -113,7 +113,7 @@ type guestDisks struct {
 }
 
 func newGuestDisks(cfg *Config) guestDisks {
-	g := guestDisks{dir: cfg.Dir, ahead: new(sync.Map), open: map[cluster.InstanceID]map[virt.DiskID]*openDisk{}, quiet: map[cluster.InstanceID]bool{}}
+	g := guestDisks{dir: cfg.Dir, replicas: map[*servedReplica]struct{}{}, open: map[cluster.InstanceID]map[virt.DiskID]*openDisk{}, quiet: map[cluster.InstanceID]bool{}}
 	if g.dir == "" && cfg.File != "" {
 		g.dir = filepath.Dir(cfg.File)
 	} else if g.dir == "" {

@@ -161,6 +161,7 @@ func hostOperations() []*action {
 		{line: "kilonova node remove {host} --force", causes: "RemoveNode", when: mayRemove, weight: 2 * exit,
 			replaces: disksMovingToHost, do: removeByForce},
 		{line: "kilonova node leave --data-dir /tmp/{host}/data", causes: "RemoveNode SetNodeService", when: mayLoseHost},
+		{line: "kilonova pool set {pool} --replica-sync flush", causes: "SetPool"},
 		{line: "kilonova pool drain fast --node {host} --to local --no-wait", causes: "DrainPool"},
 		{line: "kilonova pool drain fast --node {host} --cancel", causes: "EndPoolDrain", when: poolIsDrained, weight: 2,
 			after: after("pool drain fast --node {host} --to")},

@@ -4,6 +4,7 @@
 #
 #   start N    the count that it found on its disk
 #   writes N   the writes that it completed in 36 timer ticks. The BIOS has no flush, so QEMU syncs each.
+#   cached N   the same in 9 ticks with the write cache on, if it has a legacy virtio disk
 #   mtu N      if it has a legacy virtio NIC
 #   count N    once a second, after it has written that count to its disk
 #   lost N     its disk had another count, or failed
@@ -55,6 +56,7 @@ mac:	.space 6
 
 start_text:  .asciz "\nstart "
 writes_text: .asciz "writes "
+cached_text: .asciz "cached "
 mtu_text:    .asciz "mtu "
 count_text:  .asciz "count "
 lost_text:   .asciz "lost "
@@ -128,21 +130,10 @@ main:	mov ax, SECTOR>>4
 	call say
 
 	call store		# The first write allocates.
-	hlt
-	xor ebp, ebp
-	push word ptr [TICKS]
-1:	call store
-	inc ebp
-	pop bx
-	push bx
-	mov ax, [TICKS]
-	sub ax, bx
-	cmp ax, 36
-	jb 1b
-	pop bx
-	mov eax, ebp
+	mov di, 36
 	mov si, offset writes_text
-	call say
+	call measure
+	call cached
 	call find_nic
 
 second:	call load
@@ -165,6 +156,51 @@ second:	call load
 	pop cx
 	loop 2b
 	jmp second
+
+# measure counts the writes of di ticks, and prints that after the text at si.
+measure: push si
+	hlt
+	xor ebp, ebp
+	push word ptr [TICKS]
+1:	call store
+	inc ebp
+	pop bx
+	push bx
+	mov ax, [TICKS]
+	sub ax, bx
+	cmp ax, di
+	jb 1b
+	pop bx
+	pop si
+	mov eax, ebp
+	jmp say
+
+# cached measures with the write cache of the first virtio disk (virtio 1.1, section 5.2.5).
+cached:	mov ax, 0xb102
+	mov cx, 0x1001
+	mov dx, 0x1af4
+	xor si, si
+	int 0x1a
+	jc 1f
+	mov ax, 0xb109
+	mov di, 0x10
+	int 0x1a
+	and cl, 0xfc
+	mov dx, cx
+	add dx, 20+32		# the field "writeback"
+	push dx
+	mov al, 1
+	out dx, al
+	in al, dx
+	cmp al, 1
+	jne 2f
+	mov di, 9
+	mov si, offset cached_text
+	call measure
+2:	pop dx
+	xor al, al
+	out dx, al
+1:	ret
 
 # find_nic sets up the first virtio NIC through its legacy interface (virtio 1.1, section 4.1.4.8).
 find_nic:

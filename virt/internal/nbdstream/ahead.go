@@ -48,6 +48,8 @@ type Ahead struct {
 	closed   bool
 	seen     Observation
 	buffers  sync.Pool // of *[]byte
+	deferral deferral
+	syncer   sync.WaitGroup
 }
 
 // heldWrite is a request in flight that changes the disk, or an early copy that the mirror has not repeated.
@@ -86,8 +88,7 @@ func (a *Ahead) Offer(offset int64, data []byte) (send func()) {
 	if !wanted || a.closed || a.magic == 0 || !a.makeRoom(e.Length) || slices.ContainsFunc(a.held, func(w *heldWrite) bool { return w.overlaps(e) }) {
 		return nil
 	}
-	a.cookies++
-	w := &heldWrite{Extent: e, cookie: ownCookie | a.cookies, sent: time.Now(), copied: new([]byte)}
+	w := &heldWrite{Extent: e, cookie: a.nextCookie(), sent: time.Now(), copied: new([]byte)}
 	if spare, ok := a.buffers.Get().(*[]byte); ok {
 		w.copied = spare
 	}
@@ -95,7 +96,7 @@ func (a *Ahead) Offer(offset int64, data []byte) (send func()) {
 	*w.copied, a.held = request, append(a.held, w)
 	return func() {
 		if a.send(request) != nil {
-			a.Close()
+			a.fail()
 		}
 	}
 }
@@ -200,6 +201,9 @@ func (a *Ahead) takeReply(m message) error {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if IsDeferred(m.cookie()) && m.cookie() == a.deferral.cookie {
+		return a.syncAnswered(m)
+	}
 	i := slices.IndexFunc(a.held, func(w *heldWrite) bool { return w.cookie == m.cookie() && w.reply == nil })
 	if i < 0 || !a.held[i].isEarly() {
 		if a.toAnswer = append(a.toAnswer, m...); i < 0 || !m.endsReply() {
@@ -213,6 +217,9 @@ func (a *Ahead) takeReply(m message) error {
 		a.seen.add(time.Since(w.sent), w.Length)
 	}
 	a.answered.Broadcast()
+	if w.isEarly() && IsDeferred(w.cookie) {
+		defer a.deferredAnswered()
+	}
 	if w.isEarly() && !w.repeated {
 		w.reply = slices.Clone(m)
 		return nil
@@ -238,10 +245,16 @@ func writeWhole(turn chan struct{}, to io.Writer, messages []byte) error {
 	return err
 }
 
-// Close makes Requests fail instead of waiting, and ends early copies. The caller closes the connections.
+// Close makes Requests and Flush fail instead of waiting, and ends early copies. The caller has closed the connections.
 func (a *Ahead) Close() {
+	a.fail()
+	a.syncer.Wait()
+}
+
+func (a *Ahead) fail() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.closed = true
 	a.answered.Broadcast()
+	a.wakeSyncer()
 }

@@ -17,6 +17,7 @@ const (
 type Observation struct {
 	Offered, Matched int
 
+	defers  bool // only early copies can wait for the guest's flush
 	writes  int
 	fastest time.Duration // The others may have waited for a CPU.
 }
@@ -30,7 +31,7 @@ func (o *Observation) add(took time.Duration, bytes int64) {
 
 // Gains reports whether the observed writes are faster with early copies.
 func (o Observation) Gains() bool {
-	return o.fastest >= slowWrite || o.Offered > 0 && o.fastest >= slowWrite/2
+	return o.defers || o.fastest >= slowWrite || o.Offered > 0 && o.fastest >= slowWrite/2
 }
 
 // Observe returns what was seen since its last result, or false if that is too little for a decision.
@@ -41,5 +42,6 @@ func (a *Ahead) Observe() (o Observation, ok bool) {
 		return o, false
 	}
 	o, a.seen = a.seen, o
+	o.defers = a.deferral.on
 	return o, true
 }

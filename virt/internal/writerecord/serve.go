@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -153,13 +152,8 @@ func (s *Store) accept(name Name, listener net.Listener) {
 // serve marks the writes that one connection announces. While it lasts, the record covers its disk.
 func (s *Store) serve(name Name, conn net.Conn) {
 	defer context.AfterFunc(s.lifetime, func() { conn.Close() })()
-	if strings.HasPrefix(string(name), earlyPrefix) {
-		nbd.ServeEarlyWrites(conn, func(offset int64, data []byte) func() {
-			if s.Offer == nil {
-				return nil
-			}
-			return s.Offer(name, offset, data)
-		})
+	if name.isEarly() {
+		nbd.ServeEarlyWrites(conn, earlySocket{s, name})
 		return
 	}
 	connected, end := context.WithCancel(context.Background())

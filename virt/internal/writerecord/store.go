@@ -40,6 +40,8 @@ func EarlyNameOf(id cluster.InstanceID, disk virt.DiskID) Name {
 	return Name(fmt.Sprintf("%s%x%s%s", earlyPrefix, sum[:5], nameInfix, filepath.Base(string(id))))
 }
 
+func (n Name) isEarly() bool { return strings.HasPrefix(string(n), earlyPrefix) }
+
 // Instance returns the instance that has the disk.
 func (n Name) Instance() cluster.InstanceID {
 	_, id, _ := strings.Cut(string(n), nameInfix)
@@ -62,10 +64,6 @@ func namesIn(dir string) (names []Name, err error) {
 // Store has the records of one host. One process at a time owns them. Call Open before Get, Create
 // and Sweep.
 type Store struct {
-	// Offer gets the writes from the sockets of EarlyNameOf; see nbd.ServeEarlyWrites. Set it before Open.
-	// Without it they are dropped.
-	Offer func(name Name, offset int64, data []byte) (send func())
-
 	dir     string
 	sockets func() string // returns their directory, or "" if the caller marks the writes itself
 	log     *slog.Logger
@@ -82,6 +80,9 @@ type Store struct {
 	mu       sync.Mutex // held while a record is loaded, created or removed
 	unsynced bool       // a removal may not be durable
 	records  sync.Map   // *Record by Name
+
+	streaming sync.Mutex // held while the file of a Stream is created, removed or looked for
+	streams   sync.Map   // *Stream by Name
 }
 
 // NewStore returns the Store in a directory. It does not touch it yet.
@@ -170,11 +171,11 @@ func (s *Store) Remove(name Name) error {
 	return err
 }
 
-// RemoveAll is Remove for every disk of an instance.
+// RemoveAll is Remove for every disk of an instance. It does not forget lost writes.
 func (s *Store) RemoveAll(id cluster.InstanceID) error {
 	names, err := namesIn(s.dir)
 	for _, name := range names {
-		if name.Instance() == id {
+		if name.Instance() == id && !name.isEarly() {
 			err = errors.Join(err, s.Remove(name))
 		}
 	}
