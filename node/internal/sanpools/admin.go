@@ -52,6 +52,7 @@ func (ps *Pools) ask(ctx context.Context, n *cluster.Node, q peer.SANStep) (a pe
 	case cluster.CodeOf(err) == cluster.Invalid && ctx.Err() == nil:
 		return a, cluster.Errorf(cluster.Invalid, "node %s: %v", n.Name, err)
 	}
+	ps.cfg.Log.Warn("a node did not finish a step on the SAN, the request fails", "node", n.ID, "step", q.Step, "lun", q.WWID, "err", err)
 	return a, cluster.Errorf(cluster.Conflict, "node %s: it or the array did not answer", n.Name)
 }
 
