@@ -4515,6 +4515,44 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show a pool
       x-access: reader
+    patch:
+      externalDocs:
+        url: ../operations/replicas.md
+      operationId: patchStoragePoolsByPool
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                storage_pool:
+                  $ref: '#/components/schemas/StoragePoolSettings'
+              required:
+                - storage_pool
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  storage_pool:
+                    $ref: '#/components/schemas/StoragePool'
+                required:
+                  - storage_pool
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Change when the replicas of a pool's disks are synced
+      x-access: administrator
   /storage-pools/{pool}/check:
     post:
       externalDocs:
@@ -9709,6 +9747,8 @@ components:
           items:
             $ref: '#/components/schemas/StoragePoolNode'
           type: array
+        replica_sync:
+          type: string
         space:
           anyOf:
             - $ref: '#/components/schemas/StoragePoolSpace'
@@ -9810,6 +9850,13 @@ components:
         - reflinks
         - problem
         - space
+      type: object
+    StoragePoolSettings:
+      properties:
+        replica_sync:
+          type: string
+      required:
+        - replica_sync
       type: object
     StoragePoolSpace:
       properties:
